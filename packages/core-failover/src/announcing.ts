@@ -16,7 +16,7 @@ export function isRepeating({ timing }: Turn, facts: AddressFacts | undefined): 
 }
 
 /** Makes the next periodic announcement due now. It has no effect during the initial burst. */
-export function hasten({ timing, nowUs }: Turn, facts: AddressFacts): void {
+export function announceNow({ timing, nowUs }: Turn, facts: AddressFacts): void {
   const { announce } = facts;
   if (announce === null || announce.next < timing.announceAtUs.length) return;
   announce.fromUs = Math.min(announce.fromUs, nowUs - announceAfterUs(timing, announce.next));

@@ -1,11 +1,11 @@
 import { assertNever } from "@quorate/contracts";
-import { note, type Turn, tell, type FailoverOperation } from "./state.ts";
+import { pushReason, type Turn, tell, type FailoverOperation } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
-import { clearTrouble, count, noteTrouble } from "./turn.ts";
+import { clearFailure, count, noteFailure } from "./turn.ts";
 
-export function applyLoaded(turn: Turn, loadedFor: string): void {
-  const { gate } = turn.state;
-  clearTrouble(turn.state, "gate-shut", "shut-gate");
+export function applyLoaded(context: Turn, loadedFor: string): void {
+  const { gate } = context.state;
+  clearFailure(context.state, "gate-shut", "shut-gate");
   const lost = gate.tables === "missing";
   // The gate's state is unknown after a load, because tables that are already correct are adopted with whatever is open
   // in them.
@@ -22,22 +22,22 @@ export function applyLoaded(turn: Turn, loadedFor: string): void {
     ? "The packet filter rules of the gate had been removed. They are loaded again, and the gate is closed."
     : "The packet filter rules of the gate are loaded.";
   const code = lost ? "REPAIRED" : "LOADED";
-  if (lost) tell(turn, { name: "repaired", old: "missing", new: "loaded", reason: { code, message } });
-  else note(turn, { code, message });
+  if (lost) tell(context, { name: "repaired", old: "missing", new: "loaded", reason: { code, message } });
+  else pushReason(context, { code, message });
 }
 
 export function applyRenewal(
-  turn: Turn,
+  context: Turn,
   key: string,
   operation: FailoverOperation,
   outcome: StepOutcome & { kind: "renewed" | "refused" },
 ): void {
-  const { state, nowUs } = turn;
+  const { state, nowUs } = context;
   const { gate } = state;
   const { step } = operation;
   if (step.kind !== "renew-gate") return;
   if (outcome.kind === "renewed") {
-    count(turn, "gate_renewals");
+    count(context, "gate_renewals");
     if (operation.overtaken) {
       // The renewal may have been committed before or after the close, so the gate's state is unknown.
       gate.open = "unknown";
@@ -54,7 +54,7 @@ export function applyRenewal(
       if (facts === undefined || (wasOpen && before.includes(address))) continue;
       facts.announce = { fromUs: nowUs, next: 0 };
       const leaseMs = Math.round((outcome.leaseEndUs - nowUs) / 1000);
-      tell(turn, {
+      tell(context, {
         name: "gate_opened",
         old: "shut",
         new: "open",
@@ -67,7 +67,7 @@ export function applyRenewal(
     }
     return;
   }
-  count(turn, "gate_refusals");
+  count(context, "gate_refusals");
   switch (outcome.refusal) {
     case "overtaken":
     case "lease-too-short":
@@ -82,7 +82,7 @@ export function applyRenewal(
     case "permit-expired":
     case "timed-out":
     case "tool-failed":
-      noteTrouble(turn, key, step.kind, {
+      noteFailure(context, key, step.kind, {
         code: outcome.refusal === "tool-failed" ? "TOOL_FAILED" : "GATE_LATE",
         message: `The gate could not be opened or kept open: ${outcome.message}`,
         hint: "Check the host's load, and `nft list ruleset`. It is tried again automatically.",
@@ -94,14 +94,14 @@ export function applyRenewal(
 }
 
 export function applyClose(
-  turn: Turn,
+  context: Turn,
   key: string,
   outcome: StepOutcome & { kind: "shut-confirmed" | "shut-unconfirmed" },
 ): void {
-  const { state } = turn;
+  const { state } = context;
   const { gate } = state;
   if (outcome.kind === "shut-unconfirmed") {
-    noteTrouble(turn, key, "shut-gate", {
+    noteFailure(context, key, "shut-gate", {
       code: "TOOL_FAILED",
       message: `The kernel did not confirm that the gate is closed: ${outcome.message}`,
       hint: "It closes automatically when the lease expires. Check `nft list ruleset`.",
@@ -114,12 +114,12 @@ export function applyClose(
   gate.readBackFor = state.closed;
   if (was === "open") {
     const reason = { code: "SHUT", message: "The gate was closed, and the kernel confirmed it." };
-    tell(turn, { name: "gate_shut", old: was, new: "shut", reason });
+    tell(context, { name: "gate_shut", old: was, new: "shut", reason });
   }
 }
 
-function noteTablesLost(turn: Turn, differences: string[]): void {
-  const { gate } = turn.state;
+function noteTablesLost(context: Turn, differences: string[]): void {
+  const { gate } = context.state;
   if (gate.tables === "missing") return;
   Object.assign(gate, { tables: "missing", open: "unknown", openUntilUs: 0, openAddresses: [] });
   const reason = {
@@ -130,16 +130,16 @@ function noteTablesLost(turn: Turn, differences: string[]): void {
         "They are loaded again automatically. Find out what deletes them (nft flush ruleset, a firewall's reload).",
     },
   };
-  note(turn, reason);
+  pushReason(context, reason);
 }
 
-export function applyGateSeen(turn: Turn, outcome: StepOutcome & { kind: "gate-seen" }): void {
-  const { gate } = turn.state;
-  gate.inspectedAtUs = turn.nowUs;
+export function applyGateSeen(context: Turn, outcome: StepOutcome & { kind: "gate-seen" }): void {
+  const { gate } = context.state;
+  gate.inspectedAtUs = context.nowUs;
   gate.suspect = false;
-  if (!outcome.intact) return noteTablesLost(turn, outcome.differences);
+  if (!outcome.intact) return noteTablesLost(context, outcome.differences);
   gate.holdsRawFrames = outcome.holdsRawFrames;
   gate.openAddresses = outcome.open.map(({ address }) => address);
   gate.open = outcome.open.length === 0 ? "shut" : "open";
-  gate.openUntilUs = turn.nowUs + Math.max(0, ...outcome.open.map(({ remainingUs }) => remainingUs));
+  gate.openUntilUs = context.nowUs + Math.max(0, ...outcome.open.map(({ remainingUs }) => remainingUs));
 }

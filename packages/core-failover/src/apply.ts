@@ -2,7 +2,7 @@ import { assertNever, type ClusterIp, type Reason } from "@quorate/contracts";
 import { isRepeating } from "./announcing.ts";
 import { applyGateSeen, applyLoaded, applyRenewal, applyClose } from "./apply-gate.ts";
 import { noteReadiness, noteServiceFailure } from "./plan-service.ts";
-import { applyAnswer } from "./plan-witness.ts";
+import { applyPingAnswer } from "./plan-witness.ts";
 import {
   type AddressFacts,
   type FailoverState,
@@ -13,7 +13,7 @@ import {
 } from "./state.ts";
 import type { Carrier, FileName, FileState, StepError, StepOutcome } from "./step.ts";
 import type { Verdict } from "./grant.ts";
-import { clearTrouble, count, noteTrouble, troubleOf, land } from "./turn.ts";
+import { clearFailure, count, noteFailure, troubleOf, completeOperation } from "./turn.ts";
 
 type Outcome<Kind> = StepOutcome & { kind: Kind };
 
@@ -23,48 +23,48 @@ const FILE_NAMES: Readonly<Record<FileName, string>> = {
 };
 
 /** Applies the outcome of one step. The outcome of a step that is no longer in flight is ignored. */
-export function takeOutcome(turn: Turn, id: number, outcome: StepOutcome, verdict: Verdict): void {
-  const { state } = turn;
-  const landed = land(state, id);
-  if (landed === null) return;
-  const { key, operation } = landed;
+export function takeOutcome(context: Turn, id: number, outcome: StepOutcome, verdict: Verdict): void {
+  const { state } = context;
+  const completed = completeOperation(state, id);
+  if (completed === null) return;
+  const { key, operation } = completed;
   const { step } = operation;
-  if (outcome.kind === "failed") return applyFailure(turn, key, operation, outcome.error);
-  if (outcome.kind !== "refused" && outcome.kind !== "shut-unconfirmed") clearTrouble(state, key, step.kind);
+  if (outcome.kind === "failed") return applyFailure(context, key, operation, outcome.error);
+  if (outcome.kind !== "refused" && outcome.kind !== "shut-unconfirmed") clearFailure(state, key, step.kind);
   const isHeld = verdict.kind === "hold";
   switch (outcome.kind) {
     case "done":
-      return applyDone(turn, operation, verdict.kind === "release" ? verdict.reason : null);
+      return applyDone(context, operation, verdict.kind === "release" ? verdict.reason : null);
     case "renewed":
     case "refused":
-      return applyRenewal(turn, key, operation, outcome);
+      return applyRenewal(context, key, operation, outcome);
     case "shut-confirmed":
     case "shut-unconfirmed":
-      return applyClose(turn, key, outcome);
+      return applyClose(context, key, outcome);
     case "gate-seen":
-      return applyGateSeen(turn, outcome);
+      return applyGateSeen(context, outcome);
     case "address-seen":
-      if (step.kind === "inspect-address") applyAddressSeen(turn, step.ip, outcome, isHeld);
+      if (step.kind === "inspect-address") applyAddressSeen(context, step.ip, outcome, isHeld);
       return;
     case "probed":
-      return applyProbed(turn, operation, outcome);
+      return applyProbed(context, operation, outcome);
     case "witness-asked":
-      if (step.kind === "ask-witness") applyAnswer(turn, step.ip, outcome.isThere);
+      if (step.kind === "ask-witness") applyPingAnswer(context, step.ip, outcome.isThere);
       return;
     case "carrier-seen":
-      if (step.kind === "inspect-carrier") applyCarrierSeen(turn, step.device, outcome.carrier);
+      if (step.kind === "inspect-carrier") applyCarrierSeen(context, step.device, outcome.carrier);
       return;
     case "file-seen":
-      if (step.kind === "inspect-file") applyFileSeen(turn, step.file, outcome.state, isHeld);
+      if (step.kind === "inspect-file") applyFileSeen(context, step.file, outcome.state, isHeld);
       return;
     case "power-seen":
       Object.assign(state.power, { askedAtUs: operation.startedAtUs, answered: true });
       state.power.offAskedAtUs = outcome.isOff ? operation.startedAtUs : null;
       return;
     case "service-seen":
-      return applyServiceSeen(turn, outcome);
+      return applyServiceSeen(context, outcome);
     case "readiness-seen":
-      if (state.service.seen === "running") noteReadiness(turn, outcome.ready, outcome.message);
+      if (state.service.seen === "running") noteReadiness(context, outcome.ready, outcome.message);
       return;
     default:
       return assertNever(outcome);
@@ -72,18 +72,18 @@ export function takeOutcome(turn: Turn, id: number, outcome: StepOutcome, verdic
 }
 
 /** The gate's tables are reloaded after this many consecutive failed inspections. */
-const LOOKS_BEFORE_DOUBT = 3;
+const FAILED_INSPECTIONS_LIMIT = 3;
 
-function applyFailure(turn: Turn, key: string, operation: FailoverOperation, error: StepError): void {
-  const { state } = turn;
+function applyFailure(context: Turn, key: string, operation: FailoverOperation, error: StepError): void {
+  const { state } = context;
   const { step } = operation;
-  noteTrouble(turn, key, step.kind, error);
+  noteFailure(context, key, step.kind, error);
   switch (step.kind) {
     case "load-gate":
     case "inspect-gate": {
       // One inspection may fail on a busy host. That does not invalidate the previous result.
       const failures = troubleOf(state, key, step.kind)?.failures ?? 0;
-      const isDoubted = step.kind === "load-gate" || failures >= LOOKS_BEFORE_DOUBT;
+      const isDoubted = step.kind === "load-gate" || failures >= FAILED_INSPECTIONS_LIMIT;
       if (isDoubted && state.gate.tables === "intact") state.gate.tables = "unknown";
       break;
     }
@@ -106,7 +106,7 @@ function applyFailure(turn: Turn, key: string, operation: FailoverOperation, err
       // The probe could not be sent. The takeover continues without it, because the gate, not the probe, keeps two
       // nodes from serving the address.
       const facts = state.addresses[step.ip.address];
-      if (facts !== undefined && error.code !== "INTERFACE_MISSING" && isOfClaim(state, operation))
+      if (facts !== undefined && error.code !== "INTERFACE_MISSING" && isOfCandidacy(state, operation))
         facts.taken = true;
       break;
     }
@@ -121,10 +121,10 @@ function applyFailure(turn: Turn, key: string, operation: FailoverOperation, err
       state.files[step.file].seen = null;
       break;
     case "ask-power":
-      Object.assign(state.power, { askedAtUs: turn.nowUs, answered: false });
+      Object.assign(state.power, { askedAtUs: context.nowUs, answered: false });
       break;
     case "start-service":
-      noteServiceFailure(turn, error.message, false);
+      noteServiceFailure(context, error.message, false);
       state.service.stale = true;
       break;
     case "stop-service":
@@ -144,12 +144,12 @@ function setSeen(facts: AddressFacts, seen: AddressFacts["seen"], devices: strin
 /**
  * `release` is the reason why this node does not act as master. It is null on a master and while the role is unknown.
  */
-function applyDone(turn: Turn, operation: FailoverOperation, release: Reason | null): void {
-  const { state, nowUs } = turn;
+function applyDone(context: Turn, operation: FailoverOperation, release: Reason | null): void {
+  const { state, nowUs } = context;
   const { step } = operation;
   switch (step.kind) {
     case "load-gate":
-      return applyLoaded(turn, ipsKey(step.ips));
+      return applyLoaded(context, ipsKey(step.ips));
     case "persist-closed":
       state.closedPersisted = step.closed;
       return;
@@ -169,8 +169,8 @@ function applyDone(turn: Turn, operation: FailoverOperation, release: Reason | n
         : `${step.ip.address} was put on ${step.ip.device}.`;
       const { address, device } = step.ip;
       const reason = { code: again ? "REPAIRED" : "MASTER", message, facts: { address, device } };
-      if (again) tell(turn, { name: "repaired", old: "removed", new: address, reason });
-      tell(turn, { name: "address_added", old: null, new: address, reason });
+      if (again) tell(context, { name: "repaired", old: "removed", new: address, reason });
+      tell(context, { name: "address_added", old: null, new: address, reason });
       return;
     }
     case "remove-address": {
@@ -182,17 +182,17 @@ function applyDone(turn: Turn, operation: FailoverOperation, release: Reason | n
       const message = `${address} must be removed from this host and set again.`;
       const why: Reason = release ?? { code: "NOT_WANTED", message };
       const reason = { ...why, facts: { ...why.facts, address, device } };
-      tell(turn, { name: "address_removed", old: address, new: null, reason });
+      tell(context, { name: "address_removed", old: address, new: null, reason });
       return;
     }
     case "announce": {
-      count(turn, "announcements");
+      count(context, "announcements");
       // Periodic announcements never end, so they emit no event.
-      if (isRepeating(turn, state.addresses[step.ip.address])) return;
+      if (isRepeating(context, state.addresses[step.ip.address])) return;
       const { address, device } = step.ip;
       const message = `${address} was announced on ${device}.`;
       const reason = { code: "ANNOUNCED", message, facts: { address, device } };
-      tell(turn, { name: "address_announced", old: null, new: address, reason });
+      tell(context, { name: "address_announced", old: null, new: address, reason });
       return;
     }
     case "watch-claims":
@@ -202,11 +202,16 @@ function applyDone(turn: Turn, operation: FailoverOperation, release: Reason | n
       const facts = state.files[step.file];
       facts.seen = { kind: "ours", term: step.term, node: step.node };
       facts.inspectedAtUs = nowUs;
-      turn.say("FILE_WRITTEN", `The ${FILE_NAMES[step.file]} was written for term ${step.term}.`);
+      context.recordReason("FILE_WRITTEN", `The ${FILE_NAMES[step.file]} was written for term ${step.term}.`);
       if (!facts.lost) return;
       facts.lost = false;
       const message = `The ${FILE_NAMES[step.file]} had been removed and was written again.`;
-      tell(turn, { name: "repaired", old: "removed", new: step.file, reason: { code: "REPAIRED", message } });
+      tell(context, {
+        name: "repaired",
+        old: "removed",
+        new: step.file,
+        reason: { code: "REPAIRED", message },
+      });
       return;
     }
     case "remove-file": {
@@ -214,39 +219,42 @@ function applyDone(turn: Turn, operation: FailoverOperation, release: Reason | n
       facts.seen = { kind: "absent" };
       facts.inspectedAtUs = nowUs;
       facts.lost = false;
-      turn.say("FILE_REMOVED", `The ${FILE_NAMES[step.file]} was removed: this node is not master.`);
+      context.recordReason(
+        "FILE_REMOVED",
+        `The ${FILE_NAMES[step.file]} was removed: this node is not master.`,
+      );
       return;
     }
     case "relocate": {
       if (state.holding !== null) state.holding.relocated = true;
       const message = "This node took over the role of master from another node.";
       const reason = { code: "MOVED", message, facts: { term: step.term } };
-      tell(turn, { name: "relocated", old: null, new: "moved here", reason });
+      tell(context, { name: "relocated", old: null, new: "moved here", reason });
       return;
     }
     case "start-service": {
       const { service } = state;
-      Object.assign(service, { seen: "running", startedAtUs: nowUs, ready: false, sweptUp: false });
+      Object.assign(service, { seen: "running", startedAtUs: nowUs, ready: false, cleanedUp: false });
       Object.assign(service, { inspectedAtUs: nowUs, checkedAtUs: null, lastReadyAtUs: null });
       const again = service.streak > 0;
       const message = again ? "The managed service was started again." : "The managed service was started.";
       const reason = { code: again ? "REPAIRED" : "MASTER", message };
-      if (again) tell(turn, { name: "repaired", old: "ended", new: "managed service", reason });
-      tell(turn, { name: "service_started", old: "stopped", new: "starting", reason });
+      if (again) tell(context, { name: "repaired", old: "ended", new: "managed service", reason });
+      tell(context, { name: "service_started", old: "stopped", new: "starting", reason });
       return;
     }
     case "stop-service": {
       const { service } = state;
-      Object.assign(service, { seen: "stopped", startedAtUs: null, ready: false, sweptUp: true });
+      Object.assign(service, { seen: "stopped", startedAtUs: null, ready: false, cleanedUp: true });
       service.inspectedAtUs = nowUs;
       if (nowUs - operation.startedAtUs >= step.graceUs) {
         const message = `The managed service had not ended after ${step.graceUs / 1_000_000} s (stop_timeout) and was killed.`;
         const remedy = "If it needs longer to stop cleanly, raise stop_timeout in managed_service.";
-        turn.say("SERVICE_KILLED", message, { remedy });
+        context.recordReason("SERVICE_KILLED", message, { remedy });
       }
       const message = "The managed service was stopped and will be started again.";
       const reason = release ?? { code: "RESTART", message };
-      tell(turn, { name: "service_stopped", old: "stopping", new: "stopped", reason });
+      tell(context, { name: "service_stopped", old: "stopping", new: "stopped", reason });
       return;
     }
     case "cut-power":
@@ -273,56 +281,57 @@ function applyDone(turn: Turn, operation: FailoverOperation, release: Reason | n
   }
 }
 
-function applyAddressSeen(turn: Turn, ip: ClusterIp, outcome: Outcome<"address-seen">, isHeld: boolean) {
-  const facts = turn.state.addresses[ip.address];
+function applyAddressSeen(context: Turn, ip: ClusterIp, outcome: Outcome<"address-seen">, isHeld: boolean) {
+  const facts = context.state.addresses[ip.address];
   if (facts === undefined) return;
-  facts.inspectedAtUs = turn.nowUs;
+  facts.inspectedAtUs = context.nowUs;
   const was = facts.seen;
   const otherwise = outcome.devices.length > 0 ? "wrong" : "absent";
   setSeen(facts, outcome.present ? "present" : otherwise, outcome.devices);
   if (outcome.present) {
-    facts.validUntilUs = outcome.validSeconds === null ? null : turn.nowUs + outcome.validSeconds * 1_000_000;
+    facts.validUntilUs =
+      outcome.validSeconds === null ? null : context.nowUs + outcome.validSeconds * 1_000_000;
     return;
   }
   if (was === "present" && isHeld) {
     facts.lost = true;
     const { address, device } = facts.ip;
-    turn.say("CHANGED_BY_OTHERS", `Somebody removed ${address} from ${device}.`);
+    context.recordReason("CHANGED_BY_OTHERS", `Somebody removed ${address} from ${device}.`);
   }
 }
 
 /** A probe that began before this node became a candidate does not count for this mastership. */
-function isOfClaim({ claim }: FailoverState, operation: FailoverOperation): boolean {
+function isOfCandidacy({ claim }: FailoverState, operation: FailoverOperation): boolean {
   return claim !== null && operation.startedAtUs >= claim.sinceUs;
 }
 
-function applyProbed(turn: Turn, operation: FailoverOperation, outcome: Outcome<"probed">): void {
+function applyProbed(context: Turn, operation: FailoverOperation, outcome: Outcome<"probed">): void {
   if (operation.step.kind !== "probe-address") return;
   const { address } = operation.step.ip;
-  const facts = turn.state.addresses[address];
+  const facts = context.state.addresses[address];
   if (facts === undefined) return;
-  facts.probedAtUs = turn.nowUs;
+  facts.probedAtUs = context.nowUs;
   if (outcome.foreignMac === null) {
-    if (isOfClaim(turn.state, operation)) facts.taken = true;
+    if (isOfCandidacy(context.state, operation)) facts.taken = true;
     facts.foreign = null;
     return;
   }
   // The previous master may still answer while this node is only a candidate. The probe is repeated after the election.
-  if (turn.state.holding === null) return;
+  if (context.state.holding === null) return;
   if (facts.foreign?.mac !== outcome.foreignMac || !facts.foreign.onProbe) {
     const message = `${outcome.foreignMac} answers for ${address}: this node does not take the address yet, and checks again.`;
-    tellForeignClaim(turn, address, outcome.foreignMac, message);
+    emitForeignClaim(context, address, outcome.foreignMac, message);
   }
-  facts.foreign = { mac: outcome.foreignMac, atUs: turn.nowUs, onProbe: true };
+  facts.foreign = { mac: outcome.foreignMac, atUs: context.nowUs, onProbe: true };
 }
 
-export function tellForeignClaim(turn: Turn, address: string, mac: string, message: string): void {
+export function emitForeignClaim(context: Turn, address: string, mac: string, message: string): void {
   const reason = { code: "ADDRESS_IN_USE", message, facts: { address, mac } };
-  tell(turn, { name: "foreign_claim_seen", old: null, new: mac, reason });
+  tell(context, { name: "foreign_claim_seen", old: null, new: mac, reason });
 }
 
-function applyCarrierSeen(turn: Turn, device: string, carrier: Carrier): void {
-  const { state, nowUs } = turn;
+function applyCarrierSeen(context: Turn, device: string, carrier: Carrier): void {
+  const { state, nowUs } = context;
   const facts = state.carriers[device];
   if (facts === undefined) return;
   const was = facts.seen;
@@ -334,7 +343,7 @@ function applyCarrierSeen(turn: Turn, device: string, carrier: Carrier): void {
       carrier === "missing"
         ? `The network interface ${device} is missing.`
         : `The link of ${device} is ${carrier}.`;
-    turn.say("CARRIER", message);
+    context.recordReason("CARRIER", message);
   }
   // The filter is bound to the device that disappeared, so the tables must be reloaded for the new one.
   if (was === "missing") state.gate.loadedFor = "(device came back)";
@@ -343,27 +352,27 @@ function applyCarrierSeen(turn: Turn, device: string, carrier: Carrier): void {
     if (was !== "unknown") address.stale = true;
     // An address that is absent from this host is announced later, when its gate opens.
     if (carrier !== "up" || address.seen === "absent") continue;
-    if (address.announce === null || isRepeating(turn, address))
+    if (address.announce === null || isRepeating(context, address))
       address.announce = { fromUs: nowUs, next: 0 };
   }
 }
 
-function applyFileSeen(turn: Turn, file: FileName, seen: FileState, isHeld: boolean): void {
-  const facts = turn.state.files[file];
-  facts.inspectedAtUs = turn.nowUs;
+function applyFileSeen(context: Turn, file: FileName, seen: FileState, isHeld: boolean): void {
+  const facts = context.state.files[file];
+  facts.inspectedAtUs = context.nowUs;
   const was = facts.seen;
   facts.seen = seen;
   if (isHeld && was?.kind === "ours" && seen.kind !== "ours") {
     facts.lost = true;
-    turn.say("CHANGED_BY_OTHERS", `Somebody changed the ${FILE_NAMES[file]}.`);
+    context.recordReason("CHANGED_BY_OTHERS", `Somebody changed the ${FILE_NAMES[file]}.`);
   }
 }
 
-function applyServiceSeen(turn: Turn, outcome: Outcome<"service-seen">): void {
-  const { service } = turn.state;
-  service.inspectedAtUs = turn.nowUs;
+function applyServiceSeen(context: Turn, outcome: Outcome<"service-seen">): void {
+  const { service } = context.state;
+  service.inspectedAtUs = context.nowUs;
   service.seen = outcome.state;
-  if (outcome.state === "running") service.sweptUp = false;
+  if (outcome.state === "running") service.cleanedUp = false;
   else {
     service.ready = false;
     if (outcome.message !== "") service.message = outcome.message;

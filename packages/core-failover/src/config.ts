@@ -140,8 +140,8 @@ export function renewalOf(
  * out with any call of the core, typically every second grant. At `timerUs` a timer sends it. All hosts therefore send
  * in step with the heartbeat, and one wake-up handles many messages.
  */
-export function repeatUs(tokenUs: number): { ridingUs: number; aloneUs: number } {
-  return { ridingUs: Math.round(tokenUs * 0.45), aloneUs: Math.round(tokenUs * 0.55) };
+export function repeatUs(tokenUs: number): { piggybackUs: number; timerUs: number } {
+  return { piggybackUs: Math.round(tokenUs * 0.45), timerUs: Math.round(tokenUs * 0.55) };
 }
 
 /** A service that was ready once and has not answered for this long counts as hung and is restarted. */

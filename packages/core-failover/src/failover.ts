@@ -5,15 +5,15 @@ import {
   type ReportMessage,
   type Stepped,
 } from "@quorate/contracts";
-import { takeOutcome, tellForeignClaim } from "./apply.ts";
+import { takeOutcome, emitForeignClaim } from "./apply.ts";
 import { CLAIM_MEMORY_US, type FailoverConfig } from "./config.ts";
-import { bounded, isUneventful, judge, takeGrant, type Verdict } from "./grant.ts";
+import { capLease, isUneventful, judge, takeGrant, type Verdict } from "./grant.ts";
 import { planAddresses } from "./plan-address.ts";
 import { isServiceGone, planFiles } from "./plan-files.ts";
 import { gateNow, isOpenFor, planGate } from "./plan-gate.ts";
 import { planPower } from "./plan-power.ts";
 import { planService } from "./plan-service.ts";
-import { planWitnesses } from "./plan-witness.ts";
+import { planPingTargets } from "./plan-witness.ts";
 import { reportOf } from "./report.ts";
 import {
   adoptConfig,
@@ -56,27 +56,27 @@ export function step(
   nowUs: number,
 ): Stepped<FailoverState, FailoverEffect> {
   if (input.kind === "grant" && before.last !== null && isUneventful(before, input.grant, nowUs)) {
-    const grant = bounded(input.grant, before.config.tokenUs);
+    const grant = capLease(input.grant, before.config.tokenUs);
     const { wakeAtUs } = before.last;
     return { state: { ...before, grant, refusedGrant: null }, effects: [], reasons: [], wakeAtUs };
   }
-  const turn = new Turn(copyState(before), nowUs);
-  take(turn, input);
-  const verdict = judge(turn.state, nowUs);
-  noteRole(turn, verdict);
-  planFiles(turn, verdict);
-  planAddresses(turn, verdict);
-  planWitnesses(turn);
-  planGate(turn, verdict);
-  planService(turn, verdict);
-  planPower(turn);
-  if (verdict.kind === "hold") wakeAt(turn, verdict.leaseEndUs + 1);
-  if (verdict.kind === "pending") wakeAt(turn, turn.state.startedAtUs + turn.state.config.tokenUs);
-  const report = reportOf(turn.state, verdict, nowUs);
-  noteReported(turn, report);
-  const { state, wakeAtUs } = turn;
-  state.last = { report, wakeAtUs, rideAtUs: Math.min(turn.rideAtUs, wakeAtUs) };
-  return turn.result();
+  const context = new Turn(copyState(before), nowUs);
+  take(context, input);
+  const verdict = judge(context.state, nowUs);
+  noteRole(context, verdict);
+  planFiles(context, verdict);
+  planAddresses(context, verdict);
+  planPingTargets(context);
+  planGate(context, verdict);
+  planService(context, verdict);
+  planPower(context);
+  if (verdict.kind === "hold") wakeAt(context, verdict.leaseEndUs + 1);
+  if (verdict.kind === "pending") wakeAt(context, context.state.startedAtUs + context.state.config.tokenUs);
+  const report = reportOf(context.state, verdict, nowUs);
+  noteReported(context, report);
+  const { state, wakeAtUs } = context;
+  state.last = { report, wakeAtUs, piggybackAtUs: Math.min(context.piggybackAtUs, wakeAtUs) };
+  return context.result();
 }
 
 /**
@@ -93,19 +93,19 @@ export function isTakenDown(state: FailoverState, nowUs: number): boolean {
   return !verdict.armed || (isServiceGone(state) && files.every(({ seen }) => seen?.kind === "absent"));
 }
 
-function take(turn: Turn, input: FailoverInput): void {
-  const { state, nowUs } = turn;
+function take(context: Turn, input: FailoverInput): void {
+  const { state, nowUs } = context;
   switch (input.kind) {
     case "tick":
       return;
     case "grant":
-      return takeGrant(turn, input.grant);
+      return takeGrant(context, input.grant);
     case "done":
-      return takeOutcome(turn, input.id, input.outcome, judge(state, nowUs));
+      return takeOutcome(context, input.id, input.outcome, judge(state, nowUs));
     case "changed":
-      return takeChange(turn, input);
+      return takeChange(context, input);
     case "foreign-claim":
-      return takeForeignClaim(turn, input.address, input.mac);
+      return takeForeignClaim(context, input.address, input.mac);
     case "clock-jumped": {
       state.voidUntilUs = nowUs;
       // After the jump it is unknown when the kernel will close the gate.
@@ -113,7 +113,7 @@ function take(turn: Turn, input: FailoverInput): void {
       state.gate.readBackFor = null;
       const message =
         "This host stood still for a while (suspended or paused). Another node may be master now, so the gate is closed at once.";
-      turn.say("LEASE_VOID", message, { jumpMs: Math.round(input.jumpUs / 1000) });
+      context.recordReason("LEASE_VOID", message, { jumpMs: Math.round(input.jumpUs / 1000) });
       return;
     }
     case "stop":
@@ -127,8 +127,8 @@ function take(turn: Turn, input: FailoverInput): void {
   }
 }
 
-function takeChange(turn: Turn, input: FailoverInput & { kind: "changed" }): void {
-  const { state } = turn;
+function takeChange(context: Turn, input: FailoverInput & { kind: "changed" }): void {
+  const { state } = context;
   switch (input.what) {
     case "address": {
       const facts = state.addresses[input.address];
@@ -163,11 +163,11 @@ function takeChange(turn: Turn, input: FailoverInput & { kind: "changed" }): voi
  * nothing is announced, but the claim is remembered: if the address is then removed from the interface, it is probed
  * for before it is added again.
  */
-function takeForeignClaim(turn: Turn, address: string, mac: string): void {
-  const { state, nowUs, timing } = turn;
+function takeForeignClaim(context: Turn, address: string, mac: string): void {
+  const { state, nowUs, timing } = context;
   const facts = state.addresses[address];
   if (facts === undefined || !isConfigured(state, address)) return;
-  count(turn, "foreign_claims");
+  count(context, "foreign_claims");
   const known = facts.foreign;
   if (!isOpenFor(state, address, nowUs)) {
     if (facts.taken) facts.foreign = { mac, atUs: nowUs, onProbe: known?.onProbe ?? false };
@@ -175,7 +175,7 @@ function takeForeignClaim(turn: Turn, address: string, mac: string): void {
   }
   if (known === null || known.mac !== mac || nowUs - known.atUs > CLAIM_MEMORY_US) {
     const message = `${mac} claims ${address}, which this node holds. This node announces the address again.`;
-    tellForeignClaim(turn, address, mac, message);
+    emitForeignClaim(context, address, mac, message);
   }
   facts.foreign = { mac, atUs: nowUs, onProbe: false };
   const announcing = facts.announce !== null && nowUs - facts.announce.fromUs < timing.tokenUs / 4;
@@ -185,7 +185,7 @@ function takeForeignClaim(turn: Turn, address: string, mac: string): void {
 /**
  * Tracks `state.claim`. A candidate that wins keeps the probe results of its candidacy; a new candidacy discards them.
  */
-function noteClaim({ state, nowUs }: Turn, verdict: Verdict): void {
+function trackCandidacy({ state, nowUs }: Turn, verdict: Verdict): void {
   const term = state.grant?.term ?? 0;
   if (verdict.kind !== "hold" && !(verdict.kind === "release" && verdict.standing)) state.claim = null;
   else if (state.claim === null || (state.holding === null && state.claim.term !== term)) {
@@ -197,16 +197,16 @@ function noteClaim({ state, nowUs }: Turn, verdict: Verdict): void {
   }
 }
 
-function noteRole(turn: Turn, verdict: Verdict): void {
-  const { state } = turn;
+function noteRole(context: Turn, verdict: Verdict): void {
+  const { state } = context;
   const { holding } = state;
-  noteClaim(turn, verdict);
+  trackCandidacy(context, verdict);
   if (verdict.kind === "hold") {
     if (holding === null) {
       state.holding = { term: verdict.term, relocated: false };
       // An address that got an answer during the candidacy is probed again at once.
       for (const facts of Object.values(state.addresses)) if (!facts.taken) facts.probedAtUs = null;
-      turn.say("ROLE_TAKEN", state.grant?.reason.message ?? "", { term: verdict.term });
+      context.recordReason("ROLE_TAKEN", state.grant?.reason.message ?? "", { term: verdict.term });
     } else {
       // The master may have raised its term. It is still the same mastership, so nothing is taken over again.
       holding.term = verdict.term;
@@ -217,30 +217,30 @@ function noteRole(turn: Turn, verdict: Verdict): void {
     state.holding = null;
     for (const facts of Object.values(state.addresses)) facts.taken = false;
     const { code, message, facts } = verdict.reason;
-    turn.say(code, `This node no longer acts as master. ${message}`, facts);
+    context.recordReason(code, `This node no longer acts as master. ${message}`, facts);
   }
 }
 
 /** Emits an event for each change of eligibility or problems since the last report. */
-function noteReported(turn: Turn, report: ReportMessage): void {
-  const { reported } = turn.state;
+function noteReported(context: Turn, report: ReportMessage): void {
+  const { reported } = context.state;
   const { ok, code, message } = report.able;
   if (reported.able !== ok && code !== "STARTING") {
     const old = reported.able === null ? null : reported.able ? "able" : "unable";
     reported.able = ok;
-    tell(turn, { name: "ability_changed", old, new: ok ? "able" : "unable", reason: { code, message } });
+    tell(context, { name: "ability_changed", old, new: ok ? "able" : "unable", reason: { code, message } });
   }
   if (report.problems.length === 0 && isEmpty(reported.problems)) return;
   const found: Record<string, Reason> = {};
   for (const problem of report.problems) found[problem.code] ??= problem;
   for (const reason of sortedValues(found)) {
     if (reported.problems[reason.code] === undefined)
-      tell(turn, { name: "problem_found", old: null, new: reason.code, reason });
+      tell(context, { name: "problem_found", old: null, new: reason.code, reason });
   }
   for (const reason of sortedValues(reported.problems)) {
     if (found[reason.code] !== undefined) continue;
     const over = { ...reason, message: `No longer a problem: ${reason.message}` };
-    tell(turn, { name: "problem_gone", old: reason.code, new: null, reason: over });
+    tell(context, { name: "problem_gone", old: reason.code, new: null, reason: over });
   }
   reported.problems = found;
 }

@@ -1,5 +1,5 @@
 import { compareViews, type GrantMessage, type Reason } from "@quorate/contracts";
-import { hasten } from "./announcing.ts";
+import { announceNow } from "./announcing.ts";
 import { renewalOf, timingOf } from "./config.ts";
 import { compareGrantNames } from "./step.ts";
 import type { FailoverState, Turn } from "./state.ts";
@@ -22,7 +22,7 @@ export type Verdict =
  */
 export function isUneventful(state: FailoverState, grant: GrantMessage, nowUs: number): boolean {
   const { grant: known, last, gate, config } = state;
-  if (state.stopping || known === null || last === null || nowUs >= last.rideAtUs) return false;
+  if (state.stopping || known === null || last === null || nowUs >= last.piggybackAtUs) return false;
   for (const key in state.operations) if (state.operations[key] !== undefined) return false;
   const timing = timingOf(config.tokenUs);
   const fresh =
@@ -40,7 +40,7 @@ export function isUneventful(state: FailoverState, grant: GrantMessage, nowUs: n
     compareViews(grant.view, known.view) === 0;
   if (!fresh || !same) return false;
   if (state.holding === null) return grant.role !== "master";
-  const leaseEndUs = bounded(grant, config.tokenUs).masterLeaseEndUs;
+  const leaseEndUs = capLease(grant, config.tokenUs).masterLeaseEndUs;
   const leaseRuns = leaseEndUs > nowUs && known.masterLeaseEndUs > nowUs;
   return (
     leaseRuns &&
@@ -54,7 +54,7 @@ export function isUneventful(state: FailoverState, grant: GrantMessage, nowUs: n
  * Caps the grant's lease at one token after its timestamp, since no valid lease is longer. The cap is applied on
  * arrival, with the token of that moment, so a later, shorter token does not shorten the lease.
  */
-export function bounded(grant: GrantMessage, tokenUs: number): GrantMessage {
+export function capLease(grant: GrantMessage, tokenUs: number): GrantMessage {
   const longestUs = grant.stampUs + tokenUs;
   return grant.masterLeaseEndUs <= longestUs ? grant : { ...grant, masterLeaseEndUs: longestUs };
 }
@@ -97,13 +97,13 @@ export function judge(state: FailoverState, nowUs: number): Verdict {
 }
 
 /** Accepts a grant from the bus, or drops it if it is too old, replayed, or of an earlier (term, generation). */
-export function takeGrant(turn: Turn, grant: GrantMessage): void {
-  const { state, nowUs, timing } = turn;
+export function takeGrant(context: Turn, grant: GrantMessage): void {
+  const { state, nowUs, timing } = context;
   if (nowUs - grant.stampUs > timing.messageAgeLimitUs || grant.stampUs <= state.voidUntilUs) {
-    return count(turn, "grants_dropped_old");
+    return count(context, "grants_dropped_old");
   }
   // All services of a host share one clock, so a timestamp in the future comes from another boot or another host.
-  if (grant.stampUs > nowUs) return count(turn, "grants_dropped_future");
+  if (grant.stampUs > nowUs) return count(context, "grants_dropped_future");
   const known = state.grant;
   const name = { term: grant.term, generation: grant.generation };
   const closedAlready = compareGrantNames(name, state.closed) <= 0;
@@ -113,21 +113,21 @@ export function takeGrant(turn: Turn, grant: GrantMessage): void {
   const opens = grant.role === "master";
   const beforeClosed = known === null && opens && compareGrantNames(name, state.closed) < 0;
   if (backwards || beforeClosed) {
-    count(turn, "grants_refused_backwards");
+    count(context, "grants_refused_backwards");
     state.refusedGrant = { name, atUs: nowUs };
     return;
   }
   if (known !== null && compareGrantNames(name, known) === 0 && grant.stampUs < known.stampUs) {
-    return count(turn, "grants_dropped_reordered");
+    return count(context, "grants_dropped_reordered");
   }
   state.refusedGrant = null;
-  state.grant = bounded(grant, timing.tokenUs);
+  state.grant = capLease(grant, timing.tokenUs);
   // A returning host may have been on the other side of a partition, with a router that still caches what it learnt
   // there.
   if (known !== null && compareViews(grant.view, known.view) !== 0)
-    for (const facts of Object.values(state.addresses)) hasten(turn, facts);
+    for (const facts of Object.values(state.addresses)) announceNow(context, facts);
   if (grant.close && !closedAlready) {
     state.closed = name;
-    turn.say("CLOSE_ORDERED", grant.reason.message, name);
+    context.recordReason("CLOSE_ORDERED", grant.reason.message, name);
   }
 }

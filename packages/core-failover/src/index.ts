@@ -54,7 +54,7 @@ export {
 export { type RelocatorInput, stepRelocator } from "./vm/relocator.ts";
 export {
   createRelocatorState,
-  type Judgement,
+  type VmQuorumStatus,
   type RelocatorConfig,
   type RelocatorState,
 } from "./vm/relocator-state.ts";

@@ -28,7 +28,7 @@ const SUSPENDED_CHECK_US = 20_000;
  * inputs.
  */
 export class FailoverLoop {
-  readonly #world: FailoverWorld;
+  readonly #deps: FailoverWorld;
   #state: FailoverState;
   #report: ReportMessage | null = null;
   /** The last published report. Null forces the next one to be published. */
@@ -38,9 +38,9 @@ export class FailoverLoop {
   #isStopped = false;
   readonly #tick = () => this.input({ kind: "tick" });
 
-  constructor(state: FailoverState, world: FailoverWorld) {
+  constructor(state: FailoverState, deps: FailoverWorld) {
     this.#state = state;
-    this.#world = world;
+    this.#deps = deps;
   }
 
   get report(): ReportMessage | null {
@@ -53,13 +53,13 @@ export class FailoverLoop {
 
   input(input: FailoverInput): void {
     if (this.#isStopped) return;
-    const nowUs = this.#world.nowUs();
+    const nowUs = this.#deps.nowUs();
     if (nowUs >= this.#suspendedCheckUs) {
       this.#suspendedCheckUs = nowUs + SUSPENDED_CHECK_US;
-      const jumpUs = this.#world.suspendedUs();
-      if (jumpUs > 0) this.#turn({ kind: "clock-jumped", jumpUs });
+      const jumpUs = this.#deps.suspendedUs();
+      if (jumpUs > 0) this.#step({ kind: "clock-jumped", jumpUs });
     }
-    this.#turn(input);
+    this.#step(input);
   }
 
   /** Publishes the report again, after the bus has reconnected or when the caller has something to add to it. */
@@ -73,9 +73,9 @@ export class FailoverLoop {
     this.#isStopped = true;
   }
 
-  #turn(input: FailoverInput): void {
-    const nowUs = this.#world.nowUs();
-    const result = this.#world.recorder.run(this.#state, { input, nowUs }, () =>
+  #step(input: FailoverInput): void {
+    const nowUs = this.#deps.nowUs();
+    const result = this.#deps.recorder.run(this.#state, { input, nowUs }, () =>
       step(this.#state, input, nowUs),
     );
     const isSame = result.state.last === this.#state.last;
@@ -83,12 +83,12 @@ export class FailoverLoop {
     const events: FailoverEvent[] = [];
     for (const effect of result.effects) {
       if (effect.kind === "event") events.push(effect.event);
-      else this.#world.begin(effect.step, (outcome) => this.input({ kind: "done", id: effect.id, outcome }));
+      else this.#deps.begin(effect.step, (outcome) => this.input({ kind: "done", id: effect.id, outcome }));
     }
     this.#publish(isSame, nowUs);
-    if (result.reasons.length + events.length > 0) this.#world.tell(result.reasons, events);
-    const repeatAtUs = this.#reportedAtUs + repeatReportUs(this.#state.config.tokenUs).aloneUs;
-    this.#world.wakeAfter(Math.min(result.wakeAtUs, repeatAtUs) - nowUs, this.#tick);
+    if (result.reasons.length + events.length > 0) this.#deps.tell(result.reasons, events);
+    const repeatAtUs = this.#reportedAtUs + repeatReportUs(this.#state.config.tokenUs).timerUs;
+    this.#deps.wakeAfter(Math.min(result.wakeAtUs, repeatAtUs) - nowUs, this.#tick);
   }
 
   /** Publishes a changed report at once, and an unchanged one at the intervals of `repeatReportUs`. */
@@ -102,10 +102,10 @@ export class FailoverLoop {
     if (report.able.code === "STARTING") return;
     const { tokenUs } = this.#state.config;
     const known = this.#published;
-    const isDue = known === null || nowUs >= this.#reportedAtUs + repeatReportUs(tokenUs).ridingUs;
+    const isDue = known === null || nowUs >= this.#reportedAtUs + repeatReportUs(tokenUs).piggybackUs;
     if (!isDue && (isSame || isSameJson({ ...report, stampUs: known.stampUs }, known))) return;
     this.#published = report;
     this.#reportedAtUs = nowUs;
-    this.#world.publish(report);
+    this.#deps.publish(report);
   }
 }

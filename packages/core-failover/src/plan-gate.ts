@@ -7,14 +7,14 @@ import {
   guardedIps,
   ipsKey,
   isConfigured,
-  lookDue,
+  isPollDue,
   sortedAddresses,
   type Turn,
-  note,
+  pushReason,
   tell,
 } from "./state.ts";
 import { compareGrantNames } from "./step.ts";
-import { clearTrouble, isEmpty, orderStep, troubleOf, wakeAt } from "./turn.ts";
+import { clearFailure, isEmpty, orderStep, troubleOf, wakeAt } from "./turn.ts";
 
 /** Returns the gate's state at `nowUs`. An opening whose end has passed has been closed by the kernel. */
 export function gateNow(state: FailoverState, nowUs: number): "unknown" | "shut" | "open" {
@@ -41,7 +41,7 @@ export function isUnguarded(state: FailoverState): boolean {
 }
 
 /** Whether the address and the service may be taken down: the gate is closed, or loading or closing it has failed. */
-export function isGateOutOfTheWay(state: FailoverState, nowUs: number): boolean {
+export function mayTakeDown(state: FailoverState, nowUs: number): boolean {
   return (
     gateNow(state, nowUs) === "shut" ||
     isUnguarded(state) ||
@@ -49,92 +49,92 @@ export function isGateOutOfTheWay(state: FailoverState, nowUs: number): boolean 
   );
 }
 
-export function planGate(turn: Turn, verdict: Verdict): void {
-  const { state, timing } = turn;
+export function planGate(context: Turn, verdict: Verdict): void {
+  const { state, timing } = context;
   const { gate } = state;
-  noteLapse(turn, verdict);
-  planPersistClosed(turn);
+  noteLapse(context, verdict);
+  planPersistClosed(context);
 
   const ips = guardedIps(state);
   if (ips.length === 0) {
     // Without addresses there is no gate, so a close is confirmed as soon as it is persisted.
     gate.readBackFor = state.closed;
-    if (gate.loadedFor !== "") orderStep(turn, "gate", { kind: "load-gate", ips });
-    confirmClose(turn);
+    if (gate.loadedFor !== "") orderStep(context, "gate", { kind: "load-gate", ips });
+    confirmClose(context);
     return;
   }
   if (gate.suspect) {
-    orderStep(turn, "gate", { kind: "inspect-gate" });
-    if (verdict.kind === "release") planClose(turn);
+    orderStep(context, "gate", { kind: "inspect-gate" });
+    if (verdict.kind === "release") planClose(context);
     return;
   }
   if (gate.tables !== "intact" || gate.loadedFor !== ipsKey(ips)) {
-    orderStep(turn, "gate", { kind: "load-gate", ips });
+    orderStep(context, "gate", { kind: "load-gate", ips });
     if (gate.tables !== "intact") return;
   }
   switch (verdict.kind) {
     case "release":
-      planClose(turn);
+      planClose(context);
       // A failed renewal no longer matters once the role is released.
-      clearTrouble(state, "gate", "renew-gate");
-      if (verdict.standing) planPrepared(turn);
-      else clearTrouble(state, "gate", "prepare-gate");
+      clearFailure(state, "gate", "renew-gate");
+      if (verdict.standing) planPrepared(context);
+      else clearFailure(state, "gate", "prepare-gate");
       break;
     case "hold":
       // An earlier failure to close must not let the next release skip its wait for the gate.
-      clearTrouble(state, "gate-shut", "shut-gate");
+      clearFailure(state, "gate-shut", "shut-gate");
       // If no permit could be prepared, the renewal creates one itself and reports its own failure.
-      clearTrouble(state, "gate", "prepare-gate");
-      planRenew(turn, verdict.leaseEndUs);
+      clearFailure(state, "gate", "prepare-gate");
+      planRenew(context, verdict.leaseEndUs);
       break;
     case "pending":
       break;
   }
-  confirmClose(turn);
-  if (lookDue(turn, gate.inspectedAtUs, timing.inspectGateUs))
-    orderStep(turn, "gate", { kind: "inspect-gate" });
-  if (gate.open === "open") wakeAt(turn, gate.openUntilUs + 1);
+  confirmClose(context);
+  if (isPollDue(context, gate.inspectedAtUs, timing.inspectGateUs))
+    orderStep(context, "gate", { kind: "inspect-gate" });
+  if (gate.open === "open") wakeAt(context, gate.openUntilUs + 1);
 }
 
-function noteLapse(turn: Turn, verdict: Verdict): void {
-  const { gate } = turn.state;
-  if (gate.open !== "open" || turn.nowUs <= gate.openUntilUs || gate.tables !== "intact") return;
+function noteLapse(context: Turn, verdict: Verdict): void {
+  const { gate } = context.state;
+  if (gate.open !== "open" || context.nowUs <= gate.openUntilUs || gate.tables !== "intact") return;
   gate.open = "shut";
   gate.openAddresses = [];
   const message =
     verdict.kind === "release"
       ? "The lease expired, and the kernel closed the gate automatically."
       : "The gate was not renewed in time, and the kernel closed it automatically.";
-  tell(turn, { name: "gate_shut", old: "open", new: "shut", reason: { code: "LEASE_LAPSED", message } });
+  tell(context, { name: "gate_shut", old: "open", new: "shut", reason: { code: "LEASE_LAPSED", message } });
 }
 
-function planPersistClosed(turn: Turn): void {
-  const { closed, closedPersisted } = turn.state;
+function planPersistClosed(context: Turn): void {
+  const { closed, closedPersisted } = context.state;
   if (closed !== null && compareGrantNames(closedPersisted, closed) < 0) {
-    orderStep(turn, "closed", { kind: "persist-closed", closed });
+    orderStep(context, "closed", { kind: "persist-closed", closed });
   }
 }
 
 /** A close is confirmed once it is persisted and the gate has since been read back from the kernel as closed. */
-function confirmClose(turn: Turn): void {
-  const { state } = turn;
+function confirmClose(context: Turn): void {
+  const { state } = context;
   const { closed, closedPersisted, gate, shutConfirmed: closeConfirmed } = state;
   if (closed === null || compareGrantNames(closeConfirmed, closed) >= 0) return;
   if (compareGrantNames(closedPersisted, closed) < 0 || compareGrantNames(gate.readBackFor, closed) < 0)
     return;
   state.shutConfirmed = closed;
-  note(turn, {
+  pushReason(context, {
     code: "SHUT_CONFIRMED",
     message: "The kernel confirmed that the gate is closed. It stays closed even after a restart.",
     facts: { ...closed },
   });
 }
 
-function planClose(turn: Turn): void {
-  const { state, nowUs } = turn;
+function planClose(context: Turn): void {
+  const { state, nowUs } = context;
   const confirmWanted = state.closed !== null && compareGrantNames(state.gate.readBackFor, state.closed) < 0;
   if (gateNow(state, nowUs) === "shut" && !confirmWanted) return;
-  if (!orderStep(turn, "gate-shut", { kind: "shut-gate" })) return;
+  if (!orderStep(context, "gate-shut", { kind: "shut-gate" })) return;
   const operation = state.operations["gate"];
   if (operation !== undefined) operation.overtaken = true;
 }
@@ -143,16 +143,16 @@ function planClose(turn: Turn): void {
  * Creates a permit during the election, which takes about as long as a permit lives. If it expires, the renewal creates
  * another.
  */
-function planPrepared(turn: Turn): void {
-  const { state, nowUs, timing } = turn;
+function planPrepared(context: Turn): void {
+  const { state, nowUs, timing } = context;
   const { claim, operations } = state;
   if (claim === null || claim.prepared || operations["gate-shut"] !== undefined) return;
   if (gateNow(state, nowUs) !== "shut") return;
-  claim.prepared = orderStep(turn, "gate", { kind: "prepare-gate", permitUs: timing.permitUs });
+  claim.prepared = orderStep(context, "gate", { kind: "prepare-gate", permitUs: timing.permitUs });
 }
 
-function planRenew(turn: Turn, leaseEndUs: number): void {
-  const { state, nowUs, timing } = turn;
+function planRenew(context: Turn, leaseEndUs: number): void {
+  const { state, nowUs, timing } = context;
   const { gate } = state;
   // A close in flight must finish first, or it could close what this renewal opens.
   if (state.operations["gate-shut"] !== undefined) return;
@@ -169,7 +169,7 @@ function planRenew(turn: Turn, leaseEndUs: number): void {
   const known = gateNow(state, nowUs);
   if (addresses.length === 0) {
     const leftOpen = known === "open" && foreignOpen.some((address) => !canAdopt(state, address));
-    if (leftOpen) planClose(turn);
+    if (leftOpen) planClose(context);
     return;
   }
   const renewal = renewalOf(timing, leaseEndUs - nowUs, troubleOf(state, "gate", "renew-gate")?.failures);
@@ -183,10 +183,10 @@ function planRenew(turn: Turn, leaseEndUs: number): void {
     gainUs >= renewal.gainUs ||
     (gate.openUntilUs - nowUs < timing.renewUrgentBelowUs && gainUs >= renewal.gainUs / 8);
   if (!wanted) {
-    if (gainUs >= renewal.gainUs / 8) wakeAt(turn, gate.openUntilUs - timing.renewUrgentBelowUs + 1);
+    if (gainUs >= renewal.gainUs / 8) wakeAt(context, gate.openUntilUs - timing.renewUrgentBelowUs + 1);
     return;
   }
-  orderStep(turn, "gate", { kind: "renew-gate", addresses, leaseEndUs, permitUs: renewal.permitUs });
+  orderStep(context, "gate", { kind: "renew-gate", addresses, leaseEndUs, permitUs: renewal.permitUs });
 }
 
 /**

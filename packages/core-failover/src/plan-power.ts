@@ -8,32 +8,33 @@ const ASK_AGAIN_US = SECOND_US;
 /** A power cut that has had no visible effect after this long is ordered again. */
 const CUT_AGAIN_US = 15 * SECOND_US;
 /** The polling interval while no proof is wanted, so that a dead device is noticed before it is needed. */
-const LOOK_EVERY_US = 300 * SECOND_US;
-const LOOK_AGAIN_US = 30 * SECOND_US;
+const POLL_EVERY_US = 300 * SECOND_US;
+const POLL_RETRY_US = 30 * SECOND_US;
 
 /** Polls or cuts the other host's power for as long as the quorum-evaluator asks for proof that it is off. */
-export function planPower(turn: Turn): void {
-  const { state, nowUs } = turn;
+export function planPower(context: Turn): void {
+  const { state, nowUs } = context;
   const wanted = wantedProof(state, nowUs);
   const { power } = state;
   if (wanted === null) {
     power.offAskedAtUs = null;
     power.cutAtUs = null;
     if (state.config.otherHost !== null && !state.stopping)
-      ask(turn, state.config.otherHost, power.answered ? LOOK_EVERY_US : LOOK_AGAIN_US);
+      ask(context, state.config.otherHost, power.answered ? POLL_EVERY_US : POLL_RETRY_US);
     return;
   }
   const { node, cut } = wanted;
   const isCutDue = power.cutAtUs === null || nowUs >= power.cutAtUs + CUT_AGAIN_US;
   if (cut && power.offAskedAtUs === null && isCutDue)
-    orderStep(turn, `power:${node}`, { kind: "cut-power", node });
-  else ask(turn, node, ASK_AGAIN_US);
+    orderStep(context, `power:${node}`, { kind: "cut-power", node });
+  else ask(context, node, ASK_AGAIN_US);
 }
 
-function ask(turn: Turn, node: NodeId, periodUs: number): void {
-  const { askedAtUs } = turn.state.power;
-  if (askedAtUs !== null && turn.nowUs < askedAtUs + periodUs) return wakeAt(turn, askedAtUs + periodUs);
-  orderStep(turn, `power:${node}`, { kind: "ask-power", node });
+function ask(context: Turn, node: NodeId, periodUs: number): void {
+  const { askedAtUs } = context.state.power;
+  if (askedAtUs !== null && context.nowUs < askedAtUs + periodUs)
+    return wakeAt(context, askedAtUs + periodUs);
+  orderStep(context, `power:${node}`, { kind: "ask-power", node });
 }
 
 /** A request for proof expires after a token, so that no power is cut for a quorum-evaluator that has gone silent. */

@@ -12,35 +12,35 @@ function stepKey(key: string): string {
   return `witness:${key}`;
 }
 
-export function planWitnesses(turn: Turn): void {
-  const { state, nowUs, timing } = turn;
+export function planPingTargets(context: Turn): void {
+  const { state, nowUs, timing } = context;
   // A router may be slow to answer. The long timeout delays nothing else.
   const answerUs = Math.round(timing.tokenUs / 10);
-  for (const key of sortedKeys(state.witnesses)) {
-    const facts = state.witnesses[key];
+  for (const key of sortedKeys(state.pingTargets)) {
+    const facts = state.pingTargets[key];
     if (facts === undefined || state.carriers[facts.ip.device]?.seen !== "up") continue;
     for (const tokens of [SILENT_TOKENS, SILENT_HELD_TOKENS])
-      wakeAt(turn, facts.heardAtUs + tokens * timing.tokenUs + 1);
+      wakeAt(context, facts.heardAtUs + tokens * timing.tokenUs + 1);
     const dueAtUs = (facts.askedAtUs ?? 0) + ASK_TOKENS * timing.tokenUs;
-    if (dueAtUs > nowUs) wakeAt(turn, dueAtUs);
-    else if (orderStep(turn, stepKey(key), { kind: "ask-witness", ip: facts.ip, waitUs: answerUs }))
+    if (dueAtUs > nowUs) wakeAt(context, dueAtUs);
+    else if (orderStep(context, stepKey(key), { kind: "ask-witness", ip: facts.ip, waitUs: answerUs }))
       facts.askedAtUs = nowUs;
   }
 }
 
-export function applyAnswer(turn: Turn, ip: ClusterIp, isThere: boolean): void {
-  const facts = turn.state.witnesses[`${ip.address}@${ip.device}`];
-  if (facts !== undefined && isThere) facts.heardAtUs = turn.nowUs;
+export function applyPingAnswer(context: Turn, ip: ClusterIp, isThere: boolean): void {
+  const facts = context.state.pingTargets[`${ip.address}@${ip.device}`];
+  if (facts !== undefined && isThere) facts.heardAtUs = context.nowUs;
 }
 
 /**
  * Returns a ping target that no longer answers this host, or null. A target is skipped if the request could not be
  * sent.
  */
-export function silentWitness(state: FailoverState, nowUs: number): ClusterIp | null {
+export function silentPingTarget(state: FailoverState, nowUs: number): ClusterIp | null {
   const tokens = state.holding === null ? SILENT_TOKENS : SILENT_HELD_TOKENS;
-  for (const key of sortedKeys(state.witnesses)) {
-    const facts = state.witnesses[key];
+  for (const key of sortedKeys(state.pingTargets)) {
+    const facts = state.pingTargets[key];
     if (facts === undefined || hasFailed(state, stepKey(key), "ask-witness")) continue;
     if (nowUs - facts.heardAtUs > tokens * state.config.tokenUs) return facts.ip;
   }

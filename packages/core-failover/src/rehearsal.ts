@@ -6,14 +6,14 @@ import type { FileName, FileState, Step, StepOutcome } from "./step.ts";
 import type { OrderedStep } from "./turn.ts";
 
 type Host = { isPresent: boolean; isServing: boolean; files: Map<FileName, FileState> };
-type Tell = (event: FailoverEvent) => void;
+type EventListener = (event: FailoverEvent) => void;
 
 const ROLES = ["slave", "standing", "master", "closed"] as const;
 const TOKEN_US = 1_000_000;
-const TURN_US = 10_000;
-const TURNS_PER_SLICE = 2;
-const TURNS_PER_ROLE = 40;
-const GRANT_EVERY_TURNS = 10;
+const TICK_US = 10_000;
+const TICKS_PER_SLICE = 2;
+const TICKS_PER_ROLE = 40;
+const GRANT_EVERY_TICKS = 10;
 const MASTERSHIPS = 3;
 
 /**
@@ -24,32 +24,32 @@ const MASTERSHIPS = 3;
  * V8 compiles a function on its first call, and a node may wait months for its first takeover. The first takeover here
  * costs 14 to 22 ms of CPU time, the third 5 to 10 ms. The quorum-evaluator warms up for the same reason.
  */
-export function* warmUpTakeOvers(tell: Tell = () => {}): Generator<void, ReadonlySet<string>> {
+export function* warmUpTakeOvers(onEvent: EventListener = () => {}): Generator<void, ReadonlySet<string>> {
   const events = new Set<string>();
   const host: Host = { isPresent: false, isServing: false, files: new Map() };
   const issued: OrderedStep<Step>[] = [];
   let nowUs = 10_000_000;
   let state = createFailoverState(CONFIG, nowUs, null);
-  const give = (input: FailoverInput) => {
+  const feed = (input: FailoverInput) => {
     const result = step(state, input, nowUs);
     state = result.state;
     for (const effect of result.effects) {
       if (effect.kind === "step") issued.push(effect);
       else {
         events.add(effect.event.name);
-        tell(effect.event);
+        onEvent(effect.event);
       }
     }
   };
   for (let term = 1; term <= MASTERSHIPS; term += 1) {
     for (const role of ROLES) {
-      for (let turn = 0; turn < TURNS_PER_ROLE; turn += 1) {
-        nowUs += TURN_US;
+      for (let tick = 0; tick < TICKS_PER_ROLE; tick += 1) {
+        nowUs += TICK_US;
         for (const { id, step } of issued.splice(0))
-          give({ kind: "done", id, outcome: carryOut(host, step) });
-        if (turn % GRANT_EVERY_TURNS === 0) give({ kind: "grant", grant: grantOf(role, term, nowUs) });
-        else give({ kind: "tick" });
-        if (turn % TURNS_PER_SLICE === 0) yield;
+          feed({ kind: "done", id, outcome: carryOut(host, step) });
+        if (tick % GRANT_EVERY_TICKS === 0) feed({ kind: "grant", grant: grantOf(role, term, nowUs) });
+        else feed({ kind: "tick" });
+        if (tick % TICKS_PER_SLICE === 0) yield;
       }
     }
   }

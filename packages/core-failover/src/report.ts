@@ -3,12 +3,12 @@ import { CLAIM_MEMORY_US } from "./config.ts";
 import type { Verdict } from "./grant.ts";
 import { gateNow } from "./plan-gate.ts";
 import { SLOW_START_REMEDY } from "./plan-service.ts";
-import { silentWitness } from "./plan-witness.ts";
+import { silentPingTarget } from "./plan-witness.ts";
 import { compareGrantNames } from "./step.ts";
 import { areAddressesGone, type FailoverState, guardedIps, sortedAddresses } from "./state.ts";
 import { hasFailed, sortedValues, troubleOf } from "./turn.ts";
 
-type Able = ReportMessage["able"];
+type Eligibility = ReportMessage["able"];
 type Guarantees = ReportMessage["guarantees"];
 
 /**
@@ -17,13 +17,13 @@ type Guarantees = ReportMessage["guarantees"];
  * actuator dead. A quorum-evaluator that was frozen drops messages older than T/5, so its first grant must cause a new
  * report.
  */
-export function repeatReportUs(tokenUs: number): { ridingUs: number; aloneUs: number } {
-  return { ridingUs: Math.round(tokenUs / 5), aloneUs: Math.round(tokenUs * 0.6) };
+export function repeatReportUs(tokenUs: number): { piggybackUs: number; timerUs: number } {
+  return { piggybackUs: Math.round(tokenUs / 5), timerUs: Math.round(tokenUs * 0.6) };
 }
 
 /** Builds the report of the current state that other services and operators read. */
 export function reportOf(state: FailoverState, verdict: Verdict, nowUs: number): ReportMessage {
-  const able = ableOf(state, verdict, nowUs);
+  const eligibility = eligibilityOf(state, verdict, nowUs);
   // A close that an earlier incarnation accepted counts too, because the quorum-evaluator must not fall behind it.
   const isNewest = compareGrantNames(state.grant, state.closed) >= 0;
   const newest = isNewest ? state.grant : state.closed;
@@ -34,12 +34,12 @@ export function reportOf(state: FailoverState, verdict: Verdict, nowUs: number):
     generation: newest?.generation ?? 0,
     gate: gateNow(state, nowUs),
     shutConfirmed: state.shutConfirmed,
-    able,
+    able: eligibility,
     cleanUnderTerm: cleanUnderTerm(state, verdict, nowUs),
     address: addressOf(state),
     service: serviceOf(state, verdict),
-    problems: problemsOf(state, verdict, able, nowUs),
-    guarantees: orKnown(guaranteesOf(state), state.last?.report.guarantees),
+    problems: problemsOf(state, verdict, eligibility, nowUs),
+    guarantees: reuseIfEqual(guaranteesOf(state), state.last?.report.guarantees),
   };
   if (heard !== null) report.heard = { term: heard.term, generation: heard.generation };
   const { grant, power } = state;
@@ -48,10 +48,10 @@ export function reportOf(state: FailoverState, verdict: Verdict, nowUs: number):
   return report;
 }
 
-const ABLE: Able = { ok: true, code: "OK", message: "This node could serve as master." };
+const ELIGIBLE: Eligibility = { ok: true, code: "OK", message: "This node could serve as master." };
 
-function ableOf(state: FailoverState, verdict: Verdict, nowUs: number): Able {
-  const no = (code: string, message: string): Able => ({ ok: false, code, message });
+function eligibilityOf(state: FailoverState, verdict: Verdict, nowUs: number): Eligibility {
+  const no = (code: string, message: string): Eligibility => ({ ok: false, code, message });
   const load = troubleOf(state, "gate", "load-gate");
   if (load !== undefined && state.gate.tables !== "intact") return no(load.error.code, load.error.message);
   if (state.gate.loadedFor === "" && guardedIps(state).length > 0) {
@@ -75,7 +75,7 @@ function ableOf(state: FailoverState, verdict: Verdict, nowUs: number): Able {
     const add = troubleOf(state, `address:${address}`, "add-address");
     if (add !== undefined && add.failures >= 3) return no(add.error.code, add.error.message);
   }
-  const silent = silentWitness(state, nowUs);
+  const silent = silentPingTarget(state, nowUs);
   if (silent !== null) {
     return no(
       "WITNESS_SILENT",
@@ -95,7 +95,7 @@ function ableOf(state: FailoverState, verdict: Verdict, nowUs: number): Able {
     const message = `The managed service is still being stopped on this node. After ${limit} it is killed (stop_timeout).`;
     return no("SERVICE_STOPPING", message);
   }
-  return ABLE;
+  return ELIGIBLE;
 }
 
 /** Names the timeout that was exceeded, because the readiness check's last message is not the cause. */
@@ -144,15 +144,20 @@ const NETWORK_REMEDIES = new Map([
   ],
 ]);
 
-function problemsOf(state: FailoverState, verdict: Verdict, able: Able, nowUs: number): Reason[] {
+function problemsOf(
+  state: FailoverState,
+  verdict: Verdict,
+  eligibility: Eligibility,
+  nowUs: number,
+): Reason[] {
   const problems: Reason[] = [];
   const add = (code: string, message: string, remedy: string) =>
     problems.push({ code, message, facts: { remedy } });
   if (state.config.clusterIps.length === 0) {
     add("NO_CLUSTER_IP", "The configuration names no cluster address.", "Add a cluster_ip section.");
   }
-  const networkRemedy = NETWORK_REMEDIES.get(able.code);
-  if (networkRemedy !== undefined) add(able.code, able.message, networkRemedy);
+  const networkRemedy = NETWORK_REMEDIES.get(eligibility.code);
+  if (networkRemedy !== undefined) add(eligibility.code, eligibility.message, networkRemedy);
   if (state.gate.tables === "missing") {
     add(
       "TABLES_LOST",
@@ -205,7 +210,7 @@ function problemsOf(state: FailoverState, verdict: Verdict, able: Able, nowUs: n
 /**
  * Reuses the last report's list if it is equal, as it nearly always is, because reports are compared after every step.
  */
-function orKnown(fresh: Guarantees, known: Guarantees | undefined): Guarantees {
+function reuseIfEqual(fresh: Guarantees, known: Guarantees | undefined): Guarantees {
   const isSame = known?.every(
     ({ inForce, detail }, index) => inForce === fresh[index]?.inForce && detail === fresh[index].detail,
   );

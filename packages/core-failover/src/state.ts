@@ -8,15 +8,15 @@ import {
   type ReportMessage,
 } from "@quorate/contracts";
 import type { FailoverConfig } from "./config.ts";
-import { type WitnessFacts, witnessesOf } from "./witness.ts";
+import { type PingTargetFacts, pingTargetsOf } from "./witness.ts";
 import type { Carrier, FileState, GrantName, Step } from "./step.ts";
 import {
-  clearTrouble,
+  clearFailure,
   copyEach,
-  CoreTurn,
-  emptyOrderBook,
-  type Flight,
-  type OrderBook,
+  StepContext,
+  emptyStepLedger,
+  type Operation,
+  type StepLedger,
   type OrderedStep,
   wakeAt,
 } from "./turn.ts";
@@ -90,7 +90,7 @@ export interface ServiceFacts {
   slow: boolean;
   restartAtUs: number;
   /** The service was stopped and not started since, so none of its processes can be left. */
-  sweptUp: boolean;
+  cleanedUp: boolean;
   message: string;
 }
 
@@ -104,7 +104,7 @@ export interface PowerFacts {
 }
 
 /** The core's whole state between two calls. It is plain data, safe to clone, and opaque outside this package. */
-export interface FailoverState extends OrderBook<Step> {
+export interface FailoverState extends StepLedger<Step> {
   config: FailoverConfig;
   startedAtUs: number;
   /** An orderly shutdown was requested, so everything that this node holds is taken down. */
@@ -131,7 +131,7 @@ export interface FailoverState extends OrderBook<Step> {
   /** Keyed by device. */
   carriers: Record<string, CarrierFacts>;
   /** Keyed by address and device. */
-  witnesses: Record<string, WitnessFacts>;
+  pingTargets: Record<string, PingTargetFacts>;
   files: { lock: FileFacts; marker: FileFacts };
   service: ServiceFacts;
   power: PowerFacts;
@@ -140,7 +140,7 @@ export interface FailoverState extends OrderBook<Step> {
   /** The last grant that was refused as outdated. It reveals a quorum-evaluator that is stuck. */
   refusedGrant: { name: GrantName; atUs: number } | null;
   /** The result of the last full step. Until `piggybackAtUs`, a grant that changes nothing needs no full step. */
-  last: { report: ReportMessage; wakeAtUs: number; rideAtUs: number } | null;
+  last: { report: ReportMessage; wakeAtUs: number; piggybackAtUs: number } | null;
   /** What the last report contained, so that changes can be emitted as events. */
   reported: { able: boolean | null; problems: Record<string, Reason> };
 }
@@ -172,7 +172,7 @@ function unknownService(): ServiceFacts {
     unable: false,
     slow: false,
     restartAtUs: 0,
-    sweptUp: false,
+    cleanedUp: false,
     message: "",
   };
 }
@@ -186,7 +186,7 @@ export function createFailoverState(
     config,
     startedAtUs: nowUs,
     stopping: false,
-    ...emptyOrderBook(),
+    ...emptyStepLedger(),
     grant: null,
     closed,
     closedPersisted: closed,
@@ -207,7 +207,7 @@ export function createFailoverState(
     },
     addresses: {},
     carriers: {},
-    witnesses: {},
+    pingTargets: {},
     files: {
       lock: { seen: null, inspectedAtUs: null, lost: false },
       marker: { seen: null, inspectedAtUs: null, lost: false },
@@ -231,12 +231,12 @@ export function adoptConfig(state: FailoverState, config: FailoverConfig, nowUs:
   if (state.config.service?.identity !== config.service?.identity) {
     // An inspection in flight may still describe the previous service, so another one is requested.
     state.service = { ...unknownService(), stale: true };
-    clearTrouble(state, "service", "start-service");
-    clearTrouble(state, "service", "stop-service");
-    clearTrouble(state, "service", "inspect-service");
+    clearFailure(state, "service", "start-service");
+    clearFailure(state, "service", "stop-service");
+    clearFailure(state, "service", "inspect-service");
   }
   state.config = config;
-  state.witnesses = witnessesOf(state.witnesses, config, nowUs);
+  state.pingTargets = pingTargetsOf(state.pingTargets, config, nowUs);
   for (const ip of config.clusterIps) {
     const known = state.addresses[ip.address];
     if (known === undefined) {
@@ -292,13 +292,13 @@ export function ipsKey(ips: readonly ClusterIp[]): string {
 
 const ipKey = memoized((ip: ClusterIp) => `${ip.address}/${ip.prefixLength}@${ip.device}`);
 
-export type FailoverOperation = Flight<Step>;
+export type FailoverOperation = Operation<Step>;
 
 export type FailoverEffect = OrderedStep<Step> | { kind: "event"; event: FailoverEvent };
 
-export class Turn extends CoreTurn<FailoverState, FailoverEffect> {
+export class Turn extends StepContext<FailoverState, FailoverEffect> {
   /** The earliest time at which periodic work may piggyback on a call that happens anyway. */
-  rideAtUs = Number.MAX_SAFE_INTEGER;
+  piggybackAtUs = Number.MAX_SAFE_INTEGER;
 }
 
 /**
@@ -316,7 +316,7 @@ export function copyState(state: FailoverState): FailoverState {
     gate: { ...state.gate },
     addresses,
     carriers: copyEach(state.carriers),
-    witnesses: copyEach(state.witnesses),
+    pingTargets: copyEach(state.pingTargets),
     files: { lock: { ...state.files.lock }, marker: { ...state.files.marker } },
     service: { ...state.service },
     power: { ...state.power },
@@ -326,23 +326,23 @@ export function copyState(state: FailoverState): FailoverState {
   };
 }
 
-export function tell(turn: Turn, event: FailoverEvent): void {
-  turn.effects.push({ kind: "event", event });
+export function tell(context: Turn, event: FailoverEvent): void {
+  context.effects.push({ kind: "event", event });
 }
 
 /** Like `recordReason`, for a reason that is already built. */
-export function note(turn: Turn, reason: Reason): void {
-  turn.reasons.push(reason);
+export function pushReason(context: Turn, reason: Reason): void {
+  context.reasons.push(reason);
 }
 
 /**
  * Whether a poll that was last made at `atUs` is due again; if not, schedules a wake-up for it. A poll may run up to
  * T/2 early, so that it coincides with a grant: wake-ups are most of the cost of an idle process.
  */
-export function lookDue(turn: Turn, atUs: number | null, periodUs: number): boolean {
-  const earlyUs = Math.min(turn.timing.tokenUs / 2, periodUs / 4);
-  if (atUs === null || atUs + periodUs - earlyUs <= turn.nowUs) return true;
-  wakeAt(turn, atUs + periodUs);
-  turn.rideAtUs = Math.min(turn.rideAtUs, atUs + periodUs - earlyUs);
+export function isPollDue(context: Turn, atUs: number | null, periodUs: number): boolean {
+  const earlyUs = Math.min(context.timing.tokenUs / 2, periodUs / 4);
+  if (atUs === null || atUs + periodUs - earlyUs <= context.nowUs) return true;
+  wakeAt(context, atUs + periodUs);
+  context.piggybackAtUs = Math.min(context.piggybackAtUs, atUs + periodUs - earlyUs);
   return false;
 }

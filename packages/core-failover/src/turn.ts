@@ -6,7 +6,7 @@ import type { StepError } from "./step.ts";
  * The context of one call of a core: a private copy of its state, the clock, and the effects and reasons collected so
  * far.
  */
-export class CoreTurn<State extends { config: { tokenUs: number } }, Effect> {
+export class StepContext<State extends { config: { tokenUs: number } }, Effect> {
   readonly state: State;
   readonly nowUs: number;
   readonly timing: Timing;
@@ -21,7 +21,7 @@ export class CoreTurn<State extends { config: { tokenUs: number } }, Effect> {
   }
 
   /** Records a decision that has no event of its own. `by` is the operator who caused it. */
-  say(code: string, message: string, facts?: Reason["facts"], by?: Issuer | null): void {
+  recordReason(code: string, message: string, facts?: Reason["facts"], by?: Issuer | null): void {
     this.reasons.push(issuedBy(facts === undefined ? { code, message } : { code, message, facts }, by));
   }
 
@@ -39,7 +39,8 @@ export interface OrderedStep<Step> {
   step: Step;
 }
 
-export interface Flight<Step> {
+/** A step that is in flight. */
+export interface Operation<Step> {
   id: number;
   step: Step;
   startedAtUs: number;
@@ -47,54 +48,56 @@ export interface Flight<Step> {
   overtaken: boolean;
 }
 
-export interface Trouble {
+/** A step whose last attempt failed. It is not ordered again before `retryAtUs`. */
+export interface StepFailure {
   failures: number;
   retryAtUs: number;
   error: StepError;
 }
 
 /** A core's bookkeeping of the steps that it has ordered. */
-export interface OrderBook<Step> {
+export interface StepLedger<Step> {
   nextStepId: number;
   /** The operations in flight, by key. */
-  operations: Record<string, Flight<Step>>;
+  operations: Record<string, Operation<Step>>;
   /** The steps whose last attempt failed, by `key/kind`. */
-  troubles: Record<string, Trouble>;
+  troubles: Record<string, StepFailure>;
   /** This object is replaced and never modified, so copies of the state can share it. */
   counters: Record<string, number>;
 }
 
-interface OrderingTurn<Step> extends Pick<CoreTurn<never, never>, "nowUs" | "timing" | "wakeAtUs" | "say"> {
-  state: OrderBook<Step>;
+interface OrderingContext<Step>
+  extends Pick<StepContext<never, never>, "nowUs" | "timing" | "wakeAtUs" | "recordReason"> {
+  state: StepLedger<Step>;
   effects: { push(effect: OrderedStep<Step>): unknown };
 }
 
 type Named = { kind: string };
 
-export function emptyOrderBook<Step>(): OrderBook<Step> {
+export function emptyStepLedger<Step>(): StepLedger<Step> {
   return { nextStepId: 1, operations: {}, troubles: {}, counters: {} };
 }
 
 export function copyEach<Value extends object>(record: Record<string, Value>): Record<string, Value> {
-  const copy: Record<string, Value> = {};
+  const clone: Record<string, Value> = {};
   for (const key in record) {
     const value = record[key];
-    if (value !== undefined) copy[key] = { ...value };
+    if (value !== undefined) clone[key] = { ...value };
   }
-  return copy;
+  return clone;
 }
 
 /**
  * Requests another call at `atUs` at the latest. A time that has passed is ignored, because this call has handled it.
  */
-export function wakeAt(turn: { nowUs: number; wakeAtUs: number }, atUs: number): void {
-  if (atUs > turn.nowUs) turn.wakeAtUs = Math.min(turn.wakeAtUs, atUs);
+export function wakeAt(context: { nowUs: number; wakeAtUs: number }, atUs: number): void {
+  if (atUs > context.nowUs) context.wakeAtUs = Math.min(context.wakeAtUs, atUs);
 }
 
 /** Whether `atUs` is in the future. If so, it also requests a call for that time. */
-export function waitsUntil(turn: { nowUs: number; wakeAtUs: number }, atUs: number): boolean {
-  wakeAt(turn, atUs);
-  return turn.nowUs < atUs;
+export function waitsUntil(context: { nowUs: number; wakeAtUs: number }, atUs: number): boolean {
+  wakeAt(context, atUs);
+  return context.nowUs < atUs;
 }
 
 /**
@@ -102,69 +105,70 @@ export function waitsUntil(turn: { nowUs: number; wakeAtUs: number }, atUs: numb
  * ordered.
  */
 export function orderStep<Step extends Named>(
-  turn: OrderingTurn<Step>,
+  context: OrderingContext<Step>,
   key: string,
   step: NoInfer<Step>,
 ): boolean {
-  const { state, nowUs } = turn;
+  const { state, nowUs } = context;
   if (state.operations[key] !== undefined) return false;
-  const trouble = troubleOf(state, key, step.kind);
-  if (trouble !== undefined && waitsUntil(turn, trouble.retryAtUs)) return false;
+  const failure = troubleOf(state, key, step.kind);
+  if (failure !== undefined && waitsUntil(context, failure.retryAtUs)) return false;
   const id = state.nextStepId;
   state.nextStepId += 1;
   state.operations[key] = { id, step, startedAtUs: nowUs, overtaken: false };
-  turn.effects.push({ kind: "step", id, key, step });
+  context.effects.push({ kind: "step", id, key, step });
   return true;
 }
 
 /** Removes the operation with this id from those in flight and returns it. Returns null if there is none. */
-export function land<Step extends Named>(
-  book: OrderBook<Step>,
+export function completeOperation<Step extends Named>(
+  ledger: StepLedger<Step>,
   id: number,
-): { key: string; operation: Flight<Step> } | null {
+): { key: string; operation: Operation<Step> } | null {
   // The object is rebuilt, because V8 is slow to read and copy an object from which a key was deleted.
-  const others: OrderBook<Step>["operations"] = {};
-  let landed = null;
-  for (const key in book.operations) {
-    const operation = book.operations[key];
-    if (operation?.id === id) landed = { key, operation };
+  const others: StepLedger<Step>["operations"] = {};
+  let completed = null;
+  for (const key in ledger.operations) {
+    const operation = ledger.operations[key];
+    if (operation?.id === id) completed = { key, operation };
     else if (operation !== undefined) others[key] = operation;
   }
-  book.operations = others;
-  return landed;
+  ledger.operations = others;
+  return completed;
 }
 
 /**
  * Notes a failed step. Each consecutive failure doubles the back-off, and only the first one is recorded as a reason.
  */
-export function noteTrouble<Step extends Named>(
-  turn: OrderingTurn<Step>,
+export function noteFailure<Step extends Named>(
+  context: OrderingContext<Step>,
   key: string,
   kind: Step["kind"],
   error: StepError,
 ): void {
-  const { state, timing, nowUs } = turn;
+  const { state, timing, nowUs } = context;
   const failures = (troubleOf(state, key, kind)?.failures ?? 0) + 1;
   const waitUs = backOffUs(timing.retryFirstUs, timing.retryMostUs, failures - 1);
   state.troubles[`${key}/${kind}`] = { failures, retryAtUs: nowUs + waitUs, error };
-  if (failures === 1) turn.say(error.code, error.message, { step: kind, subject: key, remedy: error.hint });
+  if (failures === 1)
+    context.recordReason(error.code, error.message, { step: kind, subject: key, remedy: error.hint });
 }
 
 export function troubleOf<Step extends Named>(
-  { troubles }: OrderBook<Step>,
+  { troubles }: StepLedger<Step>,
   key: string,
   kind: Step["kind"],
-): Trouble | undefined {
+): StepFailure | undefined {
   return isEmpty(troubles) ? undefined : troubles[`${key}/${kind}`];
 }
 
 /** Whether the last attempt at this step failed. */
-export function hasFailed<Step extends Named>(book: OrderBook<Step>, key: string, kind: Step["kind"]) {
-  return troubleOf(book, key, kind) !== undefined;
+export function hasFailed<Step extends Named>(ledger: StepLedger<Step>, key: string, kind: Step["kind"]) {
+  return troubleOf(ledger, key, kind) !== undefined;
 }
 
-export function clearTrouble<Step extends Named>(
-  { troubles }: OrderBook<Step>,
+export function clearFailure<Step extends Named>(
+  { troubles }: StepLedger<Step>,
   key: string,
   kind: Step["kind"],
 ): void {

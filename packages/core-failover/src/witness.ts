@@ -7,7 +7,7 @@ import type { FailoverConfig } from "./config.ts";
  * it is the only way to tell whose network port has failed.
  */
 
-export interface WitnessFacts {
+export interface PingTargetFacts {
   readonly ip: ClusterIp;
   /** When the target last answered, or when this host began to poll it. */
   heardAtUs: number;
@@ -15,21 +15,21 @@ export interface WitnessFacts {
 }
 
 /** Returns the ping targets of this configuration, retaining what is known of those that were there before. */
-export function witnessesOf(
-  known: Readonly<Record<string, WitnessFacts>>,
+export function pingTargetsOf(
+  known: Readonly<Record<string, PingTargetFacts>>,
   { clusterIps }: FailoverConfig,
   nowUs: number,
-): Record<string, WitnessFacts> {
-  const witnesses: Record<string, WitnessFacts> = {};
+): Record<string, PingTargetFacts> {
+  const pingTargets: Record<string, PingTargetFacts> = {};
   for (const { witness, ...ip } of clusterIps) {
     if (witness === undefined) continue;
     const key = `${witness}@${ip.device}`;
     const heardAtUs = known[key]?.heardAtUs ?? nowUs;
-    witnesses[key] ??= {
+    pingTargets[key] ??= {
       ip: { ...ip, address: witness },
       heardAtUs,
       askedAtUs: known[key]?.askedAtUs ?? null,
     };
   }
-  return witnesses;
+  return pingTargets;
 }

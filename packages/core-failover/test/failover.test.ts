@@ -59,12 +59,12 @@ describe("becoming master", () => {
     const world = new World();
     world.run(50_000);
     granting(world, 5_000_000);
-    const told = world.events.filter((name) => name === "address_announced").length;
+    const announcedEvents = world.events.filter((name) => name === "address_announced").length;
     const from = world.log.length;
     granting(world, 24_000_000);
     // Both addresses are announced at 11, 19 and 27 s.
     expect(world.log.slice(from).filter((each) => each.kind === "announce").length).toBe(6);
-    expect(world.events.filter((name) => name === "address_announced").length).toBe(told);
+    expect(world.events.filter((name) => name === "address_announced").length).toBe(announcedEvents);
   });
 
   it("announces at once when a host returns, because a router may have been cut off with it", () => {
@@ -255,12 +255,12 @@ describe("a restart of the process", () => {
     world.carrier = "missing";
     world.run(50_000);
     world.restart();
-    const said = new Set<string | undefined>();
-    for (let turn = 0; turn < 500; turn++) {
-      said.add(world.report?.able.code);
+    const codes = new Set<string | undefined>();
+    for (let round = 0; round < 500; round++) {
+      codes.add(world.report?.able.code);
       world.run(100);
     }
-    expect([...said]).toEqual(["STARTING", "INTERFACE_MISSING"]);
+    expect([...codes]).toEqual(["STARTING", "INTERFACE_MISSING"]);
   });
 
   it("removes what it finds, gate first, when it is not master", () => {

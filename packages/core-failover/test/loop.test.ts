@@ -10,7 +10,7 @@ import {
 import { CONFIG } from "./world.ts";
 
 let nowUs: number;
-let stoodStillUs: number;
+let suspendedForUs: number;
 /** The kinds of input that the cores received. */
 let given: string[];
 
@@ -23,14 +23,14 @@ const recorder = {
 const clocks = {
   nowUs: () => nowUs,
   suspendedUs: () => {
-    const jumpUs = stoodStillUs;
-    stoodStillUs = 0;
+    const jumpUs = suspendedForUs;
+    suspendedForUs = 0;
     return jumpUs;
   },
 };
 
 function failoverLoop(): FailoverLoop {
-  const world: FailoverWorld = {
+  const deps: FailoverWorld = {
     ...clocks,
     recorder,
     wakeAfter: () => undefined,
@@ -38,10 +38,10 @@ function failoverLoop(): FailoverLoop {
     publish: () => undefined,
     tell: () => undefined,
   };
-  return new FailoverLoop(createFailoverState(CONFIG, nowUs, null), world);
+  return new FailoverLoop(createFailoverState(CONFIG, nowUs, null), deps);
 }
 
-const machines: VmsConfig = {
+const vmsConfig: VmsConfig = {
   hypervisor: "test:///default",
   migrationPort: 16_509,
   storageSettleMs: 0,
@@ -58,7 +58,7 @@ const machines: VmsConfig = {
 };
 
 function vmsLoop(): VmsLoop {
-  const world: VmsWorld = {
+  const deps: VmsWorld = {
     ...clocks,
     recorders: { host: recorder, master: recorder },
     wakeAfter: () => undefined,
@@ -71,22 +71,22 @@ function vmsLoop(): VmsLoop {
     reportChanged: () => undefined,
   };
   const settings = {
-    ...{ node: 1, nodes: [1, 2, 3], tokenUs: 1_000_000, machines, blocked: [], devices: [] },
+    ...{ node: 1, nodes: [1, 2, 3], tokenUs: 1_000_000, machines: vmsConfig, blocked: [], devices: [] },
     ...{ devicesKey: "", watchdog: null },
   };
-  return new VmsLoop({ settings, inventory: { records: [] }, incarnation: 1, bootedAtUs: 0 }, world);
+  return new VmsLoop({ settings, inventory: { records: [] }, incarnation: 1, bootedAtUs: 0 }, deps);
 }
 
 beforeEach(() => {
   nowUs = 10_000_000;
-  stoodStillUs = 0;
+  suspendedForUs = 0;
   given = [];
 });
 
 it("the failover loop reports a suspend to its core before any other input", () => {
   const loop = failoverLoop();
   loop.input({ kind: "tick" });
-  stoodStillUs = 500_000;
+  suspendedForUs = 500_000;
   nowUs += 100_000;
   loop.input({ kind: "changed", what: "everything" });
   expect(given).toEqual(["tick", "clock-jumped", "changed"]);
@@ -95,7 +95,7 @@ it("the failover loop reports a suspend to its core before any other input", () 
 it("the VM loop reports a suspend to its core before any other input", () => {
   const loop = vmsLoop();
   loop.start();
-  stoodStillUs = 500_000;
+  suspendedForUs = 500_000;
   nowUs += 100_000;
   loop.toHost({ kind: "changed" });
   expect(given).toEqual(["tick", "clock-jumped", "changed"]);

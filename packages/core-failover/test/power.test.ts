@@ -13,7 +13,7 @@ function paired(): World {
 
 /** Repeats a grant with this request for proof, as the quorum-evaluator does. */
 function wanting(world: World, proveOff: GrantMessage["proveOff"], seconds: number): void {
-  for (let told = 0; told < seconds * 4; told += 1) {
+  for (let sent = 0; sent < seconds * 4; sent += 1) {
     world.input({
       kind: "grant",
       grant: {

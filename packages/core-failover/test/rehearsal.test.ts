@@ -3,10 +3,10 @@ import { warmUpRestart, warmUpTakeOvers } from "../src/index.ts";
 
 test("the warm-up takes the address over and releases it", () => {
   const warmUp = warmUpTakeOvers();
-  let turn = warmUp.next();
-  while (turn.done !== true) turn = warmUp.next();
+  let slice = warmUp.next();
+  while (slice.done !== true) slice = warmUp.next();
   const wanted = ["gate_opened", "gate_shut", "address_added", "address_removed", "service_ready"];
-  expect([...turn.value].filter((name) => wanted.includes(name)).sort()).toEqual(wanted.sort());
+  expect([...slice.value].filter((name) => wanted.includes(name)).sort()).toEqual(wanted.sort());
 });
 
 test("the warm-up for a restart renews the gates that it finds open", () => {

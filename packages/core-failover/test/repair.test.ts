@@ -143,9 +143,9 @@ describe("repair", () => {
     it("keeps starting beyond start_timeout, which is reported, and serves when it is ready", () => {
       const world = slow(30_000_000);
       expect(world.report).toMatchObject({ service: "starting", able: { ok: false, code: "SERVICE_SLOW" } });
-      const said = world.report?.problems.find(({ code }) => code === "SERVICE_SLOW");
-      expect(said?.message).toContain("10 s of start_timeout");
-      expect(said?.facts?.["remedy"]).toContain("raise start_timeout");
+      const problem = world.report?.problems.find(({ code }) => code === "SERVICE_SLOW");
+      expect(problem?.message).toContain("10 s of start_timeout");
+      expect(problem?.facts?.["remedy"]).toContain("raise start_timeout");
       world.serviceAnswers = true;
       granting(world, 1_000_000);
       expect(world.report).toMatchObject({ service: "ready", able: { ok: true }, problems: [] });

@@ -20,7 +20,7 @@ const START_US = 100_000_000;
 export const OURS: PlacementName = { term: 1, number: 10 };
 
 /** Drives one host's core. Its steps succeed at once, unless their kind is held or set to fail. */
-export class Bench {
+export class HostBench {
   nowUs = START_US;
   wakeAtUs = START_US;
   state: VmHostState;
@@ -29,7 +29,7 @@ export class Bench {
   reports: VmReport[] = [];
   reasons: string[] = [];
   messages: string[] = [];
-  told: Reason[] = [];
+  recorded: Reason[] = [];
   clean: number | null = null;
   /** What the fake hypervisor and kernel report when they are inspected. */
   copies: {
@@ -58,7 +58,7 @@ export class Bench {
       shutdownGraceUs: 1_000_000,
       storageSettleUs: 100_000,
       watchdogUs,
-      storagePatienceUs: 30_000_000,
+      storageTimeoutUs: 30_000_000,
     };
     this.state = createVmHostState(config, { records }, incarnation, this.nowUs);
   }
@@ -70,7 +70,7 @@ export class Bench {
     this.clean = result.state.cleanUnderTerm;
     this.reasons.push(...result.reasons.map(({ code }) => code));
     this.messages.push(...result.reasons.map(({ message }) => message));
-    this.told.push(...result.reasons);
+    this.recorded.push(...result.reasons);
     for (const effect of result.effects) {
       if (effect.kind === "report") this.reports.push(effect.report);
       else this.steps.push(effect);
@@ -102,7 +102,7 @@ export class Bench {
     this.answerAll();
   }
 
-  say(orders: VmOrder[], change: Partial<VmAssignment> = {}): void {
+  assign(orders: VmOrder[], change: Partial<VmAssignment> = {}): void {
     this.number += 1;
     const view = { term: this.term, number: 1 };
     const { incarnation } = this.state;
@@ -162,8 +162,8 @@ export class Bench {
   }
 
   kinds(): string[] {
-    const looks: readonly string[] = ["inspect-copies", "inspect-gates", "adopt-watchdog"];
-    return this.done.map(({ kind }) => kind).filter((kind) => !looks.includes(kind));
+    const inspections: readonly string[] = ["inspect-copies", "inspect-gates", "adopt-watchdog"];
+    return this.done.map(({ kind }) => kind).filter((kind) => !inspections.includes(kind));
   }
 }
 
@@ -176,10 +176,10 @@ export function recordAt(placement: PlacementName): VmRecord {
 }
 
 /** Returns a host on which the VM runs under a lease. */
-export function running(): Bench {
-  const bench = new Bench();
+export function running(): HostBench {
+  const bench = new HostBench();
   bench.run(1_200_000);
-  bench.say([run()]);
+  bench.assign([run()]);
   bench.run(300_000);
   bench.done = [];
   return bench;

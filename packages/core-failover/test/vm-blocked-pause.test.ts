@@ -1,19 +1,19 @@
 import { expect, it } from "vitest";
-import { type Bench, run, running } from "./vm-bench.ts";
+import { type HostBench, run, running } from "./vm-bench.ts";
 
 const VIEW = { term: 1, number: 2 };
 
 /** Removes the host from the view, and has the master confirm that the VM is still its own. */
-function removed(bench: Bench): void {
+function removed(bench: HostBench): void {
   bench.run(1_200_000, "none");
   bench.run(200_000, "out");
-  bench.say([run()], { view: VIEW });
+  bench.assign([run()], { view: VIEW });
 }
 
-function readmit(bench: Bench): void {
+function readmit(bench: HostBench): void {
   bench.term = 2;
   bench.run(200_000);
-  bench.say([run()]);
+  bench.assign([run()]);
   bench.run(300_000);
 }
 
@@ -50,7 +50,7 @@ it("such a host is not readmitted while it has a VM that was given to another", 
   const bench = running();
   bench.held.add("pause-copy");
   removed(bench);
-  bench.say([{ kind: "destroy", vm: "a", owner: 2, forget: false }], { view: VIEW });
+  bench.assign([{ kind: "destroy", vm: "a", owner: 2, forget: false }], { view: VIEW });
   bench.run(3_000_000, "out");
   expect(bench.clean).toBeNull();
 });

@@ -1,16 +1,16 @@
 import { describe, expect, it } from "vitest";
-import { type Bench, running } from "./vm-bench.ts";
+import { type HostBench, running } from "./vm-bench.ts";
 
 /** Simulates QEMU pausing the VM for a disk error, and libvirt's notification of it. */
-function diskError(bench: Bench): void {
+function diskError(bench: HostBench): void {
   bench.copies = [{ vm: "a", state: "paused" }];
   bench.input({ kind: "changed" });
 }
 
-const resumes = (bench: Bench) => bench.kinds().filter((kind) => kind === "resume-copy").length;
+const resumes = (bench: HostBench) => bench.kinds().filter((kind) => kind === "resume-copy").length;
 
 /** Completes a held step with an outcome that has become outdated. */
-function answerLate(bench: Bench, outcome: Parameters<Bench["input"]>[0] & { kind: "done" }): void {
+function answerLate(bench: HostBench, outcome: Parameters<HostBench["input"]>[0] & { kind: "done" }): void {
   bench.held.clear();
   bench.steps = bench.steps.filter(({ id }) => id !== outcome.id);
   bench.input(outcome);

@@ -12,93 +12,93 @@ import {
   waitingSuccessors,
   withDesired,
 } from "../src/index.ts";
-import { copy, Desk, OLD, record, standing } from "./vm-desk.ts";
+import { instance, MasterBench, OLD, record, withRunningVm } from "./vm-desk.ts";
 
 const at = (node: number, change: Partial<VmRecord> = {}) => ({ node, record: record(change) });
-const command = (settings: Partial<VmRecord>, kept = at(2), before?: DesiredVm) =>
-  afterCommand(kept, before, { by: null, settings });
+const command = (settings: Partial<VmRecord>, stored = at(2), before?: DesiredVm) =>
+  afterCommand(stored, before, { by: null, settings });
 const writer = (node: number) => ({ node, nodes: [1, 2, 3], isMaster: node === 1 });
 
 function created(
   change: Partial<VmRecord>,
   replaces: string[],
-  kept?: ReturnType<typeof at>,
+  stored?: ReturnType<typeof at>,
   before?: DesiredVm,
 ) {
   const { placement: _p, revision: _r, released: _e, ...settings } = record(change);
-  return afterCreation(kept, before, { by: null, settings, node: 1, replaces });
+  return afterCreation(stored, before, { by: null, settings, node: 1, replaces });
 }
 
-function give(desk: Desk, ...changed: DesiredVm[]): void {
-  desk.input({ kind: "desired", changed, isComplete: false, term: desk.term });
+function give(master: MasterBench, ...changed: DesiredVm[]): void {
+  master.input({ kind: "desired", changed, isComplete: false, term: master.term });
 }
 
 /** Returns the record of the host that starts the VM after its record holder, node 2, has died. */
-function placedAfterFailover(kept: ReturnType<typeof at>, entry: DesiredVm | undefined) {
-  const desk = new Desk();
+function placedAfterFailover(stored: ReturnType<typeof at>, entry: DesiredVm | undefined) {
+  const master = new MasterBench();
   for (const node of [1, 3])
-    desk.hosts.set(node, { copies: [], records: [], change: { features: [...VM_FEATURES] } });
-  desk.fence(2);
-  desk.replica([kept]);
-  give(desk, ...(entry === undefined ? [] : [entry]));
-  desk.go([1, 3], 2_000_000);
-  const [node = 0] = desk.runsAt();
-  const order = desk.orderTo(node);
+    master.hosts.set(node, { copies: [], records: [], change: { features: [...VM_FEATURES] } });
+  master.fence(2);
+  master.replica([stored]);
+  give(master, ...(entry === undefined ? [] : [entry]));
+  master.advance([1, 3], 2_000_000);
+  const [node = 0] = master.runsAt();
+  const order = master.orderTo(node);
   if (order?.kind !== "run") throw new Error("the VM was not started");
   return { node, record: { ...order.record, placement: order.placement } };
 }
 
 describe("the master", () => {
   it("starts nothing before it has read the records of its term, and then obeys a stop that the owner never received", () => {
-    const desk = new Desk();
-    desk.input({ kind: "desired", changed: [], isComplete: true, term: 0 });
-    desk.fence(2);
-    desk.replica([at(2)]);
-    desk.go([1, 3], 2_000_000);
-    expect([desk.runsAt(), desk.blockedFor()]).toEqual([[], "VM_WAITS_FOR_RECORDS"]);
+    const master = new MasterBench();
+    master.input({ kind: "desired", changed: [], isComplete: true, term: 0 });
+    master.fence(2);
+    master.replica([at(2)]);
+    master.advance([1, 3], 2_000_000);
+    expect([master.runsAt(), master.blockedFor()]).toEqual([[], "VM_WAITS_FOR_RECORDS"]);
     const stopped = command({ wanted: "stopped" });
-    give(desk, stopped);
-    desk.go([1, 3]);
-    expect([desk.runsAt(), desk.blockedFor()]).toEqual([[], undefined]);
-    give(desk, command({ wanted: "running", prio: 7 }, at(2), stopped));
-    desk.go([1, 3]);
-    expect(desk.orderTo(desk.runsAt()[0] ?? 0)).toMatchObject({ record: { prio: 7, applied: 2 } });
+    give(master, stopped);
+    master.advance([1, 3]);
+    expect([master.runsAt(), master.blockedFor()]).toEqual([[], undefined]);
+    give(master, command({ wanted: "running", prio: 7 }, at(2), stopped));
+    master.advance([1, 3]);
+    expect(master.orderTo(master.runsAt()[0] ?? 0)).toMatchObject({ record: { prio: 7, applied: 2 } });
   });
 
   it("starts a VM of which no host has a record", () => {
-    const desk = new Desk();
-    desk.replica();
-    give(desk, created({}, []));
-    desk.go([1, 2, 3]);
-    expect(desk.runsAt()).toHaveLength(1);
+    const master = new MasterBench();
+    master.replica();
+    give(master, created({}, []));
+    master.advance([1, 2, 3]);
+    expect(master.runsAt()).toHaveLength(1);
   });
 
   it("starts a renamed VM only once the old one is fenced, and never resumes the old one", () => {
     const old = { vm: "old", gated: false };
-    const desk = new Desk();
-    desk.hosts.set(2, { copies: [copy({ vm: "old" })], records: [record(old)], change: {} });
-    desk.replica();
-    desk.go([1, 2, 3]);
-    desk.fence(2);
-    give(desk, command({ wanted: "undefined" }, at(2, old)), created({}, ["old"]));
-    desk.go([1, 3], 2_000_000);
-    expect([desk.runsAt(), desk.blockedFor()]).toEqual([[], "VM_WAITS_FOR_PREDECESSOR"]);
-    desk.go([1, 2, 3]);
-    expect([desk.runsAt(), desk.statements.get(2)?.orders]).toMatchObject([
+    const master = new MasterBench();
+    master.hosts.set(2, { copies: [instance({ vm: "old" })], records: [record(old)], change: {} });
+    master.replica();
+    master.advance([1, 2, 3]);
+    master.fence(2);
+    give(master, command({ wanted: "undefined" }, at(2, old)), created({}, ["old"]));
+    master.advance([1, 3], 2_000_000);
+    expect([master.runsAt(), master.blockedFor()]).toEqual([[], "VM_WAITS_FOR_PREDECESSOR"]);
+    master.advance([1, 2, 3]);
+    expect([master.runsAt(), master.assignments.get(2)?.orders]).toMatchObject([
       [],
       [{ vm: "old", kind: "destroy" }],
     ]);
-    desk.hosts.set(2, { copies: [], records: [record({ ...old, released: { to: null } })], change: {} });
-    desk.go([1, 2, 3]);
-    expect(desk.runsAt()).toHaveLength(1);
+    master.hosts.set(2, { copies: [], records: [record({ ...old, released: { to: null } })], change: {} });
+    master.advance([1, 2, 3]);
+    expect(master.runsAt()).toHaveLength(1);
   });
 
   it("destroys the instance of a forgotten VM whose name was given to a new one", () => {
-    const desk = standing();
-    desk.fence(2);
-    give(desk, created({ wanted: "stopped" }, [], at(2), command({ wanted: "undefined" })));
-    desk.go([1, 2, 3]);
-    expect(desk.orderTo(2)?.kind).toBe("destroy");
+    const master = withRunningVm();
+    master.fence(2);
+    give(master, created({ wanted: "stopped" }, [], at(2), command({ wanted: "undefined" })));
+    master.advance([1, 2, 3]);
+    expect(master.orderTo(2)?.kind).toBe("destroy");
   });
 
   it.each([
@@ -136,13 +136,13 @@ describe("a forgotten VM whose host is silent", () => {
 
   it("keeps its name while another VM waits for its end, unless the lease fences it", () => {
     const desired = { new: created({ vm: "new" }, ["old"]) };
-    expect([ungated, gated].map((kept) => waitingSuccessors(kept, desired))).toEqual([["new"], []]);
+    expect([ungated, gated].map((stored) => waitingSuccessors(stored, desired))).toEqual([["new"], []]);
   });
 
   it("keeps its disks after its name was given to another VM, unless the lease fences it", () => {
-    const shadowed = [ungated, gated].map((kept) => {
-      const old = created({ vm: "old" }, [], kept, command({ wanted: "undefined" }, kept));
-      return shadowedRecords([kept], { old });
+    const shadowed = [ungated, gated].map((stored) => {
+      const old = created({ vm: "old" }, [], stored, command({ wanted: "undefined" }, stored));
+      return shadowedRecords([stored], { old });
     });
     expect(shadowed).toEqual([[ungated], []]);
   });
@@ -212,8 +212,8 @@ describe("a record", () => {
           history.push({ node: (value % 3) + 1, record: { ...given.record, placement } });
         }
         if (desired === undefined) continue;
-        for (const kept of [undefined, ...history])
-          expect(withDesired(kept, desired).record).toMatchObject(expected);
+        for (const stored of [undefined, ...history])
+          expect(withDesired(stored, desired).record).toMatchObject(expected);
       }
     };
     fc.assert(fc.property(steps, check), { numRuns: 50 });

@@ -2,7 +2,7 @@ import type { NodeId, Reason } from "@quorate/contracts";
 import {
   type InstanceReport,
   createRelocatorState,
-  type Judgement,
+  type VmQuorumStatus,
   OPEN_POLICY,
   type PlacementName,
   type RelocatorConfig,
@@ -21,11 +21,11 @@ export const SETTLE_US = 300_000;
 export const START_US = 500_000_000;
 
 /** Drives the relocator as the master, node 1 of three, with fake hosts that report only when the test asks them to. */
-export class Desk {
+export class MasterBench {
   nowUs = START_US;
   wakeAtUs = START_US;
   state: RelocatorState;
-  statements = new Map<NodeId, VmAssignment>();
+  assignments = new Map<NodeId, VmAssignment>();
   effects: string[] = [];
   /** The power-off requests that were sent to power devices. */
   asked: { node: NodeId; attempt: number }[] = [];
@@ -33,12 +33,12 @@ export class Desk {
   askedForStatus: { node: NodeId; attempt: number }[] = [];
   codes: string[] = [];
   messages: string[] = [];
-  told: Reason[] = [];
+  recorded: Reason[] = [];
   hosts = new Map<NodeId, { copies: InstanceReport[]; records: VmRecord[]; change: Partial<VmReport> }>();
-  fences: Judgement["fences"] = [];
+  fences: VmQuorumStatus["fences"] = [];
   members: NodeId[] = [1, 2, 3];
   disarmed = false;
-  unwell: NonNullable<Judgement["unwell"]> = [];
+  unwell: NonNullable<VmQuorumStatus["unwell"]> = [];
   term = 2;
   #sequence = 0;
   #view = 1;
@@ -73,17 +73,17 @@ export class Desk {
     this.wakeAtUs = result.wakeAtUs;
     this.codes.push(...result.reasons.map(({ code }) => code));
     this.messages.push(...result.reasons.map(({ message }) => message));
-    this.told.push(...result.reasons);
+    this.recorded.push(...result.reasons);
     for (const effect of result.effects) {
       this.effects.push(effect.kind);
       if (effect.kind === "power-off") this.asked.push({ node: effect.node, attempt: effect.attempt });
       if (effect.kind === "power-status")
         this.askedForStatus.push({ node: effect.node, attempt: effect.attempt });
-      if (effect.kind === "statement") this.statements.set(effect.statement.to, effect.statement);
+      if (effect.kind === "statement") this.assignments.set(effect.statement.to, effect.statement);
     }
   }
 
-  judge(): void {
+  sendQuorumStatus(): void {
     this.input({
       kind: "judgement",
       judgement: {
@@ -103,11 +103,13 @@ export class Desk {
   /** Sends the host's report, which acknowledges the newest assignment to it. */
   answer(node: NodeId): void {
     const host = this.hosts.get(node);
-    const statement = this.statements.get(node);
+    const assignment = this.assignments.get(node);
     if (host === undefined) return;
     this.#sequence += 1;
     const adopted =
-      statement === undefined ? { term: 0, number: 0 } : { term: statement.term, number: statement.number };
+      assignment === undefined
+        ? { term: 0, number: 0 }
+        : { term: assignment.term, number: assignment.number };
     this.input({
       kind: "report",
       report: {
@@ -115,7 +117,7 @@ export class Desk {
         incarnation: 1,
         sequence: this.#sequence,
         adopted,
-        view: statement?.view ?? { term: 0, number: 0 },
+        view: assignment?.view ?? { term: 0, number: 0 },
         copies: host.copies,
         records: host.records,
         failures: [],
@@ -128,22 +130,22 @@ export class Desk {
   }
 
   /** Advances the clock while these hosts report. */
-  go(nodes: NodeId[], us = 1_000_000): void {
+  advance(nodes: NodeId[], us = 1_000_000): void {
     const endUs = this.nowUs + us;
     while (this.nowUs < endUs) {
       this.nowUs += 100_000;
-      this.judge();
+      this.sendQuorumStatus();
       for (const node of nodes) this.answer(node);
     }
   }
 
   replica(records: { node: NodeId; record: VmRecord }[] | null = []): void {
-    this.judge();
+    this.sendQuorumStatus();
     this.input({ kind: "replica", term: this.term, records });
   }
 
   orderTo(node: NodeId): VmOrder | undefined {
-    return this.statements.get(node)?.orders.find(({ vm }) => vm === "a");
+    return this.assignments.get(node)?.orders.find(({ vm }) => vm === "a");
   }
 
   runsAt(): NodeId[] {
@@ -168,15 +170,18 @@ export function record(change: Partial<VmRecord> = {}): VmRecord {
   return { ...recordOf("a"), placement: OLD, revision: 1, released: null, ...change };
 }
 
-export function copy(change: Partial<InstanceReport> = {}): InstanceReport {
+export function instance(change: Partial<InstanceReport> = {}): InstanceReport {
   return { vm: "a", state: "running", placement: OLD, confirmed: true, wasOut: false, ...change };
 }
 
 /** Returns a cluster in which node 2 has been running the VM since before this master's term. */
-export function standing(change: Partial<VmRecord> = {}, config: Partial<RelocatorConfig> = {}): Desk {
-  const desk = new Desk(config);
-  desk.hosts.set(2, { copies: [copy()], records: [record(change)], change: {} });
-  desk.replica();
-  desk.go([1, 2, 3]);
-  return desk;
+export function withRunningVm(
+  change: Partial<VmRecord> = {},
+  config: Partial<RelocatorConfig> = {},
+): MasterBench {
+  const master = new MasterBench(config);
+  master.hosts.set(2, { copies: [instance()], records: [record(change)], change: {} });
+  master.replica();
+  master.advance([1, 2, 3]);
+  return master;
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { Bench, OURS, recordAt, run, running } from "./vm-bench.ts";
+import { HostBench, OURS, recordAt, run, running } from "./vm-bench.ts";
 
-function fails(bench: Bench, pausedBy: "panic" | "watchdog"): void {
+function fails(bench: HostBench, pausedBy: "panic" | "watchdog"): void {
   bench.copies = [{ vm: "a", state: "paused", pausedBy }];
   bench.input({ kind: "changed" });
   bench.run(300_000);
@@ -21,10 +21,10 @@ describe.each(["panic", "watchdog"] as const)("a guest that was paused by its %s
   });
 
   it("is not resumed by a new process either, even if the last one meant to pause it", () => {
-    const bench = new Bench([{ ...recordAt(OURS), suspended: true }], 2);
+    const bench = new HostBench([{ ...recordAt(OURS), suspended: true }], 2);
     fails(bench, pausedBy);
     bench.run(1_200_000);
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(500_000);
     expect(bench.kinds()).not.toContain("resume-copy");
     expect(bench.reports.at(-1)?.copies).toMatchObject(reported);
@@ -45,7 +45,7 @@ describe.each(["panic", "watchdog"] as const)("a guest that was paused by its %s
     const bench = running();
     fails(bench, pausedBy);
     for (let times = 0; times < 5; times += 1) {
-      bench.say([{ kind: "stop", vm: "a", placement: OURS }]);
+      bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
       bench.run(200_000);
     }
     expect(bench.kinds().filter((kind) => kind.endsWith("-copy"))).toEqual(["destroy-copy"]);

@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
 import type { VmOrder, VmRecord, VmAssignment } from "../src/index.ts";
-import { Bench, OURS, recordAt, run, running } from "./vm-bench.ts";
+import { HostBench, OURS, recordAt, run, running } from "./vm-bench.ts";
 import { recordOf } from "./vm-model.ts";
 
 describe("a VM host", () => {
   it("claims on disk, resets connections, opens the storage, starts, and opens the network last", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.run(1_200_000);
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(100_000);
     expect(bench.kinds().slice(0, 5)).toEqual([
       "save-records",
@@ -22,10 +22,10 @@ describe("a VM host", () => {
   });
 
   it("reports an instance as soon as its gate may be open, before it is started", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.run(1_200_000);
     bench.failing.add("renew-gates");
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(300_000);
     expect(bench.kinds()).not.toContain("start-copy");
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ vm: "a", state: "starting", placement: OURS }]);
@@ -36,20 +36,20 @@ describe("a VM host", () => {
     bench.failing.add("renew-gates");
     bench.run(300_000);
     expect(Object.keys(bench.state.troubles)).toContain("gates/renew-gates");
-    bench.say([{ kind: "stop", vm: "a", placement: OURS }]);
+    bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(2_000_000);
     expect(bench.copies).toEqual([]);
     expect(bench.state.troubles).toEqual({});
   });
 
   it("retains a change of desired state that was made after the master read its record", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.run(1_200_000);
     bench.input({ kind: "define", record: recordOf("a") });
     const read = bench.state.vms["a"]?.record;
     bench.input({ kind: "define", record: { ...recordOf("a"), wanted: "stopped" } });
     expect(read).toMatchObject({ wanted: "running", revision: 1 });
-    if (read != null) bench.say([{ ...run(), record: read } as VmOrder]);
+    if (read != null) bench.assign([{ ...run(), record: read } as VmOrder]);
     bench.run(100_000);
     expect(bench.state.vms["a"]?.record).toMatchObject({ placement: OURS, wanted: "stopped", revision: 2 });
   });
@@ -60,9 +60,9 @@ describe("a VM host", () => {
     if (record == null) throw new Error("there is none");
     const by = { user: "anna", host: "alpha", command: "quorate vm stop a" };
     const define = (change: object, order: { by?: typeof by | null }) => {
-      bench.told = [];
+      bench.recorded = [];
       bench.input({ kind: "define", record: { ...record, ...change }, ...order });
-      return bench.told.map(({ code, facts }) => ({ code, ...facts }));
+      return bench.recorded.map(({ code, facts }) => ({ code, ...facts }));
     };
     expect(define({ memoryMib: 7 }, {})).toEqual([]);
     expect(define({ wanted: "stopped" }, { by })).toEqual([
@@ -76,7 +76,7 @@ describe("a VM host", () => {
   });
 
   it("withdraws a new record, but not one that a master has placed", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.run(1_200_000);
     const withdraw = () => bench.input({ kind: "withdraw", vm: "a", definition: recordOf("a").definition });
     bench.input({ kind: "define", record: recordOf("a") });
@@ -88,7 +88,7 @@ describe("a VM host", () => {
     expect(bench.state.vms["a"]).toMatchObject({ record: null, saved: null });
     expect(bench.reports.at(-1)?.records).toEqual([]);
     bench.input({ kind: "define", record: recordOf("a") });
-    bench.say([run()]);
+    bench.assign([run()]);
     withdraw();
     bench.run(100_000);
     withdraw();
@@ -108,17 +108,17 @@ describe("a VM host", () => {
   });
 
   it("succeeds the record of a VM that another host gave up, and starts it only under a new placement", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.run(1_200_000);
     bench.input({ kind: "define", record: recordOf("a"), after: given() });
     bench.run(100_000);
     expect(bench.reports.at(-1)?.records).toMatchObject([
       { placement: { term: 1, number: 5 }, revision: 4, wanted: "running", released: { to: null } },
     ]);
-    bench.say([run({ term: 1, number: 5 })]);
+    bench.assign([run({ term: 1, number: 5 })]);
     bench.run(100_000);
     expect(bench.kinds()).not.toContain("start-copy");
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(100_000);
     expect(bench.kinds()).toContain("start-copy");
   });
@@ -128,7 +128,7 @@ describe("a VM host", () => {
     ["is not released there", given({ released: null })],
     ["was migrated away", given({ released: { to: OURS } })],
   ])("does not succeed the record of a VM that %s", (_what, after) => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.run(1_200_000);
     bench.input({ kind: "define", record: recordOf("a"), after });
     expect(bench.state.vms["a"]?.record ?? null).toBeNull();
@@ -145,9 +145,9 @@ describe("a VM host", () => {
   });
 
   it("delays a start by the order's wait, measured from receipt on its own clock", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.run(1_200_000);
-    bench.say([run(OURS, 700_000)]);
+    bench.assign([run(OURS, 700_000)]);
     bench.run(650_000);
     expect(bench.kinds()).not.toContain("start-copy");
     bench.run(100_000);
@@ -161,7 +161,7 @@ describe("a VM host", () => {
     bench.done = [];
     bench.run(500_000);
     expect(bench.kinds()).toEqual([]);
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(100_000);
     expect(bench.kinds()[0]).toBe("renew-gates");
     expect(bench.kinds()).toContain("resume-copy");
@@ -184,11 +184,11 @@ describe("a VM host", () => {
     ["an older list of members", { view: { term: 1, number: 0 } }],
     ["for another host", { to: 2 }],
   ] satisfies [string, Partial<VmAssignment>][])("refuses an assignment %s", (_what, change) => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.run(1_200_000);
-    bench.say([]);
+    bench.assign([]);
     const { adopted } = bench.state;
-    bench.say([run()], change);
+    bench.assign([run()], change);
     bench.run(100_000);
     expect(bench.reasons).toContain("VM_ORDER_REFUSED");
     expect(bench.state.adopted).toEqual(adopted);
@@ -198,39 +198,39 @@ describe("a VM host", () => {
   it("reports no instance only when it is destroyed, its connections are reset, its writes have settled and the release is stored", () => {
     const bench = running();
     bench.held.add("save-records");
-    bench.say([{ kind: "destroy", vm: "a", owner: 2, forget: false }]);
-    const saysNone = () => bench.reports.at(-1)?.copies.length === 0;
+    bench.assign([{ kind: "destroy", vm: "a", owner: 2, forget: false }]);
+    const reportsNone = () => bench.reports.at(-1)?.copies.length === 0;
     bench.run(90_000);
     expect(bench.kinds().slice(0, 3)).toEqual(["shut-gates", "destroy-copy", "reset-storage"]);
-    expect(saysNone()).toBe(false);
+    expect(reportsNone()).toBe(false);
     bench.run(200_000);
-    expect(saysNone()).toBe(false);
+    expect(reportsNone()).toBe(false);
     bench.held.clear();
     bench.run(50_000);
-    expect(saysNone()).toBe(true);
+    expect(reportsNone()).toBe(true);
     expect(bench.reports.at(-1)?.records[0]?.released).toEqual({ to: null });
   });
 
   it("does not adopt an instance that was started outside Quorate after a release, and destroys it only on an order", () => {
     const bench = running();
     bench.copies = [];
-    bench.say([{ kind: "stop", vm: "a", placement: OURS }]);
+    bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(400_000);
     expect(bench.state.vms["a"]?.saved?.released).toEqual({ to: null });
     bench.done = [];
     bench.copies = [{ vm: "a", state: "running" }];
     bench.input({ kind: "changed" });
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(400_000);
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ state: "running", placement: null }]);
     expect(bench.kinds()).not.toContain("destroy-copy");
-    bench.say([{ kind: "destroy", vm: "a", owner: null, forget: false }]);
+    bench.assign([{ kind: "destroy", vm: "a", owner: null, forget: false }]);
     bench.run(10_000);
     expect(bench.kinds()).toContain("destroy-copy");
   });
 
   it("keeps the gates open across a crash of its process, because open gates prove that the lease never lapsed", () => {
-    const bench = new Bench([recordAt(OURS)], 2);
+    const bench = new HostBench([recordAt(OURS)], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 600_000 }];
     bench.run(300_000);
@@ -240,7 +240,7 @@ describe("a VM host", () => {
   });
 
   it("pauses a VM that it finds running behind a closed gate after a crash", () => {
-    const bench = new Bench([recordAt(OURS)], 2);
+    const bench = new HostBench([recordAt(OURS)], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(1_500_000);
     expect(bench.kinds()).toContain("pause-copy");
@@ -265,7 +265,7 @@ describe("a VM host", () => {
     expect(bench.kinds()).toContain("reset-storage");
     bench.done = [];
     bench.grant("lease");
-    bench.say([{ kind: "destroy", vm: "a", owner: 2, forget: false }]);
+    bench.assign([{ kind: "destroy", vm: "a", owner: 2, forget: false }]);
     bench.run(400_000);
     expect(bench.kinds().slice(0, 2)).toEqual(["destroy-copy", "reset-storage"]);
   });
@@ -277,22 +277,22 @@ describe("a VM host", () => {
     bench.answerAll();
     bench.run(400_000);
     bench.done = [];
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(300_000);
     expect(bench.kinds()).not.toContain("start-copy");
     expect(bench.reports.at(-1)?.failures[0]).toMatchObject({ vm: "a", code: "VM_ENDED" });
-    bench.say([run({ term: 1, number: 11 })]);
+    bench.assign([run({ term: 1, number: 11 })]);
     bench.run(300_000);
     expect(bench.kinds()).toContain("start-copy");
   });
 
   it("lets the traffic through a gate of the previous incarnation settle, counted from its close", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.copies = [{ vm: "a", state: "running" }];
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 900_000 }];
     bench.held.add("shut-gates");
     bench.run(300_000);
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(300_000);
     expect(bench.kinds()).not.toContain("start-copy");
     bench.held.clear();
@@ -312,10 +312,10 @@ describe("a VM host", () => {
     // Orders from before its removal no longer count.
     expect(bench.clean).toBeNull();
     const view = { term: 1, number: 2 };
-    bench.say([run()], { view });
+    bench.assign([run()], { view });
     bench.run(100_000, "out");
     expect(bench.clean).toBe(1);
-    bench.say([{ kind: "destroy", vm: "a", owner: 2, forget: false }], { view });
+    bench.assign([{ kind: "destroy", vm: "a", owner: 2, forget: false }], { view });
     expect(bench.copies).toEqual([]);
     bench.run(300_000, "out");
     expect(bench.clean).toBe(1);
@@ -323,7 +323,7 @@ describe("a VM host", () => {
   });
 
   it("is not kept out of the view by unmanaged domains", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.copies = [{ vm: "foreign", state: "running" }];
     bench.input({ kind: "changed" });
     bench.run(1_500_000, "out");
@@ -333,17 +333,17 @@ describe("a VM host", () => {
     // Once an order names the domain, it does keep the host out.
     const view = { term: 1, number: 2 };
     bench.held.add("destroy-copy");
-    bench.say([{ kind: "destroy", vm: "foreign", owner: 2, forget: false }], { view });
+    bench.assign([{ kind: "destroy", vm: "foreign", owner: 2, forget: false }], { view });
     bench.run(100_000, "out");
     expect(bench.clean).toBeNull();
   });
 
   it("lets the target of a live migration read its storage, and resumes it only once it is the owner", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.run(1_200_000);
     const record = recordAt(OURS);
     bench.held.add("receive-copy");
-    bench.say([{ kind: "incoming", vm: "a", placement: OURS, from: 2, record }]);
+    bench.assign([{ kind: "incoming", vm: "a", placement: OURS, from: 2, record }]);
     bench.run(100_000);
     expect(bench.reports.at(-1)?.copies[0]).toMatchObject({ state: "incoming", confirmed: false });
     bench.held.clear();
@@ -360,7 +360,7 @@ describe("a VM host", () => {
     const openings = () => bench.done.flatMap((step) => (step.kind === "renew-gates" ? step.open : []));
     expect(openings().every(({ network }) => !network)).toBe(true);
     bench.done = [];
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(200_000);
     expect(bench.kinds()).not.toContain("shut-gates");
     expect(bench.kinds()).not.toContain("reset-storage");
@@ -369,10 +369,10 @@ describe("a VM host", () => {
   });
 
   it("closes a migration target's storage gate with the lease, and resets its connections before reopening it", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.run(1_200_000);
     const incoming = { kind: "incoming", vm: "a", placement: OURS, from: 2, record: recordAt(OURS) } as const;
-    bench.say([incoming]);
+    bench.assign([incoming]);
     bench.run(200_000);
     expect(bench.state.vms["a"]?.open).toEqual({ network: false, storage: true });
     bench.run(1_200_000, "none");
@@ -380,26 +380,26 @@ describe("a VM host", () => {
     bench.done = [];
     bench.run(100_000);
     expect(bench.kinds()).toEqual([]);
-    bench.say([incoming]);
+    bench.assign([incoming]);
     bench.run(200_000);
     expect(bench.kinds().slice(0, 2)).toEqual(["reset-storage", "renew-gates"]);
     expect(bench.kinds()).not.toContain("receive-copy");
   });
 
   it("destroys an instance that no master ordered before it starts its own", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(1_200_000);
     expect(bench.reasons).toContain("VM_FOREIGN");
     expect(bench.kinds()).not.toContain("resume-copy");
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(400_000);
     expect(bench.kinds().indexOf("destroy-copy")).toBeGreaterThanOrEqual(0);
     expect(bench.kinds().indexOf("destroy-copy")).toBeLessThan(bench.kinds().indexOf("start-copy"));
   });
 
   it("closes a gate that an earlier incarnation with a longer token left open", () => {
-    const bench = new Bench([recordAt(OURS)], 2);
+    const bench = new HostBench([recordAt(OURS)], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 8_000_000 }];
     bench.run(1_200_000, "none");
@@ -410,13 +410,13 @@ describe("a VM host", () => {
 
 describe("a new incarnation", () => {
   const again = (orders: VmOrder[]) => {
-    const bench = new Bench([recordAt(OURS)], 2);
+    const bench = new HostBench([recordAt(OURS)], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 700_000 }];
     // The hypervisor is slow to answer.
     bench.held.add("inspect-copies");
     bench.run(100_000);
-    if (orders.length > 0) bench.say(orders);
+    if (orders.length > 0) bench.assign(orders);
     bench.run(3_000_000);
     return bench;
   };

@@ -35,5 +35,5 @@ export function newHost(
 }
 
 export function asReleased(report: VmReport): VmReport {
-  return { ...report, copies: report.copies.map(({ migration: _unknown, ...copy }) => copy) };
+  return { ...report, copies: report.copies.map(({ migration: _unknown, ...instance }) => instance) };
 }

@@ -1,45 +1,45 @@
 import { describe, expect, it } from "vitest";
-import { type Bench, run, running } from "./vm-bench.ts";
-import { Desk, record, standing } from "./vm-desk.ts";
+import { type HostBench, run, running } from "./vm-bench.ts";
+import { MasterBench, record, withRunningVm } from "./vm-desk.ts";
 
 describe("a silent hypervisor", () => {
-  const saidLast = (bench: Bench) => bench.reports.at(-1)?.hypervisorSilent === true;
+  const reportsSilent = (bench: HostBench) => bench.reports.at(-1)?.hypervisorSilent === true;
 
   it("is reported when an inspection takes longer than three seconds, until it completes", () => {
     const bench = running();
     bench.held.add("inspect-copies");
     bench.run(5_000_000);
-    expect(saidLast(bench)).toBe(false);
+    expect(reportsSilent(bench)).toBe(false);
     bench.run(4_000_000);
-    expect(saidLast(bench)).toBe(true);
+    expect(reportsSilent(bench)).toBe(true);
     bench.held.clear();
     bench.run(100_000);
-    expect(saidLast(bench)).toBe(false);
+    expect(reportsSilent(bench)).toBe(false);
   });
 
   it("is reported when an inspection fails", () => {
     const bench = running();
     bench.failing.add("inspect-copies");
     bench.run(6_000_000);
-    expect(saidLast(bench)).toBe(true);
+    expect(reportsSilent(bench)).toBe(true);
     bench.failing.clear();
     bench.run(2_000_000);
-    expect(saidLast(bench)).toBe(false);
+    expect(reportsSilent(bench)).toBe(false);
   });
 
   it("gets no VM, and is named in the reason if no other host is left", () => {
-    const desk = new Desk();
-    desk.replica([{ node: 2, record: record() }]);
-    desk.hosts.set(3, { copies: [], records: [], change: { hypervisorSilent: true } });
-    desk.fence(2);
-    desk.go([1, 3]);
-    expect(desk.runsAt()).toEqual([1]);
-    const alone = new Desk();
+    const master = new MasterBench();
+    master.replica([{ node: 2, record: record() }]);
+    master.hosts.set(3, { copies: [], records: [], change: { hypervisorSilent: true } });
+    master.fence(2);
+    master.advance([1, 3]);
+    expect(master.runsAt()).toEqual([1]);
+    const alone = new MasterBench();
     alone.replica([{ node: 2, record: record() }]);
     for (const node of [1, 3])
       alone.hosts.set(node, { copies: [], records: [], change: { hypervisorSilent: true } });
     alone.fence(2);
-    alone.go([1, 3]);
+    alone.advance([1, 3]);
     expect(alone.runsAt()).toEqual([]);
     expect(alone.state.blocked["a"]?.message).toContain("The hypervisor of node 3 does not answer.");
   });
@@ -49,7 +49,7 @@ describe("a failed step on a host", () => {
   it("is remembered while it is retried, and forgotten when it is no longer wanted", () => {
     const bench = running();
     bench.failing.add("shutdown-copy");
-    bench.say([{ kind: "stop", vm: "a", placement: { term: 1, number: 10 } }]);
+    bench.assign([{ kind: "stop", vm: "a", placement: { term: 1, number: 10 } }]);
     bench.run(60_000_000);
     expect(Object.keys(bench.state.troubles)).toEqual(["copy:a/shutdown-copy"]);
     bench.copies = [];
@@ -62,38 +62,38 @@ describe("a failed step on a host", () => {
 });
 
 describe("a requested move that does not take place", () => {
-  const refusal = (desk: Desk) => desk.state.masterState?.refusals["a"];
+  const refusal = (master: MasterBench) => master.state.masterState?.refusals["a"];
 
   it("leaves its reason for the requester until the next request", () => {
-    const desk = standing();
-    desk.hosts.set(3, { copies: [], records: [], change: { storageGone: ["san"] } });
-    desk.go([1, 2, 3], 300_000);
-    desk.input({ kind: "move", vm: "a", to: 3 });
-    desk.go([1, 2, 3], 2_500_000);
-    expect(refusal(desk)).toEqual({ to: 3, why: "that node does not reach its storage" });
-    desk.input({ kind: "move", vm: "a", to: 1 });
-    expect(refusal(desk)).toBeUndefined();
+    const master = withRunningVm();
+    master.hosts.set(3, { copies: [], records: [], change: { storageGone: ["san"] } });
+    master.advance([1, 2, 3], 300_000);
+    master.input({ kind: "move", vm: "a", to: 3 });
+    master.advance([1, 2, 3], 2_500_000);
+    expect(refusal(master)).toEqual({ to: 3, why: "that node does not reach its storage" });
+    master.input({ kind: "move", vm: "a", to: 1 });
+    expect(refusal(master)).toBeUndefined();
   });
 
   it("also leaves its reason when it is aborted", () => {
-    const desk = standing();
+    const master = withRunningVm();
     const by = { user: "anna", host: "alpha", via: "console", command: "quorate vm move a 3" };
-    desk.input({ kind: "move", vm: "a", to: 3, by });
-    desk.go([1, 2, 3], 300_000);
-    const told = desk.told.find(({ code }) => code === "VM_MOVING");
-    expect(told?.facts).toMatchObject({ vm: "a", by: "anna", via: "console" });
-    const target = desk.state.masterState?.table["a"]?.moving?.target;
+    master.input({ kind: "move", vm: "a", to: 3, by });
+    master.advance([1, 2, 3], 300_000);
+    const reason = master.recorded.find(({ code }) => code === "VM_MOVING");
+    expect(reason?.facts).toMatchObject({ vm: "a", by: "anna", via: "console" });
+    const target = master.state.masterState?.table["a"]?.moving?.target;
     if (target === undefined) throw new Error("it does not move");
     const failure = { vm: "a", placement: target, code: "MIGRATION_FAILED", message: "No room." };
-    desk.hosts.set(3, { copies: [], records: [], change: { failures: [failure] } });
-    desk.go([1, 2, 3], 300_000);
-    expect(refusal(desk)).toEqual({ to: 3, why: "it failed: No room" });
-    expect(desk.orderTo(2)).toMatchObject({ kind: "run" });
+    master.hosts.set(3, { copies: [], records: [], change: { failures: [failure] } });
+    master.advance([1, 2, 3], 300_000);
+    expect(refusal(master)).toEqual({ to: 3, why: "it failed: No room" });
+    expect(master.orderTo(2)).toMatchObject({ kind: "run" });
   });
 });
 
 describe("a guest that keeps pausing itself", () => {
-  const relapse = (bench: Bench, times: number) => {
+  const relapse = (bench: HostBench, times: number) => {
     for (let each = 0; each < times; each += 1) {
       bench.copies = [{ vm: "a", state: "paused" }];
       bench.input({ kind: "changed" });
@@ -124,7 +124,7 @@ describe("a guest that keeps pausing itself", () => {
     const bench = running();
     bench.run(1_500_000, "none");
     bench.run(200_000);
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(500_000);
     const pauseFor = (us: number) => {
       bench.copies = [{ vm: "a", state: "paused" }];

@@ -1,23 +1,23 @@
 import type { NodeId } from "@quorate/contracts";
 import type { VmStep } from "../src/index.ts";
-import { type Host, isOnlyLooking, openGate } from "./vm-model.ts";
+import { type Host, isOnlyReading, openGate } from "./vm-model.ts";
 import { TOKEN_US } from "./vm-oracle.ts";
-import type { Scene } from "./vm-scene.ts";
+import type { WorldView } from "./vm-scene.ts";
 
 /**
  * Checks INV-4 and INV-7. They constrain decisions, so they are checked against the world at the moment a step is
  * ordered.
  */
-export function evaluateOrder(world: Scene, host: Host, step: VmStep): void {
+export function evaluateOrder(world: WorldView, host: Host, step: VmStep): void {
   if (step.kind !== "start-copy" && step.kind !== "resume-copy" && step.kind !== "receive-copy") return;
   const { vm } = step;
   if (step.kind === "start-copy") world.counts.starts += 1;
   if (step.kind === "resume-copy") world.counts.resumes += 1;
-  world.say(`  ${host.node} ${step.kind} ${vm}`);
-  const seat = world.oracle.seat(host.node);
+  world.trace(`  ${host.node} ${step.kind} ${vm}`);
+  const nodeState = world.oracle.stateOf(host.node);
   if (
-    host.vms.adopted.term < seat.leasedInTerm &&
-    world.nowUs < seat.leaseEndUs &&
+    host.vms.adopted.term < nodeState.leasedInTerm &&
+    world.nowUs < nodeState.leaseEndUs &&
     host.vms.adopted.term < (host.vms.grant?.term ?? 0)
   ) {
     world.violations.push(`INV-7: ${step.kind} ${vm}@${host.node} under term ${host.vms.adopted.term}`);
@@ -30,7 +30,7 @@ export function evaluateOrder(world: Scene, host: Host, step: VmStep): void {
     const state = other.copies.get(vm)?.state ?? "";
     if (step.kind === "resume-copy" && (state === "incoming" || state === "incoming-complete")) continue;
     // A host that lost power and rebooted has no instances.
-    if (world.oracle.seat(other.node).up) {
+    if (world.oracle.stateOf(other.node).up) {
       world.violations.push(`INV-4: ${step.kind} ${vm}@${host.node} while ${vm}@${other.node} is ${state}`);
     }
   }
@@ -40,19 +40,19 @@ export function evaluateOrder(world: Scene, host: Host, step: VmStep): void {
  * Checks INV-3: each VM has at most one open gate, not counting a migration target that only reads, and no gate
  * outlives its lease.
  */
-export function checkGates(world: Scene): void {
+export function checkGates(world: WorldView): void {
   const vms = new Set(world.hosts.flatMap((host) => [...host.gates.keys()]));
   for (const vm of vms) {
     const open = world.hosts.filter((host) => {
       const gate = openGate(host, vm, world.nowUs);
       return gate !== undefined && (gate.network || gate.storage);
     });
-    const acting = open.filter((host) => !isOnlyLooking(host, vm, world.nowUs));
+    const acting = open.filter((host) => !isOnlyReading(host, vm, world.nowUs));
     if (acting.length > 1) {
       world.violations.push(`INV-3: ${vm} is open on ${acting.map(({ node }) => node).join(" and ")}`);
     }
     for (const host of open) {
-      if (world.nowUs > world.oracle.seat(host.node).lastGrantUs + 1.02 * TOKEN_US) {
+      if (world.nowUs > world.oracle.stateOf(host.node).lastGrantUs + 1.02 * TOKEN_US) {
         world.violations.push(`gate of ${vm}@${host.node} outlives the lease`);
       }
     }
@@ -60,7 +60,7 @@ export function checkGates(world: Scene): void {
 }
 
 /** Returns the hosts on which the VM runs with its network open. */
-export function runningAt(world: Scene, vm: string): NodeId[] {
+export function runningAt(world: WorldView, vm: string): NodeId[] {
   return world.hosts
     .filter(
       (host) => host.copies.get(vm)?.state === "running" && openGate(host, vm, world.nowUs)?.network === true,

@@ -8,258 +8,258 @@ import {
   type VmRecord,
   type VmReport,
 } from "../src/index.ts";
-import { Bench, OURS, recordAt, run, running } from "./vm-bench.ts";
-import { copy, Desk, OLD, record, standing, TOKEN_US } from "./vm-desk.ts";
+import { HostBench, OURS, recordAt, run, running } from "./vm-bench.ts";
+import { instance, MasterBench, OLD, record, withRunningVm, TOKEN_US } from "./vm-desk.ts";
 import { relocatorConfig } from "./vm-model.ts";
 
 const ALL: NodeId[] = [1, 2, 3];
 
 describe("the master, when a host is being stopped", () => {
-  const stop = (desk: Desk, node: NodeId, change: Partial<VmReport> = {}) => {
-    const host = desk.hosts.get(node);
+  const stop = (master: MasterBench, node: NodeId, change: Partial<VmReport> = {}) => {
+    const host = master.hosts.get(node);
     if (host !== undefined) host.change = { leaving: true, ...change };
   };
-  const movingTo = (desk: Desk) => desk.state.masterState?.table["a"]?.moving ?? null;
+  const movingTo = (master: MasterBench) => master.state.masterState?.table["a"]?.moving ?? null;
 
   it("migrates its VMs, places nothing there, and acknowledges the stop", () => {
-    const desk = standing();
-    expect(desk.statements.get(2)?.clears).toBeUndefined();
-    stop(desk, 2);
-    desk.go(ALL, 300_000);
-    expect(desk.codes).toContain("VM_MOVING");
-    expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
-    expect(desk.statements.get(2)?.clears).toBe(true);
-    desk.input({ kind: "move", vm: "a", to: 2 });
-    expect(movingTo(desk)?.to).not.toBe(2);
+    const master = withRunningVm();
+    expect(master.assignments.get(2)?.clears).toBeUndefined();
+    stop(master, 2);
+    master.advance(ALL, 300_000);
+    expect(master.codes).toContain("VM_MOVING");
+    expect(master.codes).not.toContain("VM_STOPS_WITH_HOST");
+    expect(master.assignments.get(2)?.clears).toBe(true);
+    master.input({ kind: "move", vm: "a", to: 2 });
+    expect(movingTo(master)?.to).not.toBe(2);
   });
 
   it("waits, as a new master, for hosts that have not yet reported their capacity", () => {
-    const desk = new Desk();
-    desk.hosts.set(2, { copies: [copy()], records: [record()], change: { leaving: true } });
-    desk.replica();
-    desk.go([2], 5_000_000);
-    expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
-    desk.go(ALL, 300_000);
-    expect(desk.codes).toContain("VM_MOVING");
+    const master = new MasterBench();
+    master.hosts.set(2, { copies: [instance()], records: [record()], change: { leaving: true } });
+    master.replica();
+    master.advance([2], 5_000_000);
+    expect(master.codes).not.toContain("VM_STOPS_WITH_HOST");
+    master.advance(ALL, 300_000);
+    expect(master.codes).toContain("VM_MOVING");
   });
 
   it.each([
     ["its disk is on that host only", { storage: "local" as const }, {}],
     ["fits on no host", { memoryMib: 900 }, { memoryMib: 800 }],
   ])("has a VM shut down (%s), and starts it only when a host can take it", (why, change, others) => {
-    const desk = standing(change);
-    for (const node of [1, 3]) stop(desk, node, { leaving: false, ...others });
-    desk.go(ALL, 100_000);
-    stop(desk, 2);
-    desk.go(ALL, 3_500_000);
-    expect(desk.orderTo(2)).toMatchObject({ kind: "stop", placement: OLD });
-    expect(desk.messages.join("\n")).toMatch(new RegExp(`a is shut down, because node 2 .*${why}`));
+    const master = withRunningVm(change);
+    for (const node of [1, 3]) stop(master, node, { leaving: false, ...others });
+    master.advance(ALL, 100_000);
+    stop(master, 2);
+    master.advance(ALL, 3_500_000);
+    expect(master.orderTo(2)).toMatchObject({ kind: "stop", placement: OLD });
+    expect(master.messages.join("\n")).toMatch(new RegExp(`a is shut down, because node 2 .*${why}`));
     const over = [record({ ...change, released: { to: null } })];
-    desk.hosts.set(2, { copies: [], records: over, change: { leaving: true } });
-    desk.go(ALL, 3_000_000);
-    expect(desk.runsAt()).toEqual([]);
+    master.hosts.set(2, { copies: [], records: over, change: { leaving: true } });
+    master.advance(ALL, 3_000_000);
+    expect(master.runsAt()).toEqual([]);
     // The host is back.
-    desk.hosts.set(2, { copies: [], records: over, change: { incarnation: 2 } });
-    desk.go(ALL, 3_000_000);
-    expect(desk.runsAt()).toEqual([2]);
+    master.hosts.set(2, { copies: [], records: over, change: { incarnation: 2 } });
+    master.advance(ALL, 3_000_000);
+    expect(master.runsAt()).toEqual([2]);
   });
 
   it.each([
     ["does not reach its storage", { storageGone: ["nbd:10.0.0.1:10809"] }],
     ["has a hypervisor that is silent", { hypervisorSilent: true }],
-  ])("waits for a host that %s at the moment", (_why, trouble) => {
-    const desk = standing({ storages: ["nbd:10.0.0.1:10809"] });
-    for (const node of [1, 3]) stop(desk, node, { leaving: false, ...trouble });
-    desk.go(ALL, 100_000);
-    stop(desk, 2);
-    desk.go(ALL, 15_000_000);
-    expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
-    stop(desk, 3, { leaving: false, storageGone: [], hypervisorSilent: false });
-    desk.go(ALL, 300_000);
-    expect(movingTo(desk)?.to).toBe(3);
-    expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
+  ])("waits for a host that %s at the moment", (_why, problem) => {
+    const master = withRunningVm({ storages: ["nbd:10.0.0.1:10809"] });
+    for (const node of [1, 3]) stop(master, node, { leaving: false, ...problem });
+    master.advance(ALL, 100_000);
+    stop(master, 2);
+    master.advance(ALL, 15_000_000);
+    expect(master.codes).not.toContain("VM_STOPS_WITH_HOST");
+    stop(master, 3, { leaving: false, storageGone: [], hypervisorSilent: false });
+    master.advance(ALL, 300_000);
+    expect(movingTo(master)?.to).toBe(3);
+    expect(master.codes).not.toContain("VM_STOPS_WITH_HOST");
   });
 
   it("leaves a VM with a local disk running if the node will be back soon", () => {
-    const desk = standing({ storage: "local" });
-    stop(desk, 2, { keepsLocal: true });
-    desk.go(ALL, 3_500_000);
-    expect(desk.orderTo(2)).toMatchObject({ kind: "run", placement: OLD });
-    expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
+    const master = withRunningVm({ storage: "local" });
+    stop(master, 2, { keepsLocal: true });
+    master.advance(ALL, 3_500_000);
+    expect(master.orderTo(2)).toMatchObject({ kind: "run", placement: OLD });
+    expect(master.codes).not.toContain("VM_STOPS_WITH_HOST");
     // The VM is not started elsewhere while the host is away.
-    desk.go([1, 3], 60_000_000);
-    expect(desk.runsAt().filter((node) => node !== 2)).toEqual([]);
+    master.advance([1, 3], 60_000_000);
+    expect(master.runsAt().filter((node) => node !== 2)).toEqual([]);
   });
 
   it("leaves a VM running that no other host has capacity for, if the node will be back soon", () => {
-    const desk = standing();
-    for (const node of [1, 3]) stop(desk, node, { leaving: false, memoryMib: 1 });
-    desk.go(ALL, 300_000);
-    stop(desk, 2, { keepsLocal: true });
-    desk.go(ALL, 5_000_000);
-    expect(desk.orderTo(2)).toMatchObject({ kind: "run", placement: OLD, stays: true });
-    expect(desk.codes.filter((code) => code === "VM_STAYS_BEHIND")).toHaveLength(1);
-    expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
+    const master = withRunningVm();
+    for (const node of [1, 3]) stop(master, node, { leaving: false, memoryMib: 1 });
+    master.advance(ALL, 300_000);
+    stop(master, 2, { keepsLocal: true });
+    master.advance(ALL, 5_000_000);
+    expect(master.orderTo(2)).toMatchObject({ kind: "run", placement: OLD, stays: true });
+    expect(master.codes.filter((code) => code === "VM_STAYS_BEHIND")).toHaveLength(1);
+    expect(master.codes).not.toContain("VM_STOPS_WITH_HOST");
     // A host gains capacity after all, so the VM migrates there.
-    stop(desk, 3, { leaving: false, memoryMib: 8192 });
-    desk.go(ALL, 300_000);
-    expect(movingTo(desk)?.to).toBe(3);
-    expect(desk.orderTo(2)).not.toHaveProperty("stays");
+    stop(master, 3, { leaving: false, memoryMib: 8192 });
+    master.advance(ALL, 300_000);
+    expect(movingTo(master)?.to).toBe(3);
+    expect(master.orderTo(2)).not.toHaveProperty("stays");
   });
 
   it("leaves a VM with the restart policy running if the node will be back soon", () => {
-    const desk = standing({ move: "restart" });
-    stop(desk, 2, { keepsLocal: true });
-    desk.go(ALL, 25_000_000);
-    expect(desk.orderTo(2)).toMatchObject({ kind: "run", placement: OLD, stays: true });
-    expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
+    const master = withRunningVm({ move: "restart" });
+    stop(master, 2, { keepsLocal: true });
+    master.advance(ALL, 25_000_000);
+    expect(master.orderTo(2)).toMatchObject({ kind: "run", placement: OLD, stays: true });
+    expect(master.codes).not.toContain("VM_STOPS_WITH_HOST");
   });
 
   it.each([false, true])(
     "has a VM that every host refuses shut down and started elsewhere, unless its node will be back soon (%s)",
     (keepsLocal) => {
-      const desk = standing();
+      const master = withRunningVm();
       const leaving = keepsLocal ? { keepsLocal } : {};
-      stop(desk, 2, leaving);
-      desk.go(ALL, 300_000);
+      stop(master, 2, leaving);
+      master.advance(ALL, 300_000);
       const asked: (NodeId | undefined)[] = [];
       const refuse = (forUs: number) => {
         for (let us = 0; us < forUs; us += 300_000) {
-          const moving = movingTo(desk);
+          const moving = movingTo(master);
           if (moving !== null) {
             asked.push(moving.to);
             const about = { vm: "a", placement: OLD, move: moving.target };
-            stop(desk, 2, {
+            stop(master, 2, {
               ...leaving,
               failures: [{ ...about, code: "MIGRATION_REFUSED", message: "No." }],
             });
           }
-          desk.go(ALL, 300_000);
+          master.advance(ALL, 300_000);
         }
       };
       // A libvirtd that is being restarted refuses for some seconds.
       refuse(15_000_000);
-      expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
+      expect(master.codes).not.toContain("VM_STOPS_WITH_HOST");
       refuse(8_000_000);
       if (keepsLocal) {
-        expect(desk.orderTo(2)).toMatchObject({ kind: "run", placement: OLD, stays: true });
-        return expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
+        expect(master.orderTo(2)).toMatchObject({ kind: "run", placement: OLD, stays: true });
+        return expect(master.codes).not.toContain("VM_STOPS_WITH_HOST");
       }
-      expect(desk.codes).toContain("VM_STOPS_WITH_HOST");
+      expect(master.codes).toContain("VM_STOPS_WITH_HOST");
       expect(asked.slice(0, 2).toSorted((left, right) => (left ?? 0) - (right ?? 0))).toEqual([1, 3]);
-      expect(desk.orderTo(2)).toMatchObject({ kind: "stop" });
+      expect(master.orderTo(2)).toMatchObject({ kind: "stop" });
       const records = [record({ released: { to: null } })];
-      desk.hosts.set(2, { copies: [], records, change: { leaving: true } });
-      desk.go(ALL, 1_000_000);
-      expect(desk.runsAt()).toHaveLength(1);
-      expect(desk.runsAt()).not.toContain(2);
+      master.hosts.set(2, { copies: [], records, change: { leaving: true } });
+      master.advance(ALL, 1_000_000);
+      expect(master.runsAt()).toHaveLength(1);
+      expect(master.runsAt()).not.toContain(2);
     },
   );
 
   describe("with VMs in an affinity group", () => {
     const policy = { ...OPEN_POLICY, together: [["b", "a"]], liveMovesPerNode: 1 };
     const pair = (config: Partial<RelocatorConfig>, change: Partial<VmRecord> = {}) => {
-      const desk = new Desk({ policy, ...config });
+      const master = new MasterBench({ policy, ...config });
       const records = [record(), record({ vm: "b", ...change })];
-      desk.hosts.set(2, { copies: [copy(), copy({ vm: "b" })], records, change: {} });
+      master.hosts.set(2, { copies: [instance(), instance({ vm: "b" })], records, change: {} });
       // Node 1 has capacity for only one of them, and is the less loaded host.
       for (const [node, memoryMib] of [
         [1, 150],
         [3, 200],
       ] as const)
-        desk.hosts.set(node, { copies: [], records: [], change: { memoryMib, vcpus: 100 } });
-      desk.replica();
-      desk.go(ALL);
-      return desk;
+        master.hosts.set(node, { copies: [], records: [], change: { memoryMib, vcpus: 100 } });
+      master.replica();
+      master.advance(ALL);
+      return master;
     };
     /** Completes the VM's live migration. */
-    const arrive = (desk: Desk, vm: string) => {
-      const moving = desk.state.masterState?.table[vm]?.moving;
-      const [source, target] = [desk.hosts.get(2), desk.hosts.get(moving?.to ?? 0)];
+    const arrive = (master: MasterBench, vm: string) => {
+      const moving = master.state.masterState?.table[vm]?.moving;
+      const [source, target] = [master.hosts.get(2), master.hosts.get(moving?.to ?? 0)];
       if (moving === undefined || moving === null || source === undefined || target === undefined)
         return null;
       source.copies = source.copies.filter((each) => each.vm !== vm);
       source.records = source.records.map((each) =>
         each.vm === vm ? { ...each, revision: 2, released: { to: moving.target } } : each,
       );
-      target.copies.push(copy({ vm, state: "incoming-complete", placement: moving.target }));
-      desk.go(ALL, 300_000);
+      target.copies.push(instance({ vm, state: "incoming-complete", placement: moving.target }));
+      master.advance(ALL, 300_000);
       return moving.to;
     };
 
     it.each(["is being stopped", "is drained"])("migrates all of them to one host when theirs %s", (how) => {
       const isDrained = how === "is drained";
-      const desk = pair(isDrained ? { policy: { ...policy, blocked: [2] } } : {});
-      if (!isDrained) stop(desk, 2);
-      desk.go(ALL, 300_000);
-      expect(arrive(desk, "a")).toBe(3);
-      expect(arrive(desk, "b")).toBe(3);
-      expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
+      const master = pair(isDrained ? { policy: { ...policy, blocked: [2] } } : {});
+      if (!isDrained) stop(master, 2);
+      master.advance(ALL, 300_000);
+      expect(arrive(master, "a")).toBe(3);
+      expect(arrive(master, "b")).toBe(3);
+      expect(master.codes).not.toContain("VM_STOPS_WITH_HOST");
     });
 
     it("keeps a VM on a drained host with a member of its group that cannot leave", () => {
-      const desk = pair({ policy: { ...policy, blocked: [2] } }, { storage: "local" });
-      desk.go(ALL, 5_000_000);
-      expect(desk.codes).not.toContain("VM_MOVING");
+      const master = pair({ policy: { ...policy, blocked: [2] } }, { storage: "local" });
+      master.advance(ALL, 5_000_000);
+      expect(master.codes).not.toContain("VM_MOVING");
     });
   });
 
   it("shuts everything down when all are being stopped", () => {
-    const desk = standing();
-    for (const node of ALL) stop(desk, node);
-    desk.go(ALL, 300_000);
-    expect(desk.codes).not.toContain("VM_MOVING");
-    expect(desk.orderTo(2)).toMatchObject({ kind: "stop" });
+    const master = withRunningVm();
+    for (const node of ALL) stop(master, node);
+    master.advance(ALL, 300_000);
+    expect(master.codes).not.toContain("VM_MOVING");
+    expect(master.orderTo(2)).toMatchObject({ kind: "stop" });
   });
 
   it("cancels a migration whose target is being stopped too, and first has the source keep the VM", () => {
-    const desk = standing();
-    stop(desk, 2);
-    desk.go(ALL, 300_000);
-    const first = movingTo(desk);
+    const master = withRunningVm();
+    stop(master, 2);
+    master.advance(ALL, 300_000);
+    const first = movingTo(master);
     if (first === null) throw new Error("it does not move");
-    const waiting = copy({ placement: first.target, state: "incoming" });
-    desk.hosts.set(first.to, { copies: [waiting], records: [], change: {} });
-    desk.hosts.set(2, {
-      copies: [copy({ state: "migrating" })],
+    const waiting = instance({ placement: first.target, state: "incoming" });
+    master.hosts.set(first.to, { copies: [waiting], records: [], change: {} });
+    master.hosts.set(2, {
+      copies: [instance({ state: "migrating" })],
       records: [record()],
       change: { leaving: true },
     });
-    desk.go(ALL, 300_000);
-    expect(desk.orderTo(2)?.kind).toBe("migrate");
-    stop(desk, first.to);
-    desk.go(ALL, 300_000);
+    master.advance(ALL, 300_000);
+    expect(master.orderTo(2)?.kind).toBe("migrate");
+    stop(master, first.to);
+    master.advance(ALL, 300_000);
     // Memory is being sent, so the target is not destroyed before the source reports that it has kept the VM.
-    expect([desk.orderTo(2)?.kind, desk.orderTo(first.to)?.kind]).toEqual(["run", "incoming"]);
-    desk.hosts.set(2, { copies: [copy()], records: [record()], change: { leaving: true } });
-    desk.go(ALL, 300_000);
-    expect(desk.orderTo(first.to)?.kind).toBe("destroy");
-    desk.hosts.set(first.to, { copies: [], records: [], change: { leaving: true } });
+    expect([master.orderTo(2)?.kind, master.orderTo(first.to)?.kind]).toEqual(["run", "incoming"]);
+    master.hosts.set(2, { copies: [instance()], records: [record()], change: { leaving: true } });
+    master.advance(ALL, 300_000);
+    expect(master.orderTo(first.to)?.kind).toBe("destroy");
+    master.hosts.set(first.to, { copies: [], records: [], change: { leaving: true } });
     // The first target is the master's own host, so the master first waits for a handover.
-    desk.go(ALL, 3_000_000);
-    expect(movingTo(desk)?.to).toBe(first.to === 1 ? 3 : 1);
+    master.advance(ALL, 3_000_000);
+    expect(movingTo(master)?.to).toBe(first.to === 1 ? 3 : 1);
   });
 
   it("leaves the migrations to the next master when its own host is being stopped", () => {
-    const desk = standing();
-    desk.hosts.set(1, { copies: [], records: [], change: { leaving: true } });
-    stop(desk, 2);
-    desk.go(ALL, 1_500_000);
-    expect(desk.codes).not.toContain("VM_MOVING");
-    desk.go(ALL, 1_000_000);
-    expect(movingTo(desk)?.to).toBe(3);
+    const master = withRunningVm();
+    master.hosts.set(1, { copies: [], records: [], change: { leaving: true } });
+    stop(master, 2);
+    master.advance(ALL, 1_500_000);
+    expect(master.codes).not.toContain("VM_MOVING");
+    master.advance(ALL, 1_000_000);
+    expect(movingTo(master)?.to).toBe(3);
   });
 });
 
 describe("a host that is being stopped", () => {
-  const ask = (bench: Bench, us: number, leftUs: () => number, clears: boolean) => {
+  const ask = (bench: HostBench, us: number, leftUs: () => number, clears: boolean) => {
     for (let waitedUs = 0; waitedUs < us; waitedUs += 200_000) {
       bench.input({ kind: "leave", leftUs: leftUs() });
-      bench.say([run()], clears ? { clears } : {});
+      bench.assign([run()], clears ? { clears } : {});
       bench.run(200_000);
     }
   };
-  const leftOf = (bench: Bench, us: number) => {
+  const leftOf = (bench: HostBench, us: number) => {
     const endUs = bench.nowUs + us;
     return () => endUs - bench.nowUs;
   };
@@ -287,7 +287,7 @@ describe("a host that is being stopped", () => {
     const bench = running();
     bench.input({ kind: "leave", leftUs: 600_000_000 });
     for (let second = 0; second < 12; second += 1) {
-      bench.say([run()], { clears: true });
+      bench.assign([run()], { clears: true });
       bench.run(1_000_000);
     }
     expect(bench.reasons).toContain("HOST_STAYS");
@@ -301,17 +301,17 @@ describe("a host that is being stopped", () => {
     const placement = { term: 1, number: 11 };
     const order = run(placement);
     if (order.kind !== "run") throw new Error("no start");
-    bench.say([{ ...order, vm: "b", record: { ...order.record, vm: "b" } }], { clears: true });
+    bench.assign([{ ...order, vm: "b", record: { ...order.record, vm: "b" } }], { clears: true });
     bench.run(1_000_000);
     expect(bench.kinds()).not.toContain("start-copy");
-    const told = bench.reports.at(-1)?.records.find(({ vm }) => vm === "b");
-    expect(told).toMatchObject({ placement, released: { to: null } });
+    const reported = bench.reports.at(-1)?.records.find(({ vm }) => vm === "b");
+    expect(reported).toMatchObject({ placement, released: { to: null } });
   });
 
   it("records that a guest which did not shut down in time was killed", () => {
     const bench = running();
     bench.held.add("shutdown-copy");
-    bench.say([{ kind: "stop", vm: "a", placement: OURS }]);
+    bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(100_000);
     const operation = bench.steps.find(({ step }) => step.kind === "shutdown-copy");
     bench.input({ kind: "done", id: operation?.id ?? 0, outcome: { kind: "done", forced: true } });
@@ -330,7 +330,7 @@ describe("the departure of a host", () => {
   const ask = (others: Record<NodeId, { leaving?: boolean; busy?: boolean }>, seconds = 1) => {
     const bench = running();
     bench.copies = [];
-    bench.say([{ kind: "stop", vm: "a", placement: OURS }]);
+    bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(1_000_000);
     bench.input({ kind: "leave", leftUs: 600_000_000 });
     for (let second = 0; second < seconds; second += 1) {
@@ -341,15 +341,15 @@ describe("the departure of a host", () => {
       Object.entries(others).map(([node, { leaving = false, busy = false }]) => {
         const [report] = bench.reports.slice(-1);
         if (report === undefined) throw new Error("no report");
-        return [node, { ...report, node: Number(node), leaving, copies: busy ? [copy()] : [] }];
+        return [node, { ...report, node: Number(node), leaving, copies: busy ? [instance()] : [] }];
       }),
     );
-    const judgement = {
+    const quorumStatus = {
       ...{ stampUs: 0, term: 1, master: false, masterLeaseEndUs: 0, fences: [], disarmed: false },
       view: { term: 1, number: 1 },
       members: [1, ...Object.keys(others).map(Number)],
     };
-    const relocator = { ...createRelocatorState(relocatorConfig(1, 0)), reports, judgement };
+    const relocator = { ...createRelocatorState(relocatorConfig(1, 0)), reports, judgement: quorumStatus };
     return departureOf(bench.state, relocator, votes, bench.nowUs);
   };
 
@@ -368,9 +368,9 @@ describe("the departure of a host", () => {
   });
 
   it("is not delayed by VMs with local disks that stay behind, and ends none of them", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.run(1_200_000);
-    bench.say([
+    bench.assign([
       { kind: "run", vm: "a", placement: OURS, record: { ...recordAt(OURS), storage: "local" }, waitUs: 0 },
     ]);
     bench.run(300_000);
@@ -393,7 +393,7 @@ describe("the departure of a host", () => {
     bench.run(100_000);
     const relocator = createRelocatorState(relocatorConfig(1, 0));
     expect(departureOf(bench.state, relocator, votes, bench.nowUs).mayGo).toBe(false);
-    bench.say([stays], { clears: true });
+    bench.assign([stays], { clears: true });
     bench.run(300_000);
     expect(departureOf(bench.state, relocator, votes, bench.nowUs)).toMatchObject({ left: [], mayGo: true });
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ vm: "a", state: "running", stays: true }]);
@@ -407,7 +407,7 @@ describe("the departure of a host", () => {
     const leave = (seconds: number) => {
       for (let second = 0; second < seconds; second += 1) {
         bench.input({ kind: "leave", leftUs: endUs - bench.nowUs, keepsLocal: true });
-        bench.say([run()], { clears: true });
+        bench.assign([run()], { clears: true });
         bench.run(1_000_000);
       }
     };
@@ -421,20 +421,20 @@ describe("the departure of a host", () => {
 
   it("waits a limited time for a silent hypervisor, and not at all if it never had a VM", () => {
     const relocator = createRelocatorState(relocatorConfig(1, 0));
-    const go = (bench: Bench, seconds: number) => {
+    const advance = (bench: HostBench, seconds: number) => {
       bench.failing.add("inspect-copies");
       for (let second = 0; second < seconds; second += 1) {
         bench.input({ kind: "leave", leftUs: 600_000_000 });
-        bench.say(bench === idle ? [] : [run()], { clears: true });
+        bench.assign(bench === idle ? [] : [run()], { clears: true });
         bench.run(1_000_000);
       }
       return departureOf(bench.state, relocator, votes, bench.nowUs).mayGo;
     };
-    const idle = new Bench();
-    expect(go(idle, 1)).toBe(true);
+    const idle = new HostBench();
+    expect(advance(idle, 1)).toBe(true);
     const busy = running();
-    expect(go(busy, 30)).toBe(false);
-    expect(go(busy, 35)).toBe(true);
+    expect(advance(busy, 30)).toBe(false);
+    expect(advance(busy, 35)).toBe(true);
   });
 
   it("waits for the VMs of other stopping hosts that need its vote", () => {

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { OPEN_POLICY, type PlacementName, type VmRecord } from "../src/index.ts";
 import { stallHint } from "../src/vm/host-migration.ts";
 import { addSample, beginHistory, stallOf } from "../src/vm/migration-progress.ts";
-import { copy, Desk, OLD, record, standing } from "./vm-desk.ts";
+import { instance, MasterBench, OLD, record, withRunningVm } from "./vm-desk.ts";
 
 const ALL = [1, 2, 3];
 const SECOND_US = 1_000_000;
@@ -70,67 +70,71 @@ describe("a live migration's progress", () => {
   });
 });
 
-function hostOf(desk: Desk, node: NodeId) {
-  const host = desk.hosts.get(node);
+function hostOf(master: MasterBench, node: NodeId) {
+  const host = master.hosts.get(node);
   if (host === undefined) throw new Error(`no host ${node}`);
   return host;
 }
 
-function drain(desk: Desk, blocked: NodeId[]): void {
-  desk.input({ kind: "config", config: { ...desk.state.config, policy: { ...OPEN_POLICY, blocked } } });
+function drain(master: MasterBench, blocked: NodeId[]): void {
+  master.input({ kind: "config", config: { ...master.state.config, policy: { ...OPEN_POLICY, blocked } } });
 }
 
-function receivers(desk: Desk): NodeId[] {
-  return ALL.filter((node) => desk.orderTo(node)?.kind === "incoming");
+function receivers(master: MasterBench): NodeId[] {
+  return ALL.filter((node) => master.orderTo(node)?.kind === "incoming");
 }
 
 /** Makes both hosts follow the master's orders until memory is being sent. */
-function begin(desk: Desk): { to: NodeId; target: PlacementName } {
-  desk.go(ALL);
-  const [to = 0] = receivers(desk);
-  const order = desk.orderTo(to);
+function begin(master: MasterBench): { to: NodeId; target: PlacementName } {
+  master.advance(ALL);
+  const [to = 0] = receivers(master);
+  const order = master.orderTo(to);
   if (order?.kind !== "incoming") throw new Error("no migration was begun");
   const migration = { to, target: order.placement };
-  hostOf(desk, to).copies = [copy({ state: "incoming", placement: order.placement })];
-  desk.go(ALL);
-  hostOf(desk, 2).copies = [copy({ state: "migrating", migration })];
-  desk.go(ALL);
+  hostOf(master, to).copies = [instance({ state: "incoming", placement: order.placement })];
+  master.advance(ALL);
+  hostOf(master, 2).copies = [instance({ state: "migrating", migration })];
+  master.advance(ALL);
   return migration;
 }
 
-function fail(desk: Desk, { to, target }: { to: NodeId; target: PlacementName }, code: string): void {
+function fail(
+  master: MasterBench,
+  { to, target }: { to: NodeId; target: PlacementName },
+  code: string,
+): void {
   const failure = { vm: "a", placement: OLD, move: target, code, message: "It failed.", hint: "Do this." };
-  Object.assign(hostOf(desk, 2), {
-    copies: [copy()],
-    change: { ...hostOf(desk, 2).change, failures: [failure] },
+  Object.assign(hostOf(master, 2), {
+    copies: [instance()],
+    change: { ...hostOf(master, 2).change, failures: [failure] },
   });
-  desk.go(ALL, 100_000);
-  hostOf(desk, to).copies = [];
-  desk.go(ALL);
+  master.advance(ALL, 100_000);
+  hostOf(master, to).copies = [];
+  master.advance(ALL);
 }
 
 describe("the master, during a live migration", () => {
   it("passes an operator's bandwidth limit to the source", () => {
-    const desk = standing();
-    desk.input({ kind: "move", vm: "a", to: 3, bandwidthMibPerS: 7 });
-    begin(desk);
-    expect(desk.orderTo(2)).toMatchObject({ kind: "migrate", to: 3, bandwidthMibPerS: 7 });
+    const master = withRunningVm();
+    master.input({ kind: "move", vm: "a", to: 3, bandwidthMibPerS: 7 });
+    begin(master);
+    expect(master.orderTo(2)).toMatchObject({ kind: "migrate", to: 3, bandwidthMibPerS: 7 });
   });
 
   it("waits for as long as the source reports progress, and ten minutes for one that reports none", () => {
-    const desk = standing();
-    desk.input({ kind: "move", vm: "a", to: 3 });
-    const migration = begin(desk);
+    const master = withRunningVm();
+    master.input({ kind: "move", vm: "a", to: 3 });
+    const migration = begin(master);
     for (let minute = 1; minute <= 12; minute += 1) {
       const progress = sample({ elapsedMs: minute * 60_000 });
-      hostOf(desk, 2).copies = [copy({ state: "migrating", migration: { ...migration, progress } })];
-      desk.nowUs += MINUTE_US;
-      desk.go(ALL, 100_000);
+      hostOf(master, 2).copies = [instance({ state: "migrating", migration: { ...migration, progress } })];
+      master.nowUs += MINUTE_US;
+      master.advance(ALL, 100_000);
     }
-    expect(desk.orderTo(2)?.kind).toBe("migrate");
-    desk.nowUs += 10 * MINUTE_US;
-    desk.go(ALL);
-    expect(desk.orderTo(2)?.kind).toBe("run");
+    expect(master.orderTo(2)?.kind).toBe("migrate");
+    master.nowUs += 10 * MINUTE_US;
+    master.advance(ALL);
+    expect(master.orderTo(2)?.kind).toBe("run");
   });
 
   it("restarts a stalled VM only if its policy says so", () => {
@@ -138,11 +142,11 @@ describe("the master, during a live migration", () => {
       ["live", "run"],
       ["live-or-restart", "stop"],
     ] as const) {
-      const desk = standing({ move });
-      desk.input({ kind: "move", vm: "a", to: 3 });
-      fail(desk, begin(desk), "VM_MOVE_STALLED");
-      expect(desk.orderTo(2)?.kind).toBe(order);
-      expect(desk.state.masterState?.table["a"]?.moveFailure).toMatchObject({
+      const master = withRunningVm({ move });
+      master.input({ kind: "move", vm: "a", to: 3 });
+      fail(master, begin(master), "VM_MOVE_STALLED");
+      expect(master.orderTo(2)?.kind).toBe(order);
+      expect(master.state.masterState?.table["a"]?.moveFailure).toMatchObject({
         to: 3,
         why: "It failed",
         hint: "Do this.",
@@ -152,107 +156,107 @@ describe("the master, during a live migration", () => {
 
   it("repeats a drain's stalled migration after ten minutes, or at once for a new drain", () => {
     for (const isDrainedAgain of [false, true]) {
-      const desk = standing();
-      drain(desk, [2]);
-      fail(desk, begin(desk), "VM_MOVE_STALLED");
-      desk.go(ALL, 30 * SECOND_US);
-      expect([receivers(desk), desk.blockedFor()]).toEqual([[], "VM_MOVE_WAITS"]);
-      if (isDrainedAgain) for (const blocked of [[], [2]]) drain(desk, blocked);
-      else desk.nowUs += 10 * MINUTE_US;
-      desk.go(ALL);
-      expect(receivers(desk)).toHaveLength(1);
+      const master = withRunningVm();
+      drain(master, [2]);
+      fail(master, begin(master), "VM_MOVE_STALLED");
+      master.advance(ALL, 30 * SECOND_US);
+      expect([receivers(master), master.blockedFor()]).toEqual([[], "VM_MOVE_WAITS"]);
+      if (isDrainedAgain) for (const blocked of [[], [2]]) drain(master, blocked);
+      else master.nowUs += 10 * MINUTE_US;
+      master.advance(ALL);
+      expect(receivers(master)).toHaveLength(1);
     }
   });
 
   it("tries another host when one refuses a drain's migration", () => {
-    const desk = standing();
-    drain(desk, [2]);
-    const first = begin(desk);
-    fail(desk, first, "MIGRATION_REFUSED");
-    desk.go(ALL, 10 * SECOND_US);
-    expect(receivers(desk)).toEqual([first.to === 1 ? 3 : 1]);
+    const master = withRunningVm();
+    drain(master, [2]);
+    const first = begin(master);
+    fail(master, first, "MIGRATION_REFUSED");
+    master.advance(ALL, 10 * SECOND_US);
+    expect(receivers(master)).toEqual([first.to === 1 ? 3 : 1]);
   });
 
   it("cancels it without a restart, and keeps the target until the source has given up", () => {
-    const desk = standing({ move: "live-or-restart" });
-    drain(desk, [2]);
-    const migration = begin(desk);
-    desk.input({ kind: "cancel-move", vm: "a" });
-    desk.go(ALL);
-    expect([desk.orderTo(2)?.kind, receivers(desk)]).toEqual(["run", [migration.to]]);
-    fail(desk, migration, "VM_MOVE_CANCELLED");
-    desk.go(ALL, 30 * SECOND_US);
-    expect([desk.orderTo(2)?.kind, receivers(desk)]).toEqual(["run", []]);
+    const master = withRunningVm({ move: "live-or-restart" });
+    drain(master, [2]);
+    const migration = begin(master);
+    master.input({ kind: "cancel-move", vm: "a" });
+    master.advance(ALL);
+    expect([master.orderTo(2)?.kind, receivers(master)]).toEqual(["run", [migration.to]]);
+    fail(master, migration, "VM_MOVE_CANCELLED");
+    master.advance(ALL, 30 * SECOND_US);
+    expect([master.orderTo(2)?.kind, receivers(master)]).toEqual(["run", []]);
   });
 
   it("does not restart a VM whose source cancelled by itself, and lets a drain try again", () => {
-    const desk = standing({ move: "live-or-restart" });
-    drain(desk, [2]);
-    fail(desk, begin(desk), "VM_MOVE_CANCELLED");
-    desk.go(ALL, 10 * SECOND_US);
-    expect(desk.codes).not.toContain("VM_RESTARTING");
-    expect(receivers(desk)).toHaveLength(1);
+    const master = withRunningVm({ move: "live-or-restart" });
+    drain(master, [2]);
+    fail(master, begin(master), "VM_MOVE_CANCELLED");
+    master.advance(ALL, 10 * SECOND_US);
+    expect(master.codes).not.toContain("VM_RESTARTING");
+    expect(receivers(master)).toHaveLength(1);
   });
 
   it("lets the VM run on the target if the cancellation came too late", () => {
-    const desk = standing();
-    desk.input({ kind: "move", vm: "a", to: 3 });
-    const { target } = begin(desk);
-    desk.input({ kind: "cancel-move", vm: "a" });
-    Object.assign(hostOf(desk, 2), { copies: [], records: [record({ released: { to: target } })] });
-    hostOf(desk, 3).copies = [copy({ state: "incoming-complete", placement: target })];
-    desk.go(ALL);
-    expect(desk.orderTo(3)).toMatchObject({ kind: "run", placement: target });
+    const master = withRunningVm();
+    master.input({ kind: "move", vm: "a", to: 3 });
+    const { target } = begin(master);
+    master.input({ kind: "cancel-move", vm: "a" });
+    Object.assign(hostOf(master, 2), { copies: [], records: [record({ released: { to: target } })] });
+    hostOf(master, 3).copies = [instance({ state: "incoming-complete", placement: target })];
+    master.advance(ALL);
+    expect(master.orderTo(3)).toMatchObject({ kind: "run", placement: target });
   });
 });
 
 describe("a new master", () => {
-  const migrating = copy({ state: "migrating", migration: { to: 3, target: TARGET } });
-  const incoming = copy({ state: "incoming", placement: TARGET });
-  const complete = copy({ state: "incoming-complete", placement: TARGET });
+  const migrating = instance({ state: "migrating", migration: { to: 3, target: TARGET } });
+  const incoming = instance({ state: "incoming", placement: TARGET });
+  const complete = instance({ state: "incoming-complete", placement: TARGET });
   const found = (
-    source: Desk["hosts"] extends Map<NodeId, infer Host> ? Partial<Host> : never,
+    source: MasterBench["hosts"] extends Map<NodeId, infer Host> ? Partial<Host> : never,
     target = [incoming],
   ) => {
-    const desk = new Desk();
-    Object.assign(hostOf(desk, 2), { records: [record()], ...source });
-    hostOf(desk, 3).copies = target;
-    desk.replica();
-    return desk;
+    const master = new MasterBench();
+    Object.assign(hostOf(master, 2), { records: [record()], ...source });
+    hostOf(master, 3).copies = target;
+    master.replica();
+    return master;
   };
 
   it("continues a migration, also while only the source has answered", () => {
-    const desk = found({ copies: [migrating] });
-    desk.go([1, 2]);
-    expect(desk.orderTo(2)).toMatchObject({ kind: "migrate", to: 3, target: TARGET });
-    desk.go(ALL);
-    expect(desk.orderTo(2)?.kind).toBe("migrate");
-    expect(desk.orderTo(3)).toMatchObject({ kind: "incoming", placement: TARGET, from: 2 });
+    const master = found({ copies: [migrating] });
+    master.advance([1, 2]);
+    expect(master.orderTo(2)).toMatchObject({ kind: "migrate", to: 3, target: TARGET });
+    master.advance(ALL);
+    expect(master.orderTo(2)?.kind).toBe("migrate");
+    expect(master.orderTo(3)).toMatchObject({ kind: "incoming", placement: TARGET, from: 2 });
   });
 
   it("ends one that the target does not have, or whose source is of a released version", () => {
-    for (const desk of [
+    for (const master of [
       found({ copies: [migrating] }, []),
-      found({ copies: [copy({ state: "migrating" })] }),
+      found({ copies: [instance({ state: "migrating" })] }),
     ]) {
-      desk.go(ALL);
-      expect([desk.runsAt(), receivers(desk)]).toEqual([[2], []]);
+      master.advance(ALL);
+      expect([master.runsAt(), receivers(master)]).toEqual([[2], []]);
     }
   });
 
   it.each([
-    ["has stopped and stored nothing", { copies: [copy({ state: "moved-out" })] }, complete],
-    ["has ended and stored nothing", { copies: [copy({ state: "ended" })] }, complete],
+    ["has stopped and stored nothing", { copies: [instance({ state: "moved-out" })] }, complete],
+    ["has ended and stored nothing", { copies: [instance({ state: "ended" })] }, complete],
     ["is ahead of the target's report", { records: [record({ released: { to: TARGET } })] }, incoming],
   ])("keeps the guest's memory when the source %s", (_name, source, target) => {
-    const desk = found(source, [target]);
-    desk.go(ALL);
-    expect(receivers(desk)).toEqual([3]);
-    Object.assign(hostOf(desk, 2), { copies: [], records: [record({ released: { to: TARGET } })] });
-    hostOf(desk, 3).copies = [complete];
-    desk.go(ALL);
-    expect(desk.orderTo(3)).toMatchObject({ kind: "run", placement: TARGET });
-    expect(desk.codes).not.toContain("VM_PLACED");
+    const master = found(source, [target]);
+    master.advance(ALL);
+    expect(receivers(master)).toEqual([3]);
+    Object.assign(hostOf(master, 2), { copies: [], records: [record({ released: { to: TARGET } })] });
+    hostOf(master, 3).copies = [complete];
+    master.advance(ALL);
+    expect(master.orderTo(3)).toMatchObject({ kind: "run", placement: TARGET });
+    expect(master.codes).not.toContain("VM_PLACED");
   });
 });
 
@@ -266,27 +270,27 @@ describe("a VM with a passed-through host CPU", () => {
     first: Processor | undefined,
     third: Processor | undefined,
     change: Partial<VmRecord> = {},
-  ): Desk {
-    const desk = standing(change);
-    hostOf(desk, 2).change = { processor: own, hostCpuVms: ["a"] };
-    hostOf(desk, 1).change = { processor: first };
-    hostOf(desk, 3).change = { processor: third };
-    desk.go(ALL);
-    return desk;
+  ): MasterBench {
+    const master = withRunningVm(change);
+    hostOf(master, 2).change = { processor: own, hostCpuVms: ["a"] };
+    hostOf(master, 1).change = { processor: first };
+    hostOf(master, 3).change = { processor: third };
+    master.advance(ALL);
+    return master;
   }
 
-  const causes: Record<string, (desk: Desk) => void> = {
-    drain: (desk) => drain(desk, [2]),
-    "cut bridge": (desk) => void (hostOf(desk, 2).copies = [copy({ cutOff: ["vmbr0"] })]),
-    "host stop": (desk) => void (hostOf(desk, 2).change.leaving = true),
+  const causes: Record<string, (master: MasterBench) => void> = {
+    drain: (master) => drain(master, [2]),
+    "cut bridge": (master) => void (hostOf(master, 2).copies = [instance({ cutOff: ["vmbr0"] })]),
+    "host stop": (master) => void (hostOf(master, 2).change.leaving = true),
   };
 
   it.each(Object.entries(causes))("prefers a host with a compatible CPU: %s", (_name, cause) => {
     for (const first of [fewerFeatures, otherModel, undefined]) {
-      const desk = cluster(first, newerKernel);
-      cause(desk);
-      desk.go(ALL);
-      expect(receivers(desk)).toEqual([3]);
+      const master = cluster(first, newerKernel);
+      cause(master);
+      master.advance(ALL);
+      expect(receivers(master)).toEqual([3]);
     }
   });
 
@@ -297,12 +301,12 @@ describe("a VM with a passed-through host CPU", () => {
     ["cut bridge", "live-or-restart", "stop"],
     ["host stop", "live", "stop"],
   ] as const)("never migrates to an incompatible CPU: %s with the policy %s", (name, move, order) => {
-    const desk = cluster(fewerFeatures, otherModel, { move });
-    causes[name]?.(desk);
-    desk.go(ALL, 5 * SECOND_US);
-    expect([receivers(desk), desk.orderTo(2)?.kind]).toEqual([[], order]);
+    const master = cluster(fewerFeatures, otherModel, { move });
+    causes[name]?.(master);
+    master.advance(ALL, 5 * SECOND_US);
+    expect([receivers(master), master.orderTo(2)?.kind]).toEqual([[], order]);
     if (order === "run")
-      expect(desk.state.blocked["a"]?.message).toContain("node 1 lacks the processor features avx");
+      expect(master.state.blocked["a"]?.message).toContain("node 1 lacks the processor features avx");
   });
 
   it.each([
@@ -312,12 +316,12 @@ describe("a VM with a passed-through host CPU", () => {
     "is restarted on an incompatible CPU according to what its next start needs: a lack for %s",
     (only, order) => {
       for (const isAsked of [false, true]) {
-        const desk = cluster(fewerFeatures, otherModel, { move: "live-or-restart" });
-        desk.input({ kind: "lacks", lacks: { a: [{ what: "a bridge", nodes: [1, 3], only }] } });
-        if (isAsked) desk.input({ kind: "move", vm: "a", to: 3 });
-        else drain(desk, [2]);
-        desk.go(ALL, 5 * SECOND_US);
-        expect(desk.orderTo(2)?.kind).toBe(order);
+        const master = cluster(fewerFeatures, otherModel, { move: "live-or-restart" });
+        master.input({ kind: "lacks", lacks: { a: [{ what: "a bridge", nodes: [1, 3], only }] } });
+        if (isAsked) master.input({ kind: "move", vm: "a", to: 3 });
+        else drain(master, [2]);
+        master.advance(ALL, 5 * SECOND_US);
+        expect(master.orderTo(2)?.kind).toBe(order);
       }
     },
   );
@@ -328,28 +332,28 @@ describe("a VM with a passed-through host CPU", () => {
       ["live-or-restart", "stop"],
       ["restart", "stop"],
     ] as const) {
-      const desk = cluster(own, otherModel, { move });
-      desk.input({ kind: "move", vm: "a", to: 3 });
-      desk.go(ALL, 3 * SECOND_US);
-      expect([receivers(desk), desk.orderTo(2)?.kind]).toEqual([[], order]);
-      expect(desk.state.masterState?.refusals["a"]?.why.includes("B 1")).toBe(
+      const master = cluster(own, otherModel, { move });
+      master.input({ kind: "move", vm: "a", to: 3 });
+      master.advance(ALL, 3 * SECOND_US);
+      expect([receivers(master), master.orderTo(2)?.kind]).toEqual([[], order]);
+      expect(master.state.masterState?.refusals["a"]?.why.includes("B 1")).toBe(
         move === "live" ? true : undefined,
       );
     }
   });
 
   it("is offered to a host of a released version, whose CPU the source then queries", () => {
-    const desk = cluster(otherModel, undefined);
-    drain(desk, [2]);
-    desk.go(ALL);
-    expect(receivers(desk)).toEqual([3]);
+    const master = cluster(otherModel, undefined);
+    drain(master, [2]);
+    master.advance(ALL);
+    expect(receivers(master)).toEqual([3]);
   });
 
   it("does not restrict the other VMs of its host", () => {
-    const desk = cluster(otherModel, otherModel);
-    hostOf(desk, 2).change.hostCpuVms = ["b"];
-    drain(desk, [2]);
-    desk.go(ALL);
-    expect(receivers(desk)).toHaveLength(1);
+    const master = cluster(otherModel, otherModel);
+    hostOf(master, 2).change.hostCpuVms = ["b"];
+    drain(master, [2]);
+    master.advance(ALL);
+    expect(receivers(master)).toHaveLength(1);
   });
 });

@@ -10,7 +10,7 @@ import {
 } from "../src/index.ts";
 import { TOKEN_US } from "./vm-oracle.ts";
 
-export interface Copy {
+export interface Instance {
   state: SeenInstance["state"];
   /** Numbers the VM's executions. A start begins a new one, and a live migration continues the same one. */
   execution: number;
@@ -26,7 +26,7 @@ export interface Host {
   node: NodeId;
   boot: number;
   offsetUs: number;
-  copies: Map<string, Copy>;
+  copies: Map<string, Instance>;
   gates: Map<string, Gate>;
   /** The writes that wait for an open gate, by VM, each as the execution that made it. */
   sockets: Map<string, number[]>;
@@ -89,10 +89,10 @@ export function openGate(host: Host, vm: string, nowUs: number): Gate | undefine
 }
 
 /** Whether this is a migration target that may read its storage, but can neither write nor reach the network. */
-export function isOnlyLooking(host: Host, vm: string, nowUs: number): boolean {
+export function isOnlyReading(host: Host, vm: string, nowUs: number): boolean {
   const state = host.copies.get(vm)?.state;
-  const isStill = state === undefined || state === "incoming" || state === "incoming-complete";
-  return isStill && openGate(host, vm, nowUs)?.network !== true;
+  const isIdle = state === undefined || state === "incoming" || state === "incoming-complete";
+  return isIdle && openGate(host, vm, nowUs)?.network !== true;
 }
 
 /** Carries out a step as the kernel and the hypervisor would. Live migrations take time and are left to `VmWorld`. */
@@ -101,7 +101,7 @@ export function execute(
   step: VmStep,
   { nowUs, issuedAtUs, disks }: { nowUs: number; issuedAtUs: number; disks: Map<string, number> },
 ): VmOutcome {
-  const copy = "vm" in step ? host.copies.get(step.vm) : undefined;
+  const instance = "vm" in step ? host.copies.get(step.vm) : undefined;
   switch (step.kind) {
     case "inspect-copies":
       return {
@@ -139,21 +139,21 @@ export function execute(
       host.disk = step.records;
       return { kind: "done" };
     case "start-copy":
-      if (copy !== undefined) return failed("EXISTS");
+      if (instance !== undefined) return failed("EXISTS");
       if (host.storageGone || openGate(host, step.vm, nowUs)?.storage !== true) return failed("STORAGE_GONE");
       disks.set(step.vm, (disks.get(step.vm) ?? 0) + 1);
       host.copies.set(step.vm, { state: "running", execution: disks.get(step.vm) ?? 0 });
       return { kind: "done" };
     case "pause-copy":
-      if (copy?.state !== "running") return failed("NOT_RUNNING");
-      copy.state = "paused";
+      if (instance?.state !== "running") return failed("NOT_RUNNING");
+      instance.state = "paused";
 
       return { kind: "done" };
     case "resume-copy":
-      if (copy?.state === "running") return { kind: "done" };
-      if (copy === undefined || (copy.state !== "paused" && copy.state !== "incoming-complete"))
+      if (instance?.state === "running") return { kind: "done" };
+      if (instance === undefined || (instance.state !== "paused" && instance.state !== "incoming-complete"))
         return failed("NOT_PAUSED");
-      copy.state = "running";
+      instance.state = "running";
       return { kind: "done" };
     case "destroy-copy":
       host.copies.delete(step.vm);
@@ -163,7 +163,7 @@ export function execute(
       return { kind: "done" };
     case "receive-copy":
       // The target's instance appears only when the source begins to send.
-      return copy === undefined ? { kind: "done" } : failed("EXISTS");
+      return instance === undefined ? { kind: "done" } : failed("EXISTS");
     case "cancel-migration": {
       const migration = host.migrating.get(step.vm);
       if (migration !== undefined) migration.cancelled = true;
@@ -231,7 +231,7 @@ export function hostConfig(node: NodeId, watchdogUs: number | null) {
     shutdownGraceUs: 1_000_000,
     storageSettleUs: SETTLE_US,
     watchdogUs,
-    storagePatienceUs: 2_500_000,
+    storageTimeoutUs: 2_500_000,
   };
 }
 

@@ -2,7 +2,7 @@ import type { NodeId } from "@quorate/contracts";
 
 export const TOKEN_US = 1_000_000;
 
-interface Seat {
+interface NodeState {
   up: boolean;
   boot: number;
   /** The number of the boot that is a member, or 0 if none is. */
@@ -26,7 +26,7 @@ interface Seat {
  * it returns, and it returns only when it is clean under the current term and view.
  */
 export class Oracle {
-  readonly seats = new Map<NodeId, Seat>();
+  readonly nodeStates = new Map<NodeId, NodeState>();
   term = 1;
   master: NodeId | null = null;
   masterLeaseEndUs = 0;
@@ -40,7 +40,7 @@ export class Oracle {
   constructor(nodes: readonly NodeId[], random: () => number) {
     this.#random = random;
     for (const node of nodes) {
-      this.seats.set(node, {
+      this.nodeStates.set(node, {
         up: true,
         boot: 1,
         member: 1,
@@ -57,18 +57,18 @@ export class Oracle {
     }
   }
 
-  seat(node: NodeId): Seat {
-    const seat = this.seats.get(node);
-    if (seat === undefined) throw new Error(`no node ${node}`);
-    return seat;
+  stateOf(node: NodeId): NodeState {
+    const nodeState = this.nodeStates.get(node);
+    if (nodeState === undefined) throw new Error(`no node ${node}`);
+    return nodeState;
   }
 
   get nodes(): NodeId[] {
-    return [...this.seats.keys()];
+    return [...this.nodeStates.keys()];
   }
 
   isFenced(node: NodeId): boolean {
-    return this.seat(node).fence?.fenced === true;
+    return this.stateOf(node).fence?.fenced === true;
   }
 
   tick(
@@ -77,18 +77,19 @@ export class Oracle {
     clean: (node: NodeId) => number | null,
   ) {
     const reach = (from: NodeId) =>
-      this.nodes.filter((node) => node === from || (this.seat(from).up && connected(from, node)));
-    const heir = this.nodes.find((node) => this.seat(node).member !== 0 && !this.leaving.has(node));
-    if (this.master !== null && this.leaving.has(this.master) && heir !== undefined) {
+      this.nodes.filter((node) => node === from || (this.stateOf(from).up && connected(from, node)));
+    const successor = this.nodes.find((node) => this.stateOf(node).member !== 0 && !this.leaving.has(node));
+    if (this.master !== null && this.leaving.has(this.master) && successor !== undefined) {
       // The old master closes its gate first, so the new one need not wait for its lease.
-      if (this.seat(heir).up && reach(heir).includes(this.master)) this.#crown(heir, nowUs);
+      if (this.stateOf(successor).up && reach(successor).includes(this.master))
+        this.#makeMaster(successor, nowUs);
     }
     const { master } = this;
-    const rebooted = master !== null && this.seat(master).boot !== this.#masterBoot;
+    const rebooted = master !== null && this.stateOf(master).boot !== this.#masterBoot;
     if (
       master === null ||
       rebooted ||
-      !this.seat(master).up ||
+      !this.stateOf(master).up ||
       reach(master).length * 2 <= this.nodes.length
     ) {
       return this.#elect(nowUs, reach);
@@ -101,18 +102,18 @@ export class Oracle {
     const heard = reach(master);
     this.masterLeaseEndUs = nowUs + 0.99 * TOKEN_US;
     const before = this.viewNumber;
-    for (const node of this.nodes) this.#judge(node, nowUs, heard.includes(node), clean(node));
+    for (const node of this.nodes) this.#updateMembership(node, nowUs, heard.includes(node), clean(node));
     for (const node of heard) {
-      const seat = this.seat(node);
-      seat.term = this.term;
-      seat.view = { term: this.term, number: this.viewNumber };
-      seat.out = seat.member !== seat.boot;
-      if (this.viewNumber !== before && seat.out) seat.cleanSinceUs = null;
-      if (seat.out) seat.leaseEndUs = 0;
+      const nodeState = this.stateOf(node);
+      nodeState.term = this.term;
+      nodeState.view = { term: this.term, number: this.viewNumber };
+      nodeState.out = nodeState.member !== nodeState.boot;
+      if (this.viewNumber !== before && nodeState.out) nodeState.cleanSinceUs = null;
+      if (nodeState.out) nodeState.leaseEndUs = 0;
       else {
-        if (seat.leaseEndUs <= nowUs) seat.leasedInTerm = this.term;
-        seat.leaseEndUs = nowUs + 0.99 * TOKEN_US;
-        seat.lastGrantUs = nowUs;
+        if (nodeState.leaseEndUs <= nowUs) nodeState.leasedInTerm = this.term;
+        nodeState.leaseEndUs = nowUs + 0.99 * TOKEN_US;
+        nodeState.lastGrantUs = nowUs;
       }
     }
   }
@@ -121,34 +122,37 @@ export class Oracle {
    * Models `quorate master move`: the master hands over to a member that it has just granted a lease, and no lease
    * lapses.
    */
-  handOver(heir: NodeId, nowUs: number): void {
-    const { up, member, boot, lastGrantUs } = this.seat(heir);
+  handOver(successor: NodeId, nowUs: number): void {
+    const { up, member, boot, lastGrantUs } = this.stateOf(successor);
     const isReached = up && member === boot && nowUs - lastGrantUs <= TOKEN_US / 10;
-    if (this.master !== null && this.master !== heir && isReached) this.#crown(heir, nowUs);
+    if (this.master !== null && this.master !== successor && isReached) this.#makeMaster(successor, nowUs);
   }
 
-  #judge(node: NodeId, nowUs: number, heard: boolean, clean: number | null): void {
-    const seat = this.seat(node);
-    if (heard) seat.lastSeenUs = nowUs;
-    if (seat.member !== 0 && ((heard && seat.member !== seat.boot) || nowUs - seat.lastSeenUs >= TOKEN_US)) {
-      seat.member = 0;
+  #updateMembership(node: NodeId, nowUs: number, heard: boolean, clean: number | null): void {
+    const nodeState = this.stateOf(node);
+    if (heard) nodeState.lastSeenUs = nowUs;
+    if (
+      nodeState.member !== 0 &&
+      ((heard && nodeState.member !== nodeState.boot) || nowUs - nodeState.lastSeenUs >= TOKEN_US)
+    ) {
+      nodeState.member = 0;
       this.viewNumber += 1;
-      seat.fence = { atUs: seat.lastGrantUs + 1.02 * TOKEN_US, fenced: false };
-      seat.cleanSinceUs = null;
+      nodeState.fence = { atUs: nodeState.lastGrantUs + 1.02 * TOKEN_US, fenced: false };
+      nodeState.cleanSinceUs = null;
     }
-    if (seat.member !== 0) return;
-    if (seat.fence !== null && nowUs >= seat.fence.atUs) seat.fence.fenced = true;
-    const isClean = heard && seat.out && seat.term === this.term && clean === this.term;
-    if (!isClean) seat.cleanSinceUs = null;
+    if (nodeState.member !== 0) return;
+    if (nodeState.fence !== null && nowUs >= nodeState.fence.atUs) nodeState.fence.fenced = true;
+    const isClean = heard && nodeState.out && nodeState.term === this.term && clean === this.term;
+    if (!isClean) nodeState.cleanSinceUs = null;
     else {
-      if (seat.fence !== null) seat.fence.fenced = true;
-      seat.cleanSinceUs ??= nowUs;
+      if (nodeState.fence !== null) nodeState.fence.fenced = true;
+      nodeState.cleanSinceUs ??= nowUs;
     }
-    if (seat.fence?.fenced === true) seat.fence.sinceUs ??= nowUs;
-    if (seat.cleanSinceUs !== null && nowUs - seat.cleanSinceUs >= TOKEN_US / 2) {
-      seat.member = seat.boot;
-      seat.fence = null;
-      seat.out = false;
+    if (nodeState.fence?.fenced === true) nodeState.fence.sinceUs ??= nowUs;
+    if (nodeState.cleanSinceUs !== null && nowUs - nodeState.cleanSinceUs >= TOKEN_US / 2) {
+      nodeState.member = nodeState.boot;
+      nodeState.fence = null;
+      nodeState.out = false;
       this.viewNumber += 1;
     }
   }
@@ -159,28 +163,31 @@ export class Oracle {
       this.#electAtUs = this.masterLeaseEndUs + 0.02 * TOKEN_US + this.#random() * 0.4 * TOKEN_US;
     }
     if (nowUs < Math.max(this.#electAtUs, this.masterLeaseEndUs + 0.02 * TOKEN_US)) return;
-    const able = this.nodes.filter(
-      (node) => this.seat(node).up && reach(node).length * 2 > this.nodes.length,
+    const eligible = this.nodes.filter(
+      (node) => this.stateOf(node).up && reach(node).length * 2 > this.nodes.length,
     );
-    const winner = able[Math.floor(this.#random() * able.length)];
-    if (winner !== undefined) this.#crown(winner, nowUs);
+    const winner = eligible[Math.floor(this.#random() * eligible.length)];
+    if (winner !== undefined) this.#makeMaster(winner, nowUs);
   }
 
-  #crown(winner: NodeId, nowUs: number): void {
+  #makeMaster(winner: NodeId, nowUs: number): void {
     this.term += 1;
     this.master = winner;
-    this.#masterBoot = this.seat(winner).boot;
+    this.#masterBoot = this.stateOf(winner).boot;
     this.viewNumber = 1;
-    this.seat(winner).term = this.term;
-    this.seat(winner).view = { term: this.term, number: 1 };
+    this.stateOf(winner).term = this.term;
+    this.stateOf(winner).view = { term: this.term, number: 1 };
     this.masterLeaseEndUs = nowUs + 0.99 * TOKEN_US;
     for (const node of this.nodes) {
-      const seat = this.seat(node);
-      seat.lastSeenUs = nowUs;
-      seat.cleanSinceUs = null;
+      const nodeState = this.stateOf(node);
+      nodeState.lastSeenUs = nowUs;
+      nodeState.cleanSinceUs = null;
       // A new master must establish each fence again, from the reports of its own followers.
-      if (seat.member === 0)
-        seat.fence = { atUs: Math.max(nowUs + 100_000, seat.lastGrantUs + 1.02 * TOKEN_US), fenced: false };
+      if (nodeState.member === 0)
+        nodeState.fence = {
+          atUs: Math.max(nowUs + 100_000, nodeState.lastGrantUs + 1.02 * TOKEN_US),
+          fenced: false,
+        };
     }
   }
 }

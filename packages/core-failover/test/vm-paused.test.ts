@@ -1,16 +1,16 @@
 import { describe, expect, it } from "vitest";
 import type { VmRecord } from "../src/index.ts";
-import { Bench, OURS, recordAt, run, running } from "./vm-bench.ts";
+import { HostBench, OURS, recordAt, run, running } from "./vm-bench.ts";
 
 const PAUSED = { vm: "a", state: "paused", held: true } as const;
 
 /** Returns a new incarnation that finds the guest paused and its gates closed. */
-function nextLife(record: VmRecord | null | undefined): Bench {
+function nextIncarnation(record: VmRecord | null | undefined): HostBench {
   if (record == null) throw new Error("nothing was on disk");
-  const bench = new Bench([record], 2);
+  const bench = new HostBench([record], 2);
   bench.copies = [PAUSED];
   bench.run(1_200_000);
-  bench.say([run()]);
+  bench.assign([run()]);
   bench.run(400_000);
   return bench;
 }
@@ -43,18 +43,18 @@ describe("a guest that was paused outside Quorate", () => {
     const bench = pausedByOthers();
     bench.run(1_500_000, "none");
     bench.run(500_000);
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(500_000);
     expect(bench.kinds()).not.toContain("resume-copy");
     expect(bench.state.vms["a"]?.open).toEqual({ network: true, storage: true });
-    const next = nextLife(bench.state.vms["a"]?.saved);
+    const next = nextIncarnation(bench.state.vms["a"]?.saved);
     expect(next.kinds()).not.toContain("resume-copy");
     expect(next.reports.at(-1)?.copies).toMatchObject([{ held: true }]);
   });
 
   it("is shut down when the operator wants it stopped", () => {
     const bench = pausedByOthers();
-    bench.say([{ kind: "stop", vm: "a", placement: OURS }]);
+    bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(100_000);
     const kinds = bench.kinds();
     expect(kinds.indexOf("shutdown-copy")).toBeGreaterThan(kinds.indexOf("resume-copy"));
@@ -71,7 +71,7 @@ describe("a guest that was paused because the lease lapsed", () => {
     bench.held.clear();
     bench.run(50_000, "none");
     expect(bench.kinds()).toContain("pause-copy");
-    expect(nextLife(bench.state.vms["a"]?.saved).kinds()).toContain("resume-copy");
+    expect(nextIncarnation(bench.state.vms["a"]?.saved).kinds()).toContain("resume-copy");
   });
 
   it("is paused even if the mark cannot be written", () => {
@@ -91,7 +91,7 @@ describe("a guest that was paused because the lease lapsed", () => {
     expect(bench.state.vms["a"]?.saved?.suspended).toBe(true);
     bench.failing.clear();
     bench.run(500_000);
-    bench.say([run()]);
+    bench.assign([run()]);
     bench.run(1_000_000);
     expect(bench.kinds()).toContain("resume-copy");
     expect(bench.reasons).not.toContain("VM_PAUSED");
@@ -106,10 +106,10 @@ describe("a guest that was paused because the lease lapsed", () => {
       else bench.failing.add("pause-copy");
       bench.run(1_100_000, "none");
       bench.run(500_000);
-      bench.say([run()]);
+      bench.assign([run()]);
       bench.run(1_000_000);
       expect(bench.state.vms["a"]?.copy?.state).toBe("running");
-      expect(nextLife(bench.state.vms["a"]?.saved).kinds()).toContain("resume-copy");
+      expect(nextIncarnation(bench.state.vms["a"]?.saved).kinds()).toContain("resume-copy");
       bench.held.clear();
       bench.run(1_000_000);
       expect(bench.state.vms["a"]?.saved?.suspended).toBe(false);
@@ -117,6 +117,6 @@ describe("a guest that was paused because the lease lapsed", () => {
   );
 
   it("is resumed even if an older version paused it without a mark", () => {
-    expect(nextLife(recordAt(OURS)).kinds()).toContain("resume-copy");
+    expect(nextIncarnation(recordAt(OURS)).kinds()).toContain("resume-copy");
   });
 });

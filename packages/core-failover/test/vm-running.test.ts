@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { RunningVm } from "../src/index.ts";
-import { Bench, OURS, recordAt, running } from "./vm-bench.ts";
-import { record, standing, TOKEN_US } from "./vm-desk.ts";
+import { HostBench, OURS, recordAt, running } from "./vm-bench.ts";
+import { record, withRunningVm, TOKEN_US } from "./vm-desk.ts";
 
 const FILE = "/var/lib/libvirt/snap/o.qcow2";
 const SNAPSHOT: RunningVm = {
@@ -49,64 +49,72 @@ describe("a VM that was changed while running", () => {
     ["loses the snapshot file from its record when the order has another definition", "b", undefined],
   ])("%s", (_what, definition, snapshot) => {
     const own = { ...recordAt(OURS), storage: "local" as const, definition: "a" };
-    const bench = new Bench([{ ...own, snapshot: FILE, released: { to: null } }], 2);
+    const bench = new HostBench([{ ...own, snapshot: FILE, released: { to: null } }], 2);
     bench.run(1_200_000);
     const placement = { term: 1, number: 11 };
-    bench.say([{ kind: "run", vm: "a", placement, record: { ...own, definition }, waitUs: 0 }]);
+    bench.assign([{ kind: "run", vm: "a", placement, record: { ...own, definition }, waitUs: 0 }]);
     bench.run(300_000);
     expect(bench.state.vms["a"]?.saved?.placement).toEqual(placement);
     expect(bench.state.vms["a"]?.saved?.snapshot).toBe(snapshot);
   });
 
   it("to write to a local snapshot file is started nowhere else, even if its host is confirmed off", () => {
-    const desk = standing({ ...SNAPSHOT.next });
-    desk.fence(2);
-    desk.go([1, 3], 2 * TOKEN_US);
-    desk.input({ kind: "confirm-off", node: 2 });
-    desk.go([1, 3], 2 * TOKEN_US);
-    expect(desk.codes).not.toContain("VM_PLACED");
-    expect(desk.blockedFor()).toBe("VM_LOCAL_STORAGE");
-    expect(desk.state.blocked["a"]?.message).toContain(FILE);
-    desk.back(2);
-    desk.term += 1;
-    desk.replica();
-    desk.hosts.set(2, { copies: [], records: [{ ...recordOf2(desk), released: { to: null } }], change: {} });
-    desk.go([1, 2, 3], 2 * TOKEN_US);
-    expect(desk.runsAt()).toEqual([2]);
+    const master = withRunningVm({ ...SNAPSHOT.next });
+    master.fence(2);
+    master.advance([1, 3], 2 * TOKEN_US);
+    master.input({ kind: "confirm-off", node: 2 });
+    master.advance([1, 3], 2 * TOKEN_US);
+    expect(master.codes).not.toContain("VM_PLACED");
+    expect(master.blockedFor()).toBe("VM_LOCAL_STORAGE");
+    expect(master.state.blocked["a"]?.message).toContain(FILE);
+    master.back(2);
+    master.term += 1;
+    master.replica();
+    master.hosts.set(2, {
+      copies: [],
+      records: [{ ...recordOnNode2(master), released: { to: null } }],
+      change: {},
+    });
+    master.advance([1, 2, 3], 2 * TOKEN_US);
+    expect(master.runsAt()).toEqual([2]);
   });
 });
 
-function recordOf2(desk: ReturnType<typeof standing>) {
-  const [record] = desk.hosts.get(2)?.records ?? [];
+function recordOnNode2(master: ReturnType<typeof withRunningVm>) {
+  const [record] = master.hosts.get(2)?.records ?? [];
   if (record === undefined) throw new Error("node 2 has no record");
   return record;
 }
 
 describe("memory that was added to a running VM", () => {
   const grown = (memoryMib: number) =>
-    standing({ memoryMib: 100, started: { definition: "a", gated: true, size: { memoryMib, vcpus: 1 } } });
+    withRunningVm({
+      memoryMib: 100,
+      started: { definition: "a", gated: true, size: { memoryMib, vcpus: 1 } },
+    });
 
   it.each([
     [100, 2],
     [900, null],
   ])("is counted on its host: with %d MiB, a new VM goes to node %s", (memoryMib, owner) => {
-    const desk = grown(memoryMib);
+    const master = grown(memoryMib);
     const other = record({ vm: "b", memoryMib: 500, released: { to: null } });
-    desk.hosts.set(1, { copies: [], records: [other], change: { memoryMib: 100 } });
-    desk.hosts.set(3, { copies: [], records: [], change: { memoryMib: 100 } });
-    desk.go([3, 1, 2]);
-    expect(desk.state.masterState?.table["b"]?.owner).toBe(owner);
+    master.hosts.set(1, { copies: [], records: [other], change: { memoryMib: 100 } });
+    master.hosts.set(3, { copies: [], records: [], change: { memoryMib: 100 } });
+    master.advance([3, 1, 2]);
+    expect(master.state.masterState?.table["b"]?.owner).toBe(owner);
   });
 
   it("must fit on the target of a live migration, but not after a failover", () => {
-    const desk = grown(900);
-    for (const node of [1, 3]) desk.hosts.set(node, { copies: [], records: [], change: { memoryMib: 500 } });
-    desk.go([1, 2, 3]);
-    desk.input({ kind: "move", vm: "a", to: 3 });
-    desk.go([1, 2, 3], 3 * TOKEN_US);
-    expect(desk.codes).not.toContain("VM_MOVING");
-    desk.fence(2);
-    desk.go([1, 3]);
-    expect([1, 3]).toContain(desk.state.masterState?.table["a"]?.owner);
+    const master = grown(900);
+    for (const node of [1, 3])
+      master.hosts.set(node, { copies: [], records: [], change: { memoryMib: 500 } });
+    master.advance([1, 2, 3]);
+    master.input({ kind: "move", vm: "a", to: 3 });
+    master.advance([1, 2, 3], 3 * TOKEN_US);
+    expect(master.codes).not.toContain("VM_MOVING");
+    master.fence(2);
+    master.advance([1, 3]);
+    expect([1, 3]).toContain(master.state.masterState?.table["a"]?.owner);
   });
 });

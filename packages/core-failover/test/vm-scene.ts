@@ -4,7 +4,7 @@ import type { Host } from "./vm-model.ts";
 import type { Oracle } from "./vm-oracle.ts";
 
 /** The view of `VmWorld` that its helper modules get. */
-export interface Scene {
+export interface WorldView {
   readonly nowUs: number;
   readonly hosts: readonly Host[];
   readonly oracle: Oracle;
@@ -16,7 +16,7 @@ export interface Scene {
   readonly counts: { starts: number; resumes: number };
   readonly random: () => number;
   at(delayUs: number, act: () => void): void;
-  say(text: string): void;
+  trace(text: string): void;
   /** Tells the host's process what a VM really runs with. */
-  see(node: NodeId, running: RunningVm): void;
+  reportRunning(node: NodeId, running: RunningVm): void;
 }

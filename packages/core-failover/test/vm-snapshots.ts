@@ -1,9 +1,9 @@
 import type { NodeId } from "@quorate/contracts";
 import type { VmRecord, VmStep } from "../src/index.ts";
 import type { Host } from "./vm-model.ts";
-import type { Scene } from "./vm-scene.ts";
+import type { WorldView } from "./vm-scene.ts";
 
-const LOOK_EVERY_US = 200_000;
+const POLL_EVERY_US = 200_000;
 
 /**
  * Models snapshots that are made outside Quorate. After one, the guest writes to a file on its host, and a start from
@@ -12,9 +12,9 @@ const LOOK_EVERY_US = 200_000;
 export class Snapshots {
   /** For each VM, the host that has its snapshot file. */
   readonly #files = new Map<string, NodeId>();
-  readonly #world: Scene;
+  readonly #world: WorldView;
 
-  constructor(world: Scene) {
+  constructor(world: WorldView) {
     this.#world = world;
     this.#watch();
   }
@@ -27,7 +27,7 @@ export class Snapshots {
   make(vm: string): boolean {
     const host = this.#hostOf(vm);
     if (host === undefined || this.#files.has(vm)) return false;
-    this.#world.say(`SNAPSHOT ${vm}@${host.node}`);
+    this.#world.trace(`SNAPSHOT ${vm}@${host.node}`);
     this.#files.set(vm, host.node);
     return true;
   }
@@ -35,11 +35,11 @@ export class Snapshots {
   merge(vm: string): void {
     const host = this.#hostOf(vm);
     if (host === undefined || this.#files.get(vm) !== host.node) return;
-    this.#world.say(`MERGE ${vm}@${host.node}`);
+    this.#world.trace(`MERGE ${vm}@${host.node}`);
     this.#files.delete(vm);
   }
 
-  judge(host: Host, step: VmStep): void {
+  checkStart(host: Host, step: VmStep): void {
     if (step.kind !== "start-copy") return;
     const at = this.#files.get(step.vm);
     const from = step.record.snapshot ?? null;
@@ -57,7 +57,7 @@ export class Snapshots {
   /** Periodically compares the running VMs with their records, as the host's process does. */
   #watch(): void {
     const world = this.#world;
-    world.at(LOOK_EVERY_US, () => this.#watch());
+    world.at(POLL_EVERY_US, () => this.#watch());
     for (const host of world.hosts) {
       for (const [vm, { state }] of host.copies) {
         const record = host.vms.vms[vm]?.record ?? null;
@@ -68,7 +68,7 @@ export class Snapshots {
         const definition = snapshot ?? vm;
         const gated = snapshot === null;
         const next = { definition, gated, snapshot, storage: storageOf(snapshot), storages: ["san"] };
-        world.see(host.node, { vm, seen, next, started: { definition, gated } });
+        world.reportRunning(host.node, { vm, seen, next, started: { definition, gated } });
       }
     }
   }

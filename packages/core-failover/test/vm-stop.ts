@@ -14,8 +14,8 @@ const VOTES = {
 export function stopHost(world: VmWorld, node: NodeId, leftUs: number, downUs: number): void {
   const host = world.host(node);
   const { boot } = host;
-  if (!world.oracle.seat(node).up) return;
-  world.say(`STOP ${node}`);
+  if (!world.oracle.stateOf(node).up) return;
+  world.trace(`STOP ${node}`);
   world.oracle.leaving.add(node);
   const endUs = world.nowUs + leftUs;
   const ask = () => {
@@ -24,7 +24,7 @@ export function stopHost(world: VmWorld, node: NodeId, leftUs: number, downUs: n
     const { mayGo } = departureOf(host.vms, host.relocator, VOTES, world.nowUs + host.offsetUs);
     if (!mayGo && world.nowUs < endUs) return world.at(ASK_US, ask);
     const cut = [...host.copies].filter(([, { state }]) => state === "running" || state === "paused");
-    for (const [vm] of cut) world.say(`CUT SHORT ${vm}@${node}`);
+    for (const [vm] of cut) world.trace(`CUT SHORT ${vm}@${node}`);
     world.counts.cutShort += cut.length;
     world.counts.departures += 1;
     world.powerOff(node);

@@ -11,14 +11,14 @@ const SAN = "10.0.9.1:10809";
 const OTHER = "10.0.9.2:10809";
 
 /** Drives the storage watch. Each probe completes after a short delay, with the result that is set for its storage. */
-class Bench {
+class HostBench {
   nowUs = 1_000_000;
   state = createStorageWatch();
   gone: string[] = [];
   codes: string[] = [];
-  looks: { name: string; atUs: number }[] = [];
+  probes: { name: string; atUs: number }[] = [];
   wakeAtUs = 0;
-  readonly says = new Map<string, StorageLook>();
+  readonly results = new Map<string, StorageLook>();
   #due: { name: string; atUs: number }[] = [];
 
   input(input: StorageWatchInput): void {
@@ -28,8 +28,8 @@ class Bench {
     this.wakeAtUs = result.wakeAtUs;
     this.codes.push(...result.reasons.map(({ code }) => code));
     for (const { name } of result.effects) {
-      this.looks.push({ name, atUs: this.nowUs });
-      const isSlow = this.says.get(name)?.kind === "silent";
+      this.probes.push({ name, atUs: this.nowUs });
+      const isSlow = this.results.get(name)?.kind === "silent";
       this.#due.push({ name, atUs: this.nowUs + (isSlow ? 1_200_000 : 1_000) });
     }
   }
@@ -43,7 +43,8 @@ class Bench {
       const due = this.#due.find(({ atUs }) => atUs <= this.nowUs);
       this.#due = this.#due.filter((each) => each !== due);
       if (due === undefined) this.input({ kind: "tick" });
-      else this.input({ kind: "seen", name: due.name, look: this.says.get(due.name) ?? { kind: "answers" } });
+      else
+        this.input({ kind: "seen", name: due.name, look: this.results.get(due.name) ?? { kind: "answers" } });
     }
     this.nowUs = endUs;
   }
@@ -52,8 +53,8 @@ class Bench {
     this.input({ kind: "storages", names });
   }
 
-  looksAt(name: string): number {
-    return this.looks.filter((look) => look.name === name).length;
+  probesOf(name: string): number {
+    return this.probes.filter((probe) => probe.name === name).length;
   }
 }
 
@@ -62,16 +63,16 @@ const SILENT: StorageLook = { kind: "silent", message: "no answer within 1200 ms
 
 describe("a host that probes its storages", () => {
   it("finds one gone after a few failures in a row, and back with one answer", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.watch(SAN, OTHER);
     bench.run(10_000_000);
     expect(bench.gone).toEqual([]);
-    bench.says.set(SAN, REFUSED);
+    bench.results.set(SAN, REFUSED);
     bench.run(3_000_000);
     expect(bench.gone).toEqual([SAN]);
     expect(bench.codes).toEqual(["STORAGE_GONE"]);
     expect(bench.state.storages[SAN]?.trouble?.message).toContain("Connection refused");
-    bench.says.delete(SAN);
+    bench.results.delete(SAN);
     bench.run(5_100_000);
     expect(bench.gone).toEqual([]);
     expect(bench.codes).toEqual(["STORAGE_GONE", "STORAGE_BACK"]);
@@ -79,41 +80,41 @@ describe("a host that probes its storages", () => {
   });
 
   it("detects a silent one within seven seconds", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.watch(SAN);
     bench.run(1_000_000);
-    bench.says.set(SAN, SILENT);
+    bench.results.set(SAN, SILENT);
     bench.run(7_000_000);
     expect(bench.gone).toEqual([SAN]);
   });
 
   it("ignores one or two failures", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.watch(SAN);
-    bench.says.set(SAN, REFUSED);
+    bench.results.set(SAN, REFUSED);
     bench.run(300_000);
-    expect(bench.looksAt(SAN)).toBe(2);
-    bench.says.delete(SAN);
+    expect(bench.probesOf(SAN)).toBe(2);
+    bench.results.delete(SAN);
     bench.run(10_000_000);
     expect(bench.codes).toEqual([]);
   });
 
   it("keeps probing with a back-off, one probe at a time", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.watch(SAN);
-    bench.says.set(SAN, REFUSED);
+    bench.results.set(SAN, REFUSED);
     bench.run(60_000_000);
-    expect(bench.looksAt(SAN)).toBeLessThan(22);
-    const before = bench.looksAt(SAN);
+    expect(bench.probesOf(SAN)).toBeLessThan(22);
+    const before = bench.probesOf(SAN);
     bench.run(60_000_000);
-    expect(bench.looksAt(SAN) - before).toBe(12);
+    expect(bench.probesOf(SAN) - before).toBe(12);
   });
 
   it("does not blame the storage when the probe itself fails", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.watch(SAN);
     const error = { code: "TOOL_MISSING", message: "no perl", hint: "Install it." };
-    bench.says.set(SAN, { kind: "unknown", error });
+    bench.results.set(SAN, { kind: "unknown", error });
     bench.run(60_000_000);
     expect(bench.gone).toEqual([]);
     expect(bench.codes).toEqual(["TOOL_MISSING"]);
@@ -121,18 +122,18 @@ describe("a host that probes its storages", () => {
   });
 
   it("retains its last result when it can no longer probe", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     bench.watch(SAN);
-    bench.says.set(SAN, REFUSED);
+    bench.results.set(SAN, REFUSED);
     bench.run(5_000_000);
-    bench.says.set(SAN, { kind: "unknown", error: { code: "TOOL_FAILED", message: "x", hint: "y" } });
+    bench.results.set(SAN, { kind: "unknown", error: { code: "TOOL_FAILED", message: "x", hint: "y" } });
     bench.run(20_000_000);
     expect(bench.gone).toEqual([SAN]);
   });
 
   it("forgets a storage that no VM needs, and ignores a late result for it", () => {
-    const bench = new Bench();
-    bench.says.set(SAN, SILENT);
+    const bench = new HostBench();
+    bench.results.set(SAN, SILENT);
     bench.watch(SAN);
     bench.run(10_000_000);
     bench.watch(OTHER);
@@ -142,11 +143,11 @@ describe("a host that probes its storages", () => {
   });
 
   it("probes sixteen storages at once, and reaches all of them", () => {
-    const bench = new Bench();
+    const bench = new HostBench();
     const names = Array.from({ length: 40 }, (_, index) => `10.0.8.${index}:10809`);
-    for (const name of names) bench.says.set(name, SILENT);
+    for (const name of names) bench.results.set(name, SILENT);
     bench.watch(...names);
-    expect(bench.looks).toHaveLength(16);
+    expect(bench.probes).toHaveLength(16);
     bench.run(60_000_000);
     expect(bench.gone).toEqual([...names].sort());
   });

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { type Bench, running } from "./vm-bench.ts";
-import { copy, type Desk, OLD, record, standing } from "./vm-desk.ts";
+import { type HostBench, running } from "./vm-bench.ts";
+import { instance, type MasterBench, OLD, record, withRunningVm } from "./vm-desk.ts";
 import { recordOf } from "./vm-model.ts";
 
-const PATIENCE_US = 30_000_000;
+const STORAGE_TIMEOUT_US = 30_000_000;
 
-function isStranded(bench: Bench): boolean {
+function isStranded(bench: HostBench): boolean {
   return bench.reports.at(-1)?.copies[0]?.stranded === true;
 }
 
@@ -15,10 +15,10 @@ describe("a host whose storage is gone", () => {
     const isServed = (served: boolean) => bench.input({ kind: "unserved", vms: served ? [] : ["a"] });
     bench.input({ kind: "storage", gone: ["san"] });
     isServed(false);
-    bench.run(PATIENCE_US - 1_000_000);
+    bench.run(STORAGE_TIMEOUT_US - 1_000_000);
     isServed(true);
     isServed(false);
-    bench.run(PATIENCE_US - 1_000_000);
+    bench.run(STORAGE_TIMEOUT_US - 1_000_000);
     expect(isStranded(bench)).toBe(false);
     bench.run(2_000_000);
     expect(isStranded(bench)).toBe(true);
@@ -29,31 +29,31 @@ describe("a host whose storage is gone", () => {
   it("does not report a VM that the storage still serves, or that was redefined with another storage", () => {
     const served = running();
     served.input({ kind: "storage", gone: ["san"] });
-    served.run(2 * PATIENCE_US);
+    served.run(2 * STORAGE_TIMEOUT_US);
     expect(isStranded(served)).toBe(false);
     const changed = running();
     changed.input({ kind: "define", record: recordOf("a", { definition: "other", storages: ["new"] }) });
     changed.input({ kind: "storage", gone: ["new"] });
     changed.input({ kind: "unserved", vms: ["a"] });
-    changed.run(2 * PATIENCE_US);
+    changed.run(2 * STORAGE_TIMEOUT_US);
     expect(isStranded(changed)).toBe(false);
   });
 });
 
 describe("a master", () => {
   /** Returns a cluster in which node 2 has the stranded VM, and the hosts in `without` cannot reach its storage. */
-  function stranded(without: number[], change: Parameters<typeof copy>[0] = {}): Desk {
-    const desk = standing();
+  function stranded(without: number[], change: Parameters<typeof instance>[0] = {}): MasterBench {
+    const master = withRunningVm();
     for (const node of [1, 2, 3]) {
-      const host = desk.hosts.get(node);
+      const host = master.hosts.get(node);
       if (host !== undefined && without.includes(node)) host.change = { storageGone: ["san"] };
     }
     // All hosts notice the loss long before the VM counts as stranded.
-    desk.go([1, 2, 3], 8_000_000);
-    const host = desk.hosts.get(2);
-    if (host !== undefined) host.copies = [copy({ stranded: true, ...change })];
-    desk.go([1, 2, 3]);
-    return desk;
+    master.advance([1, 2, 3], 8_000_000);
+    const host = master.hosts.get(2);
+    if (host !== undefined) host.copies = [instance({ stranded: true, ...change })];
+    master.advance([1, 2, 3]);
+    return master;
   }
 
   it.each([
@@ -62,38 +62,38 @@ describe("a master", () => {
   ] as const)(
     "relocates a stranded VM according to what its next start needs: a lack for %s",
     (only, order) => {
-      const desk = stranded([1, 2], { stranded: undefined });
-      desk.input({ kind: "lacks", lacks: { a: [{ what: "a bridge", nodes: [3], only }] } });
-      const host = desk.hosts.get(2);
-      if (host !== undefined) host.copies = [copy({ stranded: true })];
-      desk.go([1, 2, 3]);
-      expect(desk.orderTo(2)?.kind).toBe(order);
+      const master = stranded([1, 2], { stranded: undefined });
+      master.input({ kind: "lacks", lacks: { a: [{ what: "a bridge", nodes: [3], only }] } });
+      const host = master.hosts.get(2);
+      if (host !== undefined) host.copies = [instance({ stranded: true })];
+      master.advance([1, 2, 3]);
+      expect(master.orderTo(2)?.kind).toBe(order);
     },
   );
 
   it("has a stranded VM destroyed, and starts it on a host that reaches its storage once nothing is left of it", () => {
-    const desk = stranded([1, 2]);
-    expect(desk.orderTo(2)).toMatchObject({ kind: "destroy", owner: 3, forget: false });
-    expect(desk.messages.join()).toContain("to be started on node 3");
-    desk.go([1, 2, 3], 5_000_000);
-    expect(desk.runsAt()).toEqual([]);
-    desk.hosts.set(2, {
+    const master = stranded([1, 2]);
+    expect(master.orderTo(2)).toMatchObject({ kind: "destroy", owner: 3, forget: false });
+    expect(master.messages.join()).toContain("to be started on node 3");
+    master.advance([1, 2, 3], 5_000_000);
+    expect(master.runsAt()).toEqual([]);
+    master.hosts.set(2, {
       copies: [],
       records: [record({ released: { to: null } })],
       change: { storageGone: ["san"] },
     });
-    desk.go([1, 2, 3]);
-    expect(desk.runsAt()).toEqual([3]);
-    expect(desk.orderTo(3)).not.toMatchObject({ placement: OLD });
+    master.advance([1, 2, 3]);
+    expect(master.runsAt()).toEqual([3]);
+    expect(master.orderTo(3)).not.toMatchObject({ placement: OLD });
   });
 
   it("waits a little for the last host to notice when the storage is back for all", () => {
-    const desk = stranded([1, 2, 3]);
-    for (const node of [1, 3]) Object.assign(desk.hosts.get(node) ?? {}, { change: {} });
-    desk.go([1, 2, 3], 6_000_000);
-    expect(desk.orderTo(2)).toMatchObject({ kind: "run" });
-    desk.go([1, 2, 3], 2_000_000);
-    expect(desk.orderTo(2)).toMatchObject({ kind: "destroy" });
+    const master = stranded([1, 2, 3]);
+    for (const node of [1, 3]) Object.assign(master.hosts.get(node) ?? {}, { change: {} });
+    master.advance([1, 2, 3], 6_000_000);
+    expect(master.orderTo(2)).toMatchObject({ kind: "run" });
+    master.advance([1, 2, 3], 2_000_000);
+    expect(master.orderTo(2)).toMatchObject({ kind: "destroy" });
   });
 
   it("leaves the VM where it is if no host reaches the storage, or it was paused outside Quorate", () => {

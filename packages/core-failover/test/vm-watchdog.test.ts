@@ -1,39 +1,39 @@
 import type { NodeId } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import type { VmOrder, VmRecord } from "../src/index.ts";
-import { Bench, OURS, recordAt } from "./vm-bench.ts";
-import { copy, Desk, OLD, record, SETTLE_US, TOKEN_US } from "./vm-desk.ts";
+import { HostBench, OURS, recordAt } from "./vm-bench.ts";
+import { instance, MasterBench, OLD, record, SETTLE_US, TOKEN_US } from "./vm-desk.ts";
 
 const WATCHDOG_US = 10_000_000;
 const ERROR = { code: "TOOL_FAILED", message: "No.", hint: "None." };
-const PROMISE = { gated: false, watchdogUs: WATCHDOG_US };
+const GUARANTEE = { gated: false, watchdogUs: WATCHDOG_US };
 
 function order(change: Partial<VmRecord> = {}): VmOrder & { kind: "run" } {
   return { kind: "run", vm: "a", placement: OURS, record: { ...recordAt(OURS), ...change }, waitUs: 0 };
 }
 
 /** Returns a host with a watchdog and a lease that was ordered to run the VM. */
-function ordered(change: Partial<VmRecord> = {}, records: VmRecord[] = []): Bench {
-  const bench = new Bench(records, 1, WATCHDOG_US);
+function ordered(change: Partial<VmRecord> = {}, records: VmRecord[] = []): HostBench {
+  const bench = new HostBench(records, 1, WATCHDOG_US);
   bench.run(1_200_000);
-  bench.say([order(change)]);
+  bench.assign([order(change)]);
   return bench;
 }
 
 /** Returns a host with a lease whose watchdog cannot be armed. */
-function unarmed(): Bench {
-  const bench = new Bench([], 1, WATCHDOG_US);
+function unarmed(): HostBench {
+  const bench = new HostBench([], 1, WATCHDOG_US);
   bench.failing.add("arm-watchdog");
   bench.run(1_200_000);
   return bench;
 }
 
 /** Returns the watchdog steps that were carried out, including every feed. */
-function watchdog(bench: Bench): string[] {
+function watchdog(bench: HostBench): string[] {
   return bench.kinds().filter((kind) => kind.endsWith("-watchdog"));
 }
 
-function saved(bench: Bench): VmRecord | null | undefined {
+function saved(bench: HostBench): VmRecord | null | undefined {
   return bench.state.vms["a"]?.saved;
 }
 
@@ -46,7 +46,7 @@ describe("the watchdog of a host", () => {
     expect(at("arm-watchdog")).toBeGreaterThan(-1);
     expect(at("arm-watchdog")).toBeLessThan(at("save-records"));
     expect(at("save-records")).toBeLessThan(at("start-copy"));
-    expect(saved(bench)).toMatchObject(PROMISE);
+    expect(saved(bench)).toMatchObject(GUARANTEE);
   });
 
   it.each([
@@ -65,7 +65,7 @@ describe("the watchdog of a host", () => {
     expect(watchdog(bench).filter((kind) => kind === "feed-watchdog").length).toBeGreaterThanOrEqual(4);
     bench.done = [];
     bench.copies = [];
-    bench.say([{ kind: "stop", vm: "a", placement: OURS }]);
+    bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.held.add("save-records");
     bench.run(1_000_000);
     expect(watchdog(bench)).not.toContain("disarm-watchdog");
@@ -93,7 +93,7 @@ describe("the watchdog of a host", () => {
 
   it("that cannot be armed does not block a VM without a guarantee, and gives it none", () => {
     const bench = unarmed();
-    bench.say([order({ gated: false })]);
+    bench.assign([order({ gated: false })]);
     bench.run(300_000);
     expect(bench.kinds()).toContain("start-copy");
     expect(saved(bench)?.watchdogUs).toBeUndefined();
@@ -102,16 +102,16 @@ describe("the watchdog of a host", () => {
 
   it("that cannot be armed blocks the start of a VM with a guarantee, which is reported to the master", () => {
     const bench = unarmed();
-    bench.say([order(PROMISE)]);
+    bench.assign([order(GUARANTEE)]);
     bench.run(1_000_000);
     expect(bench.kinds()).not.toContain("start-copy");
     expect(bench.reports.at(-1)?.failures).toMatchObject([{ vm: "a", code: "WATCHDOG_MISSING" }]);
-    expect(saved(bench)).toMatchObject({ ...PROMISE, released: { to: null } });
+    expect(saved(bench)).toMatchObject({ ...GUARANTEE, released: { to: null } });
   });
 
   it("that cannot be armed also blocks an incoming migration, and no record is written", () => {
     const bench = unarmed();
-    bench.say([{ ...order(PROMISE), kind: "incoming", from: 2 }]);
+    bench.assign([{ ...order(GUARANTEE), kind: "incoming", from: 2 }]);
     bench.run(1_000_000);
     expect(bench.kinds()).not.toContain("receive-copy");
     expect(bench.reports.at(-1)).toMatchObject({ copies: [], records: [] });
@@ -119,19 +119,19 @@ describe("the watchdog of a host", () => {
   });
 
   it("is required by a stored guarantee that neither the order nor the configuration has any more", () => {
-    const earlier = { ...recordAt({ term: 1, number: 5 }), ...PROMISE, released: { to: null } };
-    const bench = new Bench([earlier], 1, null);
+    const earlier = { ...recordAt({ term: 1, number: 5 }), ...GUARANTEE, released: { to: null } };
+    const bench = new HostBench([earlier], 1, null);
     bench.failing.add("arm-watchdog");
     bench.run(1_200_000);
-    bench.say([order({ gated: false })]);
+    bench.assign([order({ gated: false })]);
     bench.run(1_000_000);
     expect(bench.kinds()).not.toContain("start-copy");
-    expect(saved(bench)).toMatchObject(PROMISE);
+    expect(saved(bench)).toMatchObject(GUARANTEE);
   });
 
   it("is required for a VM with a guarantee even if its disk is local by now", () => {
     const bench = unarmed();
-    bench.say([order({ ...PROMISE, storage: "local" })]);
+    bench.assign([order({ ...GUARANTEE, storage: "local" })]);
     bench.run(1_000_000);
     expect(bench.kinds()).not.toContain("start-copy");
   });
@@ -140,17 +140,17 @@ describe("the watchdog of a host", () => {
     const bench = ordered({ gated: false });
     bench.state.troubles["watchdog/arm-watchdog"] = { failures: 5, retryAtUs: bench.nowUs, error: ERROR };
     bench.state.watchdog = null;
-    bench.say([order({ gated: false })]);
+    bench.assign([order({ gated: false })]);
     bench.run(500_000);
-    expect(saved(bench)).toMatchObject(PROMISE);
+    expect(saved(bench)).toMatchObject(GUARANTEE);
     expect(bench.kinds()).toContain("start-copy");
   });
 
   it("is not armed for a VM that is already running without a guarantee", () => {
-    const bench = new Bench([{ ...recordAt(OURS), gated: false }], 2, WATCHDOG_US);
+    const bench = new HostBench([{ ...recordAt(OURS), gated: false }], 2, WATCHDOG_US);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(1_200_000);
-    bench.say([order({ gated: false })]);
+    bench.assign([order({ gated: false })]);
     bench.run(2_000_000);
     expect(bench.kinds()).toContain("resume-copy");
     expect(watchdog(bench)).toEqual([]);
@@ -159,14 +159,14 @@ describe("the watchdog of a host", () => {
 
 describe("the watchdog that an earlier incarnation left armed", () => {
   const left = (records: VmRecord[]) => {
-    const bench = new Bench(records, 2, WATCHDOG_US);
+    const bench = new HostBench(records, 2, WATCHDOG_US);
     bench.armedUs = WATCHDOG_US;
     return bench;
   };
-  const adopted = (bench: Bench) => bench.done.some(({ kind }) => kind === "adopt-watchdog");
+  const adopted = (bench: HostBench) => bench.done.some(({ kind }) => kind === "adopt-watchdog");
 
   it("is adopted only under a lease, and before the VM is resumed", () => {
-    const bench = left([{ ...recordAt(OURS), ...PROMISE }]);
+    const bench = left([{ ...recordAt(OURS), ...GUARANTEE }]);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(1_500_000, "none");
     expect(adopted(bench)).toBe(false);
@@ -174,7 +174,7 @@ describe("the watchdog that an earlier incarnation left armed", () => {
     bench.held.add("adopt-watchdog");
     bench.run(300_000);
     expect(bench.kinds()).toContain("pause-copy");
-    bench.say([order(PROMISE)]);
+    bench.assign([order(GUARANTEE)]);
     bench.run(300_000);
     expect(bench.kinds()).not.toContain("resume-copy");
     bench.held.clear();
@@ -184,7 +184,7 @@ describe("the watchdog that an earlier incarnation left armed", () => {
   });
 
   it("is adopted and disarmed without a lease when no VM needs it", () => {
-    const bench = left([{ ...recordAt(OURS), ...PROMISE, released: { to: null } }]);
+    const bench = left([{ ...recordAt(OURS), ...GUARANTEE, released: { to: null } }]);
     bench.run(100_000, "none");
     expect(watchdog(bench)).toEqual(["disarm-watchdog"]);
   });
@@ -208,7 +208,7 @@ describe("the watchdog that an earlier incarnation left armed", () => {
 });
 
 describe("a VM whose host has lost its watchdog", () => {
-  const lose = (bench: Bench) => {
+  const lose = (bench: HostBench) => {
     for (const kind of ["feed-watchdog", "adopt-watchdog", "arm-watchdog"] as const) bench.failing.add(kind);
   };
 
@@ -224,16 +224,16 @@ describe("a VM whose host has lost its watchdog", () => {
     bench.held.clear();
     bench.run(2_000_000);
     expect(bench.copies).toEqual([]);
-    expect(saved(bench)).toMatchObject({ ...PROMISE, released: { to: null } });
+    expect(saved(bench)).toMatchObject({ ...GUARANTEE, released: { to: null } });
     expect(bench.reports.at(-1)?.failures).toMatchObject([{ code: "WATCHDOG_MISSING" }]);
   });
 
   it("is not started if the loss came between its claim and its start", () => {
-    const bench = new Bench([], 1, WATCHDOG_US);
+    const bench = new HostBench([], 1, WATCHDOG_US);
     bench.run(1_200_000);
-    bench.say([{ ...order({ gated: false }), waitUs: 5_000_000 }]);
+    bench.assign([{ ...order({ gated: false }), waitUs: 5_000_000 }]);
     bench.run(500_000);
-    expect(saved(bench)).toMatchObject({ ...PROMISE, released: null });
+    expect(saved(bench)).toMatchObject({ ...GUARANTEE, released: null });
     lose(bench);
     bench.run(10_000_000);
     expect(bench.kinds()).not.toContain("start-copy");
@@ -258,11 +258,11 @@ describe("a VM whose host has lost its watchdog", () => {
     bench.run(500_000);
     bench.copies = [];
     bench.held.add("disarm-watchdog");
-    bench.say([{ kind: "stop", vm: "a", placement: OURS }]);
+    bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(500_000);
     expect(bench.steps.map(({ step }) => step.kind)).toContain("disarm-watchdog");
     bench.done = [];
-    bench.say([{ ...order(PROMISE), placement: { term: 1, number: 11 } }]);
+    bench.assign([{ ...order(GUARANTEE), placement: { term: 1, number: 11 } }]);
     bench.run(500_000);
     expect(bench.kinds()).not.toContain("start-copy");
     bench.held.clear();
@@ -274,91 +274,95 @@ describe("a VM whose host has lost its watchdog", () => {
 });
 
 /** Returns a cluster in which node 2 has died with the VM and is fenced. */
-function bereft(change: Partial<VmRecord>): Desk {
-  const desk = new Desk();
-  desk.replica([{ node: 2, record: record({ ...PROMISE, ...change }) }]);
-  desk.members = [1, 3];
-  desk.fences = [{ node: 2, verdict: "yes", atUs: desk.nowUs }];
-  return desk;
+function afterOwnerDied(change: Partial<VmRecord>): MasterBench {
+  const master = new MasterBench();
+  master.replica([{ node: 2, record: record({ ...GUARANTEE, ...change }) }]);
+  master.members = [1, 3];
+  master.fences = [{ node: 2, verdict: "yes", atUs: master.nowUs }];
+  return master;
 }
 
 const RESET_US = Math.ceil((TOKEN_US + 3 * (WATCHDOG_US + 1_000_000)) * 1.02);
 
 /** Returns the hosts, other than its own, on which the VM is ordered to run. */
-function elsewhere(desk: Desk): NodeId[] {
-  return desk.runsAt().filter((node) => node !== 2);
+function elsewhere(master: MasterBench): NodeId[] {
+  return master.runsAt().filter((node) => node !== 2);
 }
 
 describe("a VM on a silent host with a watchdog", () => {
   it("starts elsewhere without an operator once the host has certainly been reset and its writes have settled", () => {
-    const desk = bereft({});
-    desk.go([1, 3], RESET_US - 200_000);
-    expect(desk.orderTo(1) ?? desk.orderTo(3)).toBeUndefined();
-    expect(desk.codes).toContain("VM_WAITS_FOR_RESET");
-    expect(desk.codes).not.toContain("VM_NEEDS_HUMAN");
-    desk.go([1, 3], 400_000);
-    const given = desk.orderTo(1) ?? desk.orderTo(3);
+    const master = afterOwnerDied({});
+    master.advance([1, 3], RESET_US - 200_000);
+    expect(master.orderTo(1) ?? master.orderTo(3)).toBeUndefined();
+    expect(master.codes).toContain("VM_WAITS_FOR_RESET");
+    expect(master.codes).not.toContain("VM_NEEDS_HUMAN");
+    master.advance([1, 3], 400_000);
+    const given = master.orderTo(1) ?? master.orderTo(3);
     if (given?.kind !== "run") throw new Error("it is not given to anybody");
     expect(given.waitUs).toBeGreaterThan(0);
     expect(given.waitUs).toBeLessThanOrEqual(Math.ceil(SETTLE_US * 1.02));
   });
 
   it("waits for an operator if that host still reports it after the reset was due", () => {
-    const desk = bereft({});
-    const said = { copies: [copy()], records: [record(PROMISE)], change: {} };
-    desk.hosts.set(2, said);
-    desk.go([1, 2, 3], RESET_US + 2_000_000);
-    expect(elsewhere(desk)).toEqual([]);
-    expect(desk.state.blocked["a"]).toMatchObject({ code: "VM_NEEDS_HUMAN" });
-    expect(desk.state.blocked["a"]?.message).toContain("its watchdog should have reset it");
-    desk.go([1, 3], 2 * RESET_US);
-    expect(elsewhere(desk)).toEqual([]);
+    const master = afterOwnerDied({});
+    const reported = { copies: [instance()], records: [record(GUARANTEE)], change: {} };
+    master.hosts.set(2, reported);
+    master.advance([1, 2, 3], RESET_US + 2_000_000);
+    expect(elsewhere(master)).toEqual([]);
+    expect(master.state.blocked["a"]).toMatchObject({ code: "VM_NEEDS_HUMAN" });
+    expect(master.state.blocked["a"]?.message).toContain("its watchdog should have reset it");
+    master.advance([1, 3], 2 * RESET_US);
+    expect(elsewhere(master)).toEqual([]);
   });
 
   it("starts elsewhere only when that host has not reported it for a token", () => {
-    const desk = bereft({});
-    desk.hosts.set(2, { copies: [copy()], records: [record(PROMISE)], change: {} });
-    desk.go([1, 2, 3], RESET_US - 200_000);
-    desk.go([1, 3], 600_000);
-    expect(elsewhere(desk)).toEqual([]);
-    desk.go([1, 3], 600_000);
-    expect(elsewhere(desk)).toHaveLength(1);
+    const master = afterOwnerDied({});
+    master.hosts.set(2, { copies: [instance()], records: [record(GUARANTEE)], change: {} });
+    master.advance([1, 2, 3], RESET_US - 200_000);
+    master.advance([1, 3], 600_000);
+    expect(elsewhere(master)).toEqual([]);
+    master.advance([1, 3], 600_000);
+    expect(elsewhere(master)).toHaveLength(1);
   });
 
   it("waits for an operator if that host last reported its watchdog as lost", () => {
-    const desk = bereft({});
-    desk.hosts.set(2, { copies: [copy({ unguarded: true })], records: [record(PROMISE)], change: {} });
-    desk.go([1, 2, 3], 300_000);
-    desk.go([1, 3], 2 * RESET_US);
-    expect(elsewhere(desk)).toEqual([]);
-    expect(desk.state.blocked["a"]).toMatchObject({ code: "VM_NEEDS_HUMAN" });
+    const master = afterOwnerDied({});
+    master.hosts.set(2, {
+      copies: [instance({ unguarded: true })],
+      records: [record(GUARANTEE)],
+      change: {},
+    });
+    master.advance([1, 2, 3], 300_000);
+    master.advance([1, 3], 2 * RESET_US);
+    expect(elsewhere(master)).toEqual([]);
+    expect(master.state.blocked["a"]).toMatchObject({ code: "VM_NEEDS_HUMAN" });
   });
 
   it("goes to a host that has such a watchdog, and to no other", () => {
-    const desk = bereft({});
+    const master = afterOwnerDied({});
     for (const [node, watchdogUs] of [
       [1, null],
       [3, WATCHDOG_US],
     ] as const)
-      desk.hosts.set(node, { copies: [], records: [], change: { watchdogUs } });
-    desk.go([1, 3], RESET_US + 500_000);
-    expect(desk.runsAt()).toEqual([3]);
+      master.hosts.set(node, { copies: [], records: [], change: { watchdogUs } });
+    master.advance([1, 3], RESET_US + 500_000);
+    expect(master.runsAt()).toEqual([3]);
   });
 
   it("waits for an operator if another host is silent too, which may have been given the VM since", () => {
-    const desk = bereft({});
-    desk.members = [1];
-    desk.fences = [2, 3].map((node) => ({ node, verdict: "yes" as const, atUs: desk.nowUs }));
-    desk.go([1], 2 * RESET_US);
-    expect(desk.state.blocked["a"]).toMatchObject({ code: "VM_NEEDS_HUMAN", facts: { node: 3 } });
+    const master = afterOwnerDied({});
+    master.members = [1];
+    master.fences = [2, 3].map((node) => ({ node, verdict: "yes" as const, atUs: master.nowUs }));
+    master.advance([1], 2 * RESET_US);
+    expect(master.state.blocked["a"]).toMatchObject({ code: "VM_NEEDS_HUMAN", facts: { node: 3 } });
   });
 
   it("waits for an operator if it has no watchdog guarantee", () => {
-    const desk = new Desk();
-    desk.replica([{ node: 2, record: record({ gated: false, placement: OLD }) }]);
-    desk.members = [1, 3];
-    desk.fences = [{ node: 2, verdict: "yes", atUs: desk.nowUs }];
-    desk.go([1, 3], 2 * RESET_US);
-    expect(desk.state.blocked["a"]).toMatchObject({ code: "VM_NEEDS_HUMAN" });
+    const master = new MasterBench();
+    master.replica([{ node: 2, record: record({ gated: false, placement: OLD }) }]);
+    master.members = [1, 3];
+    master.fences = [{ node: 2, verdict: "yes", atUs: master.nowUs }];
+    master.advance([1, 3], 2 * RESET_US);
+    expect(master.state.blocked["a"]).toMatchObject({ code: "VM_NEEDS_HUMAN" });
   });
 });

@@ -13,7 +13,7 @@ import {
 } from "../src/index.ts";
 import { EventQueue } from "./event-queue.ts";
 import {
-  type Copy,
+  type Instance,
   delayOf,
   execute,
   failed,
@@ -43,7 +43,7 @@ export class VmWorld {
   /** For each VM, the execution that its disk currently belongs to. */
   readonly disks = new Map<string, number>();
   readonly counts = {
-    ...{ starts: 0, resumes: 0, moves: 0, statements: 0, suspends: 0, resets: 0, takeOvers: 0, snapshots: 0 },
+    ...{ starts: 0, resumes: 0, moves: 0, assigned: 0, suspends: 0, resets: 0, takeOvers: 0, snapshots: 0 },
     /**
      * `departures` counts orderly host stops, and `cutShort` the guests that were still running when their host went.
      */
@@ -87,7 +87,7 @@ export class VmWorld {
     const endUs = this.nowUs + Math.round(durationUs);
     for (let next = this.#queue.takeUntil(endUs); next !== null; next = this.#queue.takeUntil(endUs)) {
       this.nowUs = Math.max(this.nowUs, next.atUs);
-      this.#biteAll();
+      this.#fireWatchdogs();
       next.act();
       checkGates(this);
       if (this.violations.length > 0) return;
@@ -101,30 +101,32 @@ export class VmWorld {
     return host;
   }
 
-  say(text: string): void {
+  trace(text: string): void {
     this.log.push(`${((this.nowUs - 10_000_000) / 1_000_000).toFixed(3)} ${text}`);
   }
 
   connected(one: NodeId, other: NodeId): boolean {
     if (one === other) return true;
     return (
-      this.#cut.has(one) === this.#cut.has(other) && this.oracle.seat(one).up && this.oracle.seat(other).up
+      this.#cut.has(one) === this.#cut.has(other) &&
+      this.oracle.stateOf(one).up &&
+      this.oracle.stateOf(other).up
     );
   }
 
   // -- faults -------------------------------------------------------------------------------------------------
 
   cut(nodes: NodeId[]): void {
-    this.say(`CUT ${nodes.join(",")}`);
+    this.trace(`CUT ${nodes.join(",")}`);
     this.#cut = new Set(nodes);
   }
 
   powerOff(node: NodeId): void {
-    const seat = this.oracle.seat(node);
-    if (!seat.up) return;
-    this.say(`POWER OFF ${node}`);
-    seat.up = false;
-    seat.leaseEndUs = 0;
+    const nodeState = this.oracle.stateOf(node);
+    if (!nodeState.up) return;
+    this.trace(`POWER OFF ${node}`);
+    nodeState.up = false;
+    nodeState.leaseEndUs = 0;
     const host = this.host(node);
     host.alive = false;
     host.boot += 1;
@@ -136,10 +138,10 @@ export class VmWorld {
   }
 
   /** Resets every host whose watchdog has expired. The host then boots again. */
-  #biteAll(): void {
+  #fireWatchdogs(): void {
     for (const host of this.hosts) {
       if (host.watchdog === null || this.nowUs < host.watchdog.untilUs) continue;
-      this.say(`WATCHDOG ${host.node}`);
+      this.trace(`WATCHDOG ${host.node}`);
       this.counts.resets += 1;
       // A host with a lease and a running process must feed or disarm its watchdog, so its reset is a violation.
       const fitUs = this.nowUs - (this.#fitSinceUs.get(host.node) ?? this.nowUs);
@@ -155,13 +157,13 @@ export class VmWorld {
   }
 
   powerOn(node: NodeId): void {
-    const seat = this.oracle.seat(node);
-    if (seat.up) return;
-    this.say(`POWER ON ${node}`);
+    const nodeState = this.oracle.stateOf(node);
+    if (nodeState.up) return;
+    this.trace(`POWER ON ${node}`);
     this.oracle.leaving.delete(node);
-    seat.up = true;
-    seat.boot += 1;
-    seat.out = false;
+    nodeState.up = true;
+    nodeState.boot += 1;
+    nodeState.out = false;
     const host = this.host(node);
     host.offsetUs = Math.floor(this.random() * 5_000_000) - this.nowUs;
     host.pendingInstanceSteps = 0;
@@ -170,7 +172,7 @@ export class VmWorld {
   }
 
   pause(node: NodeId, durationUs: number): void {
-    this.say(`PAUSE ${node} ${Math.round(durationUs / 1000)} ms`);
+    this.trace(`PAUSE ${node} ${Math.round(durationUs / 1000)} ms`);
     const host = this.host(node);
     host.pausedUntilUs = Math.max(host.pausedUntilUs, this.nowUs + durationUs);
     this.at(durationUs + 1, () => this.#drain(host));
@@ -179,7 +181,7 @@ export class VmWorld {
   crash(node: NodeId): void {
     const host = this.host(node);
     if (!host.alive) return;
-    this.say(`CRASH ${node}`);
+    this.trace(`CRASH ${node}`);
     host.alive = false;
     host.inbox = [];
     // The kernel closes the device, which feeds the watchdog once more.
@@ -193,23 +195,23 @@ export class VmWorld {
   endInstance(node: NodeId, vm: string): void {
     const host = this.host(node);
     if (!host.copies.delete(vm)) return;
-    this.say(`GUEST ENDS ${vm}@${node}`);
+    this.trace(`GUEST ENDS ${vm}@${node}`);
     this.#vm(host, { kind: "changed" });
   }
 
   /** Breaks the host's watchdog silently, so that it resets nothing any more. */
   loseWatchdog(node: NodeId): void {
-    this.say(`WATCHDOG GONE ${node}`);
+    this.trace(`WATCHDOG GONE ${node}`);
     Object.assign(this.host(node), { isWatchdogDead: true, watchdog: null });
   }
 
   setStorage(node: NodeId, gone: boolean): void {
-    this.say(`STORAGE ${gone ? "GONE" : "BACK"} ${node}`);
+    this.trace(`STORAGE ${gone ? "GONE" : "BACK"} ${node}`);
     this.host(node).storageGone = gone;
-    this.#tellStorage(this.host(node));
+    this.#notifyStorage(this.host(node));
   }
 
-  #tellStorage(host: Host): void {
+  #notifyStorage(host: Host): void {
     this.#vm(host, { kind: "storage", gone: host.storageGone ? ["san"] : [] });
     this.#vm(host, { kind: "unserved", vms: host.storageGone ? [...this.disks.keys()] : [] });
   }
@@ -221,24 +223,24 @@ export class VmWorld {
   }
 
   /** Tells the host's process what a VM really runs with. */
-  see(node: NodeId, running: RunningVm): void {
+  reportRunning(node: NodeId, running: RunningVm): void {
     this.#vm(this.host(node), { kind: "runs", running });
   }
 
   move(vm: string, to: NodeId): void {
-    this.say(`MOVE ${vm} to ${to}`);
+    this.trace(`MOVE ${vm} to ${to}`);
     for (const host of this.hosts) this.#relocate(host, { kind: "move", vm, to });
   }
 
   cancelMove(vm: string): void {
-    this.say(`CANCEL ${vm}`);
+    this.trace(`CANCEL ${vm}`);
     for (const host of this.hosts) this.#relocate(host, { kind: "cancel-move", vm });
   }
 
   /** An operator who has checked that the host has no power confirms it. A stalled process misses the confirmation. */
   confirmOff(node: NodeId): void {
-    if (this.oracle.seat(node).up) return;
-    this.say(`CONFIRM OFF ${node}`);
+    if (this.oracle.stateOf(node).up) return;
+    this.trace(`CONFIRM OFF ${node}`);
     for (const host of this.hosts) {
       if (this.nowUs >= host.pausedUntilUs) this.#relocate(host, { kind: "confirm-off", node });
     }
@@ -258,12 +260,12 @@ export class VmWorld {
     const config = hostConfig(host.node, this.watchdogUs(host.node));
     host.vms = createVmHostState(config, { records: host.disk }, host.incarnation, this.#clock(host));
     host.relocator = createRelocatorState(relocatorConfig(host.node, this.#clock(host) - 500_000_000));
-    this.#tellStorage(host);
+    this.#notifyStorage(host);
     this.#vm(host, { kind: "tick" });
   }
 
   /** Delivers something to the process, at once or when its stall ends. */
-  #hand(host: Host, act: () => void): void {
+  #deliver(host: Host, act: () => void): void {
     if (!host.alive) return;
     if (this.nowUs < host.pausedUntilUs) {
       if (host.inbox.length < 500) host.inbox.push(act);
@@ -278,11 +280,11 @@ export class VmWorld {
   }
 
   #vm(host: Host, input: VmHostInput): void {
-    this.#hand(host, () => {
+    this.#deliver(host, () => {
       const result = stepVmHost(host.vms, input, this.#clock(host));
       host.vms = result.state;
       host.clean = result.state.cleanUnderTerm;
-      for (const reason of result.reasons) this.say(`  ${host.node} ${reason.code} ${reason.message}`);
+      for (const reason of result.reasons) this.trace(`  ${host.node} ${reason.code} ${reason.message}`);
       for (const effect of result.effects) {
         if (effect.kind === "report") {
           for (const other of this.hosts) {
@@ -316,17 +318,17 @@ export class VmWorld {
   }
 
   #relocate(host: Host, input: RelocatorInput): void {
-    this.#hand(host, () => {
+    this.#deliver(host, () => {
       const result = stepRelocator(host.relocator, input, this.#clock(host));
       host.relocator = result.state;
-      for (const reason of result.reasons) this.say(`  M${host.node} ${reason.code} ${reason.message}`);
+      for (const reason of result.reasons) this.trace(`  M${host.node} ${reason.code} ${reason.message}`);
       for (const effect of result.effects) {
         switch (effect.kind) {
           case "statement": {
-            const { statement } = effect;
-            this.counts.statements += 1;
-            this.#send(host.node, statement.to, () =>
-              this.#vm(this.host(statement.to), { kind: "statement", statement }),
+            const { statement: assignment } = effect;
+            this.counts.assigned += 1;
+            this.#send(host.node, assignment.to, () =>
+              this.#vm(this.host(assignment.to), { kind: "statement", statement: assignment }),
             );
             break;
           }
@@ -356,8 +358,8 @@ export class VmWorld {
   }
 
   #send(from: NodeId, to: NodeId, act: () => void): void {
-    const copies = from !== to && this.random() < 0.02 ? 2 : 1;
-    for (let copy = 0; copy < copies; copy += 1) {
+    const deliveries = from !== to && this.random() < 0.02 ? 2 : 1;
+    for (let delivery = 0; delivery < deliveries; delivery += 1) {
       if (from !== to && (this.random() < this.lossShare || !this.connected(from, to))) continue;
       // A few messages are delayed by seconds, and arrive whatever has happened to the network meanwhile.
       const late = from !== to && this.random() < this.slowShare;
@@ -375,27 +377,34 @@ export class VmWorld {
       (node) => (this.host(node).alive ? this.host(node).clean : null),
     );
     if (masterBefore !== oracle.master || termBefore !== oracle.term) {
-      this.say(`MASTER ${oracle.master} term ${oracle.term}`);
+      this.trace(`MASTER ${oracle.master} term ${oracle.term}`);
     }
     for (const host of this.hosts) {
-      const seat = oracle.seat(host.node);
-      const isFit = seat.up && seat.leaseEndUs > this.nowUs && host.alive && this.nowUs >= host.pausedUntilUs;
+      const nodeState = oracle.stateOf(host.node);
+      const isFit =
+        nodeState.up && nodeState.leaseEndUs > this.nowUs && host.alive && this.nowUs >= host.pausedUntilUs;
       if (!isFit) this.#fitSinceUs.delete(host.node);
       else if (!this.#fitSinceUs.has(host.node)) this.#fitSinceUs.set(host.node, this.nowUs);
-      if (!seat.up) continue;
+      if (!nodeState.up) continue;
       const stampUs = this.#clock(host);
-      const nodeLeaseEndUs = seat.leaseEndUs === 0 ? 0 : seat.leaseEndUs + host.offsetUs;
-      const grant = { stampUs, term: seat.term, view: { ...seat.view }, nodeLeaseEndUs, out: seat.out };
-      const isMaster = oracle.master === host.node;
-      const judgement = {
+      const nodeLeaseEndUs = nodeState.leaseEndUs === 0 ? 0 : nodeState.leaseEndUs + host.offsetUs;
+      const grant = {
         stampUs,
-        term: seat.term,
+        term: nodeState.term,
+        view: { ...nodeState.view },
+        nodeLeaseEndUs,
+        out: nodeState.out,
+      };
+      const isMaster = oracle.master === host.node;
+      const quorumStatus = {
+        stampUs,
+        term: nodeState.term,
         master: isMaster,
         masterLeaseEndUs: isMaster ? oracle.masterLeaseEndUs + host.offsetUs : 0,
-        view: { ...seat.view },
-        members: NODES.filter((node) => oracle.seat(node).member !== 0),
+        view: { ...nodeState.view },
+        members: NODES.filter((node) => oracle.stateOf(node).member !== 0),
         fences: NODES.flatMap((node) => {
-          const { fence, member } = oracle.seat(node);
+          const { fence, member } = oracle.stateOf(node);
           if (member !== 0 || fence === null) return [];
           const verdict = fence.fenced ? ("yes" as const) : ("pending" as const);
           const atUs = this.ungated.size > 0 ? (fence.sinceUs ?? this.nowUs) + host.offsetUs : stampUs;
@@ -411,7 +420,7 @@ export class VmWorld {
         if (host.incarnation !== incarnation) return;
         if (this.ungated.size > 0) this.#relocate(host, { kind: "heard", hosts: heard });
         this.#vm(host, { kind: "grant", grant });
-        this.#relocate(host, { kind: "judgement", judgement });
+        this.#relocate(host, { kind: "judgement", judgement: quorumStatus });
       });
     }
   }
@@ -427,7 +436,7 @@ export class VmWorld {
     const { incarnation, boot } = host;
     const issuedAtUs = this.nowUs;
     evaluateOrder(this, host, step);
-    this.snapshots?.judge(host, step);
+    this.snapshots?.checkStart(host, step);
     const touchesInstance = "vm" in step && step.kind !== "reset-storage";
     if (touchesInstance) host.pendingInstanceSteps += 1;
     const answer = (outcome: VmOutcome) => {
@@ -468,10 +477,10 @@ export class VmWorld {
     if (source?.state !== "running") return answer(failed("NOT_RUNNING"));
     const other = this.host(to);
     // The target's QEMU starts only if it can open its images.
-    const looks = openGate(other, vm, this.nowUs)?.storage === true && !other.storageGone;
-    if (!this.connected(host.node, to) || other.copies.has(vm) || !looks)
+    const canReadStorage = openGate(other, vm, this.nowUs)?.storage === true && !other.storageGone;
+    if (!this.connected(host.node, to) || other.copies.has(vm) || !canReadStorage)
       return answer(failed("MIGRATION_FAILED"));
-    const target: Copy = { state: "incoming", execution: 0 };
+    const target: Instance = { state: "incoming", execution: 0 };
     other.copies.set(vm, target);
     source.state = "migrating";
     const migration = { cancelled: false };

@@ -1,5 +1,5 @@
 import { type Host, openGate } from "./vm-model.ts";
-import type { Scene } from "./vm-scene.ts";
+import type { WorldView } from "./vm-scene.ts";
 
 /**
  * The longest delay of a write in the network or the storage array. It is shorter than the settle time before a start.
@@ -10,11 +10,11 @@ const HELD_BACK_US = 450_000;
  * Makes each running guest of a host write. Writes wait in a socket while the gate is closed, and some are delayed on
  * the way.
  */
-export function writeAll(world: Scene, host: Host): void {
-  for (const [vm, copy] of host.copies) {
-    if (copy.state !== "running" && copy.state !== "migrating") continue;
+export function writeAll(world: WorldView, host: Host): void {
+  for (const [vm, instance] of host.copies) {
+    if (instance.state !== "running" && instance.state !== "migrating") continue;
     const waiting = host.sockets.get(vm) ?? [];
-    if (waiting.length < 4) host.sockets.set(vm, [...waiting, copy.execution]);
+    if (waiting.length < 4) host.sockets.set(vm, [...waiting, instance.execution]);
   }
   for (const [vm, waiting] of [...host.sockets]) {
     if (openGate(host, vm, world.nowUs)?.storage !== true && !world.ungated.has(vm)) continue;
@@ -29,7 +29,7 @@ export function writeAll(world: Scene, host: Host): void {
 }
 
 /** A write that arrives after a newer execution has begun would corrupt the disk. */
-function arrive(world: Scene, host: Host, vm: string, execution: number): void {
+function arrive(world: WorldView, host: Host, vm: string, execution: number): void {
   const current = world.disks.get(vm) ?? 0;
   if (execution === current) return;
   world.violations.push(

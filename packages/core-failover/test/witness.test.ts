@@ -13,7 +13,7 @@ function asking(role: "master" | "slave"): World {
 
 /** Silences the ping target, and returns how long the host takes to report itself ineligible. */
 function noticedMs(world: World, role: "master" | "slave"): number {
-  world.witnessAnswers = false;
+  world.pingTargetAnswers = false;
   const fromUs = world.nowUs;
   while (world.report?.able.ok === true && world.nowUs - fromUs < 5_000_000)
     granting(world, 10_000, { role });
@@ -37,7 +37,7 @@ describe("a host whose ping target is silent", () => {
         message: "The witness 10.0.0.1 does not answer this host on vmbr0.",
       });
       expect(world.report?.problems.map(({ code }) => code)).toContain("WITNESS_SILENT");
-      world.witnessAnswers = true;
+      world.pingTargetAnswers = true;
       granting(world, 400_000, { role });
       expect(world.report?.able.ok).toBe(true);
     },

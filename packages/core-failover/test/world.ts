@@ -65,7 +65,7 @@ export class World {
   /** How long the service takes to stop. */
   stopTakesUs = 0;
   foreign = false;
-  witnessAnswers = true;
+  pingTargetAnswers = true;
   otherIsOn = true;
   /** The kinds of step that currently fail. */
   readonly broken = new Set<Step["kind"]>();
@@ -119,8 +119,8 @@ export class World {
 
   /** Advances the clock to `untilUs`, and calls the core whenever it asked to be woken. */
   runUntil(untilUs: number): void {
-    for (let turns = 0; ; turns++) {
-      if (turns > 20_000) throw new Error(`busy loop: ${JSON.stringify(this.log.slice(-6))}`);
+    for (let iterations = 0; ; iterations++) {
+      if (iterations > 20_000) throw new Error(`busy loop: ${JSON.stringify(this.log.slice(-6))}`);
       const next = this.#queue.reduce<Operation | undefined>(
         (best, each) =>
           best === undefined || each.atUs < best.atUs || (each.atUs === best.atUs && each.order < best.order)
@@ -314,7 +314,10 @@ export class World {
         if (!valid) this.violations.push("renewal without a valid lease");
         const closed = this.delivered.some(
           (grant) =>
-            grant.close && newest !== null && compareGrantNames(grant, newest) >= 0 && this.#wasTaken(grant),
+            grant.close &&
+            newest !== null &&
+            compareGrantNames(grant, newest) >= 0 &&
+            this.#wasAccepted(grant),
         );
         if (closed) this.violations.push("renewal after a close");
         return;
@@ -342,12 +345,12 @@ export class World {
     }
   }
 
-  #wasTaken(grant: GrantMessage): boolean {
+  #wasAccepted(grant: GrantMessage): boolean {
     return this.state.closed !== null && compareGrantNames(grant, this.state.closed) <= 0;
   }
 
   /** The kernel reports every address change, including the core's own. */
-  #tellChange(address: string, change: "added" | "removed"): void {
+  #notifyChange(address: string, change: "added" | "removed"): void {
     this.#later(() => this.input({ kind: "changed", what: "address", address, change }));
   }
 
@@ -368,11 +371,11 @@ export class World {
           untilUs: this.nowUs + what.validSeconds * 1_000_000,
           device: what.ip.device,
         });
-        this.#tellChange(what.ip.address, "added");
+        this.#notifyChange(what.ip.address, "added");
         return { kind: "done" };
       case "remove-address":
         this.interface.delete(what.ip.address);
-        this.#tellChange(what.ip.address, "removed");
+        this.#notifyChange(what.ip.address, "removed");
         return { kind: "done" };
       case "inspect-address": {
         const seen = this.interface.get(what.ip.address);
@@ -387,7 +390,7 @@ export class World {
         if (this.carrier === "missing") return missing;
         return { kind: "probed", foreignMac: this.foreign ? "02:00:00:00:00:99" : null };
       case "ask-witness":
-        return { kind: "witness-asked", isThere: this.witnessAnswers };
+        return { kind: "witness-asked", isThere: this.pingTargetAnswers };
       case "ask-power":
         return { kind: "power-seen", isOff: !this.otherIsOn };
       case "cut-power":

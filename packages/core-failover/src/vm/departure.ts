@@ -1,5 +1,5 @@
 import type { ClusterConfig, InstanceReport, NodeId, VmId } from "@quorate/contracts";
-import { STOP_PATIENCE_US } from "./review.ts";
+import { STOP_RETRY_US } from "./review.ts";
 import { isLeftBehind, isStillHere, staysBehind } from "./host-leaving.ts";
 import type { VmFacts, VmHostState } from "./host-state.ts";
 import type { RelocatorState } from "./relocator-state.ts";
@@ -34,7 +34,7 @@ export function departureOf(
   const { leaving, config } = host;
   const all = sortedValues(host.vms);
   const here = all.filter((facts) => isStillHere(facts) && !mayStay(host, facts, nowUs));
-  const left = here.map((facts) => ({ vm: facts.vm, now: fateOf(host, facts) }));
+  const left = here.map((facts) => ({ vm: facts.vm, now: progressOf(host, facts) }));
   for (const facts of all) {
     const node = arrivingAt(relocator, facts);
     if (node !== undefined) left.push({ vm: facts.vm, now: `arrives at node ${node}` });
@@ -43,7 +43,7 @@ export function departureOf(
   if (isLeftBehind({ state: host, nowUs })) return { left, waits: null, mayGo: true };
   if (left.length > 0) return { left, waits: null, mayGo: false };
   const members = (relocator.judgement?.members ?? []).filter((node) => node !== config.node);
-  const busy = members.filter((node) => hasMachines(relocator, node));
+  const busy = members.filter((node) => hasVms(relocator, node));
   if (busy.length === 0) return { left, waits: null, mayGo: true };
   // Within a token, hosts that were stopped at the same moment have reported that too.
   if (nowUs < leaving.sinceUs + config.tokenUs) return { left, waits: null, mayGo: false };
@@ -51,9 +51,9 @@ export function departureOf(
   const votes = nodes.filter(({ id }) => staying.includes(id)).reduce((sum, each) => sum + each.votes, 0);
   if (votes >= quorumVotes) return { left, waits: null, mayGo: true };
   const isNext = nowUs < leaving.sinceUs + OTHERS_WAIT_US;
-  const needy = busy.filter((node) => isNext || !staying.includes(node));
-  if (needy.length === 0) return { left, waits: null, mayGo: true };
-  const waits = `waits for the VMs of node ${needy.join(", node ")}, which needs this node's vote until they are stopped`;
+  const dependent = busy.filter((node) => isNext || !staying.includes(node));
+  if (dependent.length === 0) return { left, waits: null, mayGo: true };
+  const waits = `waits for the VMs of node ${dependent.join(", node ")}, which needs this node's vote until they are stopped`;
   return { left, waits, mayGo: false };
 }
 
@@ -62,7 +62,7 @@ export function departureOf(
  * block the stop.
  */
 function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
-  const hangs = nowUs - (host.operations["records"]?.startedAtUs ?? nowUs) > STOP_PATIENCE_US;
+  const hangs = nowUs - (host.operations["records"]?.startedAtUs ?? nowUs) > STOP_RETRY_US;
   const isRefused = hangs || hasFailed(host, "records", "save-records");
   // The VM is shut down, but that cannot be stored. It can start elsewhere only after this node has left and is fenced.
   if (isRefused && facts.copy === null && facts.record?.released?.to === null) return true;
@@ -77,22 +77,22 @@ function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
  */
 function arrivingAt({ reports }: RelocatorState, { vm, record }: VmFacts): NodeId | undefined {
   const target = record?.released?.to;
-  const isThere = (copy: InstanceReport) =>
-    copy.vm === vm && samePlacement(copy.placement, target) && copy.state.startsWith("incoming");
+  const isThere = (instance: InstanceReport) =>
+    instance.vm === vm && samePlacement(instance.placement, target) && instance.state.startsWith("incoming");
   return Object.values(reports).find(({ copies }) => copies.some(isThere))?.node;
 }
 
-function hasMachines({ reports }: RelocatorState, node: NodeId): boolean {
+function hasVms({ reports }: RelocatorState, node: NodeId): boolean {
   return reports[node]?.copies.some(({ placement, stays }) => placement !== null && stays !== true) === true;
 }
 
-function fateOf({ orders, operations }: VmHostState, { vm, copy, movedTo }: VmFacts): string {
+function progressOf({ orders, operations }: VmHostState, { vm, copy: instance, movedTo }: VmFacts): string {
   const order = orders[vm]?.order;
   const step = operations[`copy:${vm}`]?.step;
   if (step?.kind === "shutdown-copy") return `is shut down, up to ${Math.round(step.graceUs / 1_000_000)} s`;
-  if (copy?.state === "migrating" && order?.kind === "migrate") return `moves to node ${order.to}`;
-  if (copy?.state === "incoming") return "was being moved here";
-  if (copy?.state === "moved-out" || movedTo !== null) return "has moved";
-  if (copy === null || copy.state === "ended") return "has ended";
-  return copy.state === "running" ? "waits for its move" : `is ${copy.state}`;
+  if (instance?.state === "migrating" && order?.kind === "migrate") return `moves to node ${order.to}`;
+  if (instance?.state === "incoming") return "was being moved here";
+  if (instance?.state === "moved-out" || movedTo !== null) return "has moved";
+  if (instance === null || instance.state === "ended") return "has ended";
+  return instance.state === "running" ? "waits for its move" : `is ${instance.state}`;
 }

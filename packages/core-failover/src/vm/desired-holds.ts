@@ -1,7 +1,7 @@
 /** The cases in which the cluster's records keep the master from starting or resuming a VM (ADR 51). */
 import { desiredOf, isOfPredecessor, lacksCommands } from "./desired.ts";
-import { block, type RelocatorTurn } from "./relocator-state.ts";
-import { hindrances, newestRecord } from "./survey.ts";
+import { block, type RelocatorContext } from "./relocator-state.ts";
+import { possibleHolders, newestRecord } from "./survey.ts";
 import { comparePlacements, isGivenUp } from "./words.ts";
 import type { VmId, VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "../turn.ts";
@@ -10,7 +10,7 @@ import { waitsUntil } from "../turn.ts";
  * Whether the cluster's records have been read in this term. Until then the master may lack a command that its
  * predecessor acknowledged.
  */
-export function isDesiredRead({ state, masterState }: RelocatorTurn): boolean {
+export function isDesiredRead({ state, masterState }: RelocatorContext): boolean {
   return state.desired === undefined || state.desired.term >= masterState.term;
 }
 
@@ -19,9 +19,9 @@ export function isDesiredRead({ state, masterState }: RelocatorTurn): boolean {
  * new placement would look like the work of an earlier version, and would outrank a command that the previous owner
  * confirms while the new owner is not heard.
  */
-export function recordToOrder(turn: RelocatorTurn, vm: VmId): VmRecord | undefined {
-  const { desired, reports } = turn.state;
-  const record = newestRecord(turn, vm)?.record;
+export function recordToOrder(context: RelocatorContext, vm: VmId): VmRecord | undefined {
+  const { desired, reports } = context.state;
+  const record = newestRecord(context, vm)?.record;
   if (record === undefined || record.applied !== undefined || desired === undefined) return record;
   const entry = desiredOf(desired.vms, vm);
   if (entry !== undefined) return { ...record, applied: lacksCommands(record, entry) ? 0 : entry.serial };
@@ -31,28 +31,28 @@ export function recordToOrder(turn: RelocatorTurn, vm: VmId): VmRecord | undefin
 }
 
 /** Returns the forgotten VMs whose UUID or disks this VM has, and which may still run somewhere. */
-function replacedBy(turn: RelocatorTurn, vm: VmId): VmId[] {
-  const replaces = desiredOf(turn.state.desired?.vms ?? {}, vm)?.replaces ?? [];
+function replacedBy(context: RelocatorContext, vm: VmId): VmId[] {
+  const replaces = desiredOf(context.state.desired?.vms ?? {}, vm)?.replaces ?? [];
   return replaces.filter((old) => {
-    const record = newestRecord(turn, old)?.record;
+    const record = newestRecord(context, old)?.record;
     return record?.wanted === "undefined" && !isGivenUp(record);
   });
 }
 
 /** Whether a start has to wait, either for the records to be read or for the end of a VM that this one replaces. */
-export function waitsForDesired(turn: RelocatorTurn, vm: VmId): boolean {
-  if (!isDesiredRead(turn)) {
+export function waitsForDesired(context: RelocatorContext, vm: VmId): boolean {
+  if (!isDesiredRead(context)) {
     // Every election is followed by a read of some milliseconds, so no reason is recorded during the first token.
-    if (waitsUntil(turn, turn.masterState.sinceUs + turn.state.config.tokenUs)) return true;
+    if (waitsUntil(context, context.masterState.sinceUs + context.state.config.tokenUs)) return true;
     const message = `${vm} waits: the master has not read the VM records from enough hosts yet, so it may lack a command.`;
-    block(turn, vm, "VM_WAITS_FOR_RECORDS", message);
+    block(context, vm, "VM_WAITS_FOR_RECORDS", message);
     return true;
   }
-  for (const old of replacedBy(turn, vm)) {
-    const [node] = hindrances(turn, old, newestRecord(turn, old)?.record ?? null);
+  for (const old of replacedBy(context, vm)) {
+    const [node] = possibleHolders(context, old, newestRecord(context, old)?.record ?? null);
     if (node === undefined) continue;
     const message = `${vm} waits: it has the UUID or a disk of ${old}, which may still run on node ${node}.`;
-    block(turn, vm, "VM_WAITS_FOR_PREDECESSOR", message, node);
+    block(context, vm, "VM_WAITS_FOR_PREDECESSOR", message, node);
     return true;
   }
   return false;
@@ -62,11 +62,11 @@ export function waitsForDesired(turn: RelocatorTurn, vm: VmId): boolean {
  * Takes a forgotten VM from its owner once another VM has its name, UUID or disks. Any remaining instance is then
  * destroyed. A clean shutdown would require resuming it, and it would write to the other VM's disks.
  */
-export function disownReplaced(turn: RelocatorTurn): void {
-  const { state, masterState, known } = turn;
+export function disownReplaced(context: RelocatorContext): void {
+  const { state, masterState, known } = context;
   const disown = (vm: VmId) => Object.assign(masterState.table[vm] ?? {}, { owner: null, moving: null });
   for (const [vm, desired] of Object.entries(state.desired?.vms ?? {})) {
-    if (desired.replaces?.length) replacedBy(turn, vm).forEach(disown);
+    if (desired.replaces?.length) replacedBy(context, vm).forEach(disown);
     if (desired.createdBy === 0) continue;
     const entry = masterState.table[vm];
     const record = entry?.owner == null ? undefined : known.at.get(entry.owner)?.records.get(vm);

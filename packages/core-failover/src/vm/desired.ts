@@ -14,7 +14,7 @@ import { comparePlacements, compareRecords, FIRST_PLACEMENT, isGated, isGivenUp 
 
 export type DesiredVms = Readonly<Record<VmId, DesiredVm>>;
 
-interface Kept {
+interface StoredRecord {
   node: NodeId;
   record: VmRecord;
 }
@@ -39,8 +39,8 @@ export function lacksCommands(record: VmRecord, desired: DesiredVm): boolean {
 }
 
 /** Whether all commands have been carried out: the entry is confirmed, or the hosts' newest record contains them. */
-export function isDone(kept: Kept | undefined, desired: DesiredVm): boolean {
-  return desired.isConfirmed || (kept !== undefined && !lacksCommands(kept.record, desired));
+export function isDone(stored: StoredRecord | undefined, desired: DesiredVm): boolean {
+  return desired.isConfirmed || (stored !== undefined && !lacksCommands(stored.record, desired));
 }
 
 /** Whether the record belongs to a forgotten VM whose name was later given to the desired one. */
@@ -58,11 +58,11 @@ export function settingsAfter(applied: number, { setBy, record }: DesiredVm): Pa
 /**
  * Returns the hosts' newest record with all commands applied, or the entry's own record if the hosts have none as new.
  */
-export function withDesired(kept: Kept | undefined, desired: DesiredVm): Kept {
-  if (kept === undefined || compareRecords(kept.record, desired.record) < 0)
+export function withDesired(stored: StoredRecord | undefined, desired: DesiredVm): StoredRecord {
+  if (stored === undefined || compareRecords(stored.record, desired.record) < 0)
     return { node: desired.node, record: desired.record };
-  const { node, record } = kept;
-  if (!lacksCommands(record, desired)) return kept;
+  const { node, record } = stored;
+  if (!lacksCommands(record, desired)) return stored;
   const settings = settingsAfter(record.applied ?? 0, desired);
   const isNewVm = isOfPredecessor(record, desired);
   const snapshot = record.snapshot ?? null;
@@ -96,18 +96,18 @@ export interface VmCreation extends VmCommand {
 
 /** Returns the entry after a command for an existing VM. `stored` is the hosts' newest record. */
 export function afterCommand(
-  kept: Kept | undefined,
+  stored: StoredRecord | undefined,
   before: DesiredVm | undefined,
   command: VmCommand,
 ): DesiredVm {
-  const current = before === undefined ? kept : withDesired(kept, before);
+  const current = before === undefined ? stored : withDesired(stored, before);
   if (current === undefined) throw new Error("a command for a VM that has no record");
   const serial = Math.max(before?.serial ?? 0, current.record.applied ?? 0) + 1;
   // Commands that are done need no marks in `setBy`: the entry's record contains them, and replaces an older record as
   // a whole.
-  const open = before === undefined || isDone(kept, before) ? undefined : before;
+  const open = before === undefined || isDone(stored, before) ? undefined : before;
   const { returns: _returns, suspended: _suspended, ...record } = current.record;
-  const earlier = open === undefined ? {} : settingsAfter(kept?.record.applied ?? 0, open);
+  const earlier = open === undefined ? {} : settingsAfter(stored?.record.applied ?? 0, open);
   const marks = Object.fromEntries(Object.keys(command.settings).map((field) => [field, serial]));
   return {
     ...before,
@@ -123,14 +123,14 @@ export function afterCommand(
 
 /** Returns the entry of a new VM, which may reuse the name of a forgotten one. */
 export function afterCreation(
-  kept: Kept | undefined,
+  stored: StoredRecord | undefined,
   before: DesiredVm | undefined,
   creation: VmCreation,
 ): DesiredVm {
   const { node, replaces, renamedFrom, by } = creation;
   const settings = { move: undefined, relocateAfterMs: undefined, ...creation.settings };
   const unplaced = { ...settings, placement: FIRST_PLACEMENT, revision: 0, released: { to: null } };
-  const start = kept ?? (before === undefined ? { node, record: unplaced } : undefined);
+  const start = stored ?? (before === undefined ? { node, record: unplaced } : undefined);
   const entry = afterCommand(start, before, { by, settings });
   return { ...entry, node, createdBy: entry.serial, replaces: [...replaces], renamedFrom };
 }
@@ -156,12 +156,12 @@ function lasting(record: VmRecord) {
  * VM. `mayRun` tells whether a replaced VM may still run.
  */
 export function followingRecord(
-  kept: Kept,
+  stored: StoredRecord,
   before: DesiredVm | undefined,
   mayRun: (vm: VmId) => boolean,
 ): DesiredVm | null {
   const replaces = before?.replaces?.filter(mayRun);
-  const { returns: _returns, suspended: _suspended, ...record } = kept.record;
+  const { returns: _returns, suspended: _suspended, ...record } = stored.record;
   if (before === undefined) {
     if (isGivenUp(record)) return null;
   } else {
@@ -171,7 +171,7 @@ export function followingRecord(
   }
   const serial = Math.max(before?.serial ?? 0, record.applied ?? 0);
   const setBy = before?.setBy ?? {};
-  return { ...before, record, node: kept.node, serial, setBy, createdBy: 0, isConfirmed: true, replaces };
+  return { ...before, record, node: stored.node, serial, setBy, createdBy: 0, isConfirmed: true, replaces };
 }
 
 /** The facts about this host that decide whether it may write a VM's record. */
@@ -187,21 +187,21 @@ export interface Writer {
  * newest record of all hosts, including this one.
  */
 export function recordChange(
-  kept: Kept | undefined,
+  stored: StoredRecord | undefined,
   desired: DesiredVm,
   writer: Writer,
 ): { record: VmSettings & { applied: number }; after: VmRecord | null } | null {
-  const isBehind = kept === undefined || compareRecords(kept.record, desired.record) < 0;
-  if (!isBehind && !lacksCommands(kept.record, desired)) return null;
-  const current = withDesired(kept, desired);
-  const base = isBehind ? desired.record : kept.record;
+  const isBehind = stored === undefined || compareRecords(stored.record, desired.record) < 0;
+  if (!isBehind && !lacksCommands(stored.record, desired)) return null;
+  const current = withDesired(stored, desired);
+  const base = isBehind ? desired.record : stored.record;
   const { placement: _p, revision: _r, released: _e, started: _s, ...settings } = base;
   const record = { ...settings, ...settingsAfter(base.applied ?? 0, desired), applied: desired.serial };
   const isNewVm = !isBehind && isOfPredecessor(base, desired);
   // The forgotten VM must end first, under its own record.
   if (isNewVm && base.released === null) return null;
-  if (current.node === writer.node && kept?.node === writer.node) {
-    const isSamePlacement = comparePlacements(kept.record.placement, base.placement) === 0;
+  if (current.node === writer.node && stored?.node === writer.node) {
+    const isSamePlacement = comparePlacements(stored.record.placement, base.placement) === 0;
     if (isSamePlacement) return { record, after: null };
   }
   // A host is removed from the node list only after it is fenced, so its gated VMs are cut off.
@@ -209,8 +209,8 @@ export function recordChange(
   const isOver = base.released?.to === null || (isOrphan && base.released === null && isGated(base));
   const isIdle =
     record.wanted === "undefined" || (record.wanted === "stopped" && record.storage === "shared");
-  const isHeir = isOrphan ? writer.isMaster && isIdle : current.node === writer.node;
-  if (!isOver || !isHeir) return null;
+  const takesOver = isOrphan ? writer.isMaster && isIdle : current.node === writer.node;
+  if (!isOver || !takesOver) return null;
   const { unprotected: _u, suspended: _d, returns: _t, ...inherited } = record;
   return { record: inherited, after: { ...base, wanted: "undefined", released: { to: null } } };
 }

@@ -4,15 +4,15 @@
  */
 import type { NodeId, VmId } from "@quorate/contracts";
 import { desiredOf, type DesiredVms, isDone, isOfPredecessor } from "./desired.ts";
-import type { Kept } from "./relocator-state.ts";
+import type { StoredRecord } from "./relocator-state.ts";
 import { isGated } from "./words.ts";
 
-function mayRunUnfenced({ record }: Kept): boolean {
+function mayRunUnfenced({ record }: StoredRecord): boolean {
   return record.released === null && (!isGated(record) || record.unprotected !== undefined);
 }
 
 /** Returns the managed VMs that have the UUID or a disk of this forgotten VM and wait for it to end. */
-export function waitingSuccessors(forgotten: Kept, desired: DesiredVms): VmId[] {
+export function waitingSuccessors(forgotten: StoredRecord, desired: DesiredVms): VmId[] {
   if (!mayRunUnfenced(forgotten)) return [];
   return Object.values(desired).flatMap(({ record, replaces = [] }) =>
     record.wanted !== "undefined" && replaces.includes(forgotten.record.vm) ? [record.vm] : [],
@@ -22,10 +22,10 @@ export function waitingSuccessors(forgotten: Kept, desired: DesiredVms): VmId[] 
 /**
  * Returns the hosts' records of VMs that may still write to their disks, although their names now belong to other VMs.
  */
-export function shadowedRecords(ofHosts: Iterable<Kept>, desired: DesiredVms): Kept[] {
-  return [...ofHosts].filter((kept) => {
-    const entry = desiredOf(desired, kept.record.vm);
-    return entry !== undefined && mayRunUnfenced(kept) && isOfPredecessor(kept.record, entry);
+export function shadowedRecords(ofHosts: Iterable<StoredRecord>, desired: DesiredVms): StoredRecord[] {
+  return [...ofHosts].filter((stored) => {
+    const entry = desiredOf(desired, stored.record.vm);
+    return entry !== undefined && mayRunUnfenced(stored) && isOfPredecessor(stored.record, entry);
   });
 }
 
@@ -35,11 +35,11 @@ export function shadowedRecords(ofHosts: Iterable<Kept>, desired: DesiredVms): K
  */
 export function forgottenVms(
   desired: DesiredVms,
-  kept: ReadonlyMap<VmId, Kept>,
+  stored: ReadonlyMap<VmId, StoredRecord>,
   nodes: readonly NodeId[],
 ): { vm: VmId; node: NodeId }[] {
   return Object.entries(desired).flatMap(([vm, entry]) => {
-    const own = kept.get(vm);
+    const own = stored.get(vm);
     if (entry.record.wanted !== "undefined" || own === undefined || isDone(own, entry)) return [];
     return own.record.released === null && nodes.includes(own.node) ? { vm, node: own.node } : [];
   });

@@ -9,21 +9,21 @@ import {
   isToBegin,
   isUnmanaged,
   leaseVerdict,
-  LOOK_KEY,
-  lookEveryUs,
+  INSPECT_KEY,
+  inspectEveryUs,
   setSuspended,
   type VmFacts,
   type VmHostState,
-  type VmTurn,
+  type VmContext,
 } from "./host-state.ts";
 import {
   comparePlacements,
   compareRecords,
   FIRST_PLACEMENT,
   isGated,
-  isPromised,
+  reliesOnWatchdog,
   nameOf,
-  promiseOf,
+  shorterGuarantee,
   samePlacement,
 } from "./words.ts";
 import { hasFailed, orderStep, sortedValues, wakeAt } from "../turn.ts";
@@ -34,16 +34,16 @@ const RESUME_FIRST_US = 200_000;
 const RESUME_MOST_US = 10_000_000;
 
 /** Orders an inspection of the instances at start-up, periodically, and whenever they may have changed. */
-export function planLook(turn: VmTurn): void {
-  const { state, nowUs } = turn;
+export function planInspection(context: VmContext): void {
+  const { state, nowUs } = context;
   if (state.instancesSeenAtUs === null && areGatesFirst(state, nowUs))
-    return wakeAt(turn, state.startedAtUs + state.config.tokenUs);
-  const lookAtUs = (state.instancesSeenAtUs ?? 0) + lookEveryUs(turn.timing.tokenUs);
-  if (state.instancesSeenAtUs !== null) wakeAt(turn, lookAtUs);
-  if (state.instancesSeenAtUs === null || state.instancesStale || nowUs >= lookAtUs) {
-    const vms = sortedValues(state.vms).flatMap(({ vm, copy }) => (copy === null ? [] : vm));
+    return wakeAt(context, state.startedAtUs + state.config.tokenUs);
+  const inspectAtUs = (state.instancesSeenAtUs ?? 0) + inspectEveryUs(context.timing.tokenUs);
+  if (state.instancesSeenAtUs !== null) wakeAt(context, inspectAtUs);
+  if (state.instancesSeenAtUs === null || state.instancesStale || nowUs >= inspectAtUs) {
+    const vms = sortedValues(state.vms).flatMap(({ vm, copy: instance }) => (instance === null ? [] : vm));
     // The flag is cleared now and not with the outcome, because the outcome may miss a change during the inspection.
-    if (orderStep(turn, LOOK_KEY, { kind: "inspect-copies", vms })) state.instancesStale = false;
+    if (orderStep(context, INSPECT_KEY, { kind: "inspect-copies", vms })) state.instancesStale = false;
   }
 }
 
@@ -58,51 +58,51 @@ function areGatesFirst(state: VmHostState, nowUs: number): boolean {
 }
 
 /** Compares each VM's order with its instance, and orders the steps that are missing. */
-export function planInstances(turn: VmTurn): void {
-  const { state } = turn;
+export function planInstances(context: VmContext): void {
+  const { state } = context;
   // No instance is touched before this incarnation has inspected which ones exist.
   const all = state.instancesSeenAtUs === null ? [] : sortedValues(state.vms);
   for (const facts of all) {
     const held = state.orders[facts.vm];
-    if (held !== undefined) planVm(turn, facts, held);
+    if (held !== undefined) planVm(context, facts, held);
   }
   for (const facts of all) {
-    planProtection(turn, facts);
-    giveUpStalled(turn, facts);
-    planAnnouncement(turn, facts);
-    suspendUnconfirmed(turn, facts);
-    endUnguarded(turn, facts);
-    if (facts.copy?.state === "ended" && isUnmanaged(state, facts)) dropUnmanaged(turn, facts);
-    else if (facts.copy?.state === "ended" || facts.copy?.state === "moved-out") retire(turn, facts);
-    releaseWhatIsOver(turn, facts);
+    planProtection(context, facts);
+    giveUpStalled(context, facts);
+    planAnnouncement(context, facts);
+    suspendUnconfirmed(context, facts);
+    endUnguarded(context, facts);
+    if (facts.copy?.state === "ended" && isUnmanaged(state, facts)) dropUnmanaged(context, facts);
+    else if (facts.copy?.state === "ended" || facts.copy?.state === "moved-out") retire(context, facts);
+    releaseWhatIsOver(context, facts);
   }
-  noteReturns(turn);
-  saveRecords(turn);
+  noteReturns(context);
+  saveRecords(context);
 }
 
 function key(facts: VmFacts): string {
   return `copy:${facts.vm}`;
 }
 
-function planVm(turn: VmTurn, facts: VmFacts, held: HeldOrder): void {
-  const order = orderWhileLeaving(turn, facts, held.order);
+function planVm(context: VmContext, facts: VmFacts, held: HeldOrder): void {
+  const order = orderWhileLeaving(context, facts, held.order);
   if (order === null) return;
   // Orders for a released placement are ignored. Any instance that has appeared since was started outside Quorate, and
   // the master decides whether to destroy it once it has been reported.
   if (order.kind !== "destroy" && isOver(facts, order.placement)) return;
-  if (order.kind === "destroy") return retire(turn, facts);
+  if (order.kind === "destroy") return retire(context, facts);
   // An instance that does not belong to this placement is destroyed first.
   if (facts.copy !== null && !samePlacement(facts.copy.placement, order.placement))
-    return retire(turn, facts);
-  if (order.kind === "run") return planRun(turn, facts, order, held.notBeforeUs);
+    return retire(context, facts);
+  if (order.kind === "run") return planRun(context, facts, order, held.notBeforeUs);
   if (!samePlacement(facts.confirmed, order.placement)) return;
   switch (order.kind) {
     case "incoming":
-      return planIncoming(turn, facts, order);
+      return planIncoming(context, facts, order);
     case "stop":
-      return planStop(turn, facts);
+      return planStop(context, facts);
     case "migrate":
-      return planMigrate(turn, facts, order);
+      return planMigrate(context, facts, order);
     default:
       assertNever(order);
   }
@@ -113,8 +113,13 @@ function isOver({ record }: VmFacts, placement: PlacementName): boolean {
   return record !== null && record.released !== null && samePlacement(record.placement, placement);
 }
 
-function planRun(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "run" }, notBeforeUs: number): void {
-  const { nowUs } = turn;
+function planRun(
+  context: VmContext,
+  facts: VmFacts,
+  order: VmOrder & { kind: "run" },
+  notBeforeUs: number,
+): void {
+  const { nowUs } = context;
   const known = facts.record;
   if (known !== null && comparePlacements(known.placement, order.placement) > 0) return;
   const current = known !== null && samePlacement(known.placement, order.placement);
@@ -122,43 +127,47 @@ function planRun(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "run" },
   if (!current && known?.unprotected !== undefined) return;
   // Nothing is claimed, started or resumed without a master's confirmation under a valid lease (INV-7).
   if (!samePlacement(facts.confirmed, order.placement)) return;
-  const { copy } = facts;
+  const { copy: instance } = facts;
   if (!current) {
     const record = claimOf(facts, order.record, order.placement);
-    const guard = guardOf(turn, record, record.started?.gated ?? record.gated);
+    const guard = guardOf(context, record, record.started?.gated ?? record.gated);
     if (guard === "awaited") return;
-    if (guard === "missing") return refuse(turn, facts, record);
-    const { watchdog } = turn.state;
-    const promise = guard === "armed" && watchdog !== null ? { watchdogUs: watchdog.timeoutUs } : {};
-    facts.record = { ...promise, ...record };
-    if (copy === null) facts.begun = { placement: order.placement, started: false };
+    if (guard === "missing") return refuse(context, facts, record);
+    const { watchdog } = context.state;
+    const guarantee = guard === "armed" && watchdog !== null ? { watchdogUs: watchdog.timeoutUs } : {};
+    facts.record = { ...guarantee, ...record };
+    if (instance === null) facts.begun = { placement: order.placement, started: false };
   }
-  if (copy !== null) {
-    if (copy.state === "migrating") cancelMigration(turn, facts);
+  if (instance !== null) {
+    if (instance.state === "migrating") cancelMigration(context, facts);
     // The gate expired while the VM was active. Its old connections are reset, so that old writes cannot arrive after
     // new ones.
-    if ((copy.state === "running" || copy.held === true) && facts.storage === "dirty")
-      resetStorage(turn, facts);
+    if ((instance.state === "running" || instance.held === true) && facts.storage === "dirty")
+      resetStorage(context, facts);
     // A pause that was given up may still take effect. Only a resume rules that out, so `suspended` stays on disk until
     // then.
-    const isOurs = copy.state === "running" && facts.record?.suspended === true;
-    if ((copy.state === "paused" && copy.held !== true) || copy.state === "incoming-complete" || isOurs)
-      resume(turn, facts);
+    const isOurs = instance.state === "running" && facts.record?.suspended === true;
+    if (
+      (instance.state === "paused" && instance.held !== true) ||
+      instance.state === "incoming-complete" ||
+      isOurs
+    )
+      resume(context, facts);
     // The migration was aborted, and the memory that has arrived is useless.
-    if (copy.state === "incoming") retire(turn, facts);
+    if (instance.state === "incoming") retire(context, facts);
     return;
   }
   if (!isClaimed(facts) || facts.begun === null || facts.begun.started) return;
-  if (turn.state.leaving !== null) return;
-  if (nowUs < notBeforeUs) return wakeAt(turn, notBeforeUs);
-  if (facts.storage === "dirty") return resetStorage(turn, facts);
-  if (!facts.open.storage || facts.record === null || !isGuarded(turn, facts.record)) return;
-  if (!orderStep(turn, key(facts), { kind: "start-copy", vm: facts.vm, record: facts.record })) return;
+  if (context.state.leaving !== null) return;
+  if (nowUs < notBeforeUs) return wakeAt(context, notBeforeUs);
+  if (facts.storage === "dirty") return resetStorage(context, facts);
+  if (!facts.open.storage || facts.record === null || !isGuarded(context, facts.record)) return;
+  if (!orderStep(context, key(facts), { kind: "start-copy", vm: facts.vm, record: facts.record })) return;
   facts.begun = { ...facts.begun, started: true };
   facts.copy = { state: "starting", placement: order.placement, sinceUs: nowUs };
   facts.failure = null;
   const message = `${facts.vm} is being started here.`;
-  turn.say("VM_STARTED", message, { vm: facts.vm, placement: nameOf(order.placement) });
+  context.recordReason("VM_STARTED", message, { vm: facts.vm, placement: nameOf(order.placement) });
 }
 
 /**
@@ -174,26 +183,28 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   // started.
   const fresh = { definition: record.definition, gated: record.gated };
   const started = facts.copy === null ? fresh : (ordered.started ?? fresh);
-  const promise = promiseOf(own?.watchdogUs, ordered.watchdogUs);
+  const guarantee = shorterGuarantee(own?.watchdogUs, ordered.watchdogUs);
   const isSame = own?.definition === record.definition && own.snapshot !== undefined;
   const snapshot = isSame ? { snapshot: own.snapshot } : {};
-  return { ...record, ...snapshot, ...promise, placement, started, released: null, suspended: false };
+  return { ...record, ...snapshot, ...guarantee, placement, started, released: null, suspended: false };
 }
 
 /** Fails the placement, because this host cannot honour the VM's watchdog guarantee. */
-function refuse(turn: VmTurn, facts: VmFacts, record: VmRecord): void {
+function refuse(context: VmContext, facts: VmFacts, record: VmRecord): void {
   const { placement } = record;
   facts.record = record;
   facts.begun = { placement, started: true };
-  facts.copy = { state: "ended", placement, sinceUs: turn.nowUs };
-  noteUnguarded(turn, facts, record, placement);
+  facts.copy = { state: "ended", placement, sinceUs: context.nowUs };
+  noteUnguarded(context, facts, record, placement);
 }
 
-function noteUnguarded(turn: VmTurn, facts: VmFacts, record: VmRecord, placement: PlacementName): void {
-  const promised = Math.round((record.watchdogUs ?? 0) / 1_000_000);
+function noteUnguarded(context: VmContext, facts: VmFacts, record: VmRecord, placement: PlacementName): void {
+  const guaranteedSeconds = Math.round((record.watchdogUs ?? 0) / 1_000_000);
   const held =
-    turn.state.watchdog === null ? "none" : `${Math.round(turn.state.watchdog.timeoutUs / 1_000_000)} s`;
-  const message = `It needs a host with a watchdog of at most ${promised} s, and this host has ${held}.`;
+    context.state.watchdog === null
+      ? "none"
+      : `${Math.round(context.state.watchdog.timeoutUs / 1_000_000)} s`;
+  const message = `It needs a host with a watchdog of at most ${guaranteedSeconds} s, and this host has ${held}.`;
   facts.failure = { vm: facts.vm, placement, code: "WATCHDOG_MISSING", message };
 }
 
@@ -201,33 +212,34 @@ function noteUnguarded(turn: VmTurn, facts: VmFacts, record: VmRecord, placement
  * Destroys a VM whose watchdog has been lost, while the lease is still valid, so that the master starts it on a host
  * that has one. Otherwise the VM could run twice if this host went silent.
  */
-function endUnguarded(turn: VmTurn, facts: VmFacts): void {
-  const { record, copy, vm } = facts;
-  if (record === null || record.released !== null || !isPromised(record) || !isWatchdogLost(turn)) return;
-  if (copy !== null && !samePlacement(copy.placement, record.placement)) return;
+function endUnguarded(context: VmContext, facts: VmFacts): void {
+  const { record, copy: instance, vm } = facts;
+  if (record === null || record.released !== null || !reliesOnWatchdog(record) || !isWatchdogLost(context))
+    return;
+  if (instance !== null && !samePlacement(instance.placement, record.placement)) return;
   if (facts.failure?.code !== "WATCHDOG_MISSING") {
     const message = `${vm} is ended here, because it needs a watchdog, and this host's no longer works.`;
-    turn.say("WATCHDOG_LOST", message, { vm });
+    context.recordReason("WATCHDOG_LOST", message, { vm });
   }
-  noteUnguarded(turn, facts, record, record.placement);
+  noteUnguarded(context, facts, record, record.placement);
   // The placement's one start counts as used, whether or not it had begun.
   facts.begun = { placement: record.placement, started: true };
-  retire(turn, facts);
+  retire(context, facts);
 }
 
 /**
  * Resumes in a fixed order: old connections are reset, the storage gate opens, the VM runs, and the network gate opens
  * last.
  */
-function resume(turn: VmTurn, facts: VmFacts): void {
+function resume(context: VmContext, facts: VmFacts): void {
   const { record } = facts;
   if (!isClaimed(facts) || record === null) return;
   // A new incarnation feeds the watchdog before it resumes a VM that relies on it.
-  if (!isGuarded(turn, record)) return;
-  if (facts.storage === "dirty") return resetStorage(turn, facts);
+  if (!isGuarded(context, record)) return;
+  if (facts.storage === "dirty") return resetStorage(context, facts);
   const dueUs = resumeAtUs(facts);
-  if (turn.nowUs < dueUs) return wakeAt(turn, dueUs);
-  if (facts.open.storage) orderStep(turn, key(facts), { kind: "resume-copy", vm: facts.vm });
+  if (context.nowUs < dueUs) return wakeAt(context, dueUs);
+  if (facts.open.storage) orderStep(context, key(facts), { kind: "resume-copy", vm: facts.vm });
 }
 
 /** The first resume is immediate. A VM that keeps pausing is resumed with exponential back-off. */
@@ -236,67 +248,70 @@ function resumeAtUs({ relapses }: VmFacts): number {
   return relapses.atUs + backOffUs(RESUME_FIRST_US, RESUME_MOST_US, relapses.times - 2);
 }
 
-function planStop(turn: VmTurn, facts: VmFacts): void {
+function planStop(context: VmContext, facts: VmFacts): void {
   const { vm } = facts;
   const state = facts.copy?.state;
-  if (state === "migrating") cancelMigration(turn, facts);
+  if (state === "migrating") cancelMigration(context, facts);
   // A guest that has panicked or hung would not react to a shutdown request.
-  if (facts.copy?.pausedBy !== undefined) return retire(turn, facts);
-  if (state === "paused") resume(turn, facts);
-  if (state === "incoming" || state === "incoming-complete") retire(turn, facts);
+  if (facts.copy?.pausedBy !== undefined) return retire(context, facts);
+  if (state === "paused") resume(context, facts);
+  if (state === "incoming" || state === "incoming-complete") retire(context, facts);
   if (state !== "running") return;
-  const step = { kind: "shutdown-copy" as const, vm, graceUs: graceUs(turn) };
-  if (!orderStep(turn, key(facts), step)) return;
+  const step = { kind: "shutdown-copy" as const, vm, graceUs: graceUs(context) };
+  if (!orderStep(context, key(facts), step)) return;
   const seconds = Math.round(step.graceUs / 1_000_000);
-  turn.say("VM_SHUTTING_DOWN", `${vm} was asked to shut down, and has ${seconds} s for it.`, { vm, seconds });
+  context.recordReason("VM_SHUTTING_DOWN", `${vm} was asked to shut down, and has ${seconds} s for it.`, {
+    vm,
+    seconds,
+  });
 }
 
-function planIncoming(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "incoming" }): void {
+function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "incoming" }): void {
   // Writes that an older instance left in its connections must not pass when the storage gate opens for the target.
-  if (facts.storage === "dirty") return resetStorage(turn, facts);
+  if (facts.storage === "dirty") return resetStorage(context, facts);
   if (facts.copy !== null || samePlacement(facts.receiveTried, order.placement)) return;
   const { record, from, placement } = order;
-  const guard = guardOf(turn, record, isGated(record));
+  const guard = guardOf(context, record, isGated(record));
   if (guard === "awaited") return;
   if (guard === "missing") {
     // No record is written, because the VM still belongs to the source.
     facts.receiveTried = placement;
-    return noteUnguarded(turn, facts, record, placement);
+    return noteUnguarded(context, facts, record, placement);
   }
-  if (!orderStep(turn, key(facts), { kind: "receive-copy", vm: facts.vm, record, from })) return;
+  if (!orderStep(context, key(facts), { kind: "receive-copy", vm: facts.vm, record, from })) return;
   facts.receiveTried = placement;
-  facts.copy = { state: "incoming", placement, sinceUs: turn.nowUs };
+  facts.copy = { state: "incoming", placement, sinceUs: context.nowUs };
 }
 
-function planMigrate(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "migrate" }): void {
+function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "migrate" }): void {
   if (facts.copy === null) return;
   const { state } = facts.copy;
-  if (state === "paused") return facts.copy.held === true ? undefined : resume(turn, facts);
+  if (state === "paused") return facts.copy.held === true ? undefined : resume(context, facts);
   if (state !== "running" || samePlacement(facts.migrationTried, order.target)) return;
   if (facts.record?.unprotected !== undefined) return;
   const { to, bandwidthMibPerS } = order;
   const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
-  if (!orderStep(turn, key(facts), { kind: "migrate-copy", vm: facts.vm, to, ...limit })) return;
-  beginMigration(turn, facts, order);
+  if (!orderStep(context, key(facts), { kind: "migrate-copy", vm: facts.vm, to, ...limit })) return;
+  beginMigration(context, facts, order);
   facts.migrationTried = order.target;
-  facts.copy = { ...facts.copy, state: "migrating", sinceUs: turn.nowUs };
+  facts.copy = { ...facts.copy, state: "migrating", sinceUs: context.nowUs };
   facts.failure = null;
 }
 
-function resetStorage(turn: VmTurn, facts: VmFacts): void {
+function resetStorage(context: VmContext, facts: VmFacts): void {
   // A reset proves nothing while the gate may still pass traffic.
-  if (!isGateClosed(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
-  orderStep(turn, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm });
+  if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
+  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm });
 }
 
 /**
  * Forgets an unmanaged domain that has ended. Nothing is destroyed or reset, because its administrator may be starting
  * it again.
  */
-function dropUnmanaged(turn: VmTurn, facts: VmFacts): void {
+function dropUnmanaged(context: VmContext, facts: VmFacts): void {
   // It may be a managed VM whose record was lost, and whose gate an earlier incarnation left open.
-  if (!isGateClosed(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
-  if (!isQuiet(turn, facts)) return;
+  if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
+  if (!isQuiet(context, facts)) return;
   facts.copy = null;
   facts.wasOut = false;
 }
@@ -305,22 +320,23 @@ function dropUnmanaged(turn: VmTurn, facts: VmFacts): void {
  * Removes an instance for good: it closes the gate, destroys the instance and resets its connections. Each stage waits
  * until the previous one is certain.
  */
-function retire(turn: VmTurn, facts: VmFacts): void {
+function retire(context: VmContext, facts: VmFacts): void {
   if (facts.copy === null) return;
   if (samePlacement(facts.confirmed, facts.copy.placement)) facts.confirmed = null;
-  if (!isGateClosed(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
+  if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
   if (facts.copy.state === "migrating") {
-    cancelMigration(turn, facts);
+    cancelMigration(context, facts);
     // A migration that is blocked on a silent storage ignores the cancellation until that connection is reset.
-    if (facts.storage === "dirty" && turn.state.unserved[facts.vm] !== undefined) resetStorage(turn, facts);
+    if (facts.storage === "dirty" && context.state.unserved[facts.vm] !== undefined)
+      resetStorage(context, facts);
   }
-  if (turn.state.operations[key(facts)] !== undefined) return;
+  if (context.state.operations[key(facts)] !== undefined) return;
   if (!facts.destroyed) {
-    orderStep(turn, key(facts), { kind: "destroy-copy", vm: facts.vm });
+    orderStep(context, key(facts), { kind: "destroy-copy", vm: facts.vm });
     return;
   }
-  if (facts.storage !== "clean") return resetStorage(turn, facts);
-  if (!isQuiet(turn, facts)) return;
+  if (facts.storage !== "clean") return resetStorage(context, facts);
+  if (!isQuiet(context, facts)) return;
   facts.copy = null;
   facts.destroyed = false;
   facts.wasOut = false;
@@ -330,10 +346,10 @@ function retire(turn: VmTurn, facts: VmFacts): void {
  * Whether nothing that the instance sent can still be in transit, which a report of no instance also asserts. The
  * source of a live migration need not wait, because it stopped only after all its writes were acknowledged.
  */
-function isQuiet(turn: VmTurn, facts: VmFacts): boolean {
-  const atUs = facts.quietSinceUs + turn.state.config.storageSettleUs;
-  if (facts.movedTo !== null || turn.nowUs >= atUs) return true;
-  wakeAt(turn, atUs);
+function isQuiet(context: VmContext, facts: VmFacts): boolean {
+  const atUs = facts.quietSinceUs + context.state.config.storageSettleUs;
+  if (facts.movedTo !== null || context.nowUs >= atUs) return true;
+  wakeAt(context, atUs);
   return false;
 }
 
@@ -341,16 +357,16 @@ function isQuiet(turn: VmTurn, facts: VmFacts): boolean {
  * Pauses a managed VM that has no confirmation under a valid lease. This waits until its gate has been closed or has
  * expired.
  */
-function suspendUnconfirmed(turn: VmTurn, facts: VmFacts): void {
-  const { state, nowUs } = turn;
-  const { copy, record } = facts;
-  if (copy === null || facts.confirmed !== null || !state.gatesSeen) return;
+function suspendUnconfirmed(context: VmContext, facts: VmFacts): void {
+  const { state, nowUs } = context;
+  const { copy: instance, record } = facts;
+  if (instance === null || facts.confirmed !== null || !state.gatesSeen) return;
   if (leaseVerdict(state, nowUs) === "pending" || !isGateClosed(facts, nowUs)) return;
-  if (record === null || !samePlacement(copy.placement, record.placement)) return;
-  if (isJustTaken(turn, facts)) return;
-  if (copy.state === "migrating") cancelMigration(turn, facts);
-  if (copy.state === "running") suspend(turn, facts);
-  if (copy.state === "paused" && facts.storage === "dirty") resetStorage(turn, facts);
+  if (record === null || !samePlacement(instance.placement, record.placement)) return;
+  if (isJustTaken(context, facts)) return;
+  if (instance.state === "migrating") cancelMigration(context, facts);
+  if (instance.state === "running") suspend(context, facts);
+  if (instance.state === "paused" && facts.storage === "dirty") resetStorage(context, facts);
 }
 
 /**
@@ -358,7 +374,7 @@ function suspendUnconfirmed(turn: VmTurn, facts: VmFacts): void {
  * this host's lease. That is safe because it is not gated, so no master starts it elsewhere until this host is proven
  * off.
  */
-function isJustTaken({ state, nowUs }: VmTurn, { vm, record, wasOut }: VmFacts): boolean {
+function isJustTaken({ state, nowUs }: VmContext, { vm, record, wasOut }: VmFacts): boolean {
   if (record === null || !samePlacement(record.placement, FIRST_PLACEMENT)) return false;
   const isUnheld = record.started?.gated === false && !wasOut;
   return isUnheld && state.orders[vm] === undefined && leaseVerdict(state, nowUs) === "yes";
@@ -368,37 +384,37 @@ function isJustTaken({ state, nowUs }: VmTurn, { vm, record, wasOut }: VmFacts):
  * Stores `suspended` before pausing, or the next incarnation would take the pause for a foreign one and never resume
  * the VM. If the write fails, the VM is paused anyway.
  */
-function suspend(turn: VmTurn, facts: VmFacts): void {
+function suspend(context: VmContext, facts: VmFacts): void {
   setSuspended(facts, true);
-  const isTold = facts.saved?.suspended === true || hasFailed(turn.state, "records", "save-records");
-  if (isTold) orderStep(turn, key(facts), { kind: "pause-copy", vm: facts.vm });
+  const isStored = facts.saved?.suspended === true || hasFailed(context.state, "records", "save-records");
+  if (isStored) orderStep(context, key(facts), { kind: "pause-copy", vm: facts.vm });
 }
 
 /** Releases the placement once nothing of the VM is left. The release is reported only after it is on disk. */
-function releaseWhatIsOver(turn: VmTurn, facts: VmFacts): void {
-  const { record, copy } = facts;
-  if (record === null || record.released !== null || copy !== null || record.unprotected !== undefined)
+function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
+  const { record, copy: instance } = facts;
+  if (record === null || record.released !== null || instance !== null || record.unprotected !== undefined)
     return;
-  if (turn.state.operations[key(facts)] !== undefined) return;
-  const order = turn.state.orders[facts.vm]?.order;
+  if (context.state.operations[key(facts)] !== undefined) return;
+  const order = context.state.orders[facts.vm]?.order;
   const isRun = order?.kind === "run" && samePlacement(order.placement, record.placement);
   // A stopping host starts nothing, and releases the placement so that another host can.
-  const stillWanted = isRun && turn.state.leaving === null;
+  const stillWanted = isRun && context.state.leaving === null;
   if (stillWanted && isToBegin(facts, record.placement)) return;
   // If the instance was found gone at start-up, it may have sent something just before this process or the host
   // restarted.
-  if (!isQuiet(turn, facts)) return;
+  if (!isQuiet(context, facts)) return;
   facts.record = { ...record, started: null, released: { to: facts.movedTo } };
   facts.movedTo = null;
   facts.confirmed = null;
 }
 
-function saveRecords(turn: VmTurn): void {
-  const { vms, marks, savedMarks } = turn.state;
+function saveRecords(context: VmContext): void {
+  const { vms, marks, savedMarks } = context.state;
   const differs = (left: unknown, right: unknown) => JSON.stringify(left) !== JSON.stringify(right);
   const isDirty = Object.values(vms).some(({ saved, record }) => differs(saved, record));
   if (!isDirty && !differs(marks, savedMarks)) return;
   const records = sortedValues(vms).flatMap(({ record }) => record ?? []);
   const marked = marks.length === 0 ? {} : { marks: [...marks] };
-  orderStep(turn, "records", { kind: "save-records", records, ...marked });
+  orderStep(context, "records", { kind: "save-records", records, ...marked });
 }

@@ -12,15 +12,15 @@ import {
   type VmFacts,
   type VmOperation,
   type VmHostState,
-  type VmTurn,
+  type VmContext,
 } from "./host-state.ts";
 import { wantsEndless } from "./host-protection.ts";
 import { samePlacement } from "./words.ts";
-import { clearTrouble, count, orderStep, sortedValues, troubleOf, wakeAt } from "../turn.ts";
+import { clearFailure, count, orderStep, sortedValues, troubleOf, wakeAt } from "../turn.ts";
 
 /** Applies expired leases and gates before anything else, so that a host that was frozen does not act on them. */
-export function noteLapses(turn: VmTurn): void {
-  const { state, nowUs } = turn;
+export function noteLapses(context: VmContext): void {
+  const { state, nowUs } = context;
   const verdict = leaseVerdict(state, nowUs);
   for (const facts of sortedValues(state.vms)) {
     const { vm } = facts;
@@ -30,7 +30,7 @@ export function noteLapses(turn: VmTurn): void {
         state.grant?.out === true
           ? "this host was removed from the cluster"
           : "this host has lost its quorum";
-      if (!isUnprotected(facts)) turn.say("VM_LEASE_LAPSED", `${vm}: ${why}.`, { vm });
+      if (!isUnprotected(facts)) context.recordReason("VM_LEASE_LAPSED", `${vm}: ${why}.`, { vm });
     }
     if (facts.copy === null) facts.outInTerm = null;
     else if (!facts.wasOut) facts.outInTerm = state.grant?.outInTerm ?? null;
@@ -49,29 +49,29 @@ export function noteLapses(turn: VmTurn): void {
  * connections reset. The target of a live migration may read its storage before it has a record.
  */
 function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening {
-  const { vm, record, copy } = facts;
-  const shut = { vm, network: false, storage: false };
+  const { vm, record, copy: instance } = facts;
+  const closed = { vm, network: false, storage: false };
   if (wantsEndless(state, facts)) return { vm, network: true, storage: true, endless: true };
-  if (leaseVerdict(state, nowUs) !== "yes") return shut;
+  if (leaseVerdict(state, nowUs) !== "yes") return closed;
   const held = state.orders[vm];
-  if (state.instancesSeenAtUs === null) return keepFound(facts, held?.order) ?? shut;
-  if (held === undefined) return keepAdopted(facts) ?? shut;
+  if (state.instancesSeenAtUs === null) return keepFound(facts, held?.order) ?? closed;
+  if (held === undefined) return keepAdopted(facts) ?? closed;
   const { order } = held;
-  if (order.kind === "destroy") return shut;
+  if (order.kind === "destroy") return closed;
   const { placement } = order;
-  if (!samePlacement(facts.confirmed, placement) || facts.storage === "dirty") return shut;
-  if (mayLook(state, facts, order)) return { vm, network: false, storage: true };
-  if (order.kind === "incoming" || !isClaimed(facts)) return shut;
-  if (!samePlacement(record?.placement, placement)) return shut;
-  if (copy === null) {
+  if (!samePlacement(facts.confirmed, placement) || facts.storage === "dirty") return closed;
+  if (mayReadStorage(state, facts, order)) return { vm, network: false, storage: true };
+  if (order.kind === "incoming" || !isClaimed(facts)) return closed;
+  if (!samePlacement(record?.placement, placement)) return closed;
+  if (instance === null) {
     const starts = order.kind === "run" && isToBegin(facts, placement) && nowUs >= held.notBeforeUs;
     return { vm, network: false, storage: starts };
   }
-  if (!samePlacement(copy.placement, placement)) return shut;
-  switch (copy.state) {
+  if (!samePlacement(instance.placement, placement)) return closed;
+  switch (instance.state) {
     case "paused":
       // A VM that was paused outside Quorate may be resumed without notice, so its network stays open.
-      return { vm, network: copy.held === true, storage: true };
+      return { vm, network: instance.held === true, storage: true };
     case "starting":
     case "incoming-complete":
       return { vm, network: false, storage: true };
@@ -81,7 +81,7 @@ function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateO
     case "incoming":
     case "moved-out":
     case "ended":
-      return shut;
+      return closed;
   }
 }
 
@@ -90,14 +90,14 @@ function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateO
  * does not write to them until it is resumed (ADR 17). After the migration, the access continues while the claim is
  * being stored.
  */
-function mayLook(
+function mayReadStorage(
   { operations }: VmHostState,
-  { vm, copy }: VmFacts,
+  { vm, copy: instance }: VmFacts,
   { kind, placement }: Exclude<VmOrder, { kind: "destroy" }>,
 ): boolean {
-  if (copy === null || !samePlacement(copy.placement, placement)) return false;
-  if (copy.state === "incoming-complete") return kind === "incoming" || kind === "run";
-  return kind === "incoming" && copy.state === "incoming" && operations[`copy:${vm}`] === undefined;
+  if (instance === null || !samePlacement(instance.placement, placement)) return false;
+  if (instance.state === "incoming-complete") return kind === "incoming" || kind === "run";
+  return kind === "incoming" && instance.state === "incoming" && operations[`copy:${vm}`] === undefined;
 }
 
 /**
@@ -116,10 +116,10 @@ function keepFound(facts: VmFacts, order: VmOrder | undefined): GateOpening | nu
  * confirmation holds.
  */
 function keepAdopted(facts: VmFacts): GateOpening | null {
-  const { vm, copy, confirmed } = facts;
-  if (copy === null || !samePlacement(copy.placement, confirmed) || !mayStayOpen(facts)) return null;
-  if (copy.state === "ended" || copy.state === "moved-out") return null;
-  const running = copy.state === "running" || copy.state === "migrating" || copy.held === true;
+  const { vm, copy: instance, confirmed } = facts;
+  if (instance === null || !samePlacement(instance.placement, confirmed) || !mayStayOpen(facts)) return null;
+  if (instance.state === "ended" || instance.state === "moved-out") return null;
+  const running = instance.state === "running" || instance.state === "migrating" || instance.held === true;
   return { vm, network: running, storage: true };
 }
 
@@ -137,14 +137,14 @@ export function isClaimed(facts: VmFacts): boolean {
 }
 
 /** Closes the gates that must not be open, and then renews all the others in one operation. */
-export function planGates(turn: VmTurn): void {
-  const { state, nowUs, timing } = turn;
+export function planGates(context: VmContext): void {
+  const { state, nowUs, timing } = context;
   // Open gates can be adopted only together with a lease, so the inspection waits for the first grant.
-  if (!state.gatesSeen && state.grant !== null) orderStep(turn, "gates-look", { kind: "inspect-gates" });
+  if (!state.gatesSeen && state.grant !== null) orderStep(context, "gates-look", { kind: "inspect-gates" });
   const wanted: GateOpening[] = [];
   const close: string[] = [];
   let changed = false;
-  let keptUntilUs = Number.MAX_SAFE_INTEGER;
+  let renewedUntilUs = Number.MAX_SAFE_INTEGER;
   const renewal = state.operations["gates"];
   for (const facts of sortedValues(state.vms)) {
     const { vm } = facts;
@@ -153,11 +153,11 @@ export function planGates(turn: VmTurn): void {
       wanted.push(opening);
       const { open } = facts;
       if (open.network !== opening.network || open.storage !== opening.storage) changed = true;
-      keptUntilUs = Math.min(keptUntilUs, facts.keptUntilUs);
+      renewedUntilUs = Math.min(renewedUntilUs, facts.keptUntilUs);
       continue;
     }
     if (isGateClosed(facts, nowUs)) continue;
-    wakeAt(turn, facts.openUntilUs);
+    wakeAt(context, facts.openUntilUs);
     // All earlier openings with an end expire within a token of the start. Until lease and gates are known, they are
     // left to expire.
     if (leaseVerdict(state, nowUs) === "pending" || !state.gatesSeen) continue;
@@ -167,32 +167,37 @@ export function planGates(turn: VmTurn): void {
   // An earlier incarnation's renewal may still take effect for as long as its permit lives.
   const trustedFromUs = state.startedAtUs + timing.permitUs;
   if (close.length > 0) {
-    wakeAt(turn, trustedFromUs);
-    if (orderStep(turn, "shut", { kind: "shut-gates", vms: close }) && renewal !== undefined) {
+    wakeAt(context, trustedFromUs);
+    if (orderStep(context, "shut", { kind: "shut-gates", vms: close }) && renewal !== undefined) {
       renewal.overtaken = true;
     }
   }
-  planRenewal(turn, wanted, changed, keptUntilUs);
+  planRenewal(context, wanted, changed, renewedUntilUs);
 }
 
-function planRenewal(turn: VmTurn, wanted: GateOpening[], changed: boolean, keptUntilUs: number): void {
-  const { state, nowUs, timing } = turn;
+function planRenewal(
+  context: VmContext,
+  wanted: GateOpening[],
+  changed: boolean,
+  renewedUntilUs: number,
+): void {
+  const { state, nowUs, timing } = context;
   if (wanted.length === 0) {
     // A failed renewal no longer matters when no gate should be open. Without a lease it is retained, since it may be
     // the cause.
-    if (leaseVerdict(state, nowUs) === "yes") clearTrouble(state, "gates", "renew-gates");
+    if (leaseVerdict(state, nowUs) === "yes") clearFailure(state, "gates", "renew-gates");
     return;
   }
   const endUs = leaseEndUs(state);
-  wakeAt(turn, endUs);
+  wakeAt(context, endUs);
   const renewal = renewalOf(timing, endUs - nowUs, troubleOf(state, "gates", "renew-gates")?.failures);
   if (endUs - nowUs <= renewal.minimumUs) return;
-  const gainUs = endUs - keptUntilUs;
-  const urgent = keptUntilUs - nowUs < timing.renewUrgentBelowUs && gainUs >= renewal.gainUs / 8;
+  const gainUs = endUs - renewedUntilUs;
+  const urgent = renewedUntilUs - nowUs < timing.renewUrgentBelowUs && gainUs >= renewal.gainUs / 8;
   if (!changed && gainUs < renewal.gainUs && !urgent) return;
   const step = { kind: "renew-gates" as const, open: wanted, leaseEndUs: endUs, permitUs: renewal.permitUs };
-  if (!orderStep(turn, "gates", step)) return;
-  count(turn, "gate_renewals");
+  if (!orderStep(context, "gates", step)) return;
+  count(context, "gate_renewals");
   for (const { vm, storage, endless } of wanted) {
     const facts = factsFor(state, vm);
     // From now on the gate may be open, whatever the outcome of the renewal.

@@ -3,22 +3,22 @@ import {
   isUnprotected,
   leaseEndUs,
   leaseVerdict,
-  LOOK_KEY,
+  INSPECT_KEY,
   runsUnprotected,
   type VmFacts,
   type VmHostState,
-  type VmTurn,
+  type VmContext,
 } from "./host-state.ts";
-import { isPromised } from "./words.ts";
+import { reliesOnWatchdog } from "./words.ts";
 import { hasFailed, waitsUntil } from "../turn.ts";
 
 /** The process that stops this host repeats its request. If it has not done so for this long, the stop is abandoned. */
-const SAID_FOR_US = 10_000_000;
+const STOP_REQUEST_TTL_US = 10_000_000;
 /**
  * For this many tokens the host waits for a master to acknowledge the stop. The master may be changing, or run an older
  * version.
  */
-const UNHEEDED_TOKENS = 5;
+const ACKNOWLEDGE_TOKENS = 5;
 /** The time reserved after the guest has ended, to close its gate, reset its connections and store its record. */
 const AFTER_GUEST_US = 3_000_000;
 /** Without a quorum no VM can be migrated or shut down. The host waits this long for the quorum to return. */
@@ -28,38 +28,38 @@ const CUT_OFF_FOR_US = 10_000_000;
  */
 const SILENT_FOR_US = 60_000_000;
 
-export function beginToLeave(turn: VmTurn, leftUs: number, keepsLocal = false): void {
-  const { state, nowUs } = turn;
+export function beginToLeave(context: VmContext, leftUs: number, keepsLocal = false): void {
+  const { state, nowUs } = context;
   const known = state.leaving;
-  const saidUntilUs = nowUs + SAID_FOR_US;
+  const expiresAtUs = nowUs + STOP_REQUEST_TTL_US;
   const endUs = nowUs + leftUs;
   if (known !== null) {
-    state.leaving = { ...known, saidUntilUs, endUs: Math.min(known.endUs, endUs) };
+    state.leaving = { ...known, expiresAtUs, endUs: Math.min(known.endUs, endUs) };
     return;
   }
-  state.leaving = { sinceUs: nowUs, endUs, saidUntilUs, heededAtUs: nowUs, keepsLocal };
+  state.leaving = { sinceUs: nowUs, endUs, expiresAtUs, acknowledgedAtUs: nowUs, keepsLocal };
   const some = Object.values(state.vms).some(
     (facts) => (facts.copy?.placement ?? null) !== null && !isUnprotected(facts),
   );
   if (!some) return;
   const seconds = Math.round(leftUs / 1_000_000);
-  const kept = keepsLocal
+  const staysText = keepsLocal
     ? "; those that cannot be moved live run on, without network and shared storage until it is back"
     : "";
-  const message = `This host is being stopped. Within ${seconds} s its VMs are moved to other hosts, or shut down if that is not possible${kept}.`;
-  turn.say("HOST_LEAVING", message, { seconds });
+  const message = `This host is being stopped. Within ${seconds} s its VMs are moved to other hosts, or shut down if that is not possible${staysText}.`;
+  context.recordReason("HOST_LEAVING", message, { seconds });
 }
 
-export function endLeaving(turn: VmTurn): void {
-  const { state } = turn;
-  if (state.leaving === null || waitsUntil(turn, state.leaving.saidUntilUs)) return;
+export function endLeaving(context: VmContext): void {
+  const { state } = context;
+  if (state.leaving === null || waitsUntil(context, state.leaving.expiresAtUs)) return;
   state.leaving = null;
   const message = "The stop of this host was interrupted, so it stays in the cluster and gets VMs again.";
-  turn.say("HOST_STAYS", message);
+  context.recordReason("HOST_STAYS", message);
 }
 
 /** Returns how long a guest may take to shut down if it is asked now. */
-export function graceUs({ state: { config, leaving }, nowUs }: VmTurn): number {
+export function graceUs({ state: { config, leaving }, nowUs }: VmContext): number {
   if (leaving === null) return config.shutdownGraceUs;
   return Math.max(0, Math.min(config.shutdownGraceUs, leaving.endUs - AFTER_GUEST_US - nowUs));
 }
@@ -69,24 +69,25 @@ export function graceUs({ state: { config, leaving }, nowUs }: VmTurn): number {
  * decides which are shut down. The host itself shuts down those that remain when time runs short or the master does not
  * acknowledge the stop, unless they may stay behind.
  */
-export function orderWhileLeaving(turn: VmTurn, facts: VmFacts, order: VmOrder): VmOrder | null {
-  const { vm, copy } = facts;
-  const { leaving, config } = turn.state;
+export function orderWhileLeaving(context: VmContext, facts: VmFacts, order: VmOrder): VmOrder | null {
+  const { vm, copy: instance } = facts;
+  const { leaving, config } = context.state;
   if (leaving === null || (order.kind !== "run" && order.kind !== "migrate")) return order;
   // A VM that stays behind is no longer migrated, because the node may leave at any moment.
-  if (staysBehind(turn.state, facts)) return order.kind === "migrate" ? null : order;
+  if (staysBehind(context.state, facts)) return order.kind === "migrate" ? null : order;
   // A VM that has just arrived or is starting has to run before it can be asked to shut down.
-  if (copy === null || copy.state === "incoming-complete" || copy.state === "starting") return order;
-  if (leaving.keepsLocal && copy.state === "migrating") return orderWhileMoving(turn, facts, order);
+  if (instance === null || instance.state === "incoming-complete" || instance.state === "starting")
+    return order;
+  if (leaving.keepsLocal && instance.state === "migrating") return orderWhileMoving(context, facts, order);
   // At least half of the time is reserved for migrations.
   const spanUs = leaving.endUs - leaving.sinceUs;
   const lastUs = leaving.endUs - Math.min(config.shutdownGraceUs + AFTER_GUEST_US, spanUs / 2);
-  const unheededUs = leaving.heededAtUs + UNHEEDED_TOKENS * turn.timing.tokenUs;
-  if (waitsUntil(turn, Math.min(lastUs, unheededUs))) return order;
+  const acknowledgeByUs = leaving.acknowledgedAtUs + ACKNOWLEDGE_TOKENS * context.timing.tokenUs;
+  if (waitsUntil(context, Math.min(lastUs, acknowledgeByUs))) return order;
   // A master that ignores this host's stop would not wait for its return either, so the VM is shut down then too.
-  if (!leaving.keepsLocal || turn.nowUs < lastUs || countsOnWatchdog(facts))
+  if (!leaving.keepsLocal || context.nowUs < lastUs || mayNeedWatchdog(facts))
     return { kind: "stop", vm, placement: order.placement };
-  turn.state.leaving = { ...leaving, leavesRest: true };
+  context.state.leaving = { ...leaving, leavesRest: true };
   return order.kind === "migrate" ? null : order;
 }
 
@@ -94,9 +95,9 @@ export function orderWhileLeaving(turn: VmTurn, facts: VmFacts, order: VmOrder):
  * Cancels a migration that is unfinished shortly before the node leaves, because it would end with the node. The VM
  * stays behind.
  */
-function orderWhileMoving(turn: VmTurn, { vm, record }: VmFacts, order: VmOrder): VmOrder {
-  const lastUs = (turn.state.leaving?.endUs ?? 0) - AFTER_GUEST_US;
-  if (waitsUntil(turn, lastUs) || record === null || order.kind !== "migrate") return order;
+function orderWhileMoving(context: VmContext, { vm, record }: VmFacts, order: VmOrder): VmOrder {
+  const lastUs = (context.state.leaving?.endUs ?? 0) - AFTER_GUEST_US;
+  if (waitsUntil(context, lastUs) || record === null || order.kind !== "migrate") return order;
   return { kind: "run", vm, placement: order.placement, record, waitUs: 0 };
 }
 
@@ -105,12 +106,12 @@ function orderWhileMoving(turn: VmTurn, { vm, record }: VmFacts, order: VmOrder)
  * unprotected.
  */
 export function staysBehind({ leaving, orders }: VmHostState, facts: VmFacts): boolean {
-  if (leaving === null || countsOnWatchdog(facts)) return false;
+  if (leaving === null || mayNeedWatchdog(facts)) return false;
   if (runsUnprotected(facts)) return true;
   if (!leaving.keepsLocal) return false;
-  const { vm, record, copy } = facts;
+  const { vm, record, copy: instance } = facts;
   const order = orders[vm]?.order;
-  if (leaving.leavesRest === true && copy?.state === "running") return true;
+  if (leaving.leavesRest === true && instance?.state === "running") return true;
   return record?.storage === "local" || (order?.kind === "run" && order.stays === true);
 }
 
@@ -119,13 +120,13 @@ export function staysBehind({ leaving, orders }: VmHostState, facts: VmFacts): b
  * only once no other VM is left to move, so that nothing waits for a host that dies meanwhile. After the node's return,
  * it stays set until the host has a lease again.
  */
-export function noteReturns({ state, nowUs }: VmTurn): void {
+export function noteReturns({ state, nowUs }: VmContext): void {
   const all = Object.values(state.vms);
   const goes = state.leaving !== null && all.every((each) => !isStillHere(each) || staysBehind(state, each));
   for (const facts of all) {
-    const { record, copy } = facts;
+    const { record, copy: instance } = facts;
     if (record === null || record.released !== null) continue;
-    const runs = (copy?.state === "running" || copy?.held === true) && !isUnprotected(facts);
+    const runs = (instance?.state === "running" || instance?.held === true) && !isUnprotected(facts);
     const returns = goes && runs && staysBehind(state, facts);
     if (returns === (record.returns === true)) continue;
     if (!returns && leaseVerdict(state, nowUs) !== "yes") continue;
@@ -135,24 +136,24 @@ export function noteReturns({ state, nowUs }: VmTurn): void {
 }
 
 /** Whether the VM may keep the watchdog armed, which nothing feeds while the node is away. */
-function countsOnWatchdog({ record }: VmFacts): boolean {
-  return record === null || isPromised(record);
+function mayNeedWatchdog({ record }: VmFacts): boolean {
+  return record === null || reliesOnWatchdog(record);
 }
 
 /**
  * Whether a stopping host can do nothing more for its VMs, because its lease or its hypervisor has been gone for too
  * long.
  */
-export function isLeftBehind({ state, nowUs }: Pick<VmTurn, "state" | "nowUs">): boolean {
+export function isLeftBehind({ state, nowUs }: Pick<VmContext, "state" | "nowUs">): boolean {
   if (state.leaving === null) return false;
-  const isSilent = hasFailed(state, LOOK_KEY, "inspect-copies");
+  const isSilent = hasFailed(state, INSPECT_KEY, "inspect-copies");
   if (isSilent && nowUs >= state.leaving.sinceUs + SILENT_FOR_US) return true;
   if (leaseVerdict(state, nowUs) !== "no") return false;
   return nowUs >= Math.max(state.leaving.sinceUs, leaseEndUs(state)) + CUT_OFF_FOR_US;
 }
 
 /** Whether this host still has a placed instance of the VM, or a placement whose release is not yet on disk. */
-export function isStillHere({ copy, record, saved }: VmFacts): boolean {
-  if (copy !== null) return copy.placement !== null;
+export function isStillHere({ copy: instance, record, saved }: VmFacts): boolean {
+  if (instance !== null) return instance.placement !== null;
   return record !== null && (record.released === null || (saved?.released ?? null) === null);
 }

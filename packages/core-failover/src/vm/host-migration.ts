@@ -9,7 +9,7 @@ import {
   type VmId,
   type VmOrder,
 } from "@quorate/contracts";
-import type { VmFacts, VmOperation, VmHostState, VmTurn } from "./host-state.ts";
+import type { VmFacts, VmOperation, VmHostState, VmContext } from "./host-state.ts";
 import { addSample, beginHistory, type ProgressHistory, stallOf } from "./migration-progress.ts";
 import { samePlacement } from "./words.ts";
 import type { StepError } from "../step.ts";
@@ -18,32 +18,32 @@ import { orderStep, waitsUntil } from "../turn.ts";
 export const MOVE_STALLED = "VM_MOVE_STALLED";
 
 export function beginMigration(
-  turn: VmTurn,
+  context: VmContext,
   facts: VmFacts,
   { to, target }: VmOrder & { kind: "migrate" },
 ): void {
-  facts.migration = { to, target, history: beginHistory(turn.nowUs), cancelled: null };
+  facts.migration = { to, target, history: beginHistory(context.nowUs), cancelled: null };
 }
 
-export function takeProgress({ state, nowUs }: VmTurn, vm: VmId, sample: MigrationProgress): void {
+export function takeProgress({ state, nowUs }: VmContext, vm: VmId, sample: MigrationProgress): void {
   const facts = state.vms[vm];
   if (facts === undefined || facts.migration === null) return;
   facts.migration = { ...facts.migration, history: addSample(facts.migration.history, sample, nowUs) };
 }
 
 /** The source decides this itself, so that a change of master neither resets nor loses the decision. */
-export function giveUpStalled(turn: VmTurn, facts: VmFacts): void {
+export function giveUpStalled(context: VmContext, facts: VmFacts): void {
   const { vm, migration } = facts;
   if (migration === null) return;
   if (migration.cancelled === null) {
     const { atUs, why } = stallOf(migration.history);
-    if (waitsUntil(turn, atUs)) return;
+    if (waitsUntil(context, atUs)) return;
     const hint = stallHint(vm, migration.history);
     facts.migration = { ...migration, cancelled: { code: MOVE_STALLED, message: why, hint } };
     const message = `The live migration of ${vm} to node ${migration.to} is given up: ${why}.`;
-    turn.say("VM_MOVE_STALLED", message, { vm, to: migration.to });
+    context.recordReason("VM_MOVE_STALLED", message, { vm, to: migration.to });
   }
-  cancelMigration(turn, facts);
+  cancelMigration(context, facts);
 }
 
 export function stallHint(vm: VmId, { latest }: ProgressHistory): string {
@@ -53,14 +53,14 @@ export function stallHint(vm: VmId, { latest }: ProgressHistory): string {
   return `Raise the limit (migration_bandwidth, or --bandwidth of quorate vm move), try again when the guest is less busy, or allow a restart: quorate vm policy ${quotedForShell(vm)} --move live-or-restart`;
 }
 
-export function cancelMigration(turn: VmTurn, facts: VmFacts): void {
+export function cancelMigration(context: VmContext, facts: VmFacts): void {
   const { vm, migration } = facts;
   if (migration?.cancelled === null) {
     const message = facts.confirmed === null ? "its host lost its lease" : "it was cancelled";
     const cancelled = { code: "VM_MOVE_CANCELLED", message, hint: "The VM runs on where it was." };
     facts.migration = { ...migration, cancelled };
   }
-  orderStep(turn, `cancel:${vm}`, { kind: "cancel-migration", vm });
+  orderStep(context, `cancel:${vm}`, { kind: "cancel-migration", vm });
 }
 
 /** Returns why this host cancelled the migration that has just failed. libvirt only reports "canceled by client". */
@@ -80,23 +80,23 @@ export function migrationReport({ migration }: VmFacts): Pick<InstanceReport, "m
  * its gate would close and reset the connections that QEMU has opened. This is safe: the order only lets a paused QEMU
  * read, the host reports that instance, and a master that does not want it orders `destroy`.
  */
-export function keptIncomingOrders({ orders, vms }: VmHostState): VmHostState["orders"] {
-  const kept = Object.entries(orders).filter(([vm, { order }]) => {
+export function retainedIncomingOrders({ orders, vms }: VmHostState): VmHostState["orders"] {
+  const retained = Object.entries(orders).filter(([vm, { order }]) => {
     const facts = vms[vm];
     if (order.kind !== "incoming" || facts === undefined) return false;
     return (
       samePlacement(facts.copy?.placement, order.placement) && samePlacement(facts.confirmed, order.placement)
     );
   });
-  return Object.fromEntries(kept);
+  return Object.fromEntries(retained);
 }
 
 /**
  * QEMU announces a VM's MAC addresses when it is resumed, but the network gate opens only afterwards. Without a second
  * announcement the switches keep sending a quiet guest's frames to its old host.
  */
-export function planAnnouncement(turn: VmTurn, facts: VmFacts): void {
+export function planAnnouncement(context: VmContext, facts: VmFacts): void {
   if (!facts.unannounced || facts.copy?.state !== "running" || !facts.open.network) return;
-  if (orderStep(turn, `announce:${facts.vm}`, { kind: "announce-copy", vm: facts.vm }))
+  if (orderStep(context, `announce:${facts.vm}`, { kind: "announce-copy", vm: facts.vm }))
     facts.unannounced = false;
 }

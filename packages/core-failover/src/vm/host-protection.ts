@@ -5,9 +5,9 @@ import {
   leaseVerdict,
   type VmFacts,
   type VmHostState,
-  type VmTurn,
+  type VmContext,
 } from "./host-state.ts";
-import { compareRecords, isPromised, samePlacement } from "./words.ts";
+import { compareRecords, reliesOnWatchdog, samePlacement } from "./words.ts";
 import { waitsUntil, wakeAt } from "../turn.ts";
 
 /**
@@ -26,7 +26,7 @@ export function refusalsToUnprotect(
   nowUs: number,
 ): Map<VmId, string> {
   const watched = Object.values(state.vms).find(
-    ({ record }) => record?.released === null && isPromised(record),
+    ({ record }) => record?.released === null && reliesOnWatchdog(record),
   );
   const refusals = new Map<VmId, string>();
   for (const vm of vms) {
@@ -53,14 +53,17 @@ function whyNot(state: VmHostState, vm: VmId, watched: VmId | undefined, nowUs: 
 }
 
 /** One request covers many VMs, because a call of the core for each of hundreds would take longer than a lease. */
-export interface ProtectionWish {
+export interface ProtectionRequest {
   vms: readonly VmId[];
   protected: boolean;
   by: Issuer | null;
 }
 
-export function takeProtectionWish(turn: VmTurn, { vms, protected: isWanted, by }: ProtectionWish): void {
-  const { state, nowUs } = turn;
+export function takeProtectionRequest(
+  context: VmContext,
+  { vms, protected: isWanted, by }: ProtectionRequest,
+): void {
+  const { state, nowUs } = context;
   const refused = isWanted ? null : refusalsToUnprotect(state, vms, nowUs);
   for (const vm of vms) {
     const facts = state.vms[vm];
@@ -69,37 +72,47 @@ export function takeProtectionWish(turn: VmTurn, { vms, protected: isWanted, by 
     const stage = record.unprotected?.stage;
     if (isWanted && stage !== undefined && stage !== "ending") {
       setStage(facts, "ending");
-      turn.say("VM_PROTECT_ORDERED", `An operator ordered that ${vm} is protected again.`, { vm }, by);
+      context.recordReason(
+        "VM_PROTECT_ORDERED",
+        `An operator ordered that ${vm} is protected again.`,
+        { vm },
+        by,
+      );
     } else if (!isWanted && stage === undefined) {
       const revision = record.revision + 1;
       facts.record = { ...record, revision, unprotected: { revision, stage: "asked" } };
       facts.unprotectAtUs = nowUs;
-      turn.say("VM_UNPROTECT_ORDERED", `An operator ordered that ${vm} runs on unprotected.`, { vm }, by);
+      context.recordReason(
+        "VM_UNPROTECT_ORDERED",
+        `An operator ordered that ${vm} runs on unprotected.`,
+        { vm },
+        by,
+      );
     }
   }
 }
 
 /** Advances an unprotected VM through the stages `asked`, `open` and `ending`. */
-export function planProtection(turn: VmTurn, facts: VmFacts): void {
+export function planProtection(context: VmContext, facts: VmFacts): void {
   const { record, vm } = facts;
   if (record?.unprotected === undefined) return;
-  const order = turn.state.orders[vm]?.order;
+  const order = context.state.orders[vm]?.order;
   const isRecalled = order !== undefined && order.kind !== "run" && order.kind !== "stop";
   if (isRecalled || !runsHere(facts, record)) setStage(facts, "ending");
-  else if (record.unprotected.stage === "asked") planOpening(turn, facts, record.unprotected.revision);
+  else if (record.unprotected.stage === "asked") planOpening(context, facts, record.unprotected.revision);
   if (facts.record?.unprotected?.stage !== "ending" || facts.openUntilUs === ENDLESS_US) return;
   // A master that fenced this host long ago would start the VM at once, so all that passed the gate must have arrived
   // first.
-  const settledUs = facts.quietSinceUs + turn.state.config.storageSettleUs;
-  if (turn.nowUs < settledUs) return wakeAt(turn, settledUs);
+  const settledUs = facts.quietSinceUs + context.state.config.storageSettleUs;
+  if (context.nowUs < settledUs) return wakeAt(context, settledUs);
   const { unprotected: _over, ...rest } = record;
   facts.record = { ...rest, revision: record.revision + 1 };
   const message = `${vm} is protected again: it needs its host's quorum, and is started elsewhere if that host fails.`;
-  turn.say("VM_PROTECTED", message, { vm });
+  context.recordReason("VM_PROTECTED", message, { vm });
 }
 
-function planOpening(turn: VmTurn, facts: VmFacts, revision: number): void {
-  const { state } = turn;
+function planOpening(context: VmContext, facts: VmFacts, revision: number): void {
+  const { state } = context;
   const { vm, unprotectAtUs } = facts;
   const order = state.orders[vm]?.order;
   const isMarked =
@@ -110,16 +123,16 @@ function planOpening(turn: VmTurn, facts: VmFacts, revision: number): void {
   if (isMarked) {
     setStage(facts, "open");
     const message = `${vm} is unprotected: it runs on without a quorum and without Quorate, and is not started elsewhere if its host fails.`;
-    turn.say("VM_UNPROTECTED", message, { vm });
+    context.recordReason("VM_UNPROTECTED", message, { vm });
     return;
   }
   const endUs = unprotectAtUs === null ? 0 : unprotectAtUs + UNPROTECT_LIMIT_US;
-  if (state.leaving !== null || !waitsUntil(turn, endUs)) setStage(facts, "ending");
+  if (state.leaving !== null || !waitsUntil(context, endUs)) setStage(facts, "ending");
 }
 
-function runsHere({ copy }: VmFacts, record: VmRecord): boolean {
-  const isThere = copy?.state === "running" || copy?.state === "paused";
-  return isThere && record.released === null && samePlacement(copy.placement, record.placement);
+function runsHere({ copy: instance }: VmFacts, record: VmRecord): boolean {
+  const isThere = instance?.state === "running" || instance?.state === "paused";
+  return isThere && record.released === null && samePlacement(instance.placement, record.placement);
 }
 
 function setStage(facts: VmFacts, stage: "open" | "ending"): void {
@@ -141,14 +154,14 @@ export function wantsEndless({ instancesSeenAtUs }: VmHostState, facts: VmFacts)
 /** Changes only the marks that the assignment names, because a master may not have heard of all marks. */
 export function takeMarks(state: VmHostState, { marks }: VmAssignment): void {
   if (marks === undefined) return;
-  const kept = new Map(state.marks.map((mark) => [mark.vm, mark]));
+  const byVm = new Map(state.marks.map((mark) => [mark.vm, mark]));
   for (const mark of marks.remove) {
-    const own = kept.get(mark.vm);
-    if (own !== undefined && compareRecords(own, mark) <= 0) kept.delete(mark.vm);
+    const own = byVm.get(mark.vm);
+    if (own !== undefined && compareRecords(own, mark) <= 0) byVm.delete(mark.vm);
   }
   for (const mark of marks.add) {
-    const own = kept.get(mark.vm);
-    if (own === undefined || compareRecords(own, mark) < 0) kept.set(mark.vm, mark);
+    const own = byVm.get(mark.vm);
+    if (own === undefined || compareRecords(own, mark) < 0) byVm.set(mark.vm, mark);
   }
-  state.marks = [...kept.values()].sort((left, right) => (left.vm < right.vm ? -1 : 1));
+  state.marks = [...byVm.values()].sort((left, right) => (left.vm < right.vm ? -1 : 1));
 }

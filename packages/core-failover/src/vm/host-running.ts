@@ -1,5 +1,5 @@
 import type { VmId, VmRecord } from "@quorate/contracts";
-import type { VmTurn } from "./host-state.ts";
+import type { VmContext } from "./host-state.ts";
 import { samePlacement } from "./words.ts";
 
 /** A VM that was changed outside Quorate while it was running. */
@@ -16,8 +16,8 @@ export interface RunningVm {
  * Updates the record to match the running VM. It is then stored, and spreads with the next report. If the guest now
  * writes to a file on this host only, no other host may start the VM, and it is restarted here from that file.
  */
-export function followRunning(turn: VmTurn, { vm, seen, next, started }: RunningVm): void {
-  const facts = turn.state.vms[vm];
+export function followRunning(context: VmContext, { vm, seen, next, started }: RunningVm): void {
+  const facts = context.state.vms[vm];
   const record = facts?.record ?? null;
   if (facts === undefined || record === null || record.released !== null) return;
   // The comparison is outdated if the VM was redefined, ended or given away meanwhile. It will be repeated.
@@ -25,7 +25,7 @@ export function followRunning(turn: VmTurn, { vm, seen, next, started }: Running
   if (!samePlacement(facts.copy?.placement, record.placement)) return;
   facts.record = { ...record, ...next, started, revision: record.revision + 1 };
   const message = `${vm} was changed while it runs here: ${consequence(record, facts.record)}`;
-  turn.say("VM_CHANGED", message, { vm, snapshot: next.snapshot ?? null });
+  context.recordReason("VM_CHANGED", message, { vm, snapshot: next.snapshot ?? null });
 }
 
 function consequence(before: VmRecord, after: VmRecord): string {

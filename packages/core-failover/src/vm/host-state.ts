@@ -16,10 +16,10 @@ import type { StepError } from "../step.ts";
 import { samePlacement } from "./words.ts";
 import {
   copyEach,
-  type CoreTurn,
-  emptyOrderBook,
-  type Flight,
-  type OrderBook,
+  type StepContext,
+  emptyStepLedger,
+  type Operation,
+  type StepLedger,
   type OrderedStep,
 } from "../turn.ts";
 import type { ProgressHistory } from "./migration-progress.ts";
@@ -127,18 +127,18 @@ export interface VmHostConfig {
   /** The watchdog resets the host when it has not been fed for this long. Null if none is configured. */
   watchdogUs: number | null;
   /** How long a VM waits on this host for a storage that does not serve it. Null means no limit. */
-  storagePatienceUs: number | null;
+  storageTimeoutUs: number | null;
 }
 
-export type VmOperation = Flight<VmStep>;
+export type VmOperation = Operation<VmStep>;
 
 export const WATCHDOG_KEY = "watchdog";
 /** A VM that has run for this long counts as recovered from whatever paused it. */
-export const RELAPSE_FORGIVEN_US = 60_000_000;
+export const RELAPSE_RESET_US = 60_000_000;
 /** The end time of an opening that has no end. */
 export const ENDLESS_US = Number.MAX_SAFE_INTEGER;
-export const LOOK_KEY = "copies-look";
-const LOOK_AT_LEAST_US = 5_000_000;
+export const INSPECT_KEY = "copies-look";
+const INSPECT_MIN_US = 5_000_000;
 const FORGOTTEN_AFTER_US = 30_000_000;
 
 export interface HeldOrder {
@@ -162,6 +162,7 @@ export interface VmFacts {
   } | null;
   /** The placement that a master confirmed during the current lease. It becomes null as soon as the lease lapses. */
   confirmed: PlacementName | null;
+  /** The host was, or may have been, out of the view since the instance was last confirmed. */
   wasOut: boolean;
   /** The term in which `wasOut` became true. Null if `wasOut` is false or the term is unknown. */
   outInTerm: number | null;
@@ -214,9 +215,9 @@ interface Leaving {
   /** The deadline by which the last guest must have ended. */
   endUs: number;
   /** The stop is abandoned unless the request is repeated by this time. */
-  saidUntilUs: number;
+  expiresAtUs: number;
   /** When a master last acknowledged the stop. */
-  heededAtUs: number;
+  acknowledgedAtUs: number;
   /** The node will come back, so VMs that cannot be migrated live keep running. */
   keepsLocal: boolean;
   /** The time for migrations is over, and the VMs that still run here stay behind. */
@@ -224,7 +225,7 @@ interface Leaving {
 }
 
 /** The core's whole state between two calls. It is plain data, and opaque outside this package. */
-export interface VmHostState extends OrderBook<VmStep> {
+export interface VmHostState extends StepLedger<VmStep> {
   config: VmHostConfig;
   incarnation: number;
   startedAtUs: number;
@@ -259,7 +260,7 @@ export interface VmHostState extends OrderBook<VmStep> {
   };
   leaving: Leaving | null;
   /** Whether this incarnation has checked for a watchdog that an earlier one left armed. */
-  watchdogLooked: boolean;
+  watchdogChecked: boolean;
   /** The armed watchdog that this incarnation holds. */
   watchdog: { timeoutUs: number; fedAtUs: number } | null;
   /** The watchdog is armed and not being fed. The flag ensures that this is recorded only once. */
@@ -307,10 +308,10 @@ export function createVmHostState(
     unserved: {},
     network: { gone: [], cutOff: {}, used: [] },
     leaving: null,
-    watchdogLooked: false,
+    watchdogChecked: false,
     watchdog: null,
     starving: false,
-    ...emptyOrderBook(),
+    ...emptyStepLedger(),
     sequence: 0,
     lastReport: null,
     cleanUnderTerm: null,
@@ -355,7 +356,7 @@ export function factsFor(state: VmHostState, vm: VmId): VmFacts {
   return state.vms[vm];
 }
 
-export type VmTurn = CoreTurn<VmHostState, VmHostEffect>;
+export type VmContext = StepContext<VmHostState, VmHostEffect>;
 
 /** Copies the parts that a step modifies in place. */
 export function copyHostState(state: VmHostState): VmHostState {
@@ -393,7 +394,7 @@ export function leaseEndUs(state: VmHostState): number {
  * Drops failures of steps that were not retried long after they could have been, since they are no longer wanted.
  * Watchdog failures are left to `forgetWatchdogFailures`.
  */
-export function forgetTroubles({ state, nowUs }: VmTurn): void {
+export function forgetOldFailures({ state, nowUs }: VmContext): void {
   for (const [name, { retryAtUs }] of Object.entries(state.troubles)) {
     const key = name.slice(0, name.lastIndexOf("/"));
     const isOver = state.operations[key] === undefined && nowUs > retryAtUs + FORGOTTEN_AFTER_US;
@@ -414,9 +415,9 @@ export function isToBegin({ begun }: VmFacts, placement: PlacementName): boolean
 }
 
 /** Whether this is a domain that Quorate did not start, that no order names, and that has no record in force here. */
-export function isUnmanaged({ orders }: VmHostState, { vm, record, copy }: VmFacts): boolean {
+export function isUnmanaged({ orders }: VmHostState, { vm, record, copy: instance }: VmFacts): boolean {
   const isWanted = record !== null && (record.released === null || record.wanted === "running");
-  return !isWanted && copy?.placement === null && orders[vm] === undefined;
+  return !isWanted && instance?.placement === null && orders[vm] === undefined;
 }
 
 export function isGateClosed(facts: VmFacts, nowUs: number): boolean {
@@ -434,6 +435,6 @@ export function runsUnprotected(facts: VmFacts): boolean {
 }
 
 /** The interval between inspections of the instances. It is the fallback for a missed change notification. */
-export function lookEveryUs(tokenUs: number): number {
-  return Math.max(LOOK_AT_LEAST_US, 5 * tokenUs);
+export function inspectEveryUs(tokenUs: number): number {
+  return Math.max(INSPECT_MIN_US, 5 * tokenUs);
 }

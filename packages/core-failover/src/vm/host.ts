@@ -9,14 +9,14 @@ import {
   type VmAssignment,
 } from "@quorate/contracts";
 import { takeVmOutcome } from "./host-apply.ts";
-import { planInstances, planLook } from "./host-copies.ts";
+import { planInstances, planInspection } from "./host-copies.ts";
 import { noteLapses, planGates } from "./host-gates.ts";
 import { cleanUnderTerm, planReport } from "./host-report.ts";
 import {
   copyHostState,
   ENDLESS_US,
   factsFor,
-  forgetTroubles,
+  forgetOldFailures,
   leaseVerdict,
   type VmFacts,
   type VmGrant,
@@ -24,10 +24,10 @@ import {
   type VmHostEffect,
   type VmHostState,
   type VmOutcome,
-  type VmTurn,
+  type VmContext,
 } from "./host-state.ts";
 import { beginToLeave, endLeaving } from "./host-leaving.ts";
-import { type ProtectionWish, takeMarks, takeProtectionWish } from "./host-protection.ts";
+import { type ProtectionRequest, takeMarks, takeProtectionRequest } from "./host-protection.ts";
 import { followRunning, type RunningVm } from "./host-running.ts";
 import { planWatchdog } from "./host-watchdog.ts";
 import {
@@ -35,11 +35,11 @@ import {
   compareRecords,
   FIRST_PLACEMENT,
   isGivenUp,
-  promiseOf,
+  shorterGuarantee,
   samePlacement,
 } from "./words.ts";
-import { CoreTurn, count, wakeAt } from "../turn.ts";
-import { keptIncomingOrders, takeProgress } from "./host-migration.ts";
+import { StepContext, count, wakeAt } from "../turn.ts";
+import { retainedIncomingOrders, takeProgress } from "./host-migration.ts";
 
 /**
  * A new record, or new settings for an existing one. It comes from an operator's command or from a VM found on its
@@ -65,7 +65,7 @@ export type VmHostInput =
   | ({ kind: "define" } & Definition)
   /** Takes back a new record that lost against one which another host created at the same moment. */
   | { kind: "withdraw"; vm: VmId; definition: string }
-  | ({ kind: "protection" } & ProtectionWish)
+  | ({ kind: "protection" } & ProtectionRequest)
   /** A running VM was found to differ from its record. */
   | { kind: "runs"; running: RunningVm }
   /** A sample of libvirt's statistics for an outgoing live migration. */
@@ -99,50 +99,50 @@ export function stepVmHost(
   input: VmHostInput,
   nowUs: number,
 ): Stepped<VmHostState, VmHostEffect> {
-  const turn: VmTurn = new CoreTurn(copyHostState(before), nowUs);
-  noteLapses(turn);
-  take(turn, input);
-  noteLapses(turn);
-  endLeaving(turn);
-  planInstances(turn);
-  planWatchdog(turn);
-  planGates(turn);
-  planLook(turn);
-  turn.state.cleanUnderTerm = cleanUnderTerm(turn);
-  forgetTroubles(turn);
-  planReport(turn);
-  const { state } = turn;
-  if (state.grant === null) wakeAt(turn, state.startedAtUs + state.config.tokenUs);
-  return turn.result();
+  const context: VmContext = new StepContext(copyHostState(before), nowUs);
+  noteLapses(context);
+  take(context, input);
+  noteLapses(context);
+  endLeaving(context);
+  planInstances(context);
+  planWatchdog(context);
+  planGates(context);
+  planInspection(context);
+  context.state.cleanUnderTerm = cleanUnderTerm(context);
+  forgetOldFailures(context);
+  planReport(context);
+  const { state } = context;
+  if (state.grant === null) wakeAt(context, state.startedAtUs + state.config.tokenUs);
+  return context.result();
 }
 
-function take(turn: VmTurn, input: VmHostInput): void {
-  const { state, nowUs } = turn;
+function take(context: VmContext, input: VmHostInput): void {
+  const { state, nowUs } = context;
   switch (input.kind) {
     case "tick":
       return;
     case "grant":
-      return takeGrant(turn, input.grant);
+      return takeGrant(context, input.grant);
     case "statement":
-      return takeAssignment(turn, input.statement);
+      return takeAssignment(context, input.statement);
     case "done":
-      return takeVmOutcome(turn, input.id, input.outcome);
+      return takeVmOutcome(context, input.id, input.outcome);
     case "changed":
       state.instancesStale = true;
       return;
     case "define": {
       const before = state.vms[input.record.vm]?.record ?? null;
-      define(turn, input);
-      return tellOrder(turn, before, input);
+      define(context, input);
+      return recordCommand(context, before, input);
     }
     case "withdraw":
-      return withdraw(turn, input.vm, input.definition);
+      return withdraw(context, input.vm, input.definition);
     case "protection":
-      return takeProtectionWish(turn, input);
+      return takeProtectionRequest(context, input);
     case "runs":
-      return followRunning(turn, input.running);
+      return followRunning(context, input.running);
     case "migration":
-      return takeProgress(turn, input.vm, input.progress);
+      return takeProgress(context, input.vm, input.progress);
     case "storage":
       state.storageGone = [...input.gone].sort();
       // The cause of the VMs' pauses may be gone, so their back-off is reset.
@@ -160,7 +160,7 @@ function take(turn: VmTurn, input: VmHostInput): void {
       };
       return;
     case "leave":
-      return beginToLeave(turn, input.leftUs, input.keepsLocal);
+      return beginToLeave(context, input.leftUs, input.keepsLocal);
     case "config":
       state.config = input.config;
       return;
@@ -177,38 +177,38 @@ function take(turn: VmTurn, input: VmHostInput): void {
   }
 }
 
-function takeGrant(turn: VmTurn, grant: VmGrant): void {
-  const { state, nowUs, timing } = turn;
+function takeGrant(context: VmContext, grant: VmGrant): void {
+  const { state, nowUs, timing } = context;
   const known = state.grant;
   const stale = nowUs - grant.stampUs > timing.messageAgeLimitUs || grant.stampUs > nowUs;
   const older = known !== null && (grant.stampUs < known.stampUs || grant.term < known.term);
-  if (stale || older || grant.stampUs <= state.voidUntilUs) return count(turn, "grants_dropped");
+  if (stale || older || grant.stampUs <= state.voidUntilUs) return count(context, "grants_dropped");
   // No valid lease is longer than one token from its timestamp. The cap uses the token of this moment, as `capLease`
   // does.
   state.grant = { ...grant, nodeLeaseEndUs: Math.min(grant.nodeLeaseEndUs, grant.stampUs + timing.tokenUs) };
 }
 
 /** Accepts a master's assignment, or refuses it if it is for another incarnation or older than what this host knows. */
-function takeAssignment(turn: VmTurn, statement: VmAssignment): void {
-  const { state, nowUs } = turn;
-  const objection = objectionTo(state, statement);
+function takeAssignment(context: VmContext, assignment: VmAssignment): void {
+  const { state, nowUs } = context;
+  const objection = objectionTo(state, assignment);
   if (objection !== null) {
-    count(turn, "statements_refused");
-    const { term, number } = statement;
-    const message = `An order from node ${statement.from} was not carried out: ${objection}.`;
-    turn.say("VM_ORDER_REFUSED", message, { term, number, from: statement.from });
+    count(context, "statements_refused");
+    const { term, number } = assignment;
+    const message = `An order from node ${assignment.from} was not carried out: ${objection}.`;
+    context.recordReason("VM_ORDER_REFUSED", message, { term, number, from: assignment.from });
     return;
   }
   const lease = leaseVerdict(state, nowUs) === "yes";
-  state.adopted = { term: statement.term, number: statement.number };
-  state.adoptedView = statement.view;
-  if (state.leaving !== null && statement.clears === true)
-    state.leaving = { ...state.leaving, heededAtUs: nowUs };
-  takeMarks(state, statement);
+  state.adopted = { term: assignment.term, number: assignment.number };
+  state.adoptedView = assignment.view;
+  if (state.leaving !== null && assignment.clears === true)
+    state.leaving = { ...state.leaving, acknowledgedAtUs: nowUs };
+  takeMarks(state, assignment);
   // An assignment without orders asks for a report, which is due even if nothing has changed.
-  if (statement.orders.length === 0) state.lastReport = null;
-  const orders = keptIncomingOrders(state);
-  for (const order of statement.orders) {
+  if (assignment.orders.length === 0) state.lastReport = null;
+  const orders = retainedIncomingOrders(state);
+  for (const order of assignment.orders) {
     const known = state.orders[order.vm];
     let notBeforeUs = nowUs;
     if (order.kind === "run") {
@@ -229,30 +229,30 @@ function takeAssignment(turn: VmTurn, statement: VmAssignment): void {
   state.orders = orders;
 }
 
-function objectionTo(state: VmHostState, statement: VmAssignment): string | null {
+function objectionTo(state: VmHostState, assignment: VmAssignment): string | null {
   const { grant, adopted } = state;
-  if (statement.to !== state.config.node) return "it is for another host";
-  if (statement.incarnation !== state.incarnation) return "it was sent before this process was restarted";
+  if (assignment.to !== state.config.node) return "it is for another host";
+  if (assignment.incarnation !== state.incarnation) return "it was sent before this process was restarted";
   if (grant === null) return "this host does not know the present term yet";
-  if (statement.term < grant.term) return `it is from an earlier term than ${grant.term}, the present one`;
-  if (comparePlacements(statement, adopted) < 0) return "there is a newer one";
-  if (compareViews(statement.view, grant.view) < 0) return "it is based on an older list of members";
-  if (compareViews(statement.view, state.adoptedView) < 0) return "it is based on an older list of members";
+  if (assignment.term < grant.term) return `it is from an earlier term than ${grant.term}, the present one`;
+  if (comparePlacements(assignment, adopted) < 0) return "there is a newer one";
+  if (compareViews(assignment.view, grant.view) < 0) return "it is based on an older list of members";
+  if (compareViews(assignment.view, state.adoptedView) < 0) return "it is based on an older list of members";
   return null;
 }
 
-function define(turn: VmTurn, { record: wish, after = null, running }: Definition): void {
-  const { state } = turn;
-  const facts = factsFor(state, wish.vm);
+function define(context: VmContext, { record: requested, after = null, running }: Definition): void {
+  const { state } = context;
+  const facts = factsFor(state, requested.vm);
   const { record } = facts;
   if (after !== null) {
-    if (!maySucceed(turn, facts, after)) return;
+    if (!maySucceed(context, facts, after)) return;
     // The record reuses the released placement, under which nothing starts again. It thus outranks the other host's
     // record, but not a placement that a master gives later. It retains the watchdog guarantee, which a host that was
     // away may still rely on for this VM name.
     facts.record = {
-      ...wish,
-      ...promiseOf(after.watchdogUs, wish.watchdogUs),
+      ...requested,
+      ...shorterGuarantee(after.watchdogUs, requested.watchdogUs),
       placement: after.placement,
       revision: after.revision + 1,
       released: after.released,
@@ -262,7 +262,7 @@ function define(turn: VmTurn, { record: wish, after = null, running }: Definitio
   if (record === null) {
     const placement = FIRST_PLACEMENT;
     const started = running === undefined ? {} : { started: running };
-    facts.record = { ...wish, ...started, placement, revision: 1, released: null };
+    facts.record = { ...requested, ...started, placement, revision: 1, released: null };
     // The instance was running before it had a placement. It belongs to the first one, which no master can have given
     // away.
     if (facts.copy !== null && facts.copy.placement === null) {
@@ -271,12 +271,16 @@ function define(turn: VmTurn, { record: wish, after = null, running }: Definitio
     }
     return;
   }
-  facts.record = { ...record, ...wish, revision: record.revision + 1 };
+  facts.record = { ...record, ...requested, revision: record.revision + 1 };
 }
 
 /** Records what an operator's command changed. Nothing is recorded if the command was not applied. */
-function tellOrder(turn: VmTurn, before: VmRecord | null, { record: { vm }, by }: Definition): void {
-  const now = turn.state.vms[vm]?.record ?? null;
+function recordCommand(
+  context: VmContext,
+  before: VmRecord | null,
+  { record: { vm }, by }: Definition,
+): void {
+  const now = context.state.vms[vm]?.record ?? null;
   if (by === undefined || now === null || now === before) return;
   const isNew = before === null || (before.wanted === "undefined" && now.wanted !== "undefined");
   const orders = {
@@ -286,10 +290,15 @@ function tellOrder(turn: VmTurn, before: VmRecord | null, { record: { vm }, by }
   };
   const facts = { vm, wanted: now.wanted };
   if (!isNew && now.wanted === before.wanted) {
-    turn.say("VM_EDITED", `An operator changed the definition or the policy of ${vm}.`, facts, by);
+    context.recordReason(
+      "VM_EDITED",
+      `An operator changed the definition or the policy of ${vm}.`,
+      facts,
+      by,
+    );
   } else {
     const message = isNew ? `An operator put ${vm} under Quorate's care.` : orders[now.wanted];
-    turn.say("VM_ORDERED", message, facts, by);
+    context.recordReason("VM_ORDERED", message, facts, by);
   }
 }
 
@@ -297,7 +306,7 @@ function tellOrder(turn: VmTurn, before: VmRecord | null, { record: { vm }, by }
  * A record cannot be withdrawn once a master has placed the VM here. The master's placements then decide between the
  * two records.
  */
-function withdraw({ state }: VmTurn, vm: VmId, definition: string): void {
+function withdraw({ state }: VmContext, vm: VmId, definition: string): void {
   const facts = state.vms[vm];
   const order = state.orders[vm]?.order;
   if (facts === undefined || facts.record === null || facts.record.definition !== definition) return;
@@ -310,8 +319,8 @@ function withdraw({ state }: VmTurn, vm: VmId, definition: string): void {
  * Whether this host may succeed the released record. That record will then assert for this host too that nothing runs,
  * or will run, under its placement or an older one.
  */
-function maySucceed({ state }: VmTurn, { vm, record, copy }: VmFacts, after: VmRecord): boolean {
-  if (!isGivenUp(after) || copy !== null) return false;
+function maySucceed({ state }: VmContext, { vm, record, copy: instance }: VmFacts, after: VmRecord): boolean {
+  if (!isGivenUp(after) || instance !== null) return false;
   const order = state.orders[vm]?.order;
   if (order !== undefined && order.kind !== "destroy") return false;
   return record === null || (record.released !== null && compareRecords(after, record) > 0);

@@ -1,9 +1,9 @@
 import type { VmId } from "@quorate/contracts";
 import type { Plan, PlanVm } from "./planner.ts";
-import type { RelocatorTurn, VmLack } from "./relocator-state.ts";
+import type { RelocatorContext, VmLack } from "./relocator-state.ts";
 
 /** Returns what hosts lack for a start of this VM, or for a live migration of its running instance. */
-export function lacksOf({ state }: RelocatorTurn, vm: VmId, isLive: boolean): VmLack[] {
+export function lacksOf({ state }: RelocatorContext, vm: VmId, isLive: boolean): VmLack[] {
   const all = state.lacks?.[vm];
   // A VM may be called `constructor`.
   return Array.isArray(all) ? all.filter(({ only }) => only !== (isLive ? "start" : "live")) : [];
@@ -14,7 +14,7 @@ export function lacksOf({ state }: RelocatorTurn, vm: VmId, isLive: boolean): Vm
  * may be wrong or outdated, and a failed start costs less than a VM that stays down for that reason.
  */
 export function planWithFallback(
-  { masterState }: RelocatorTurn,
+  { masterState }: RelocatorContext,
   vms: readonly PlanVm[],
   planFor: (vms: readonly PlanVm[]) => Plan,
 ): Plan {

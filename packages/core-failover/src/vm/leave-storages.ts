@@ -1,8 +1,8 @@
 import type { NodeId, VmRecord } from "@quorate/contracts";
-import { blame, planFor, planVmOf } from "./place.ts";
-import type { Entry, Kept, RelocatorTurn } from "./relocator-state.ts";
-import { breakOff, canReceive } from "./review.ts";
-import { caredFor, instanceAt, isFenced, isSameInstance } from "./survey.ts";
+import { explainNoHost, planFor, planVmOf } from "./place.ts";
+import type { Entry, StoredRecord, RelocatorContext } from "./relocator-state.ts";
+import { abortMove, canReceive } from "./review.ts";
+import { managedVms, instanceAt, isFenced, isSameInstance } from "./survey.ts";
 import { STORAGE_KNOWN_US } from "./storage-watch.ts";
 
 /**
@@ -10,17 +10,17 @@ import { STORAGE_KNOWN_US } from "./storage-watch.ts";
  * because it ends by waiting for that disk. Each VM is destroyed on its host, and is placed like any other once that
  * host has stored the placement as released.
  */
-export function leaveStorages(turn: RelocatorTurn): void {
-  if (turn.judgement.disarmed) return;
-  const stranded = caredFor(turn).filter(({ entry, newest }) => isStranded(turn, entry, newest));
+export function leaveStorages(context: RelocatorContext): void {
+  if (context.judgement.disarmed) return;
+  const stranded = managedVms(context).filter(({ entry, newest }) => isStranded(context, entry, newest));
   if (stranded.length === 0) return;
   // All stranded VMs are planned together, including those already on their way, so that no capacity is counted twice.
   const vms = stranded.map(({ entry, newest }) => {
-    const vm = planVmOf(turn, entry, newest, true);
-    const only = (vm.only ?? turn.nodes).filter((node) => isSteady(turn, node, newest.record));
+    const vm = planVmOf(context, entry, newest, true);
+    const only = (vm.only ?? context.nodes).filter((node) => isSteady(context, node, newest.record));
     return { ...vm, only };
   });
-  const { placed, left } = planFor(turn, vms);
+  const { placed, left } = planFor(context, vms);
   for (const { entry, newest } of stranded) {
     const { vm, owner } = entry;
     if (entry.isStranded) continue;
@@ -28,18 +28,18 @@ export function leaveStorages(turn: RelocatorTurn): void {
     const reason = left.get(vm);
     // The migration is aborted first, because no host can receive the VM while a migration target has an instance of
     // it.
-    if (target !== undefined && entry.moving !== null) breakOff(turn, entry, "its disk stands still");
-    if (target !== undefined && canReceive(turn, entry, newest.record, target)) {
+    if (target !== undefined && entry.moving !== null) abortMove(context, entry, "its disk stands still");
+    if (target !== undefined && canReceive(context, entry, newest.record, target)) {
       entry.leavingFor = target;
       entry.isStranded = true;
-      entry.retryAtUs = turn.nowUs;
-      delete turn.masterState.moves[vm];
+      entry.retryAtUs = context.nowUs;
+      delete context.masterState.moves[vm];
       const storages = newest.record.storages.join(", ");
       const message = `${vm} is ended on node ${owner}, where its storage (${storages}) does not serve it, to be started on node ${target}.`;
-      turn.say("VM_STRANDED", message, { vm, from: owner, to: target });
+      context.recordReason("VM_STRANDED", message, { vm, from: owner, to: target });
     } else if (reason !== undefined) {
-      const [code, message] = blame(turn, vm, reason.message);
-      turn.state.blocked[vm] = { code, message, facts: { vm } };
+      const [code, message] = explainNoHost(context, vm, reason.message);
+      context.state.blocked[vm] = { code, message, facts: { vm } };
     }
   }
 }
@@ -49,7 +49,7 @@ export function leaveStorages(turn: RelocatorTurn): void {
  * returns for all hosts, the first reports it seconds before the last, and no VM should be destroyed because of that.
  */
 function isSteady(
-  { state, masterState, nowUs }: RelocatorTurn,
+  { state, masterState, nowUs }: RelocatorContext,
   node: NodeId,
   { storages }: VmRecord,
 ): boolean {
@@ -59,13 +59,14 @@ function isSteady(
   );
 }
 
-function isStranded(turn: RelocatorTurn, entry: Entry, { record }: Kept): boolean {
+function isStranded(context: RelocatorContext, entry: Entry, { record }: StoredRecord): boolean {
   const { vm, owner, placement } = entry;
-  if (owner === null || isFenced(turn, owner)) return false;
+  if (owner === null || isFenced(context, owner)) return false;
   if (record.wanted !== "running" || record.storage === "local") return false;
   if (entry.isStranded) return true;
-  const copy = instanceAt(turn, owner, vm);
+  const instance = instanceAt(context, owner, vm);
   // A VM that was paused outside Quorate is left alone, because a backup may be copying its disk.
-  if (!isSameInstance(copy, placement) || copy.stranded !== true || copy.held === true) return false;
-  return copy.state === "running" || copy.state === "paused" || copy.state === "migrating";
+  if (!isSameInstance(instance, placement) || instance.stranded !== true || instance.held === true)
+    return false;
+  return instance.state === "running" || instance.state === "paused" || instance.state === "migrating";
 }

@@ -28,7 +28,7 @@ import { type RelocatorInput, stepRelocator } from "./relocator.ts";
 import {
   createRelocatorState,
   type Fence,
-  type Kept,
+  type StoredRecord,
   type RelocatorConfig,
   type RelocatorState,
 } from "./relocator-state.ts";
@@ -59,9 +59,9 @@ export interface VmsWorld extends Pick<LeaseWorld, "nowUs" | "suspendedUs"> {
   /** Starts a step, and calls `answer` with its outcome or its failure. */
   begin(step: VmStep, answer: (outcome: VmOutcome) => void): void;
   publishReport(report: VmReport): void;
-  publishStatement(statement: VmAssignment): void;
+  publishStatement(assignment: VmAssignment): void;
   /** Loads the newest replica of all hosts' records. The answer is null if none can be reached. */
-  loadReplica(answer: (records: Kept[] | null) => void): void;
+  loadReplica(answer: (records: StoredRecord[] | null) => void): void;
   /**
    * Polls a host's power device, and switches the host off if `isWanted` still holds then. `failure` is null if the
    * host is off, and otherwise says why it is not.
@@ -88,11 +88,11 @@ const SUSPENDED_CHECK_US = 1000;
 
 /** Drives both VM cores: the host's, which acts on every node, and the relocator, which acts only on the master. */
 export class VmsLoop {
-  readonly #world: VmsWorld;
+  readonly #deps: VmsWorld;
   readonly #bootedAtUs: number;
   readonly #seen = new Set<NodeId>();
   /** The callers of `whenRelocated` that are still waiting. */
-  #movers: { term: number; done: () => void }[] = [];
+  #relocationWaiters: { term: number; done: () => void }[] = [];
   #settings: VmsSettings;
   #capacity = { memoryMib: 0, vcpus: 0 };
   #host: VmHostState;
@@ -105,12 +105,12 @@ export class VmsLoop {
   readonly #tickMaster = () => this.toMaster({ kind: "tick" });
   #suspendedCheckUs = 0;
 
-  constructor({ settings, inventory, incarnation, bootedAtUs }: VmsStart, world: VmsWorld) {
-    this.#world = world;
+  constructor({ settings, inventory, incarnation, bootedAtUs }: VmsStart, deps: VmsWorld) {
+    this.#deps = deps;
     this.#settings = settings;
     this.#bootedAtUs = bootedAtUs;
     this.#seen.add(settings.node);
-    this.#host = createVmHostState(this.#hostConfig(), inventory, incarnation, world.nowUs());
+    this.#host = createVmHostState(this.#hostConfig(), inventory, incarnation, deps.nowUs());
     this.#relocator = createRelocatorState(this.#relocatorConfig());
   }
 
@@ -129,8 +129,8 @@ export class VmsLoop {
   leave(leftUs: number, votes: Pick<ClusterConfig, "nodes" | "quorumVotes">, keepsLocal = false): Departure {
     const isNew = this.#host.leaving === null;
     this.toHost({ kind: "leave", leftUs, keepsLocal });
-    if (isNew) this.#world.reportChanged();
-    return departureOf(this.#host, this.#relocator, votes, this.#world.nowUs());
+    if (isNew) this.#deps.reportChanged();
+    return departureOf(this.#host, this.#relocator, votes, this.#deps.nowUs());
   }
 
   /**
@@ -139,11 +139,11 @@ export class VmsLoop {
    * VMs, which may take long.
    */
   withVms(plain: ReportMessage): ReportMessage {
-    const able = { ok: false, code: "NODE_STOPPING", message: "This node is being stopped." };
-    const report = this.#host.leaving !== null && plain.able.ok ? { ...plain, able } : plain;
+    const eligibility = { ok: false, code: "NODE_STOPPING", message: "This node is being stopped." };
+    const report = this.#host.leaving !== null && plain.able.ok ? { ...plain, able: eligibility } : plain;
     const isClean = this.#host.cleanUnderTerm === report.cleanUnderTerm;
-    const told = this.#strays.length === 0 ? report : { ...report, strays: [...this.#strays] };
-    return isClean ? told : { ...told, cleanUnderTerm: null };
+    const lastSent = this.#strays.length === 0 ? report : { ...report, strays: [...this.#strays] };
+    return isClean ? lastSent : { ...lastSent, cleanUnderTerm: null };
   }
 
   start(): void {
@@ -163,12 +163,12 @@ export class VmsLoop {
 
   onGrant(grant: GrantMessage): void {
     this.#grant = grant;
-    this.#judge();
+    this.#forwardQuorumStatus();
   }
 
   onQuorum(quorum: QuorumMessage): void {
     this.#quorum = quorum;
-    this.#judge();
+    this.#forwardQuorumStatus();
   }
 
   /** Adds to the nodes that have been heard. None is forgotten for as long as this process runs. */
@@ -185,56 +185,56 @@ export class VmsLoop {
 
   toHost(input: VmHostInput): void {
     if (this.#stopped) return;
-    const nowUs = this.#world.nowUs();
+    const nowUs = this.#deps.nowUs();
     if (nowUs >= this.#suspendedCheckUs) {
       this.#suspendedCheckUs = nowUs + SUSPENDED_CHECK_US;
       // Leases are measured on a clock that stops during a suspend, so all are voided before any other input is
       // handled.
-      if (this.#world.suspendedUs() > 0) this.#turnHost({ kind: "clock-jumped" });
+      if (this.#deps.suspendedUs() > 0) this.#stepHost({ kind: "clock-jumped" });
     }
-    this.#turnHost(input);
+    this.#stepHost(input);
   }
 
-  #turnHost(input: VmHostInput): void {
-    const nowUs = this.#world.nowUs();
-    const result = this.#world.recorders.host.run(this.#host, { input, nowUs }, () =>
+  #stepHost(input: VmHostInput): void {
+    const nowUs = this.#deps.nowUs();
+    const result = this.#deps.recorders.host.run(this.#host, { input, nowUs }, () =>
       stepVmHost(this.#host, input, nowUs),
     );
     const clean = this.#host.cleanUnderTerm;
     this.#host = result.state;
-    if (result.state.cleanUnderTerm !== clean) this.#world.reportChanged();
+    if (result.state.cleanUnderTerm !== clean) this.#deps.reportChanged();
     for (const effect of result.effects) {
       if (effect.kind === "step") {
         const { id } = effect;
-        this.#world.begin(effect.step, (outcome) => this.toHost({ kind: "done", id, outcome }));
-      } else this.#world.publishReport(effect.report);
+        this.#deps.begin(effect.step, (outcome) => this.toHost({ kind: "done", id, outcome }));
+      } else this.#deps.publishReport(effect.report);
     }
-    if (result.reasons.length > 0) this.#world.tell(result.reasons);
-    this.#world.wakeAfter("host", Math.min(result.wakeAtUs - nowUs, WAKE_LIMIT_US), this.#tickHost);
+    if (result.reasons.length > 0) this.#deps.tell(result.reasons);
+    this.#deps.wakeAfter("host", Math.min(result.wakeAtUs - nowUs, WAKE_LIMIT_US), this.#tickHost);
   }
 
   toMaster(input: RelocatorInput): void {
     if (this.#stopped) return;
-    const nowUs = this.#world.nowUs();
-    const result = this.#world.recorders.master.run(this.#relocator, { input, nowUs }, () =>
+    const nowUs = this.#deps.nowUs();
+    const result = this.#deps.recorders.master.run(this.#relocator, { input, nowUs }, () =>
       stepRelocator(this.#relocator, input, nowUs),
     );
     this.#relocator = result.state;
     const strays = straysOf(this.#relocator);
     if (strays.join() !== this.#strays.join()) {
       this.#strays = strays;
-      this.#world.reportChanged();
+      this.#deps.reportChanged();
     }
     for (const effect of result.effects) {
-      if (effect.kind === "statement") this.#world.publishStatement(effect.statement);
+      if (effect.kind === "statement") this.#deps.publishStatement(effect.statement);
       else if (effect.kind === "load-replica")
-        this.#world.loadReplica((records) => this.toMaster({ kind: "replica", term: effect.term, records }));
+        this.#deps.loadReplica((records) => this.toMaster({ kind: "replica", term: effect.term, records }));
       else if (effect.kind === "power-off" || effect.kind === "power-status")
         this.#switchOff(effect.node, effect.attempt);
-      else this.#moved(effect.term);
+      else this.#notifyRelocated(effect.term);
     }
-    if (result.reasons.length > 0) this.#world.tell(result.reasons);
-    this.#world.wakeAfter("master", Math.min(result.wakeAtUs - nowUs, WAKE_LIMIT_US), this.#tickMaster);
+    if (result.reasons.length > 0) this.#deps.tell(result.reasons);
+    this.#deps.wakeAfter("master", Math.min(result.wakeAtUs - nowUs, WAKE_LIMIT_US), this.#tickMaster);
   }
 
   /**
@@ -243,25 +243,25 @@ export class VmsLoop {
   whenRelocated(term: number, done: () => void): void {
     const { masterState } = this.#relocator;
     if (masterState?.term === term && masterState.relocated) done();
-    else this.#movers.push({ term, done });
+    else this.#relocationWaiters.push({ term, done });
   }
 
-  #moved(term: number): void {
-    for (const each of this.#movers) if (each.term <= term) each.done();
-    this.#movers = this.#movers.filter((each) => each.term > term);
+  #notifyRelocated(term: number): void {
+    for (const each of this.#relocationWaiters) if (each.term <= term) each.done();
+    this.#relocationWaiters = this.#relocationWaiters.filter((each) => each.term > term);
   }
 
   /** Stops calling the cores. Running VMs are not touched. */
   stop(): void {
     this.#stopped = true;
-    this.#moved(Number.POSITIVE_INFINITY);
+    this.#notifyRelocated(Number.POSITIVE_INFINITY);
   }
 
   /**
    * Combines the newest grant and the newest quorum message, which arrive on separate subjects, and passes them to both
    * cores.
    */
-  #judge(): void {
+  #forwardQuorumStatus(): void {
     const grant = this.#grant;
     const quorum = this.#quorum;
     if (grant === null) return;
@@ -296,44 +296,44 @@ export class VmsLoop {
   }
 
   #switchOff(node: NodeId, attempt: number): void {
-    const isWanted = () => isOffWanted(this.#relocator, node, attempt, this.#world.nowUs());
-    this.#world.switchOff(node, isWanted, (failure) =>
+    const isWanted = () => isOffWanted(this.#relocator, node, attempt, this.#deps.nowUs());
+    this.#deps.switchOff(node, isWanted, (failure) =>
       this.toMaster({ kind: "power-off", node, attempt, failure }),
     );
   }
 
   #hostConfig(): VmHostConfig {
-    const { node, tokenUs, machines, watchdog } = this.#settings;
+    const { node, tokenUs, machines: vmsConfig, watchdog } = this.#settings;
     return {
       node,
       tokenUs,
       ...this.#capacity,
-      shutdownGraceUs: machines.shutdownGraceMs * 1000,
-      storageSettleUs: machines.storageSettleMs * 1000,
+      shutdownGraceUs: vmsConfig.shutdownGraceMs * 1000,
+      storageSettleUs: vmsConfig.storageSettleMs * 1000,
       watchdogUs: watchdog === null ? null : watchdog.timeoutMs * 1000,
-      storagePatienceUs: machines.storagePatienceMs === undefined ? null : machines.storagePatienceMs * 1000,
+      storageTimeoutUs: vmsConfig.storagePatienceMs === undefined ? null : vmsConfig.storagePatienceMs * 1000,
     };
   }
 
   #relocatorConfig(): RelocatorConfig {
-    const { node, nodes, tokenUs, machines, blocked, devices, devicesKey } = this.#settings;
+    const { node, nodes, tokenUs, machines: vmsConfig, blocked, devices, devicesKey } = this.#settings;
     return {
       node,
       nodes: [...nodes],
       tokenUs,
-      storageSettleUs: machines.storageSettleMs * 1000,
-      relocateAfterUs: (machines.relocateAfterMs ?? 0) * 1000,
-      bootGraceUs: machines.bootGraceMs * 1000,
+      storageSettleUs: vmsConfig.storageSettleMs * 1000,
+      relocateAfterUs: (vmsConfig.relocateAfterMs ?? 0) * 1000,
+      bootGraceUs: vmsConfig.bootGraceMs * 1000,
       bootedAtUs: this.#bootedAtUs,
       devices,
       devicesKey,
       policy: {
-        memoryPercent: machines.memoryPercent,
-        vcpuPercent: machines.vcpuPercent,
-        maximumPerNode: machines.maximumPerNode,
-        liveMovesPerNode: machines.liveMovesPerNode,
-        together: machines.together,
-        apart: machines.apart,
+        memoryPercent: vmsConfig.memoryPercent,
+        vcpuPercent: vmsConfig.vcpuPercent,
+        maximumPerNode: vmsConfig.maximumPerNode,
+        liveMovesPerNode: vmsConfig.liveMovesPerNode,
+        together: vmsConfig.together,
+        apart: vmsConfig.apart,
         blocked,
       },
     };

@@ -1,5 +1,5 @@
 import type { NodeId, UnprotectedMark, VmId, VmReport, VmAssignment } from "@quorate/contracts";
-import type { Kept, RelocatorTurn } from "./relocator-state.ts";
+import type { StoredRecord, RelocatorContext } from "./relocator-state.ts";
 import { compareRecords } from "./words.ts";
 
 /**
@@ -10,7 +10,7 @@ import { compareRecords } from "./words.ts";
 /** Returns, for each VM, the newest mark that no newer record has superseded. */
 export function marksOf(
   reports: readonly VmReport[],
-  newest: ReadonlyMap<VmId, Kept>,
+  newest: ReadonlyMap<VmId, StoredRecord>,
 ): ReadonlyMap<VmId, UnprotectedMark> {
   const marks = new Map<VmId, UnprotectedMark>();
   for (const [vm, { node, record }] of newest) {
@@ -27,11 +27,11 @@ export function marksOf(
 }
 
 /** Returns the node on which the VM may be running without a lease. */
-export function unprotectedOn({ known }: RelocatorTurn, vm: VmId): NodeId | undefined {
+export function unprotectedOn({ known }: RelocatorContext, vm: VmId): NodeId | undefined {
   return known.marks.get(vm)?.node;
 }
 
-export function hasUnprotected({ known }: RelocatorTurn, node: NodeId): boolean {
+export function hasUnprotected({ known }: RelocatorContext, node: NodeId): boolean {
   return [...known.marks.values()].some((mark) => mark.node === node);
 }
 
@@ -39,15 +39,22 @@ export function hasUnprotected({ known }: RelocatorTurn, node: NodeId): boolean 
  * Whether every node that could become master has stored the mark. A node that is on none of these lists cannot become
  * master.
  */
-export function isMarkedEverywhere({ known, state, judgement }: RelocatorTurn, vm: VmId): boolean {
+export function isMarkedEverywhere(
+  { known, state, judgement: quorumStatus }: RelocatorContext,
+  vm: VmId,
+): boolean {
   const mark = known.marks.get(vm);
   if (mark === undefined) return false;
-  const nodes = [...state.config.nodes, ...judgement.members, ...judgement.fences.map(({ node }) => node)];
+  const nodes = [
+    ...state.config.nodes,
+    ...quorumStatus.members,
+    ...quorumStatus.fences.map(({ node }) => node),
+  ];
   return nodes.every((node) => isSame(known.at.get(node)?.marks.get(vm), mark));
 }
 
 /** Returns the marks that a host must add or remove. */
-export function marksFor({ known }: RelocatorTurn, node: NodeId): Pick<VmAssignment, "marks"> {
+export function marksFor({ known }: RelocatorContext, node: NodeId): Pick<VmAssignment, "marks"> {
   const own = known.at.get(node)?.marks;
   if (own === undefined || own.size + known.marks.size === 0) return {};
   const add = [...known.marks.values()].filter((mark) => !isSame(own.get(mark.vm), mark));

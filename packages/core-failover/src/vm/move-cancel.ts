@@ -3,7 +3,7 @@
  * migration.
  */
 import { type Issuer, quotedForShell, type VmId } from "@quorate/contracts";
-import type { Entry, Owned, MasterState, RelocatorTurn } from "./relocator-state.ts";
+import type { Entry, OwnedEntry, MasterState, RelocatorContext } from "./relocator-state.ts";
 import { waitsUntil } from "../turn.ts";
 
 /** Each attempt slows the guest down and fills the network, so a drain does not repeat it at once. */
@@ -16,26 +16,26 @@ export function cancelMove(masterState: MasterState, vm: VmId, nowUs: number): v
   if (entry === undefined) return;
   delete masterState.moves[vm];
   if (asked !== undefined) masterState.refusals[vm] = { to: asked.to, why: "an operator cancelled the move" };
-  if (entry.moving !== null) entry.moving = { ...entry.moving, calledOff: true, byOperator: true };
+  if (entry.moving !== null) entry.moving = { ...entry.moving, cancelled: true, byOperator: true };
   entry.drainPausedUntilUs = nowUs + DRAIN_PAUSE_US;
 }
 
-export function sayCancelled(turn: RelocatorTurn, vm: VmId, by: Issuer | undefined): void {
-  turn.say("VM_MOVE_CANCELLED", `An operator cancelled the live migration of ${vm}.`, { vm }, by);
+export function recordCancellation(context: RelocatorContext, vm: VmId, by: Issuer | undefined): void {
+  context.recordReason("VM_MOVE_CANCELLED", `An operator cancelled the live migration of ${vm}.`, { vm }, by);
 }
 
 /** The end of a drain ends its pauses, so that a new drain tries at once. */
-export function endDrainPause({ state }: RelocatorTurn, entry: Owned): void {
+export function endDrainPause({ state }: RelocatorContext, entry: OwnedEntry): void {
   if (!state.config.policy.blocked.includes(entry.owner)) entry.drainPausedUntilUs = 0;
 }
 
-export function isDrainPaused(turn: RelocatorTurn, entry: Entry): boolean {
+export function isDrainPaused(context: RelocatorContext, entry: Entry): boolean {
   const { vm, moveFailure, drainPausedUntilUs } = entry;
-  if (!waitsUntil(turn, drainPausedUntilUs)) return false;
-  const minutes = Math.ceil((drainPausedUntilUs - turn.nowUs) / 60_000_000);
+  if (!waitsUntil(context, drainPausedUntilUs)) return false;
+  const minutes = Math.ceil((drainPausedUntilUs - context.nowUs) / 60_000_000);
   const now =
     moveFailure === null ? "" : ` To try now: quorate vm move ${quotedForShell(vm)} ${moveFailure.to}`;
   const message = `${vm} stays for now, because its live migration was cancelled or made no progress. The drain tries again in ${minutes} min.${now}`;
-  turn.state.blocked[vm] = { code: "VM_MOVE_WAITS", message, facts: { vm } };
+  context.state.blocked[vm] = { code: "VM_MOVE_WAITS", message, facts: { vm } };
   return true;
 }

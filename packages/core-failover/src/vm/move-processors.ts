@@ -1,24 +1,24 @@
 /** Keeps a VM with a passed-through host CPU from migrating to a host on which the guest could crash. */
 import { type NodeId, processorDifference, quotedForShell, type Reason } from "@quorate/contracts";
 import type { PlanVm } from "./planner.ts";
-import type { Entry, RelocatorTurn } from "./relocator-state.ts";
+import type { Entry, RelocatorContext } from "./relocator-state.ts";
 
 /**
  * Returns the CPU that the running VM depends on. Undefined if it depends on none, or its host's version does not
  * report it.
  */
-function neededProcessor({ state }: RelocatorTurn, { vm, owner }: Entry) {
+function neededProcessor({ state }: RelocatorContext, { vm, owner }: Entry) {
   const report = owner === null ? undefined : state.reports[owner];
   return report?.hostCpuVms?.includes(vm) === true ? report.processor : undefined;
 }
 
 /** Returns the hosts whose CPU is known to be incompatible, each with the difference. */
-export function unlikeHosts(turn: RelocatorTurn, entry: Entry): ReadonlyMap<NodeId, string> {
-  const needed = neededProcessor(turn, entry);
+export function unlikeHosts(context: RelocatorContext, entry: Entry): ReadonlyMap<NodeId, string> {
+  const needed = neededProcessor(context, entry);
   const unlike = new Map<NodeId, string>();
   if (needed === undefined) return unlike;
-  for (const node of turn.nodes) {
-    const offered = turn.state.reports[node]?.processor;
+  for (const node of context.nodes) {
+    const offered = context.state.reports[node]?.processor;
     const difference = offered === undefined ? null : processorDifference(needed, offered);
     if (difference !== null) unlike.set(node, difference);
   }
@@ -29,11 +29,11 @@ export function unlikeHosts(turn: RelocatorTurn, entry: Entry): ReadonlyMap<Node
  * Restricts a VM's placement to the hosts that a live migration may go to. A host of a released version reports no CPU
  * and ranks last: the source queries it before sending anything, and refuses unless its CPU is compatible.
  */
-export function forLiveMigration(turn: RelocatorTurn, entry: Entry, vm: PlanVm): PlanVm {
-  if (neededProcessor(turn, entry) === undefined) return vm;
-  const unlike = unlikeHosts(turn, entry);
-  const unknown = turn.nodes.filter((node) => turn.state.reports[node]?.processor === undefined);
-  const only = (vm.only ?? turn.nodes).filter((node) => !unlike.has(node));
+export function forLiveMigration(context: RelocatorContext, entry: Entry, vm: PlanVm): PlanVm {
+  if (neededProcessor(context, entry) === undefined) return vm;
+  const unlike = unlikeHosts(context, entry);
+  const unknown = context.nodes.filter((node) => context.state.reports[node]?.processor === undefined);
+  const only = (vm.only ?? context.nodes).filter((node) => !unlike.has(node));
   return { ...vm, only, avoid: [...vm.avoid, ...unknown] };
 }
 
@@ -47,10 +47,10 @@ export function restartHint({ vm }: Entry): string {
 }
 
 /** Extends the planner's reason with the hosts that were excluded because of their CPU. */
-export function withProcessors(turn: RelocatorTurn, entry: Entry, reason: Reason): Reason {
-  const unlike = unlikeHosts(turn, entry);
+export function withProcessors(context: RelocatorContext, entry: Entry, reason: Reason): Reason {
+  const unlike = unlikeHosts(context, entry);
   if (unlike.size === 0) return reason;
-  const isStopping = entry.owner !== null && turn.state.reports[entry.owner]?.leaving === true;
+  const isStopping = entry.owner !== null && context.state.reports[entry.owner]?.leaving === true;
   const hint = isStopping ? "" : ` ${restartHint(entry)}`;
   return {
     ...reason,

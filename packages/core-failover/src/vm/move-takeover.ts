@@ -1,6 +1,6 @@
 /** How a new master continues the live migrations that it finds in the hosts' reports. */
 import type { NodeId, PlacementName, VmId } from "@quorate/contracts";
-import type { Entry, Moving, RelocatorTurn } from "./relocator-state.ts";
+import type { Entry, Migration, RelocatorContext } from "./relocator-state.ts";
 import { instanceAt, isFenced, isSameInstance, newestRecord, recordAt } from "./survey.ts";
 import { comparePlacements, samePlacement } from "./words.ts";
 
@@ -10,24 +10,29 @@ import { comparePlacements, samePlacement } from "./words.ts";
  * as under a single master. Call this only when every host has answered or is fenced.
  */
 export function sourceOfEndingMove(
-  turn: RelocatorTurn,
+  context: RelocatorContext,
   vm: VmId,
 ): { node: NodeId; placement: PlacementName } | null {
-  const newest = newestRecord(turn, vm);
-  if (newest === null || endingMove(turn, vm, newest.node) === null) return null;
+  const newest = newestRecord(context, vm);
+  if (newest === null || endingMove(context, vm, newest.node) === null) return null;
   return { node: newest.node, placement: newest.record.placement };
 }
 
-function endingMove(turn: RelocatorTurn, vm: VmId, source: NodeId): Pick<Moving, "to" | "target"> | null {
-  const record = recordAt(turn, source, vm);
-  if (record === null || isFenced(turn, source)) return null;
-  const copy = instanceAt(turn, source, vm);
+function endingMove(
+  context: RelocatorContext,
+  vm: VmId,
+  source: NodeId,
+): Pick<Migration, "to" | "target"> | null {
+  const record = recordAt(context, source, vm);
+  if (record === null || isFenced(context, source)) return null;
+  const instance = instanceAt(context, source, vm);
   const hasStopped =
-    isSameInstance(copy, record.placement) && (copy.state === "moved-out" || copy.state === "ended");
-  for (const to of turn.nodes) {
-    const arriving = instanceAt(turn, to, vm);
+    isSameInstance(instance, record.placement) &&
+    (instance.state === "moved-out" || instance.state === "ended");
+  for (const to of context.nodes) {
+    const arriving = instanceAt(context, to, vm);
     const target = arriving?.state.startsWith("incoming") === true ? arriving.placement : null;
-    if (to === source || target === null || isFenced(turn, to)) continue;
+    if (to === source || target === null || isFenced(context, to)) continue;
     if (comparePlacements(target, record.placement) <= 0) continue;
     if (record.released === null ? hasStopped : samePlacement(record.released.to, target))
       return { to, target };
@@ -36,15 +41,15 @@ function endingMove(turn: RelocatorTurn, vm: VmId, source: NodeId): Pick<Moving,
 }
 
 /** Adds to the entry of a newly recognised VM the migration that it is in, if any. */
-export function takeOverMove(turn: RelocatorTurn, entry: Entry): void {
+export function takeOverMove(context: RelocatorContext, entry: Entry): void {
   const { vm, owner } = entry;
   if (owner === null) return;
-  const reported = instanceAt(turn, owner, vm)?.migration;
-  const move = reported ?? endingMove(turn, vm, owner);
+  const reported = instanceAt(context, owner, vm)?.migration;
+  const move = reported ?? endingMove(context, vm, owner);
   if (move === null) return;
   const { to, target } = move;
-  const calledOff = reported?.cancelling === true;
-  entry.moving = { to, target, sinceUs: turn.nowUs, leftAtUs: null, calledOff, awaitsTarget: true };
+  const cancelled = reported?.cancelling === true;
+  entry.moving = { to, target, sinceUs: context.nowUs, leftAtUs: null, cancelled, awaitsTarget: true };
   const message = `The live migration of ${vm} from node ${owner} to node ${to} goes on under this master.`;
-  turn.say("VM_MOVE_TAKEN_OVER", message, { vm, from: owner, to });
+  context.recordReason("VM_MOVE_TAKEN_OVER", message, { vm, from: owner, to });
 }

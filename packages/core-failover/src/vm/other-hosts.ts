@@ -2,8 +2,8 @@
 import type { NodeId, VmId, VmRecord } from "@quorate/contracts";
 import { candidateNodes, fixedVms, lacksStorage, lacksWatchdog, planVmOf } from "./place.ts";
 import { objectionsWithoutOwnHost } from "./planner.ts";
-import type { RelocatorState, RelocatorTurn } from "./relocator-state.ts";
-import { caredFor, supposedTurn } from "./survey.ts";
+import type { RelocatorState, RelocatorContext } from "./relocator-state.ts";
+import { managedVms, forecastContext } from "./survey.ts";
 
 /**
  * Returns the VMs that no host but their own could start, grouped by the obstacles on the other hosts. Each VM is tried
@@ -15,20 +15,25 @@ export function vmsWithoutOtherHost(
   nowUs: number,
   isObstacle: (lack: { what: string }) => boolean = () => true,
 ): { why: string; vms: VmId[] }[] | undefined {
-  const { masterState, judgement, config } = state;
-  if (masterState === null || judgement === null) return undefined;
-  const turn = supposedTurn({ ...state, masterState, judgement }, nowUs);
+  const { masterState, judgement: quorumStatus, config } = state;
+  if (masterState === null || quorumStatus === null) return undefined;
+  const context = forecastContext({ ...state, masterState, judgement: quorumStatus }, nowUs);
   // A VM that is migrating has another host already.
-  const asked = caredFor(turn).flatMap(({ entry, newest }) => {
+  const asked = managedVms(context).flatMap(({ entry, newest }) => {
     const { record, node } = newest;
     if (record.wanted === "undefined" || record.storage === "local" || entry.moving !== null) return [];
-    const { lacks = [], ...vm } = planVmOf(turn, entry, newest, true);
+    const { lacks = [], ...vm } = planVmOf(context, entry, newest, true);
     return { vm: { ...vm, lacks: lacks.filter(isObstacle) }, host: entry.owner ?? node, record };
   });
-  const refused = objectionsWithoutOwnHost(candidateNodes(turn), fixedVms(turn, []), asked, config.policy);
+  const refused = objectionsWithoutOwnHost(
+    candidateNodes(context),
+    fixedVms(context, []),
+    asked,
+    config.policy,
+  );
   const found = asked.flatMap(({ vm: { vm }, host, record }) => {
     const objections = refused.get(vm);
-    return objections === undefined ? [] : { vm, why: whyText(turn, host, record, objections) };
+    return objections === undefined ? [] : { vm, why: whyText(context, host, record, objections) };
   });
   return [...Map.groupBy(found, ({ why }) => why)].map(([why, group]) => ({
     why,
@@ -38,17 +43,17 @@ export function vmsWithoutOtherHost(
 
 /** Formats the objections, for example `nodes 2, 4: not enough memory; node 8: drained`. */
 function whyText(
-  turn: RelocatorTurn,
+  context: RelocatorContext,
   host: NodeId,
   record: VmRecord,
   objections: ReadonlyMap<NodeId, string>,
 ): string {
   const objectionAt = (node: NodeId) => {
     if (!objections.has(node)) return "not available";
-    if (lacksStorage(turn, node, record)) return "no access to its storage";
-    return lacksWatchdog(turn, node, record) ? "no watchdog for it" : objections.get(node);
+    if (lacksStorage(context, node, record)) return "no access to its storage";
+    return lacksWatchdog(context, node, record) ? "no watchdog for it" : objections.get(node);
   };
-  const others = turn.nodes.filter((node) => node !== host);
+  const others = context.nodes.filter((node) => node !== host);
   if (others.length === 0) return "the cluster has only one host";
   return [...Map.groupBy(others, objectionAt)]
     .map(([objection, nodes]) => `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}: ${objection}`)

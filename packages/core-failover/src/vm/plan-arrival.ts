@@ -3,7 +3,7 @@ import { candidateNodes, planFor, planVmOf } from "./place.ts";
 import type { PlanVm } from "./planner.ts";
 import { entryOf } from "./recognise.ts";
 import type { RelocatorState } from "./relocator-state.ts";
-import { answered, supposedTurn } from "./survey.ts";
+import { answered, forecastContext } from "./survey.ts";
 import { FIRST_PLACEMENT } from "./words.ts";
 
 /** A VM that runs on a host and is not managed yet. */
@@ -30,12 +30,13 @@ export interface PlanArrival {
  * copy of the master's state and changes nothing.
  */
 export function planArrival(state: RelocatorState, arrival: Arrival, nowUs: number): PlanArrival {
-  const { config, masterState, judgement } = state;
-  if (masterState === null || judgement === null) return { to: null, why: "there is no master" };
-  if (judgement.disarmed) return { to: null, why: "automatic failover is off (quorate arm switches it on)" };
-  const turn = supposedTurn({ ...state, masterState, judgement }, nowUs);
+  const { config, masterState, judgement: quorumStatus } = state;
+  if (masterState === null || quorumStatus === null) return { to: null, why: "there is no master" };
+  if (quorumStatus.disarmed)
+    return { to: null, why: "automatic failover is off (quorate arm switches it on)" };
+  const context = forecastContext({ ...state, masterState, judgement: quorumStatus }, nowUs);
   // The VM is not gated yet, so a silent host might be running it too.
-  const silent = config.nodes.filter((node) => !answered(turn, node));
+  const silent = config.nodes.filter((node) => !answered(context, node));
   if (silent.length > 0)
     return {
       to: null,
@@ -43,7 +44,7 @@ export function planArrival(state: RelocatorState, arrival: Arrival, nowUs: numb
       silent,
     };
   const { vm, from, hosts } = arrival;
-  const wanted = planVmOf(turn, entryOf(vm, null, FIRST_PLACEMENT), {
+  const wanted = planVmOf(context, entryOf(vm, null, FIRST_PLACEMENT), {
     node: from,
     record: recordOf(arrival),
   });
@@ -53,8 +54,8 @@ export function planArrival(state: RelocatorState, arrival: Arrival, nowUs: numb
       ...{ at: node, only: null, avoid: [] },
     }),
   );
-  const nodes = candidateNodes(turn).filter(({ node }) => hosts.some((host) => host.node === node));
-  const { placed, left } = planFor(turn, [...others, wanted], nodes);
+  const nodes = candidateNodes(context).filter(({ node }) => hosts.some((host) => host.node === node));
+  const { placed, left } = planFor(context, [...others, wanted], nodes);
   return { to: placed.get(vm) ?? null, why: left.get(vm)?.message ?? null };
 }
 

@@ -1,7 +1,7 @@
 import type { InstanceReport, NodeId, Reason, VmId } from "@quorate/contracts";
-import type { RelocatorState, RelocatorTurn } from "./relocator-state.ts";
+import type { RelocatorState, RelocatorContext } from "./relocator-state.ts";
 import { beginMoves } from "./review.ts";
-import { supposedTurn } from "./survey.ts";
+import { forecastContext } from "./survey.ts";
 
 export interface PlanCutOff {
   /** The VMs that would be moved, and their targets. */
@@ -29,26 +29,26 @@ export function planCutOff(
   { node, device, vms, unnoticed = [], cutOffAs }: SupposedLoss,
   nowUs: number,
 ): PlanCutOff {
-  const { config, masterState, judgement } = state;
+  const { config, masterState, judgement: quorumStatus } = state;
   const report = state.reports[node];
-  if (masterState === null || judgement === null || report === undefined) return { moved: [], left: [] };
-  const copies = report.copies.map((copy) =>
-    vms.includes(copy.vm) && !unnoticed.includes(copy.vm)
-      ? { ...copy, cutOff: [device], cutOffAs: cutOffAs?.get(copy.vm) }
-      : copy,
+  if (masterState === null || quorumStatus === null || report === undefined) return { moved: [], left: [] };
+  const copies = report.copies.map((instance) =>
+    vms.includes(instance.vm) && !unnoticed.includes(instance.vm)
+      ? { ...instance, cutOff: [device], cutOffAs: cutOffAs?.get(instance.vm) }
+      : instance,
   );
   const supposed = {
     ...state,
     // Real migrations are limited per host and queue up, but the forecast needs all of them at once.
     config: { ...config, policy: { ...config.policy, liveMovesPerNode: Number.MAX_SAFE_INTEGER } },
-    judgement: { ...judgement, disarmed: false },
+    judgement: { ...quorumStatus, disarmed: false },
     reports: { ...state.reports, [node]: { ...report, copies, networkGone: [device] } },
     masterState,
   };
-  const turn = supposedTurn(supposed, nowUs);
-  const { table } = turn.masterState;
+  const context = forecastContext(supposed, nowUs);
+  const { table } = context.masterState;
   for (const entry of Object.values(table)) entry.retryAtUs = Math.min(entry.retryAtUs, nowUs);
-  beginMoves(turn);
+  beginMoves(context);
   const plan: PlanCutOff = { moved: [], left: [] };
   for (const vm of [...vms].sort()) {
     const entry = table[vm];
@@ -58,13 +58,13 @@ export function planCutOff(
       const message = `Too few other hosts map the libvirt network of ${vm} to ${device}, so its loss would not be noticed.`;
       plan.left.push({ vm, reason: { code: "VM_MOVE_WAITS", message } });
     } else if (to === null)
-      plan.left.push({ vm, reason: turn.state.blocked[vm] ?? staysFor(turn, vm, node) });
+      plan.left.push({ vm, reason: context.state.blocked[vm] ?? staysFor(context, vm, node) });
     else plan.moved.push({ vm, to });
   }
   return plan;
 }
 
-function staysFor({ known }: RelocatorTurn, vm: VmId, node: NodeId): Reason {
+function staysFor({ known }: RelocatorContext, vm: VmId, node: NodeId): Reason {
   const isLocal = known.newest.get(vm)?.record.storage === "local";
   const now = known.marks.has(vm) ? "while it is unprotected" : "at present";
   const why = isLocal ? `The disk of ${vm} is on node ${node} only` : `${vm} cannot be moved live ${now}`;

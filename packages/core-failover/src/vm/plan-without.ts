@@ -1,8 +1,8 @@
 import type { NodeId, Reason, VmId } from "@quorate/contracts";
 import { placeAll } from "./place.ts";
 import { relocateAfterUs } from "./relocate-after.ts";
-import type { Judgement, RelocatorState, RelocatorTurn } from "./relocator-state.ts";
-import { newestRecord, supposedTurn } from "./survey.ts";
+import type { VmQuorumStatus, RelocatorState, RelocatorContext } from "./relocator-state.ts";
+import { newestRecord, forecastContext } from "./survey.ts";
 import { sortedKeys, sortedValues } from "../turn.ts";
 
 /**
@@ -28,28 +28,28 @@ export interface PlanWithout {
  * not master.
  */
 export function planWithout(state: RelocatorState, down: readonly NodeId[], nowUs: number): PlanWithout {
-  const { config, masterState, judgement } = state;
+  const { config, masterState, judgement: quorumStatus } = state;
   const settleMs = config.storageSettleUs / 1000;
   const fencedWithinMs = Math.ceil((ORDERED_WITHIN_TOKENS * config.tokenUs) / 1000 + settleMs);
-  if (masterState === null || judgement === null)
+  if (masterState === null || quorumStatus === null)
     return { placed: [], left: [], unreachable: [], orderedWithinMs: fencedWithinMs };
-  const supposed: Judgement = {
-    ...judgement,
+  const supposed: VmQuorumStatus = {
+    ...quorumStatus,
     disarmed: false,
-    members: judgement.members.filter((node) => !down.includes(node)),
+    members: quorumStatus.members.filter((node) => !down.includes(node)),
     fences: [
-      ...judgement.fences.filter(({ node }) => !down.includes(node)),
+      ...quorumStatus.fences.filter(({ node }) => !down.includes(node)),
       ...down.map((node) => ({ node, verdict: "yes" as const, atUs: nowUs })),
       // The plan shows where the VMs are once they have stopped waiting for their hosts.
     ].map((fence) => ({ ...fence, gone: true })),
   };
-  const turn = supposedTurn({ ...state, masterState, judgement: supposed }, nowUs);
-  placeAll(turn, true);
+  const context = forecastContext({ ...state, masterState, judgement: supposed }, nowUs);
+  placeAll(context, true);
   const placed: PlanWithout["placed"] = [];
-  for (const { vm, owner: to } of sortedValues(turn.masterState.table)) {
+  for (const { vm, owner: to } of sortedValues(context.masterState.table)) {
     const from = masterState.table[vm]?.owner ?? null;
     if (to === null || to === from) continue;
-    const record = newestRecord(turn, vm)?.record;
+    const record = newestRecord(context, vm)?.record;
     const relocateAfterMs =
       from === null || record === undefined ? 0 : relocateAfterUs(config, record) / 1000;
     placed.push({ vm, from, to, ...(relocateAfterMs === 0 ? {} : { relocateAfterMs }) });
@@ -58,9 +58,9 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
     fencedWithinMs,
     ...placed.map(({ relocateAfterMs = 0 }) => relocateAfterMs),
   );
-  const left = sortedKeys(turn.state.blocked).flatMap((vm) => {
-    const reason = turn.state.blocked[vm];
-    return reason === undefined ? [] : [{ vm, reason: withDeviceWait(turn, reason) }];
+  const left = sortedKeys(context.state.blocked).flatMap((vm) => {
+    const reason = context.state.blocked[vm];
+    return reason === undefined ? [] : [{ vm, reason: withDeviceWait(context, reason) }];
   });
   const unreachable = supposed.members.flatMap((node) =>
     (state.reports[node]?.storageGone ?? []).map((storage) => ({ node, storage })),
@@ -69,11 +69,11 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
 }
 
 /** A host is switched off only after the longest `relocate_after` of its VMs. */
-function withDeviceWait(turn: RelocatorTurn, reason: Reason): Reason {
+function withDeviceWait(context: RelocatorContext, reason: Reason): Reason {
   if (reason.code !== "VM_WAITS_FOR_DEVICE") return reason;
-  const waitsUs = sortedValues(turn.masterState.table).flatMap(({ vm, owner }) => {
-    const record = owner === reason.facts?.["node"] ? newestRecord(turn, vm)?.record : undefined;
-    return record?.wanted === "running" ? [relocateAfterUs(turn.state.config, record)] : [];
+  const waitsUs = sortedValues(context.masterState.table).flatMap(({ vm, owner }) => {
+    const record = owner === reason.facts?.["node"] ? newestRecord(context, vm)?.record : undefined;
+    return record?.wanted === "running" ? [relocateAfterUs(context.state.config, record)] : [];
   });
   const relocateAfterMs = Math.max(0, ...waitsUs) / 1000;
   if (relocateAfterMs === 0) return reason;

@@ -67,34 +67,34 @@ const SEARCH_STEPS = 20_000;
  */
 export function plan(nodes: readonly PlanNode[], vms: readonly PlanVm[], policy: PlanPolicy): Plan {
   const sorted = [...nodes].sort((left, right) => left.node - right.node);
-  const room = new Room(sorted, vms, policy);
+  const capacity = new CapacityModel(sorted, vms, policy);
   const placed = new Map<VmId, NodeId>();
   const left = new Map<VmId, Reason>();
   const accepted: PlanVm[] = [];
   for (const vm of vms.filter(({ at }) => at === null).sort(comparePriority)) {
-    const node = room.candidates(vm)[0];
+    const node = capacity.candidates(vm)[0];
     if (node !== undefined) {
-      room.put(vm, node);
+      capacity.put(vm, node);
       placed.set(vm.vm, node);
       accepted.push(vm);
       continue;
     }
-    const reason = room.whyNot(vm);
+    const reason = capacity.whyNot(vm);
     // No arrangement helps where every host lacks something, and the search would take all its steps to find that out.
     if (sorted.every(({ node }) => lackAt(vm, node) !== undefined)) {
       left.set(vm.vm, reason);
       continue;
     }
-    for (const other of accepted) room.take(other);
+    for (const other of accepted) capacity.remove(other);
     const wanted = [...accepted, vm];
     const budget = { steps: SEARCH_STEPS };
-    if (arrange(room, wanted, 0, budget)) {
+    if (arrange(capacity, wanted, 0, budget)) {
       accepted.push(vm);
     } else {
       left.set(vm.vm, reason);
-      for (const other of accepted) room.put(other, placed.get(other.vm) ?? 0);
+      for (const other of accepted) capacity.put(other, placed.get(other.vm) ?? 0);
     }
-    for (const other of accepted) placed.set(other.vm, room.nodeOf(other.vm) ?? 0);
+    for (const other of accepted) placed.set(other.vm, capacity.nodeOf(other.vm) ?? 0);
   }
   return { placed, left };
 }
@@ -109,18 +109,18 @@ export function objectionsWithoutOwnHost(
   asked: readonly { vm: PlanVm; host: NodeId }[],
   policy: PlanPolicy,
 ): Map<VmId, Map<NodeId, string>> {
-  const room = new Room(nodes, fixed, policy);
+  const capacity = new CapacityModel(nodes, fixed, policy);
   const fixedAt = Map.groupBy(fixed, ({ at }) => at);
   const refused = new Map<VmId, Map<NodeId, string>>();
   for (const [host, group] of Map.groupBy(asked, (each) => each.host)) {
     const names = new Set(group.map(({ vm }) => vm.vm));
     const own = (fixedAt.get(host) ?? []).filter(({ vm }) => names.has(vm));
-    for (const vm of own) room.take(vm);
+    for (const vm of own) capacity.remove(vm);
     for (const { vm } of group) {
-      const objections = room.objectionsBut(vm, host);
+      const objections = capacity.objectionsBut(vm, host);
       if (objections !== null) refused.set(vm.vm, objections);
     }
-    for (const vm of own) room.put(vm, host);
+    for (const vm of own) capacity.put(vm, host);
   }
   return refused;
 }
@@ -133,15 +133,20 @@ function lackAt({ lacks }: PlanVm, node: NodeId): string | undefined {
   return lacks?.find(({ nodes }) => nodes.includes(node))?.what;
 }
 
-function arrange(room: Room, wanted: readonly PlanVm[], from: number, budget: { steps: number }): boolean {
+function arrange(
+  capacity: CapacityModel,
+  wanted: readonly PlanVm[],
+  from: number,
+  budget: { steps: number },
+): boolean {
   const vm = wanted[from];
   if (vm === undefined) return true;
-  for (const node of room.candidates(vm)) {
+  for (const node of capacity.candidates(vm)) {
     budget.steps -= 1;
     if (budget.steps < 0) return false;
-    room.put(vm, node);
-    if (arrange(room, wanted, from + 1, budget)) return true;
-    room.take(vm);
+    capacity.put(vm, node);
+    if (arrange(capacity, wanted, from + 1, budget)) return true;
+    capacity.remove(vm);
   }
   return false;
 }
@@ -169,7 +174,7 @@ interface Load {
   count: number;
 }
 
-class Room {
+class CapacityModel {
   readonly #loads = new Map<NodeId, Load>();
   readonly #where = new Map<VmId, NodeId>();
   readonly #policy: PlanPolicy;
@@ -193,7 +198,7 @@ class Room {
     this.#add(vm, node, 1);
   }
 
-  take(vm: PlanVm): void {
+  remove(vm: PlanVm): void {
     const node = this.#where.get(vm.vm);
     if (node === undefined) return;
     this.#where.delete(vm.vm);

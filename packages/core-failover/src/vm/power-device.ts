@@ -6,10 +6,10 @@ import type { PlanVm } from "./planner.ts";
 import { prove, whyNotOff } from "./power-off.ts";
 import { entryOf } from "./recognise.ts";
 import { awaitedHosts } from "./relocate-after.ts";
-import type { OffAttempt, RelocatorState, RelocatorTurn } from "./relocator-state.ts";
+import type { OffAttempt, RelocatorState, RelocatorContext } from "./relocator-state.ts";
 import {
   answered,
-  hindrances,
+  possibleHolders,
   isFenced,
   isFencedFor,
   knownVms,
@@ -36,12 +36,12 @@ export function isOffWanted(state: RelocatorState, node: NodeId, attempt: number
  * off. While a VM waits for a host to return, the device is only polled: if the host is off, there is nothing to wait
  * for.
  */
-export function askDevices(turn: RelocatorTurn): void {
-  const { masterState, state, effects } = turn;
-  const wanted = state.config.devices.length === 0 ? new Map<NodeId, VmId[]>() : hostsInTheWay(turn);
+export function askDevices(context: RelocatorContext): void {
+  const { masterState, state, effects } = context;
+  const wanted = state.config.devices.length === 0 ? new Map<NodeId, VmId[]>() : hostsInTheWay(context);
   for (const node of state.config.devices) {
-    const mayAsk = mayBeAsked(turn, node);
-    const isStatusOnly = mayAsk && awaitedHosts(turn).has(node);
+    const mayAsk = mayBeAsked(context, node);
+    const isStatusOnly = mayAsk && awaitedHosts(context).has(node);
     const vms = wanted.get(node) ?? [];
     // Deleting an attempt that is no longer wanted makes `takeAttempt` ignore its result.
     if (!mayAsk || (!isStatusOnly && vms.length === 0)) {
@@ -52,73 +52,73 @@ export function askDevices(turn: RelocatorTurn): void {
     const before = masterState.attempts[node];
     const isSameKind = before !== undefined && (before.isStatusOnly === true) === isStatusOnly;
     const known = isSameKind ? before : { ...UNTRIED, ...(isStatusOnly ? { isStatusOnly } : {}) };
-    if (known.id !== null || waitsUntil(turn, known.retryAtUs)) continue;
+    if (known.id !== null || waitsUntil(context, known.retryAtUs)) continue;
     masterState.counter += 1;
     masterState.attempts[node] = { ...known, id: masterState.counter };
     effects.push({ kind: isStatusOnly ? "power-status" : "power-off", node, attempt: masterState.counter });
     if (isStatusOnly || known.failures > 0) continue;
     const message = `Node ${node} is being switched off by its power device, because ${vms.join(", ")} may still run there.`;
-    turn.say("HOST_OFF_ORDERED", message, { node, vms: joinVmNames(vms) });
+    context.recordReason("HOST_OFF_ORDERED", message, { node, vms: joinVmNames(vms) });
   }
 }
 
 /** Applies the result from a power device. The result of an attempt that is no longer tracked proves nothing. */
 export function takeAttempt(
-  turn: RelocatorTurn,
+  context: RelocatorContext,
   { node, attempt, failure }: { node: NodeId; attempt: number; failure: string | null },
 ): void {
-  const { masterState, state, nowUs } = turn;
+  const { masterState, state, nowUs } = context;
   const known = masterState.attempts[node];
   if (known?.id !== attempt) return;
   if (failure === null && whyNotOff(state, node, nowUs) === null) {
-    prove(turn, node, "device");
+    prove(context, node, "device");
     const message = `Node ${node} is off, as its power device reports: its VMs may be started elsewhere.`;
-    turn.say("HOST_OFF_PROVED", message, { node, term: masterState.term });
+    context.recordReason("HOST_OFF_PROVED", message, { node, term: masterState.term });
     return;
   }
   const failures = known.failures + 1;
   const waitUs = backOffUs(RETRY_FIRST_US, RETRY_MOST_US, known.failures);
   const why = failure ?? "The host was heard meanwhile.";
   masterState.attempts[node] = { ...known, id: null, failures, retryAtUs: nowUs + waitUs, why };
-  wakeAt(turn, nowUs + waitUs);
+  wakeAt(context, nowUs + waitUs);
   if (known.isStatusOnly === true || known.why === why) return;
   const message = `The power device of node ${node} failed: ${why} It is tried again.`;
-  turn.say("HOST_OFF_FAILED", message, { node, failures });
+  context.recordReason("HOST_OFF_FAILED", message, { node, failures });
 }
 
-function mayBeAsked(turn: RelocatorTurn, node: NodeId): boolean {
-  const { state, judgement, nowUs } = turn;
-  if (judgement.disarmed || turn.masterState.proofs[node] !== undefined) return false;
+function mayBeAsked(context: RelocatorContext, node: NodeId): boolean {
+  const { state, judgement: quorumStatus, nowUs } = context;
+  if (quorumStatus.disarmed || context.masterState.proofs[node] !== undefined) return false;
   // A power-off would also end the host's unprotected VMs, and such a host may be silent on purpose.
-  if (whyNotOff(state, node, nowUs) !== null || hasUnprotected(turn, node)) return false;
-  return !mayBeBooting(turn, node);
+  if (whyNotOff(state, node, nowUs) !== null || hasUnprotected(context, node)) return false;
+  return !mayBeBooting(context, node);
 }
 
 /**
  * Returns the hosts whose power-off would let VMs start, with those VMs. They wait only for that proof, and fit on
  * another host.
  */
-function hostsInTheWay(turn: RelocatorTurn): Map<NodeId, VmId[]> {
+function hostsInTheWay(context: RelocatorContext): Map<NodeId, VmId[]> {
   const waiting: PlanVm[] = [];
   const holders = new Map<VmId, NodeId[]>();
-  for (const vm of knownVms(turn)) {
-    const newest = newestRecord(turn, vm);
-    const entry = turn.masterState.table[vm];
+  for (const vm of knownVms(context)) {
+    const newest = newestRecord(context, vm);
+    const entry = context.masterState.table[vm];
     if (newest === null || newest.record.wanted !== "running" || isGated(newest.record)) continue;
-    if (entry !== undefined && entry.owner !== null && !isFenced(turn, entry.owner)) continue;
+    if (entry !== undefined && entry.owner !== null && !isFenced(context, entry.owner)) continue;
     // The VM keeps running on a host that is expected back. A power-off would end it and all other VMs there.
-    if (isAwaited(turn, newest)) continue;
+    if (isAwaited(context, newest)) continue;
     const { record } = newest;
     const inTheWay =
       entry === undefined
-        ? turn.nodes.filter((node) => !answered(turn, node) && !isFencedFor(turn, node, record))
-        : hindrances(turn, vm, record);
-    if (inTheWay.length === 0 || !inTheWay.every((node) => isFenced(turn, node))) continue;
+        ? context.nodes.filter((node) => !answered(context, node) && !isFencedFor(context, node, record))
+        : possibleHolders(context, vm, record);
+    if (inTheWay.length === 0 || !inTheWay.every((node) => isFenced(context, node))) continue;
     holders.set(vm, inTheWay);
-    waiting.push(planVmOf(turn, entry ?? entryOf(vm, null, FIRST_PLACEMENT), newest));
+    waiting.push(planVmOf(context, entry ?? entryOf(vm, null, FIRST_PLACEMENT), newest));
   }
   // No host is switched off for a VM that would fit nowhere, such as one whose disk is on that very host.
-  const { placed } = planFor(turn, waiting.map(withoutLacks));
+  const { placed } = planFor(context, waiting.map(withoutLacks));
   const hosts = new Map<NodeId, VmId[]>();
   for (const vm of placed.keys()) {
     for (const node of holders.get(vm) ?? []) hosts.set(node, [...(hosts.get(node) ?? []), vm]);

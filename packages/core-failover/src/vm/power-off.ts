@@ -1,6 +1,6 @@
 import type { Issuer, NodeId } from "@quorate/contracts";
-import type { OffProof, RelocatorState, RelocatorTurn } from "./relocator-state.ts";
-import { knownOf, ungatedKeepers } from "./survey.ts";
+import type { OffProof, RelocatorState, RelocatorContext } from "./relocator-state.ts";
+import { buildRecordIndex, ungatedHolders } from "./survey.ts";
 
 /**
  * Proofs that a host is off, for VMs that an expired lease alone does not fence (INV-3 beyond the gates). A proof
@@ -10,14 +10,14 @@ import { knownOf, ungatedKeepers } from "./survey.ts";
 
 /** Returns why this host cannot be considered off, or null if no reason is known. */
 export function whyNotOff(state: RelocatorState, node: NodeId, nowUs: number): string | null {
-  const { config, judgement, masterState } = state;
-  if (judgement === null || masterState === null || nowUs >= judgement.masterLeaseEndUs)
+  const { config, judgement: quorumStatus, masterState } = state;
+  if (quorumStatus === null || masterState === null || nowUs >= quorumStatus.masterLeaseEndUs)
     return "This node is not the master at present.";
   if (node === config.node) return `Node ${node} is the master, and it is running.`;
-  if (judgement.members.includes(node)) return `Node ${node} is a member of the cluster, so it is on.`;
-  const fence = judgement.fences.find((each) => each.node === node);
+  if (quorumStatus.members.includes(node)) return `Node ${node} is a member of the cluster, so it is on.`;
+  const fence = quorumStatus.fences.find((each) => each.node === node);
   if (fence === undefined) {
-    const isAwaited = !config.nodes.includes(node) && ungatedKeepers(knownOf(state)).includes(node);
+    const isAwaited = !config.nodes.includes(node) && ungatedHolders(buildRecordIndex(state)).includes(node);
     if (!isAwaited) return `Node ${node} was not removed from the cluster.`;
   } else if (fence.verdict !== "yes" || fence.atUs === null)
     return `Node ${node} is not fenced yet, so it may still run VMs.`;
@@ -28,46 +28,46 @@ export function whyNotOff(state: RelocatorState, node: NodeId, nowUs: number): s
 
 /** Accepts an operator's confirmation that a host is off. */
 export function confirmOff(
-  turn: RelocatorTurn,
+  context: RelocatorContext,
   { node, by }: { node: NodeId; by?: Issuer | undefined },
 ): void {
-  const { state, masterState, nowUs } = turn;
+  const { state, masterState, nowUs } = context;
   if (whyNotOff(state, node, nowUs) !== null) return;
-  prove(turn, node, "operator");
+  prove(context, node, "operator");
   const message = `Node ${node} is off, as an operator confirmed: its VMs may be started elsewhere.`;
-  turn.say("HOST_OFF_CONFIRMED", message, { node, term: masterState.term }, by);
+  context.recordReason("HOST_OFF_CONFIRMED", message, { node, term: masterState.term }, by);
 }
 
 /** Stores the proof that a fenced host is off. From now on it counts as fenced for VMs that are not gated, too. */
-export function prove(turn: RelocatorTurn, node: NodeId, witness: OffProof["witness"]): void {
-  const fencedAtUs = fenceOf(turn, node);
-  if (fencedAtUs !== null) turn.masterState.proofs[node] = { witness, atUs: turn.nowUs, fencedAtUs };
+export function prove(context: RelocatorContext, node: NodeId, source: OffProof["source"]): void {
+  const fencedAtUs = fenceOf(context, node);
+  if (fencedAtUs !== null) context.masterState.proofs[node] = { source, atUs: context.nowUs, fencedAtUs };
 }
 
 /** Drops proofs that have become void. It must run before any decision. */
-export function reviewProofs(turn: RelocatorTurn): void {
-  const { masterState } = turn;
+export function reviewProofs(context: RelocatorContext): void {
+  const { masterState } = context;
   for (const [name, proof] of Object.entries(masterState.proofs)) {
     const node = Number(name);
-    const why = whyVoid(turn, node, proof);
+    const why = whyVoid(context, node, proof);
     if (why === null) continue;
     delete masterState.proofs[node];
-    turn.say("HOST_OFF_VOID", `Node ${node} no longer counts as off: ${why}.`, { node });
+    context.recordReason("HOST_OFF_VOID", `Node ${node} no longer counts as off: ${why}.`, { node });
   }
 }
 
-function whyVoid(turn: RelocatorTurn, node: NodeId, proof: OffProof): string | null {
-  if (turn.judgement.members.includes(node)) return "it is a member again";
-  if (fenceOf(turn, node) !== proof.fencedAtUs) return "it was back for a moment";
-  return (turn.state.heardAtUs[node] ?? 0) > proof.atUs ? "it was heard" : null;
+function whyVoid(context: RelocatorContext, node: NodeId, proof: OffProof): string | null {
+  if (context.judgement.members.includes(node)) return "it is a member again";
+  if (fenceOf(context, node) !== proof.fencedAtUs) return "it was back for a moment";
+  return (context.state.heardAtUs[node] ?? 0) > proof.atUs ? "it was heard" : null;
 }
 
 /**
  * Returns when the host was fenced, or null if it is not. A host that was removed from the node list was fenced before
  * that, and gets 0.
  */
-function fenceOf({ state, judgement }: RelocatorTurn, node: NodeId): number | null {
-  const fence = judgement.fences.find((each) => each.node === node);
+function fenceOf({ state, judgement: quorumStatus }: RelocatorContext, node: NodeId): number | null {
+  const fence = quorumStatus.fences.find((each) => each.node === node);
   if (fence === undefined) return state.config.nodes.includes(node) ? null : 0;
   return fence.verdict === "yes" ? fence.atUs : null;
 }

@@ -7,7 +7,7 @@ import {
 } from "@quorate/contracts";
 import { isDesiredRead, waitsForDesired } from "./desired-holds.ts";
 import { isHostAwaited, waitForHost } from "./relocate-after.ts";
-import type { Entry, Kept, RelocatorTurn } from "./relocator-state.ts";
+import type { Entry, StoredRecord, RelocatorContext } from "./relocator-state.ts";
 import {
   answered,
   instanceAt,
@@ -18,7 +18,7 @@ import {
   recordAt,
   reportOf,
 } from "./survey.ts";
-import { waitForHolders, waitForHome, waitForReturn } from "./waiting.ts";
+import { waitForHolders, waitForDiskHost, waitForReturn } from "./waiting.ts";
 import { comparePlacements, FIRST_PLACEMENT, nameOf, samePlacement } from "./words.ts";
 import { sourceOfEndingMove, takeOverMove } from "./move-takeover.ts";
 
@@ -26,18 +26,22 @@ import { sourceOfEndingMove, takeOverMove } from "./move-takeover.ts";
  * Determines the owner of every VM that is not yet in the master's table. An existing placement is retained where
  * possible.
  */
-export function recognise(turn: RelocatorTurn): void {
-  const { masterState } = turn;
-  for (const vm of knownVms(turn)) {
+export function recognise(context: RelocatorContext): void {
+  const { masterState } = context;
+  for (const vm of knownVms(context)) {
     if (masterState.table[vm] !== undefined) continue;
-    const found = findOwner(turn, vm);
+    const found = findOwner(context, vm);
     if (found === null) continue;
     const entry = entryOf(vm, found.owner, found.placement);
     masterState.table[vm] = entry;
     const where = found.owner === null ? "has no host" : `belongs to node ${found.owner}`;
     const message = `${vm} ${where}: ${found.why}.`;
-    turn.say("VM_RECOGNISED", message, { vm, owner: found.owner, placement: nameOf(found.placement) });
-    takeOverMove(turn, entry);
+    context.recordReason("VM_RECOGNISED", message, {
+      vm,
+      owner: found.owner,
+      placement: nameOf(found.placement),
+    });
+    takeOverMove(context, entry);
   }
 }
 
@@ -62,11 +66,13 @@ export function entryOf(vm: VmId, owner: NodeId | null, placement: PlacementName
   };
 }
 
-function hasAnsweredInView(turn: RelocatorTurn, node: NodeId): boolean {
-  const { judgement } = turn;
-  const report = reportOf(turn, node);
+function hasAnsweredInView(context: RelocatorContext, node: NodeId): boolean {
+  const { judgement: quorumStatus } = context;
+  const report = reportOf(context, node);
   return (
-    report !== null && judgement.members.includes(node) && compareViews(report.view, judgement.view) === 0
+    report !== null &&
+    quorumStatus.members.includes(node) &&
+    compareViews(report.view, quorumStatus.view) === 0
   );
 }
 
@@ -80,56 +86,58 @@ function foundAt({ node, placement }: { node: NodeId; placement: PlacementName }
   return { owner: node, placement, why };
 }
 
-function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
-  const { nodes } = turn;
-  const newest = newestRecord(turn, vm);
+function findOwner(context: RelocatorContext, vm: VmId): Found | null {
+  const { nodes } = context;
+  const newest = newestRecord(context, vm);
   const known = newest?.record.placement ?? FIRST_PLACEMENT;
   const copies = nodes.flatMap((node) => {
-    const copy = instanceAt(turn, node, vm);
-    return copy === null || copy.placement === null ? [] : [{ node, copy, placement: copy.placement }];
+    const instance = instanceAt(context, node, vm);
+    return instance === null || instance.placement === null
+      ? []
+      : [{ node, copy: instance, placement: instance.placement }];
   });
   // A confirmed instance has had an unbroken lease since a master confirmed it, so no other host can have been given
   // the VM.
-  const whole = copies.filter(({ node, copy }) => isWhole(turn, node, copy));
-  const live = whole.find(({ node, copy }) => copy.confirmed && !isFenced(turn, node));
+  const intact = copies.filter(({ node, copy: instance }) => isIntact(context, node, instance));
+  const live = intact.find(({ node, copy: instance }) => instance.confirmed && !isFenced(context, node));
   if (live !== undefined) return foundAt(live, "it has been running there without interruption");
-  const best = whole.sort((left, right) => comparePlacements(right.placement, left.placement))[0];
+  const best = intact.sort((left, right) => comparePlacements(right.placement, left.placement))[0];
   const newer = best !== undefined && comparePlacements(best.placement, known) >= 0;
   // The host was never out of the view, since a removed host learns of its removal before it is readmitted. A host that
   // has not yet heard of its removal would report the same, so only the answer of a member of this very view counts.
-  if (best !== undefined && newer && !best.copy.wasOut && hasAnsweredInView(turn, best.node)) {
+  if (best !== undefined && newer && !best.copy.wasOut && hasAnsweredInView(context, best.node)) {
     return foundAt(best, "it was not given to another node");
   }
   // While its host was away, the VM may have been forgotten and its disks given to another VM.
-  if (best?.copy.wasOut === true && !isDesiredRead(turn) && waitsForDesired(turn, vm)) return null;
-  if (best !== undefined && newer && wasOnlyRemovedInThisTerm(turn, best.node, best.copy)) {
+  if (best?.copy.wasOut === true && !isDesiredRead(context) && waitsForDesired(context, vm)) return null;
+  if (best !== undefined && newer && wasOnlyRemovedInThisTerm(context, best.node, best.copy)) {
     return foundAt(best, "only this master could have given it to another node, and has not");
   }
-  if (best !== undefined && newer && recordAt(turn, best.node, vm)?.unprotected?.stage === "open") {
+  if (best !== undefined && newer && recordAt(context, best.node, vm)?.unprotected?.stage === "open") {
     return foundAt(best, "it has been running there unprotected");
   }
-  if (newest !== null && !answered(turn, newest.node) && waitForReturn(turn, newest)) return null;
+  if (newest !== null && !answered(context, newest.node) && waitForReturn(context, newest)) return null;
   const open = nodes.filter(
-    (node) => !answered(turn, node) && !isFencedFor(turn, node, newest?.record ?? null),
+    (node) => !answered(context, node) && !isFencedFor(context, node, newest?.record ?? null),
   );
   const silent = open[0];
   if (silent !== undefined) {
     const wanted = newest?.record.wanted === "running";
-    const isHome = newest?.record.storage === "local" && open.includes(newest.node);
-    if (wanted && isHome && isFenced(turn, newest.node)) waitForHome(turn, vm, newest.node);
-    else if (wanted) waitForHolders(turn, vm, open);
+    const hasLocalDisk = newest?.record.storage === "local" && open.includes(newest.node);
+    if (wanted && hasLocalDisk && isFenced(context, newest.node)) waitForDiskHost(context, vm, newest.node);
+    else if (wanted) waitForHolders(context, vm, open);
     return null;
   }
-  const moved = movedInstance(turn, vm);
+  const moved = movedInstance(context, vm);
   if (moved !== null) return moved;
-  const source = sourceOfEndingMove(turn, vm);
+  const source = sourceOfEndingMove(context, vm);
   if (source !== null) return foundAt(source, "its live migration from there is just ending");
   // An instance whose host was out may have been superseded by a placement that only a dead host knows of.
-  const everybody = nodes.every((node) => answered(turn, node));
+  const everybody = nodes.every((node) => answered(context, node));
   if (best !== undefined && newer && everybody) {
     return foundAt(best, "all nodes have answered, and none knows of a newer host");
   }
-  if (newest !== null && waitsForMemory(turn, newest, best !== undefined && newer)) return null;
+  if (newest !== null && waitsForMemory(context, newest, best !== undefined && newer)) return null;
   const placement = best !== undefined && newer ? best.placement : known;
   const why =
     best === undefined ? "it runs on no host" : "the host that runs it may have been replaced by another";
@@ -141,10 +149,14 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
  * removed host learns of that before it is readmitted. So no earlier master can have given the VM away, whichever hosts
  * are dead now.
  */
-function wasOnlyRemovedInThisTerm(turn: RelocatorTurn, node: NodeId, copy: InstanceReport): boolean {
-  const { judgement, masterState } = turn;
-  if (!masterState.isFirstOfTerm || copy.outInTerm !== masterState.term) return false;
-  return judgement.fences.some((fence) => fence.node === node && fence.removedInTerm === true);
+function wasOnlyRemovedInThisTerm(
+  context: RelocatorContext,
+  node: NodeId,
+  instance: InstanceReport,
+): boolean {
+  const { judgement: quorumStatus, masterState } = context;
+  if (!masterState.isFirstOfTerm || instance.outInTerm !== masterState.term) return false;
+  return quorumStatus.fences.some((fence) => fence.node === node && fence.removedInTerm === true);
 }
 
 /**
@@ -152,16 +164,20 @@ function wasOnlyRemovedInThisTerm(turn: RelocatorTurn, node: NodeId, copy: Insta
  * the table while its host may return or, if that host is back with an instance, while all the hosts whose answers are
  * needed may return.
  */
-function waitsForMemory(turn: RelocatorTurn, { node, record }: Kept, hasInstance: boolean): boolean {
+function waitsForMemory(
+  context: RelocatorContext,
+  { node, record }: StoredRecord,
+  hasInstance: boolean,
+): boolean {
   if (record.released !== null) return false;
-  const silent = (hasInstance ? turn.nodes : [node]).filter((each) => !answered(turn, each));
+  const silent = (hasInstance ? context.nodes : [node]).filter((each) => !answered(context, each));
   const [first] = silent;
-  if (first === undefined || !silent.every((each) => isHostAwaited(turn, each, record))) return false;
-  return waitForHost(turn, first, record);
+  if (first === undefined || !silent.every((each) => isHostAwaited(context, each, record))) return false;
+  return waitForHost(context, first, record);
 }
 
-function isWhole(turn: RelocatorTurn, node: NodeId, copy: InstanceReport): boolean {
-  switch (copy.state) {
+function isIntact(context: RelocatorContext, node: NodeId, instance: InstanceReport): boolean {
+  switch (instance.state) {
     case "starting":
     case "running":
     case "paused":
@@ -169,8 +185,10 @@ function isWhole(turn: RelocatorTurn, node: NodeId, copy: InstanceReport): boole
       return true;
     case "incoming-complete": {
       // The previous master gave the VM to this host, which has stored the claim and is about to resume it.
-      const record = recordAt(turn, node, copy.vm);
-      return record !== null && record.released === null && samePlacement(record.placement, copy.placement);
+      const record = recordAt(context, node, instance.vm);
+      return (
+        record !== null && record.released === null && samePlacement(record.placement, instance.placement)
+      );
     }
     case "incoming":
     case "moved-out":
@@ -180,15 +198,15 @@ function isWhole(turn: RelocatorTurn, node: NodeId, copy: InstanceReport): boole
 }
 
 /** Finds a live migration that was complete when the previous master was lost, as the source's stored record shows. */
-function movedInstance(turn: RelocatorTurn, vm: VmId): Found | null {
-  const { nodes } = turn;
-  const newest = newestRecord(turn, vm);
+function movedInstance(context: RelocatorContext, vm: VmId): Found | null {
+  const { nodes } = context;
+  const newest = newestRecord(context, vm);
   const target = newest?.record.released?.to ?? null;
-  if (newest === null || target === null || recordAt(turn, newest.node, vm) === null) return null;
+  if (newest === null || target === null || recordAt(context, newest.node, vm) === null) return null;
   for (const node of nodes) {
-    const copy = instanceAt(turn, node, vm);
-    if (copy?.state !== "incoming-complete" || !samePlacement(copy.placement, target)) continue;
-    if (isFenced(turn, node)) return null;
+    const instance = instanceAt(context, node, vm);
+    if (instance?.state !== "incoming-complete" || !samePlacement(instance.placement, target)) continue;
+    if (isFenced(context, node)) return null;
     return { owner: node, placement: target, why: `it was moved there live from node ${newest.node}` };
   }
   return null;

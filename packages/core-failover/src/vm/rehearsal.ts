@@ -3,10 +3,10 @@ import { stepVmHost, type VmHostInput } from "./host.ts";
 import { createVmHostState, type VmOutcome, type VmStep } from "./host-state.ts";
 
 const TOKEN_US = 1_000_000;
-const TURN_US = 50_000;
-const TURNS = 40;
-const GRANT_EVERY_TURNS = 5;
-const LIVES = 3;
+const TICK_US = 50_000;
+const TICKS = 40;
+const GRANT_EVERY_TICKS = 5;
+const INCARNATIONS = 3;
 const VM = "rehearsed";
 const PLACEMENT = { term: 1, number: 1 };
 
@@ -17,23 +17,23 @@ const PLACEMENT = { term: 1, number: 1 };
  */
 export function warmUpRestart(): number {
   let renewals = 0;
-  for (let life = 1; life <= LIVES; life += 1) {
-    let nowUs = life * 100 * TOKEN_US;
-    let state = createVmHostState(CONFIG, { records: [RECORD] }, life, nowUs);
+  for (let incarnation = 1; incarnation <= INCARNATIONS; incarnation += 1) {
+    let nowUs = incarnation * 100 * TOKEN_US;
+    let state = createVmHostState(CONFIG, { records: [RECORD] }, incarnation, nowUs);
     const issued: { id: number; step: VmStep }[] = [];
-    const give = (input: VmHostInput) => {
+    const feed = (input: VmHostInput) => {
       const result = stepVmHost(state, input, nowUs);
       state = result.state;
       for (const effect of result.effects) if (effect.kind === "step") issued.push(effect);
     };
-    for (let turn = 0; turn < TURNS; turn += 1) {
-      nowUs += TURN_US;
+    for (let tick = 0; tick < TICKS; tick += 1) {
+      nowUs += TICK_US;
       for (const { id, step } of issued.splice(0)) {
         if (step.kind === "renew-gates") renewals += 1;
-        give({ kind: "done", id, outcome: outcomeOf(step) });
+        feed({ kind: "done", id, outcome: outcomeOf(step) });
       }
-      if (turn % GRANT_EVERY_TURNS === 0) give({ kind: "grant", grant: grantAt(nowUs) });
-      else give({ kind: "tick" });
+      if (tick % GRANT_EVERY_TICKS === 0) feed({ kind: "grant", grant: grantAt(nowUs) });
+      else feed({ kind: "tick" });
     }
   }
   return renewals;
@@ -47,7 +47,7 @@ const CONFIG = {
   shutdownGraceUs: TOKEN_US,
   storageSettleUs: 0,
   watchdogUs: null,
-  storagePatienceUs: null,
+  storageTimeoutUs: null,
 };
 
 const RECORD: VmRecord = {

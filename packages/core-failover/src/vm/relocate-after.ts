@@ -3,7 +3,7 @@
  * wait only delays starts. No safety rests on it. See ADR 48.
  */
 import type { NodeId, VmRecord } from "@quorate/contracts";
-import { block, type Fence, type RelocatorConfig, type RelocatorTurn } from "./relocator-state.ts";
+import { block, type Fence, type RelocatorConfig, type RelocatorContext } from "./relocator-state.ts";
 import { instanceAt, isSpent, resetAtUs } from "./survey.ts";
 import { isGated } from "./words.ts";
 import { waitsUntil } from "../turn.ts";
@@ -21,26 +21,26 @@ export function relocateAfterUs(config: RelocatorConfig, { relocateAfterMs }: Vm
 }
 
 /** Whether this VM still waits for a host that is outside the view. */
-export function isHostAwaited(turn: RelocatorTurn, node: NodeId, record: VmRecord): boolean {
-  const waitUs = relocateAfterUs(turn.state.config, record);
+export function isHostAwaited(context: RelocatorContext, node: NodeId, record: VmRecord): boolean {
+  const waitUs = relocateAfterUs(context.state.config, record);
   if (waitUs === 0 || record.wanted !== "running") return false;
-  const fence = turn.judgement.fences.find((each) => each.node === node);
-  if (fence === undefined || isGone(turn, fence, record)) return false;
-  const endUs = lastHeartbeatUs(turn, fence) + waitUs;
-  if (waitsUntil(turn, endUs)) return true;
+  const fence = context.judgement.fences.find((each) => each.node === node);
+  if (fence === undefined || isGone(context, fence, record)) return false;
+  const endUs = lastHeartbeatUs(context, fence) + waitUs;
+  if (waitsUntil(context, endUs)) return true;
   // A host that is back in time must not lose its VMs while it waits for its readmission.
   const { returning } = fence;
   if (returning === undefined || returning.sinceUs > endUs) return false;
-  return waitsUntil(turn, returning.admissionUs + turn.state.config.tokenUs + BUS_RECONNECT_US);
+  return waitsUntil(context, returning.admissionUs + context.state.config.tokenUs + BUS_RECONNECT_US);
 }
 
 /** Like `isHostAwaited`, but also records why the VM waits. */
-export function waitForHost(turn: RelocatorTurn, node: NodeId, record: VmRecord): boolean {
-  if (!isHostAwaited(turn, node, record)) return false;
+export function waitForHost(context: RelocatorContext, node: NodeId, record: VmRecord): boolean {
+  if (!isHostAwaited(context, node, record)) return false;
   const { vm } = record;
-  const seconds = relocateAfterUs(turn.state.config, record) / 1_000_000;
+  const seconds = relocateAfterUs(context.state.config, record) / 1_000_000;
   const message = `${vm} waits for node ${node} to return, until ${seconds} s after its last heartbeat (relocate_after), so that it can resume with its memory.`;
-  block(turn, vm, WAITS_FOR_HOST, message, node);
+  block(context, vm, WAITS_FOR_HOST, message, node);
   return true;
 }
 
@@ -48,39 +48,39 @@ export function waitForHost(turn: RelocatorTurn, node: NodeId, record: VmRecord)
  * Returns, for each lost host, a VM that still waits for it. Such a host is not switched off for any VM, because that
  * would end the waiting one too.
  */
-export function awaitedHosts(turn: RelocatorTurn): ReadonlyMap<NodeId, VmRecord> {
-  let hosts = awaitedByTurn.get(turn);
+export function awaitedHosts(context: RelocatorContext): ReadonlyMap<NodeId, VmRecord> {
+  let hosts = awaitedByContext.get(context);
   if (hosts !== undefined) return hosts;
   hosts = new Map();
-  for (const [vm, { node: keeper, record }] of turn.known.newest) {
-    const entry = turn.masterState.table[vm];
-    const node = entry === undefined && record.released === null ? keeper : (entry?.owner ?? null);
-    if (node !== null && !hosts.has(node) && isHostAwaited(turn, node, record)) hosts.set(node, record);
+  for (const [vm, { node: holder, record }] of context.known.newest) {
+    const entry = context.masterState.table[vm];
+    const node = entry === undefined && record.released === null ? holder : (entry?.owner ?? null);
+    if (node !== null && !hosts.has(node) && isHostAwaited(context, node, record)) hosts.set(node, record);
   }
-  awaitedByTurn.set(turn, hosts);
+  awaitedByContext.set(context, hosts);
   return hosts;
 }
 
 /**
  * Caches `awaitedHosts` for one call of the core. Every blocked VM needs the result, and it takes a pass over all VMs.
  */
-const awaitedByTurn = new WeakMap<RelocatorTurn, Map<NodeId, VmRecord>>();
+const awaitedByContext = new WeakMap<RelocatorContext, Map<NodeId, VmRecord>>();
 
 /** Whether the VM's memory is known to be lost. */
-function isGone(turn: RelocatorTurn, { node, gone }: Fence, record: VmRecord): boolean {
-  if (gone === true || turn.masterState.proofs[node] !== undefined) return true;
-  const resetUs = isGated(record) ? null : resetAtUs(turn, node, record.vm);
-  if (resetUs !== null && !waitsUntil(turn, resetUs)) return true;
+function isGone(context: RelocatorContext, { node, gone }: Fence, record: VmRecord): boolean {
+  if (gone === true || context.masterState.proofs[node] !== undefined) return true;
+  const resetUs = isGated(record) ? null : resetAtUs(context, node, record.vm);
+  if (resetUs !== null && !waitsUntil(context, resetUs)) return true;
   // The host's own report shows it. This also reveals a reboot to a master that did not see the removal.
   const { vm } = record;
-  const { placement } = turn.masterState.table[vm] ?? record;
-  return isSpent(turn, node, vm, placement) || instanceAt(turn, node, vm)?.state === "ended";
+  const { placement } = context.masterState.table[vm] ?? record;
+  return isSpent(context, node, vm, placement) || instanceAt(context, node, vm)?.state === "ended";
 }
 
 /**
  * For a host that is still heard, for example in one direction only, the wait counts from its removal, so that it
  * cannot hold its VMs for ever.
  */
-function lastHeartbeatUs({ state, nowUs }: RelocatorTurn, { node, heardAtUs, atUs }: Fence): number {
+function lastHeartbeatUs({ state, nowUs }: RelocatorContext, { node, heardAtUs, atUs }: Fence): number {
   return heardAtUs ?? Math.min(state.heardAtUs[node] ?? nowUs, atUs ?? nowUs);
 }

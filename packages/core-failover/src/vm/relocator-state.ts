@@ -15,7 +15,7 @@ import type {
 } from "@quorate/contracts";
 import type { DesiredVms } from "./desired.ts";
 import type { PlanPolicy } from "./planner.ts";
-import { copyEach, CoreTurn } from "../turn.ts";
+import { copyEach, StepContext } from "../turn.ts";
 
 export interface RelocatorConfig {
   node: NodeId;
@@ -43,7 +43,7 @@ export type Fence = QuorumMessage["fences"][number] & {
 };
 
 /** The part of the quorum-evaluator's status that concerns VMs. */
-export interface Judgement {
+export interface VmQuorumStatus {
   stampUs: number;
   term: number;
   master: boolean;
@@ -58,7 +58,8 @@ export interface Judgement {
   unwell?: { node: NodeId; writes: boolean }[];
 }
 
-export interface Moving {
+/** A live migration in progress, as the master tracks it. `target` is the placement that it goes to. */
+export interface Migration {
   to: NodeId;
   target: PlacementName;
   sinceUs: number;
@@ -68,7 +69,7 @@ export interface Moving {
    * The migration is being cancelled, so the source is ordered to keep the VM. It ends when the source reports that it
    * has kept the VM, or that the migration completed first.
    */
-  calledOff: boolean;
+  cancelled: boolean;
   /** An operator cancelled the migration. */
   byOperator?: boolean;
   /** The migration was taken over from an earlier master, and its target has not answered this one yet. */
@@ -88,7 +89,7 @@ export interface Entry {
   owner: NodeId | null;
   /** The newest placement that this master created or recognised. */
   placement: PlacementName;
-  moving: Moving | null;
+  moving: Migration | null;
   /**
    * The VM is being shut down, to be started on this host if that is still possible. It is the owner itself if the
    * owner is stopping, which leaves the choice to the planner.
@@ -119,9 +120,9 @@ export interface Entry {
   retryAtUs: number;
 }
 
-export type Owned = Entry & { owner: NodeId };
+export type OwnedEntry = Entry & { owner: NodeId };
 
-export function isOwned(entry: Entry): entry is Owned {
+export function isOwned(entry: Entry): entry is OwnedEntry {
   return entry.owner !== null;
 }
 
@@ -134,6 +135,7 @@ export interface Given {
   withdrawnBy: number | null;
 }
 
+/** The last assignment that was sent to a host. `key` is its content, for detecting changes. */
 export interface Told {
   key: string;
   number: number;
@@ -149,7 +151,7 @@ export interface Told {
  * stays out of the view and is not heard.
  */
 export interface OffProof {
-  witness: "operator" | "device";
+  source: "operator" | "device";
   atUs: number;
   /** Identifies the removal. A host that came back and was removed again has a different fence time. */
   fencedAtUs: number;
@@ -183,7 +185,7 @@ export interface MasterState {
    */
   isFirstOfTerm: boolean;
   table: Record<VmId, Entry>;
-  told: Record<NodeId, Told>;
+  lastSent: Record<NodeId, Told>;
   /** The moves that were requested and have not begun. */
   moves: Record<
     VmId,
@@ -213,11 +215,11 @@ export interface VmLack {
 
 export interface RelocatorState {
   config: RelocatorConfig;
-  judgement: Judgement | null;
+  judgement: VmQuorumStatus | null;
   /** The newest report of each host, from any term. */
   reports: Record<NodeId, VmReport>;
   /** The hosts' records, as the replica has them. */
-  replica: Kept[];
+  replica: StoredRecord[];
   /**
    * The cluster's committed records, as the master of `term` provided them. Absent if the shell does not supply them.
    */
@@ -256,7 +258,7 @@ export type RelocatorEffect =
   | { kind: "relocated"; term: number };
 
 /** A record and the host that stores it. */
-export interface Kept {
+export interface StoredRecord {
   node: NodeId;
   record: VmRecord;
 }
@@ -264,33 +266,33 @@ export interface Kept {
 /**
  * An index of the reports and the replica by VM, because each call of the core looks up every one of thousands of VMs.
  */
-export interface Known {
+export interface RecordIndex {
   /** The newest record of each VM, from the reports and the replica, with the operator's commands applied. */
-  newest: ReadonlyMap<VmId, Kept>;
+  newest: ReadonlyMap<VmId, StoredRecord>;
   /** The names of those VMs, sorted. */
   names: readonly VmId[];
-  at: ReadonlyMap<NodeId, KnownHost>;
+  at: ReadonlyMap<NodeId, HostIndex>;
   /** The marks of the VMs that may run without a lease. */
   marks: ReadonlyMap<VmId, UnprotectedMark>;
 }
 
-export interface KnownHost {
+export interface HostIndex {
   records: ReadonlyMap<VmId, VmRecord>;
   copies: ReadonlyMap<VmId, InstanceReport>;
   marks: ReadonlyMap<VmId, UnprotectedMark>;
 }
 
-export class RelocatorTurn extends CoreTurn<RelocatorState, RelocatorEffect> {
-  readonly known: Known;
+export class RelocatorContext extends StepContext<RelocatorState, RelocatorEffect> {
+  readonly known: RecordIndex;
   readonly masterState: MasterState;
-  readonly judgement: Judgement;
+  readonly judgement: VmQuorumStatus;
   /**
    * All hosts that may have an instance, sorted: the node list, and those that the quorum-evaluator counts while the
    * list changes.
    */
   readonly nodes: NodeId[];
 
-  constructor(state: Reigning, known: Known, nodes: NodeId[], nowUs: number) {
+  constructor(state: ActiveMasterState, known: RecordIndex, nodes: NodeId[], nowUs: number) {
     super(state, nowUs);
     this.known = known;
     this.masterState = state.masterState;
@@ -300,7 +302,7 @@ export class RelocatorTurn extends CoreTurn<RelocatorState, RelocatorEffect> {
 }
 
 /** The relocator's state on a node that is master. */
-export type Reigning = RelocatorState & { masterState: MasterState; judgement: Judgement };
+export type ActiveMasterState = RelocatorState & { masterState: MasterState; judgement: VmQuorumStatus };
 
 export function createRelocatorState(config: RelocatorConfig): RelocatorState {
   return {
@@ -324,7 +326,7 @@ export function copyMasterState(masterState: MasterState): MasterState {
   return {
     ...masterState,
     table: copyEach(masterState.table),
-    told: { ...masterState.told },
+    lastSent: { ...masterState.lastSent },
     moves: { ...masterState.moves },
     refusals: { ...masterState.refusals },
     proofs: { ...masterState.proofs },
@@ -333,9 +335,15 @@ export function copyMasterState(masterState: MasterState): MasterState {
 }
 
 /** Notes why a VM waits. The reason is recorded once, and again whenever it changes. */
-export function block(turn: RelocatorTurn, vm: VmId, code: string, message: string, node?: NodeId): void {
-  const known = turn.state.blocked[vm];
+export function block(
+  context: RelocatorContext,
+  vm: VmId,
+  code: string,
+  message: string,
+  node?: NodeId,
+): void {
+  const known = context.state.blocked[vm];
   const reason = { code, message, facts: node === undefined ? { vm } : { vm, node } };
-  turn.state.blocked[vm] = reason;
-  if (known?.code !== code || known.message !== message) turn.reasons.push(reason);
+  context.state.blocked[vm] = reason;
+  if (known?.code !== code || known.message !== message) context.reasons.push(reason);
 }

@@ -20,26 +20,26 @@ import { planAssignments } from "./orders.ts";
 import { beginMoves, reviewAll } from "./review.ts";
 import {
   copyMasterState,
-  type Judgement,
-  type Kept,
-  type Known,
+  type VmQuorumStatus,
+  type StoredRecord,
+  type RecordIndex,
   type MasterState,
   type RelocatorConfig,
   type RelocatorEffect,
   type RelocatorState,
-  RelocatorTurn,
+  RelocatorContext,
 } from "./relocator-state.ts";
-import { answered, isFenced, knownOf, knownVms, ungatedKeepers } from "./survey.ts";
+import { answered, isFenced, buildRecordIndex, knownVms, ungatedHolders } from "./survey.ts";
 import { WAITS_FOR_RETURN } from "./waiting.ts";
 import { wakeAt } from "../turn.ts";
-import { cancelMove, sayCancelled } from "./move-cancel.ts";
+import { cancelMove, recordCancellation } from "./move-cancel.ts";
 
 export type RelocatorInput =
   | { kind: "tick" }
-  | { kind: "judgement"; judgement: Judgement }
+  | { kind: "judgement"; judgement: VmQuorumStatus }
   | { kind: "report"; report: VmReport }
   /** The answer to `load-replica`. `records` is null if no replicating node can be reached. */
-  | { kind: "replica"; term: number; records: Kept[] | null }
+  | { kind: "replica"; term: number; records: StoredRecord[] | null }
   /** Entries of the cluster's records, from the master of `term`. `isComplete` means that there are no others. */
   | { kind: "desired"; changed: readonly DesiredVm[]; isComplete: boolean; term: number }
   /** The hosts that have been heard since this host's kernel started. */
@@ -70,51 +70,55 @@ export function stepRelocator(
   const state = { ...before };
   const idle = { state, effects: [], reasons: [], wakeAtUs: Number.MAX_SAFE_INTEGER };
   take(state, input, nowUs);
-  const { judgement } = state;
-  if (judgement === null || !judgement.master) {
+  const { judgement: quorumStatus } = state;
+  if (quorumStatus === null || !quorumStatus.master) {
     state.masterState = null;
     state.blocked = {};
     return idle;
   }
   // A master whose lease has lapsed, for example while it was frozen, sends and decides nothing.
-  if (nowUs >= judgement.masterLeaseEndUs) {
+  if (nowUs >= quorumStatus.masterLeaseEndUs) {
     if (state.masterState !== null) state.masterState = keepForLater(state.masterState, input, nowUs);
     return idle;
   }
-  const { term } = judgement;
+  const { term } = quorumStatus;
   const goesOn = state.masterState?.term === term ? state.masterState : null;
   const masterState =
     goesOn === null ? newMasterState(term, term > (state.usedTerm ?? term), nowUs) : copyMasterState(goesOn);
   state.usedTerm = term;
-  const known = knownOf(state);
-  const reigning = Object.assign(state, { masterState, judgement, blocked: { ...state.blocked } });
-  const turn = new RelocatorTurn(reigning, known, nodesOf(state, judgement, known), nowUs);
-  wakeAt(turn, judgement.masterLeaseEndUs);
+  const known = buildRecordIndex(state);
+  const activeState = Object.assign(state, {
+    masterState,
+    judgement: quorumStatus,
+    blocked: { ...state.blocked },
+  });
+  const context = new RelocatorContext(activeState, known, nodesOf(state, quorumStatus, known), nowUs);
+  wakeAt(context, quorumStatus.masterLeaseEndUs);
   if (goesOn === null) {
-    turn.effects.push({ kind: "load-replica", term });
+    context.effects.push({ kind: "load-replica", term });
     const message = `This node is the new master (term ${term}). It asks every host which VMs run there before it starts any.`;
-    turn.say("VM_REIGN", message, { term });
+    context.recordReason("VM_REIGN", message, { term });
   }
-  reviewProofs(turn);
-  if (input.kind === "confirm-off") confirmOff(turn, input);
-  if (input.kind === "power-off") takeAttempt(turn, input);
-  recognise(turn);
-  disownReplaced(turn);
+  reviewProofs(context);
+  if (input.kind === "confirm-off") confirmOff(context, input);
+  if (input.kind === "power-off") takeAttempt(context, input);
+  recognise(context);
+  disownReplaced(context);
   if (input.kind === "cancel-move") {
     cancelMove(masterState, input.vm, nowUs);
-    sayCancelled(turn, input.vm, input.by);
+    recordCancellation(context, input.vm, input.by);
   }
-  reviewAll(turn);
+  reviewAll(context);
   if (input.kind === "move") askToMove(masterState, input, nowUs);
-  placeAll(turn);
-  beginMoves(turn);
-  leaveStorages(turn);
-  clearStoppingHosts(turn);
-  askDevices(turn);
-  planAssignments(turn);
-  markRelocated(turn);
-  dropBlocks(turn);
-  return turn.result();
+  placeAll(context);
+  beginMoves(context);
+  leaveStorages(context);
+  clearStoppingHosts(context);
+  askDevices(context);
+  planAssignments(context);
+  markRelocated(context);
+  dropBlocks(context);
+  return context.result();
 }
 
 function askToMove(
@@ -143,9 +147,9 @@ function keepForLater(before: MasterState, input: RelocatorInput, nowUs: number)
  * Returns all hosts that may have an instance. A host that was removed from the node list is fenced for its gated VMs,
  * but may still run one that is not gated.
  */
-function nodesOf(state: RelocatorState, judgement: Judgement, known: Known): NodeId[] {
-  const absent = judgement.fences.map(({ node }) => node);
-  const all = new Set([...state.config.nodes, ...judgement.members, ...absent, ...ungatedKeepers(known)]);
+function nodesOf(state: RelocatorState, quorumStatus: VmQuorumStatus, known: RecordIndex): NodeId[] {
+  const absent = quorumStatus.fences.map(({ node }) => node);
+  const all = new Set([...state.config.nodes, ...quorumStatus.members, ...absent, ...ungatedHolders(known)]);
   return [...all].sort((left, right) => left - right);
 }
 
@@ -165,11 +169,12 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
       return;
     case "judgement": {
       const known = state.judgement;
-      const { judgement } = input;
+      const { judgement: quorumStatus } = input;
       const older =
-        known !== null && (judgement.stampUs < known.stampUs || compareViews(judgement.view, known.view) < 0);
-      if (!older) state.judgement = judgement;
-      state.usedTerm ??= judgement.term;
+        known !== null &&
+        (quorumStatus.stampUs < known.stampUs || compareViews(quorumStatus.view, known.view) < 0);
+      if (!older) state.judgement = quorumStatus;
+      state.usedTerm ??= quorumStatus.term;
       return;
     }
     case "report": {
@@ -243,7 +248,7 @@ function newMasterState(term: number, isFirstOfTerm: boolean, nowUs: number): Ma
     sinceUs: nowUs,
     isFirstOfTerm,
     table: {},
-    told: {},
+    lastSent: {},
     moves: {},
     refusals: {},
     proofs: {},
@@ -256,22 +261,22 @@ function newMasterState(term: number, isFirstOfTerm: boolean, nowUs: number): Ma
 }
 
 /** Emits `relocated` once every host has answered or is fenced and every known VM has been considered. */
-function markRelocated(turn: RelocatorTurn): void {
-  const { masterState, state, effects } = turn;
+function markRelocated(context: RelocatorContext): void {
+  const { masterState, state, effects } = context;
   if (masterState.relocated || masterState.replica === "asked") return;
   // A VM that waits for its host to return counts as considered too.
-  const known = knownVms(turn).every((vm) => {
+  const known = knownVms(context).every((vm) => {
     const code = state.blocked[vm]?.code;
     return masterState.table[vm] !== undefined || code === WAITS_FOR_RETURN || code === WAITS_FOR_HOST;
   });
-  const asked = turn.nodes.every((node) => answered(turn, node) || isFenced(turn, node));
+  const asked = context.nodes.every((node) => answered(context, node) || isFenced(context, node));
   if (!known || !asked) return;
   masterState.relocated = true;
   effects.push({ kind: "relocated", term: masterState.term });
-  wakeAt(turn, turn.nowUs + 1);
+  wakeAt(context, context.nowUs + 1);
 }
 
-function dropBlocks(turn: RelocatorTurn): void {
-  const known = new Set(knownVms(turn));
-  for (const vm of Object.keys(turn.state.blocked)) if (!known.has(vm)) delete turn.state.blocked[vm];
+function dropBlocks(context: RelocatorContext): void {
+  const known = new Set(knownVms(context));
+  for (const vm of Object.keys(context.state.blocked)) if (!known.has(vm)) delete context.state.blocked[vm];
 }

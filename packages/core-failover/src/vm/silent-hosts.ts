@@ -5,7 +5,7 @@
 import type { NodeId, VmId } from "@quorate/contracts";
 import { isHostAwaited } from "./relocate-after.ts";
 import type { RelocatorState } from "./relocator-state.ts";
-import { isFencedFor, supposedTurn } from "./survey.ts";
+import { isFencedFor, forecastContext } from "./survey.ts";
 import { isAwaited } from "./waiting.ts";
 
 /** A busy member may be late with a few reports. */
@@ -16,9 +16,9 @@ const LATE_US = 3_000_000;
  * lease (`hasLease`), this host's list of members may be out of date and is not used.
  */
 export function silentHosts(state: RelocatorState, hasLease: boolean, nowUs: number): NodeId[] {
-  const { config, judgement, reports, reportedAtUs } = state;
+  const { config, judgement: quorumStatus, reports, reportedAtUs } = state;
   return Object.values(reports).flatMap(({ node }) => {
-    const isMember = node === config.node || (hasLease && judgement?.members.includes(node) === true);
+    const isMember = node === config.node || (hasLease && quorumStatus?.members.includes(node) === true);
     const limitUs = isMember ? Math.max(LATE_US, 2 * config.tokenUs) : config.tokenUs;
     return nowUs - (reportedAtUs[node] ?? 0) > limitUs ? node : [];
   });
@@ -29,13 +29,13 @@ export function silentHosts(state: RelocatorState, hasLease: boolean, nowUs: num
  * their memory. Only the master knows this.
  */
 export function vmsDownWithHost(state: RelocatorState, nowUs: number): VmId[] {
-  const { masterState, judgement } = state;
-  if (masterState === null || judgement === null) return [];
-  const turn = supposedTurn({ ...state, masterState, judgement }, nowUs);
-  return [...turn.known.newest].flatMap(([vm, { node: keeper, record }]) => {
-    const node = masterState.table[vm]?.owner ?? (record.released === null ? keeper : null);
-    if (node === null || !isFencedFor(turn, node, record)) return [];
+  const { masterState, judgement: quorumStatus } = state;
+  if (masterState === null || quorumStatus === null) return [];
+  const context = forecastContext({ ...state, masterState, judgement: quorumStatus }, nowUs);
+  return [...context.known.newest].flatMap(([vm, { node: holder, record }]) => {
+    const node = masterState.table[vm]?.owner ?? (record.released === null ? holder : null);
+    if (node === null || !isFencedFor(context, node, record)) return [];
     const isOff = masterState.proofs[node] !== undefined;
-    return isOff || !(isAwaited(turn, { node, record }) || isHostAwaited(turn, node, record)) ? vm : [];
+    return isOff || !(isAwaited(context, { node, record }) || isHostAwaited(context, node, record)) ? vm : [];
   });
 }

@@ -7,20 +7,20 @@ import { backOffUs } from "../config.ts";
  * The interval between probes of a storage that answers. Its loss is known some three seconds after the next probe
  * begins.
  */
-const CALM_US = 2_000_000;
+const PROBE_EVERY_US = 2_000_000;
 /**
  * The kernel retransmits a lost packet after a second. With a shorter timeout, one lost packet would fail the probe.
  */
 export const STORAGE_LOOK_LIMIT_US = 1_200_000;
 /** A storage counts as gone after this many consecutive failed probes, since a single one may fail by chance. */
 const GONE_AFTER = 3;
-const AGAIN_US = 250_000;
+const RETRY_US = 250_000;
 const BACK_OFF_FIRST_US = 500_000;
 const BACK_OFF_MOST_US = 5_000_000;
 /** Within this time every running host has noticed and reported that a storage is gone, or back. */
 export const STORAGE_KNOWN_US = 7_000_000;
 /** The limit on concurrent probes. On a host with more storages, the others queue. */
-const LOOKS_AT_ONCE = 16;
+const CONCURRENT_PROBES = 16;
 
 /**
  * The result of one probe. `unknown` means that the probe itself could not run, which says nothing about the storage.
@@ -31,14 +31,14 @@ export type StorageLook =
   | { kind: "unknown"; error: StepError };
 
 export interface SeenStorage {
-  looking: boolean;
+  probing: boolean;
   /** The number of consecutive probes that failed or were inconclusive. */
   failures: number;
   /** The storage does not answer this host. */
   gone: boolean;
   /** The error of the last probe that was inconclusive or found the storage gone. Null again once it answers. */
   trouble: StepError | null;
-  lookAtUs: number;
+  probeAtUs: number;
 }
 
 type Storages = Record<string, SeenStorage>;
@@ -74,14 +74,14 @@ export function stepStorageWatch(
   const reasons: Reason[] = [];
   take(storages, input, nowUs, reasons);
   const names = sortedKeys(storages);
-  const idle = sortedValues(storages).filter(({ looking }) => !looking);
-  const free = Math.max(0, LOOKS_AT_ONCE - (names.length - idle.length));
+  const idle = sortedValues(storages).filter(({ probing }) => !probing);
+  const free = Math.max(0, CONCURRENT_PROBES - (names.length - idle.length));
   // The storage that has waited longest goes first, or the first names would starve the others.
-  idle.sort((left, right) => left.lookAtUs - right.lookAtUs);
-  for (const seen of idle.slice(0, free)) seen.looking = seen.lookAtUs <= nowUs;
-  const wakeAtUs = idle.find(({ lookAtUs }) => lookAtUs > nowUs)?.lookAtUs ?? Number.MAX_SAFE_INTEGER;
+  idle.sort((left, right) => left.probeAtUs - right.probeAtUs);
+  for (const seen of idle.slice(0, free)) seen.probing = seen.probeAtUs <= nowUs;
+  const wakeAtUs = idle.find(({ probeAtUs }) => probeAtUs > nowUs)?.probeAtUs ?? Number.MAX_SAFE_INTEGER;
   const effects = names
-    .filter((name) => storages[name]?.looking === true && before.storages[name]?.looking !== true)
+    .filter((name) => storages[name]?.probing === true && before.storages[name]?.probing !== true)
     .map((name): StorageWatchEffect => ({ kind: "look", name }));
   return { state: { storages }, effects, reasons, wakeAtUs };
 }
@@ -103,9 +103,9 @@ function take(storages: Storages, input: StorageWatchInput, nowUs: number, reaso
     }
     case "seen": {
       const seen = storages[input.name];
-      if (seen?.looking !== true) return;
-      seen.looking = false;
-      return judge(seen, input.name, input.look, nowUs, reasons);
+      if (seen?.probing !== true) return;
+      seen.probing = false;
+      return applyProbe(seen, input.name, input.look, nowUs, reasons);
     }
     default:
       assertNever(input);
@@ -113,29 +113,35 @@ function take(storages: Storages, input: StorageWatchInput, nowUs: number, reaso
 }
 
 function newStorage(nowUs: number): SeenStorage {
-  return { looking: false, failures: 0, gone: false, trouble: null, lookAtUs: nowUs };
+  return { probing: false, failures: 0, gone: false, trouble: null, probeAtUs: nowUs };
 }
 
-function judge(seen: SeenStorage, name: string, look: StorageLook, nowUs: number, reasons: Reason[]): void {
-  if (look.kind === "answers") {
+function applyProbe(
+  seen: SeenStorage,
+  name: string,
+  probe: StorageLook,
+  nowUs: number,
+  reasons: Reason[],
+): void {
+  if (probe.kind === "answers") {
     if (seen.gone) {
       const message = `Storage ${name} answers this host again.`;
       reasons.push({ code: "STORAGE_BACK", message, facts: { storage: name } });
     }
-    Object.assign(seen, { failures: 0, gone: false, trouble: null, lookAtUs: nowUs + CALM_US });
+    Object.assign(seen, { failures: 0, gone: false, trouble: null, probeAtUs: nowUs + PROBE_EVERY_US });
     return;
   }
   seen.failures += 1;
   const beyond = seen.failures - GONE_AFTER;
-  seen.lookAtUs = nowUs + (beyond < 0 ? AGAIN_US : backOffUs(BACK_OFF_FIRST_US, BACK_OFF_MOST_US, beyond));
-  if (look.kind === "unknown") {
-    const facts = { storage: name, remedy: look.error.hint };
-    if (seen.trouble?.code !== look.error.code)
-      reasons.push({ code: look.error.code, message: look.error.message, facts });
-    seen.trouble = look.error;
+  seen.probeAtUs = nowUs + (beyond < 0 ? RETRY_US : backOffUs(BACK_OFF_FIRST_US, BACK_OFF_MOST_US, beyond));
+  if (probe.kind === "unknown") {
+    const facts = { storage: name, remedy: probe.error.hint };
+    if (seen.trouble?.code !== probe.error.code)
+      reasons.push({ code: probe.error.code, message: probe.error.message, facts });
+    seen.trouble = probe.error;
     return;
   }
-  const message = `Storage ${name} does not answer this host: ${look.message}.`;
+  const message = `Storage ${name} does not answer this host: ${probe.message}.`;
   const hint = "Check the storage and the network to it.";
   const isGone = seen.gone || seen.failures >= GONE_AFTER;
   if (isGone && !seen.gone)

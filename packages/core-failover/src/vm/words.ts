@@ -34,17 +34,20 @@ export function isGated({ gated, started }: VmRecord): boolean {
 }
 
 /** Whether the VM is fenced by its host's watchdog: it is not gated, and its record has a watchdog guarantee. */
-export function isPromised(record: VmRecord): boolean {
+export function reliesOnWatchdog(record: VmRecord): boolean {
   return record.watchdogUs !== undefined && !isGated(record);
 }
 
 /** Combines two watchdog guarantees. The shorter timeout wins. */
-export function promiseOf(left: number | undefined, right: number | undefined): { watchdogUs?: number } {
+export function shorterGuarantee(
+  left: number | undefined,
+  right: number | undefined,
+): { watchdogUs?: number } {
   const watchdogUs = left === undefined || right === undefined ? (left ?? right) : Math.min(left, right);
   return watchdogUs === undefined ? {} : { watchdogUs };
 }
 
-/** Whether an operator has told Quorate to forget the VM, and its owner has released it with nothing left. */
+/** Whether an operator has ordered Quorate to forget the VM, and its owner has released it with nothing left. */
 export function isGivenUp({ wanted, released }: VmRecord): boolean {
   return wanted === "undefined" && released !== null && released.to === null;
 }
