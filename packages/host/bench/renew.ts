@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import { createRealAddress } from "../src/address/real-address.ts";
 import { createRealGate } from "../src/gate/real-gate.ts";
 import { createIpTool } from "../src/tools/ip-tool.ts";
-import { Cable, pauseMs } from "../test/namespaces.ts";
+import { VethPair, pauseMs } from "../test/namespaces.ts";
 
 const rounds = Number(process.argv[2] ?? "300");
-const cable = new Cable();
+const cable = new VethPair();
 const gate = createRealGate(cable.context);
 const tool = createIpTool(cable.context);
 const address = createRealAddress(tool);
@@ -26,7 +26,7 @@ function cpuUs(): number {
   return own.user + own.system + ticks * 10_000;
 }
 
-function say(line: string): void {
+function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
@@ -43,7 +43,7 @@ async function measure(what: string, act: () => Promise<unknown>): Promise<void>
   const perRoundUs = (cpuUs() - beforeUs) / rounds;
   tookUs.sort((a, b) => a - b);
   const at = (part: number): number => tookUs[Math.floor(part * (rounds - 1))] ?? 0;
-  say(
+  print(
     `${what.padEnd(24)} median ${at(0.5)} us  p99 ${at(0.99)} us  max ${at(1)} us  ` +
       `CPU ${perRoundUs.toFixed(0)} us  (n ${rounds})`,
   );
@@ -62,7 +62,7 @@ try {
   await measure("shut, read back", () => gate.shut());
   await measure("refresh the address", () => address.refresh(ip, 30));
   await measure("inspect the address", () => address.inspect(ip));
-  say(`load average ${readFileSync("/proc/loadavg", "utf8").split(" ").slice(0, 3).join(" ")}`);
+  print(`load average ${readFileSync("/proc/loadavg", "utf8").split(" ").slice(0, 3).join(" ")}`);
 } finally {
   await gate.close();
   await tool.close();

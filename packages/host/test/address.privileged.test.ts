@@ -12,7 +12,7 @@ import { createFakeLinkMonitor } from "../src/link-monitor/fake-link-monitor.ts"
 import type { LinkEvent, LinkMonitor } from "../src/link-monitor/link-monitor.ts";
 import { createRealLinkMonitor } from "../src/link-monitor/real-link-monitor.ts";
 import { createIpTool } from "../src/tools/ip-tool.ts";
-import { Cable, pauseMs, run } from "./namespaces.ts";
+import { VethPair, pauseMs, run } from "./namespaces.ts";
 
 const MONITOR_MODULE = new URL("../src/link-monitor/real-link-monitor.ts", import.meta.url).href;
 const V4: ClusterIp = { address: "10.9.0.100", family: 4, device: "net0", prefixLength: 24 };
@@ -51,8 +51,8 @@ function fakeWorld(): World {
   };
 }
 
-function realWorld(): World & { readonly cable: Cable } {
-  const cable = new Cable();
+function realWorld(): World & { readonly cable: VethPair } {
+  const cable = new VethPair();
   const tool = createIpTool(cable.context);
   const monitor = createRealLinkMonitor(cable.context);
   return {
@@ -189,28 +189,25 @@ describe("the real carrier", () => {
 });
 
 describe("the real address", () => {
-  test.each([V4, V6])(
-    "removing $address succeeds if it expires at the same moment",
-    async (ip) => {
-      const world = realWorld();
-      const tool = createIpTool(world.cable.context);
-      const late = createRealAddress({
-        ...tool,
-        command: (line) => {
-          if (line.startsWith("addr del")) world.takeAway(ip);
-          return tool.command(line);
-        },
-      });
-      try {
-        await late.add(ip, 30);
-        await late.remove(ip);
-        expect((await late.inspect(ip)).devices).toEqual([]);
-      } finally {
-        await tool.close();
-        await world.end();
-      }
-    },
-  );
+  test.each([V4, V6])("removing $address succeeds if it expires at the same moment", async (ip) => {
+    const world = realWorld();
+    const tool = createIpTool(world.cable.context);
+    const late = createRealAddress({
+      ...tool,
+      command: (line) => {
+        if (line.startsWith("addr del")) world.takeAway(ip);
+        return tool.command(line);
+      },
+    });
+    try {
+      await late.add(ip, 30);
+      await late.remove(ip);
+      expect((await late.inspect(ip)).devices).toEqual([]);
+    } finally {
+      await tool.close();
+      await world.end();
+    }
+  });
 
   test("removing the cluster address keeps the host's own address, even one that was added later", async () => {
     const world = realWorld();

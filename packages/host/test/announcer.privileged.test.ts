@@ -9,7 +9,7 @@ import { FakeKernel } from "../src/fake/fake-kernel.ts";
 import { createFakeGate, FakeTables } from "../src/gate/fake-gate.ts";
 import type { Gate } from "../src/gate/gate.ts";
 import { createRealGate } from "../src/gate/real-gate.ts";
-import { Cable } from "./namespaces.ts";
+import { VethPair } from "./namespaces.ts";
 
 const V4: ClusterIp = { address: "10.9.0.100", family: 4, device: "net0", prefixLength: 24 };
 const V6: ClusterIp = { address: "fd00:9::100", family: 6, device: "net0", prefixLength: 64 };
@@ -55,7 +55,7 @@ async function fakeWorld(): Promise<World> {
 }
 
 async function realWorld(): Promise<World> {
-  const cable = new Cable();
+  const cable = new VethPair();
   cable.inHost("ip", "addr", "add", "10.9.0.1/24", "dev", "net0");
   cable.inHost("ip", "addr", "add", "10.9.0.100/24", "dev", "net0");
   cable.inHost("ip", "addr", "add", "fd00:9::100/64", "dev", "net0", "nodad");
@@ -99,7 +99,7 @@ function macOf(listing: string): string {
  * Captures what arrives at the peer: gratuitous ARP, unsolicited neighbour advertisements, and the ping that ends a
  * round.
  */
-async function captureIn(cable: Cable, heard: string[]): Promise<ChildProcess> {
+async function captureIn(cable: VethPair, heard: string[]): Promise<ChildProcess> {
   // The filter matches the source address, because with the keyword "inbound" tcpdump loses the first frame.
   const filter = `ether src ${macOf(cable.inHost("ip", "-o", "link", "show", "net0"))}`;
   const capture = spawn(
@@ -191,13 +191,13 @@ describe.each([
 
 describe("a router that was on the wrong side of a split", () => {
   const HOURS_MS = String(4 * 3_600_000);
-  const lostAddressOf = (cable: Cable, ip: ClusterIp) =>
+  const lostAddressOf = (cable: VethPair, ip: ClusterIp) =>
     cable.inPeer("ip", "neigh", "show", ip.address, "dev", "net0").includes(OLD_MASTER);
 
   test.each([V4, V6])(
     "finds $address after the first announcement, although its cache lasts for hours",
     async (ip) => {
-      const cable = new Cable();
+      const cable = new VethPair();
       const announcer = createRealAnnouncer(cable.context);
       try {
         const nodad = ip.family === 6 ? ["nodad"] : [];
@@ -233,7 +233,7 @@ describe("a router that was on the wrong side of a split", () => {
 
 describe("a host with two NICs in one network", () => {
   test("does not treat the replies of its other NIC as foreign claims", async () => {
-    const cable = new Cable();
+    const cable = new VethPair();
     const announcer = createRealAnnouncer(cable.context);
     try {
       const second = ["type", "veth", "peer", "name", "net1", "netns", cable.peer];
@@ -273,7 +273,7 @@ const CLAIM = String.raw`
 
 describe("a NIC with several VLANs", () => {
   test("ignores claims in another VLAN, where another host may use the same address", async () => {
-    const cable = new Cable();
+    const cable = new VethPair();
     const announcer = createRealAnnouncer(cable.context);
     try {
       const claims: ForeignClaim[] = [];

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createBridgeFilter } from "../src/bridge-filter/bridge-filter.ts";
-import { Cable } from "./namespaces.ts";
+import { VethPair } from "./namespaces.ts";
 
 const SETTING = "/proc/sys/net/bridge/bridge-nf-call-iptables";
 /** The forwarding rules that Docker 20.10 makes with its defaults. */
@@ -16,12 +16,12 @@ const nft = (policy: string, rules: string) =>
 const COUNTER = "table ip seen { chain in { type filter hook input priority 0; udp dport 9 counter; }; }";
 
 describe("a packet filter beside a bridge, on the real kernel", () => {
-  let cable: Cable;
-  let guest: Cable;
+  let cable: VethPair;
+  let guest: VethPair;
   const typed = (script: string) => cable.inHost("sh", "-ec", `PATH=$PATH:/usr/sbin; ${script}`);
 
   beforeAll(() => {
-    [cable, guest] = [new Cable(), new Cable()];
+    [cable, guest] = [new VethPair(), new VethPair()];
     execFileSync("ip", [
       "-n",
       guest.host,

@@ -182,12 +182,12 @@ describe("completing a definition", () => {
   it("leaves a complete definition unchanged", async () => {
     const never = () => Promise.reject(new Error("asked"));
     expect(await completeDefinition(installed(), "f", never)).toBe(installed());
-    for (const form of [
+    for (const notation of [
       `<uuid >${UUID}</uuid>`,
       `<uuid><!-- x -->${UUID}</uuid>`,
       `<uuid><![CDATA[${UUID}]]></uuid>`,
     ]) {
-      const written = installed().replace(/<uuid>.*<\/uuid>/, form);
+      const written = installed().replace(/<uuid>.*<\/uuid>/, notation);
       expect(await completeDefinition(written, "f", never)).toBe(written);
     }
   });

@@ -26,12 +26,12 @@ function withMetadata(content: string): string {
 
 describe("the size of a definition", () => {
   it("is limited in bytes, tags and namespaces, before anything is parsed", () => {
-    const room = DEFINITION_LIMIT_BYTES - Buffer.byteLength(withMetadata(""));
-    expect(refusal(withMetadata("x".repeat(room)))).toBe("read");
+    const freeBytes = DEFINITION_LIMIT_BYTES - Buffer.byteLength(withMetadata(""));
+    expect(refusal(withMetadata("x".repeat(freeBytes)))).toBe("read");
     const tooLarge = "DEFINITION_BROKEN f: it has 257 KiB; a definition may have 256 KiB at most.";
-    expect(refusal(withMetadata("x".repeat(room + 1)))).toBe(tooLarge);
+    expect(refusal(withMetadata("x".repeat(freeBytes + 1)))).toBe(tooLarge);
     // The limit counts bytes, not characters.
-    expect(refusal(withMetadata("ä".repeat(room / 2 + 1)))).toBe(tooLarge);
+    expect(refusal(withMetadata("ä".repeat(freeBytes / 2 + 1)))).toBe(tooLarge);
     const tags = withMetadata("").split("<").length - 1;
     expect(refusal(withMetadata("<a/>".repeat(DEFINITION_LIMIT_TAGS - tags)))).toBe("read");
     // This is not XML, so the message proves that the parser never ran.
@@ -62,8 +62,15 @@ describe("the UUID of a definition", () => {
   const withUuid = (text: string) => plain.replace(/<uuid>.*<.uuid>/, `<uuid>${text}</uuid>`);
 
   it("is normalised, however it is written", () => {
-    const forms = [uuid, uuid.toUpperCase(), uuid.replaceAll("-", ""), uuid.replace("-", ""), ` ${uuid}\n`];
-    for (const form of forms) expect(readDefinition(withUuid(form), "f").uuid, form).toBe(uuid);
+    const notations = [
+      uuid,
+      uuid.toUpperCase(),
+      uuid.replaceAll("-", ""),
+      uuid.replace("-", ""),
+      ` ${uuid}\n`,
+    ];
+    for (const notation of notations)
+      expect(readDefinition(withUuid(notation), "f").uuid, notation).toBe(uuid);
   });
 
   it("is reported when it is missing or invalid", () => {
@@ -107,8 +114,8 @@ describe("text from a broken definition in an error message", () => {
     const mismatch = refusal(`<domain><${tag}></domain>`);
     expect(mismatch).toContain("invalid tagName");
     expect(mismatch.length).toBeLessThan(200);
-    for (const said of [named, mismatch, refusal(`<domain>&${esc};</domain>`)])
-      expect(said).not.toMatch(/\p{Cc}/u);
+    for (const message of [named, mismatch, refusal(`<domain>&${esc};</domain>`)])
+      expect(message).not.toMatch(/\p{Cc}/u);
     const disk = "<disk type='file'><source file='/a&#155;b'/><target dev='vda'/></disk>";
     expect(readDefinition(definitionOf("a", 1, disk), "f").obstacles[0]).toContain("(/a\\u009bb)");
   });

@@ -73,12 +73,12 @@ describe("a fence agent", () => {
       "secrets:1 is not a key=value",
       () => writeFileSync(fixture.secretsFile, "action=on\n"),
     ],
-  ])("refuses a secrets file %s, and reports that in advance", async (_, words, spoil) => {
+  ])("refuses a secrets file %s, and reports that in advance", async (_, expectedText, spoil) => {
     expect(fenceAgentProblem(fixture.config(2))).toBeNull();
     spoil();
     const problem = fenceAgentProblem(fixture.config(2));
     expect(problem).toMatchObject({ code: "SECRETS_INVALID" });
-    expect(problem?.message).toContain(words);
+    expect(problem?.message).toContain(expectedText);
     expect(problem?.message).not.toContain("hunter2");
     await expect(device().isOff(signal)).rejects.toMatchObject({ code: "SECRETS_INVALID" });
     expect(fixture.calls()).toEqual([]);

@@ -8,7 +8,7 @@ import type { Gate, GateRenewal, GateVip } from "../src/gate/gate.ts";
 import { parseDurationUs, parseTableListing } from "../src/gate/nft-listing.ts";
 import { createRealGate } from "../src/gate/real-gate.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
-import { Cable, pauseMs } from "./namespaces.ts";
+import { VethPair, pauseMs } from "./namespaces.ts";
 
 const VIP: GateVip = { address: "10.9.0.100", family: 4, device: "net0" };
 const VIP6: GateVip = { address: "fd00:9::100", family: 6, device: "net0" };
@@ -18,10 +18,10 @@ function renewFor(gate: Gate, us: number, addresses = ["10.9.0.100"]): Promise<G
 }
 
 describe("the gate on this kernel", () => {
-  let cable: Cable;
+  let cable: VethPair;
   let gate: Gate;
   beforeEach(async () => {
-    cable = new Cable();
+    cable = new VethPair();
     cable.inHost("ip", "addr", "add", "10.9.0.1/24", "dev", "net0");
     cable.inHost("ip", "addr", "add", "10.9.0.100/24", "dev", "net0");
     cable.inPeer("ip", "addr", "add", "10.9.0.2/24", "dev", "net0");
@@ -247,7 +247,7 @@ describe("nft's listing", () => {
       skeleton:
         "table ip quorate {\nset vip {\ntype ipv4_addr\n}\nset lease {\ntype ipv4_addr\nflags timeout\n}\n}",
       egressChains: new Map(),
-      held: ["10.9.0.1", "10.9.0.10", "10.9.0.2"],
+      gated: ["10.9.0.1", "10.9.0.10", "10.9.0.2"],
       open: [
         { address: "10.9.0.1", remainingUs: 1_020_000 },
         { address: "10.9.0.2", remainingUs: Number.POSITIVE_INFINITY },

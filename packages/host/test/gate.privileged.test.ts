@@ -3,7 +3,7 @@ import { createFakeGate, FakeTables } from "../src/gate/fake-gate.ts";
 import type { Gate, GateVip } from "../src/gate/gate.ts";
 import type { LeaseGateOptions } from "../src/gate/lease-gate.ts";
 import { createRealGate } from "../src/gate/real-gate.ts";
-import { Cable, pauseMs } from "./namespaces.ts";
+import { VethPair, pauseMs } from "./namespaces.ts";
 
 const VIPS: readonly GateVip[] = [
   { address: "10.9.0.100", family: 4, device: "net0" },
@@ -41,7 +41,7 @@ function fakeWorld(): World {
 }
 
 function realWorld(): World {
-  const cable = new Cable();
+  const cable = new VethPair();
   cable.inHost("ip", "addr", "add", "10.9.0.100/24", "dev", "net0");
   cable.inHost("ip", "addr", "add", "fd00:9::100/64", "dev", "net0", "nodad");
   cable.inPeer("ip", "addr", "add", "10.9.0.2/24", "dev", "net0");
@@ -191,15 +191,15 @@ describe.each([
   });
 
   test("closing cancels a renewal in flight", async () => {
-    let shutting: Promise<unknown> | undefined;
+    let closing: Promise<unknown> | undefined;
     const gate = world.gate({
       beforeCommit: () => {
-        shutting = gate.shut();
+        closing = gate.shut();
       },
     });
     await gate.load(VIPS);
     expect(await renewFor(gate, 10_000_000)).toMatchObject({ outcome: "refused", refusal: "overtaken" });
-    expect(await shutting).toEqual({ outcome: "confirmed" });
+    expect(await closing).toEqual({ outcome: "confirmed" });
     expect(world.answers("10.9.0.100")).toBe(false);
   });
 

@@ -82,7 +82,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     world = {
       hypervisor: driver(),
       another: driver,
-      keep: async (name, xml) => {
+      definePersistent: async (name, xml) => {
         const path = join(tmpdir(), `${name}-${process.pid}.xml`);
         writeFileSync(path, xml);
         await shell(`virsh -q -c ${URI} define ${path} && virsh -q -c ${URI} autostart ${name}; rm ${path}`);
@@ -343,20 +343,22 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     let changed: () => void = () => {};
     hypervisor.onChange(() => changed());
     await hypervisor.start("a", prepareDefinition(plain, { number: vmNumber(UUID) }));
-    const said = async () => await shell("cat /run/said");
-    await expect.poll(said, { timeout: 20_000 }).toContain("...");
+    const serialOutput = async () => await shell("cat /run/said");
+    await expect.poll(serialOutput, { timeout: 20_000 }).toContain("...");
     await hypervisor.pause("a");
     await shell("ss -K dst 127.0.0.1 dport = 10810");
-    const before = (await said()).length;
+    const before = (await serialOutput()).length;
     // Whenever QEMU pauses the guest again, the lifecycle event resumes it.
     const resumePaused = async (): Promise<void> => {
-      const [machine] = await hypervisor.inspect();
-      if (machine?.state === "paused") await hypervisor.resume("a");
+      const [vm] = await hypervisor.inspect();
+      if (vm?.state === "paused") await hypervisor.resume("a");
     };
     changed = () => void resumePaused();
     await hypervisor.resume("a");
-    await expect.poll(async () => (await said()).length, { timeout: 20_000 }).toBeGreaterThan(before + 10);
-    expect(await said()).not.toContain("E");
+    await expect
+      .poll(async () => (await serialOutput()).length, { timeout: 20_000 })
+      .toBeGreaterThan(before + 10);
+    expect(await serialOutput()).not.toContain("E");
     changed = () => {};
   });
 });

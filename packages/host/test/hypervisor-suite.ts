@@ -8,7 +8,7 @@ export interface HypervisorWorld {
   /** Returns another driver for the same host, as after a process restart. */
   another(): Hypervisor;
   /** Defines a persistent domain with autostart, outside Quorate. */
-  keep(name: string, xml: string): Promise<void>;
+  definePersistent(name: string, xml: string): Promise<void>;
   /** Hot-plugs a second interface into the running VM. */
   plug(name: string): Promise<void>;
   /** Recreates the host's bridge, as a network restart does. Only this VM may be running. */
@@ -146,26 +146,26 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
   it("reports every change, including a guest that dies", async () => {
     const { hypervisor, endGuest } = world();
     let wake: () => void = () => {};
-    let told = 0;
+    let notifications = 0;
     const listener = world().another();
     listener.onChange(() => {
-      told += 1;
+      notifications += 1;
       wake();
     });
     const until = async (done: () => Promise<boolean>) => {
       for (;;) {
-        const before = told;
+        const before = notifications;
         if (await done()) return;
         await new Promise<void>((resolve) => {
           wake = resolve;
-          if (told > before) resolve();
+          if (notifications > before) resolve();
         });
       }
     };
     // The first callback shows that the listener is connected. Later changes are reported too.
-    await until(async () => told > 0);
+    await until(async () => notifications > 0);
     await hypervisor.start("a", prepared("a", 1));
-    await until(async () => (await states()).length === 1 && told > 1);
+    await until(async () => (await states()).length === 1 && notifications > 1);
     await endGuest("a");
     await until(async () => (await states()).length === 0);
     await until(async () => listener.endOf("a") === "died");
@@ -200,8 +200,8 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
   });
 
   it("lists persistent domains, switches their autostart, and renames them", async () => {
-    const { hypervisor, keep } = world();
-    await keep("kept", definitionOf("kept", 9));
+    const { hypervisor, definePersistent } = world();
+    await definePersistent("kept", definitionOf("kept", 9));
     const find = async () => (await hypervisor.definitions()).find(({ name }) => name === "kept");
     expect(await find()).toMatchObject({ autostart: true, persistent: true });
     expect((await find())?.xml).toContain(uuidOf(9));

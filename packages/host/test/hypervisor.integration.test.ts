@@ -18,11 +18,11 @@ import {
   parseDomainJobs,
   parseDomainStates,
 } from "../src/hypervisor/domain-states.ts";
-import { endIn } from "../src/hypervisor/domain-events.ts";
+import { parseEndEvent } from "../src/hypervisor/domain-events.ts";
 import { nameOfRunning } from "../src/hypervisor/domain-xml.ts";
-import { Moves } from "../src/hypervisor/moves.ts";
-import { statesInSession } from "../src/hypervisor/state-query.ts";
-import { meaningOf } from "../src/hypervisor/virsh.ts";
+import { MigrationTracker } from "../src/hypervisor/moves.ts";
+import { parseSessionStates } from "../src/hypervisor/state-query.ts";
+import { toVirshError } from "../src/hypervisor/virsh.ts";
 import { definitionOf, hypervisorSuite, type HypervisorWorld } from "./hypervisor-suite.ts";
 
 const UNREACHABLE = `<disk type='network' device='disk'><source protocol='nbd' name='gone'>
@@ -31,26 +31,26 @@ const UNREACHABLE = `<disk type='network' device='disk'><source protocol='nbd' n
 describe("the fake hypervisor", () => {
   let world: HypervisorWorld;
   beforeEach(() => {
-    const machines = new FakeVms();
+    const vms = new FakeVms();
     const others = new FakeVms();
-    machines.others.set("10.77.0.2", others);
-    machines.unreachable.add("nbd:gone");
+    vms.others.set("10.77.0.2", others);
+    vms.unreachable.add("nbd:gone");
     world = {
-      hypervisor: createFakeHypervisor(machines),
-      another: () => createFakeHypervisor(machines),
-      keep: async (name, xml) => void machines.kept.set(name, { xml, autostart: true }),
+      hypervisor: createFakeHypervisor(vms),
+      another: () => createFakeHypervisor(vms),
+      definePersistent: async (name, xml) => void vms.kept.set(name, { xml, autostart: true }),
       plug: async (name) => {
-        const guest = machines.guests.get(name);
+        const guest = vms.guests.get(name);
         if (guest !== undefined)
           guest.xml = guest.xml.replace("<interface ", "<interface type='user'/><interface ");
       },
-      remakeBridge: async (name) => void machines.unplugged.add(name),
-      endGuest: async (name) => machines.end(name),
+      remakeBridge: async (name) => void vms.unplugged.add(name),
+      endGuest: async (name) => vms.end(name),
       hangDaemon: () => {
-        machines.isDown = true;
+        vms.isDown = true;
       },
       resumeDaemon: () => {
-        machines.isDown = false;
+        vms.isDown = false;
       },
       unreachableDisk: { xml: UNREACHABLE, source: "nbd:gone" },
       target: { address: "10.77.0.2", port: 16_509, socket: null },
@@ -220,14 +220,14 @@ describe("libvirt's output", () => {
     const states = "Domain: 'a'\n  state.state=1\n  state.reason=1\n";
     const [asked, end] = ["virsh # domstats --state --list-active\n", "virsh # quorate_end_7\n"];
     const running = [{ name: "a", process: "running" }];
-    expect(statesInSession(asked + states + end)).toEqual(running);
-    expect(statesInSession(asked + end)).toEqual([]);
+    expect(parseSessionStates(asked + states + end)).toEqual(running);
+    expect(parseSessionStates(asked + end)).toEqual([]);
     // A virsh that was built without readline does not echo commands.
-    expect(statesInSession(`virsh # ${states}virsh # `)).toEqual(running);
+    expect(parseSessionStates(`virsh # ${states}virsh # `)).toEqual(running);
     for (const unfinished of ["", "virsh # ", asked, asked + states])
-      expect(statesInSession(unfinished)).toBeNull();
-    expect(statesInSession(`${asked}error: failed to connect to the hypervisor\n${end}`)).toBeNull();
-    expect(statesInSession(`${asked}error: Reconnected to the hypervisor\n${states}${end}`)).toBeNull();
+      expect(parseSessionStates(unfinished)).toBeNull();
+    expect(parseSessionStates(`${asked}error: failed to connect to the hypervisor\n${end}`)).toBeNull();
+    expect(parseSessionStates(`${asked}error: Reconnected to the hypervisor\n${states}${end}`)).toBeNull();
   });
 
   it("on jobs shows which VMs are leaving, are arriving or have arrived", async () => {
@@ -261,15 +261,15 @@ describe("libvirt's output", () => {
   });
 
   it("shows how a VM ended", () => {
-    const event = (words: string) => endIn(`event 'lifecycle' for domain 'a': ${words}`);
+    const event = (output: string) => parseEndEvent(`event 'lifecycle' for domain 'a': ${output}`);
     expect(event("Stopped Shutdown")).toEqual({ name: "a", how: "shut-down" });
     expect(event("Stopped Destroyed")).toEqual({ name: "a", how: "destroyed" });
     expect(event("Stopped Saved")).toEqual({ name: "a", how: "saved" });
     expect(event("Stopped Failed")).toEqual({ name: "a", how: "died" });
-    for (const words of ["Crashed Panicked", "Stopped Crashed"])
-      expect(event(words)).toEqual({ name: "a", how: "panicked" });
+    for (const output of ["Crashed Panicked", "Stopped Crashed"])
+      expect(event(output)).toEqual({ name: "a", how: "panicked" });
     expect(event("Suspended Paused")).toBeNull();
-    expect(endIn("listening")).toBeNull();
+    expect(parseEndEvent("listening")).toBeNull();
   });
 
   it("distinguishes running domains from inactive ones", () => {
@@ -279,15 +279,15 @@ describe("libvirt's output", () => {
   });
 
   it("on failures becomes a code and a remedy, and keeps the original message", () => {
-    const words =
+    const output =
       "failed to connect to the hypervisor\nFailed to connect socket to '/run/libvirt/libvirt-sock'";
-    expect(meaningOf("list", words).code).toBe("HYPERVISOR_DOWN");
-    expect(meaningOf("create", "cannot set up guest memory 'pc.ram': Cannot allocate memory").code).toBe(
+    expect(toVirshError("list", output).code).toBe("HYPERVISOR_DOWN");
+    expect(toVirshError("create", "cannot set up guest memory 'pc.ram': Cannot allocate memory").code).toBe(
       "NO_MEMORY",
     );
-    const refused = meaningOf("create", "Could not access KVM kernel module: Permission denied");
+    const refused = toVirshError("create", "Could not access KVM kernel module: Permission denied");
     expect(refused).toMatchObject({ code: "TOOL_FAILED", hint: expect.stringContaining("group kvm") });
-    const hints = (words: string) => meaningOf("create", words).hint;
+    const hints = (output: string) => toVirshError("create", output).hint;
     expect(
       hints("Failed to connect to '/run/libvirt/qemu/swtpm/2-a-swtpm.sock': Permission denied"),
     ).toContain("swtpm_group");
@@ -296,7 +296,7 @@ describe("libvirt's output", () => {
     const same =
       "internal error: Attempt to migrate guest to the same host 03000200-0400-0500-0006-000700080009";
     expect(hints(same)).toContain("host_uuid");
-    const other = meaningOf("create", "something new");
+    const other = toVirshError("create", "something new");
     expect(other.code).toBe("TOOL_FAILED");
     expect(other.message).toContain("something new");
   });
@@ -305,13 +305,13 @@ describe("libvirt's output", () => {
 describe("a host that is being shut down", () => {
   it("starts no more VMs", async () => {
     // The stub answers as systemd would in that state, and lets every other tool succeed.
-    const says = (state: string) => [
+    const stubPrefix = (state: string) => [
       "sh",
       "-c",
       `[ "$0" != systemctl ] || { echo ${state}; exit 1; }; exit 0`,
     ];
     const startOn = async (state: string) => {
-      const context = { nowUs: () => 0, commandPrefix: says(state) };
+      const context = { nowUs: () => 0, commandPrefix: stubPrefix(state) };
       const hypervisor = createRealHypervisor(context, { uri: "qemu:///system" });
       return await hypervisor.start("a", definitionOf("a", 1)).catch((error: unknown) => String(error));
     };
@@ -347,65 +347,67 @@ describe("the migration tracker", () => {
   const asked = (jobs: Partial<typeof none>) => async (domains: readonly DomainProcess[]) =>
     new Map(domains.map(({ name }) => [name, { ...none, ...jobs }]));
   const stateIn = async (
-    moves: Moves,
+    tracker: MigrationTracker,
     process: DomainProcess["process"],
-    ask: Parameters<Moves["judge"]>[1],
-  ) => (await moves.judge([{ name: "a", process }], ask)).map(({ state }) => state);
+    ask: Parameters<MigrationTracker["classify"]>[1],
+  ) => (await tracker.classify([{ name: "a", process }], ask)).map(({ state }) => state);
 
   it("queries running VMs once per incarnation, and again while one is migrating away", async () => {
-    const moves = new Moves();
-    expect(await stateIn(moves, "running", asked({ leaving: true }))).toEqual(["migrating"]);
-    expect(await stateIn(moves, "running", asked({}))).toEqual(["running"]);
+    const tracker = new MigrationTracker();
+    expect(await stateIn(tracker, "running", asked({ leaving: true }))).toEqual(["migrating"]);
+    expect(await stateIn(tracker, "running", asked({}))).toEqual(["running"]);
     const never = () => Promise.reject(new Error("asked"));
-    expect(await stateIn(moves, "running", never)).toEqual(["running"]);
+    expect(await stateIn(tracker, "running", never)).toEqual(["running"]);
   });
 
   it("still reports VMs when a hung QEMU blocks libvirt's answer", async () => {
-    const moves = new Moves();
-    expect(await stateIn(moves, "running", () => Promise.reject(new Error("hangs")))).toEqual(["running"]);
+    const tracker = new MigrationTracker();
+    expect(await stateIn(tracker, "running", () => Promise.reject(new Error("hangs")))).toEqual(["running"]);
   });
 
   it("remembers that an instance arrived by migration until it runs, even if libvirt forgets", async () => {
-    const moves = new Moves();
-    expect(await stateIn(moves, "starting", nobody)).toEqual(["incoming"]);
-    expect(await stateIn(moves, "between", asked({ arriving: true }))).toEqual(["incoming"]);
-    expect(await stateIn(moves, "paused", asked({}))).toEqual(["incoming-complete"]);
-    expect(await stateIn(moves, "running", asked({}))).toEqual(["running"]);
-    expect(await stateIn(moves, "paused", asked({}))).toEqual(["paused"]);
+    const tracker = new MigrationTracker();
+    expect(await stateIn(tracker, "starting", nobody)).toEqual(["incoming"]);
+    expect(await stateIn(tracker, "between", asked({ arriving: true }))).toEqual(["incoming"]);
+    expect(await stateIn(tracker, "paused", asked({}))).toEqual(["incoming-complete"]);
+    expect(await stateIn(tracker, "running", asked({}))).toEqual(["running"]);
+    expect(await stateIn(tracker, "paused", asked({}))).toEqual(["paused"]);
   });
 
   it("makes libvirt forget the arrival too, when a poll finds the instance running before resume has returned", async () => {
-    const moves = new Moves();
-    expect(await stateIn(moves, "paused", asked({ arrived: true }))).toEqual(["incoming-complete"]);
-    await stateIn(moves, "running", () => Promise.reject(new Error("hangs")));
+    const tracker = new MigrationTracker();
+    expect(await stateIn(tracker, "paused", asked({ arrived: true }))).toEqual(["incoming-complete"]);
+    await stateIn(tracker, "running", () => Promise.reject(new Error("hangs")));
     const commands: string[] = [];
-    await stateIn(moves, "running", (domains) => {
+    await stateIn(tracker, "running", (domains) => {
       commands.push(domainJobsCommand(domains));
       return asked({ arrived: true })(domains);
     });
-    expect(moves.settle("a")).toBe(false);
+    expect(tracker.forgetArrival("a")).toBe(false);
     expect(commands).toEqual([expect.stringContaining("domjobinfo 'a' --completed; ")]);
   });
 
   it("does not mistake a target for a source when the migration ends between the two queries", async () => {
-    const moves = new Moves();
-    expect(await stateIn(moves, "between", asked({ arriving: false, arrived: true }))).toEqual(["incoming"]);
-    expect(await stateIn(moves, "paused", asked({}))).toEqual(["incoming-complete"]);
-    expect(await stateIn(new Moves(), "between", asked({}))).toEqual(["moved-out"]);
+    const tracker = new MigrationTracker();
+    expect(await stateIn(tracker, "between", asked({ arriving: false, arrived: true }))).toEqual([
+      "incoming",
+    ]);
+    expect(await stateIn(tracker, "paused", asked({}))).toEqual(["incoming-complete"]);
+    expect(await stateIn(new MigrationTracker(), "between", asked({}))).toEqual(["moved-out"]);
     expect(domainJobsCommand([{ name: "c", process: "between" }])).toBe(
       "echo '<machine>c<now>'; domjobinfo 'c'; echo <before>; domjobinfo 'c' --completed --keep-completed; hostname",
     );
   });
 
   it("knows its own migrations without a query, and queries libvirt after one has failed", async () => {
-    const moves = new Moves();
-    await stateIn(moves, "running", asked({}));
-    const failed = moves.carry("a", async () => {
-      expect(await stateIn(moves, "running", nobody)).toEqual(["migrating"]);
-      expect(await stateIn(moves, "between", nobody)).toEqual(["moved-out"]);
+    const tracker = new MigrationTracker();
+    await stateIn(tracker, "running", asked({}));
+    const failed = tracker.track("a", async () => {
+      expect(await stateIn(tracker, "running", nobody)).toEqual(["migrating"]);
+      expect(await stateIn(tracker, "between", nobody)).toEqual(["moved-out"]);
       throw new Error("libvirtd is gone");
     });
     await expect(failed).rejects.toThrow("gone");
-    expect(await stateIn(moves, "running", asked({ leaving: true }))).toEqual(["migrating"]);
+    expect(await stateIn(tracker, "running", asked({ leaving: true }))).toEqual(["migrating"]);
   });
 });

@@ -90,17 +90,17 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
     const [source, target] = [host(0).hypervisor, host(1).hypervisor];
     const [domain] = await source.definitions();
     const stored = await resolveDefinition(domain?.xml ?? "", "web1", source.resources);
-    const meaning = readDefinition(stored, "web1");
-    expect(meaning).toMatchObject({ obstacles: [], elsewhere: [], disks: [{ source: `iscsi:${TARGET}/1` }] });
+    const parsed = readDefinition(stored, "web1");
+    expect(parsed).toMatchObject({ obstacles: [], elsewhere: [], disks: [{ source: `iscsi:${TARGET}/1` }] });
     const liveOn = async (hypervisor: Hypervisor) => (await hypervisor.live(["web1"]))[0]?.xml ?? "";
-    expect(liveObstacles(await liveOn(source), meaning)).toEqual([]);
+    expect(liveObstacles(await liveOn(source), parsed)).toEqual([]);
     expect(followDisks(stored, await liveOn(source), stored)).toBeNull();
     const requirements = requirementsOf(stored);
     const verdicts = [...(await target.resources.check(requirements)).values()];
     expect(verdicts.filter(({ has }) => has)).toHaveLength(requirements.size);
     expect(verdicts).toContainEqual({ has: true, bridge: "br7" });
 
-    const number = vmNumber(meaning.uuid);
+    const number = vmNumber(parsed.uuid);
     const expectGated = async () => {
       expect(await shell(1, "ip -o link show master br7")).toContain(` ${tapName(number, 0)}: `);
       const live = await liveOn(target);

@@ -7,13 +7,13 @@ const network = `<disk type='network' device='disk'><source protocol='nbd' name=
 const file = (path: string, below = "") =>
   `<disk type='file' device='disk'><source file='${path}'/>${below}<target dev='vda'/></disk>`;
 
-function told(devices: string): [string, string][] {
+function obstaclesOf(devices: string): [string, string][] {
   const xml = definitionOf("a", 1, devices);
   return liveObstacles(xml, readDefinition(xml, "a", ["/srv/nfs"])).map(({ why, hint }) => [why, hint]);
 }
 
 it("a VM on storage that every host reaches can be live-migrated", () => {
-  expect(told(network)).toEqual([]);
+  expect(obstaclesOf(network)).toEqual([]);
 });
 
 it.each([
@@ -34,7 +34,7 @@ it.each([
   ],
   ["<filesystem type='mount'/>", "it has a folder of this host", "quorate vm define --domain a"],
 ])("names the obstacle and its remedy: %s", (devices, why, hint) => {
-  expect(told(devices)).toEqual([[expect.stringContaining(why), expect.stringContaining(hint)]]);
+  expect(obstaclesOf(devices)).toEqual([[expect.stringContaining(why), expect.stringContaining(hint)]]);
 });
 
 it("a guest with a passed-through host CPU needs the same CPU on the target", () => {

@@ -5,22 +5,22 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { vmUser, tapName } from "../src/hypervisor/machine-number.ts";
 import type { VmGate } from "../src/machine-gate/machine-gate.ts";
 import { createRealVmGate } from "../src/machine-gate/real-machine-gate.ts";
-import { ALPHA, BETA, fakeVmWorld, type MachineWorld, RealVmWorld, STORAGE } from "./machine-gate-world.ts";
+import { ALPHA, BETA, fakeVmWorld, type VmWorld, RealVmWorld, STORAGE } from "./machine-gate-world.ts";
 
 const LEASED = { ...ALPHA, leased: true as const };
 const [ALPHA_USER, BETA_USER, OTHER] = [vmUser(ALPHA.number), vmUser(BETA.number), 65_534];
 const WAIT = { timeout: 10_000, interval: 20 };
 
-function open(world: MachineWorld, gate: VmGate) {
+function open(world: VmWorld, gate: VmGate) {
   const openings = [{ vm: "alpha", network: false, storage: true }];
   return gate.renew({ open: openings, leaseEndUs: world.nowUs() + 60_000_000, permitUs: 200_000 });
 }
 
 describe.each([
   ["fake", fakeVmWorld],
-  ["real", (): MachineWorld => new RealVmWorld()],
+  ["real", (): VmWorld => new RealVmWorld()],
 ] as const)("the %s gate, towards a server that no definition names", (_name, makeWorld) => {
-  let world: MachineWorld;
+  let world: VmWorld;
   let gate: VmGate;
   beforeEach(async () => {
     world = makeWorld();
@@ -201,15 +201,15 @@ describe("the gate on this kernel", () => {
   });
 
   test.each(["10.9.0.2", "fd00:9::2"])("passes UDP to %s only under the lease", async (address) => {
-    const server = world.talk([
+    const server = world.startProcess([
       ...inPeer(),
       ...node(`require("dgram").createSocket("udp6").on("message", (text) => console.log(String(text).trim()))
         .bind(53, () => console.log("listening"))`),
     ]);
-    await server.hear("listening");
+    await server.waitForLine("listening");
     const send = (user: number, text: string) =>
       world
-        .talk([
+        .startProcess([
           ...world.asUser(user),
           "bash",
           "--norc",
@@ -221,21 +221,23 @@ describe("the gate on this kernel", () => {
     await open(world, gate);
     await send(ALPHA_USER, "with");
     await send(OTHER, "last");
-    await server.hear("last");
-    expect(server.said).toEqual(["listening", "with", "last"]);
+    await server.waitForLine("last");
+    expect(server.outputLines).toEqual(["listening", "with", "last"]);
   });
 
   test("lets clients connect to a VM's display or serial port under the lease, and does not list them as servers", async () => {
-    const display = world.talk([
+    const display = world.startProcess([
       ...world.asUser(ALPHA_USER),
       ...node(`require("net").createServer((socket) => socket.on("error", () => {}).write("hello\\n"))
         .listen(5900, () => console.log("listening"))`),
     ]);
-    await display.hear("listening");
+    await display.waitForLine("listening");
     const viewer = "exec 3<>/dev/tcp/10.9.0.1/5900 && head -1 <&3";
     expect(world.cable.peerSucceeds("timeout", "0.5", "bash", "--norc", "-c", viewer)).toBe(false);
     await open(world, gate);
-    await world.talk([...inPeer(), "bash", "--norc", "-c", `${viewer} && exec cat`]).hear("hello");
+    await world
+      .startProcess([...inPeer(), "bash", "--norc", "-c", `${viewer} && exec cat`])
+      .waitForLine("hello");
     expect([...(await gate.unheldPeers())]).toEqual([]);
   });
 
@@ -252,15 +254,15 @@ describe("the gate on this kernel", () => {
   test.runIf(process.arch === "x64")(
     "stops QEMU's writes to an iSCSI portal that it was redirected to",
     async () => {
-      const folder = mkdtempSync(join(tmpdir(), "quorate-iscsi-"));
-      const disk = join(folder, "disk.raw");
+      const iscsiDirectory = mkdtempSync(join(tmpdir(), "quorate-iscsi-"));
+      const disk = join(iscsiDirectory, "disk.raw");
       const name = "iqn.2026-01.test.quorate:alpha";
       /** Starts one tgtd, and returns its tgtadm. */
       const target = async (address: string) => {
-        const tgt = [...inPeer(), "env", `TGT_IPC_SOCKET=${join(folder, address)}`];
-        const admin = (words: string) =>
-          world.cable.inHost(...tgt, "tgtadm", "--lld", "iscsi", ...words.split(" "));
-        world.talk([...tgt, "sh", "-c", `exec tgtd -f --iscsi portal=${address}:3260 2>/dev/null`]);
+        const tgt = [...inPeer(), "env", `TGT_IPC_SOCKET=${join(iscsiDirectory, address)}`];
+        const admin = (args: string) =>
+          world.cable.inHost(...tgt, "tgtadm", "--lld", "iscsi", ...args.split(" "));
+        world.startProcess([...tgt, "sh", "-c", `exec tgtd -f --iscsi portal=${address}:3260 2>/dev/null`]);
         await vi.waitFor(() => admin(`--mode target --op new --tid 1 --targetname ${name}`), WAIT);
         admin("--mode target --op bind --tid 1 --initiator-address ALL");
         return admin;
@@ -275,18 +277,18 @@ describe("the gate on this kernel", () => {
           group(`--mode target --op update --tid 1 --name Redirect${key} --value ${value}`);
         await gate.load([LEASED], [{ address: "10.9.0.2", port: 3260 }]);
         await open(world, gate);
-        const qemu = world.talk([
+        const qemu = world.startProcess([
           ...world.asUser(ALPHA_USER),
           "sh",
           "-c",
           `exec qemu-io -f raw iscsi://10.9.0.2/${name}/1 2>/dev/null`,
         ]);
-        qemu.order("write -P 1 0 512");
+        qemu.sendCommand("write -P 1 0 512");
         await vi.waitFor(() => expect(readFileSync(disk)[0]).toBe(1), WAIT);
         expect([...(await gate.unheldPeers())]).toEqual([["alpha", [{ address: "10.9.0.3", port: 3260 }]]]);
 
         await gate.shut();
-        qemu.order("write -P 2 0 512");
+        qemu.sendCommand("write -P 2 0 512");
         const isConnected = () => world.cable.inHost("ss", "-Htn", "state", "established") !== "";
         await vi.waitFor(() => expect(!isConnected() || readFileSync(disk)[0] === 2).toBe(true), WAIT);
         expect(readFileSync(disk)[0]).toBe(1);
@@ -294,7 +296,7 @@ describe("the gate on this kernel", () => {
         await open(world, gate);
         await vi.waitFor(() => expect(readFileSync(disk)[0]).toBe(2), WAIT);
       } finally {
-        rmSync(folder, { recursive: true });
+        rmSync(iscsiDirectory, { recursive: true });
       }
     },
     30_000,

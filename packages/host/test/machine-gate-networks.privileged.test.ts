@@ -6,7 +6,7 @@ import type { StorageNetwork } from "../src/hypervisor/hypervisor.ts";
 import { LIBVIRT_USER, vmUser } from "../src/hypervisor/machine-number.ts";
 import type { VmGate } from "../src/machine-gate/machine-gate.ts";
 import { createRealVmGate } from "../src/machine-gate/real-machine-gate.ts";
-import { ALPHA, BETA, fakeVmWorld, type MachineWorld, RealVmWorld, STORAGE } from "./machine-gate-world.ts";
+import { ALPHA, BETA, fakeVmWorld, type VmWorld, RealVmWorld, STORAGE } from "./machine-gate-world.ts";
 
 const PERMIT_US = 200_000;
 const [WITHIN = { address: "", port: 0 }, ELSEWHERE = { address: "", port: 0 }] = STORAGE;
@@ -18,19 +18,19 @@ const NETWORKS: readonly StorageNetwork[] = [
   { network: "fd00:8::/64", ports: "10809" },
   { network: "fd00:8::7/128", ports: "10809-10810" },
 ];
-const MACHINES = [{ ...ALPHA, confined: true as const }, BETA];
+const VMS = [{ ...ALPHA, confined: true as const }, BETA];
 const [ALPHA_USER, BETA_USER, OTHER] = [vmUser(ALPHA.number), vmUser(BETA.number), 65_534];
 
 describe.each([
   ["fake", fakeVmWorld],
-  ["real", (): MachineWorld => new RealVmWorld()],
+  ["real", (): VmWorld => new RealVmWorld()],
 ] as const)("the %s gate, where storage is a whole network", (_name, makeWorld) => {
-  let world: MachineWorld;
+  let world: VmWorld;
   let gate: VmGate;
   beforeEach(async () => {
     world = makeWorld();
     gate = world.gate();
-    await gate.load(MACHINES, [], NETWORKS);
+    await gate.load(VMS, [], NETWORKS);
   });
   afterEach(() => world.end());
 
@@ -72,12 +72,12 @@ describe.each([
     await gate.load([ALPHA, BETA], [WITHIN]);
     await open();
     expect((await connecting()).within).toBe("alpha beta ");
-    for (const [machines, storage, networks, within] of [
-      [MACHINES, [], NETWORKS, "alpha beta other "],
-      [MACHINES, [], NETWORKS.slice(1), "alpha beta other "],
+    for (const [gatedVms, storage, networks, within] of [
+      [VMS, [], NETWORKS, "alpha beta other "],
+      [VMS, [], NETWORKS.slice(1), "alpha beta other "],
       [[ALPHA, BETA], [WITHIN], [], "alpha beta "],
     ] as const) {
-      await gate.load(machines, storage, networks);
+      await gate.load(gatedVms, storage, networks);
       expect(await gate.inspect()).toMatchObject({ intact: true, open: [{ vm: "alpha" }, { vm: "beta" }] });
       expect((await connecting()).within).toBe(within);
     }
@@ -109,7 +109,7 @@ test.each([
   { network: "10.9.0.0/24", ports: "90-80" },
 ])("an invalid network never reaches nft: %o", async (network) => {
   const gate = fakeVmWorld().gate();
-  await expect(gate.load(MACHINES, [], [network])).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+  await expect(gate.load(VMS, [], [network])).rejects.toMatchObject({ code: "CONFIG_INVALID" });
 });
 
 describe("the gate on this kernel, where storage is a whole network", () => {
@@ -120,11 +120,11 @@ describe("the gate on this kernel, where storage is a whole network", () => {
   afterEach(() => world.end());
 
   test("lets other programs close their connections cleanly", async () => {
-    await world.gate().load(MACHINES, [], NETWORKS);
+    await world.gate().load(VMS, [], NETWORKS);
     const server = await world.server();
     expect(await world.connects(OTHER, WITHIN)).toBe(true);
-    server.order("read");
-    expect(await server.hear("closed")).toBe("closed 0");
+    server.sendCommand("read");
+    expect(await server.waitForLine("closed")).toBe("closed 0");
   });
 
   test("lets an unmanaged VM keep its storage until it stops", async () => {
@@ -137,11 +137,11 @@ describe("the gate on this kernel, where storage is a whole network", () => {
       processesDirectory: directory,
     });
     try {
-      await gate.load(MACHINES, [], NETWORKS);
+      await gate.load(VMS, [], NETWORKS);
       expect(await world.connects(LIBVIRT_USER, WITHIN)).toBe(true);
       expect(await world.connects(BETA_USER, WITHIN)).toBe(false);
       await guest.kill();
-      await gate.load(MACHINES, [], NETWORKS);
+      await gate.load(VMS, [], NETWORKS);
       expect(await world.connects(LIBVIRT_USER, WITHIN)).toBe(false);
     } finally {
       await gate.close();
@@ -151,7 +151,7 @@ describe("the gate on this kernel, where storage is a whole network", () => {
 
   test("detects tampering, and repairs it", async () => {
     const gate = world.gate();
-    await gate.load(MACHINES, [], NETWORKS);
+    await gate.load(VMS, [], NETWORKS);
     for (const tampering of [
       "flush set inet quorate_machines network4",
       "flush set inet quorate_machines confined",
@@ -160,7 +160,7 @@ describe("the gate on this kernel, where storage is a whole network", () => {
     ]) {
       world.cable.inHost("nft", tampering);
       expect((await gate.inspect()).intact, tampering).toBe(false);
-      await gate.load(MACHINES, [], NETWORKS);
+      await gate.load(VMS, [], NETWORKS);
       expect(await gate.inspect(), tampering).toEqual({ intact: true, differences: [], open: [] });
     }
   });

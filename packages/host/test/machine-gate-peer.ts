@@ -7,12 +7,12 @@ import { connect, createServer } from "node:net";
 import { createInterface } from "node:readline";
 
 const [role = "", ...rest] = process.argv.slice(2);
-const say = (words: string): void => {
-  process.stdout.write(`${words}\n`);
+const print = (text: string): void => {
+  process.stdout.write(`${text}\n`);
 };
-const orders = createInterface({ input: process.stdin });
+const commands = createInterface({ input: process.stdin });
 // The test process has exited.
-orders.once("close", () => process.exit());
+commands.once("close", () => process.exit());
 
 if (role === "server") {
   const sockets = new Set<{ resume(): unknown }>();
@@ -21,33 +21,33 @@ if (role === "server") {
     sockets.add(socket);
     socket.on("data", (chunk) => {
       bytes += chunk.length;
-      say(`read ${bytes} ${process.hrtime.bigint() / 1_000n}`);
+      print(`read ${bytes} ${process.hrtime.bigint() / 1_000n}`);
     });
     socket.on("error", () => {});
     socket.once("close", () => {
       sockets.delete(socket);
-      say(`closed ${bytes}`);
+      print(`closed ${bytes}`);
     });
   });
-  server.listen(Number(rest[0]), "::", () => say("listening"));
+  server.listen(Number(rest[0]), "::", () => print("listening"));
   let reading = false;
   server.on("connection", (socket) => {
     if (reading) socket.resume();
   });
-  orders.on("line", () => {
+  commands.on("line", () => {
     reading = true;
     for (const socket of sockets) socket.resume();
   });
 } else {
   const socket = connect(Number(rest[1]), rest[0] ?? "");
-  socket.once("connect", () => say("connected"));
-  socket.on("error", (error: NodeJS.ErrnoException) => say(`ended ${error.code}`));
-  orders.on("line", (order) => {
-    const [verb, amount] = order.split(" ");
+  socket.once("connect", () => print("connected"));
+  socket.on("error", (error: NodeJS.ErrnoException) => print(`ended ${error.code}`));
+  commands.on("line", (sendCommand) => {
+    const [verb, amount] = sendCommand.split(" ");
     const chunk = Buffer.alloc(Number(amount ?? 0));
     if (verb === "write") {
       socket.write(chunk);
-      say("wrote");
+      print("wrote");
     } else if (verb === "end") {
       socket.end();
     } else {

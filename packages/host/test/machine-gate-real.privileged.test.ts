@@ -22,14 +22,14 @@ describe("the VM gate on this kernel", () => {
   });
   afterEach(() => world.end());
 
-  function open(us: number, machines: readonly GatedVm[] = [ALPHA, BETA], permitUs = PERMIT_US) {
-    const openings = machines.map(({ vm }) => ({ vm, network: true, storage: true }));
+  function open(us: number, gatedVms: readonly GatedVm[] = [ALPHA, BETA], permitUs = PERMIT_US) {
+    const openings = gatedVms.map(({ vm }) => ({ vm, network: true, storage: true }));
     return gate.renew({ open: openings, leaseEndUs: monotonicNowUs() + us, permitUs });
   }
 
   /** Returns the number of frames that the guest's NIC has received or sent. */
-  function counted(machine: GatedVm, what: "rx_packets" | "tx_packets"): number {
-    const guest = world.namespaceOf(machine, 0);
+  function counted(gatedVm: GatedVm, what: "rx_packets" | "tx_packets"): number {
+    const guest = world.namespaceOf(gatedVm, 0);
     const text = run("nsenter", `--net=/run/netns/${guest}`, "ip", "-s", "-j", "link", "show", "eth0");
     const [link] = JSON.parse(text) as { stats64: { rx: { packets: number }; tx: { packets: number } } }[];
     return (what === "rx_packets" ? link?.stats64.rx.packets : link?.stats64.tx.packets) ?? -1;
@@ -89,9 +89,9 @@ describe("the VM gate on this kernel", () => {
     await open(60_000_000, [BETA]);
     await gate.resetStorage("alpha");
     await gate.resetStorage("alpha");
-    server.order("read");
-    beta.order("write 1000");
-    expect(await server.hear("read 1000")).toContain("1000");
+    server.sendCommand("read");
+    beta.sendCommand("write 1000");
+    expect(await server.waitForLine("read 1000")).toContain("1000");
     const left = world.cable.inHost("ss", "-Htne", "state", "established", "dport", "=", ":10809");
     expect(left).toContain(`uid:${vmUser(BETA.number)}`);
     expect(left).not.toContain(`uid:${vmUser(ALPHA.number)}`);
@@ -122,9 +122,9 @@ describe("the VM gate on this kernel", () => {
       expect(await successor.shut(["alpha"])).toMatchObject({ outcome: "confirmed" });
       expect(await successor.shut()).toMatchObject({ outcome: "confirmed" });
       expect(await reachBoth()).toEqual([true, false]);
-      guest.order("write 1000");
-      server.order("read");
-      expect(await server.hear("read 1000")).toContain("1000");
+      guest.sendCommand("write 1000");
+      server.sendCommand("read");
+      expect(await server.waitForLine("read 1000")).toContain("1000");
       expect(await successor.inspect()).toMatchObject({ intact: true, open: [] });
       await successor.load([ALPHA], STORAGE);
       expect(await reachBoth()).toEqual([true, false]);
@@ -140,20 +140,20 @@ describe("the VM gate on this kernel", () => {
   });
 
   test("renewals of fifty VMs do not disturb traffic", async () => {
-    const machines = Array.from({ length: 48 }, (_, index) => ({
+    const gatedVms = Array.from({ length: 48 }, (_, index) => ({
       vm: `vm${index}`,
       number: 0x100 + index,
       nicCount: 2,
     }));
-    const all = [ALPHA, { ...BETA, nicCount: 2 }, ...machines];
+    const all = [ALPHA, { ...BETA, nicCount: 2 }, ...gatedVms];
     await gate.load(all, STORAGE);
     await open(60_000_000, all);
     const server = await world.server();
-    server.order("read");
+    server.sendCommand("read");
     const client = await world.client(ALPHA, STORAGE4);
-    client.order("stream 65536");
+    client.sendCommand("stream 65536");
     const guest = world.namespaceOf(ALPHA, 0);
-    const pings = world.talk([
+    const pings = world.startProcess([
       "nsenter",
       `--net=/run/netns/${guest}`,
       "ping",
@@ -170,10 +170,10 @@ describe("the VM gate on this kernel", () => {
     }
     process.kill(pings.pid, "SIGINT");
     // A single refused packet would have ended the connection.
-    expect(client.said).toEqual(["connected"]);
-    expect(await pings.hear("")).toBeDefined();
+    expect(client.outputLines).toEqual(["connected"]);
+    expect(await pings.waitForLine("")).toBeDefined();
     await pings.closed();
-    expect(pings.said.join("\n")).toContain(" 0% packet loss");
+    expect(pings.outputLines.join("\n")).toContain(" 0% packet loss");
     expect((await gate.inspect()).open).toHaveLength(50);
   });
 

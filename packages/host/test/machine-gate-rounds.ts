@@ -20,24 +20,24 @@ function stateOf(pid: number): string {
  */
 export async function leaseRound(world: RealVmWorld): Promise<{ storageUs: number; networkUs: number }> {
   const server = await world.server();
-  server.order("read");
-  const renewer = world.talk([
+  server.sendCommand("read");
+  const renewer = world.startProcess([
     ...[process.execPath, FROZEN, world.cable.host],
     ...[String(LEASE_US), String(PERMIT_US)],
   ]);
-  const leaseEndUs = Number((await renewer.hear("open")).split(" ")[1]);
+  const leaseEndUs = Number((await renewer.waitForLine("open")).split(" ")[1]);
   const tools = readFileSync(`/proc/${renewer.pid}/task/${renewer.pid}/children`, "utf8").trim().split(" ");
   for (const tool of tools) process.kill(Number(tool), "SIGSTOP");
   const guest = ["nsenter", `--net=/run/netns/${world.namespaceOf(ALPHA, 0)}`];
-  const pings = world.talk([...guest, "ping", "-n", "-D", "-i", "0.002", "-w", "2", "10.9.0.2"]);
+  const pings = world.startProcess([...guest, "ping", "-n", "-D", "-i", "0.002", "-w", "2", "10.9.0.2"]);
   const client = await world.client(ALPHA, STORAGE4);
-  client.order("stream 64");
-  await client.hear("ended");
+  client.sendCommand("stream 64");
+  await client.waitForLine("ended");
   await pings.closed();
   if (stateOf(renewer.pid) !== "T") throw new Error("the renewer was not frozen");
   for (const tool of tools) process.kill(Number(tool), "SIGKILL");
-  const lastRead = server.said.findLast((line) => line.startsWith("read"));
-  const lastPing = pings.said.findLast((line) => line.includes("bytes from"));
+  const lastRead = server.outputLines.findLast((line) => line.startsWith("read"));
+  const lastPing = pings.outputLines.findLast((line) => line.includes("bytes from"));
   const wallUs = Date.now() * 1_000 - monotonicNowUs();
   const pingUs = Number(/^\[(\d+\.\d+)\]/.exec(lastPing ?? "")?.[1]) * 1_000_000 - wallUs;
   return { storageUs: Number(lastRead?.split(" ")[2]) - leaseEndUs, networkUs: pingUs - leaseEndUs };
@@ -61,13 +61,13 @@ export async function resetRound(world: RealVmWorld): Promise<number> {
 /** Measures each renewal of 50 VMs with two NICs each. */
 export async function renewals(world: RealVmWorld, rounds: number): Promise<readonly number[]> {
   const gate = world.gate();
-  const machines = Array.from({ length: 50 }, (_, index) => ({
+  const gatedVms = Array.from({ length: 50 }, (_, index) => ({
     vm: `vm${index}`,
     number: index,
     nicCount: 2,
   }));
-  await gate.load(machines, STORAGE);
-  const open = machines.map(({ vm }) => ({ vm, network: true, storage: true }));
+  await gate.load(gatedVms, STORAGE);
+  const open = gatedVms.map(({ vm }) => ({ vm, network: true, storage: true }));
   const tookUs: number[] = [];
   for (let count = 0; count < rounds; count += 1) {
     const leaseEndUs = monotonicNowUs() + 10_000_000;

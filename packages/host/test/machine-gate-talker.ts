@@ -5,10 +5,10 @@ import type { Readable, Writable } from "node:stream";
 type Child = ChildProcessByStdio<Writable, Readable, null>;
 
 /** A child process of a test, which takes commands and prints lines that the test can wait for. */
-export class Talker {
+export class TestProcess {
   readonly #child: Child;
   readonly #closed: Promise<unknown>;
-  readonly #said: string[] = [];
+  readonly #lines: string[] = [];
   readonly #listeners = new Set<() => void>();
 
   constructor(command: readonly string[]) {
@@ -17,13 +17,13 @@ export class Talker {
     this.#child.stdin.on("error", () => {});
     this.#closed = new Promise((resolve) => this.#child.once("close", resolve));
     createInterface({ input: this.#child.stdout }).on("line", (line) => {
-      this.#said.push(line);
+      this.#lines.push(line);
       for (const listener of [...this.#listeners]) listener();
     });
   }
 
-  get said(): readonly string[] {
-    return this.#said;
+  get outputLines(): readonly string[] {
+    return this.#lines;
   }
 
   /** The pid of the program itself, because nsenter and setpriv exec it. */
@@ -31,14 +31,14 @@ export class Talker {
     return this.#child.pid ?? 0;
   }
 
-  order(line: string): void {
+  sendCommand(line: string): void {
     this.#child.stdin.write(`${line}\n`);
   }
 
   /** Waits for the first output line with this prefix. */
-  async hear(start: string): Promise<string> {
+  async waitForLine(start: string): Promise<string> {
     for (;;) {
-      const line = this.#said.find((each) => each.startsWith(start));
+      const line = this.#lines.find((each) => each.startsWith(start));
       if (line !== undefined) return line;
       await new Promise<void>((resolve) => {
         const listener = (): void => {

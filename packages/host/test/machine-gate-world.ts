@@ -9,8 +9,8 @@ import { createFakeVmGate } from "../src/machine-gate/fake-machine-gate.ts";
 import { FakeVmKernel } from "../src/machine-gate/fake-machine-kernel.ts";
 import type { GatedVm, VmGate } from "../src/machine-gate/machine-gate.ts";
 import { createRealVmGate } from "../src/machine-gate/real-machine-gate.ts";
-import { Talker } from "./machine-gate-talker.ts";
-import { Cable, pauseMs, run } from "./namespaces.ts";
+import { TestProcess } from "./machine-gate-talker.ts";
+import { VethPair, pauseMs, run } from "./namespaces.ts";
 
 export const STORAGE: readonly StorageEndpoint[] = [
   { address: "10.9.0.2", port: 10_809 },
@@ -36,26 +36,26 @@ export interface Wire {
   arrivedAtTheEnd(): Promise<number>;
 }
 
-export interface MachineWorld {
+export interface VmWorld {
   gate(options?: LeaseGateOptions): VmGate;
   nowUs(): number;
   pass(us: number): Promise<void>;
   /** Whether the guest's NIC and the outside network reach each other. */
-  guestReaches(machine: GatedVm, nic: number): Promise<boolean>;
+  guestReaches(gatedVm: GatedVm, nic: number): Promise<boolean>;
   /** Whether this host and the guest's NIC reach each other. */
-  hostReaches(machine: GatedVm, nic: number): Promise<boolean>;
+  hostReaches(gatedVm: GatedVm, nic: number): Promise<boolean>;
   /** Whether a process of that user gets a connection to the storage. */
   connects(user: number, storage: StorageEndpoint): Promise<boolean>;
-  wire(machine: GatedVm, storage: StorageEndpoint): Promise<Wire>;
+  wire(gatedVm: GatedVm, storage: StorageEndpoint): Promise<Wire>;
   flushRuleset(): void;
   end(): Promise<void>;
 }
 
-export function fakeVmWorld(): MachineWorld {
+export function fakeVmWorld(): VmWorld {
   let nowUs = 1_000_000;
   const kernel = new FakeVmKernel(() => nowUs);
-  const reaches = async (machine: GatedVm, nic: number): Promise<boolean> =>
-    kernel.passesTap(tapName(machine.number, nic));
+  const reaches = async (gatedVm: GatedVm, nic: number): Promise<boolean> =>
+    kernel.passesTap(tapName(gatedVm.number, nic));
   return {
     gate: (options) => createFakeVmGate({ nowUs: () => nowUs }, { ...options, kernel }),
     nowUs: () => nowUs,
@@ -65,15 +65,15 @@ export function fakeVmWorld(): MachineWorld {
     guestReaches: reaches,
     hostReaches: reaches,
     connects: async (user, storage) => kernel.connect(user, storage) !== undefined,
-    wire: async (machine, storage) => {
-      const connection = kernel.connect(vmUser(machine.number), storage);
+    wire: async (gatedVm, storage) => {
+      const connection = kernel.connect(vmUser(gatedVm.number), storage);
       if (connection === undefined) throw new Error("refused");
       return {
         writeMuch: async () => {
           connection.arrivedBytes += 1_000;
           connection.queuedBytes += 1_000;
         },
-        killProcess: async () => kernel.kill(vmUser(machine.number)),
+        killProcess: async () => kernel.kill(vmUser(gatedVm.number)),
         freezeProcess: () => {},
         endProcess: () => {},
         arrived: () => connection.arrivedBytes,
@@ -89,11 +89,11 @@ export function fakeVmWorld(): MachineWorld {
 }
 
 /** One host with a bridge, and guests behind veths that are named like taps. The storage is in the peer namespace. */
-export class RealVmWorld implements MachineWorld {
-  readonly cable = new Cable();
+export class RealVmWorld implements VmWorld {
+  readonly cable = new VethPair();
   readonly #guests = new Map<string, string>();
   readonly #gates: VmGate[] = [];
-  readonly #talkers: Talker[] = [];
+  readonly #processes: TestProcess[] = [];
   readonly #directory = mkdtempSync(join(tmpdir(), "machine-gate-"));
   readonly #script: string;
 
@@ -114,9 +114,9 @@ export class RealVmWorld implements MachineWorld {
     this.addGuest(UNKNOWN, 0);
   }
 
-  addGuest(machine: GatedVm, nic: number): string {
+  addGuest(gatedVm: GatedVm, nic: number): string {
     const { cable } = this;
-    const tap = tapName(machine.number, nic);
+    const tap = tapName(gatedVm.number, nic);
     const namespace = `${cable.host}-${this.#guests.size}`;
     run("ip", "netns", "add", namespace);
     const peer = ["peer", "name", "eth0", "netns", namespace];
@@ -130,8 +130,8 @@ export class RealVmWorld implements MachineWorld {
     return namespace;
   }
 
-  namespaceOf(machine: GatedVm, nic: number): string {
-    return this.#guests.get(tapName(machine.number, nic)) ?? "";
+  namespaceOf(gatedVm: GatedVm, nic: number): string {
+    return this.#guests.get(tapName(gatedVm.number, nic)) ?? "";
   }
 
   gate(options: LeaseGateOptions = {}): VmGate {
@@ -148,12 +148,12 @@ export class RealVmWorld implements MachineWorld {
     return pauseMs(us / 1_000);
   }
 
-  guestReaches(machine: GatedVm, nic: number): Promise<boolean> {
-    return this.#pings(this.namespaceOf(machine, nic), "eth0", "10.9.0.2");
+  guestReaches(gatedVm: GatedVm, nic: number): Promise<boolean> {
+    return this.#pings(this.namespaceOf(gatedVm, nic), "eth0", "10.9.0.2");
   }
 
-  hostReaches(machine: GatedVm, nic: number): Promise<boolean> {
-    const guest = this.namespaceOf(machine, nic);
+  hostReaches(gatedVm: GatedVm, nic: number): Promise<boolean> {
+    const guest = this.namespaceOf(gatedVm, nic);
     const index = [...this.#guests.values()].indexOf(guest);
     return this.#pings(this.cable.host, "br0", `10.9.0.${11 + index}`);
   }
@@ -168,42 +168,42 @@ export class RealVmWorld implements MachineWorld {
     return [...prefix, "setpriv", `--reuid=${user}`, `--regid=${user}`, "--clear-groups"];
   }
 
-  async server(): Promise<Talker> {
+  async server(): Promise<TestProcess> {
     const inPeer = ["nsenter", `--net=/run/netns/${this.cable.peer}`];
-    const server = this.talk([...inPeer, process.execPath, this.#script, "server", "10809"]);
-    await server.hear("listening");
+    const server = this.startProcess([...inPeer, process.execPath, this.#script, "server", "10809"]);
+    await server.waitForLine("listening");
     return server;
   }
 
-  client(machine: GatedVm, storage: StorageEndpoint): Promise<Talker> {
-    return this.clientOf(vmUser(machine.number), storage);
+  client(gatedVm: GatedVm, storage: StorageEndpoint): Promise<TestProcess> {
+    return this.clientOf(vmUser(gatedVm.number), storage);
   }
 
-  async clientOf(user: number, { address, port }: StorageEndpoint): Promise<Talker> {
+  async clientOf(user: number, { address, port }: StorageEndpoint): Promise<TestProcess> {
     const node = [process.execPath, this.#script, "client", address, String(port)];
-    const client = this.talk([...this.asUser(user), ...node]);
-    const said = await client.hear("");
-    if (said !== "connected") throw new Error(`no connection to the storage: ${said}`);
+    const client = this.startProcess([...this.asUser(user), ...node]);
+    const outputLines = await client.waitForLine("");
+    if (outputLines !== "connected") throw new Error(`no connection to the storage: ${outputLines}`);
     return client;
   }
 
-  async wire(machine: GatedVm, storage: StorageEndpoint): Promise<Wire> {
-    const server = this.#talkers[0] ?? (await this.server());
-    const client = await this.client(machine, storage);
+  async wire(gatedVm: GatedVm, storage: StorageEndpoint): Promise<Wire> {
+    const server = this.#processes[0] ?? (await this.server());
+    const client = await this.client(gatedVm, storage);
     return {
       writeMuch: async () => {
-        client.order("write 8000000");
-        await client.hear("wrote");
+        client.sendCommand("write 8000000");
+        await client.waitForLine("wrote");
         // The write has stalled once the storage's TCP window is closed and the rest is queued on this side.
         while (!/timer:\(persist/.test(this.cable.inHost("ss", "-Htneo"))) await pauseMs(20);
       },
       killProcess: () => client.kill(),
       freezeProcess: () => process.kill(client.pid, "SIGSTOP"),
-      endProcess: () => client.order("end"),
+      endProcess: () => client.sendCommand("end"),
       arrived: () => this.#receivedByPeer(),
       arrivedAtTheEnd: async () => {
-        server.order("read");
-        return Number((await server.hear("closed")).split(" ")[1]);
+        server.sendCommand("read");
+        return Number((await server.waitForLine("closed")).split(" ")[1]);
       },
     };
   }
@@ -212,15 +212,15 @@ export class RealVmWorld implements MachineWorld {
     this.cable.inHost("nft", "flush", "ruleset");
   }
 
-  talk(command: readonly string[]): Talker {
-    const talker = new Talker(command);
-    this.#talkers.push(talker);
-    return talker;
+  startProcess(command: readonly string[]): TestProcess {
+    const testProcess = new TestProcess(command);
+    this.#processes.push(testProcess);
+    return testProcess;
   }
 
   async end(): Promise<void> {
     for (const gate of this.#gates) await gate.close();
-    for (const talker of this.#talkers) await talker.kill();
+    for (const testProcess of this.#processes) await testProcess.kill();
     for (const namespace of this.#guests.values()) run("ip", "netns", "del", namespace);
     this.cable.remove();
     rmSync(this.#directory, { recursive: true });

@@ -5,22 +5,22 @@ import {
   ALPHA,
   BETA,
   fakeVmWorld,
-  type MachineWorld,
+  type VmWorld,
   RealVmWorld,
   STORAGE,
   UNKNOWN,
 } from "./machine-gate-world.ts";
 
-const MACHINES = [ALPHA, BETA];
+const VMS = [ALPHA, BETA];
 const PERMIT_US = 200_000;
-const BOTH: readonly VmOpening[] = MACHINES.map(({ vm }) => ({ vm, network: true, storage: true }));
+const BOTH: readonly VmOpening[] = VMS.map(({ vm }) => ({ vm, network: true, storage: true }));
 const [STORAGE4 = { address: "", port: 0 }, STORAGE6 = { address: "", port: 0 }] = STORAGE;
 
 describe.each([
   ["fake", fakeVmWorld],
-  ["real", (): MachineWorld => new RealVmWorld()],
+  ["real", (): VmWorld => new RealVmWorld()],
 ] as const)("the %s VM gate", (_name, makeWorld) => {
-  let world: MachineWorld;
+  let world: VmWorld;
   beforeEach(() => {
     world = makeWorld();
   });
@@ -30,9 +30,9 @@ describe.each([
     return gate.renew({ open, leaseEndUs: world.nowUs() + us, permitUs: PERMIT_US });
   }
 
-  async function loaded(...options: Parameters<MachineWorld["gate"]>): Promise<VmGate> {
+  async function loaded(...options: Parameters<VmWorld["gate"]>): Promise<VmGate> {
     const gate = world.gate(...options);
-    await gate.load(MACHINES, STORAGE);
+    await gate.load(VMS, STORAGE);
     return gate;
   }
 
@@ -145,14 +145,14 @@ describe.each([
   });
 
   test("closing one VM cancels the renewal in flight for all", async () => {
-    let shutting: Promise<unknown> | undefined;
+    let closing: Promise<unknown> | undefined;
     const gate = await loaded({
       beforeCommit: () => {
-        shutting = gate.shut(["beta"]);
+        closing = gate.shut(["beta"]);
       },
     });
     expect(await renewFor(gate, 10_000_000)).toMatchObject({ outcome: "refused", refusal: "overtaken" });
-    expect(await shutting).toEqual({ outcome: "confirmed" });
+    expect(await closing).toEqual({ outcome: "confirmed" });
     expect((await gate.inspect()).open).toEqual([]);
   });
 
@@ -172,7 +172,7 @@ describe.each([
     const open = [ALPHA, UNKNOWN].map(({ vm }) => ({ vm, network: true, storage: true }));
     expect(await renewFor(gate, 60_000_000, open)).toMatchObject({ outcome: "open" });
     expect(await passing()).toEqual([...ALPHA_ALL, "unknown", "unknown-host", "unknown-storage"]);
-    await gate.load(MACHINES, STORAGE.slice(0, 1));
+    await gate.load(VMS, STORAGE.slice(0, 1));
     expect(await passing()).toContain("unknown");
     expect((await gate.shut(["alpha"])).outcome).toBe("confirmed");
     expect((await gate.shut()).outcome).toBe("confirmed");
@@ -187,7 +187,7 @@ describe.each([
     const second = world.gate();
     expect((await second.inspect()).intact).toBe(false);
     await second.load([], STORAGE);
-    await second.load(MACHINES, STORAGE);
+    await second.load(VMS, STORAGE);
     expect(await second.inspect()).toMatchObject({ intact: true, open: BOTH });
     expect(await world.guestReaches(BETA, 0)).toBe(true);
     await world.pass(leaseEndUs - world.nowUs());
@@ -202,7 +202,7 @@ describe.each([
     expect(await renewFor(gate, 10_000_000)).toMatchObject({ outcome: "refused", refusal: "not-loaded" });
     expect(await gate.shut()).toMatchObject({ outcome: "unconfirmed" });
     await expect(gate.resetStorage("alpha")).rejects.toMatchObject({ code: "GATE_OPEN" });
-    await gate.load(MACHINES, STORAGE);
+    await gate.load(VMS, STORAGE);
     expect(await gate.inspect()).toMatchObject({ intact: true, open: [] });
     expect(await world.guestReaches(ALPHA, 0)).toBe(false);
     expect(await renewFor(gate, 10_000_000)).toMatchObject({ outcome: "open" });
@@ -255,9 +255,9 @@ describe.each([
   test("invalid VMs, storage addresses and numbers never reach nft", async () => {
     const gate = world.gate();
     const evil = { address: "10.9.0.2 . 1 }; flush ruleset", port: 80 };
-    await expect(gate.load(MACHINES, [evil])).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+    await expect(gate.load(VMS, [evil])).rejects.toMatchObject({ code: "CONFIG_INVALID" });
     for (const address of ["fe80::1%eth0", "::ffff:10.9.0.2", "storage"]) {
-      await expect(gate.load(MACHINES, [{ address, port: 80 }])).rejects.toMatchObject({
+      await expect(gate.load(VMS, [{ address, port: 80 }])).rejects.toMatchObject({
         code: "CONFIG_INVALID",
       });
     }

@@ -287,12 +287,12 @@ describe("a systemd unit", () => {
     });
     expect(state("LoadState=loaded\nActiveState=inactive\nMainPID=0\n")).toEqual({ kind: "stopped" });
     const failed = (ending: string) => state(`LoadState=loaded\nActiveState=failed\n${ending}\n`);
-    for (const [ending, words] of [
+    for (const [ending, expectedText] of [
       ["Result=exit-code\nExecMainCode=1\nExecMainStatus=3", "exit code 3"],
       ["Result=signal\nExecMainCode=2\nExecMainStatus=9", "killed by SIGKILL"],
       ["Result=timeout\nExecMainCode=0\nExecMainStatus=0", "timeout"],
     ] as const)
-      expect(failed(ending)).toEqual({ kind: "failed", message: `the unit failed (${words})` });
+      expect(failed(ending)).toEqual({ kind: "failed", message: `the unit failed (${expectedText})` });
     expect(state("LoadState=not-found\nActiveState=inactive\n")).toMatchObject({ kind: "failed" });
   });
 

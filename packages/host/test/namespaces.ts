@@ -7,7 +7,7 @@ let counter = 0;
  * Two network namespaces joined by a veth pair. The driver under test acts in `host`, and `peer` stands for the rest of
  * the network.
  */
-export class Cable {
+export class VethPair {
   readonly host: string;
   readonly peer: string;
   readonly context: HostContext;

@@ -19,10 +19,10 @@ it.each([
     ["<host>", "machines.storage_network"],
   ],
   ["a NIC of the host", HOSTDEV, ["PCI device 0000:03:10:1", "<interface type='bridge'>"]],
-])("the obstacle of %s names what would help", (_what, devices, words) => {
+])("the obstacle of %s names what would help", (_what, devices, phrases) => {
   const found = obstacles(devices);
   expect(found).toHaveLength(1);
-  for (const word of words) expect(found[0]).toContain(word);
+  for (const phrase of phrases) expect(found[0]).toContain(phrase);
 });
 
 it("a file in a shared directory needs fencing", () => {

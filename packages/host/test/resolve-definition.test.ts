@@ -45,7 +45,7 @@ const onVolume = (pool: string, volume: string, more = "", device = "disk") =>
     `<disk type='volume' device='${device}'><source pool='${pool}' volume='${volume}' ${more}/><target dev='vda'/></disk>`,
   );
 const resolved = (xml: string, resources = host()) => resolveDefinition(xml, "a.xml", resources);
-const meaningOf = async (xml: string, mounts: string[] = []) =>
+const parseResolved = async (xml: string, mounts: string[] = []) =>
   readDefinition(await resolved(xml), "a.xml", mounts);
 
 describe("a NIC on a libvirt network", () => {
@@ -75,23 +75,23 @@ describe("a NIC on a libvirt network", () => {
   it.each([
     ["nat", /NAT network/],
     ["lonely", /isolated network/],
-  ])("is gated on the network %s, which is reported as host-local", async (name, words) => {
-    const { obstacles, elsewhere } = await meaningOf(onNetwork(`network='${name}'`));
+  ])("is gated on the network %s, which is reported as host-local", async (name, pattern) => {
+    const { obstacles, elsewhere } = await parseResolved(onNetwork(`network='${name}'`));
     expect(obstacles).toEqual([]);
-    expect(elsewhere).toEqual([expect.stringMatching(words)]);
+    expect(elsewhere).toEqual([expect.stringMatching(pattern)]);
   });
 
   it.each([
     ["direct", /macvtap/],
     ["missing", /Define the VM again/],
-  ])("is not gated on the network %s", async (name, words) => {
-    const { nics, obstacles } = await meaningOf(onNetwork(`network='${name}'`));
+  ])("is not gated on the network %s", async (name, pattern) => {
+    const { nics, obstacles } = await parseResolved(onNetwork(`network='${name}'`));
     expect(nics[0]?.gated).toBe(false);
-    expect(obstacles).toEqual([expect.stringMatching(words)]);
+    expect(obstacles).toEqual([expect.stringMatching(pattern)]);
   });
 
   it("is on each host's own bridge", async () => {
-    const { nics } = await meaningOf(onNetwork("network='lan'"));
+    const { nics } = await parseResolved(onNetwork("network='lan'"));
     const other = host({ lan: "<forward mode='bridge'/><bridge name='br2'/>" });
     expect(await Promise.all(nics.map((nic) => localBridge(nic, other)))).toEqual(["br2", "vmbr0"]);
   });
@@ -108,7 +108,7 @@ describe("a volume", () => {
     ["iscsi-direct", ""],
     ["iscsi", "mode='direct'"],
   ])("of an %s pool is a gated network disk", async (pool, mode) => {
-    const { disks, obstacles } = await meaningOf(onVolume(pool, "unit:0:0:3", mode));
+    const { disks, obstacles } = await parseResolved(onVolume(pool, "unit:0:0:3", mode));
     const endpoints = [{ address: "10.0.9.1", port: 3260 }];
     expect(disks).toMatchObject([{ kind: "network", source: "iscsi:iqn.2026-01.test:disks/3", endpoints }]);
     expect(obstacles).toEqual([]);
@@ -121,7 +121,7 @@ describe("a volume", () => {
   });
 
   it("of an rbd pool is an image in Ceph", async () => {
-    const { disks } = await meaningOf(onVolume("rbd", "web"));
+    const { disks } = await parseResolved(onVolume("rbd", "web"));
     expect(disks).toMatchObject([
       { source: "rbd:images/web", endpoints: [{ address: "10.0.9.2", port: 3300 }] },
     ]);
@@ -132,14 +132,14 @@ describe("a volume", () => {
     ["netfs", "/mnt/nfs/web", /shared_mount names \/mnt\/nfs$/],
     ["logical", "/dev/vg0/web", /block device/],
     ["missing", "missing/web", /Define the VM again/],
-  ])("of the pool %s is %s", async (pool, source, words) => {
-    const { disks, obstacles } = await meaningOf(onVolume(pool, "web"));
+  ])("of the pool %s is %s", async (pool, source, pattern) => {
+    const { disks, obstacles } = await parseResolved(onVolume(pool, "web"));
     expect(disks).toMatchObject([{ kind: "local", source }]);
-    expect(obstacles).toEqual([expect.stringMatching(words)]);
+    expect(obstacles).toEqual([expect.stringMatching(pattern)]);
   });
 
   it("on NFS is shared once its directory is named", async () => {
-    const { disks } = await meaningOf(onVolume("netfs", "web"), ["/mnt/nfs"]);
+    const { disks } = await parseResolved(onVolume("netfs", "web"), ["/mnt/nfs"]);
     expect(disks).toMatchObject([{ kind: "shared-mount" }]);
   });
 

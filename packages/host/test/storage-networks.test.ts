@@ -19,15 +19,15 @@ const TAP = "<interface type='bridge'><source bridge='br0'/></interface>";
 const ceph = (host: string, target = "vda") =>
   `<disk type='network' device='disk'><source protocol='rbd' name='vms/${target}'>${host}</source><target dev='${target}'/></disk>`;
 const at = (address: string, port = 6789) => `<host name='${address}' port='${port}'/>`;
-const machine = (devices: string) =>
+const vmWith = (devices: string) =>
   definitionOf("a", 1).replace(/<interface [^]*?<.interface>/, TAP + devices);
 const obstacles = (xml: string) => readDefinition(xml, "f").obstacles;
 
 describe("a VM whose disks are in Ceph", () => {
-  const whole = withStorageNetworks(machine(ceph(at("10.0.9.1") + at("fd00:9::1", 3300))), NETWORKS);
+  const whole = withStorageNetworks(vmWith(ceph(at("10.0.9.1") + at("fd00:9::1", 3300))), NETWORKS);
 
   it("is fenced by its lease if its monitors are in the configured networks", () => {
-    expect(obstacles(machine(ceph(at("10.0.9.1"))))).toHaveLength(1);
+    expect(obstacles(vmWith(ceph(at("10.0.9.1"))))).toHaveLength(1);
     expect(obstacles(whole)).toEqual([]);
     const [disk] = readDefinition(whole, "f").disks;
     expect(disk).toMatchObject({ networks: NETWORKS, endpoints: [{ port: 6789 }, { port: 3300 }] });
@@ -45,7 +45,7 @@ describe("a VM whose disks are in Ceph", () => {
     expect(obstacles(bare)).toHaveLength(1);
     expect(withStorageNetworks(bare, [])).toBe(bare);
     expect(withStorageNetworks(bare, NETWORKS)).toBe(whole);
-    const nbd = machine("<disk type='network'><source protocol='nbd' name='a'/></disk>");
+    const nbd = vmWith("<disk type='network'><source protocol='nbd' name='a'/></disk>");
     expect(withStorageNetworks(nbd, NETWORKS)).toBe(nbd);
   });
 
@@ -56,7 +56,7 @@ describe("a VM whose disks are in Ceph", () => {
     ["another disk's is elsewhere", ceph(at("10.0.9.1")) + ceph(at("10.0.8.1"), "vdb")],
     ["an interface passes by the gates", `${ceph(at("10.0.9.1"))}<interface type='direct'/>`],
   ])("stays unrestricted if %s, because a lease would not fence it", (_why, devices) => {
-    const xml = withStorageNetworks(machine(devices), NETWORKS);
+    const xml = withStorageNetworks(vmWith(devices), NETWORKS);
     expect(xml).not.toContain("10.0.9.0/24");
     expect(obstacles(xml).length).toBeGreaterThan(0);
   });
@@ -79,7 +79,7 @@ describe("a VM whose disks are in Ceph", () => {
   });
 
   it.each(["10.0.9.0/33", "10.0.9.0/x", "10.0.9.0/", "ceph/24"])("cannot name %s as a host", (name) => {
-    const xml = machine(ceph(at(name)));
+    const xml = vmWith(ceph(at(name)));
     expect(() => readDefinition(xml, "f")).toThrow("cannot be cut off");
   });
 });

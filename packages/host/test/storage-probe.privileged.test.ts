@@ -21,8 +21,8 @@ function probeSuite(world: () => ProbeWorld): void {
   it("distinguishes storage that answers, refuses or is silent, in concurrent probes", async () => {
     const { probe, refusing, silent } = world();
     // The timeout is long, so that a busy computer does not make an answer look like silence.
-    const looks = [STORAGE4, STORAGE6, refusing, silent].map((each) => probe.look(each, 10 * TIMEOUT_MS));
-    expect((await Promise.all(looks)).map(({ kind }) => kind)).toEqual([
+    const results = [STORAGE4, STORAGE6, refusing, silent].map((each) => probe.look(each, 10 * TIMEOUT_MS));
+    expect((await Promise.all(results)).map(({ kind }) => kind)).toEqual([
       "answers",
       "answers",
       "refused",

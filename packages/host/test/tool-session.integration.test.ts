@@ -13,7 +13,8 @@ beforeEach(() => {
     {
       tool: "sh",
       arguments: ["-c", SLOW],
-      complaintAt: (text, mark) => (text.endsWith(`${mark}\n`) ? text.length - mark.length - 1 : undefined),
+      findMarkerError: (text, mark) =>
+        text.endsWith(`${mark}\n`) ? text.length - mark.length - 1 : undefined,
     },
   );
 });

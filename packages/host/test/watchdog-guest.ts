@@ -17,34 +17,34 @@ function read(name: string): string {
   return readFileSync(`/sys/class/watchdog/watchdog0/${name}`, "utf8").trim();
 }
 
-function say(text: string): void {
+function print(text: string): void {
   process.stdout.write(`seen: ${text}\n`);
 }
 
 async function first(): Promise<void> {
   await proveWatchdog(make, see);
-  say("proved");
+  print("proved");
   const hardwareAlone = createRealWatchdog(context, { device: "/dev/watchdog", softdog: false });
   await rejects(hardwareAlone.arm(5000), { code: "WATCHDOG_UNUSABLE" });
-  say("refused");
+  print("refused");
   // The timeout is longer than the next process needs to start in this VM.
   await make().arm(60_000);
   process.kill(process.pid, "SIGKILL");
 }
 
 async function second(): Promise<void> {
-  if (see().armed) say("outlives its process");
+  if (see().armed) print("outlives its process");
   const watchdog = make();
   await watchdog.arm(60_000);
   watchdog.disarm();
-  if (!see().armed) say("taken over");
+  if (!see().armed) print("taken over");
   await watchdog.arm(TIMEOUT_MS);
   const endUs = monotonicNowUs() + 2 * TIMEOUT_MS * 1000;
   const feeding = setInterval(() => {
     watchdog.feed();
     if (monotonicNowUs() < endUs) return;
     clearInterval(feeding);
-    say("fed");
+    print("fed");
     // The process stays alive, but no longer feeds the watchdog.
     setInterval(() => {}, 1000);
   }, TIMEOUT_MS / 5);

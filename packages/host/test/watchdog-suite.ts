@@ -2,7 +2,7 @@ import { deepEqual, equal, rejects, throws } from "node:assert/strict";
 import type { Watchdog } from "../src/watchdog/watchdog.ts";
 
 /** The device's state, read without the driver. */
-export interface Sight {
+export interface DeviceState {
   armed: boolean;
   timeoutMs: number;
 }
@@ -11,7 +11,7 @@ export interface Sight {
  * Checks the contract of every watchdog, and throws on a violation. It leaves the device disarmed. It uses no test
  * runner, because the real watchdog is tested in a VM, which it resets.
  */
-export async function proveWatchdog(make: () => Watchdog, see: () => Sight): Promise<void> {
+export async function proveWatchdog(make: () => Watchdog, see: () => DeviceState): Promise<void> {
   const first = make();
   equal(see().armed, false);
   throws(() => first.feed(), { code: "WATCHDOG_MISSING" });

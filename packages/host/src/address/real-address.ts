@@ -29,7 +29,7 @@ const LinksSchema = z.array(z.object({ ifindex: z.int().optional() }));
 
 const FOREVER_SECONDS = 0xffff_ffff;
 
-interface Found {
+interface FoundAddress {
   readonly device: string;
   readonly prefixLength: number;
   readonly usable: boolean;
@@ -117,23 +117,23 @@ class RealAddress implements Address {
     return others ? " nodad noprefixroute" : " nodad";
   }
 
-  #delete(ip: ClusterIp, found: Found): Promise<unknown> {
+  #delete(ip: ClusterIp, found: FoundAddress): Promise<unknown> {
     const line = `addr del ${ip.address}/${found.prefixLength} dev ${found.device}`;
     // Part of the message comes from the kernel, which writes "Address" for IPv4 and "address" for IPv6.
     const gone = /Cannot assign requested address|address not found|does not exist|Cannot find device/i;
     return this.#tool.command(line).catch((error: unknown) => {
       // If the address expired or its device disappeared in the meantime, the goal is reached.
-      const words = error instanceof Error ? error.message : "";
-      if (!gone.test(words)) throw error;
+      const message = error instanceof Error ? error.message : "";
+      if (!gone.test(message)) throw error;
     });
   }
 
-  async #find(ip: ClusterIp): Promise<readonly Found[]> {
+  async #find(ip: ClusterIp): Promise<readonly FoundAddress[]> {
     const length = ip.family === 4 ? 32 : 128;
     const listing = ListingSchema.parse(
       (await this.#tool.command(`addr show to ${ip.address}/${length}`)) ?? [],
     );
-    const found: Found[] = [];
+    const found: FoundAddress[] = [];
     for (const entry of listing) {
       for (const info of entry.addr_info ?? []) {
         if (entry.ifname === undefined || info.local === undefined || info.prefixlen === undefined) continue;
@@ -166,19 +166,19 @@ class RealAddress implements Address {
   }
 
   async #indexOf(device: string): Promise<number> {
-    const known = await this.#askIndex(device);
+    const known = await this.#queryIndex(device);
     if (known !== undefined) return known;
     // A long-lived `ip` caches the old index of a recreated device, and prints nothing for it.
     await this.#tool.close();
-    const index = await this.#askIndex(device);
+    const index = await this.#queryIndex(device);
     if (index === undefined) throw interfaceMissing(device);
     return index;
   }
 
-  async #askIndex(device: string): Promise<number | undefined> {
+  async #queryIndex(device: string): Promise<number | undefined> {
     const listing = await this.#tool.command(`link show dev ${device}`).catch((error: unknown) => {
-      const words = error instanceof Error ? error.message : "";
-      throw /does not exist|Cannot find device/.test(words) ? interfaceMissing(device) : error;
+      const message = error instanceof Error ? error.message : "";
+      throw /does not exist|Cannot find device/.test(message) ? interfaceMissing(device) : error;
     });
     return LinksSchema.parse(listing ?? [])[0]?.ifindex;
   }

@@ -9,7 +9,7 @@ import { LINK_HELPER_SOURCE } from "./link-helper-source.ts";
 
 const RETRY_MS = 1_000;
 const ANSWER_TIMEOUT_MS = 1_000;
-const COMMANDS_AT_ONCE = 256;
+const MAX_COMMANDS_IN_FLIGHT = 256;
 
 /**
  * Sends ARP and NDP on the real link through one long-lived helper process (about 6 MB, asleep until a claim arrives).
@@ -22,7 +22,7 @@ class RealAnnouncer implements Announcer {
   readonly #helper: PerlHelper;
   readonly #listeners = new Set<(claim: ForeignClaim) => void>();
   /** The probes in flight. They receive claims whether or not their address is watched. */
-  readonly #probes = new Set<{ readonly ip: ClusterIp; heard(claim: ForeignClaim): void }>();
+  readonly #probes = new Set<{ readonly ip: ClusterIp; onClaim(claim: ForeignClaim): void }>();
   #watched: readonly ClusterIp[] = [];
   #retryTimer: NodeJS.Timeout | undefined;
   #closed = false;
@@ -30,13 +30,13 @@ class RealAnnouncer implements Announcer {
   constructor(context: HostContext) {
     this.#helper = new PerlHelper(context, {
       source: LINK_HELPER_SOURCE,
-      hears: ([word, device = "", address = "", mac = ""]) => {
-        if (word === "claim") this.#heard(device, { address: this.#spelling(address), mac });
-        else if (word === "lost") this.#watchAgainLater();
+      onLine: ([event, device = "", address = "", mac = ""]) => {
+        if (event === "claim") this.#handleClaim(device, { address: this.#configuredNotation(address), mac });
+        else if (event === "lost") this.#scheduleRewatch();
         else return false;
         return true;
       },
-      ended: () => this.#watchAgainLater(),
+      onExit: () => this.#scheduleRewatch(),
     });
   }
 
@@ -47,11 +47,11 @@ class RealAnnouncer implements Announcer {
 
   async probe(ip: ClusterIp, waitUs: number): Promise<ProbeResult> {
     checkVips([ip]);
-    let hear: (claim: ForeignClaim) => void = () => {};
+    let resolveClaim: (claim: ForeignClaim) => void = () => {};
     const answer = new Promise<ForeignClaim>((resolve) => {
-      hear = resolve;
+      resolveClaim = resolve;
     });
-    const probe = { ip, heard: hear };
+    const probe = { ip, onClaim: resolveClaim };
     this.#probes.add(probe);
     try {
       // The helper runs commands in order, so `ask` can be sent without waiting for the reply to `watch`.
@@ -66,7 +66,7 @@ class RealAnnouncer implements Announcer {
     } finally {
       this.#probes.delete(probe);
       if (!this.#isWatched(ip) && this.#helper.running)
-        this.#sendWatch().catch(() => this.#watchAgainLater());
+        this.#sendWatch().catch(() => this.#scheduleRewatch());
     }
   }
 
@@ -92,11 +92,11 @@ class RealAnnouncer implements Announcer {
    * `waitMs` extends the timeout. A frame dropped by a closed gate is not an error. Throws as documented on
    * `Announcer`.
    */
-  async #command(verb: "announce" | "ask" | "watch", words: readonly string[], waitMs = 0): Promise<void> {
-    if (this.#helper.underWay >= COMMANDS_AT_ONCE) {
+  async #command(verb: "announce" | "ask" | "watch", args: readonly string[], waitMs = 0): Promise<void> {
+    if (this.#helper.inFlight >= MAX_COMMANDS_IN_FLIGHT) {
       throw toolFailed("perl", "too many announcements are under way");
     }
-    await this.#helper.command(verb, words, ANSWER_TIMEOUT_MS + waitMs);
+    await this.#helper.command(verb, args, ANSWER_TIMEOUT_MS + waitMs);
   }
 
   #isWatched(ip: ClusterIp): boolean {
@@ -109,23 +109,23 @@ class RealAnnouncer implements Announcer {
   }
 
   /** Retries the watch until it succeeds, after a device went missing or the helper exited. */
-  #watchAgainLater(): void {
+  #scheduleRewatch(): void {
     if (this.#closed || this.#watched.length === 0 || this.#retryTimer !== undefined) return;
     this.#retryTimer = setTimeout(() => {
       this.#retryTimer = undefined;
-      if (!this.#closed) this.#sendWatch().catch(() => this.#watchAgainLater());
+      if (!this.#closed) this.#sendWatch().catch(() => this.#scheduleRewatch());
     }, RETRY_MS);
   }
 
-  #heard(device: string, claim: ForeignClaim): void {
+  #handleClaim(device: string, claim: ForeignClaim): void {
     for (const probe of [...this.#probes]) {
-      if (probe.ip.device === device && sameAddress(probe.ip.address, claim.address)) probe.heard(claim);
+      if (probe.ip.device === device && sameAddress(probe.ip.address, claim.address)) probe.onClaim(claim);
     }
     if (!this.#watched.some((ip) => ip.device === device && sameAddress(ip.address, claim.address))) return;
     for (const listener of [...this.#listeners]) listener(claim);
   }
 
-  #spelling(address: string): string {
+  #configuredNotation(address: string): string {
     return this.#watched.find((ip) => sameAddress(ip.address, address))?.address ?? address;
   }
 }

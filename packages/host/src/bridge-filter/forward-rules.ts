@@ -13,8 +13,8 @@ const ChainSchema = z.object({
   hook: z.string().optional(),
   policy: z.string().optional(),
 });
-const AssignmentSchema = z.record(z.string(), z.unknown());
-const RuleSchema = z.object({ chain: z.string(), expr: z.array(AssignmentSchema) });
+const StatementSchema = z.record(z.string(), z.unknown());
+const RuleSchema = z.object({ chain: z.string(), expr: z.array(StatementSchema) });
 const ListingSchema = z.object({
   nftables: z.array(z.object({ chain: ChainSchema.optional(), rule: RuleSchema.optional() })),
 });
@@ -38,7 +38,7 @@ const ExtensionSchema = z.object({ type: z.string(), name: z.string() });
 
 export type Rule = z.infer<typeof RuleSchema>;
 type Chain = z.infer<typeof ChainSchema>;
-export type Statement = z.infer<typeof AssignmentSchema>;
+export type Statement = z.infer<typeof StatementSchema>;
 type Applies = "yes" | "no" | "maybe";
 /** `accept` means that some packets may be accepted; `drop` that all are dropped. */
 type Verdict = "accept" | "drop" | "return";

@@ -1,7 +1,7 @@
 /** Converts the output of `iptables-legacy-save` to nft's JSON format, as far as `forward-rules.ts` needs it. */
 import type { Rule, Statement } from "./forward-rules.ts";
 
-const WORD = /"(?:[^"\\]|\\.)*"|\S+/g;
+const TOKEN = /"(?:[^"\\]|\\.)*"|\S+/g;
 const META_KEYS: Readonly<Record<string, string>> = { "-i": "iifname", "-o": "oifname", "-p": "l4proto" };
 const VERDICTS: Readonly<Record<string, string>> = {
   ACCEPT: "accept",
@@ -15,22 +15,22 @@ const VERDICTS: Readonly<Record<string, string>> = {
 /** The rules of one table, and the policy of its chain FORWARD. */
 export function legacyTable(text: string): { policy: string; rules: Rule[] } {
   const rules = text.split("\n").flatMap((line) => {
-    const [command, chain = "", ...words] = line.match(WORD) ?? [];
-    return command === "-A" ? [{ chain, expr: statementsOf(words) }] : [];
+    const [command, chain = "", ...tokens] = line.match(TOKEN) ?? [];
+    return command === "-A" ? [{ chain, expr: statementsOf(tokens) }] : [];
   });
   return { policy: /^:FORWARD DROP/m.test(text) ? "drop" : "accept", rules };
 }
 
-function statementsOf(words: readonly string[]): Statement[] {
+function statementsOf(tokens: readonly string[]): Statement[] {
   const statements: Statement[] = [];
-  for (const [index, word] of words.entries()) {
-    const value = words[index + 1] ?? "";
+  for (const [index, token] of tokens.entries()) {
+    const value = tokens[index + 1] ?? "";
     // A target such as LOG is treated as an empty chain, which returns.
-    if (word === "-j") return [...statements, verdictOf(value)];
-    if (word === "-g") return [...statements, { goto: { target: value } }];
+    if (token === "-j") return [...statements, verdictOf(value)];
+    if (token === "-g") return [...statements, { goto: { target: value } }];
     // `-m` only loads a module; the options after it are the conditions.
-    if (!word.startsWith("-") || word === "-m" || word === "--comment") continue;
-    statements.push(matchOf(word, value, words[index - 1] === "!" ? "!=" : "=="));
+    if (!token.startsWith("-") || token === "-m" || token === "--comment") continue;
+    statements.push(matchOf(token, value, tokens[index - 1] === "!" ? "!=" : "=="));
   }
   return [...statements, { counter: null }];
 }

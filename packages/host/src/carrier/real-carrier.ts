@@ -23,7 +23,7 @@ export function createRealCarrier(tool: IpTool): Carrier {
     );
 
   /** Returns the ports that leave the host. A veth to another namespace counts if there is no other kind of uplink. */
-  async function waysOut(device: string): Promise<Link[]> {
+  async function uplinksOf(device: string): Promise<Link[]> {
     let ports = await links(`master ${device}`);
     for (const kind of GUEST_KINDS) {
       if (ports.length === 0) break;
@@ -41,8 +41,8 @@ export function createRealCarrier(tool: IpTool): Carrier {
         const own = (await links(`dev ${device}`)).find(({ ifname }) => ifname === device);
         if (own === undefined) return "missing";
         if (!isUp(own)) return "down";
-        const out = await waysOut(device);
-        return out.length === 0 || out.some(isUp) ? "up" : "down";
+        const uplinks = await uplinksOf(device);
+        return uplinks.length === 0 || uplinks.some(isUp) ? "up" : "down";
       } catch (error) {
         if (error instanceof QuorateError && error.code === "INTERFACE_MISSING") return "missing";
         throw error;

@@ -15,7 +15,7 @@ export interface FakeGateOptions extends LeaseGateOptions {
 /** The kernel side of a fake gate. A simulator's network calls `passes` for every frame. */
 export class FakeTables {
   readonly #nowUs: () => number;
-  #held: readonly string[] | undefined;
+  #gated: readonly string[] | undefined;
   /** Both maps hold the instant at which each element expires. */
   readonly #permits = new Map<number, number>();
   readonly #leases = new Map<string, number>();
@@ -30,7 +30,7 @@ export class FakeTables {
    */
   passes(address: string): boolean {
     const key = normaliseAddress(address);
-    if (this.#held === undefined || !this.#held.includes(key)) return true;
+    if (this.#gated === undefined || !this.#gated.includes(key)) return true;
     return this.remainingUs(address) > 0;
   }
 
@@ -40,27 +40,27 @@ export class FakeTables {
 
   /** Simulates `nft flush ruleset` run by another program. */
   flushRuleset(): void {
-    this.#held = undefined;
+    this.#gated = undefined;
     this.#permits.clear();
     this.#leases.clear();
   }
 
-  get held(): readonly string[] | undefined {
-    return this.#held;
+  get gated(): readonly string[] | undefined {
+    return this.#gated;
   }
 
-  hold(addresses: readonly string[]): void {
-    this.#held = addresses.map(normaliseAddress).sort();
+  setGated(addresses: readonly string[]): void {
+    this.#gated = addresses.map(normaliseAddress).sort();
   }
 
   addPermit(number: number, timeoutMs: number): boolean {
-    if (this.#permitLives(number)) return false;
+    if (this.#isPermitValid(number)) return false;
     this.#permits.set(number, this.#nowUs() + timeoutMs * 1_000);
     return true;
   }
 
   takePermit(number: number): boolean {
-    if (!this.#permitLives(number)) return false;
+    if (!this.#isPermitValid(number)) return false;
     this.#permits.delete(number);
     return true;
   }
@@ -77,7 +77,7 @@ export class FakeTables {
     this.#permits.clear();
   }
 
-  #permitLives(number: number): boolean {
+  #isPermitValid(number: number): boolean {
     for (const [key, untilUs] of [...this.#permits]) if (untilUs <= this.#nowUs()) this.#permits.delete(key);
     return this.#permits.has(number);
   }
@@ -100,12 +100,12 @@ class FakeFilter implements KernelFilter {
     checkVips(vips);
     await this.#beforeTransaction();
     this.#vips = vips;
-    this.#tables.hold(vips.map((vip) => vip.address));
+    this.#tables.setGated(vips.map((vip) => vip.address));
   }
 
   async permit({ number, timeoutMs }: NewPermit): Promise<FilterAnswer> {
     await this.#beforeTransaction();
-    if (this.#tables.held === undefined) return NO_ENTRY;
+    if (this.#tables.gated === undefined) return NO_ENTRY;
     if (!this.#tables.addPermit(number, timeoutMs)) return { kind: "failed", message: "File exists" };
     return { kind: "done" };
   }
@@ -117,7 +117,7 @@ class FakeFilter implements KernelFilter {
     next: NewPermit | null,
   ): Promise<FilterAnswer> {
     await this.#beforeTransaction();
-    if (this.#tables.held === undefined || !this.#tables.takePermit(permitNumber)) return NO_ENTRY;
+    if (this.#tables.gated === undefined || !this.#tables.takePermit(permitNumber)) return NO_ENTRY;
     if (next !== null) this.#tables.addPermit(next.number, next.timeoutMs);
     this.#tables.open(
       vips.map((vip) => vip.address),
@@ -128,25 +128,25 @@ class FakeFilter implements KernelFilter {
 
   async shut(): Promise<FilterAnswer> {
     await this.#beforeTransaction();
-    if (this.#tables.held === undefined) return NO_ENTRY;
+    if (this.#tables.gated === undefined) return NO_ENTRY;
     this.#tables.shut();
     return { kind: "done" };
   }
 
   async read(): Promise<FilterReading> {
     await this.#beforeTransaction();
-    const held = this.#tables.held;
+    const gated = this.#tables.gated;
     const wanted = this.#vips.map((vip) => normaliseAddress(vip.address)).sort();
     const differences: string[] = [];
-    if (held === undefined) differences.push("table ip quorate is missing");
-    else if (held.join() !== wanted.join()) {
+    if (gated === undefined) differences.push("table ip quorate is missing");
+    else if (gated.join() !== wanted.join()) {
       differences.push("table ip quorate does not hold exactly the cluster addresses");
     }
     const open = this.#vips
       .map((vip) => ({ address: vip.address, remainingUs: this.#tables.remainingUs(vip.address) }))
       .filter((element) => element.remainingUs > 0)
       .sort((a, b) => (a.address < b.address ? -1 : 1));
-    return { differences, open, holdsRawFrames: held !== undefined };
+    return { differences, open, holdsRawFrames: gated !== undefined };
   }
 
   async unload(): Promise<void> {

@@ -22,11 +22,11 @@ export interface NewPermit {
  * The atomic transactions from which a gate is built. The permit rule (`LeaseRule` in lease-gate.ts) sits on top of
  * this interface, so the same code runs on the real and the fake kernel, for cluster addresses and for VMs.
  */
-export interface LeaseFilter<Held, Opening, Reading> {
+export interface LeaseFilter<Gated, Opening, Reading> {
   /** Starts the tool and lists the existing tables. Changes nothing. May throw. */
   warmUp(): Promise<void>;
-  /** Sets up the tables to gate `held`, adopting or replacing existing ones. Opens nothing. May throw. */
-  load(held: Held): Promise<void>;
+  /** Sets up the tables for the `gated` entries, adopting or replacing existing ones. Opens nothing. May throw. */
+  load(gated: Gated): Promise<void>;
   /** Adds the permit. Fails if an unexpired permit has the same number. */
   permit(permit: NewPermit): Promise<FilterAnswer>;
   /**

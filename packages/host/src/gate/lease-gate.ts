@@ -26,7 +26,7 @@ export interface LeaseGateOptions {
 }
 
 /** Replaces nft's own error message, which would quote the whole transaction. */
-const PERMIT_OVER = "the host is so busy that the command was carried out too late";
+const PERMIT_EXPIRED_MESSAGE = "the host is so busy that the command was carried out too late";
 
 export type LeaseRequest = Pick<GateRenewRequest, "leaseEndUs" | "permitUs"> & {
   /** The entries to close if the acknowledgement arrives after the lease has ended; all of them if omitted. */
@@ -41,7 +41,7 @@ interface Permit {
 }
 
 /** The fraction of M that a spare permit has left at the next renewal, if renewals keep their current interval. */
-const KEPT_SHARE = 0.5;
+const SPARE_PERMIT_FRACTION = 0.5;
 
 /**
  * The permit rule. nftables timeouts are relative, so a command delayed by a freeze would open the gate beyond the
@@ -56,34 +56,34 @@ const KEPT_SHARE = 0.5;
  * spare permit is used only if at most M of it is left, so the gate closes no earlier than with a fresh one
  * (docs/adr/0026).
  */
-export class LeaseRule<Held, Opening, Reading extends { readonly differences: readonly string[] }> {
+export class LeaseRule<Gated, Opening, Reading extends { readonly differences: readonly string[] }> {
   readonly #context: HostContext;
-  readonly #filter: LeaseFilter<Held, Opening, Reading>;
+  readonly #filter: LeaseFilter<Gated, Opening, Reading>;
   /**
    * Returns the name of an entry that is still open, among `names` or among all if omitted; undefined if there is none.
    */
   readonly #stillOpen: (reading: Reading, names?: readonly string[]) => string | undefined;
   readonly #tickUs: number;
   readonly #beforeCommit: () => Promise<void> | void;
-  #held: Held | undefined;
+  #gated: Gated | undefined;
   /**
    * Starts at random, to avoid reusing a permit number of a previous process. If it collides anyway, adding the permit
    * fails.
    */
   #permitNumber: number;
   /** The permit that the last renewal, or `prepare`, left for the next renewal. */
-  #kept: Permit | undefined;
+  #sparePermit: Permit | undefined;
   #renewedAtUs: number | undefined;
   /** Incremented by every call that cancels the renewals in flight. */
   #epoch = 0;
-  #last: Promise<unknown> = Promise.resolve();
+  #queueTail: Promise<unknown> = Promise.resolve();
   #renewals = 0;
   #refusals = 0;
   #lateAcknowledgements = 0;
 
   constructor(
     context: HostContext,
-    filter: LeaseFilter<Held, Opening, Reading>,
+    filter: LeaseFilter<Gated, Opening, Reading>,
     stillOpen: (reading: Reading, names?: readonly string[]) => string | undefined,
     options: LeaseGateOptions,
   ) {
@@ -96,35 +96,35 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
   }
 
   warmUp(): Promise<void> {
-    return this.#inTurn(() => this.#filter.warmUp());
+    return this.#serially(() => this.#filter.warmUp());
   }
 
-  load(held: Held): Promise<void> {
+  load(gated: Gated): Promise<void> {
     this.#epoch += 1;
-    return this.loadInTurn(held);
+    return this.loadAfterRenewal(gated);
   }
 
   /**
    * Like `load`, but lets a renewal in flight complete first, with the previously loaded entries. If the load fails,
    * `afterFailure` returns the entries that can still be renewed; without it, none can.
    */
-  loadInTurn(held: Held, afterFailure?: (before: Held) => Held | undefined): Promise<void> {
-    return this.#inTurn(async () => {
+  loadAfterRenewal(gated: Gated, afterFailure?: (before: Gated) => Gated | undefined): Promise<void> {
+    return this.#serially(async () => {
       try {
-        await this.#filter.load(held);
-        this.#held = held;
+        await this.#filter.load(gated);
+        this.#gated = gated;
       } catch (error) {
-        if (this.#held !== undefined) this.#held = afterFailure?.(this.#held);
+        if (this.#gated !== undefined) this.#gated = afterFailure?.(this.#gated);
         throw error;
       }
     });
   }
 
   /** `select` picks the entries to open from those loaded when the queued renewal starts. Its exceptions propagate. */
-  renew(request: LeaseRequest, select: (held: Held) => readonly Opening[]): Promise<GateRenewal> {
+  renew(request: LeaseRequest, select: (gated: Gated) => readonly Opening[]): Promise<GateRenewal> {
     const epoch = this.#epoch;
-    return this.#inTurn(async () => {
-      const renewal = await this.#renewInTurn(request, select, epoch);
+    return this.#serially(async () => {
+      const renewal = await this.#renewNow(request, select, epoch);
       if (renewal.outcome === "open") this.#renewals += 1;
       else this.#refusals += 1;
       return renewal;
@@ -132,20 +132,20 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
   }
 
   prepare(permitUs: number): Promise<void> {
-    return this.#inTurn(async () => {
-      if (this.#held !== undefined) this.#kept = (await this.#permit(permitUs)).permit;
+    return this.#serially(async () => {
+      if (this.#gated !== undefined) this.#sparePermit = (await this.#permit(permitUs)).permit;
     });
   }
 
   shut(names?: readonly string[]): Promise<GateClosing> {
     this.#epoch += 1;
-    return this.#inTurn(() => this.#closeInTurn(names));
+    return this.#serially(() => this.#closeNow(names));
   }
 
   inspect(): Promise<Reading & { readonly intact: boolean }> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       const reading = await this.#filter.read();
-      const notLoaded = this.#held === undefined ? ["the gate has not been loaded by this process"] : [];
+      const notLoaded = this.#gated === undefined ? ["the gate has not been loaded by this process"] : [];
       const differences = [...notLoaded, ...reading.differences];
       return { ...reading, intact: differences.length === 0, differences };
     });
@@ -162,47 +162,47 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
 
   close(): Promise<void> {
     this.#epoch += 1;
-    return this.#inTurn(() => this.#filter.close());
+    return this.#serially(() => this.#filter.close());
   }
 
   unload(): Promise<void> {
     this.#epoch += 1;
-    return this.#inTurn(async () => {
-      this.#held = undefined;
+    return this.#serially(async () => {
+      this.#gated = undefined;
       await this.#filter.unload();
     });
   }
 
-  async #renewInTurn(
+  async #renewNow(
     request: LeaseRequest,
-    select: (held: Held) => readonly Opening[],
+    select: (gated: Gated) => readonly Opening[],
     epoch: number,
   ): Promise<GateRenewal> {
     const startedUs = this.#context.nowUs();
     if (this.#epoch !== epoch)
       return refused("overtaken", "the gate was shut or loaded before its turn came");
-    if (this.#held === undefined) return refused("not-loaded", "load() has not been carried out");
-    const openings = select(this.#held);
+    if (this.#gated === undefined) return refused("not-loaded", "load() has not been carried out");
+    const openings = select(this.#gated);
     const deductionUs = request.permitUs + 2 * this.#tickUs;
     if (request.leaseEndUs - startedUs - deductionUs < this.#tickUs) return tooShort(request, startedUs);
 
-    const paceUs = startedUs - (this.#renewedAtUs ?? Number.NEGATIVE_INFINITY);
+    const intervalUs = startedUs - (this.#renewedAtUs ?? Number.NEGATIVE_INFINITY);
     this.#renewedAtUs = startedUs;
-    const kept = this.#kept;
-    this.#kept = undefined;
-    if (kept !== undefined && startedUs < kept.endUs && kept.endUs - startedUs <= request.permitUs) {
-      const renewal = await this.#commit(kept, openings, request, { epoch, paceUs, startedUs });
+    const spare = this.#sparePermit;
+    this.#sparePermit = undefined;
+    if (spare !== undefined && startedUs < spare.endUs && spare.endUs - startedUs <= request.permitUs) {
+      const renewal = await this.#commit(spare, openings, request, { epoch, intervalUs, startedUs });
       if (renewal !== "too-late") return renewal;
     }
-    const askedUs = this.#context.nowUs();
+    const requestedUs = this.#context.nowUs();
     const { permit, answer } = await this.#permit(request.permitUs);
     if (permit === undefined) return this.#refusedBy(answer);
-    const renewal = await this.#commit(permit, openings, request, { epoch, paceUs, startedUs });
+    const renewal = await this.#commit(permit, openings, request, { epoch, intervalUs, startedUs });
     if (renewal !== "too-late") return renewal;
     // The time is counted from the request, because the permit may have been created long before its acknowledgement
     // was read.
-    return this.#context.nowUs() - askedUs >= request.permitUs - 2 * this.#tickUs
-      ? refused("permit-expired", PERMIT_OVER)
+    return this.#context.nowUs() - requestedUs >= request.permitUs - 2 * this.#tickUs
+      ? refused("permit-expired", PERMIT_EXPIRED_MESSAGE)
       : refused("not-loaded", "the permit is gone before its time, and with it probably the tables");
   }
 
@@ -230,7 +230,7 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     permit: Permit,
     openings: readonly Opening[],
     request: LeaseRequest,
-    { epoch, paceUs, startedUs }: { epoch: number; paceUs: number; startedUs: number },
+    { epoch, intervalUs, startedUs }: { epoch: number; intervalUs: number; startedUs: number },
   ): Promise<GateRenewal | "too-late"> {
     const timeoutMs = Math.floor((request.leaseEndUs - permit.endUs - 2 * this.#tickUs) / 1_000);
     if (timeoutMs * 1_000 < this.#tickUs) return tooShort(request, this.#context.nowUs());
@@ -240,16 +240,16 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     // The spare permit must expire before the opening that it will renew. So there is none on the first renewal, when
     // the interval is unknown, or after a freeze. The interval is measured from start to start.
     const spentUs = this.#context.nowUs() - startedUs;
-    const keptUs = paceUs - spentUs + KEPT_SHARE * request.permitUs;
+    const spareUs = intervalUs - spentUs + SPARE_PERMIT_FRACTION * request.permitUs;
     const next =
-      keptUs >= this.#tickUs && keptUs < timeoutMs * 1_000
-        ? { number: this.#nextNumber(), timeoutMs: Math.floor(keptUs / 1_000) }
+      spareUs >= this.#tickUs && spareUs < timeoutMs * 1_000
+        ? { number: this.#nextNumber(), timeoutMs: Math.floor(spareUs / 1_000) }
         : null;
     const committed = await this.#filter.commit(permit.number, openings, timeoutMs, next);
     const acknowledgedUs = this.#context.nowUs();
     if (acknowledgedUs >= request.leaseEndUs) {
       this.#lateAcknowledgements += 1;
-      await this.#closeInTurn(request.closeIfLate);
+      await this.#closeNow(request.closeIfLate);
       return refused(
         "lease-passed",
         `the lease ended ${acknowledgedUs - request.leaseEndUs} us before the answer`,
@@ -257,12 +257,13 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     }
     if (committed.kind === "no-entry") return "too-late";
     if (committed.kind !== "done") return this.#refusedBy(committed);
-    if (next !== null) this.#kept = { number: next.number, endUs: acknowledgedUs + next.timeoutMs * 1_000 };
+    if (next !== null)
+      this.#sparePermit = { number: next.number, endUs: acknowledgedUs + next.timeoutMs * 1_000 };
     return { outcome: "open", leaseEndUs: request.leaseEndUs, tookUs: acknowledgedUs - startedUs };
   }
 
-  async #closeInTurn(names?: readonly string[]): Promise<GateClosing> {
-    this.#kept = undefined;
+  async #closeNow(names?: readonly string[]): Promise<GateClosing> {
+    this.#sparePermit = undefined;
     const answer = await this.#filter.shut(names).catch((error: unknown) => ({
       kind: "failed" as const,
       message: error instanceof Error ? error.message : String(error),
@@ -274,8 +275,8 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
       if (unguarded !== undefined) return { outcome: "unconfirmed", message: unguarded };
       const open = this.#stillOpen(reading, names);
       if (open === undefined) return { outcome: "confirmed" };
-      const words = answer.kind === "done" ? "" : ` (${answer.message})`;
-      return { outcome: "unconfirmed", message: `${open} is still open${words}` };
+      const detail = answer.kind === "done" ? "" : ` (${answer.message})`;
+      return { outcome: "unconfirmed", message: `${open} is still open${detail}` };
     } catch (error) {
       return { outcome: "unconfirmed", message: error instanceof Error ? error.message : String(error) };
     }
@@ -293,10 +294,10 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
   }
 
   /** Runs operations one at a time, in call order. A failed operation does not stop the next one. */
-  #inTurn<Result>(act: () => Promise<Result>): Promise<Result> {
-    const turn = this.#last.then(act);
-    this.#last = turn.catch(() => undefined);
-    return turn;
+  #serially<Result>(operation: () => Promise<Result>): Promise<Result> {
+    const result = this.#queueTail.then(operation);
+    this.#queueTail = result.catch(() => undefined);
+    return result;
   }
 }
 
@@ -345,9 +346,9 @@ export class LeaseGate implements Gate {
   }
 }
 
-function select(held: readonly GateVip[], addresses: readonly string[]): readonly GateVip[] {
+function select(gated: readonly GateVip[], addresses: readonly string[]): readonly GateVip[] {
   const wanted = new Set(addresses);
-  const vips = held.filter((vip) => wanted.has(vip.address));
+  const vips = gated.filter((vip) => wanted.has(vip.address));
   if (vips.length !== wanted.size) {
     const known = new Set(vips.map((vip) => vip.address));
     const unknown = [...wanted].filter((address) => !known.has(address)).sort();

@@ -9,23 +9,23 @@ import {
   egressChain,
   expectedTable,
   leaseTables,
-  renderHeldChange,
+  renderGatedChange,
   renderTables,
   TABLES,
   type TableFamily,
 } from "./nft-ruleset.ts";
 import { NftTool } from "./nft-tool.ts";
-import { TableForms } from "./table-forms.ts";
+import { TableVerifier } from "./table-forms.ts";
 
 /** The nftables implementation of the filter for cluster addresses. */
 export class NftFilter implements KernelFilter {
   readonly #nft: NftTool;
   #vips: readonly GateVip[] = [];
-  readonly #forms: TableForms<TableFamily>;
+  readonly #verifier: TableVerifier<TableFamily>;
 
   constructor(context: HostContext, answerTimeoutMs: number) {
     this.#nft = new NftTool(context, answerTimeoutMs);
-    this.#forms = new TableForms(this.#nft, "quorate", expectedTable);
+    this.#verifier = new TableVerifier(this.#nft, "quorate", expectedTable);
   }
 
   get toolStarts(): number {
@@ -43,11 +43,11 @@ export class NftFilter implements KernelFilter {
     let adopted = true;
     for (const table of TABLES) {
       const listing = await this.#list(table);
-      if (listing === undefined || !(await this.#forms.isOurs(table, listing.skeleton))) {
+      if (listing === undefined || !(await this.#verifier.isOurs(table, listing.skeleton))) {
         adopted = false;
         break;
       }
-      lines.push(...renderHeldChange(table, listing.held, vips));
+      lines.push(...renderGatedChange(table, listing.gated, vips));
       // Quorate never adds an element without a timeout, so another program added this one.
       if (listing.open.some(endless)) lines.push(`flush set ${table} quorate lease`);
     }
@@ -96,18 +96,18 @@ export class NftFilter implements KernelFilter {
         differences.push(`table ${table} quorate is missing`);
         continue;
       }
-      if (!(await this.#forms.isOurs(table, listing.skeleton)))
+      if (!(await this.#verifier.isOurs(table, listing.skeleton)))
         differences.push(`table ${table} quorate is not as it was written`);
-      const held = this.#vips
+      const gated = this.#vips
         .filter((vip) => leaseTables(vip.family).includes(table))
         .map((vip) => normaliseAddress(vip.address))
         .sort();
-      if (held.join() !== listing.held.join()) {
+      if (gated.join() !== listing.gated.join()) {
         differences.push(`table ${table} quorate does not hold exactly the cluster addresses`);
       }
       if (listing.open.some(endless)) differences.push(`table ${table} quorate is open without an end`);
       for (const { address, remainingUs } of listing.open) {
-        const key = this.#spelling(address);
+        const key = this.#configuredNotation(address);
         remaining.set(key, Math.max(remaining.get(key) ?? 0, remainingUs));
       }
       if (table === "netdev") holdsRawFrames = this.#hasEgress(listing);
@@ -158,8 +158,8 @@ export class NftFilter implements KernelFilter {
     const listing = await this.#list("netdev");
     if (listing === undefined) return;
     const chains = this.#egressChains();
-    const kept = new Set(chains.map((chain) => chain.name));
-    const surplus = [...listing.egressChains.keys()].filter((name) => !kept.has(name)).sort();
+    const wanted = new Set(chains.map((chain) => chain.name));
+    const surplus = [...listing.egressChains.keys()].filter((name) => !wanted.has(name)).sort();
     if (surplus.length > 0) await this.#nft.run(surplus.map(deleteEgress).join(""));
     for (const chain of chains) {
       const found = listing.egressChains.get(chain.name);
@@ -182,7 +182,7 @@ export class NftFilter implements KernelFilter {
   }
 
   /** Returns the address in the notation in which it was passed to `load`. */
-  #spelling(address: string): string {
+  #configuredNotation(address: string): string {
     return this.#vips.find((vip) => normaliseAddress(vip.address) === address)?.address ?? address;
   }
 }

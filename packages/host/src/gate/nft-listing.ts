@@ -7,7 +7,7 @@ export interface TableListing {
   /** The trimmed lines of each egress chain, by chain name. */
   readonly egressChains: ReadonlyMap<string, string>;
   /** The gated addresses, normalised and sorted. */
-  readonly held: readonly string[];
+  readonly gated: readonly string[];
   readonly open: readonly { readonly address: string; readonly remainingUs: number }[];
 }
 
@@ -47,15 +47,15 @@ export function splitListing(listing: string): {
 }
 
 function parseElement(element: string): ListedElement {
-  const words = element.split(/\s+/);
-  const end = words.findIndex((word) => word === "timeout" || word === "expires");
-  const key = words.slice(0, end < 0 ? words.length : end).join(" ");
-  return { key, remainingUs: parseDurationUs(wordAfter(words, "expires")) };
+  const tokens = element.split(/\s+/);
+  const end = tokens.findIndex((token) => token === "timeout" || token === "expires");
+  const key = tokens.slice(0, end < 0 ? tokens.length : end).join(" ");
+  return { key, remainingUs: parseDurationUs(tokenAfter(tokens, "expires")) };
 }
 
 export function parseTableListing(listing: string): TableListing {
   const { lines, sets } = splitListing(listing);
-  const held = (sets.get("vip") ?? []).map(({ key }) => normaliseAddress(key));
+  const gated = (sets.get("vip") ?? []).map(({ key }) => normaliseAddress(key));
   const open = (sets.get("lease") ?? []).map(({ key, remainingUs }) => ({
     address: normaliseAddress(key),
     remainingUs,
@@ -71,12 +71,12 @@ export function parseTableListing(listing: string): TableListing {
       chain = undefined;
     }
   }
-  return { skeleton: skeleton.join("\n"), egressChains, held: held.sort(), open };
+  return { skeleton: skeleton.join("\n"), egressChains, gated: gated.sort(), open };
 }
 
-function wordAfter(words: readonly string[], word: string): string {
-  const at = words.indexOf(word);
-  return at < 0 ? "" : (words[at + 1] ?? "");
+function tokenAfter(tokens: readonly string[], token: string): string {
+  const at = tokens.indexOf(token);
+  return at < 0 ? "" : (tokens[at + 1] ?? "");
 }
 
 const UNIT_MS: Readonly<Record<string, number>> = {

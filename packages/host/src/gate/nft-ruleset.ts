@@ -113,7 +113,7 @@ export function renderTables(tables: readonly TableFamily[], vips: readonly Gate
 }
 
 /** Returns the commands that change a table's gated addresses to `vips`, without touching what is open. */
-export function renderHeldChange(
+export function renderGatedChange(
   table: TableFamily,
   before: readonly string[],
   vips: readonly GateVip[],

@@ -12,11 +12,11 @@ const LOAD_TIMEOUT_MS = 2_000;
 /**
  * Finds nft's error about the marker, which has three lines: `Error: syntax error, …`, the marker, and carets below it.
  */
-function complaintAt(text: string, mark: string): number | undefined {
-  const word = text.lastIndexOf(`\n${mark}\n`);
-  if (word < 0 || !/^[ \t]*\^+\n$/.test(text.slice(word + mark.length + 2))) return undefined;
-  const start = text.lastIndexOf("\n", word - 1) + 1;
-  return text.slice(start, word).includes("Error: syntax error") ? start : undefined;
+function findMarkerError(text: string, mark: string): number | undefined {
+  const markAt = text.lastIndexOf(`\n${mark}\n`);
+  if (markAt < 0 || !/^[ \t]*\^+\n$/.test(text.slice(markAt + mark.length + 2))) return undefined;
+  const start = text.lastIndexOf("\n", markAt - 1) + 1;
+  return text.slice(start, markAt).includes("Error: syntax error") ? start : undefined;
 }
 
 /** Accesses nftables through a long-lived `nft -i` process. */
@@ -30,8 +30,8 @@ export class NftTool {
   constructor(context: HostContext, answerTimeoutMs: number) {
     this.#context = context;
     this.#answerTimeoutMs = answerTimeoutMs;
-    this.#session = new ToolSession(context, { tool: "nft", arguments: ["-i"], complaintAt });
-    this.#terse = new ToolSession(context, { tool: "nft", arguments: ["-t", "-i"], complaintAt });
+    this.#session = new ToolSession(context, { tool: "nft", arguments: ["-i"], findMarkerError });
+    this.#terse = new ToolSession(context, { tool: "nft", arguments: ["-t", "-i"], findMarkerError });
   }
 
   get starts(): number {

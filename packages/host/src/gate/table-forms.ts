@@ -9,7 +9,7 @@ const SCRATCH = "quorate_form";
  * 1.1). So if the text differs, the expected rules are loaded into a dormant scratch table, which filters nothing, to
  * see how this nft prints them.
  */
-export class TableForms<Table extends string> {
+export class TableVerifier<Table extends string> {
   readonly #nft: NftTool;
   readonly #name: string;
   readonly #expected: (table: Table) => string;
@@ -25,11 +25,11 @@ export class TableForms<Table extends string> {
     if (skeleton === (this.#printed.get(table) ?? this.#expected(table))) return true;
     // The check is repeated on every mismatch, because nft may have been upgraded. That is rare: a changed table is
     // soon rewritten.
-    this.#printed.set(table, await this.#ask(table));
+    this.#printed.set(table, await this.#printExpected(table));
     return skeleton === this.#printed.get(table);
   }
 
-  async #ask(table: Table): Promise<string> {
+  async #printExpected(table: Table): Promise<string> {
     const [, ...body] = this.#expected(table).split("\n");
     const remove = [`table ${table} ${SCRATCH} {`, "}", `delete table ${table} ${SCRATCH}`];
     const make = [...remove, `table ${table} ${SCRATCH} {`, "flags dormant", ...body];

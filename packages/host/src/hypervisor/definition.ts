@@ -42,13 +42,13 @@ import { isGatedPort } from "./open-vswitch.ts";
 /**
  * The protocols whose every connection is named in the definition. For Ceph it names only the monitors, not the OSDs.
  */
-const WHOLE_PROTOCOLS: ReadonlySet<string> = new Set(["nbd", "iscsi"]);
-const WORDS_LIMIT = 120;
+const FULLY_NAMED_PROTOCOLS: ReadonlySet<string> = new Set(["nbd", "iscsi"]);
+const PARSER_MESSAGE_LIMIT = 120;
 /**
  * Channel sockets that libvirt created. The directory, and which paths libvirt recognises as its own, depend on its
  * version.
  */
-const LIBVIRTS_SOCKETS = /^\/(var\/)?(run|lib)\/libvirt\/qemu\/channel\//;
+const LIBVIRT_SOCKET_PATH = /^\/(var\/)?(run|lib)\/libvirt\/qemu\/channel\//;
 const QEMU_NAMESPACE = "http://libvirt.org/schemas/domain/qemu/1.0";
 const UUID = /^([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})$/i;
 
@@ -70,7 +70,7 @@ export function readDefinition(
   const name = textOf(domain, "name") ?? "";
   if (!VmIdSchema.safeParse(name).success) {
     throw broken(
-      placeOf(domain, fileName),
+      positionOf(domain, fileName),
       name === "" ? "the VM has no name" : `${quotedShort(name)} cannot be used as a VM's name`,
       "Use a <name> of at most 63 letters, digits, blanks and _ . + - that begins with a letter or digit.",
     );
@@ -119,15 +119,16 @@ export function prepareDefinition(xml: string, { number }: { readonly number: nu
   dropNetworkHosts(domain);
   const devices = child(domain, "devices");
   const disks = devices === null ? [] : children(devices, "disk");
-  for (const disk of disks) if (layersOf(disk).some(({ type }) => type === "network")) holdOnTrouble(disk);
-  for (const disk of disks) if (mediumOf(disk) !== null) startWithout(disk);
-  for (const tpm of devices === null ? [] : children(devices, "tpm")) if (isEmulated(tpm)) keepState(tpm);
-  for (const channel of devices === null ? [] : children(devices, "channel")) dropOwnSocket(channel);
+  for (const disk of disks) if (layersOf(disk).some(({ type }) => type === "network")) pauseOnIoError(disk);
+  for (const disk of disks) if (mediumOf(disk) !== null) makeMediumOptional(disk);
+  for (const tpm of devices === null ? [] : children(devices, "tpm"))
+    if (isEmulated(tpm)) persistTpmState(tpm);
+  for (const channel of devices === null ? [] : children(devices, "channel")) dropGeneratedSocket(channel);
   const all = devices === null ? [] : children(devices, "interface");
   for (const [index, nic] of all.entries()) setMac(nic, vmMac(number, index));
   const nics = all.filter((nic) => readNic(nic).gated);
   for (const [index, nic] of nics.entries())
-    obtain(nic, "target").setAttribute("dev", tapName(number, index));
+    childOrAppend(nic, "target").setAttribute("dev", tapName(number, index));
   restoreNics(domain);
   return new XMLSerializer().serializeToString(domain);
 }
@@ -151,9 +152,9 @@ export function isStartedOutside(domain: Element): boolean {
 function setUser(domain: Element, user: number): void {
   for (const label of children(domain, "seclabel")) {
     // A running domain's XML includes labels that libvirt generated for that host, which another host may not support.
-    const isMadeUp = label.getAttribute("type") === "dynamic" && child(label, "baselabel") === null;
+    const isGenerated = label.getAttribute("type") === "dynamic" && child(label, "baselabel") === null;
     // Libvirt accepts a label without a model only when it is the only one.
-    if (isMadeUp || ["dac", ""].includes(label.getAttribute("model") ?? "")) domain.removeChild(label);
+    if (isGenerated || ["dac", ""].includes(label.getAttribute("model") ?? "")) domain.removeChild(label);
   }
   const seclabel = append(domain, "seclabel");
   for (const [key, value] of Object.entries({ type: "static", model: "dac", relabel: "yes" })) {
@@ -173,7 +174,7 @@ function setUser(domain: Element, user: number): void {
  * A closed gate resets the storage connection, and QEMU's NBD client then fails a request or two before it reconnects.
  * The guest must not see those errors, so it is paused instead, and the request is retried when it is resumed.
  */
-function holdOnTrouble(disk: Element): void {
+function pauseOnIoError(disk: Element): void {
   const driver = child(disk, "driver");
   const policies = driver ?? append(disk, "driver");
   if (driver === null) policies.setAttribute("name", "qemu");
@@ -183,7 +184,7 @@ function holdOnTrouble(disk: Element): void {
 }
 
 /** Makes the medium optional, so that a host without it starts the VM with an empty drive. */
-function startWithout(disk: Element): void {
+function makeMediumOptional(disk: Element): void {
   const source = child(disk, "source");
   if (source !== null && !source.getAttribute("startupPolicy"))
     source.setAttribute("startupPolicy", "optional");
@@ -193,24 +194,24 @@ function startWithout(disk: Element): void {
  * A running domain's XML names the socket that libvirt created for that run, in a directory that is removed when the
  * run ends.
  */
-function dropOwnSocket(channel: Element): void {
+function dropGeneratedSocket(channel: Element): void {
   const source = child(channel, "source");
-  if (LIBVIRTS_SOCKETS.test(source?.getAttribute("path") ?? "")) source?.removeAttribute("path");
+  if (LIBVIRT_SOCKET_PATH.test(source?.getAttribute("path") ?? "")) source?.removeAttribute("path");
 }
 
 /** By default, libvirt deletes the TPM state of a transient domain when the domain stops. */
-function keepState(tpm: Element): void {
+function persistTpmState(tpm: Element): void {
   const backend = child(tpm, "backend");
   if (backend?.hasAttribute("persistent_state") === false) backend.setAttribute("persistent_state", "yes");
 }
 
 /** Without a MAC address in the definition, libvirt would generate a different one at each start. */
 function setMac(nic: Element, mac: string): void {
-  const element = obtain(nic, "mac");
+  const element = childOrAppend(nic, "mac");
   if (!element.getAttribute("address")) element.setAttribute("address", mac);
 }
 
-function obtain(parent: Element, tag: string): Element {
+function childOrAppend(parent: Element, tag: string): Element {
   return child(parent, tag) ?? append(parent, tag);
 }
 
@@ -250,7 +251,7 @@ function refuseTooLarge(xml: string, fileName: string): void {
 /** Returns the `<domain>` element. Throws like `readDefinition`. */
 export function parseDomain(xml: string, fileName: string): Element {
   refuseTooLarge(xml, fileName);
-  const faults: { place: string; words: string }[] = [];
+  const faults: { position: string; detail: string }[] = [];
   let document: Document | undefined;
   try {
     document = new DOMParser({
@@ -258,12 +259,12 @@ export function parseDomain(xml: string, fileName: string): Element {
         if (level === "warning") return;
         const { lineNumber, columnNumber } = (context as Located).locator ?? {};
         // The parser reports line 0 if it fails before the first element.
-        faults.push({ place: `:${Math.max(1, lineNumber ?? 1)}:${columnNumber ?? 1}`, words: message });
+        faults.push({ position: `:${Math.max(1, lineNumber ?? 1)}:${columnNumber ?? 1}`, detail: message });
       },
     }).parseFromString(xml, "text/xml");
   } catch (error) {
-    const words = error instanceof Error ? error.message : String(error);
-    if (faults.length === 0) faults.push({ place: ":1:1", words });
+    const detail = error instanceof Error ? error.message : String(error);
+    if (faults.length === 0) faults.push({ position: ":1:1", detail });
   }
   const second = faults.length === 0 ? null : /<\/domain>\s*<domain[\s>]/.exec(xml);
   if (second !== null) {
@@ -276,7 +277,7 @@ export function parseDomain(xml: string, fileName: string): Element {
   }
   const [fault] = faults;
   const hint = "Correct the XML at that place. virsh dumpxml NAME prints libvirt's own version.";
-  if (fault !== undefined) throw broken(fileName + fault.place, wordsOf(fault.words), hint);
+  if (fault !== undefined) throw broken(fileName + fault.position, cleanParserMessage(fault.detail), hint);
   const domain = document?.documentElement ?? null;
   if (domain === null || domain.tagName !== "domain") {
     throw broken(
@@ -288,17 +289,17 @@ export function parseDomain(xml: string, fileName: string): Element {
   return domain;
 }
 
-function wordsOf(words: string): string {
-  const [first = words] = words.split("\n");
+function cleanParserMessage(detail: string): string {
+  const [first = detail] = detail.split("\n");
   const bare = first
     .replace(/^\[xmldom \w+\]\s*/, "")
     .replace(/@?#?\[line:.*$/, "")
     .trim();
   // The parser quotes the offending input, however long it is.
-  return printable(bare.length > WORDS_LIMIT ? `${bare.slice(0, WORDS_LIMIT)}…` : bare);
+  return printable(bare.length > PARSER_MESSAGE_LIMIT ? `${bare.slice(0, PARSER_MESSAGE_LIMIT)}…` : bare);
 }
 
-function placeOf(element: Element, fileName: string): string {
+function positionOf(element: Element, fileName: string): string {
   return `${fileName}:${element.lineNumber ?? 1}:${element.columnNumber ?? 1}`;
 }
 
@@ -312,7 +313,7 @@ export function readUuid(domain: Element, name: string, fileName: string): strin
   const parts = UUID.exec(text)?.slice(1);
   if (parts !== undefined) return parts.join("-").toLowerCase();
   throw broken(
-    placeOf(child(domain, "uuid") ?? domain, fileName),
+    positionOf(child(domain, "uuid") ?? domain, fileName),
     text === "" ? `${name} has no UUID` : `${quotedShort(text)} is not a UUID`,
     "Add a <uuid>, for example from uuidgen. It must stay the same on every host.",
   );
@@ -325,7 +326,7 @@ export function readMemory(domain: Element, fileName: string): number {
   if (element !== null && Number.isSafeInteger(amount) && amount > 0 && unit !== null)
     return Math.ceil((amount * unit) / 1024 ** 2);
   throw broken(
-    placeOf(element ?? domain, fileName),
+    positionOf(element ?? domain, fileName),
     "the VM's memory size is missing or invalid",
     "Write, for example, <memory unit='MiB'>2048</memory>.",
   );
@@ -346,7 +347,7 @@ export function readVcpus(domain: Element, fileName: string): number {
   const vcpus = Number(element.textContent?.trim());
   if (Number.isSafeInteger(vcpus) && vcpus > 0) return vcpus;
   throw broken(
-    placeOf(element, fileName),
+    positionOf(element, fileName),
     `${quotedShort(element.textContent?.trim() ?? "")} is not a number of processors`,
     "Write, for example, <vcpu>2</vcpu>.",
   );
@@ -445,7 +446,7 @@ function readEndpoint(host: Element, protocol: string, fileName: string): Storag
   )
     return { address, port };
   throw broken(
-    placeOf(host, fileName),
+    positionOf(host, fileName),
     `the storage ${quotedShort(address)} cannot be cut off`,
     "Give it as a numeric address and a port: <host name='10.0.9.1' port='10809'/>.",
   );
@@ -468,7 +469,7 @@ function readNic(nic: Element): Omit<VmNic, "mac"> {
 }
 
 /** Matches by namespace rather than prefix, because many programs write `ns0:` where libvirt writes `qemu:`. */
-function hasArguments(domain: Element): boolean {
+function hasQemuArguments(domain: Element): boolean {
   const found = domain.getElementsByTagNameNS(QEMU_NAMESPACE, "commandline");
   return [...found].some((each) => each.parentNode === domain);
 }
@@ -480,7 +481,7 @@ function obstaclesOf(disks: readonly VmDisk[], nics: readonly VmNic[], devices: 
     const { target, kind, source, endpoints, networks, snapshotOf, standsOn } = disk;
     const [protocol = ""] = source.split(":", 1);
     const isNamed =
-      WHOLE_PROTOCOLS.has(protocol) ||
+      FULLY_NAMED_PROTOCOLS.has(protocol) ||
       (networks !== undefined && endpoints.every((endpoint) => isWithin(endpoint, networks)));
     if (kind === "network" && (endpoints.length === 0 || !isNamed)) unnamed.push(disk);
     if (kind === "local" && snapshotOf === undefined)
@@ -513,7 +514,7 @@ function obstaclesOf(disks: readonly VmDisk[], nics: readonly VmNic[], devices: 
     if (known?.kind === "local" || known?.standsOn !== undefined) continue;
     if (layersOf(disk).length > 1) obstacles.push(`disk ${targetOf(disk)} is based on another image`);
   }
-  if (hasArguments(devices.parentNode as Element))
+  if (hasQemuArguments(devices.parentNode as Element))
     obstacles.push("it has its own arguments for QEMU, which Quorate cannot check");
   const connections = unnamed.map((disk) => obstacleOfConnections(disk, obstacles.length > 0));
   return [...connections, ...obstacles].map(printable);

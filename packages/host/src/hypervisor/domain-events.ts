@@ -5,7 +5,7 @@ import type { VmEnd } from "./hypervisor.ts";
 import { toolCommand, toolEnvironment } from "../tools/run-tool.ts";
 
 const RESTART_FIRST_MS = 500;
-const RESTART_MOST_MS = 10_000;
+const RESTART_MAX_MS = 10_000;
 /**
  * virsh connects before it subscribes to events, and prints nothing once it has subscribed. This is the time allowed
  * for that.
@@ -24,9 +24,9 @@ const ENDS: Readonly<Record<string, VmEnd>> = {
 };
 
 /** Parses a line of `virsh event` that reports which VM stopped and how. Returns null for any other line. */
-export function endIn(line: string): { name: string; how: VmEnd } | null {
-  const [, name, word] = /'lifecycle' for domain '(.*)': (?:Stopped|Crashed) ?(.*)$/.exec(line) ?? [];
-  return name === undefined ? null : { name, how: ENDS[word ?? ""] ?? "died" };
+export function parseEndEvent(line: string): { name: string; how: VmEnd } | null {
+  const [, name, detail] = /'lifecycle' for domain '(.*)': (?:Stopped|Crashed) ?(.*)$/.exec(line) ?? [];
+  return name === undefined ? null : { name, how: ENDS[detail ?? ""] ?? "died" };
 }
 
 /**
@@ -68,8 +68,8 @@ export class DomainEvents {
     this.#child?.kill("SIGKILL");
   }
 
-  #note(line: string): void {
-    const end = endIn(line);
+  #handleLine(line: string): void {
+    const end = parseEndEvent(line);
     const [, running, how] = /for domain '(.*)': (Started|Resumed) /.exec(line) ?? [];
     if (end !== null) {
       const { name } = end;
@@ -84,7 +84,7 @@ export class DomainEvents {
     }
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of [...this.#listeners]) listener();
   }
 
@@ -106,22 +106,22 @@ export class DomainEvents {
     const child = spawn(file, rest, { stdio: ["ignore", "pipe", "ignore"], env: toolEnvironment() });
     this.#child = child;
     createInterface({ input: child.stdout }).on("line", (line) => {
-      this.#note(line);
+      this.#handleLine(line);
       this.#waitMs = RESTART_FIRST_MS;
-      this.#subscribed ??= setTimeout(() => this.#tell(), SUBSCRIBED_MS);
-      this.#tell();
+      this.#subscribed ??= setTimeout(() => this.#notify(), SUBSCRIBED_MS);
+      this.#notify();
     });
     let ended = false;
-    const again = () => {
+    const restart = () => {
       if (ended || this.#closed) return;
       ended = true;
       clearTimeout(this.#subscribed);
       this.#subscribed = undefined;
       this.#timer = setTimeout(() => this.#spawn(), this.#waitMs);
-      this.#waitMs = Math.min(RESTART_MOST_MS, this.#waitMs * 2);
-      this.#tell();
+      this.#waitMs = Math.min(RESTART_MAX_MS, this.#waitMs * 2);
+      this.#notify();
     };
-    child.once("error", again);
-    child.once("close", again);
+    child.once("error", restart);
+    child.once("close", restart);
   }
 }

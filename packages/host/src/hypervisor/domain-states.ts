@@ -13,7 +13,7 @@ const PAUSED = { unknown: 0, migration: 2, watchdog: 6, crashed: 10, startingUp:
  * The reasons for a deliberate pause: `virsh suspend` (also when Quorate runs it), `virsh save`, `dump`, a snapshot
  * with memory, or the guest's watchdog. The other reasons are failures, such as a disk error or an error in libvirt.
  */
-const HELD: ReadonlySet<number> = new Set([1, 3, 4, 6, 7, 9]);
+const DELIBERATE_PAUSE_REASONS: ReadonlySet<number> = new Set([1, 3, 4, 6, 7, 9]);
 
 /**
  * The state of a domain's process, which libvirt reports without waiting for QEMU. Observed with libvirt 9.0 during a
@@ -42,7 +42,9 @@ export function parseDomainStates(text: string): DomainProcess[] {
     const reason = Number(/state\.reason=(\d+)/.exec(block)?.[1]);
     const process = processOf(state, reason);
     const held =
-      process === "paused" && state === STATE.paused && HELD.has(reason) ? { held: true as const } : {};
+      process === "paused" && state === STATE.paused && DELIBERATE_PAUSE_REASONS.has(reason)
+        ? { held: true as const }
+        : {};
     if (name !== undefined && process !== null)
       seen.push({ name, process, ...held, ...guestFaultOf(state, reason) });
   }
@@ -87,7 +89,7 @@ export interface DomainJobs {
 
 /** Returns one virsh command line that queries the jobs of all these domains. `parseDomainJobs` parses its output. */
 export function domainJobsCommand(domains: readonly DomainProcess[]): string {
-  const asked = domains.flatMap(({ name, process }) => {
+  const commands = domains.flatMap(({ name, process }) => {
     const now = `domjobinfo '${name}'`;
     const before = `echo <before>; domjobinfo '${name}' --completed`;
     // With --quiet, virsh prints no newline after `echo`, so markers separate the answers.
@@ -96,12 +98,12 @@ export function domainJobsCommand(domains: readonly DomainProcess[]): string {
     // longer matters.
     if (process === "running") return [head, now, before];
     // Reading the completed job does not lock the domain.
-    const kept = `${before} --keep-completed`;
-    return process === "paused" ? [head, kept] : [head, now, kept];
+    const keepCompleted = `${before} --keep-completed`;
+    return process === "paused" ? [head, keepCompleted] : [head, now, keepCompleted];
   });
   // virsh exits with the status of its last command. `hostname` fails if libvirtd has died, but not if a domain has
   // stopped.
-  return [...asked, "hostname"].join("; ");
+  return [...commands, "hostname"].join("; ");
 }
 
 export function parseDomainJobs(text: string): Map<string, DomainJobs> {

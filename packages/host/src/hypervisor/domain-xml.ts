@@ -2,7 +2,7 @@ import type { HostContext } from "../tools/host-context.ts";
 import { virsh, type VirshOptions } from "./virsh.ts";
 
 /** How many domains one virsh process dumps. A process per domain would take seconds on a host with hundreds. */
-const ASKED_AT_ONCE = 32;
+const BATCH_SIZE = 32;
 /** The limit for the XML of one batch. A domain with many disks and snapshots has about 100 KiB. */
 const OUTPUT_LIMIT_BYTES = 33_554_432;
 
@@ -17,10 +17,10 @@ export async function domainXml(
   flags = "",
 ): Promise<string[]> {
   const found: string[] = [];
-  for (let at = 0; at < handles.length; at += ASKED_AT_ONCE) {
-    const asked = handles.slice(at, at + ASKED_AT_ONCE).map((handle) => `dumpxml ${flags} '${handle}'`);
+  for (let at = 0; at < handles.length; at += BATCH_SIZE) {
+    const batch = handles.slice(at, at + BATCH_SIZE).map((handle) => `dumpxml ${flags} '${handle}'`);
     // virsh exits with the status of its last command, and `hostname` does not fail because of a missing domain.
-    const line = [...asked, "hostname"].join("; ");
+    const line = [...batch, "hostname"].join("; ");
     found.push(...partsOf(await virsh(context, options, [line], OUTPUT_LIMIT_BYTES)));
   }
   return found;

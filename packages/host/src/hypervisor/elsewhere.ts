@@ -5,7 +5,7 @@ import { child, children, targetOf } from "./disk-layers.ts";
 import { networkNotes } from "./libvirt-networks.ts";
 
 /** Addresses that exist on every host. */
-const EVERY_HOSTS = /^(127\.|0\.0\.0\.0$|::1?$|localhost$)/;
+const ON_EVERY_HOST = /^(127\.|0\.0\.0\.0$|::1?$|localhost$)/;
 
 /**
  * Describes what the VM uses from this host without being tied to it. On another host, the VM runs without it or uses
@@ -25,7 +25,7 @@ export function differencesElsewhere(domain: Element, isShared: (path: string) =
     ];
   });
   const cards = children(devices, "interface").filter((nic) => nic.getAttribute("type") === "hostdev");
-  const given = [...children(devices, "hostdev"), ...cards].map(
+  const passthrough = [...children(devices, "hostdev"), ...cards].map(
     (device) => `it needs ${nameOfDevice(device)} there too, at the same address`,
   );
   const directories = children(devices, "filesystem").flatMap((directory) => {
@@ -36,7 +36,7 @@ export function differencesElsewhere(domain: Element, isShared: (path: string) =
   return [
     ...media,
     ...variablesOf(domain),
-    ...given,
+    ...passthrough,
     ...directories,
     ...networkNotes(domain),
     ...children(devices, "graphics").flatMap(addressOfDisplay),
@@ -48,7 +48,7 @@ function addressOfDisplay(graphics: Element): string[] {
   const named = children(graphics, "listen").map((each) => each.getAttribute("address"));
   const addresses = new Set([graphics.getAttribute("listen"), ...named]);
   return [...addresses].flatMap((address) =>
-    !address || EVERY_HOSTS.test(address)
+    !address || ON_EVERY_HOST.test(address)
       ? []
       : [
           `a host without the address ${address} cannot start it (its ${graphics.getAttribute("type") ?? "display"} listens there)`,

@@ -10,7 +10,7 @@ import type {
   VmEnd,
   VmState,
   MigrationTarget,
-  SeenVm,
+  ObservedVm,
 } from "./hypervisor.ts";
 
 interface Guest {
@@ -66,27 +66,27 @@ export class FakeVms {
  * This fake passes the same test suite as the real driver. Guests whose name begins with "deaf" ignore a shutdown
  * request.
  */
-export function createFakeHypervisor(machines: FakeVms): Hypervisor {
-  return new FakeHypervisor(machines);
+export function createFakeHypervisor(vms: FakeVms): Hypervisor {
+  return new FakeHypervisor(vms);
 }
 
 class FakeHypervisor implements Hypervisor {
   readonly resources: FakeResources;
-  readonly #machines: FakeVms;
-  readonly #own = new Set<() => void>();
+  readonly #vms: FakeVms;
+  readonly #ownListeners = new Set<() => void>();
 
-  constructor(machines: FakeVms) {
-    this.#machines = machines;
-    this.resources = machines.resources;
+  constructor(vms: FakeVms) {
+    this.#vms = vms;
+    this.resources = vms.resources;
   }
 
   async isAbsent(): Promise<boolean> {
-    return this.#machines.isAbsent;
+    return this.#vms.isAbsent;
   }
 
-  async inspect(): Promise<SeenVm[]> {
-    this.#mustAnswer();
-    return [...this.#machines.guests.values()]
+  async inspect(): Promise<ObservedVm[]> {
+    this.#assertAvailable();
+    return [...this.#vms.guests.values()]
       .map(({ name, state, held }) => ({
         ...{ name, state },
         ...(state === "paused" && held === true ? { held: true as const } : {}),
@@ -95,30 +95,30 @@ class FakeHypervisor implements Hypervisor {
   }
 
   async live(names: readonly string[]): Promise<LiveVm[]> {
-    this.#mustAnswer();
+    this.#assertAvailable();
     return names.flatMap((name) => {
-      const guest = this.#machines.guests.get(name);
+      const guest = this.#vms.guests.get(name);
       return guest === undefined ? [] : [{ name, xml: guest.xml }];
     });
   }
 
   async liveMark(name: string): Promise<string | null> {
-    return this.#machines.guests.get(name)?.xml ?? null;
+    return this.#vms.guests.get(name)?.xml ?? null;
   }
 
   async definitions(): Promise<KnownDomain[]> {
-    this.#mustAnswer();
-    const { kept, guests } = this.#machines;
-    const fleeting = [...guests.values()].filter(({ name }) => !kept.has(name));
+    this.#assertAvailable();
+    const { kept, guests } = this.#vms;
+    const transient = [...guests.values()].filter(({ name }) => !kept.has(name));
     return [
       ...[...kept].map(([name, each]) => ({ name, ...each, persistent: true })),
-      ...fleeting.map(({ name, xml }) => ({ name, xml, autostart: false, persistent: false })),
+      ...transient.map(({ name, xml }) => ({ name, xml, autostart: false, persistent: false })),
     ];
   }
 
   async snapshots(name: string): Promise<string[]> {
-    this.#mustAnswer();
-    return this.#machines.snapshots.get(name) ?? [];
+    this.#assertAvailable();
+    return this.#vms.snapshots.get(name) ?? [];
   }
 
   async copyBootFiles(_name: string, xml: string): Promise<string> {
@@ -126,19 +126,19 @@ class FakeHypervisor implements Hypervisor {
   }
 
   async autostarting(): Promise<string[]> {
-    this.#mustAnswer();
-    return [...this.#machines.kept].flatMap(([name, { autostart }]) => (autostart ? [name] : []));
+    this.#assertAvailable();
+    return [...this.#vms.kept].flatMap(([name, { autostart }]) => (autostart ? [name] : []));
   }
 
   async setAutostart(name: string, isOn: boolean): Promise<void> {
-    this.#mustAnswer();
-    const kept = this.#machines.kept.get(name);
+    this.#assertAvailable();
+    const kept = this.#vms.kept.get(name);
     if (kept !== undefined) kept.autostart = isOn;
   }
 
   async renameKept(uuid: string, name: string): Promise<void> {
-    this.#mustAnswer();
-    const { kept, guests } = this.#machines;
+    this.#assertAvailable();
+    const { kept, guests } = this.#vms;
     const [old, domain] = [...kept].find(([, { xml }]) => xml.includes(`<uuid>${uuid}</uuid>`)) ?? [];
     if (old === undefined || domain === undefined || guests.has(old)) return;
     kept.delete(old);
@@ -150,18 +150,18 @@ class FakeHypervisor implements Hypervisor {
   }
 
   async warmUp(): Promise<void> {
-    this.#mustAnswer();
+    this.#assertAvailable();
   }
 
   async capacity(): Promise<HostCapacity> {
-    this.#mustAnswer();
-    return this.#machines.capacity;
+    this.#assertAvailable();
+    return this.#vms.capacity;
   }
 
   async start(name: string, xml: string, { paused = false } = {}): Promise<void> {
-    this.#mustAnswer();
+    this.#assertAvailable();
     const { uuid, disks } = readDefinition(xml, "the definition");
-    const { guests, unreachable } = this.#machines;
+    const { guests, unreachable } = this.#vms;
     if (guests.has(name) || [...guests.values()].some((guest) => guest.uuid === uuid)) {
       throw new QuorateError("MACHINE_EXISTS", `${name} is already active.`, "Take the other one out.");
     }
@@ -175,47 +175,47 @@ class FakeHypervisor implements Hypervisor {
     }
     const state = paused ? ({ state: "paused", held: true } as const) : ({ state: "running" } as const);
     guests.set(name, { name, uuid, xml, ...state, answersShutdown: !name.startsWith("deaf") });
-    this.#machines.changed();
+    this.#vms.changed();
   }
 
   async receive(): Promise<void> {}
 
   async replug(names: readonly string[]): Promise<string[]> {
-    this.#mustAnswer();
-    return names.filter((name) => this.#machines.unplugged.delete(name));
+    this.#assertAvailable();
+    return names.filter((name) => this.#vms.unplugged.delete(name));
   }
 
   async openVswitchBypass(bridge: string): Promise<string | null> {
-    return this.#machines.openVswitchBridges.has(bridge) ? null : `this host has no bridge ${bridge}`;
+    return this.#vms.openVswitchBridges.has(bridge) ? null : `this host has no bridge ${bridge}`;
   }
 
   async pause(name: string): Promise<void> {
     Object.assign(this.#guest(name), { state: "paused", held: true });
-    this.#machines.changed();
+    this.#vms.changed();
   }
 
   async resume(name: string): Promise<void> {
     Object.assign(this.#guest(name), { state: "running", held: false });
-    this.#machines.changed();
+    this.#vms.changed();
   }
 
   async destroy(name: string): Promise<void> {
-    this.#mustAnswer();
-    this.#machines.end(name);
+    this.#assertAvailable();
+    this.#vms.end(name);
   }
 
   async shutDown(name: string, graceMs: number): Promise<boolean> {
-    this.#mustAnswer();
-    const guest = this.#machines.guests.get(name);
+    this.#assertAvailable();
+    const guest = this.#vms.guests.get(name);
     if (guest === undefined) return true;
     if (!guest.answersShutdown) await new Promise((resolve) => setTimeout(resolve, graceMs));
-    this.#machines.end(name);
+    this.#vms.end(name);
     return guest.answersShutdown;
   }
 
   async migrate(name: string, target: MigrationTarget): Promise<void> {
     const guest = this.#guest(name);
-    const there = this.#machines.others.get(target.address);
+    const there = this.#vms.others.get(target.address);
     if (there === undefined || there.isDown || there.guests.has(name)) {
       throw new QuorateError("MIGRATION_REFUSED", `${target.address} does not take ${name}.`, "It runs on.");
     }
@@ -227,46 +227,46 @@ class FakeHypervisor implements Hypervisor {
     there.changed();
     await Promise.resolve();
     there.guests.set(name, { ...guest, xml, state: "incoming-complete" });
-    this.#machines.end(name);
+    this.#vms.end(name);
     there.changed();
   }
 
   async cancelMigration(): Promise<void> {
-    this.#mustAnswer();
+    this.#assertAvailable();
   }
 
   async migrationProgress(): Promise<MigrationProgress | null> {
-    this.#mustAnswer();
+    this.#assertAvailable();
     return null;
   }
 
   async announce(): Promise<void> {
-    this.#mustAnswer();
+    this.#assertAvailable();
   }
 
   endOf(name: string): VmEnd | null {
-    return this.#machines.ends.get(name) ?? null;
+    return this.#vms.ends.get(name) ?? null;
   }
 
   onChange(callback: (what: "state" | "definition") => void): void {
     const changed = () => callback("state");
-    this.#own.add(changed);
-    this.#machines.listeners.add(changed);
+    this.#ownListeners.add(changed);
+    this.#vms.listeners.add(changed);
     queueMicrotask(changed);
   }
 
   async close(): Promise<void> {
-    for (const callback of this.#own) this.#machines.listeners.delete(callback);
+    for (const callback of this.#ownListeners) this.#vms.listeners.delete(callback);
   }
 
-  #mustAnswer(): void {
-    if (!this.#machines.isDown && !this.#machines.isAbsent) return;
+  #assertAvailable(): void {
+    if (!this.#vms.isDown && !this.#vms.isAbsent) return;
     throw new QuorateError("HYPERVISOR_DOWN", "Libvirt does not answer.", "It is tried again automatically.");
   }
 
   #guest(name: string): Guest {
-    this.#mustAnswer();
-    const guest = this.#machines.guests.get(name);
+    this.#assertAvailable();
+    const guest = this.#vms.guests.get(name);
     if (guest !== undefined) return guest;
     throw new QuorateError(
       "MACHINE_UNKNOWN",

@@ -7,7 +7,7 @@ import { disksOf } from "./running-disks.ts";
 import { addedResources, largerSize, type VmSize } from "./running-size.ts";
 import { isGatedPort } from "./open-vswitch.ts";
 
-export interface GivenDevices {
+export interface HotpluggedDevices {
   /** Descriptions of what the VM loses at a restart. */
   readonly names: readonly string[];
   /** Whether any of it bypasses the gates. */
@@ -20,7 +20,7 @@ export interface GivenDevices {
  * Finds what was hot-plugged into a running VM and is missing from its definition. `ran` is the definition with which
  * the VM was started.
  */
-export function givenDevices(live: string, definition: string, ran = definition): GivenDevices {
+export function givenDevices(live: string, definition: string, ran = definition): HotpluggedDevices {
   const running = parseDomain(live, "the running VM");
   const defined = parseDomain(definition, "the definition");
   const known = disksOf(defined);
@@ -36,7 +36,7 @@ export function givenDevices(live: string, definition: string, ran = definition)
   // An Open vSwitch port that was redefined as gated keeps its old tap until the next start.
   const gatedPortsOf = (domain: Element) => tagged(domain, "interface").filter(isGatedPort).length;
   const others = ungated + Math.max(0, gatedPortsOf(defined) - gatedPortsOf(started));
-  const givenNics = nics.filter(isTap).concat(nics.filter((nic) => !isTap(nic)).slice(others));
+  const hotpluggedNics = nics.filter(isTap).concat(nics.filter((nic) => !isTap(nic)).slice(others));
   const devices = ["hostdev", "filesystem", "shmem"].filter(
     (tag) => tagged(running, tag).length > tagged(defined, tag).length,
   );
@@ -48,11 +48,11 @@ export function givenDevices(live: string, definition: string, ran = definition)
       ...disks.map(
         ([target, disk]) => `disk ${target} (${layersOf(disk).slice(0, 1).map(nameOfLayer).join()})`,
       ),
-      ...givenNics.map((nic) => `interface ${tapOf(nic)} (${macOf(nic)})`),
+      ...hotpluggedNics.map((nic) => `interface ${tapOf(nic)} (${macOf(nic)})`),
       ...devices.map((tag) => `a <${tag}> of this host`),
       ...addedResources(running, defined),
     ],
-    passesBy: isOutside || givenNics.length + devices.length > 0,
+    passesBy: isOutside || hotpluggedNics.length + devices.length > 0,
   };
 }
 

@@ -85,7 +85,7 @@ export interface KnownDomain {
   readonly persistent: boolean;
 }
 
-export interface SeenVm {
+export interface ObservedVm {
   readonly name: string;
   readonly state: VmState;
   /** Set if the VM was paused deliberately, by any party, and not because of a failure. */
@@ -127,7 +127,7 @@ export interface Hypervisor {
    */
   isAbsent(): Promise<boolean>;
   /** Lists all domains that are running, paused or holding resources. Stopped domains are omitted. */
-  inspect(): Promise<SeenVm[]>;
+  inspect(): Promise<ObservedVm[]>;
   /** Returns the live XML of these VMs. Those that are not running are omitted. */
   live(names: readonly string[]): Promise<LiveVm[]>;
   /**

@@ -10,7 +10,7 @@ import { join } from "node:path";
 export const STATUS_DIRECTORY = "/run/libvirt/qemu";
 
 /** Returns a stamp that changes when the domain's status file is written, or null if the directory has no such file. */
-export async function markOf(directory: string, name: string): Promise<string | null> {
+export async function statusStampOf(directory: string, name: string): Promise<string | null> {
   try {
     const { ino, mtimeNs, size } = await stat(join(directory, `${name}.xml`), { bigint: true });
     return `${ino} ${mtimeNs} ${size}`;

@@ -14,14 +14,14 @@ export interface LiveObstacle {
  * Lists what prevents a VM that was started outside Quorate from live-migrating into a process with its own user.
  * `live` is its live XML, and `parsed` is the result of reading that.
  */
-export function liveObstacles(live: string, meaning: VmDefinition): LiveObstacle[] {
-  const { name } = meaning;
+export function liveObstacles(live: string, parsed: VmDefinition): LiveObstacle[] {
+  const { name } = parsed;
   const domain = parseDomain(live, name);
   const devices = child(domain, "devices");
   const restart = `virsh shutdown ${quotedForShell(name)}, then: quorate vm define --domain ${quotedForShell(name)}`;
   return [
-    ...meaning.disks.flatMap((disk) => obstacleOfDisk(name, disk, restart)),
-    ...(devices === null ? [] : givenDevicesOf(devices)).map((why) => ({
+    ...parsed.disks.flatMap((disk) => obstacleOfDisk(name, disk, restart)),
+    ...(devices === null ? [] : passthroughDevicesOf(devices)).map((why) => ({
       why,
       hint: `Detach the device (virsh detach-device), or ${restart}`,
     })),
@@ -54,7 +54,7 @@ function obstacleOfDisk(name: string, disk: VmDisk, restart: string): LiveObstac
   return [{ why, hint: `Restart it: ${restart}` }];
 }
 
-function givenDevicesOf(devices: Element): string[] {
+function passthroughDevicesOf(devices: Element): string[] {
   const cards = children(devices, "interface").filter((nic) => nic.getAttribute("type") === "hostdev");
   const mediated = [...children(devices, "hostdev"), ...cards];
   return [

@@ -1,49 +1,50 @@
 import type { DomainJobs, DomainProcess } from "./domain-states.ts";
-import type { VmState, SeenVm } from "./hypervisor.ts";
+import type { VmState, ObservedVm } from "./hypervisor.ts";
 
 /** Other names belong to unmanaged domains, and cannot be passed to virsh safely. */
 const PLAIN_NAME = /^[A-Za-z0-9_.+ -]+$/;
 
-type AskForJobs = (domains: readonly DomainProcess[]) => Promise<Map<string, DomainJobs>>;
+type JobQuery = (domains: readonly DomainProcess[]) => Promise<Map<string, DomainJobs>>;
 
 /**
  * Tracks which VMs are migrating, and in which direction. Libvirt is queried for a domain's jobs only if neither its
  * state nor this process's own records decide the matter, because a hung QEMU would block the query.
  */
-export class Moves {
+export class MigrationTracker {
   /** The outgoing migrations that this process started and that have not returned yet. */
-  readonly #begun = new Set<string>();
+  readonly #ownMigrations = new Set<string>();
   /**
    * The VMs that arrived by migration and have not been resumed since. Libvirtd forgets this when it restarts, and an
    * instance whose source may still run must never be mistaken for one that was paused here.
    */
   readonly #arrived = new Set<string>();
   /**
-   * The running VMs that may be in a migration that `#begun` does not track, such as one of an earlier incarnation.
+   * The running VMs that may be in a migration that `#ownMigrations` does not track, such as one of an earlier incarnation.
    * Null means any VM.
    */
-  #doubtful: ReadonlySet<string> | null = null;
+  #possiblyMigrating: ReadonlySet<string> | null = null;
 
-  async carry<Result>(name: string, move: () => Promise<Result>): Promise<Result> {
-    this.#begun.add(name);
+  async track<Result>(name: string, migrate: () => Promise<Result>): Promise<Result> {
+    this.#ownMigrations.add(name);
     try {
-      return await move();
+      return await migrate();
     } catch (error) {
       // The migration may continue in libvirt even though the command failed.
-      if (this.#doubtful !== null) this.#doubtful = new Set([...this.#doubtful, name]);
+      if (this.#possiblyMigrating !== null)
+        this.#possiblyMigrating = new Set([...this.#possiblyMigrating, name]);
       throw error;
     } finally {
-      this.#begun.delete(name);
+      this.#ownMigrations.delete(name);
     }
   }
 
   /** Forgets that the VM arrived by migration, and returns whether it had. */
-  settle(name: string): boolean {
+  forgetArrival(name: string): boolean {
     return this.#arrived.delete(name);
   }
 
-  async judge(seen: readonly DomainProcess[], ask: AskForJobs): Promise<SeenVm[]> {
-    const jobs = await this.#jobsOf(seen, ask);
+  async classify(seen: readonly DomainProcess[], queryJobs: JobQuery): Promise<ObservedVm[]> {
+    const jobs = await this.#jobsOf(seen, queryJobs);
     for (const name of this.#arrived) {
       if (!seen.some((each) => each.name === name)) this.#arrived.delete(name);
     }
@@ -58,30 +59,32 @@ export class Moves {
     });
   }
 
-  async #jobsOf(seen: readonly DomainProcess[], ask: AskForJobs): Promise<Map<string, DomainJobs>> {
-    const open = seen.filter((each) => this.#isOpen(each));
-    const resting = open.filter(({ process }) => process !== "running");
-    const running = open.filter(({ process }) => process === "running");
+  async #jobsOf(seen: readonly DomainProcess[], queryJobs: JobQuery): Promise<Map<string, DomainJobs>> {
+    const undecided = seen.filter((each) => this.#needsJobQuery(each));
+    const notRunning = undecided.filter(({ process }) => process !== "running");
+    const running = undecided.filter(({ process }) => process === "running");
     const jobs = new Map<string, DomainJobs>();
-    if (resting.length > 0) for (const [name, each] of await ask(resting)) jobs.set(name, each);
+    if (notRunning.length > 0) for (const [name, each] of await queryJobs(notRunning)) jobs.set(name, each);
     if (running.length > 0) {
       try {
-        for (const [name, each] of await ask(running)) jobs.set(name, each);
+        for (const [name, each] of await queryJobs(running)) jobs.set(name, each);
       } catch {
         // One hung VM must not hide the others indefinitely. They are reported as running, which is the safe
         // assumption.
       }
     }
-    this.#doubtful = new Set([...jobs].flatMap(([name, { leaving }]) => (leaving ? [name] : [])));
+    this.#possiblyMigrating = new Set([...jobs].flatMap(([name, { leaving }]) => (leaving ? [name] : [])));
     return jobs;
   }
 
-  #isOpen({ name, process }: DomainProcess): boolean {
-    if (!PLAIN_NAME.test(name) || this.#begun.has(name)) return false;
+  #needsJobQuery({ name, process }: DomainProcess): boolean {
+    if (!PLAIN_NAME.test(name) || this.#ownMigrations.has(name)) return false;
     switch (process) {
       case "running":
         // The query makes libvirt forget an arrival. Otherwise the VM's next pause would be mistaken for that arrival.
-        return this.#doubtful === null || this.#doubtful.has(name) || this.#arrived.has(name);
+        return (
+          this.#possiblyMigrating === null || this.#possiblyMigrating.has(name) || this.#arrived.has(name)
+        );
       case "starting":
         return false;
       case "between":
@@ -92,18 +95,18 @@ export class Moves {
   }
 
   #stateOf({ name, process }: DomainProcess, jobs: DomainJobs | undefined): VmState {
-    const begun = this.#begun.has(name);
+    const isOwnMigration = this.#ownMigrations.has(name);
     switch (process) {
       case "running":
         // The arrival is forgotten here only after the query has made libvirt forget it too.
         if (jobs !== undefined || !PLAIN_NAME.test(name)) this.#arrived.delete(name);
-        return begun || jobs?.leaving === true ? "migrating" : "running";
+        return isOwnMigration || jobs?.leaving === true ? "migrating" : "running";
       case "starting":
         return "incoming";
       case "between":
         // If the migration finished after the state was read, the target is the only instance left, and must never be
         // mistaken for a source.
-        if (begun || (jobs?.arriving === false && !jobs.arrived)) return "moved-out";
+        if (isOwnMigration || (jobs?.arriving === false && !jobs.arrived)) return "moved-out";
         this.#arrived.add(name);
         return "incoming";
       case "paused":

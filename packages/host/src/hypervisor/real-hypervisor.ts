@@ -15,15 +15,15 @@ import type {
   LiveVm,
   VmEnd,
   MigrationTarget,
-  SeenVm,
+  ObservedVm,
 } from "./hypervisor.ts";
 import { isStartedOutside, parseDomain, prepareDefinition } from "./definition.ts";
 import { domainXml, nameOfRunning, uuidOf } from "./domain-xml.ts";
-import { markOf, STATUS_DIRECTORY, StatusDirectory } from "./live-machines.ts";
+import { statusStampOf, STATUS_DIRECTORY, StatusDirectory } from "./live-machines.ts";
 import { openVswitchBypass } from "./open-vswitch.ts";
-import { hasLooseTap, hostLinks, replugTaps } from "./replug.ts";
+import { hasDetachedTap, hostLinks, replugTaps } from "./replug.ts";
 import { vmNumber } from "./machine-number.ts";
-import { Moves } from "./moves.ts";
+import { MigrationTracker } from "./moves.ts";
 import { createRealResources } from "./real-resources.ts";
 import { resolveDefinition } from "./resolve-definition.ts";
 import { StateQuery } from "./state-query.ts";
@@ -77,7 +77,7 @@ class RealHypervisor implements Hypervisor {
   readonly #timeoutMs: number;
   readonly #events: DomainEvents;
   readonly #states: StateQuery;
-  readonly #moves = new Moves();
+  readonly #migrations = new MigrationTracker();
   readonly #statusDirectory: string;
   #status: StatusDirectory | undefined;
 
@@ -106,8 +106,8 @@ class RealHypervisor implements Hypervisor {
     );
   }
 
-  async inspect(): Promise<SeenVm[]> {
-    return this.#moves.judge(await this.#states.ask(), (domains) => this.#jobsOf(domains));
+  async inspect(): Promise<ObservedVm[]> {
+    return this.#migrations.classify(await this.#states.query(), (domains) => this.#jobsOf(domains));
   }
 
   async live(names: readonly string[]): Promise<LiveVm[]> {
@@ -123,12 +123,12 @@ class RealHypervisor implements Hypervisor {
   }
 
   async liveMark(name: string): Promise<string | null> {
-    return markOf(this.#statusDirectory, name);
+    return statusStampOf(this.#statusDirectory, name);
   }
 
   async definitions(): Promise<KnownDomain[]> {
     const list = async (...options: string[]) => linesOf(await this.#virsh(["list", "--all", ...options]));
-    const [all, kept, starting] = await Promise.all([
+    const [all, persistent, starting] = await Promise.all([
       list("--uuid", "--name"),
       list("--persistent", "--uuid"),
       list("--autostart", "--uuid"),
@@ -140,13 +140,13 @@ class RealHypervisor implements Hypervisor {
       const uuid = uuidOf(xml) ?? "";
       const name = names.get(uuid);
       if (name === undefined) return [];
-      return [{ name, xml, autostart: starting.includes(uuid), persistent: kept.includes(uuid) }];
+      return [{ name, xml, autostart: starting.includes(uuid), persistent: persistent.includes(uuid) }];
     });
   }
 
   async snapshots(name: string): Promise<string[]> {
     const list = (domain: string) => ["snapshot-list", domain, "--name"];
-    return linesOf((await this.#ofActive(name, list)) ?? "");
+    return linesOf((await this.#runOnActive(name, list)) ?? "");
   }
 
   async autostarting(): Promise<string[]> {
@@ -154,12 +154,12 @@ class RealHypervisor implements Hypervisor {
   }
 
   async setAutostart(name: string, isOn: boolean): Promise<void> {
-    await this.#ofKnown(name, (domain) => ["autostart", ...(isOn ? [] : ["--disable"]), domain]);
+    await this.#runOnKnown(name, (domain) => ["autostart", ...(isOn ? [] : ["--disable"]), domain]);
   }
 
   async renameKept(uuid: string, name: string): Promise<void> {
-    const kept = linesOf(await this.#virsh(["list", "--inactive", "--uuid", "--name"]));
-    const [, old] = kept.find((line) => line.startsWith(uuid.toLowerCase()))?.split(/\s+(.*)/, 2) ?? [];
+    const persistent = linesOf(await this.#virsh(["list", "--inactive", "--uuid", "--name"]));
+    const [, old] = persistent.find((line) => line.startsWith(uuid.toLowerCase()))?.split(/\s+(.*)/, 2) ?? [];
     if (old !== undefined && old !== name) await this.#virsh(["domrename", uuid, "--new-name", name]);
   }
 
@@ -189,20 +189,20 @@ class RealHypervisor implements Hypervisor {
 
   async start(_name: string, xml: string, { paused = false } = {}): Promise<void> {
     await this.#refuseAtShutdown();
-    await this.#openDirectory();
+    await this.#makeDirectoryTraversable();
     await withFile(xml, (path) =>
       this.#virsh(["create", path, ...(paused ? ["--paused"] : [])], START_TIMEOUT_MS),
     );
   }
 
   async receive(): Promise<void> {
-    await this.#openDirectory();
+    await this.#makeDirectoryTraversable();
   }
 
   async replug(names: readonly string[]): Promise<string[]> {
     if (names.length === 0) return [];
     const links = await hostLinks(this.#context);
-    if (!hasLooseTap(links)) return [];
+    if (!hasDetachedTap(links)) return [];
     const found = [];
     const failures: unknown[] = [];
     for (const { name, xml } of await this.live(names)) {
@@ -225,31 +225,31 @@ class RealHypervisor implements Hypervisor {
   }
 
   async pause(name: string): Promise<void> {
-    this.#mustExist(name, await this.#ofActive(name, (domain) => ["suspend", domain]));
+    this.#assertExists(name, await this.#runOnActive(name, (domain) => ["suspend", domain]));
   }
 
   async resume(name: string): Promise<void> {
     try {
-      this.#mustExist(name, await this.#ofActive(name, (domain) => ["resume", domain]));
+      this.#assertExists(name, await this.#runOnActive(name, (domain) => ["resume", domain]));
     } catch (error) {
       // The error is harmless if the VM is already running.
       const isRunning = (each: DomainProcess) => each.name === name && each.process === "running";
-      if (!(await this.#states.ask()).some(isRunning)) throw error;
+      if (!(await this.#states.query()).some(isRunning)) throw error;
     }
     // Reading the completed job makes libvirt forget the migration. Otherwise the next pause would look like a fresh
     // arrival.
-    if (this.#moves.settle(name))
-      await this.#ofActive(name, (domain) => ["domjobinfo", domain, "--completed"]);
+    if (this.#migrations.forgetArrival(name))
+      await this.#runOnActive(name, (domain) => ["domjobinfo", domain, "--completed"]);
   }
 
   async destroy(name: string): Promise<void> {
-    await this.#ofActive(name, (domain) => ["destroy", domain], DESTROY_TIMEOUT_MS);
-    this.#moves.settle(name);
+    await this.#runOnActive(name, (domain) => ["destroy", domain], DESTROY_TIMEOUT_MS);
+    this.#migrations.forgetArrival(name);
     await removeBootFiles(this.#context, name);
   }
 
   async shutDown(name: string, graceMs: number): Promise<boolean> {
-    const press = () => this.#ofActive(name, (domain) => ["shutdown", domain]);
+    const press = () => this.#runOnActive(name, (domain) => ["shutdown", domain]);
     if ((await press()) === null) return true;
     // The first request was accepted, so the failure of a later one does not matter.
     const again = setInterval(() => void press().catch(() => null), PRESS_AGAIN_MS);
@@ -262,19 +262,19 @@ class RealHypervisor implements Hypervisor {
     const { address, port, socket, bandwidthMibPerS } = target;
     const host = address.includes(":") ? `[${address}]` : address;
     const flags = migrationFlags(bandwidthMibPerS);
-    const there =
+    const targetUri =
       socket === null ? `qemu+tcp://${host}:${port}/system` : `qemu+unix:///system?socket=${socket}`;
-    const way = [there, `tcp://${host}`];
-    const move = (more: readonly string[]) =>
-      this.#moves.carry(name, async () => {
-        const command = (domain: string) => ["migrate", ...flags, ...more, domain, ...way];
-        this.#mustExist(name, await this.#ofActive(name, command, MIGRATE_TIMEOUT_MS));
+    const uris = [targetUri, `tcp://${host}`];
+    const migrate = (more: readonly string[]) =>
+      this.#migrations.track(name, async () => {
+        const command = (domain: string) => ["migrate", ...flags, ...more, domain, ...uris];
+        this.#assertExists(name, await this.#runOnActive(name, command, MIGRATE_TIMEOUT_MS));
       });
     try {
-      const gated = await this.#gatedForm(name, target);
-      if (gated === null) await move([]);
+      const gated = await this.#gatedXml(name, target);
+      if (gated === null) await migrate([]);
       // The persistent definition is removed here, or libvirt could start a second instance from it.
-      else await withFile(gated, (path) => move(["--undefinesource", "--xml", path]));
+      else await withFile(gated, (path) => migrate(["--undefinesource", "--xml", path]));
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
       const snapshots = await this.snapshots(name).catch(() => []);
@@ -285,12 +285,12 @@ class RealHypervisor implements Hypervisor {
   /**
    * Returns the gated XML for the target if the VM was started outside Quorate, or null if it can migrate unchanged.
    */
-  async #gatedForm(name: string, { copiesBootFiles }: MigrationTarget): Promise<string | null> {
+  async #gatedXml(name: string, { copiesBootFiles }: MigrationTarget): Promise<string | null> {
     const [live] = await this.live([name]);
     if (live === undefined || !isStartedOutside(parseDomain(live.xml, name))) return null;
     // The migratable XML omits the process's user if libvirt chose it.
     const command = (domain: string) => ["dumpxml", domain, "--migratable", "--security-info"];
-    const xml = (await this.#ofActive(name, command)) ?? "";
+    const xml = (await this.#runOnActive(name, command)) ?? "";
     const uuid = uuidOf(xml) ?? "";
     // The NICs and storage must match the stored definition, from which the target's gates are loaded.
     const resolved = await resolveDefinition(xml, name, this.resources);
@@ -301,21 +301,21 @@ class RealHypervisor implements Hypervisor {
 
   async cancelMigration(name: string): Promise<void> {
     try {
-      await this.#ofActive(name, (domain) => ["domjobabort", domain]);
+      await this.#runOnActive(name, (domain) => ["domjobabort", domain]);
     } catch (error) {
-      const job = await this.#ofActive(name, (domain) => ["domjobinfo", domain]);
+      const job = await this.#runOnActive(name, (domain) => ["domjobinfo", domain]);
       const isIdle = job === null || /^Job type:\s+None/m.test(job);
       if (!isIdle) throw error;
     }
   }
 
   async migrationProgress(name: string): Promise<MigrationProgress | null> {
-    const stats = await this.#ofActive(name, (domain) => ["domjobinfo", domain, "--rawstats"]);
+    const stats = await this.#runOnActive(name, (domain) => ["domjobinfo", domain, "--rawstats"]);
     return parseMigrationProgress(stats ?? "");
   }
 
   async announce(name: string): Promise<void> {
-    await this.#ofActive(name, (domain) => ["qemu-monitor-command", domain, ANNOUNCE_SELF]);
+    await this.#runOnActive(name, (domain) => ["qemu-monitor-command", domain, ANNOUNCE_SELF]);
   }
 
   takeResets(): string[] {
@@ -352,16 +352,16 @@ class RealHypervisor implements Hypervisor {
         unlisten();
         resolve(gone);
       };
-      const look = async () => {
+      const check = async () => {
         if (await isGone()) finish(true);
       };
       const timer = setTimeout(() => finish(false), graceMs);
-      const unlisten = this.#events.listen(() => void look().catch(reject));
-      void look().catch(reject);
+      const unlisten = this.#events.listen(() => void check().catch(reject));
+      void check().catch(reject);
     });
   }
 
-  #mustExist(name: string, output: string | null): void {
+  #assertExists(name: string, output: string | null): void {
     if (output !== null) return;
     throw new QuorateError(
       "MACHINE_UNKNOWN",
@@ -388,7 +388,7 @@ class RealHypervisor implements Hypervisor {
    * Lets VM processes outside libvirt's user and group traverse the directory, but not list it, as upstream's mode 0751
    * does. Debian's package sets 0750, and resets it at every upgrade.
    */
-  async #openDirectory(): Promise<void> {
+  async #makeDirectoryTraversable(): Promise<void> {
     // If this fails, the start reports the permission error.
     await runTool(this.#context, ["chmod", "o+x", PROCESSES_DIRECTORY]);
   }
@@ -413,12 +413,12 @@ class RealHypervisor implements Hypervisor {
   }
 
   /** Runs a command on an active domain. Returns null if no such domain has a process. */
-  #ofActive(name: string, command: DomainCommand, timeoutMs?: number): Promise<string | null> {
+  #runOnActive(name: string, command: DomainCommand, timeoutMs?: number): Promise<string | null> {
     return virshOfDomain(this.#context, this.#options(timeoutMs), { name, active: true }, command);
   }
 
   /** Runs a command on an active or inactive domain. Returns null if libvirt knows no such domain. */
-  #ofKnown(name: string, command: DomainCommand): Promise<string | null> {
+  #runOnKnown(name: string, command: DomainCommand): Promise<string | null> {
     return virshOfDomain(this.#context, this.#options(), { name, active: false }, command);
   }
 }

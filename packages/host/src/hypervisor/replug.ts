@@ -24,7 +24,7 @@ export async function hostLinks(context: HostContext): Promise<ReadonlyMap<strin
 }
 
 /** Whether any tap has no bridge. After most link changes none is detached, and libvirt need not be queried. */
-export function hasLooseTap(links: ReadonlyMap<string, HostLink>): boolean {
+export function hasDetachedTap(links: ReadonlyMap<string, HostLink>): boolean {
   return [...links.values()].some(
     ({ master, linkinfo }) => master === undefined && linkinfo?.info_kind === "tun",
   );
@@ -94,8 +94,7 @@ async function plugIntoBridge(
       return vlan("add", id, nativeMode === "tagged" ? ["pvid"] : []);
     }),
   ];
-  const setLink = (...words: string[]) =>
-    runToolOrThrow(context, ["ip", "link", "set", "dev", tap, ...words]);
+  const setLink = (...args: string[]) => runToolOrThrow(context, ["ip", "link", "set", "dev", tap, ...args]);
   if (settings.length === 0) return void (await setLink("master", bridge.ifname));
   await setLink("down");
   try {

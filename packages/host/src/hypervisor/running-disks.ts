@@ -40,14 +40,16 @@ export function runningDisks(ran: string, live: string): string | null {
   const replaced = followDisks(ran, live, ran);
   const domain = parseDomain(replaced ?? ran, "the definition");
   const known = disksOf(domain);
-  const given = [...disksOf(parseDomain(live, "the running VM"))].filter(([target]) => !known.has(target));
+  const hotplugged = [...disksOf(parseDomain(live, "the running VM"))].filter(
+    ([target]) => !known.has(target),
+  );
   const devices = child(domain, "devices");
-  if (given.length === 0 || devices === null) return replaced;
-  for (const [, disk] of given) {
+  if (hotplugged.length === 0 || devices === null) return replaced;
+  for (const [, disk] of hotplugged) {
     const copy = (domain.ownerDocument as Document).importNode(disk, true);
     for (const tag of ["mirror", "alias", "address"])
       for (const each of children(copy, tag)) copy.removeChild(each);
-    dropNumbers(copy);
+    dropIndexes(copy);
     devices.appendChild(copy);
   }
   return new XMLSerializer().serializeToString(domain);
@@ -66,7 +68,7 @@ function replaceDisks(
   for (const [target, disk] of disksOf(domain)) {
     const other = found.get(target);
     if (other === undefined || !isReplaced(disk, other)) continue;
-    take(disk, other);
+    replaceSource(disk, other);
     isChanged = true;
   }
   return isChanged ? new XMLSerializer().serializeToString(domain) : null;
@@ -103,7 +105,7 @@ function sharesLayer(disk: Element, now: Element): boolean {
   return keysOf(disk).some((key) => found.includes(key));
 }
 
-function take(disk: Element, now: Element): void {
+function replaceSource(disk: Element, now: Element): void {
   // The disk was switched within the same process, which is still restricted to these networks.
   const networks =
     cephSourcesOf(disk)
@@ -123,15 +125,15 @@ function take(disk: Element, now: Element): void {
     const found = child(now, tag);
     if (found === null) continue;
     const copy = (disk.ownerDocument as Document).importNode(found, true);
-    dropNumbers(copy);
+    dropIndexes(copy);
     disk.appendChild(copy);
   }
   for (const source of cephSourcesOf(disk)) setNetworkHosts(source, networks);
 }
 
 /** Removes the `index` attributes with which libvirt numbers the images of a running domain. */
-function dropNumbers(element: Element): void {
+function dropIndexes(element: Element): void {
   element.removeAttribute("index");
   for (const tag of ["source", "backingStore", "dataStore"])
-    for (const each of children(element, tag)) dropNumbers(each);
+    for (const each of children(element, tag)) dropIndexes(each);
 }

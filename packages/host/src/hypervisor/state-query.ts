@@ -18,7 +18,7 @@ const STATE_LINE = /^(Domain: '.*'| +state\.\w+=\d+|quorate_end_\d+|)$/;
  * Parses the domain states from a long-lived virsh. Returns null unless the output is a complete answer and nothing
  * else.
  */
-export function statesInSession(text: string): DomainProcess[] | null {
+export function parseSessionStates(text: string): DomainProcess[] | null {
   const lines = text.replace(PROMPT, "").split("\n");
   const isAnswer = lines.every((line) => line === LINE || STATE_LINE.test(line));
   // The marker's error arrives on another stream. Only the prompt after the list proves that the list is complete.
@@ -35,7 +35,7 @@ export class StateQuery {
   readonly #options: VirshOptions;
   readonly #session: ToolSession;
   #isAnswering = false;
-  #isAsking = false;
+  #isQueryInFlight = false;
   #closed = false;
 
   constructor(context: HostContext, options: VirshOptions) {
@@ -44,7 +44,7 @@ export class StateQuery {
     this.#session = new ToolSession(context, {
       tool: "virsh",
       arguments: ["--quiet", "-c", options.uri],
-      complaintAt(text, mark) {
+      findMarkerError(text, mark) {
         const at = text.lastIndexOf(`error: unknown command: '${mark}'\n`);
         return at < 0 ? undefined : at;
       },
@@ -52,21 +52,23 @@ export class StateQuery {
   }
 
   /** Throws as documented on `Hypervisor`. */
-  async ask(): Promise<DomainProcess[]> {
-    const states = await this.#askOnce();
+  async query(): Promise<DomainProcess[]> {
+    const states = await this.#queryOnce();
     if (!states.some(({ isUnexplained }) => isUnexplained)) return states;
     // The caller resumes a VM that is paused without a reason, and must not do that to a guest that has panicked.
     await delay(PANIC_NOTED_WITHIN_MS);
-    return (await this.#askOnce()).map(({ isUnexplained: _flag, ...state }) => state);
+    return (await this.#queryOnce()).map(({ isUnexplained: _flag, ...state }) => state);
   }
 
-  async #askOnce(): Promise<DomainProcess[]> {
+  async #queryOnce(): Promise<DomainProcess[]> {
     // A query never queues behind another, which libvirt may never answer.
-    if (this.#isAnswering && !this.#isAsking && !this.#closed) {
+    if (this.#isAnswering && !this.#isQueryInFlight && !this.#closed) {
       const { timeoutMs } = this.#options;
-      this.#isAsking = true;
-      const answer = await this.#session.execute(LINE, timeoutMs).finally(() => (this.#isAsking = false));
-      const states = answer.kind === "answered" ? statesInSession(answer.text) : null;
+      this.#isQueryInFlight = true;
+      const answer = await this.#session
+        .execute(LINE, timeoutMs)
+        .finally(() => (this.#isQueryInFlight = false));
+      const states = answer.kind === "answered" ? parseSessionStates(answer.text) : null;
       // If `close` was called in the meantime, a virsh that had just been started must be stopped too.
       if (states !== null && !this.#closed) return states;
       this.#isAnswering = false;

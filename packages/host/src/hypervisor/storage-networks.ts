@@ -19,10 +19,11 @@ export function withStorageNetworks(xml: string, networks: readonly StorageNetwo
     for (const source of sources) setNetworkHosts(source, wanted);
     return new XMLSerializer().serializeToString(domain);
   };
-  const whole = put(networks);
-  const isHeld = networks.length > 0 && readDefinition(whole, "the definition").obstacles.length === 0;
-  const wanted = JSON.stringify(isHeld ? networks : []);
+  const withNetworks = put(networks);
+  const isFullyGated =
+    networks.length > 0 && readDefinition(withNetworks, "the definition").obstacles.length === 0;
+  const wanted = JSON.stringify(isFullyGated ? networks : []);
   // Unchanged XML must be returned byte for byte, or it would count as a new definition each time.
   if (before.every((each) => each === wanted)) return xml;
-  return isHeld ? whole : put([]);
+  return isFullyGated ? withNetworks : put([]);
 }

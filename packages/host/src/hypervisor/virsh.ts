@@ -8,7 +8,7 @@ const CONNECTION_LOST = /Disconnected from|Failed to reconnect|Reconnected to th
 const AMBIGUOUS_NAME = /^\d+$|^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
 
 /** Maps libvirt's error messages to a code and a hint. The first match wins. */
-const MEANINGS: readonly (readonly [RegExp, QuorateError["code"], string])[] = [
+const KNOWN_ERRORS: readonly (readonly [RegExp, QuorateError["code"], string])[] = [
   [
     /failed to connect to the hypervisor|Failed to connect socket|Cannot recv data|End of file while reading|client socket is closed|Connection reset by peer.*libvirt/i,
     "HYPERVISOR_DOWN",
@@ -109,9 +109,9 @@ export async function virsh(
     throw error;
   }
   // The exit code reflects only the last of several commands, so a connection lost earlier must be detected separately.
-  const isWhole = !(command[0]?.includes(";") === true && CONNECTION_LOST.test(result.errorOutput));
-  if (result.exitCode === 0 && isWhole) return result.output;
-  throw meaningOf(what, result.errorOutput.replace(/^error: /gm, "").trim());
+  const isComplete = !(command[0]?.includes(";") === true && CONNECTION_LOST.test(result.errorOutput));
+  if (result.exitCode === 0 && isComplete) return result.output;
+  throw toVirshError(what, result.errorOutput.replace(/^error: /gm, "").trim());
 }
 
 export function unanswered(what: string, timeoutMs: number, cause?: unknown): QuorateError {
@@ -174,9 +174,9 @@ export function linesOf(text: string): string[] {
   return text.split("\n").flatMap((line) => (line.trim() === "" ? [] : [line.trim()]));
 }
 
-export function meaningOf(command: string, words: string): QuorateError {
-  const [, code, hint] = MEANINGS.find(([pattern]) => pattern.test(words)) ?? [];
-  const line = words.split("\n").join(" ");
+export function toVirshError(command: string, message: string): QuorateError {
+  const [, code, hint] = KNOWN_ERRORS.find(([pattern]) => pattern.test(message)) ?? [];
+  const line = message.split("\n").join(" ");
   if (code === undefined || hint === undefined) return toolFailed("virsh", `${command}: ${line}`);
   // The message must end with a full stop, because other sentences follow it in the status and the log.
   return new QuorateError(code, `Libvirt refused "${command}": ${line.replace(/\.?\s*$/, ".")}`, hint);

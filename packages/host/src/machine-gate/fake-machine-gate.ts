@@ -7,11 +7,11 @@ import { LeaseVmGate } from "./lease-machine-gate.ts";
 import {
   confinedUsersOf,
   ENDLESS_DAYS,
-  type HeldVms,
+  type GatedResources,
   leasedUsersOf,
   type VmFilter,
   type VmReading,
-  NOTHING_HELD,
+  NOTHING_GATED,
   readOpenings,
   type SelectedOpening,
   tapsOf,
@@ -30,7 +30,7 @@ export interface FakeVmGateOptions extends LeaseGateOptions {
 class FakeVmFilter implements VmFilter {
   readonly #kernel: FakeVmKernel;
   readonly #beforeTransaction: () => Promise<void> | void;
-  #held: HeldVms = NOTHING_HELD;
+  #gated: GatedResources = NOTHING_GATED;
   readonly toolStarts = 1;
   readonly isDamaged = false;
   found: VmReading["open"] | null = null;
@@ -42,14 +42,14 @@ class FakeVmFilter implements VmFilter {
 
   async warmUp(): Promise<void> {}
 
-  async load(held: HeldVms): Promise<void> {
+  async load(gated: GatedResources): Promise<void> {
     await this.#beforeTransaction();
-    this.#held = held;
-    const isAsItWas = this.#kernel.storage?.join() === storageKeys(held.storage).join();
-    this.#kernel.hold(held.storage, held.networks, confinedUsersOf(held.machines));
-    this.#kernel.lease(leasedUsersOf(held.machines));
-    this.#kernel.letThrough(held.outsiders);
-    this.found = isAsItWas ? this.#openings().open : null;
+    this.#gated = gated;
+    const isUnchanged = this.#kernel.storage?.join() === storageKeys(gated.storage).join();
+    this.#kernel.setGated(gated.storage, gated.networks, confinedUsersOf(gated.machines));
+    this.#kernel.lease(leasedUsersOf(gated.machines));
+    this.#kernel.allowUnmanaged(gated.outsiders);
+    this.found = isUnchanged ? this.#openings().open : null;
   }
 
   async hook(taps: readonly string[]): Promise<ReadonlyMap<string, QuorateError>> {
@@ -73,29 +73,29 @@ class FakeVmFilter implements VmFilter {
     await this.#beforeTransaction();
     if (this.#kernel.storage === undefined || !this.#kernel.takePermit(permitNumber)) return NO_ENTRY;
     if (next !== null) this.#kernel.addPermit(next.number, next.timeoutMs);
-    const timeouts = openings.flatMap(({ machine, network, storage, endless }) => {
-      const keys = [...(network ? tapsOf(machine) : []), ...(storage ? [userOf(machine)] : [])];
+    const timeouts = openings.flatMap(({ gatedVm, network, storage, endless }) => {
+      const keys = [...(network ? tapsOf(gatedVm) : []), ...(storage ? [userOf(gatedVm)] : [])];
       return keys.map((key) => [key, endless ? ENDLESS_DAYS * 86_400_000 : timeoutMs] as const);
     });
     this.#kernel.open(new Map(timeouts));
     return { kind: "done" };
   }
 
-  async shut(vms?: readonly string[]): Promise<FilterAnswer> {
+  async shut(vmNames?: readonly string[]): Promise<FilterAnswer> {
     await this.#beforeTransaction();
     if (this.#kernel.storage === undefined) return NO_ENTRY;
-    const machines = this.#held.machines.filter(({ vm }) => vms?.includes(vm));
-    if (vms === undefined) this.#kernel.shut();
-    else this.#kernel.shut(machines.flatMap((machine) => [...tapsOf(machine), userOf(machine)]));
+    const gatedVms = this.#gated.machines.filter(({ vm }) => vmNames?.includes(vm));
+    if (vmNames === undefined) this.#kernel.shut();
+    else this.#kernel.shut(gatedVms.flatMap((gatedVm) => [...tapsOf(gatedVm), userOf(gatedVm)]));
     return { kind: "done" };
   }
 
   async read(): Promise<VmReading> {
     await this.#beforeTransaction();
-    const held = this.#kernel.storage;
+    const gated = this.#kernel.storage;
     const differences: string[] = [];
-    if (held === undefined) differences.push("table bridge quorate_machines is missing");
-    else if (held.join() !== storageKeys(this.#held.storage).join()) {
+    if (gated === undefined) differences.push("table bridge quorate_machines is missing");
+    else if (gated.join() !== storageKeys(this.#gated.storage).join()) {
       differences.push("table inet quorate_machines does not hold exactly the storage");
     }
     return { differences, ...this.#openings() };
@@ -105,7 +105,7 @@ class FakeVmFilter implements VmFilter {
     const found = this.#kernel.openKeys.map((key) => ({ key, remainingUs: this.#kernel.remainingUs(key) }));
     const taps = found.filter(({ key }) => !/^\d+$/.test(key));
     const users = found.filter(({ key }) => /^\d+$/.test(key));
-    return readOpenings(this.#held.machines, { taps, users });
+    return readOpenings(this.#gated.machines, { taps, users });
   }
 
   async unload(): Promise<void> {
@@ -129,8 +129,8 @@ export function createFakeVmGate(context: HostContext, options: FakeVmGateOption
     async outsiders(...target: Parameters<FakeVmKernel["outsiders"]>): Promise<readonly number[]> {
       return kernel.outsiders(...target);
     },
-    async unheld(...target: Parameters<FakeVmKernel["unheld"]>) {
-      return kernel.unheld(...target);
+    async ungated(...target: Parameters<FakeVmKernel["ungated"]>) {
+      return kernel.ungated(...target);
     },
     async served(...target: Parameters<FakeVmKernel["served"]>): Promise<readonly number[]> {
       return kernel.served(...target);

@@ -28,7 +28,7 @@ export class FakeVmKernel {
   readonly #permits = new Map<number, number>();
   readonly #open = new Map<string, number>();
   #connections: FakeConnection[] = [];
-  #letThrough: readonly number[] = [];
+  #allowUnmanaged: readonly number[] = [];
   /** The users of VMs that were started outside Quorate. */
   readonly strangers = new Set<number>();
   /** Taps to which no netdev chain can be attached. */
@@ -47,16 +47,16 @@ export class FakeVmKernel {
   /** Whether the user's packets reach the endpoint. A null user stands for an orphaned socket. */
   passesStorage(user: number | null, endpoint: StorageEndpoint): boolean {
     if (this.#storage === undefined) return true;
-    if (!this.#isHeld(endpoint))
+    if (!this.#isGated(endpoint))
       return user === null || !this.#leased.has(user) || this.remainingUs(String(user)) > 0;
     const isStorage = this.#storage.includes(storageKeys([endpoint])[0] ?? "");
     if (user === null) return false;
-    if (this.#letThrough.includes(user)) return true;
-    const isMachine = (user >= VM_USER_FIRST && user <= VM_USER_LAST) || user === LIBVIRT_USER;
-    return this.remainingUs(String(user)) > 0 || (!isStorage && !isMachine);
+    if (this.#allowUnmanaged.includes(user)) return true;
+    const isVm = (user >= VM_USER_FIRST && user <= VM_USER_LAST) || user === LIBVIRT_USER;
+    return this.remainingUs(String(user)) > 0 || (!isStorage && !isVm);
   }
 
-  #isHeld(endpoint: StorageEndpoint): boolean {
+  #isGated(endpoint: StorageEndpoint): boolean {
     return (
       this.#storage?.includes(storageKeys([endpoint])[0] ?? "") === true || isWithin(endpoint, this.#networks)
     );
@@ -65,7 +65,7 @@ export class FakeVmKernel {
   /** Returns undefined if the connection is refused. */
   connect(user: number, endpoint: StorageEndpoint): FakeConnection | undefined {
     if (!this.passesStorage(user, endpoint)) return undefined;
-    if (this.#confined.includes(user) && !this.#isHeld(endpoint)) return undefined;
+    if (this.#confined.includes(user) && !this.#isGated(endpoint)) return undefined;
     const connection: FakeConnection = { user, endpoint, state: "open", queuedBytes: 0, arrivedBytes: 0 };
     this.#connections.push(connection);
     return connection;
@@ -92,7 +92,7 @@ export class FakeVmKernel {
 
   destroyConnections(user: number): void {
     for (const each of this.#connections) {
-      const orphaned = each.state === "orphan" && this.#isHeld(each.endpoint);
+      const orphaned = each.state === "orphan" && this.#isGated(each.endpoint);
       if (each.user !== user && !orphaned) continue;
       each.state = "gone";
       each.queuedBytes = 0;
@@ -123,7 +123,7 @@ export class FakeVmKernel {
     this.shut();
   }
 
-  hold(
+  setGated(
     storage: readonly StorageEndpoint[],
     networks: readonly StorageNetwork[],
     confined: readonly number[],
@@ -138,14 +138,14 @@ export class FakeVmKernel {
     for (const user of exempt) this.#leased.delete(user);
   }
 
-  unheld(): readonly UserPeer[] {
+  ungated(): readonly UserPeer[] {
     return this.#connections.flatMap(({ user, endpoint, state }) =>
-      state === "open" && !this.#isHeld(endpoint) ? [{ user, ...endpoint }] : [],
+      state === "open" && !this.#isGated(endpoint) ? [{ user, ...endpoint }] : [],
     );
   }
 
-  letThrough(users: readonly number[]): void {
-    this.#letThrough = users;
+  allowUnmanaged(users: readonly number[]): void {
+    this.#allowUnmanaged = users;
   }
 
   outsiders({
@@ -175,13 +175,13 @@ export class FakeVmKernel {
   }
 
   addPermit(number: number, timeoutMs: number): boolean {
-    if (this.#permitLives(number)) return false;
+    if (this.#isPermitValid(number)) return false;
     this.#permits.set(number, this.#nowUs() + timeoutMs * 1_000);
     return true;
   }
 
   takePermit(number: number): boolean {
-    return this.#permitLives(number) && this.#permits.delete(number);
+    return this.#isPermitValid(number) && this.#permits.delete(number);
   }
 
   open(timeoutsMs: ReadonlyMap<string, number>): void {
@@ -194,7 +194,7 @@ export class FakeVmKernel {
     this.#permits.clear();
   }
 
-  #permitLives(number: number): boolean {
+  #isPermitValid(number: number): boolean {
     return (this.#permits.get(number) ?? 0) > this.#nowUs();
   }
 }

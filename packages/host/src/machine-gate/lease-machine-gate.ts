@@ -5,11 +5,11 @@ import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.t
 import { vmUser } from "../hypervisor/machine-number.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import {
-  type HeldVms,
+  type GatedResources,
   hookedTapsOf,
   type VmFilter,
   type VmReading,
-  NOTHING_HELD,
+  NOTHING_GATED,
   type SelectedOpening,
 } from "./machine-filter.ts";
 import type { GatedVm, VmGate, VmGateInspection, VmOpening } from "./machine-gate.ts";
@@ -18,12 +18,12 @@ import type { VmSockets } from "./machine-sockets.ts";
 
 /** The VM gate. It applies the permit rule to the VMs' taps and users, and manages their storage connections. */
 export class LeaseVmGate implements VmGate {
-  readonly #rule: LeaseRule<HeldVms, SelectedOpening, VmReading>;
+  readonly #rule: LeaseRule<GatedResources, SelectedOpening, VmReading>;
   readonly #filter: VmFilter;
   readonly #sockets: VmSockets;
-  #held: HeldVms = NOTHING_HELD;
+  #gated: GatedResources = NOTHING_GATED;
   /** Incremented by `close` and `unload`, so that a load that began earlier does not bring the tables back. */
-  #lifetime = 0;
+  #generation = 0;
 
   constructor(context: HostContext, filter: VmFilter, sockets: VmSockets, options: LeaseGateOptions = {}) {
     this.#rule = new LeaseRule(context, filter, stillOpen, options);
@@ -36,46 +36,46 @@ export class LeaseVmGate implements VmGate {
   }
 
   async load(
-    machines: readonly GatedVm[],
+    gatedVms: readonly GatedVm[],
     storage: readonly StorageEndpoint[],
     networks: readonly StorageNetwork[] = [],
   ): Promise<VmGateInspection["open"] | null> {
-    const wanted = { machines: [...machines], storage: [...storage], networks: [...networks] };
+    const wanted = { machines: [...gatedVms], storage: [...storage], networks: [...networks] };
     checkVms(wanted);
-    const lifetime = this.#lifetime;
+    const generation = this.#generation;
     const outsiders = await this.#sockets.outsiders(wanted);
-    if (lifetime !== this.#lifetime) return null;
-    const held = { ...wanted, outsiders };
-    this.#held = held;
+    if (generation !== this.#generation) return null;
+    const gated = { ...wanted, outsiders };
+    this.#gated = gated;
     // Adding one VM must not cancel the renewal of the others.
-    await this.#rule.loadInTurn(held, (before) =>
-      this.#filter.isDamaged ? undefined : inBoth(before, held),
+    await this.#rule.loadAfterRenewal(gated, (before) =>
+      this.#filter.isDamaged ? undefined : inBoth(before, gated),
     );
     return this.#filter.found;
   }
 
-  async hookPorts(machines: readonly GatedVm[]): Promise<ReadonlyMap<string, QuorateError>> {
-    const failures = await this.#filter.hook(machines.flatMap(hookedTapsOf));
+  async hookPorts(gatedVms: readonly GatedVm[]): Promise<ReadonlyMap<string, QuorateError>> {
+    const failures = await this.#filter.hook(gatedVms.flatMap(hookedTapsOf));
     return new Map(
-      machines.flatMap((machine) => {
-        const [error] = hookedTapsOf(machine).flatMap((tap) => failures.get(tap) ?? []);
-        return error === undefined ? [] : [[machine.vm, error] as const];
+      gatedVms.flatMap((gatedVm) => {
+        const [error] = hookedTapsOf(gatedVm).flatMap((tap) => failures.get(tap) ?? []);
+        return error === undefined ? [] : [[gatedVm.vm, error] as const];
       }),
     );
   }
 
   get hasOutsiders(): boolean {
-    return this.#held.outsiders.length > 0;
+    return this.#gated.outsiders.length > 0;
   }
 
   renew(request: LeaseRequest & { readonly open: readonly VmOpening[] }): Promise<GateRenewal> {
     const leased = request.open.filter(({ endless }) => endless !== true).map(({ vm }) => vm);
     const closeIfLate = leased.length < request.open.length ? leased : undefined;
-    return this.#rule.renew({ ...request, closeIfLate }, (held) => select(held, request.open));
+    return this.#rule.renew({ ...request, closeIfLate }, (gated) => select(gated, request.open));
   }
 
-  shut(vms?: readonly string[]): Promise<GateClosing> {
-    return this.#rule.shut(vms);
+  shut(vmNames?: readonly string[]): Promise<GateClosing> {
+    return this.#rule.shut(vmNames);
   }
 
   async inspect(): Promise<VmGateInspection> {
@@ -88,25 +88,25 @@ export class LeaseVmGate implements VmGate {
   }
 
   async resetStorage(vm: string): Promise<void> {
-    const held = this.#held;
-    const machine = vmNamed(held.machines, vm);
-    await this.#assertClose(vm);
-    await this.#sockets.destroy(vmUser(machine.number), held);
+    const gated = this.#gated;
+    const gatedVm = vmNamed(gated.machines, vm);
+    await this.#assertClosed(vm);
+    await this.#sockets.destroy(vmUser(gatedVm.number), gated);
     // The gate is checked again, because `ss` runs outside the gate's queue so that it cannot delay the renewals of
     // other VMs.
-    await this.#assertClose(vm);
+    await this.#assertClosed(vm);
   }
 
   async served(storage: readonly StorageEndpoint[]): Promise<readonly string[]> {
     const users = await this.#sockets.served(storage);
-    return this.#held.machines.filter(({ number }) => users.includes(vmUser(number))).map(({ vm }) => vm);
+    return this.#gated.machines.filter(({ number }) => users.includes(vmUser(number))).map(({ vm }) => vm);
   }
 
   async unheldPeers(): Promise<ReadonlyMap<string, readonly StorageEndpoint[]>> {
-    const held = this.#held;
-    const byUser = Map.groupBy(await this.#sockets.unheld(held), ({ user }) => user);
+    const gated = this.#gated;
+    const byUser = Map.groupBy(await this.#sockets.ungated(gated), ({ user }) => user);
     return new Map(
-      held.machines.flatMap(({ vm, number }) => {
+      gated.machines.flatMap(({ vm, number }) => {
         const peers = byUser.get(vmUser(number))?.map(({ address, port }) => ({ address, port }));
         return peers === undefined ? [] : [[vm, peers] as const];
       }),
@@ -114,16 +114,16 @@ export class LeaseVmGate implements VmGate {
   }
 
   close(): Promise<void> {
-    this.#lifetime += 1;
+    this.#generation += 1;
     return this.#rule.close();
   }
 
   unload(): Promise<void> {
-    this.#lifetime += 1;
+    this.#generation += 1;
     return this.#rule.unload();
   }
 
-  async #assertClose(vm: string): Promise<void> {
+  async #assertClosed(vm: string): Promise<void> {
     const { differences, open } = await this.#rule.inspect();
     const isOpen = open.some((opening) => opening.vm === vm && opening.storage);
     const why = isOpen ? `The storage gate of ${vm} is open.` : differences[0];
@@ -136,27 +136,30 @@ export class LeaseVmGate implements VmGate {
  * Returns the VMs that can still be renewed after a failed load: the kernel gates them already, and `shut` still knows
  * them.
  */
-function inBoth(before: HeldVms, wanted: HeldVms): HeldVms {
+function inBoth(before: GatedResources, wanted: GatedResources): GatedResources {
   const numbers = new Map(before.machines.map(({ vm, number }) => [vm, number]));
   return { ...wanted, machines: wanted.machines.filter(({ vm, number }) => numbers.get(vm) === number) };
 }
 
-function stillOpen({ open, strangers }: VmReading, vms?: readonly string[]): string | undefined {
-  if (vms === undefined) return open[0]?.vm ?? strangers[0];
-  return open.find(({ vm }) => vms.includes(vm))?.vm;
+function stillOpen({ open, unknownOpen }: VmReading, vmNames?: readonly string[]): string | undefined {
+  if (vmNames === undefined) return open[0]?.vm ?? unknownOpen[0];
+  return open.find(({ vm }) => vmNames.includes(vm))?.vm;
 }
 
-function select({ machines }: HeldVms, openings: readonly VmOpening[]): readonly SelectedOpening[] {
+function select(
+  { machines: gatedVms }: GatedResources,
+  openings: readonly VmOpening[],
+): readonly SelectedOpening[] {
   return openings.map(({ vm, network, storage, endless }) => ({
-    machine: vmNamed(machines, vm),
+    gatedVm: vmNamed(gatedVms, vm),
     network,
     storage,
     endless: endless === true,
   }));
 }
 
-function vmNamed(machines: readonly GatedVm[], vm: string): GatedVm {
-  const machine = machines.find((each) => each.vm === vm);
-  if (machine !== undefined) return machine;
+function vmNamed(gatedVms: readonly GatedVm[], vm: string): GatedVm {
+  const gatedVm = gatedVms.find((each) => each.vm === vm);
+  if (gatedVm !== undefined) return gatedVm;
   throw new QuorateError("USAGE", `The gate holds no machine ${vm}.`, "load() the machines before.");
 }

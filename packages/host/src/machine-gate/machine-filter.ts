@@ -5,7 +5,7 @@ import { vmUser, tapName } from "../hypervisor/machine-number.ts";
 import type { LeasedUsers } from "./lease-ruleset.ts";
 import type { GatedVm, VmOpening } from "./machine-gate.ts";
 
-export interface HeldVms {
+export interface GatedResources {
   readonly machines: readonly GatedVm[];
   readonly storage: readonly StorageEndpoint[];
   readonly networks: readonly StorageNetwork[];
@@ -15,11 +15,11 @@ export interface HeldVms {
   readonly outsiders: readonly number[];
 }
 
-export const NOTHING_HELD: HeldVms = { machines: [], storage: [], networks: [], outsiders: [] };
+export const NOTHING_GATED: GatedResources = { machines: [], storage: [], networks: [], outsiders: [] };
 
 /** What to open for one VM. */
 export interface SelectedOpening {
-  readonly machine: GatedVm;
+  readonly gatedVm: GatedVm;
   readonly network: boolean;
   readonly storage: boolean;
   readonly endless: boolean;
@@ -35,11 +35,11 @@ export interface VmReading {
   /** The open VMs, sorted by name. */
   readonly open: readonly (VmOpening & { readonly remainingUs: number })[];
   /** Open taps and users that belong to no loaded VM. A previous process opened them, and they will expire. */
-  readonly strangers: readonly string[];
+  readonly unknownOpen: readonly string[];
 }
 
 /** The filter for VMs. `shut` takes VM names, and ignores unknown ones. */
-export interface VmFilter extends LeaseFilter<HeldVms, SelectedOpening, VmReading> {
+export interface VmFilter extends LeaseFilter<GatedResources, SelectedOpening, VmReading> {
   /** What the last `load` found open; null if it had to change the tables. */
   readonly found: VmReading["open"] | null;
   /** Whether a `load` found the tables missing or changed, and could not write them again. */
@@ -56,9 +56,9 @@ export interface OpenElement {
 
 /** Maps open taps and users to their VMs. A VM's network counts as open if any of its taps is open. */
 export function readOpenings(
-  machines: readonly GatedVm[],
+  gatedVms: readonly GatedVm[],
   found: { readonly taps: readonly OpenElement[]; readonly users: readonly OpenElement[] },
-): Pick<VmReading, "open" | "strangers"> {
+): Pick<VmReading, "open" | "unknownOpen"> {
   const taps = new Map(found.taps.map(({ key, remainingUs }) => [key, remainingUs]));
   const users = new Map(found.users.map(({ key, remainingUs }) => [key, remainingUs]));
   const take = (from: Map<string, number>, key: string): number => {
@@ -67,16 +67,16 @@ export function readOpenings(
     return remainingUs;
   };
   const open: (VmOpening & { remainingUs: number })[] = [];
-  for (const machine of machines) {
-    const networkUs = Math.max(0, ...tapsOf(machine).map((tap) => take(taps, tap)));
-    const storageUs = take(users, userOf(machine));
+  for (const gatedVm of gatedVms) {
+    const networkUs = Math.max(0, ...tapsOf(gatedVm).map((tap) => take(taps, tap)));
+    const storageUs = take(users, userOf(gatedVm));
     const remainingUs = Math.max(networkUs, storageUs);
     if (remainingUs > 0) {
-      open.push({ vm: machine.vm, network: networkUs > 0, storage: storageUs > 0, remainingUs });
+      open.push({ vm: gatedVm.vm, network: networkUs > 0, storage: storageUs > 0, remainingUs });
     }
   }
   open.sort((a, b) => (a.vm < b.vm ? -1 : 1));
-  return { open, strangers: [...taps.keys(), ...users.keys()].sort() };
+  return { open, unknownOpen: [...taps.keys(), ...users.keys()].sort() };
 }
 
 export function tapsOf({ number, nicCount }: GatedVm): readonly string[] {
@@ -87,13 +87,13 @@ export function hookedTapsOf({ number, hookedNics = [] }: GatedVm): readonly str
   return hookedNics.map((nic) => tapName(number, nic));
 }
 
-export function confinedUsersOf(machines: readonly GatedVm[]): number[] {
-  return machines.flatMap(({ number, confined }) => (confined === true ? [vmUser(number)] : []));
+export function confinedUsersOf(gatedVms: readonly GatedVm[]): number[] {
+  return gatedVms.flatMap(({ number, confined }) => (confined === true ? [vmUser(number)] : []));
 }
 
-export function leasedUsersOf(machines: readonly GatedVm[]): LeasedUsers {
+export function leasedUsersOf(gatedVms: readonly GatedVm[]): LeasedUsers {
   const usersWhere = (isLeased: boolean) =>
-    machines.filter(({ leased }) => (leased === true) === isLeased).map(({ number }) => vmUser(number));
+    gatedVms.filter(({ leased }) => (leased === true) === isLeased).map(({ number }) => vmUser(number));
   return { leased: usersWhere(true), exempt: usersWhere(false) };
 }
 

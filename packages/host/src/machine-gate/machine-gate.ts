@@ -63,7 +63,7 @@ export interface VmGate {
    * still be renewed, unless the tables were found damaged.
    */
   load(
-    machines: readonly GatedVm[],
+    gatedVms: readonly GatedVm[],
     storage: readonly StorageEndpoint[],
     networks?: readonly StorageNetwork[],
   ): Promise<VmGateInspection["open"] | null>;
@@ -71,7 +71,7 @@ export interface VmGate {
    * Gates those Open vSwitch ports of these VMs whose taps exist, and returns the VMs for which that failed. Renewals
    * neither wait for this nor depend on it. Calls must not overlap.
    */
-  hookPorts(machines: readonly GatedVm[]): Promise<ReadonlyMap<string, QuorateError>>;
+  hookPorts(gatedVms: readonly GatedVm[]): Promise<ReadonlyMap<string, QuorateError>>;
   /** Whether the last `load` let an unmanaged VM through. The next `load` checks again. */
   readonly hasOutsiders: boolean;
   /** Opens exactly these VMs until the lease ends, and closes all others in the same transaction. */
@@ -84,7 +84,7 @@ export interface VmGate {
    * Closes the gates of these VMs, or of all if omitted, and reads the tables back to confirm it. Cancels any renewal
    * in flight, for all VMs.
    */
-  shut(vms?: readonly string[]): Promise<GateClosing>;
+  shut(vmNames?: readonly string[]): Promise<GateClosing>;
   inspect(): Promise<VmGateInspection>;
   stats(): GateStats;
   /**

@@ -5,7 +5,7 @@ import { VM_USER_FIRST, VM_USER_LAST, STORAGE_PROBE_USER, TAP_PREFIX } from "../
 import { normaliseAddress } from "@quorate/contracts/addresses";
 import { isStorageNetwork } from "../tools/subnets.ts";
 import { LEASE_CHAINS, LEASE_OUTPUT, LEASE_SETS } from "./lease-ruleset.ts";
-import type { HeldVms } from "./machine-filter.ts";
+import type { GatedResources } from "./machine-filter.ts";
 import {
   NETWORK_CHAIN,
   NETWORK_OUTPUT,
@@ -37,10 +37,10 @@ const TO_TAP = `oifname "${TAP_PREFIX}*" oifname != @tap drop`;
  * Each version of the inet table contains the previous one. Released versions of Quorate wrote the first two, so an
  * upgrade recognises them and adds the rest without closing any gate.
  */
-export const TableForm = { basic: 0, networks: 1, leases: 2 } as const;
-export type TableForm = (typeof TableForm)[keyof typeof TableForm];
+export const TableVersion = { basic: 0, networks: 1, leases: 2 } as const;
+export type TableVersion = (typeof TableVersion)[keyof typeof TableVersion];
 
-const BODIES: Readonly<Record<VmTable, (form: TableForm) => readonly string[]>> = {
+const BODIES: Readonly<Record<VmTable, (version: TableVersion) => readonly string[]>> = {
   bridge: () => [
     // One permit serves both tables, since a transaction spans them.
     ...["set permit {", "type mark", "flags timeout", "}"],
@@ -50,17 +50,17 @@ const BODIES: Readonly<Record<VmTable, (form: TableForm) => readonly string[]>> 
     ...baseChain("output", -350, [TO_TAP]),
     ...baseChain("postrouting", 350, [TO_TAP]),
   ],
-  inet: (form) => [
+  inet: (version) => [
     ...["set storage4 {", "type ipv4_addr . inet_service", "}"],
     ...["set storage6 {", "type ipv6_addr . inet_service", "}"],
     ...["set user {", "type uid", "flags timeout", "}"],
-    ...(form >= TableForm.networks ? NETWORK_SETS : []),
-    ...(form >= TableForm.leases ? LEASE_SETS : []),
+    ...(version >= TableVersion.networks ? NETWORK_SETS : []),
+    ...(version >= TableVersion.leases ? LEASE_SETS : []),
     ...baseChain("output", -350, [
       "ip daddr . tcp dport @storage4 jump storage",
       "ip6 daddr . tcp dport @storage6 jump storage",
-      ...(form >= TableForm.networks ? NETWORK_OUTPUT : []),
-      ...(form >= TableForm.leases ? LEASE_OUTPUT : []),
+      ...(version >= TableVersion.networks ? NETWORK_OUTPUT : []),
+      ...(version >= TableVersion.leases ? LEASE_OUTPUT : []),
     ]),
     "chain storage {",
     "meta skuid @user accept",
@@ -69,8 +69,8 @@ const BODIES: Readonly<Record<VmTable, (form: TableForm) => readonly string[]>> 
     `meta skuid ${STORAGE_PROBE_USER} drop`,
     "meta l4proto tcp reject with tcp reset",
     "}",
-    ...(form >= TableForm.networks ? NETWORK_CHAIN : []),
-    ...(form >= TableForm.leases ? LEASE_CHAINS : []),
+    ...(version >= TableVersion.networks ? NETWORK_CHAIN : []),
+    ...(version >= TableVersion.leases ? LEASE_CHAINS : []),
   ],
 };
 
@@ -79,20 +79,20 @@ function baseChain(hook: string, priority: number, rules: readonly string[]): re
 }
 
 /** Returns the lines that `list table` must print, trimmed and without set elements. */
-export function expectedVmTable(table: VmTable, form: TableForm = TableForm.basic): string {
-  return [`table ${table} quorate_machines {`, ...BODIES[table](form), "}"].join("\n");
+export function expectedVmTable(table: VmTable, version: TableVersion = TableVersion.basic): string {
+  return [`table ${table} quorate_machines {`, ...BODIES[table](version), "}"].join("\n");
 }
 
 /** Returns a script that replaces the tables, with all gates closed. It must run as one transaction. */
 export function renderVmTables(
   storage: readonly StorageEndpoint[],
   networks: NetworkElements,
-  form: TableForm,
+  version: TableVersion,
 ): string {
   const lines = VM_TABLES.flatMap((table) => [
     // The table is declared first, so that deleting it does not fail if it is missing.
     ...removeTable(table),
-    expectedVmTable(table, form),
+    expectedVmTable(table, version),
   ]);
   lines.push(...renderStorageChange([], storageKeys(storage)));
   lines.push(...renderNetworkChange(networkElements([], []), networks));
@@ -127,17 +127,17 @@ function elementLines(verb: "add" | "delete", keys: readonly string[]): readonly
   return [...ofSet("storage4", keys4), ...ofSet("storage6", keys.filter(isIPv6Key))];
 }
 
-const MOST_NICS = 64;
+const MAX_NICS = 64;
 
 /** Validates the values that are inserted into nft scripts. A VM's name is never inserted, and needs no check. */
-export function checkVms({ machines, storage, networks }: Omit<HeldVms, "outsiders">): void {
+export function checkVms({ machines: gatedVms, storage, networks }: Omit<GatedResources, "outsiders">): void {
   const numbers = new Map<number, string>();
-  for (const { vm, number, nicCount } of machines) {
+  for (const { vm, number, nicCount } of gatedVms) {
     const inRange = Number.isInteger(number) && number >= 0 && number <= VM_USER_LAST - VM_USER_FIRST;
     if (!inRange)
       throw invalid(`The number of ${vm} is ${number}.`, "Take the number that machineNumber() gives.");
-    if (!Number.isInteger(nicCount) || nicCount < 0 || nicCount > MOST_NICS) {
-      throw invalid(`${vm} has ${nicCount} network interfaces.`, `Give it ${MOST_NICS} at most.`);
+    if (!Number.isInteger(nicCount) || nicCount < 0 || nicCount > MAX_NICS) {
+      throw invalid(`${vm} has ${nicCount} network interfaces.`, `Give it ${MAX_NICS} at most.`);
     }
     const other = numbers.get(number);
     if (other !== undefined) {
@@ -145,9 +145,9 @@ export function checkVms({ machines, storage, networks }: Omit<HeldVms, "outside
     }
     numbers.set(number, vm);
   }
-  const strange = networks.find((each) => !isStorageNetwork(each));
-  if (strange !== undefined) {
-    const message = `"${strange.network}" with the ports "${strange.ports}" is no storage's network.`;
+  const invalidNetwork = networks.find((each) => !isStorageNetwork(each));
+  if (invalidNetwork !== undefined) {
+    const message = `"${invalidNetwork.network}" with the ports "${invalidNetwork.ports}" is no storage's network.`;
     throw invalid(message, "Name it as 10.0.9.0/24, and its ports as 3300,6800-7568.");
   }
   for (const { address, port } of storage) {

@@ -5,10 +5,10 @@ import { normaliseAddress } from "@quorate/contracts/addresses";
 import { isVmUser } from "../hypervisor/machine-number.ts";
 import { runToolOrThrow } from "../tools/run-tool.ts";
 import { isWithin } from "../tools/subnets.ts";
-import type { HeldVms } from "./machine-filter.ts";
-import { outsidersHere, usersWith } from "./outsiders.ts";
+import type { GatedResources } from "./machine-filter.ts";
+import { listUnmanagedVms, usersWith } from "./outsiders.ts";
 
-export type HeldStorage = Pick<HeldVms, "storage" | "networks">;
+export type GatedStorage = Pick<GatedResources, "storage" | "networks">;
 
 /** The remote end of a connection, and the user that owns the local socket. */
 export interface UserPeer extends StorageEndpoint {
@@ -21,21 +21,21 @@ export interface VmSockets {
    * Destroys every TCP connection of the user, and every orphan (a socket whose process is gone, but which may hold
    * queued bytes) to the gated storage. Resolves once a listing confirms that they are gone. Throws TOOL_FAILED.
    */
-  destroy(user: number, held: HeldStorage): Promise<void>;
+  destroy(user: number, gated: GatedStorage): Promise<void>;
   /**
    * Returns the users of VMs that were started outside Quorate and are connected to the gated storage. Throws
    * TOOL_FAILED.
    */
-  outsiders(held: HeldStorage): Promise<readonly number[]>;
+  outsiders(gated: GatedStorage): Promise<readonly number[]>;
   /** Returns the users that are connected to this storage and have no unacknowledged bytes. Throws TOOL_FAILED. */
   served(storage: readonly StorageEndpoint[]): Promise<readonly number[]>;
   /** Returns the peers, other than gated storage, that managed VMs have connected to. Throws TOOL_FAILED. */
-  unheld(held: HeldStorage): Promise<readonly UserPeer[]>;
+  ungated(gated: GatedStorage): Promise<readonly UserPeer[]>;
 }
 
 const TOOL_TIMEOUT_MS = 1_000;
 /** A connection can change state between being listed and being destroyed, so several rounds may be needed. */
-const MOST_ROUNDS = 5;
+const MAX_ROUNDS = 5;
 
 /**
  * Uses the kernel's sock_diag interface through `ss`, which needs CONFIG_INET_DIAG_DESTROY. The gate alone would stop
@@ -52,12 +52,12 @@ export class RealVmSockets implements VmSockets {
     this.#processesDirectory = processesDirectory;
   }
 
-  async destroy(user: number, { storage, networks }: HeldStorage): Promise<void> {
+  async destroy(user: number, { storage, networks }: GatedStorage): Promise<void> {
     const endpoints = endpointKeys(storage);
     const isOrphan = ({ inode, peer, address, port }: Connection): boolean =>
       inode === 0 && (endpoints.has(peer) || isWithin({ address, port }, networks));
     let seen: ReadonlySet<string> | undefined;
-    for (let round = 0; round <= MOST_ROUNDS; round += 1) {
+    for (let round = 0; round <= MAX_ROUNDS; round += 1) {
       const found = (await this.#list()).filter(
         (connection) => connection.user === user || isOrphan(connection),
       );
@@ -69,14 +69,14 @@ export class RealVmSockets implements VmSockets {
           (first.has(connection.cookie) || endpoints.has(connection.peer) || isOrphan(connection)),
       );
       if (left.length === 0) return;
-      if (round === MOST_ROUNDS) throw notGone(left);
+      if (round === MAX_ROUNDS) throw notGone(left);
       await this.#kill(left);
     }
   }
 
-  async outsiders({ storage, networks }: HeldStorage): Promise<readonly number[]> {
+  async outsiders({ storage, networks }: GatedStorage): Promise<readonly number[]> {
     if (storage.length + networks.length === 0) return [];
-    const here = outsidersHere(this.#processesDirectory);
+    const here = listUnmanagedVms(this.#processesDirectory);
     // At boot, when the load must not fail, there are no such VMs yet, so `ss` is not run.
     if (here.length === 0) return [];
     const endpoints = endpointKeys(storage);
@@ -90,11 +90,11 @@ export class RealVmSockets implements VmSockets {
   async served(storage: readonly StorageEndpoint[]): Promise<readonly number[]> {
     const endpoints = endpointKeys(storage);
     const theirs = (await this.#list()).filter(({ peer, inode }) => inode !== 0 && endpoints.has(peer));
-    const waiting = new Set(theirs.flatMap((each) => (isWhole(each) ? [] : each.user)));
+    const waiting = new Set(theirs.flatMap((each) => (isHealthy(each) ? [] : each.user)));
     return [...new Set(theirs.map(({ user }) => user))].filter((user) => !waiting.has(user));
   }
 
-  async unheld({ storage, networks }: HeldStorage): Promise<readonly UserPeer[]> {
+  async ungated({ storage, networks }: GatedStorage): Promise<readonly UserPeer[]> {
     const endpoints = endpointKeys(storage);
     const others = (await this.#list()).filter(
       (each) =>
@@ -107,7 +107,7 @@ export class RealVmSockets implements VmSockets {
     // Connections that the process accepted (a display, a serial port) do not lead to servers that it uses.
     const listening = new Set([...(await this.#ss(["-Htnl"])).matchAll(/:(\d+)\s/g)].map(([, port]) => port));
     return others
-      .filter(({ localWords }) => !listening.has(localWords.slice(localWords.lastIndexOf(":") + 1)))
+      .filter(({ localText }) => !listening.has(localText.slice(localText.lastIndexOf(":") + 1)))
       .map(({ user, address, port }) => ({ user, address, port }));
   }
 
@@ -120,15 +120,15 @@ export class RealVmSockets implements VmSockets {
   }
 
   async #kill(connections: readonly Connection[]): Promise<void> {
-    const filter = connections.flatMap(({ localWords, peerWords }, index) => [
+    const filter = connections.flatMap(({ localText, peerText }, index) => [
       ...(index === 0 ? [] : ["or"]),
-      ...["(", "src", localWords, "and", "dst", peerWords, ")"],
+      ...["(", "src", localText, "and", "dst", peerText, ")"],
     ]);
     await this.#ss(["-HtnK", "state", "connected", ...filter]);
   }
 
-  #ss(words: readonly string[]): Promise<string> {
-    return runToolOrThrow(this.#context, ["ss", ...words], {
+  #ss(fields: readonly string[]): Promise<string> {
+    return runToolOrThrow(this.#context, ["ss", ...fields], {
       timeoutMs: TOOL_TIMEOUT_MS,
       outputLimitBytes: 16_777_216,
     });
@@ -139,8 +139,8 @@ interface Connection {
   readonly state: string;
   /** The unacknowledged bytes, whether sent or still queued. */
   readonly waitingBytes: number;
-  readonly localWords: string;
-  readonly peerWords: string;
+  readonly localText: string;
+  readonly peerText: string;
   readonly address: string;
   readonly port: number;
   /** The peer as `endpointKey` writes it. */
@@ -157,16 +157,16 @@ interface Connection {
  * 6.16 report no user for orphans, so orphans are recognised by their peer.
  */
 function parseConnection(line: string): Connection {
-  const words = line.trim().split(/\s+/);
-  const [state = "", , waiting = "", local = "", peer = ""] = words;
+  const fields = line.trim().split(/\s+/);
+  const [state = "", , waiting = "", local = "", peer = ""] = fields;
   const valueOf = (name: string): string | undefined =>
-    words.find((word) => word.startsWith(`${name}:`))?.slice(name.length + 1);
+    fields.find((field) => field.startsWith(`${name}:`))?.slice(name.length + 1);
   const inode = Number(valueOf("ino"));
   const cookie = valueOf("sk");
   // For a socket that is bound to a device, `%device` appears between the address and the port.
-  const [localWords, peerWords] = [local, peer].map((end) => end.replace(/%[^:]+(?=:\d+$)/, ""));
-  const [, address, port] = /^\[?([^\]]+)\]?:(\d+)$/.exec(peerWords ?? "") ?? [];
-  const known = localWords !== undefined && peerWords !== undefined && address !== undefined;
+  const [localText, peerText] = [local, peer].map((end) => end.replace(/%[^:]+(?=:\d+$)/, ""));
+  const [, address, port] = /^\[?([^\]]+)\]?:(\d+)$/.exec(peerText ?? "") ?? [];
+  const known = localText !== undefined && peerText !== undefined && address !== undefined;
   if (!known || cookie === undefined || !Number.isInteger(inode)) {
     throw new QuorateError(
       "TOOL_FAILED",
@@ -180,8 +180,8 @@ function parseConnection(line: string): Connection {
   return {
     state,
     waitingBytes: Number(waiting),
-    localWords,
-    peerWords,
+    localText,
+    peerText,
     ...end,
     peer: endpointKey(end.address, end.port),
     user,
@@ -198,7 +198,7 @@ function endpointKey(address: string, port: number): string {
   return `${normaliseAddress(address)} ${port}`;
 }
 
-function isWhole({ state, waitingBytes }: Connection): boolean {
+function isHealthy({ state, waitingBytes }: Connection): boolean {
   return state === "ESTAB" && waitingBytes === 0;
 }
 
@@ -208,7 +208,7 @@ function mayHoldBytes({ state }: Connection): boolean {
 }
 
 function notGone(left: readonly Connection[]): QuorateError {
-  const shown = left.map(({ state, localWords, peerWords }) => `${state} ${localWords} to ${peerWords}`);
+  const shown = left.map(({ state, localText, peerText }) => `${state} ${localText} to ${peerText}`);
   return new QuorateError(
     "TOOL_FAILED",
     `The kernel keeps connections that were to be destroyed: ${shown.slice(0, 5).join("; ")}.`,

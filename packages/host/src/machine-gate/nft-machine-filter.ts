@@ -3,18 +3,18 @@ import type { FilterAnswer, NewPermit } from "../gate/kernel-filter.ts";
 import { isVmUser } from "../hypervisor/machine-number.ts";
 import { type ListedElement, splitListing } from "../gate/nft-listing.ts";
 import { NftTool } from "../gate/nft-tool.ts";
-import { TableForms } from "../gate/table-forms.ts";
+import { TableVerifier } from "../gate/table-forms.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { FLOW_SETS, type LeasedUsers, renderLeaseAddition, renderLeaseChange } from "./lease-ruleset.ts";
 import {
   confinedUsersOf,
   ENDLESS_DAYS,
-  type HeldVms,
+  type GatedResources,
   hookedTapsOf,
   leasedUsersOf,
   type VmFilter,
   type VmReading,
-  NOTHING_HELD,
+  NOTHING_GATED,
   readOpenings,
   type SelectedOpening,
   tapsOf,
@@ -27,7 +27,7 @@ import {
   renderVmTables,
   renderStorageChange,
   storageKeys,
-  TableForm,
+  TableVersion,
 } from "./machine-ruleset.ts";
 import {
   needsNetworks,
@@ -42,8 +42,8 @@ const FLUSH_ALL = ["flush set bridge quorate_machines tap", "flush set inet quor
 /**
  * Unmanaged VMs are not bound to a lease. They get a long timeout, because the set must have no element without one.
  */
-const OUTSIDERS_TIMEOUT = "365d";
-const VOID_PERMITS = "flush set bridge quorate_machines permit";
+const UNMANAGED_TIMEOUT = "365d";
+const REVOKE_PERMITS = "flush set bridge quorate_machines permit";
 
 interface Listing {
   readonly skeleton: string;
@@ -54,17 +54,21 @@ interface Listing {
 export class NftVmFilter implements VmFilter {
   readonly #nft: NftTool;
   readonly #hooks: PortHooks;
-  #held: HeldVms = NOTHING_HELD;
+  #gated: GatedResources = NOTHING_GATED;
   #found: VmReading["open"] | null = null;
   #isDamaged = false;
-  readonly #forms: Readonly<Record<TableForm, TableForms<VmTable>>>;
+  readonly #verifiers: Readonly<Record<TableVersion, TableVerifier<VmTable>>>;
 
   constructor(context: HostContext, answerTimeoutMs: number) {
     this.#nft = new NftTool(context, answerTimeoutMs);
     this.#hooks = new PortHooks(context, this.#nft);
-    const formsOf = (form: TableForm) =>
-      new TableForms<VmTable>(this.#nft, "quorate_machines", (table) => expectedVmTable(table, form));
-    this.#forms = [formsOf(TableForm.basic), formsOf(TableForm.networks), formsOf(TableForm.leases)];
+    const verifierFor = (version: TableVersion) =>
+      new TableVerifier<VmTable>(this.#nft, "quorate_machines", (table) => expectedVmTable(table, version));
+    this.#verifiers = [
+      verifierFor(TableVersion.basic),
+      verifierFor(TableVersion.networks),
+      verifierFor(TableVersion.leases),
+    ];
   }
 
   get toolStarts(): number {
@@ -84,50 +88,51 @@ export class NftVmFilter implements VmFilter {
     await this.#list("inet");
   }
 
-  async load(held: HeldVms): Promise<void> {
-    await this.#loadTables(held);
-    await this.#hooks.adopt(held.machines.flatMap(hookedTapsOf));
+  async load(gated: GatedResources): Promise<void> {
+    await this.#loadTables(gated);
+    await this.#hooks.adopt(gated.machines.flatMap(hookedTapsOf));
   }
 
   hook(taps: readonly string[]): Promise<ReadonlyMap<string, QuorateError>> {
     return this.#hooks.attach(taps);
   }
 
-  async #loadTables(held: HeldVms): Promise<void> {
-    this.#held = held;
+  async #loadTables(gated: GatedResources): Promise<void> {
+    this.#gated = gated;
     this.#found = null;
-    const networks = heldNetworks(held);
-    const leased = leasedUsersOf(held.machines);
-    const form = formFor(networks, leased);
+    const networks = gatedNetworks(gated);
+    const leased = leasedUsersOf(gated.machines);
+    const version = versionFor(networks, leased);
     const bridge = await this.#list("bridge");
     const inet = await this.#list("inet");
     this.#isDamaged = !(await this.#isOurs("bridge", bridge)) || !(await this.#isOurs("inet", inet));
     if (this.#isDamaged) {
       // Both tables are replaced together, so that a VM never stays open in one of them from an older renewal.
-      const tables = renderVmTables(held.storage, networks, form);
+      const tables = renderVmTables(gated.storage, networks, version);
       await this.#nft.run(
-        `${[tables, ...renderLeaseChange([], leased), ...this.#letThrough()].join("\n")}\n`,
+        `${[tables, ...renderLeaseChange([], leased), ...this.#allowUnmanaged()].join("\n")}\n`,
       );
       this.#isDamaged = false;
       return;
     }
-    const lines = [...renderStorageChange(storageIn(inet), storageKeys(held.storage))];
-    const found = formOf(inet);
-    if (found < TableForm.networks && form >= TableForm.networks) lines.push(renderNetworkAddition());
-    if (found < TableForm.leases && form >= TableForm.leases) lines.push(renderLeaseAddition());
+    const lines = [...renderStorageChange(storageIn(inet), storageKeys(gated.storage))];
+    const found = versionOf(inet);
+    if (found < TableVersion.networks && version >= TableVersion.networks)
+      lines.push(renderNetworkAddition());
+    if (found < TableVersion.leases && version >= TableVersion.leases) lines.push(renderLeaseAddition());
     lines.push(
       ...renderNetworkChange(networksIn(inet), networks),
       ...renderLeaseChange(leasedIn(inet), leased),
     );
     // Quorate never adds an element without a timeout, so another program added this one.
     if ([...elements(bridge, "tap"), ...elements(inet, "user")].some(isEndless))
-      lines.push(...FLUSH_ALL, ...this.#letThrough());
+      lines.push(...FLUSH_ALL, ...this.#allowUnmanaged());
     else {
       const users = elements(inet, "user").map(({ key }) => Number(key));
       const before = users.filter((user) => !isVmUser(user));
-      const gone = before.filter((user) => !held.outsiders.includes(user));
+      const gone = before.filter((user) => !gated.outsiders.includes(user));
       if (gone.length > 0) lines.push(`delete element inet quorate_machines user { ${gone.join(", ")} }`);
-      lines.push(...this.#letThrough(before));
+      lines.push(...this.#allowUnmanaged(before));
     }
     if (lines.length > 0) await this.#nft.run(`${lines.join("\n")}\n`);
     else this.#found = this.#openings(bridge, inet).open;
@@ -145,8 +150,8 @@ export class NftVmFilter implements VmFilter {
   ): Promise<FilterAnswer> {
     const open = (wanted: boolean, timeout: string): readonly string[] => {
       const these = openings.filter(({ endless }) => endless === wanted);
-      const taps = these.filter(({ network }) => network).flatMap(({ machine }) => tapsOf(machine));
-      const users = these.filter(({ storage }) => storage).map(({ machine }) => userOf(machine));
+      const taps = these.filter(({ network }) => network).flatMap(({ gatedVm }) => tapsOf(gatedVm));
+      const users = these.filter(({ storage }) => storage).map(({ gatedVm }) => userOf(gatedVm));
       return [...addOpen(taps, users, timeout), ...this.#hooks.open(taps, timeout)];
     };
     return this.#nft.transact([
@@ -156,16 +161,21 @@ export class NftVmFilter implements VmFilter {
       ...this.#hooks.flush(),
       ...open(false, `${timeoutMs}ms`),
       ...open(true, `${ENDLESS_DAYS}d`),
-      ...this.#letThrough(),
+      ...this.#allowUnmanaged(),
     ]);
   }
 
-  shut(vms?: readonly string[]): Promise<FilterAnswer> {
-    if (vms === undefined)
-      return this.#nft.transact([...FLUSH_ALL, ...this.#hooks.flush(), ...this.#letThrough(), VOID_PERMITS]);
-    const machines = this.#held.machines.filter(({ vm }) => vms.includes(vm));
-    const taps = machines.flatMap(tapsOf);
-    const users = machines.map(userOf);
+  shut(vmNames?: readonly string[]): Promise<FilterAnswer> {
+    if (vmNames === undefined)
+      return this.#nft.transact([
+        ...FLUSH_ALL,
+        ...this.#hooks.flush(),
+        ...this.#allowUnmanaged(),
+        REVOKE_PERMITS,
+      ]);
+    const gatedVms = this.#gated.machines.filter(({ vm }) => vmNames.includes(vm));
+    const taps = gatedVms.flatMap(tapsOf);
+    const users = gatedVms.map(userOf);
     // nft cannot delete an element that may have expired, so it is added first. The transaction is atomic, so that
     // opens nothing.
     return this.#nft.transact([
@@ -175,7 +185,7 @@ export class NftVmFilter implements VmFilter {
         ? []
         : [`delete element bridge quorate_machines tap { ${quoted(taps).join(", ")} }`]),
       ...(users.length === 0 ? [] : [`delete element inet quorate_machines user { ${users.join(", ")} }`]),
-      VOID_PERMITS,
+      REVOKE_PERMITS,
     ]);
   }
 
@@ -188,16 +198,16 @@ export class NftVmFilter implements VmFilter {
       ...(await this.#differences("bridge", bridge)),
       ...(await this.#differences("inet", inet)),
     ];
-    const storage = storageKeys(this.#held.storage);
+    const storage = storageKeys(this.#gated.storage);
     if (inet !== undefined && storageIn(inet).join() !== storage.join()) {
       differences.push("table inet quorate_machines does not hold exactly the storage");
     }
-    if (inet !== undefined && renderNetworkChange(networksIn(inet), heldNetworks(this.#held)).length > 0) {
+    if (inet !== undefined && renderNetworkChange(networksIn(inet), gatedNetworks(this.#gated)).length > 0) {
       differences.push("table inet quorate_machines does not hold exactly the networks");
     }
     if (
       inet !== undefined &&
-      renderLeaseChange(leasedIn(inet), leasedUsersOf(this.#held.machines)).length > 0
+      renderLeaseChange(leasedIn(inet), leasedUsersOf(this.#gated.machines)).length > 0
     ) {
       differences.push("table inet quorate_machines does not list exactly the VMs that need a lease");
     }
@@ -211,9 +221,9 @@ export class NftVmFilter implements VmFilter {
       ...tap,
       key: tap.key.replaceAll('"', ""),
     }));
-    const { machines, outsiders } = this.#held;
+    const { machines: gatedVms, outsiders } = this.#gated;
     const users = elements(inet, "user").filter(({ key }) => !outsiders.includes(Number(key)));
-    return { isEndless: [...taps, ...users].some(isEndless), ...readOpenings(machines, { taps, users }) };
+    return { isEndless: [...taps, ...users].some(isEndless), ...readOpenings(gatedVms, { taps, users }) };
   }
 
   async unload(): Promise<void> {
@@ -226,9 +236,9 @@ export class NftVmFilter implements VmFilter {
   }
 
   /** Returns the commands that let unmanaged VMs through. Every renewal flushes the set, and so must add them again. */
-  #letThrough(known: readonly number[] = []): readonly string[] {
-    const users = this.#held.outsiders.filter((user) => !known.includes(user));
-    return addOpen([], users.map(String), OUTSIDERS_TIMEOUT);
+  #allowUnmanaged(known: readonly number[] = []): readonly string[] {
+    const users = this.#gated.outsiders.filter((user) => !known.includes(user));
+    return addOpen([], users.map(String), UNMANAGED_TIMEOUT);
   }
 
   async #differences(table: VmTable, listing: Listing | undefined): Promise<string[]> {
@@ -239,7 +249,7 @@ export class NftVmFilter implements VmFilter {
 
   async #isOurs(table: VmTable, listing: Listing | undefined): Promise<boolean> {
     if (listing === undefined) return false;
-    return await this.#forms[formOf(listing)].isOurs(table, listing.skeleton);
+    return await this.#verifiers[versionOf(listing)].isOurs(table, listing.skeleton);
   }
 
   async #list(table: VmTable): Promise<Listing | undefined> {
@@ -278,22 +288,22 @@ function storageIn(inet: Listing | undefined): readonly string[] {
 }
 
 /** A table never goes back to an earlier version; its sets are emptied instead. */
-function formOf(listing: Listing | undefined): TableForm {
-  if (listing?.skeleton.includes("set leased {") === true) return TableForm.leases;
-  return listing?.skeleton.includes("set confined {") === true ? TableForm.networks : TableForm.basic;
+function versionOf(listing: Listing | undefined): TableVersion {
+  if (listing?.skeleton.includes("set leased {") === true) return TableVersion.leases;
+  return listing?.skeleton.includes("set confined {") === true ? TableVersion.networks : TableVersion.basic;
 }
 
-function formFor(networks: NetworkElements, { leased }: LeasedUsers): TableForm {
-  if (leased.length > 0) return TableForm.leases;
-  return needsNetworks(networks) ? TableForm.networks : TableForm.basic;
+function versionFor(networks: NetworkElements, { leased }: LeasedUsers): TableVersion {
+  if (leased.length > 0) return TableVersion.leases;
+  return needsNetworks(networks) ? TableVersion.networks : TableVersion.basic;
 }
 
 function leasedIn(inet: Listing | undefined): number[] {
   return elements(inet, "leased").map(({ key }) => Number(key));
 }
 
-function heldNetworks({ machines, networks }: HeldVms): NetworkElements {
-  return networkElements(networks, confinedUsersOf(machines));
+function gatedNetworks({ machines: gatedVms, networks }: GatedResources): NetworkElements {
+  return networkElements(networks, confinedUsersOf(gatedVms));
 }
 
 function networksIn(inet: Listing | undefined): NetworkElements {

@@ -12,7 +12,7 @@ const DAEMONS = ["libvirtd", "virtqemud"];
 const PROC = existsSync("/host/proc/self") ? "/host/proc" : "/proc";
 
 /** An unmanaged VM: one that was started outside Quorate, as libvirt's shared user. */
-export interface Outsider {
+export interface UnmanagedVm {
   readonly pid: string;
   readonly user: number;
 }
@@ -21,7 +21,7 @@ export interface Outsider {
  * Lists the unmanaged VMs on this host. It is synchronous, because the gates wait for it and the thread pool may be
  * busy with disk writes.
  */
-export function outsidersHere(directory = PROCESSES_DIRECTORY): readonly Outsider[] {
+export function listUnmanagedVms(directory = PROCESSES_DIRECTORY): readonly UnmanagedVm[] {
   return processFilesIn(directory).flatMap((file) => {
     try {
       const pid = readFileSync(join(directory, file), "utf8").trim();
@@ -52,14 +52,14 @@ function processFilesIn(directory: string): string[] {
  */
 export async function usersWith(
   sockets: ReadonlyMap<number, number>,
-  outsiders: readonly Outsider[],
+  unmanagedVms: readonly UnmanagedVm[],
 ): Promise<readonly number[]> {
   const users = await Promise.all(
-    outsiders.map(async ({ pid, user }) => {
+    unmanagedVms.map(async ({ pid, user }) => {
       // If a container may not read the process's descriptors, the user alone decides, because a VM must not lose its
       // disk.
-      const isIts = (await hasOneOf(pid, sockets)) ?? [...sockets.values()].includes(user);
-      return isIts ? [user] : [];
+      const ownsSocket = (await hasOneOf(pid, sockets)) ?? [...sockets.values()].includes(user);
+      return ownsSocket ? [user] : [];
     }),
   );
   return [...new Set(users.flat())].sort((left, right) => left - right);

@@ -3,7 +3,7 @@ import { constants } from "node:fs";
 import { open } from "node:fs/promises";
 import { getPriority } from "node:os";
 import path from "node:path";
-import { setImmediate as turn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { toolCommand, toolEnvironment, toolMissing } from "../tools/run-tool.ts";
@@ -56,32 +56,32 @@ class CommandService implements ManagedService {
   }
 
   async start(): Promise<void> {
-    const remembered = readPidFile(this.#options.pidFile);
-    if (remembered !== undefined) {
-      if (isRunning(remembered)) {
-        this.#watch.watch(remembered);
+    const recorded = readPidFile(this.#options.pidFile);
+    if (recorded !== undefined) {
+      if (isRunning(recorded)) {
+        this.#watch.watch(recorded);
         return;
       }
       // Processes left over in the old group would still hold the ports.
-      await this.#endGroup(remembered, 0);
+      await this.#endGroup(recorded, 0);
     }
     removePidFile(this.#options.pidFile);
     await this.#spawn();
   }
 
   async stop(graceUs: number): Promise<void> {
-    const remembered = readPidFile(this.#options.pidFile);
+    const recorded = readPidFile(this.#options.pidFile);
     this.#watch.watch(undefined);
-    if (remembered !== undefined) await this.#endGroup(remembered, graceUs);
+    if (recorded !== undefined) await this.#endGroup(recorded, graceUs);
     removePidFile(this.#options.pidFile);
   }
 
   async inspect(): Promise<ServiceState> {
-    const remembered = readPidFile(this.#options.pidFile);
-    if (remembered === undefined) return { kind: "stopped" };
-    if (isRunning(remembered)) {
-      this.#watch.watch(remembered);
-      return { kind: "running", pid: remembered.pid };
+    const recorded = readPidFile(this.#options.pidFile);
+    if (recorded === undefined) return { kind: "stopped" };
+    if (isRunning(recorded)) {
+      this.#watch.watch(recorded);
+      return { kind: "running", pid: recorded.pid };
     }
     return { kind: "failed", message: `it ${this.#ending ?? "ended"} (${this.#options.command})` };
   }
@@ -122,14 +122,14 @@ class CommandService implements ManagedService {
         this.#ending = signal === null ? `ended with exit code ${exitCode}` : `was killed by ${signal}`;
       });
       child.unref();
-      this.#watch.watch(await this.#remembered(() => over, file), child);
+      this.#watch.watch(await this.#waitForPidFile(() => over, file), child);
     } finally {
       await log.close();
     }
   }
 
   /** Waits until the started shell has written the pid file, which takes a few milliseconds. */
-  async #remembered(over: () => string, file: string): Promise<ProcessIdentity> {
+  async #waitForPidFile(over: () => string, file: string): Promise<ProcessIdentity> {
     const { command, pidFile } = this.#options;
     const endUs = this.#context.nowUs() + START_LIMIT_MS * 1_000;
     for (;;) {
@@ -170,7 +170,7 @@ class CommandService implements ManagedService {
       }
       await pause(pauseMs);
       // Timers run before I/O events. Yielding lets Node reap an exited child, which would otherwise count as running.
-      await turn();
+      await yieldToEventLoop();
       pauseMs = Math.min(pauseMs * 2, SLOWEST_POLL_MS);
     }
   }
@@ -184,10 +184,10 @@ function signalGroup(processGroup: number, signal: NodeJS.Signals): void {
   }
 }
 
-function startFailed(command: string, words: string, cause?: unknown): QuorateError {
+function startFailed(command: string, message: string, cause?: unknown): QuorateError {
   return new QuorateError(
     "SERVICE_FAILED",
-    `The managed service "${command}" did not start: ${words}.`,
+    `The managed service "${command}" did not start: ${message}.`,
     "Run the command by hand, and check that the run and log folders exist and belong to root.",
     { cause },
   );

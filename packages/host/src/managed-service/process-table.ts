@@ -36,7 +36,7 @@ function readRow(pid: number): ProcessRow | undefined {
 /** Whether this exact process is still running. A zombie is not. */
 export function isRunning(process: ProcessIdentity): boolean {
   const row = readRow(process.pid);
-  return row !== undefined && row.startTicks === process.startTicks && !isOver(row.state);
+  return row !== undefined && row.startTicks === process.startTicks && !hasExited(row.state);
 }
 
 /**
@@ -47,7 +47,7 @@ export function isGroupRunning(leader: ProcessIdentity, thorough: boolean): bool
   const holder = readRow(leader.pid);
   // A pid is not reused while a process group has it as its id, so a reused pid means that the group is gone.
   if (holder !== undefined && holder.startTicks !== leader.startTicks) return false;
-  if (holder !== undefined && !isOver(holder.state)) return true;
+  if (holder !== undefined && !hasExited(holder.state)) return true;
   try {
     process.kill(-leader.pid, 0);
   } catch (error) {
@@ -56,7 +56,7 @@ export function isGroupRunning(leader: ProcessIdentity, thorough: boolean): bool
   if (!thorough) return true;
   return readdirSync("/proc").some((name) => {
     const row = /^\d+$/.test(name) ? readRow(Number(name)) : undefined;
-    return row?.processGroup === leader.pid && !isOver(row.state);
+    return row?.processGroup === leader.pid && !hasExited(row.state);
   });
 }
 
@@ -64,6 +64,6 @@ export function readBootId(): string {
   return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
 }
 
-function isOver(state: string): boolean {
+function hasExited(state: string): boolean {
   return state === "Z" || state === "X" || state === "x";
 }

@@ -2,7 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import { isRunning, type ProcessIdentity } from "./process-table.ts";
 
 /** A process that is not our child sends no signal when it exits, so it is polled. One poll costs about 50 us. */
-const LOOK_EVERY_MS = 200;
+const POLL_INTERVAL_MS = 200;
 
 /** Reports a process's exit: at once for our own child, and within 200 ms for any other process. */
 export class ProcessWatch {
@@ -23,21 +23,21 @@ export class ProcessWatch {
     this.#process = process;
     clearTimeout(this.#timer);
     if (process === undefined) return;
-    if (child?.pid !== process.pid || !isRunning(process)) return this.#lookLater(process);
+    if (child?.pid !== process.pid || !isRunning(process)) return this.#schedulePoll(process);
     child.once("exit", () => {
-      if (this.#process === process) this.#look(process);
+      if (this.#process === process) this.#poll(process);
     });
   }
 
-  #lookLater(process: ProcessIdentity): void {
-    this.#timer = setTimeout(() => this.#look(process), LOOK_EVERY_MS);
+  #schedulePoll(process: ProcessIdentity): void {
+    this.#timer = setTimeout(() => this.#poll(process), POLL_INTERVAL_MS);
     // Polling alone must not keep Node running.
     this.#timer.unref();
   }
 
-  #look(process: ProcessIdentity): void {
+  #poll(process: ProcessIdentity): void {
     if (isRunning(process)) {
-      this.#lookLater(process);
+      this.#schedulePoll(process);
       return;
     }
     this.#process = undefined;

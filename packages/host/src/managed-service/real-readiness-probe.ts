@@ -41,7 +41,7 @@ function checkOne(target: ReadinessTarget, timeoutMs: number): Promise<string | 
     });
     socket.on("data", (chunk: string) => {
       text += chunk;
-      const verdict = judge(text);
+      const verdict = evaluateReply(text);
       if (verdict !== "more") end(verdict);
     });
     // Closing the connection counts as an answer, from a server that expects TLS or another protocol.
@@ -54,7 +54,7 @@ function checkOne(target: ReadinessTarget, timeoutMs: number): Promise<string | 
  * Evaluates the first bytes of a reply. Returns the problem, undefined if the target is ready, or "more" if it needs
  * more bytes.
  */
-function judge(text: string): string | undefined {
+function evaluateReply(text: string): string | undefined {
   const status = /^HTTP\/1\.[01] (\d{3})/.exec(text);
   if (status !== null) return Number(status[1]) >= 500 ? `HTTP ${status[1]}` : undefined;
   return "HTTP/1.1 200".startsWith(text.slice(0, 7)) && text.length < 12 ? "more" : undefined;

@@ -80,9 +80,9 @@ class UnitService implements ManagedService {
     return parseProperties(await this.#systemctl(["show", names, this.#unit], 5_000));
   }
 
-  async #systemctl(words: readonly string[], timeoutMs: number, forgiving = false): Promise<string> {
-    const result = await runTool(this.#context, ["systemctl", ...words], { timeoutMs });
-    if (result.exitCode === 0 || forgiving) return result.output;
+  async #systemctl(message: readonly string[], timeoutMs: number, ignoreFailure = false): Promise<string> {
+    const result = await runTool(this.#context, ["systemctl", ...message], { timeoutMs });
+    if (result.exitCode === 0 || ignoreFailure) return result.output;
     const text = (result.errorOutput || result.output).trim();
     if (/not been booted with systemd|Failed to connect to bus/.test(text)) {
       throw new QuorateError(
@@ -94,10 +94,10 @@ class UnitService implements ManagedService {
     throw this.#failed(text);
   }
 
-  #failed(words: string): QuorateError {
+  #failed(message: string): QuorateError {
     return new QuorateError(
       "SERVICE_FAILED",
-      `The unit ${this.#unit}: ${words}`,
+      `The unit ${this.#unit}: ${message}`,
       `See: systemctl status ${this.#unit}; journalctl -u ${this.#unit}`,
     );
   }

@@ -2,7 +2,7 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { readNetwork } from "../hypervisor/libvirt-networks.ts";
 import { linesOf } from "../hypervisor/virsh.ts";
 import type { Platform, Requirement } from "./types.ts";
@@ -11,27 +11,27 @@ import { type Capabilities, cpuKey, type EmulatorFacts, type LibvirtFacts, platf
 /** Runs a line of virsh commands, and returns what they print. Throws QuorateError. */
 export type RunVirsh = (line: string) => Promise<string>;
 
-const ASKED_AT_ONCE = 32;
+const BATCH_SIZE = 32;
 const SEPARATOR = "@@quorate@@";
 
 /** The output of each command; empty for one that failed. */
 async function answersTo(run: RunVirsh, commands: readonly string[]): Promise<Map<string, string>> {
   const answers = new Map<string, string>();
   const unique = [...new Set(commands)];
-  for (let at = 0; at < unique.length; at += ASKED_AT_ONCE) {
-    const asked = unique.slice(at, at + ASKED_AT_ONCE);
+  for (let at = 0; at < unique.length; at += BATCH_SIZE) {
+    const batch = unique.slice(at, at + BATCH_SIZE);
     // virsh takes its exit code from the last command, which fails only if libvirtd does not answer.
     const parts = (
-      await run(`${asked.map((each) => `${each}; echo ${SEPARATOR}; `).join("")}hostname`)
+      await run(`${batch.map((each) => `${each}; echo ${SEPARATOR}; `).join("")}hostname`)
     ).split(SEPARATOR);
-    for (const [index, command] of asked.entries()) answers.set(command, parts[index]?.trim() ?? "");
+    for (const [index, command] of batch.entries()) answers.set(command, parts[index]?.trim() ?? "");
   }
   return answers;
 }
 
 /** virsh splits its line as a shell does. */
-function quoted(word: string): string {
-  return `'${word.replaceAll("'", "'\\''")}'`;
+function quoted(argument: string): string {
+  return `'${argument.replaceAll("'", "'\\''")}'`;
 }
 
 export async function readLibvirtFacts(
@@ -83,7 +83,7 @@ export async function readEmulatorFacts(
   for (const [key, command] of commands) {
     platforms.set(key, capabilitiesOf(answers.get(command) ?? ""));
     // Yielding to the event loop keeps this work from delaying the gate renewals of the same process.
-    await nextTurn();
+    await yieldToEventLoop();
   }
   return { platforms, incompatibleCpus: await incompatibleCpus(run, requirements) };
 }

@@ -81,14 +81,14 @@ export class FileProbe {
     const groups = Map.groupBy(new Set(paths), (path) => path.split("/").slice(0, -1).slice(0, 3).join("/"));
     const found = new Map<string, boolean>();
     for (const [directory, group] of groups) {
-      const answers = await this.#ask(directory, group);
+      const answers = await this.#probe(directory, group);
       for (const [index, path] of group.entries())
         if (answers[index] === "y" || answers[index] === "n") found.set(path, answers[index] === "y");
     }
     return found;
   }
 
-  async #ask(directory: string, paths: readonly string[]): Promise<string> {
+  async #probe(directory: string, paths: readonly string[]): Promise<string> {
     if (this.#busy.has(directory)) return "";
     this.#busy.add(directory);
     const options = { input: paths.map((path) => `${path}\0`).join(""), timeoutMs: FILES_LIMIT_MS };

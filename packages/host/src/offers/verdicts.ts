@@ -59,7 +59,7 @@ export interface HostFacts {
 
 const HAS: Verdict = { has: true };
 /** libvirt's own limit for a set of CPUs. */
-const MOST_CPUS = 16_384;
+const MAX_CPUS = 16_384;
 
 export function platformKey({ emulator, arch, virtType, machine }: Platform): string {
   return JSON.stringify([emulator, arch, virtType, machine]);
@@ -243,8 +243,8 @@ function onCpus(name: string, { onlineCpus, possibleCpus }: KernelFacts): Verdic
 function cpusOf(list: string): Set<number> {
   const cpus = new Set<number>();
   for (const [, excluded, first, last] of list.matchAll(/(\^?)(\d+)(?:\s*-\s*(\d+))?/g)) {
-    const end = Math.min(Number(last ?? first), MOST_CPUS);
-    for (let cpu = Math.min(Number(first), MOST_CPUS); cpu <= end; cpu += 1) {
+    const end = Math.min(Number(last ?? first), MAX_CPUS);
+    for (let cpu = Math.min(Number(first), MAX_CPUS); cpu <= end; cpu += 1) {
       if (excluded === "") cpus.add(cpu);
       else cpus.delete(cpu);
     }

@@ -10,9 +10,9 @@ import { readSecrets } from "./secrets-file.ts";
 const ON = 0;
 const OFF = 2;
 /** Exit code 2 is not proof enough: a shell also uses it for a syntax error, and Python for a bad argument. */
-const SAYS_OFF = /^status: off$/im;
+const STATUS_OFF = /^status: off$/im;
 /** The output is truncated, because an agent prints its whole usage text when it rejects a parameter. */
-const SAID_MOST = 300;
+const MAX_OUTPUT_LENGTH = 300;
 
 /** Creates a power device driven by a program with the interface of Debian's fence-agents. */
 export function createFenceAgent(context: HostContext, config: PowerDeviceConfig): PowerDevice {
@@ -24,19 +24,26 @@ export function createFenceAgent(context: HostContext, config: PowerDeviceConfig
     // The parameters go to standard input, because every process on the host can read command-line arguments.
     const answer = await runTool(context, [agent], { input, timeoutMs, signal, ownGroup: true });
     // Secrets are redacted before truncation, which could otherwise leave part of one.
-    const said = without(secrets, answer.errorOutput.trim() || answer.output.trim()).slice(0, SAID_MOST);
-    const saysOff = answer.exitCode === OFF && SAYS_OFF.test(answer.output);
-    return { exitCode: answer.exitCode, saysOff, words: `${action} ended with ${answer.exitCode}: ${said}` };
+    const output = redact(secrets, answer.errorOutput.trim() || answer.output.trim()).slice(
+      0,
+      MAX_OUTPUT_LENGTH,
+    );
+    const reportsOff = answer.exitCode === OFF && STATUS_OFF.test(answer.output);
+    return {
+      exitCode: answer.exitCode,
+      reportsOff,
+      message: `${action} ended with ${answer.exitCode}: ${output}`,
+    };
   };
   return {
     async isOff(signal) {
-      const { exitCode, saysOff, words } = await call("status", signal);
-      if (exitCode === ON || saysOff) return saysOff;
-      throw toolFailed(agent, words);
+      const { exitCode, reportsOff, message } = await call("status", signal);
+      if (exitCode === ON || reportsOff) return reportsOff;
+      throw toolFailed(agent, message);
     },
     async switchOff(signal) {
-      const { exitCode, words } = await call("off", signal);
-      if (exitCode !== 0) throw toolFailed(agent, words);
+      const { exitCode, message } = await call("off", signal);
+      if (exitCode !== 0) throw toolFailed(agent, message);
     },
   };
 }
@@ -44,7 +51,7 @@ export function createFenceAgent(context: HostContext, config: PowerDeviceConfig
 /** Checks in advance that the agent is installed and its secrets are readable. Returns null if both hold. */
 export function fenceAgentProblem({ agent, secretsFile }: PowerDeviceConfig): QuorateError | null {
   try {
-    if (!isThere(agent)) return agentMissing(agent);
+    if (!isInstalled(agent)) return agentMissing(agent);
     if (secretsFile !== null) readSecrets(secretsFile);
     return null;
   } catch (error) {
@@ -62,12 +69,12 @@ function agentMissing(agent: string): QuorateError {
   );
 }
 
-function isThere(agent: string): boolean {
+function isInstalled(agent: string): boolean {
   const directories = (toolEnvironment()["PATH"] ?? "").split(":").filter((directory) => directory !== "");
-  const places = isAbsolute(agent) ? [agent] : directories.map((directory) => join(directory, agent));
-  return places.some((place) => {
+  const candidates = isAbsolute(agent) ? [agent] : directories.map((directory) => join(directory, agent));
+  return candidates.some((candidate) => {
     try {
-      accessSync(place, constants.X_OK);
+      accessSync(candidate, constants.X_OK);
       return true;
     } catch {
       return false;
@@ -75,8 +82,8 @@ function isThere(agent: string): boolean {
   });
 }
 
-function without(secrets: ReadonlyMap<string, string>, words: string): string {
-  let cleaned = words;
+function redact(secrets: ReadonlyMap<string, string>, message: string): string {
+  let cleaned = message;
   for (const value of secrets.values()) if (value !== "") cleaned = cleaned.replaceAll(value, "…");
   return cleaned;
 }

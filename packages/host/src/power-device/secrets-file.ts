@@ -2,7 +2,7 @@ import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs
 import { QuorateError } from "@quorate/contracts";
 
 const LINE = /^([A-Za-z][A-Za-z0-9_-]{0,63})=(.*)$/;
-const MOST_BYTES = 65_536;
+const MAX_BYTES = 65_536;
 
 /**
  * Reads the `key=value` lines for a fence agent. The file must be private to this user (root), and not a symbolic link.
@@ -35,7 +35,7 @@ function readPrivate(path: string): string {
     if ((mode & 0o077) !== 0)
       throw invalid(`${path} has the mode ${(mode & 0o777).toString(8)}, so others may read it.`);
     if (uid !== process.geteuid?.()) throw invalid(`${path} belongs to another user (${uid}).`);
-    if (size > MOST_BYTES) throw invalid(`${path} is larger than ${MOST_BYTES} bytes.`);
+    if (size > MAX_BYTES) throw invalid(`${path} is larger than ${MAX_BYTES} bytes.`);
     return readFileSync(file, "utf8");
   } finally {
     closeSync(file);

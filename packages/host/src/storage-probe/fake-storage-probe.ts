@@ -1,17 +1,17 @@
 import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
-import type { StorageProbe, StorageSight } from "./storage-probe.ts";
+import type { StorageProbe, StorageReachability } from "./storage-probe.ts";
 
 /** The storage servers that a fake host sees, by `address:port`. Any server that is not listed answers. */
 export class FakeStorages {
   readonly silent = new Set<string>();
   readonly refusing = new Set<string>();
-  looks = 0;
+  probeCount = 0;
 }
 
 export function createFakeStorageProbe(storages: FakeStorages): StorageProbe {
   return {
-    async look({ address, port }: StorageEndpoint, timeoutMs: number): Promise<StorageSight> {
-      storages.looks += 1;
+    async look({ address, port }: StorageEndpoint, timeoutMs: number): Promise<StorageReachability> {
+      storages.probeCount += 1;
       const name = `${address}:${port}`;
       if (storages.refusing.has(name)) return { kind: "refused", message: "Connection refused" };
       if (!storages.silent.has(name)) return { kind: "answers" };

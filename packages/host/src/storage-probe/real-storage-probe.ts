@@ -2,7 +2,7 @@ import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
 import { STORAGE_PROBE_USER } from "../hypervisor/machine-number.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { PerlHelper } from "../tools/perl-helper.ts";
-import type { StorageProbe, StorageSight } from "./storage-probe.ts";
+import type { StorageProbe, StorageReachability } from "./storage-probe.ts";
 import { STORAGE_PROBE_SOURCE } from "./storage-probe-source.ts";
 
 /** Probes through a long-lived helper process that runs as the probe's own user. */
@@ -12,12 +12,12 @@ export function createRealStorageProbe(context: HostContext): StorageProbe {
     arguments: [String(STORAGE_PROBE_USER)],
   });
   return {
-    async look({ address, port }: StorageEndpoint, timeoutMs: number): Promise<StorageSight> {
+    async look({ address, port }: StorageEndpoint, timeoutMs: number): Promise<StorageReachability> {
       // On a timeout, `drop` closes the socket, so that the connection attempt does not go on.
       const answer = await helper.command("look", [address, String(port)], timeoutMs, "drop");
       if (answer === null) return { kind: "silent", message: `no answer within ${timeoutMs} ms` };
-      if (answer.word === "answers") return { kind: "answers" };
-      return { kind: answer.word === "refused" ? "refused" : "silent", message: answer.text };
+      if (answer.status === "answers") return { kind: "answers" };
+      return { kind: answer.status === "refused" ? "refused" : "silent", message: answer.text };
     },
     close: () => helper.close(),
   };

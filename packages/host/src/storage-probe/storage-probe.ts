@@ -1,7 +1,7 @@
 import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
 
 /** `refused`: the server is up, but nothing listens on the port. `silent`: there was no reply in time, or no route. */
-export type StorageSight =
+export type StorageReachability =
   | { readonly kind: "answers" }
   | { readonly kind: "refused" | "silent"; readonly message: string };
 
@@ -12,6 +12,6 @@ export type StorageSight =
  */
 export interface StorageProbe {
   /** Throws TOOL_MISSING, NOT_ROOT or TOOL_FAILED, none of which says anything about the storage. */
-  look(endpoint: StorageEndpoint, timeoutMs: number): Promise<StorageSight>;
+  look(endpoint: StorageEndpoint, timeoutMs: number): Promise<StorageReachability>;
   close(): Promise<void>;
 }

@@ -22,7 +22,7 @@ export function createIpTool(context: HostContext): IpTool {
   const session = new ToolSession(context, {
     tool: "ip",
     arguments: ["-j", "-force", "-batch", "-"],
-    complaintAt(text, mark) {
+    findMarkerError(text, mark) {
       const start = text.lastIndexOf(`Object "${mark}" is unknown`);
       const whole = start >= 0 && /^[^\n]*\nCommand failed [^\n]*\n$/.test(text.slice(start));
       return whole ? start : undefined;
@@ -31,9 +31,9 @@ export function createIpTool(context: HostContext): IpTool {
   async function attempt(line: string): Promise<{ text: string } | { error: QuorateError }> {
     const answer = await session.execute(line, ANSWER_TIMEOUT_MS);
     if (answer.kind === "lost") return { error: toolFailed("ip", answer.message) };
-    const complaint = /^Command failed .*$/m.test(answer.text);
-    const words = answer.text.replace(/^Command failed .*$/m, "");
-    return complaint ? { error: toolFailed("ip", words) } : { text: answer.text };
+    const hasFailed = /^Command failed .*$/m.test(answer.text);
+    const message = answer.text.replace(/^Command failed .*$/m, "");
+    return hasFailed ? { error: toolFailed("ip", message) } : { text: answer.text };
   }
   return {
     context,

@@ -5,7 +5,7 @@ import type { HostContext } from "./host-context.ts";
 import { toolCommand, toolEnvironment, toolFailed, toolMissing } from "./run-tool.ts";
 
 export interface HelperAnswer {
-  readonly word: string;
+  readonly status: string;
   readonly text: string;
 }
 
@@ -17,9 +17,9 @@ export interface PerlHelperOptions {
   readonly source: string;
   readonly arguments?: readonly string[];
   /** Receives every output line first, and returns true if it handled the line as an event rather than a reply. */
-  hears?(words: readonly string[]): boolean;
+  onLine?(args: readonly string[]): boolean;
   /** Called when the process has exited and its state is lost. */
-  ended?(): void;
+  onExit?(): void;
 }
 
 interface Pending {
@@ -52,7 +52,7 @@ export class PerlHelper {
   }
 
   /** The number of commands that await a reply. */
-  get underWay(): number {
+  get inFlight(): number {
     return this.#pending.size;
   }
 
@@ -61,26 +61,26 @@ export class PerlHelper {
    * is null. Without that verb the process is killed, so that it cannot run the command later. Throws TOOL_MISSING, or
    * the error that `toolFailed` derives from the helper's message.
    */
-  command(verb: string, words: readonly string[], timeoutMs: number): Promise<HelperAnswer>;
+  command(verb: string, args: readonly string[], timeoutMs: number): Promise<HelperAnswer>;
   command(
     verb: string,
-    words: readonly string[],
+    args: readonly string[],
     timeoutMs: number,
-    giveUp: string,
+    cancelVerb: string,
   ): Promise<HelperAnswer | null>;
   command(
     verb: string,
-    words: readonly string[],
+    args: readonly string[],
     timeoutMs: number,
-    giveUp?: string,
+    cancelVerb?: string,
   ): Promise<HelperAnswer | null> {
     return new Promise((resolve, reject) => {
       const child = this.#child ?? this.#start();
       this.#sequence += 1;
       const id = this.#sequence;
       const timer = setTimeout(() => {
-        if (giveUp !== undefined) {
-          child.stdin.write(`${giveUp} ${id}\n`);
+        if (cancelVerb !== undefined) {
+          child.stdin.write(`${cancelVerb} ${id}\n`);
           this.#settle(id)?.resolve(null);
           return;
         }
@@ -88,7 +88,7 @@ export class PerlHelper {
         this.#abandon(child, toolFailed("perl", `did not answer within ${timeoutMs} ms and was killed`));
       }, timeoutMs);
       this.#pending.set(id, { resolve, reject, timer });
-      child.stdin.write(`${[verb, id, ...words].join(" ")}\n`);
+      child.stdin.write(`${[verb, id, ...args].join(" ")}\n`);
     });
   }
 
@@ -101,8 +101,8 @@ export class PerlHelper {
   }
 
   #start(): Child {
-    const { source, arguments: words = [] } = this.#options;
-    const [file, rest] = toolCommand(this.#context, ["perl", "-e", source, ...words]);
+    const { source, arguments: args = [] } = this.#options;
+    const [file, rest] = toolCommand(this.#context, ["perl", "-e", source, ...args]);
     const child = spawn(file, rest, { stdio: ["pipe", "pipe", "ignore"], env: toolEnvironment() });
     this.#child = child;
     child.stdin.on("error", () => {});
@@ -114,19 +114,19 @@ export class PerlHelper {
       this.#abandon(child, isMissing ? toolMissing(file, error) : toolFailed("perl", error.message));
     });
     child.once("close", (exitCode) => {
-      const words = `ended (exit ${exitCode ?? "by a signal"})`;
-      this.#abandon(child, exitCode === 127 ? toolMissing("perl") : toolFailed("perl", words));
+      const message = `ended (exit ${exitCode ?? "by a signal"})`;
+      this.#abandon(child, exitCode === 127 ? toolMissing("perl") : toolFailed("perl", message));
     });
     return child;
   }
 
-  #receive(words: readonly string[]): void {
-    if (this.#options.hears?.(words) === true) return;
-    const [word = "", id, ...rest] = words;
+  #receive(args: readonly string[]): void {
+    if (this.#options.onLine?.(args) === true) return;
+    const [status = "", id, ...rest] = args;
     const text = rest.join(" ");
     const pending = this.#settle(Number(id));
-    if (word === "failed") pending?.reject(toolFailed("perl", text));
-    else pending?.resolve({ word, text });
+    if (status === "failed") pending?.reject(toolFailed("perl", text));
+    else pending?.resolve({ status, text });
   }
 
   #settle(id: number): Pending | undefined {
@@ -140,6 +140,6 @@ export class PerlHelper {
     if (child !== this.#child) return;
     this.#child = undefined;
     for (const id of [...this.#pending.keys()]) this.#settle(id)?.reject(error);
-    this.#options.ended?.();
+    this.#options.onExit?.();
   }
 }

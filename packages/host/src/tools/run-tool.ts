@@ -74,8 +74,8 @@ export function toolMissing(tool: string, cause?: unknown): QuorateError {
 }
 
 /** Turns a tool's error message into a QuorateError with a code and a remedy. */
-export function toolFailed(tool: string, words: string): QuorateError {
-  const text = words.trim().slice(0, 2_000);
+export function toolFailed(tool: string, message: string): QuorateError {
+  const text = message.trim().slice(0, 2_000);
   if (/operation not permitted|must be root|permission denied/i.test(text)) {
     return new QuorateError(
       "NOT_ROOT",

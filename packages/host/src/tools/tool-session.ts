@@ -17,7 +17,7 @@ export interface ToolSessionOptions {
    * output, or undefined if that error is incomplete. Use a plain search: compiling a regular expression per line would
    * cost more than the command.
    */
-  complaintAt(text: string, mark: string): number | undefined;
+  findMarkerError(text: string, mark: string): number | undefined;
 }
 
 interface Pending {
@@ -64,7 +64,7 @@ export class ToolSession {
    * costs a busy host more than waiting.
    */
   #kills = 0;
-  #last: Promise<unknown> = Promise.resolve();
+  #queueTail: Promise<unknown> = Promise.resolve();
 
   constructor(context: HostContext, options: ToolSessionOptions) {
     this.#context = context;
@@ -87,9 +87,9 @@ export class ToolSession {
    */
   execute(line: string, timeoutMs: number): Promise<SessionAnswer> {
     if (line.includes("\n")) throw new Error("one line at a time");
-    const turn = this.#last.then(() => this.#executeNow(line, timeoutMs));
-    this.#last = turn.catch(() => undefined);
-    return turn;
+    const result = this.#queueTail.then(() => this.#executeNow(line, timeoutMs));
+    this.#queueTail = result.catch(() => undefined);
+    return result;
   }
 
   /** Stops the tool. A line in progress is reported as `lost`. */
@@ -107,9 +107,9 @@ export class ToolSession {
       this.#sequence += 1;
       this.#linesOfProcess += 1;
       const mark = `quorate_end_${this.#sequence}`;
-      const patientMs =
+      const extendedMs =
         this.#linesOfProcess === 1 ? START_MS : Math.min(START_MS, timeoutMs * 2 ** this.#kills);
-      const limitMs = Math.max(timeoutMs, patientMs);
+      const limitMs = Math.max(timeoutMs, extendedMs);
       const giveUp = (): void => {
         if (this.#pending?.mark !== mark) return;
         this.#kills += 1;
@@ -170,8 +170,8 @@ export class ToolSession {
         this.#pending?.fail(toolMissing(tool));
         return;
       }
-      const words = this.#text.trim().slice(0, 500);
-      this.#abandon(child, `${tool} ended unexpectedly (exit ${exitCode ?? "by a signal"}) ${words}`.trim());
+      const output = this.#text.trim().slice(0, 500);
+      this.#abandon(child, `${tool} ended unexpectedly (exit ${exitCode ?? "by a signal"}) ${output}`.trim());
     });
     return child;
   }
@@ -185,7 +185,7 @@ export class ToolSession {
       this.#abandon(child, `${this.#options.tool} printed too much and was killed`);
       return;
     }
-    const at = this.#options.complaintAt(this.#text, pending.mark);
+    const at = this.#options.findMarkerError(this.#text, pending.mark);
     if (at === undefined) return;
     const answer = this.#text.slice(0, at);
     this.#text = "";

@@ -51,7 +51,7 @@ class RealWatchdog implements Watchdog {
   problem(): QuorateError | null {
     if (this.#file !== null) return null;
     try {
-      this.#judge(this.#read());
+      this.#assertSuitable(this.#read());
       return null;
     } catch (error) {
       if (error instanceof QuorateError) return error;
@@ -63,7 +63,7 @@ class RealWatchdog implements Watchdog {
     if (this.#file === null) {
       // A missing device is not running. A running one is adopted without suitability checks, because it resets the
       // host unless it is fed.
-      if (!this.#isThere() || !this.#read().isActive) return null;
+      if (!this.#exists() || !this.#read().isActive) return null;
       this.#file = this.#open();
     }
     this.feed();
@@ -73,7 +73,7 @@ class RealWatchdog implements Watchdog {
   async arm(timeoutMs: number): Promise<number> {
     const { device } = this.#options;
     if (this.#file === null) {
-      const { isActive, timeoutMs: setMs } = this.#judge(this.#read());
+      const { isActive, timeoutMs: setMs } = this.#assertSuitable(this.#read());
       // Changing a running watchdog's timeout stops it for a moment, and this process could freeze in just that moment.
       if (isActive && setMs > timeoutMs) throw tooLong(device, setMs, timeoutMs);
       if (!isActive) await this.#set(timeoutMs);
@@ -143,8 +143,8 @@ class RealWatchdog implements Watchdog {
   async #set(timeoutMs: number): Promise<void> {
     const { device } = this.#options;
     const seconds = String(Math.floor(timeoutMs / 1000));
-    const words = ["--settimeout", seconds, "--flags-only", "--raw", "--noheadings"];
-    const { exitCode, output, errorOutput } = await runTool(this.#context, ["wdctl", ...words, device]);
+    const args = ["--settimeout", seconds, "--flags-only", "--raw", "--noheadings"];
+    const { exitCode, output, errorOutput } = await runTool(this.#context, ["wdctl", ...args, device]);
     if (exitCode !== 0) {
       const hint = "Set a timeout that it supports (wdctl shows it), and let no other program use it.";
       throw unusable(`${device} cannot be set to ${seconds} s: ${errorOutput.trim().slice(0, 300)}`, hint);
@@ -154,7 +154,7 @@ class RealWatchdog implements Watchdog {
     throw unusable(`${device} stops when its process ends, so other hosts could not rely on it.`, hint);
   }
 
-  #judge(facts: Facts): Facts {
+  #assertSuitable(facts: Facts): Facts {
     const { device, softdog } = this.#options;
     const { identity, noWayOut } = facts;
     if (identity === SOFTDOG && !softdog) {
@@ -189,7 +189,7 @@ class RealWatchdog implements Watchdog {
     };
   }
 
-  #isThere(): boolean {
+  #exists(): boolean {
     return statSync(this.#options.device, { throwIfNoEntry: false }) !== undefined;
   }
 
