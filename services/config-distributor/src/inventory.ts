@@ -32,7 +32,7 @@ export class Inventory {
     this.#stateDir = stateDir;
     this.#logger = logger;
     this.#sweeper = setInterval(() => {
-      this.#store?.sweep();
+      this.#write("the inventories could not be cleaned up", {}, () => this.#store?.sweep());
       this.#complete = new WeakSet();
     }, SWEEP_MS);
     bus.serve("config-distributor", "inventory", () => ({ records: this.#open().records() }));
@@ -88,16 +88,22 @@ export class Inventory {
   #applyReport(report: VmReport): void {
     const store = this.#store;
     if (store === null || this.#complete.has(report.records)) return;
-    try {
-      store.applyReport(report);
-    } catch (error) {
-      // The disk may be full, for example. The next report causes another attempt.
-      this.#logger.error({ error: String(error), node: report.node }, "an inventory could not be copied");
-      return;
-    }
+    const { node } = report;
+    if (!this.#write("an inventory could not be copied", { node }, () => store.applyReport(report))) return;
     const missing = report.records.filter(({ definition }) => !store.hasDefinition(definition));
-    for (const { definition } of missing) void this.#fetch(definition, report.node);
+    for (const { definition } of missing) void this.#fetch(definition, node);
     if (missing.length === 0) this.#complete.add(report.records);
+  }
+
+  /** The disk may be full, for example, which must not end the service. The next report or sweep tries again. */
+  #write(failure: string, facts: { node?: NodeId }, write: () => void): boolean {
+    try {
+      write();
+      return true;
+    } catch (error) {
+      this.#logger.error({ error: String(error), ...facts }, failure);
+      return false;
+    }
   }
 
   async #fetch(digest: string, node: NodeId): Promise<void> {
@@ -111,7 +117,10 @@ export class Inventory {
         { digest },
         REQUEST_TIMEOUT_MS,
       );
-      if ("xml" in answer) this.#store?.addDefinition(digest, answer.xml);
+      if (!("xml" in answer)) return;
+      this.#write("a definition could not be copied", { node }, () =>
+        this.#store?.addDefinition(digest, answer.xml),
+      );
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       // The next report causes another attempt.
