@@ -1,5 +1,5 @@
-# What the probes share: rounds every so many ms, which say how punctual they are, and the Internet's checksum.
-# stdout: ten times a second "tick NOW_MS LATE_MS": the wall clock, and by how much the worst round since was late.
+# Code shared by the probes: a periodic timer that reports its own lateness, and the Internet checksum.
+# stdout: "tick NOW_MS LATE_MS" ten times a second, with the wall clock and the worst lateness since the last tick.
 package Probe;
 use strict;
 use warnings;
@@ -16,7 +16,7 @@ sub every {
   return bless { interval => $intervalMs / 1000, next => clock_gettime(CLOCK_MONOTONIC) }, $class;
 }
 
-# Whether a round is to begin now.
+# Returns true if a round is due.
 sub isDue {
   my ($self) = @_;
   my $now = clock_gettime(CLOCK_MONOTONIC);
@@ -32,7 +32,7 @@ sub isDue {
   return 1;
 }
 
-# Seconds until the next round of any of these.
+# Returns the seconds until the next round of any of these timers.
 sub pause {
   my $wait = min(map { $_->{next} } @_) - clock_gettime(CLOCK_MONOTONIC);
   return $wait > 0 ? $wait : 0;

@@ -1,6 +1,6 @@
 #!/bin/sh
-# A Ceph of one monitor and two OSDs that keep everything in memory, in the lab's storage host, with a pool for the guests.
-# It lasts as long as that host. Its programs are Debian's: ceph-mon, ceph-osd, ceph-common.
+# Starts an in-memory Ceph (one monitor, two OSDs) on the lab's storage host, with a pool for the guests. It runs as long
+# as that host does, and uses Debian's ceph-mon, ceph-osd and ceph-common.
 #
 # Environment: CEPH_DIR (made here), CEPH_ADDRESS. Arguments: the images to make, as NAME:MEBIBYTES.
 set -eu

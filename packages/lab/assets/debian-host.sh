@@ -1,15 +1,15 @@
 #!/bin/sh
-# A Debian host (src/debian/debian-host.ts): a machine's own tree with systemd as PID 1, in fresh namespaces.
+# A Debian host (src/debian/debian-host.ts): a root file system of its own with systemd as PID 1, in fresh namespaces.
 #   debian-host.sh hold FOLDER             holds a network and a tmpfs at FOLDER for the hosts' disks, says "ready"
 #   debian-host.sh boot FOLDER HOST …      in the mount namespace of the above: one boot of HOST; ends as its init does
 #   debian-host.sh sweep FOLDER PID        removes the control groups of the hosts that PID, or a dead process, started
-# What a host shares with the machine outside: kernel, clock, and /proc/sys outside of net (read-only).
+# A host shares the computer's kernel, clock and /proc/sys (read-only), except for /proc/sys/net.
 set -eu
 
 hold() {
   mount -t tmpfs -o mode=0755 hosts "$1"
   mkdir "$1/cgroup"
-  # Not the machine's mount: it may be read-only, or hold the old hierarchy alone.
+  # The computer's own mount is not used, because it may be read-only or have only cgroup v1.
   mount -t cgroup2 cgroup2 "$1/cgroup"
   sweep "$1" ""
   echo ready
@@ -21,7 +21,7 @@ sweep() {
     owner=${group##*/quorate-hosts-}
     owner=${owner%%-*}
     if [ -d "$group" ] && { [ "$owner" = "$2" ] || [ ! -d "/proc/$owner" ]; }; then
-      # Another bed that starts may be removing the same.
+      # Another test bed that is starting may remove the same group concurrently.
       find "$group" -depth -type d -exec rmdir {} + 2> /dev/null || true
     fi
   done
@@ -37,7 +37,7 @@ boot() { # FOLDER HOST ADDRESS TREE DISK_SIZE CHECKOUT|""
   group=$folder/cgroup/quorate-hosts-$PPID-$host
   mkdir -p "$group"
   echo $$ > "$group/cgroup.procs"
-  # Its uptime begins at zero.
+  # The host's uptime starts at zero.
   uptime=$(cut -d. -f1 /proc/uptime)
   exec unshare --net --mount --uts --ipc --cgroup --pid --fork --kill-child \
     --time --monotonic "-$uptime" --boottime "-$uptime" -- sh "$0" init "$@"
@@ -65,7 +65,7 @@ init() { # the arguments of boot
     ln -s /dev/null etc/systemd/system/console-getty.service
   fi
   mount -t proc proc proc
-  # Read-only but for the network's, which are the host's own: a bind of /proc/sys/net shows those of who looks.
+  # /proc/sys is read-only except for /proc/sys/net, which shows the settings of the reader's own network namespace.
   mount --bind proc/sys proc/sys
   mount -o remount,bind,ro proc/sys
   mount -t proc proc mnt

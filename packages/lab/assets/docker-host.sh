@@ -1,6 +1,6 @@
 #!/bin/sh
-# Hosts with a Docker of their own (src/docker/docker-hosts.ts). A Docker of the machine is out of their sight: its socket,
-# its data and its settings are in other mounts.
+# Hosts that each run their own Docker (src/docker/docker-hosts.ts). They cannot see the computer's Docker, because its
+# socket, data and settings are hidden by other mounts.
 #   docker-host.sh site FOLDER                 holds a switch's network, a pid namespace and a tmpfs at FOLDER; says "ready".
 #                                              Ends with its stdin, and with it all that was started in there
 #   docker-host.sh host FOLDER NAME ADDRESS CHECKOUT
@@ -11,7 +11,7 @@
 set -eu
 
 site() {
-  # Whoever ends the tests ends this by closing its stdin: it has to outlive them to clear away.
+  # The tests end this script by closing its stdin. It must outlive them in order to clean up.
   trap '' HUP INT TERM
   sweep ""
   unshare --mount --net --pid --fork --kill-child --mount-proc -- \
@@ -19,7 +19,7 @@ site() {
   sweep $$
 }
 
-# Control groups outlive their processes. Those of a site that was killed before it could do this are anybody's.
+# Control groups outlive their processes, so any site may remove those of a site that was killed before its clean-up.
 sweep() {
   for group in /sys/fs/cgroup/quorate-docker-* /sys/fs/cgroup/*/quorate-docker-*; do
     owner=${group##*-}
@@ -32,8 +32,8 @@ sweep() {
 hold() { # FOLDER GROUP
   mount -t tmpfs -o mode=0755 quorate-docker "$1"
   echo "$2" > "$1/group"
-  # The cpu_shares of compose.yaml count only among the groups in this one. Together the nodes get what each asks for, and
-  # are served before the tests, as those of other labs are. (Control groups of version 1.)
+  # With cgroup v1, the cpu_shares in compose.yaml count only among the groups inside this one. This group therefore gets
+  # the sum of the nodes' shares, so that they have priority over the tests, as in other labs.
   if [ -e /sys/fs/cgroup/cpu/cpu.shares ]; then
     mkdir -p "/sys/fs/cgroup/cpu$2"
     echo 10240 > "/sys/fs/cgroup/cpu$2/cpu.shares"
@@ -46,19 +46,19 @@ hold() { # FOLDER GROUP
 host() { # FOLDER NAME ADDRESS CHECKOUT
   folder=$1 name=$2 address=$3 checkout=$4 disk=$1/$2
   echo "$name" > /proc/sys/kernel/hostname
-  # What is typed on the host stays on its disk.
+  # Changes made on the host are stored on its disk.
   for place in /etc /root /var/lib "$checkout"; do
     mkdir -p "$disk/files$place" "$disk/work$place"
     mount -t overlay "$name" -o "lowerdir=$place,upperdir=$disk/files$place,workdir=$disk/work$place" "$place"
   done
-  # At its first boot: what the machine itself has there is not the host's.
+  # On the first boot, hide what the computer itself has there.
   [ -d "$disk/docker" ] || rm -rf /etc/docker /etc/quorate /root/.docker /var/lib/containerd /var/lib/docker /var/lib/quorate
   mkdir -p /etc/modules-load.d /etc/sysctl.d
-  # Docker's layers cannot lie on such a mount.
+  # Docker cannot store its layers on such a mount.
   mkdir -p "$disk/docker" /var/lib/docker /etc/docker
   mount --bind "$disk/docker" /var/lib/docker
   if [ -d "$folder/guest-image" ]; then
-    # The host gets a /var/cache of its own, in which the folder is to be seen again.
+    # The host gets its own /var/cache, in which the directory must stay visible.
     mount --rbind "$folder" /mnt
     LAB_HOST_DIR=/mnt/$name LAB_GUEST_IMAGE=/mnt/guest-image LAB_IN_CONTAINER=yes
     scratch=$(mktemp -d "/mnt/$name/scratch-XXXXXX")
@@ -66,7 +66,7 @@ host() { # FOLDER NAME ADDRESS CHECKOUT
     mount --rbind /mnt "$folder"
   fi
   if [ "$name" != builder ]; then
-    # A new network namespace inherits forwarding from the machine. Debian boots without it, and then applies sysctl.d.
+    # A new network namespace inherits forwarding from the computer. Debian boots without it, and then applies sysctl.d.
     echo 0 > /proc/sys/net/ipv4/ip_forward
     [ ! -e "$disk/files/etc/sysctl.d/bridged-vms.conf" ] || /usr/sbin/sysctl -qp /etc/sysctl.d/bridged-vms.conf
   fi
@@ -84,9 +84,9 @@ host() { # FOLDER NAME ADDRESS CHECKOUT
 dockerd() {
   group=$(cat /run/site/group)
   if [ "$(uname -n)" = builder ]; then
-    # Building is not urgent.
+    # The builder runs at low priority.
     group=/quorate-docker-builder-${group##*-}
-    # The builder shares the machine's network, which must stay as it is. The other hosts have Docker's defaults.
+    # The builder shares the computer's network, which must stay as it is. The other hosts have Docker's defaults.
     set -- --iptables=false --ip-forward=false --bridge=none
   fi
   setsid /usr/sbin/dockerd --cgroup-parent "$group" --exec-opt native.cgroupdriver=cgroupfs \
@@ -109,7 +109,7 @@ machines() {
     fi
     sleep 0.1
   done
-  # It asks QEMU once what it can do: now, while nobody waits for that.
+  # libvirt probes QEMU's capabilities once. Trigger that now, while no test is waiting for it.
   setsid virsh -c qemu:///system domcapabilities > /dev/null 2>&1 < /dev/null &
 }
 

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Called as docker, ssh or systemctl on a host of docker-host.sh, before the programs of these names: all in which such a
-# host differs from one that the page on containers is written for.
+# A wrapper for docker, ssh and systemctl on the hosts of docker-host.sh. It hides every difference between such a host and
+# the one that deploy/compose/README.md assumes.
 set -eu
 case ${0##*/} in
   docker)
@@ -27,7 +27,7 @@ case ${0##*/} in
     case "$*" in
       "reload docker") kill -HUP "$pid" ;;
       "restart docker")
-        # After a crash there is none.
+        # After a crash no daemon is running.
         kill "$pid" 2> /dev/null || true
         while [ -d "/proc/$pid" ]; do sleep 0.05; done
         sh "$(dirname "$(readlink -f "$0")")/docker-host.sh" dockerd

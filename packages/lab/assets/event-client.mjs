@@ -1,5 +1,5 @@
-// A stock NATS client as the manual shows it, run in a host: writes every event that the host's own server delivers,
-// one line of JSON each; the first line is "listening", once the server has taken the subscription.
+// A stock NATS client as the manual shows it, run on a host. It prints "listening" once it is subscribed, and then one
+// line of JSON for every event that the host's server delivers.
 import { readFileSync } from "node:fs";
 import { connect } from "nats";
 

@@ -13,7 +13,7 @@ my ($OWNER, $PERSISTENT) = (0x40000001, 0x81000100);
 my ($EVICT_CONTROL, $CREATE_PRIMARY, $UNSEAL) = (0x120, 0x131, 0x15e);
 sysopen(my $tpm, "/dev/tpm0", 2) or die "/dev/tpm0: $!";
 
-# Sends a command with the empty password. Answers with the response's body, or undef if the TPM refuses.
+# Sends a command with the empty password. Returns the response's body, or undef if the TPM refuses.
 sub command {
   my ($code, $handles, $parameters) = @_;
   my $body = pack("N*", @$handles) . pack("N/a*", pack("N n C n", 0x40000009, 0, 0, 0)) . $parameters;

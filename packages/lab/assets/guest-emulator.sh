@@ -1,6 +1,6 @@
 #!/bin/sh
-# QEMU as libvirt calls it, in its place on the lab's hosts. Without KVM, and before 9.0, it loses some of what a guest writes
-# while it is moved live if the guest's memory is a multiple of 256 KiB. Libvirt gives whole MiB; here it gets 8 KiB more.
+# Replaces the QEMU binary on the lab's hosts. Without KVM, QEMU before 9.0 loses some guest writes during a live migration
+# if the guest's memory is a multiple of 256 KiB. libvirt passes whole MiB, so this wrapper adds 8 KiB.
 before=
 for word; do
   shift

@@ -1,6 +1,6 @@
 #!/bin/busybox sh
-# PID 1 of a guest of the lab. Its devices, its address, then the server in its place: when the server ends, the kernel
-# panics, and the machine is gone.
+# PID 1 of a lab guest. It sets up the devices and the address, then execs the server. If the server exits, the kernel
+# panics and the VM ends.
 #
 # Kernel command line: quorate.name=NAME quorate.address=ADDRESS/LENGTH quorate.write_ms=MS
 b=/bin/busybox
@@ -22,7 +22,7 @@ for word in $words; do
 done
 
 echo 1 > /proc/sys/net/ipv6/conf/all/disable_ipv6
-# Says where it is as soon as it is there: the switch may have known it elsewhere.
+# Announce the address at once, because the switch may have learned it on another port.
 echo 1 > /proc/sys/net/ipv4/conf/eth0/arp_notify
 $b ip link set lo up
 $b ip address add "$address" dev eth0

@@ -1,11 +1,11 @@
 #!/usr/bin/perl
-# The guest's only program: counts, and each number is on its disk before anybody hears of it.
+# The guest's only program. It counts, and writes each number to its disk before acknowledging it.
 #
-# Every WRITE_MS by itself, and for every HTTP request, it takes the next number and writes it with its run's name to
-# one sector of /dev/vda, past every cache, waiting for the disk. Only then does it answer
+# Every WRITE_MS and for every HTTP request, it writes the next number and its run's name to one sector of /dev/vda,
+# synchronously and bypassing all caches. Only then does it answer
 #   {"name":"vm1","run":"9f…","number":17,"uptimeMs":5012}
-# so a number that was answered and is not on the disk was lost by what is below. Number N lies in sector
-# (N - 1) modulo the disk's sectors. A write that fails is answered with 503 and tried again with the same number.
+# so an acknowledged number that is not on the disk was lost by a lower layer. Number N is stored in sector (N - 1) modulo
+# the number of sectors. A failed write is answered with 503 and retried with the same number.
 #
 # No modules: there are none in the guest. Numbers of system calls and constants are those of Linux on x86-64.
 my ($name, $write_ms) = @ARGV;
@@ -22,7 +22,7 @@ $run = substr($run, 0, 16);
 sysopen(my $disk, "/dev/vda", $O_RDWR_DIRECT_DSYNC) or die "/dev/vda: $!";
 my $sectors = sysseek($disk, 0, 2) / $sector;
 
-# A direct access has to begin at a multiple of the sector's size. So long that perl never has to move it.
+# Direct I/O needs a buffer aligned to the sector size. This one is long enough that Perl never reallocates it.
 my $buffer = "\0" x (4 * $sector);
 substr($buffer, 0, 1) = "\0";
 my $start = ($sector - unpack("J", pack("p", $buffer)) % $sector) % $sector;
@@ -49,7 +49,7 @@ while (1) {
   }
   if (vec($ready, fileno($listener), 1) && accept(my $client, $listener)) {
     $clients{fileno $client} = [$client, ""];
-    # Most have asked already; those who have not are not waited for.
+    # Most clients have already sent their request, and the server does not wait for the others.
     vec($ready, fileno($client), 1) = 1 if readable($client);
   }
   for my $key (keys %clients) {
@@ -82,7 +82,7 @@ sub serve {
   delete $clients{$key};
 }
 
-# The next number, if it got to the disk; true then.
+# Writes the next number, and returns true if it reached the disk.
 sub advance {
   my $next = $number + 1;
   my $head = pack("a16 a16 a16 Q> Q>", $magic, $name, $run, $next, uptime_ms());
@@ -94,7 +94,7 @@ sub advance {
   return 1;
 }
 
-# Numbers stand in order of their sectors, up to the newest; from there on those of the round before.
+# Numbers increase by sector up to the newest one. The sectors after it hold the previous pass.
 sub last_number {
   my $first = number_in(0);
   return 0 if $first == 0;
@@ -106,7 +106,7 @@ sub last_number {
   return number_in($low);
 }
 
-# 0: nothing, or nothing whole.
+# Returns 0 for an empty or torn sector.
 sub number_in {
   my ($place) = @_;
   sysseek($disk, $place * $sector, 0);

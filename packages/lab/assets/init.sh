@@ -1,12 +1,12 @@
 #!/bin/sh
 # PID 1 of a lab host, started by `unshare` in fresh network, mount, uts, pid and time namespaces.
-# It makes the folders that must be this host's own, then keeps the given command lines running (keep.pl).
+# It creates the host's private directories, then keeps the given commands running (keep.pl).
 #
 # Environment: LAB_HOST_DIR (etc/, state/, boot_id), LAB_HOST_NAME, LAB_ROOT (the checkout), LAB_ASSETS; in a lab with
-# guests LAB_GUEST_IMAGE, a folder with what they boot.
+# guests also LAB_GUEST_IMAGE, the directory with their boot files.
 # Arguments: those of keep.pl.
 # stdin: one line "mount" once the network is plugged, one line "run" once the host is prepared.
-# fd 3: we write "ready" between the two.
+# fd 3: the script writes "ready" between the two.
 set -eu
 
 read -r _
@@ -16,8 +16,8 @@ echo "$LAB_HOST_NAME" > /proc/sys/kernel/hostname
 mount -t sysfs sysfs /sys
 mount --bind "$LAB_HOST_DIR/boot_id" /proc/sys/kernel/random/boot_id
 
-# /etc/quorate and /var/lib/quorate need not exist on the machine: an overlay gives the mount points,
-# what lies in them is bound from the host's folder and so survives a power cut.
+# /etc/quorate and /var/lib/quorate need not exist on the computer, because an overlay provides the mount points. Their
+# contents are bind-mounted from the host's directory, and so survive a power cut.
 scratch="$LAB_HOST_DIR/scratch"
 mkdir -p "$scratch"
 mount -t tmpfs -o size=64m,mode=0755 tmpfs "$scratch"

@@ -1,6 +1,6 @@
 #!/usr/bin/perl
-# What PID 1 does from then on: keeps command lines running, each started again 100 ms after it ended whatever its exit
-# code, and reaps what they leave behind.
+# The main loop of a host's PID 1. It restarts each command 100 ms after it exits, whatever the exit code, and reaps
+# orphans.
 # Arguments: --keep COMMAND… [--keep COMMAND…]
 use strict;
 use warnings;

@@ -1,10 +1,10 @@
-# Read by what makes a host with guests, in its mounts: its own /etc and /var/lib are there by now.
+# Sourced by the scripts that set up a host with guests, after the host's own /etc and /var/lib are mounted.
 #
-# Environment: LAB_HOST_DIR (its disk), LAB_GUEST_IMAGE (a folder with what guests boot), scratch (a folder in memory),
+# Environment: LAB_HOST_DIR (its disk), LAB_GUEST_IMAGE (the guests' boot files), scratch (a directory in memory),
 # LAB_IN_CONTAINER (set where the node runs in one).
 
-# Libvirt's folders are the host's own too: its definitions and what it knows about QEMU are on the host's disk. What
-# guests boot and say lies where every user may go, wherever the checkout is: QEMU runs as nobody in particular.
+# libvirt's directories are private to the host: its definitions and QEMU capability cache are on the host's disk. The
+# guests' boot files and console logs are at paths that all users can reach, because QEMU runs unprivileged.
 for volatile in cache log; do
   mkdir "$scratch/$volatile" "$scratch/$volatile-work"
   mount -t overlay overlay -o "lowerdir=/var/$volatile,upperdir=$scratch/$volatile,workdir=$scratch/$volatile-work" \
@@ -21,7 +21,7 @@ mount --bind "$LAB_HOST_DIR/libvirt/cache" /var/cache/libvirt
 mount --bind "$LAB_HOST_DIR/log/libvirt" /var/log/libvirt
 mount --bind "$LAB_HOST_DIR/log/guests" /var/log/quorate-guests
 mount --bind "$LAB_GUEST_IMAGE" /var/lib/quorate-guests
-# All guests boot one kernel file. A released version and a node in a container make no copies of it, and libvirt lends a
+# All guests boot one kernel file. A released version and a node in a container make no copies of it, and libvirt grants a
 # file to one user at a time unless it is on a read-only mount.
 if [ -e "$LAB_HOST_DIR/etc/program" ] || [ -n "${LAB_IN_CONTAINER:-}" ]; then
   mount -o remount,bind,ro /var/lib/quorate-guests
@@ -31,7 +31,7 @@ mount --bind /var/lib/quorate-guests/guest-emulator.sh /usr/bin/qemu-system-x86_
 grep -q '^libvirt-qemu:' /etc/group || echo 'libvirt-qemu:x:64055:' >> /etc/group
 grep -q '^libvirt-qemu:' /etc/passwd ||
   echo 'libvirt-qemu:x:64055:64055::/var/lib/libvirt:/usr/sbin/nologin' >> /etc/passwd
-# A /dev without kvm: one that opens and yet runs no guest makes libvirt probe QEMU anew at each start, for seconds.
+# /dev has no kvm. A device that opens but cannot run guests makes libvirt probe QEMU for seconds at each start.
 mkdir -p "$scratch/dev/net" "$scratch/dev/pts" "$scratch/dev/shm"
 for device in null zero full random urandom tty net/tun; do
   touch "$scratch/dev/$device"

@@ -1,9 +1,8 @@
 #!/usr/bin/perl
-# What a client of the cluster address does, every INTERVAL ms, from the client's own network stack (so its
-# neighbour cache, and with it our announcements, count): one ICMP echo request and one fresh TCP connection
-# with an HTTP GET. It measures nothing: the capture on the switch does, with the kernel's timestamps.
-# Every 50 ms it sends a tick to the observer's own address: in the capture it says how far time has come when
-# nobody answers.
+# Acts as a client of the cluster address. Every INTERVAL ms it sends one ICMP echo request and opens one TCP connection
+# with an HTTP GET. It uses the client's own network stack, so the neighbour cache and Quorate's announcements take effect.
+# It measures nothing; the capture on the switch does, with kernel timestamps. Every 50 ms it sends a tick to the
+# observer's address, which shows the capture's progress while no host answers.
 # Usage: probe-client.pl ADDRESS PORT INTERVAL_MS HTTP_INTERVAL_MS OBSERVER   (ends when stdin does)
 use strict;
 use warnings;
@@ -45,7 +44,7 @@ sub openConnection {
   my ($now) = @_;
   socket(my $tcp, $family, SOCK_STREAM, IPPROTO_TCP) or return;
   fcntl($tcp, F_SETFL, O_NONBLOCK);
-  # No TIME_WAIT: at 200 connections a second it would be thousands of them.
+  # Avoid TIME_WAIT, which would accumulate thousands of sockets at 200 connections a second.
   setsockopt($tcp, SOL_SOCKET, SO_LINGER, pack('ii', 1, 0));
   connect($tcp, $httpTarget);
   $open{ fileno $tcp } = [$tcp, $now, 0];

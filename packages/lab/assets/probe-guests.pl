@@ -1,8 +1,8 @@
 #!/usr/bin/perl
-# Asks every guest for its next number over HTTP, each on a connection of its own, one question per guest at a time.
-# Arguments: INTERVAL_MS PATIENCE_MS NAME=ADDRESS… A question without an answer for PATIENCE_MS is given up.
+# Requests each guest's next number over HTTP, with a new connection per request and one request per guest at a time.
+# Arguments: INTERVAL_MS TIMEOUT_MS NAME=ADDRESS… A request is abandoned after TIMEOUT_MS without an answer.
 # stdout: "answer SENT_MS CAME_MS STATUS NAME BODY" (wall clock) for each answer.
-# Ends with its stdin.
+# It exits when its stdin closes.
 use strict;
 use warnings;
 use Errno qw(EINPROGRESS);
@@ -56,7 +56,7 @@ sub hear {
   my ($name, $one) = @_;
   my $count = sysread($one->{socket}, $one->{text}, 4096, length $one->{text});
   return if $count;
-  # Only what is whole counts: the server ends the connection after the body.
+  # Only a complete response counts. The server closes the connection after the body.
   if (defined $count && $one->{text} =~ m{^HTTP/1\.1 (\d+) .*?\r\n\r\n(\{.*\})\n$}s) {
     printf "answer %.3f %.3f %d %s %s\n", $one->{sent}, wall(), $1, $name, $2;
   }

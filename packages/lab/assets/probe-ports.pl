@@ -1,8 +1,8 @@
 #!/usr/bin/perl
-# Asks every host by itself, every INTERVAL ms, on its own switch port and past the bridge, whether it answers for
-# the cluster addresses: an ARP request and an ICMP echo request, for IPv6 a neighbour solicitation and an echo
-# request. A client asks only the one its neighbour cache names, and a host cut off from the bridge is asked by
-# nobody; a second holder would go unseen. Answers are counted by the capture. Runs in the switch's network namespace.
+# Probes each host for the cluster addresses every INTERVAL ms, directly on its switch port and bypassing the bridge. It
+# sends an ARP request (for IPv6 a neighbour solicitation) and an ICMP echo request. A client would miss a second holder,
+# because it contacts only the host in its neighbour cache and cannot reach a partitioned one. The capture counts the
+# answers. The script runs in the switch's network namespace.
 # Usage: probe-ports.pl INTERVAL_MS OWN_MAC OWN_IPV4 OWN_IPV6 ADDRESS...
 # stdin: lines "add IFINDEX MAC", "remove IFINDEX"; ends when stdin does.
 use strict;
@@ -66,7 +66,7 @@ while (1) {
   if ($rounds->isDue) {
     for my $port (values %ports) {
       my ($where, @frames) = @$port;
-      # A port that is down or gone refuses: there is nobody to ask.
+      # Sending fails on a port that is down or gone, where there is no host to probe.
       send($raw, $_, 0, $where) for @frames;
     }
   }
@@ -78,7 +78,7 @@ while (1) {
     my ($verb, $index, $macText) = split ' ', $1;
     if ($verb eq 'add') {
       my $mac = macOf($macText);
-      # The protocol of the address is what the device is told; the frame itself says what it is.
+      # The protocol in the socket address is only passed to the device. The frame carries its own EtherType.
       $ports{$index} = [pack('SnlSCCa8', 17, 0x0800, $index, 0, 0, 6, $mac), framesFor($mac)];
     }
     else { delete $ports{$index} }

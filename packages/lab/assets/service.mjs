@@ -12,7 +12,7 @@ const response = Buffer.from(
   `HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: ${body.length}\r\nConnection: close\r\n\r\n${body}`,
 );
 
-// Chaos makes it a service that takes its time.
+// A chaos fault can delay the service's start.
 const DELAY_FILE = "/run/service-delay";
 if (existsSync(DELAY_FILE))
   await new Promise((done) => setTimeout(done, Number(readFileSync(DELAY_FILE, "utf8"))));

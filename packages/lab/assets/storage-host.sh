@@ -2,7 +2,7 @@
 # PID 1 of the lab's storage host, started by `unshare` in fresh network, mount and pid namespaces. Disks are files in
 # memory, as an array's cache is; they last as long as this host, which has no power cuts.
 #
-# Environment: LAB_STORAGE_DIR (an empty folder), LAB_ASSETS, LAB_STORAGE_ADDRESS, LAB_STORAGE_BYTES (of a disk).
+# Environment: LAB_STORAGE_DIR (an empty directory), LAB_ASSETS, LAB_STORAGE_ADDRESS, LAB_STORAGE_BYTES (per disk).
 # Arguments: NAME:PORT of each disk. stdin: a line once the network is plugged.
 set -eu
 

@@ -1,7 +1,7 @@
 #!/usr/bin/perl
-# Says when the machine itself stood still: sleeps INTERVAL ms over and over and prints by how much it was woken too
-# late. It has no socket, opens no file, asks nobody and runs in no namespace of the lab: nothing that the hosts do or
-# leave undone makes it wait. Its pages stay in memory; it is to be run in real time, above everything else.
+# Detects stalls of the computer itself: it sleeps INTERVAL ms in a loop and reports late wake-ups. It opens no socket or
+# file and runs outside the lab's namespaces, so nothing that the hosts do can block it. It locks its pages in memory, and
+# must be run at the highest real-time priority.
 # Usage: witness.pl INTERVAL_MS LEAST_MS
 # stdin: ends when stdin does. stdout: for each sleep that was late by LEAST_MS or more a line "FROM_MS TO_MS": when it
 # should have ended and when it did, wall clock.
@@ -13,11 +13,11 @@ use Time::HiRes qw(clock_gettime sleep CLOCK_MONOTONIC CLOCK_REALTIME);
 my ($intervalMs, $leastMs) = @ARGV;
 my %MLOCKALL = (x86_64 => 151, aarch64 => 230);
 my $call = $MLOCKALL{(uname())[4]};
-# Now and in the future. Without the right to it the machine's memory may make it late, which is the machine's too.
+# Lock current and future pages. If that is not permitted, paging may cause a delay, which is also the computer's stall.
 syscall($call, 3) if defined $call;
 $| = 1;
 
-# Whoever started it holds the other end.
+# The parent process holds the other end of stdin.
 my $mask = '';
 vec($mask, fileno(STDIN), 1) = 1;
 while (1) {

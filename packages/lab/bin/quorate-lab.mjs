@@ -15,7 +15,7 @@ if (major >= 24) {
     process.exit(1);
   }
   const child = spawn(node, [main, ...process.argv.slice(2)], { stdio: "inherit" });
-  // The terminal sends Ctrl-C to the child too; we only stay until it has tidied up.
+  // The terminal sends Ctrl-C to the child too, so this process only waits for it to clean up.
   process.on("SIGINT", () => {});
   process.on("SIGTERM", () => child.kill("SIGTERM"));
   child.on("exit", (code) => process.exit(code ?? 1));
