@@ -1,24 +1,24 @@
-/** What the beds of Debian hosts and of Docker hosts have in common: a lab's network around hosts that are not a lab's. */
+/** Code shared by the Debian and Docker test beds. Both build the lab's network around hosts that are not lab hosts. */
 import type { ChildProcess } from "node:child_process";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import type { CommandOptions, CommandResult } from "./command.ts";
 import { SERVICE_PORT, VIP } from "./configuration.ts";
 import { firstRecord } from "./plan.ts";
-import { nameProcess, type ProcessName } from "./processes.ts";
+import { identifyProcess, type ProcessId } from "./processes.ts";
 import { LAB_RUN_ROOT, type LabRecord } from "./record.ts";
 import type { ObservedNetwork } from "./watch/observed-network.ts";
 
 export type BedNode = { id: number; address: string };
 
-/** A host on which commands are typed. */
-export abstract class TypedHost {
+/** A host that runs shell commands as an administrator would type them. */
+export abstract class ShellHost {
   abstract readonly name: string;
 
-  /** Runs a shell script as root types it; resolves whatever its exit code. */
+  /** Runs a shell script as root. Resolves with any exit code. */
   abstract try(script: string, options?: CommandOptions): Promise<CommandResult>;
 
-  /** The same; a command of it that fails is an error with what it said. Gives what it wrote to stdout. */
+  /** Like `try`, but returns stdout, and throws with the script's output if any command in it fails. */
   async run(script: string, options: CommandOptions = {}): Promise<string> {
     return this.outputOf(script, await this.try(`set -e\n${script}`, options));
   }
@@ -54,11 +54,11 @@ export function networkOf(record: LabRecord, switchPid: number, clientPid: numbe
   return { place, record: () => record, switchPid: () => switchPid, clientPid: () => clientPid };
 }
 
-/** Holds a network and does nothing else. */
+/** A command that only keeps a network namespace alive. */
 export const IDLE_HOLDER = ["sh", "-c", "echo ready; exec sleep infinity"];
 
-/** Resolves when a program that holds namespaces says "ready", with the process that `pick` finds by its pid. */
-export async function whenReady(holder: ChildProcess, pick = nameProcess): Promise<ProcessName> {
+/** Waits until a process that holds namespaces prints "ready". Returns the process that `pick` derives from its pid. */
+export async function whenReady(holder: ChildProcess, pick = identifyProcess): Promise<ProcessId> {
   const isReady = await new Promise((resolve) => {
     holder.once("error", () => resolve(false));
     holder.once("exit", () => resolve(false));

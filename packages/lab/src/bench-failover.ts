@@ -1,6 +1,6 @@
 /**
- * `npm run bench:failover [-- --only NAME --n N]`: takes the samples that are still missing and prints the table.
- * Exit code 1 when a reach is missed. It takes about an hour in full; it may be stopped and goes on later.
+ * `npm run bench:failover [-- --only NAME --n N]` takes the missing samples and prints the table. It exits with 1 if a
+ * target is missed. A full run takes about an hour and can be interrupted and resumed.
  */
 import { BenchLab, reportUnlessInterrupted } from "./bench/bench-lab.ts";
 import { runBench } from "./bench/run-bench.ts";

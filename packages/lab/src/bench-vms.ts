@@ -1,6 +1,6 @@
 /**
- * `npm run bench:vms [-- --only NAME --n N --document]`: as bench:failover, for virtual machines. With --document what
- * is measured is written to docs/evidence/figures-machines.md too.
+ * `npm run bench:vms [-- --only NAME --n N --document]` works like bench:failover, for VMs. With --document it also
+ * writes the results to docs/evidence/figures-machines.md.
  */
 import { join } from "node:path";
 import { reportUnlessInterrupted } from "./bench/bench-lab.ts";

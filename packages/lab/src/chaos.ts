@@ -1,7 +1,7 @@
 /**
- * `npm run chaos [-- --only FAULT … --n N]`: does every fault to a lab, takes the samples that are still missing and
- * prints the table. Exit code 1 when a reach is missed. It takes about two hours in full; it may be stopped and goes
- * on later. Needs root.
+ * `npm run chaos [-- --only FAULT … --n N]` injects each fault into a lab, takes the missing samples and prints the
+ * table. It exits with 1 if a target is missed. A full run takes about two hours and can be interrupted and resumed. It
+ * requires root.
  */
 import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
@@ -9,21 +9,21 @@ import { Command } from "commander";
 import { BenchLab, reportUnlessInterrupted, takeDownOnSignal } from "./bench/bench-lab.ts";
 import { VmBench } from "./bench/machine-bench.ts";
 import { buildDigest, Results } from "./bench/results.ts";
-import { lacks, sift, stoodStillText } from "./bench/stood-still.ts";
-import { chooseFaults, FAULTS, inTurns } from "./chaos/catalogue.ts";
+import { needsMoreSamples, splitSamples, stallText } from "./bench/stood-still.ts";
+import { chooseFaults, FAULTS, groupByHostKind } from "./chaos/catalogue.ts";
 import { CHAOS_TOKEN_MS, type ChaosSample, ChaosSampleSchema, type Fault, isLate } from "./chaos/fault.ts";
 import { GUESTS } from "./chaos/guests.ts";
 import { planOf } from "./chaos/hosts.ts";
 import { missedBy } from "./chaos/judge.ts";
 import { chaosTable, guestTable, isMet, rowOf } from "./chaos/table.ts";
-import { calm, keepEvidence, takeSample } from "./chaos/take.ts";
+import { waitUntilQuiet, saveEvidence, takeSample } from "./chaos/take.ts";
 import { INTERRUPTED } from "./failure.ts";
 import { wholeNumber } from "./options.ts";
 import { ROOT } from "./paths.ts";
 
 const LAB_FAILURES = 3;
 
-/** Told of every sample. */
+/** The values printed for every sample. */
 const VALUES = ["vip_gap_ms", "lost_ms", "dual_ms", "failovers", "spurious", "recovery_ms", "lateness_ms"];
 const GUEST_VALUES = ["guest_silence_ms", "guest_restarts", "guests_back_ms", "double_starts", "lost_writes"];
 
@@ -50,23 +50,25 @@ const recordings = options.record ? join(ROOT, ".lab", `chaos-recordings-${optio
 
 async function main(): Promise<number> {
   const possible = chooseFaults(options.only).filter(({ needsGuests }) => options.vms || !needsGuests);
-  const chosen = options.vms || options.mixed ? inTurns(possible) : possible;
+  const chosen = options.vms || options.mixed ? groupByHostKind(possible) : possible;
   const givenUp: string[] = [];
   if (!options.table) {
     takeDownOnSignal(options.lab);
     if (options.fresh) for (const fault of chosen) results.forget(fault.name);
     for (const [name, group] of Map.groupBy(chosen, (fault) => `${fault.hosts} ${fault.group}`)) {
-      if (!(await wholeGroup(group))) givenUp.push(name);
+      if (!(await runGroup(group))) givenUp.push(name);
     }
   }
   return printTable(chosen, givenUp) ? EXIT_CODES.ok : EXIT_CODES.error;
 }
 
-/** A lab that failed is replaced; a group whose labs fail again and again is left (false), and said in the end. */
-async function wholeGroup(group: readonly Fault[]): Promise<boolean> {
+/**
+ * Takes a group's missing samples, replacing any lab that fails. Returns false if it gives up after repeated failures.
+ */
+async function runGroup(group: readonly Fault[]): Promise<boolean> {
   for (let failures = 0; failures < LAB_FAILURES; failures += 1) {
     try {
-      while (next(group) !== undefined) await oneLab(group);
+      while (next(group) !== undefined) await runOnOneLab(group);
       return true;
     } catch (error) {
       if (reportUnlessInterrupted(error) === INTERRUPTED) throw error;
@@ -75,45 +77,49 @@ async function wholeGroup(group: readonly Fault[]): Promise<boolean> {
   return false;
 }
 
-/** Of the group, the fault with the fewest samples that count, of those that lack some: they take turns. */
+/**
+ * Of the faults that need more samples, returns the one with the fewest counted samples, so that the faults alternate.
+ */
 function next(group: readonly Fault[]): Fault | undefined {
-  const taken = (fault: Fault) => sift(results.of(fault.name), CHAOS_TOKEN_MS).counted.length;
-  const lacking = group.filter(({ name, n }) => lacks(results.of(name), options.n ?? n, CHAOS_TOKEN_MS));
+  const taken = (fault: Fault) => splitSamples(results.of(fault.name), CHAOS_TOKEN_MS).counted.length;
+  const lacking = group.filter(({ name, n }) =>
+    needsMoreSamples(results.of(name), options.n ?? n, CHAOS_TOKEN_MS),
+  );
   return lacking.toSorted((left, right) => taken(left) - taken(right))[0];
 }
 
-/** Samples of one group on one lab, until it has served long enough or does not converge any more. */
-async function oneLab(group: readonly Fault[]): Promise<void> {
+/** Takes samples of one group on one lab, until the lab reaches its sample limit or no longer converges. */
+async function runOnOneLab(group: readonly Fault[]): Promise<void> {
   const [first] = group;
   if (first === undefined) return;
   const plan = planOf(first.hosts, ROOT, options.lab, options.vms ? GUESTS : 0);
   await (options.vms ? VmBench : BenchLab).with(options.lab, plan, async (bench: BenchLab) => {
-    await calm(bench);
+    await waitUntilQuiet(bench);
     for (let served = 0; served < first.samplesPerLab; served += 1) {
       const fault = next(group);
       if (fault === undefined) return;
       const round = results.of(fault.name).length;
       const sample = await takeSample(bench, fault, round, recordings);
       results.add(fault.name, sample);
-      tell(bench, fault, sample, round);
+      reportSample(bench, fault, sample, round);
       if (sample.after === null || sample.values["guests_not_back"] === 1) return;
     }
   });
 }
 
-function tell(bench: BenchLab, fault: Fault, sample: ChaosSample, round: number): void {
+function reportSample(bench: BenchLab, fault: Fault, sample: ChaosSample, round: number): void {
   const { cause, replay, values } = sample;
   const missed = missedBy(fault, sample);
   if (missed.length > 0 || cause?.isRight === false) {
     const directory = join(ROOT, ".lab", "chaos-evidence", build, `${fault.name}-${round + 1}`);
-    keepEvidence(bench.lab, sample, directory, missed, recordings);
+    saveEvidence(bench.lab, sample, directory, missed, recordings);
   }
-  const own = fault.reach.map(({ value }) => value).filter((name) => name in values);
+  const own = fault.targets.map(({ value }) => value).filter((name) => name in values);
   const names = [...new Set([...VALUES, ...(options.vms ? GUEST_VALUES : []), ...own])];
   const notes = [names.map((name) => `${name} ${Math.round(values[name] ?? -1)}`).join(", ")];
   notes.push(...missed.map((text) => `MISSED ${text}`));
-  const still = stoodStillText(sample, CHAOS_TOKEN_MS);
-  if (still !== "") notes.push(`SET ASIDE: ${still}`);
+  const stallNote = stallText(sample, CHAOS_TOKEN_MS);
+  if (stallNote !== "") notes.push(`SET ASIDE: ${stallNote}`);
   if (isLate(sample)) notes.push("observer late");
   if (cause !== null) notes.push(cause.isRight ? "cause named" : `CAUSE NOT NAMED: ${cause.printed}`);
   if (replay !== null) {
@@ -128,7 +134,7 @@ function tell(bench: BenchLab, fault: Fault, sample: ChaosSample, round: number)
   process.stderr.write(`${at} ${fault.name} ${round + 1} ${sample.label}: ${notes.join("; ")}\n`);
 }
 
-/** Of the chosen faults and of all that have samples. True when all is met. */
+/** Prints the chosen faults and all others that have samples. Returns true if every target is met. */
 function printTable(chosen: readonly Fault[], givenUp: readonly string[]): boolean {
   const names = new Set(chosen.map(({ name }) => name));
   const shown = FAULTS.filter(({ name }) => names.has(name) || results.of(name).length > 0);

@@ -3,20 +3,21 @@ import { dirname } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { orNull } from "./or-null.ts";
 import { isAlive, processesWithEnvironment, signalProcess, waitUntil } from "./processes.ts";
-import type { LabPlace, Remains } from "./record.ts";
+import type { LabLocation, Leftovers } from "./record.ts";
 import { LAB_MARK } from "./switch.ts";
 
-/** Ends every process that the remains name or that carries the lab's mark, then removes the lab's folders. */
-export async function clearLab(place: LabPlace, remains: Remains | null): Promise<void> {
+/** Kills every process that is listed in the record or carries the lab's marker, then removes the lab's directories. */
+export async function clearLab(place: LabLocation, remains: Leftovers | null): Promise<void> {
   const hosts = [...(remains?.hosts ?? []), ...(remains?.storage ? [remains.storage] : [])];
   const holders = hosts.flatMap(({ holder }) => holder ?? []);
   const others = [...hosts.map(({ init }) => init), remains?.client, remains?.switch].flatMap(
     (one) => one ?? [],
   );
   for (const process of others) signalProcess(process, "SIGKILL");
-  // A holder ends with its PID 1 and reaps it; killed itself, it would leave that to the machine.
+  // A holder exits by itself after reaping its PID 1. Killing the holder would leave the reaping to the computer's
+  // init.
   await waitUntil(() => !holders.some(isAlive), 2000, 5);
-  // What the record does not name carries the lab's mark; repeat, as a dying parent may still have forked.
+  // Processes missing from the record are found by the marker. The scan repeats because a dying parent may still fork.
   const isEmpty = () => {
     const marked = processesWithEnvironment(LAB_MARK, place.runDir);
     for (const process of marked) signalProcess(process, "SIGKILL");
@@ -36,7 +37,7 @@ export async function clearLab(place: LabPlace, remains: Remains | null): Promis
   rmSync(place.runDir, { recursive: true, force: true });
 }
 
-/** Another lab's things may be in it, or it is gone. */
+/** Ignores failure, because the directory may hold another lab's files or be gone already. */
 export function removeIfEmpty(directory: string): void {
   orNull(() => rmdirSync(directory));
 }

@@ -13,17 +13,18 @@ export type CommandOptions = {
 };
 
 /**
- * Runs a program to its end, or for `timeoutMs` (30 s) at most. Resolves whatever its exit code, 124 when it was
- * ended for taking too long; TOOL_MISSING when it cannot be started.
+ * Runs a program for at most `timeoutMs` (default 30 s). Resolves with any exit code, and with 124 on timeout. Throws
+ * TOOL_MISSING if the program cannot be started.
  */
 export async function tryCommand(
   argv: readonly string[],
   options: CommandOptions = {},
 ): Promise<CommandResult> {
   const [file = "", ...rest] = argv;
-  // A group of its own: `nsenter` forks to enter a pid namespace, and its child has to end with it.
+  // The command gets its own process group, because `nsenter` forks to enter a pid namespace and its child must be
+  // killed with it.
   const child = spawn(file, rest, { detached: true, stdio: "pipe", env: options.env ?? process.env });
-  // A program that ends without reading its input is no failure of ours.
+  // A program may exit without reading its input.
   child.stdin.on("error", () => {}).end(options.input ?? "");
   let isLate = false;
   using _ = setTimeout(() => {
@@ -41,20 +42,20 @@ export async function tryCommand(
   return { code: isLate ? 124 : (child.exitCode ?? 1), stdout, stderr };
 }
 
-/** Ends a process that leads its own group, and the group. */
+/** Kills a process group, given the pid of its leader. */
 export function killGroup(pid: number | undefined): void {
   if (pid !== undefined) signalPid(-pid, "SIGKILL");
 }
 
-/** As tryCommand, but a non-zero exit is TOOL_FAILED with what the program said. */
+/** Like `tryCommand`, but returns stdout, and throws TOOL_FAILED with stderr on a non-zero exit. */
 export async function command(argv: readonly string[], options: CommandOptions = {}): Promise<string> {
   const result = await tryCommand(argv, options);
   if (result.code !== 0) throw failed(argv, result.code, result.stderr);
   return result.stdout;
 }
 
-/** Blocks until the program ended: for the few places where two acts must follow each other at once. */
-export function commandNow(argv: readonly string[]): void {
+/** Runs a program synchronously, for the few places where the next action must follow without delay. */
+export function commandSync(argv: readonly string[]): void {
   const [file, ...rest] = argv;
   const result = spawnSync(file ?? "", rest, { encoding: "utf8" });
   if (result.status !== 0) throw failed(argv, result.status ?? 1, result.stderr ?? String(result.error));
@@ -70,15 +71,15 @@ function failed(argv: readonly string[], code: number, stderr: string): QuorateE
 
 /** The command line that runs `argv` in the namespaces of process `pid`. */
 export function inNamespaces(pid: number, kind: "network" | "all", argv: readonly string[]): string[] {
-  // Not `ip netns exec`: it needs names under /run/netns, which outlive their processes.
+  // `ip netns exec` would need names under /run/netns, which outlive their processes.
   const which = kind === "network" ? ["--net"] : ["--mount", "--uts", "--net", "--pid", "--time"];
   return ["nsenter", "--target", String(pid), ...which, "--", ...argv];
 }
 
-/** As `command`, in the network of process `pid`. */
+/** Like `command`, in the network namespace of process `pid`. */
 export function commandAt(pid: number, argv: readonly string[], input = ""): Promise<string> {
   return command(inNamespaces(pid, "network", argv), { input });
 }
 
-/** What is started so is killed when we end, however we do. */
-export const WITH_US = ["setpriv", "--pdeathsig", "KILL"];
+/** A command prefix that makes the kernel kill the child when this process exits for any reason. */
+export const DIE_WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"];

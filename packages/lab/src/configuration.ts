@@ -1,20 +1,23 @@
-/** The lab's cluster.conf: the original's three-node file with one or two cluster addresses and our service. */
+/**
+ * Generates the lab's cluster.conf: the original product's three-node file, with one or two cluster addresses and the
+ * lab's service.
+ */
 import { join } from "node:path";
 import { vmsSection } from "./guest/guests.ts";
 import { ASSETS } from "./paths.ts";
 
 export type LabTopology = {
-  /** How many hosts. */
+  /** The number of hosts. */
   nodes: number;
   tokenMs: number;
-  /** "file": as the original's file has it (multicast); "udpu": unicast. */
+  /** "file" keeps the original file's multicast, and "udpu" selects unicast. */
   transport: "file" | "udpu";
-  /** 1 or 2 networks between the hosts. */
+  /** The number of networks between the hosts. */
   rings: 1 | 2;
   ipv6: boolean;
-  /** How many virtual machines; 0: none. */
+  /** The number of VMs. */
   guests: number;
-  /** `machines.relocate_after`. Missing: the product's default. */
+  /** `machines.relocate_after`. If omitted, the product's default applies. */
   relocateAfterMs?: number | undefined;
 };
 
@@ -41,10 +44,10 @@ export const LAB_NODES: readonly LabNode[] = [
   { id: 8, prio: 98, address: "172.31.223.48" },
 ];
 
-/** Addresses .100 and above are others'. */
-export const MOST_NODES = 50;
+/** Host addresses must stay below .100, where the other addresses begin. */
+export const MAX_NODES = 50;
 
-/** Those three, or more: each further one has the next id and address, and less priority. */
+/** Returns `count` nodes. Each node beyond `LAB_NODES` gets the next id and address, and a lower priority. */
 export function labNodes(count: number): LabNode[] {
   const more = Array.from({ length: Math.max(0, count - LAB_NODES.length) }, (_, index) => {
     return { id: 9 + index, prio: 97 - index, address: `172.31.223.${49 + index}` };
@@ -60,7 +63,7 @@ export function ring1Address(address: string): string {
 /** The command that the failover-actuator starts on the master. */
 export function serviceCommand(node: string): string {
   const script = join(ASSETS, "service.mjs");
-  // It is idle but for one line per request: a small heap keeps it near Node's floor.
+  // The service does almost nothing per request, so a small heap keeps its memory near Node's minimum.
   return `exec ${node} --max-old-space-size=24 --max-semi-space-size=1 ${script} --port ${SERVICE_PORT}`;
 }
 

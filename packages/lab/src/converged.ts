@@ -1,4 +1,7 @@
-/** "The cluster is converged", as all of its nodes say: everybody joined, one master who holds, one configuration. */
+/**
+ * A cluster has converged when all nodes agree that every node has joined, that one master holds the address and
+ * serves, and that one configuration is committed.
+ */
 import { NodeIdSchema } from "@quorate/contracts";
 import { z } from "zod";
 import type { Lab } from "./lab.ts";
@@ -30,21 +33,21 @@ export const ConvergedSchema = z.object({
 });
 export type Converged = z.infer<typeof ConvergedSchema>;
 
-/** What all of `ids` agree on; null while they do not, or while one of them says nothing. */
+/** Returns the state that all of `ids` agree on, or null if they disagree or one did not answer. */
 export function convergedOf(
   statuses: readonly (ConvergedStatus | null)[],
   ids: readonly number[],
 ): Converged | null {
-  const said = statuses.filter((status) => status !== null);
-  const master = said.find((status) => status.role === "master");
-  if (said.length < ids.length || master === undefined || master.term === null) return null;
+  const answered = statuses.filter((status) => status !== null);
+  const master = answered.find((status) => status.role === "master");
+  if (answered.length < ids.length || master === undefined || master.term === null) return null;
   const same = (read: (status: ConvergedStatus) => unknown) =>
-    new Set(said.map((status) => JSON.stringify(read(status)))).size === 1;
+    new Set(answered.map((status) => JSON.stringify(read(status)))).size === 1;
   const agree = same(({ leader, term, view, configuration }) => [leader, term, view, configuration]);
   const { view, configuration, service, clusterIp } = master;
   if (!agree || view?.members.length !== ids.length || configuration.version === null) return null;
   if (master.leader !== master.node.id || !configuration.committed) return null;
-  if (said.some(({ peers }) => peers.some(({ state }) => state !== "joined"))) return null;
+  if (answered.some(({ peers }) => peers.some(({ state }) => state !== "joined"))) return null;
   if (service.state !== "ready" || clusterIp.state !== "present" || clusterIp.gate !== "open") return null;
   return {
     master: master.node.id,
@@ -55,9 +58,9 @@ export function convergedOf(
   };
 }
 
-/** What the host's node says, if anything. */
+/** Returns the node's status, or null if it does not answer. */
 export function readStatus(lab: Lab, id: number): Promise<ConvergedStatus | null> {
-  // The one who asks must not take the time of those who are watched.
+  // The query runs at low priority, so that it takes no CPU time from the processes being measured.
   const argv = ["nice", "-n", "19", ...lab.record().quorate, "status", "--json"];
   return ask(lab, id, argv, ConvergedStatusSchema);
 }
@@ -65,7 +68,7 @@ export function readStatus(lab: Lab, id: number): Promise<ConvergedStatus | null
 export async function readConverged(lab: Lab, ids: readonly number[]): Promise<Converged | null> {
   const [first = 0, ...others] = ids;
   const status = await readStatus(lab, first);
-  // Of many hosts that still form a cluster, asking all would take the time that they need for it.
+  // While a large cluster is still forming, querying every host would slow it down.
   if (status?.view?.members.length !== ids.length) return null;
   const rest = await Promise.all(others.map((id) => readStatus(lab, id)));
   return convergedOf([status, ...rest], ids);

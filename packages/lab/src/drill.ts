@@ -1,6 +1,6 @@
 /**
- * The drill: a lab that serves, its master's host without power, the failover's timeline as it happens, the host
- * back. Figures are taken from outside (observer.ts); what the nodes say of themselves is only shown beside.
+ * The failover drill. It cuts the power of the master's host in a serving lab, prints the timeline of the failover, and
+ * boots the host again. All figures are measured from outside (observer.ts); the nodes' own events are only displayed.
  */
 import { EventEnvelopeSchema, QuorateError } from "@quorate/contracts";
 import { killGroup } from "./command.ts";
@@ -8,7 +8,7 @@ import {
   type VmFigures,
   placeGuests,
   readRelocateAfter,
-  type Tell,
+  type Emit,
   watchLostGuests,
 } from "./drill-machines.ts";
 import { VmWatchers } from "./guest/watchers.ts";
@@ -30,44 +30,49 @@ export type DrillResult = {
   config_version_before: number;
   config_version_after: number;
   all_nodes_on_new_config: boolean;
-  /** With VMs only. */
+  /** Present only in a lab with VMs. */
   relocate_after_ms?: number;
 } & Partial<VmFigures>;
 
-/** Generous: they end a drill that hangs. Whether it was fast enough is read from the figures. */
+/** These timeouts only end a drill that hangs. The figures show whether it was fast enough. */
 const LIMITS = { serveMs: 90_000, failoverMs: 30_000, configurationMs: 30_000, restoreMs: 60_000 };
 
-/** Runs the drill on a lab that is up. `say` gets one line of text at a time. */
-export async function runDrill(lab: Lab, say: (line: string) => void, limits = LIMITS): Promise<DrillResult> {
+/** Runs the drill on a lab that is up. `print` receives one line at a time. */
+export async function runDrill(
+  lab: Lab,
+  print: (line: string) => void,
+  limits = LIMITS,
+): Promise<DrillResult> {
   const record = lab.record();
   await using observer = await Observer.start(lab);
-  await using machines = record.guests > 0 ? await VmWatchers.start(lab) : null;
+  await using watchers = record.guests > 0 ? await VmWatchers.start(lab) : null;
   using ends = new DisposableStack();
   const ids = record.hosts.map((host) => host.id);
   const vip = record.vips.join(" and ");
 
-  say(`Waiting until a master serves on ${vip} …`);
+  print(`Waiting until a master serves on ${vip} …`);
   const serving = await observer.waitFor((answer) => answer.kind === "http", limits.serveMs);
-  if (serving === null) throw stuck("nobody serves", "the hosts' logs are below", observer);
+  if (serving === null) throw drillError("nobody serves", "the hosts' logs are below", observer);
   let oldMaster = serving.host;
-  say(`node-${oldMaster} serves.`);
+  print(`node-${oldMaster} serves.`);
   const survivors = ids.filter((id) => id !== oldMaster);
-  const timeline = new Timeline(say);
-  const { tell } = timeline;
+  const timeline = new Timeline(print);
+  const { emit } = timeline;
   ends.defer(timeline.flush);
-  ends.defer(followEvents(lab, survivors[0] ?? oldMaster, tell));
+  ends.defer(followEvents(lab, survivors[0] ?? oldMaster, emit));
 
-  const placed = machines === null ? [] : await placeGuests(lab, machines, oldMaster, survivors);
-  for (const { vm, node } of placed) say(`${vm} runs on node-${node} and answers.`);
+  const placed = watchers === null ? [] : await placeGuests(lab, watchers, oldMaster, survivors);
+  for (const { vm, node } of placed) print(`${vm} runs on node-${node} and answers.`);
   const versionBefore = await settle(lab, ids, limits.configurationMs);
-  if (versionBefore === null) throw stuck("the nodes do not agree on a configuration", "see below", observer);
-  const wait = machines === null ? {} : await readRelocateAfter(lab, oldMaster);
+  if (versionBefore === null)
+    throw drillError("the nodes do not agree on a configuration", "see below", observer);
+  const wait = watchers === null ? {} : await readRelocateAfter(lab, oldMaster);
   oldMaster = observer.lastHttp?.host ?? oldMaster;
-  say(`All nodes run on configuration ${versionBefore}. Now node-${oldMaster} loses its power.`);
+  print(`All nodes run on configuration ${versionBefore}. Now node-${oldMaster} loses its power.`);
 
-  const lostGuests = machines === null ? null : watchLostGuests(machines, oldMaster, placed, tell);
+  const lostGuests = watchers === null ? null : watchLostGuests(watchers, oldMaster, placed, emit);
   const window = observer.observe();
-  ends.defer(followAnswers(observer, oldMaster, tell));
+  ends.defer(followAnswers(observer, oldMaster, emit));
   const killing = lab.kill(oldMaster);
   const taken = observer.waitFor(
     (answer) => answer.kind === "http" && answer.host !== oldMaster,
@@ -76,24 +81,24 @@ export async function runDrill(lab: Lab, say: (line: string) => void, limits = L
   const diedAtMs = await killing;
   timeline.begin(diedAtMs, `node-${oldMaster}: its port left the switch and every process died`);
   const first = await taken;
-  if (first === null) throw stuck("no other node took the service over", "see below", observer);
+  if (first === null) throw drillError("no other node took the service over", "see below", observer);
   const newMaster = first.host;
   await lostGuests?.answered(diedAtMs);
 
-  const living = ids.filter((id) => id !== oldMaster);
-  const changed = await settle(lab, living, limits.configurationMs, versionBefore);
-  if (changed !== null) tell(Date.now(), `configuration ${changed} is on all nodes that run`);
+  const runningIds = ids.filter((id) => id !== oldMaster);
+  const changed = await settle(lab, runningIds, limits.configurationMs, versionBefore);
+  if (changed !== null) emit(Date.now(), `configuration ${changed} is on all nodes that run`);
   timeline.flush();
-  say(`node-${oldMaster} gets its power back.`);
+  print(`node-${oldMaster} gets its power back.`);
   await lab.start(oldMaster);
   const versionAfter = await settle(lab, ids, limits.restoreMs, versionBefore);
   if (versionAfter !== null)
-    tell(Date.now(), `configuration ${versionAfter} is on all nodes, node-${oldMaster} too`);
+    emit(Date.now(), `configuration ${versionAfter} is on all nodes, node-${oldMaster} too`);
 
   const report = window.report();
-  if (observer.failure !== null) throw stuck("the observer failed", observer.failure, observer);
+  if (observer.failure !== null) throw drillError("the observer failed", observer.failure, observer);
   timeline.flush();
-  say(summary(report, newMaster));
+  print(summary(report, newMaster));
   return {
     token_ms: record.tokenMs,
     vip_gap_ms: Math.round(report.silence.icmp.longestMs),
@@ -109,40 +114,45 @@ export async function runDrill(lab: Lab, say: (line: string) => void, limits = L
   };
 }
 
-/** True when the drill showed what it has to show: another node took over, alone, and all learnt it. */
+/** True if another node took over, nothing was active twice, and all nodes have the new configuration. */
 export function drillSucceeded(result: DrillResult): boolean {
   const { dual_ms, new_master, old_master, all_nodes_on_new_config, double_starts = 0 } = result;
   return dual_ms === 0 && new_master !== old_master && all_nodes_on_new_config && double_starts === 0;
 }
 
-/** Asks the nodes until all of `ids` have one committed configuration, a later one than `after`; null if they never do. */
+/**
+ * Polls until all of `ids` have committed the same configuration version, newer than `after`. Returns null on timeout.
+ */
 function settle(lab: Lab, ids: readonly number[], limitMs: number, after = -1): Promise<number | null> {
-  const look = async () => {
+  const check = async () => {
     const version = await readCommonVersion(lab, ids);
     return version !== null && version > after ? version : null;
   };
-  return poll(look, limitMs, 250);
+  return poll(check, limitMs, 250);
 }
 
-/** What happened since the death, in its order. What is told before that moment is known waits for it. */
+/**
+ * Prints events in chronological order, relative to the host's death. Events are buffered until the time of death is
+ * known.
+ */
 class Timeline {
   readonly #lines: InOrder;
   readonly #early: { atMs: number; text: string }[] = [];
   #diedAtMs = 0;
 
-  constructor(say: (line: string) => void) {
+  constructor(print: (line: string) => void) {
     this.#lines = new InOrder(({ atMs, text }) => {
-      say(`${`+${(atMs - this.#diedAtMs).toFixed(0)}`.padStart(7)} ms  ${text}`);
+      print(`${`+${(atMs - this.#diedAtMs).toFixed(0)}`.padStart(7)} ms  ${text}`);
     });
   }
 
   begin(diedAtMs: number, text: string): void {
     this.#diedAtMs = diedAtMs;
-    this.tell(diedAtMs, text);
-    for (const line of this.#early) this.tell(line.atMs, line.text);
+    this.emit(diedAtMs, text);
+    for (const line of this.#early) this.emit(line.atMs, line.text);
   }
 
-  readonly tell: Tell = (atMs, text) => {
+  readonly emit: Emit = (atMs, text) => {
     if (this.#diedAtMs === 0) this.#early.push({ atMs, text });
     else if (atMs >= this.#diedAtMs) this.#lines.add({ atMs, text });
   };
@@ -150,8 +160,8 @@ class Timeline {
   readonly flush = () => this.#lines.flush();
 }
 
-/** Tells the first of each kind of answer by which a client notices the new holder. */
-function followAnswers(observer: Observer, oldMaster: number, tell: Tell): () => void {
+/** Emits the first answer of each kind by which a client notices the new holder. */
+function followAnswers(observer: Observer, oldMaster: number, emit: Emit): () => void {
   const seen = new Set<string>();
   return observer.listen(({ host, kind, vip, atMs }) => {
     const texts: Partial<Record<Answer["kind"], string>> = {
@@ -164,15 +174,18 @@ function followAnswers(observer: Observer, oldMaster: number, tell: Tell): () =>
     const text = `node-${host}: ${texts[kind]}`;
     if (host === oldMaster || !(kind in texts) || seen.has(text)) return;
     seen.add(text);
-    tell(atMs, text);
+    emit(atMs, text);
   });
 }
 
-/** Events of all nodes as one survivor hears them. They carry the nodes' wall clock, which all hosts here share. */
-function followEvents(lab: Lab, id: number, tell: Tell): () => void {
+/**
+ * Emits the events of all nodes as one surviving node receives them. Their timestamps are comparable because all lab
+ * hosts share a wall clock.
+ */
+function followEvents(lab: Lab, id: number, emit: Emit): () => void {
   const child = lab.follow(id, [...lab.record().quorate, "events", "--json"], (line) => {
     const event = parseOrNull(EventEnvelopeSchema, line);
-    if (event !== null) tell(Date.parse(event.time), `node-${event.nodeid} says: ${event.data.message}`);
+    if (event !== null) emit(Date.parse(event.time), `node-${event.nodeid} says: ${event.data.message}`);
   });
   return () => killGroup(child.pid);
 }
@@ -187,7 +200,7 @@ function summary(report: TallyReport, newMaster: number): string {
   ].join(" ");
 }
 
-function stuck(what: string, hint: string, observer: Observer): QuorateError {
+function drillError(what: string, hint: string, observer: Observer): QuorateError {
   const failure = observer.failure === null ? "" : ` (observer: ${observer.failure})`;
   return new QuorateError("SERVICE_FAILED", `drill: ${what}${failure}`, hint);
 }

@@ -8,7 +8,7 @@ import { orNull } from "./or-null.ts";
 /** The exit code after Ctrl-C. */
 export const INTERRUPTED = 130;
 
-/** Prints an error as `quorate` does and answers the exit code. */
+/** Prints an error as `quorate` does, and returns the exit code. */
 export function reportFailure(error: unknown): number {
   if (error instanceof QuorateError) {
     process.stderr.write(`quorate-lab: ${error.message}\n  ${error.hint}\n`);
@@ -22,7 +22,7 @@ export function reportFailure(error: unknown): number {
 
 const TAIL_BYTES = 2500;
 
-/** The end of every host's logs, for a failure whose lab is about to be taken down. */
+/** Returns the tail of every host's logs, for reporting a failure before the lab is taken down. */
 export function hostLogTails(lab: Lab): string {
   const record = lab.record();
   return record.hosts
@@ -41,12 +41,12 @@ function tail(path: string): string {
   return orNull(read) ?? "(no log)";
 }
 
-/** At most `most` bytes of a file, from `offset` on. */
-export function readPart(path: string, offset: number, most: number): Buffer {
+/** Reads at most `maxBytes` of a file, starting at `offset`. */
+export function readPart(path: string, offset: number, maxBytes: number): Buffer {
   const file = openSync(path, "r");
   try {
-    const bytes = Buffer.alloc(most);
-    return bytes.subarray(0, readSync(file, bytes, 0, most, offset));
+    const bytes = Buffer.alloc(maxBytes);
+    return bytes.subarray(0, readSync(file, bytes, 0, maxBytes, offset));
   } finally {
     closeSync(file);
   }

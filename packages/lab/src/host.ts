@@ -1,4 +1,4 @@
-/** One host: boot, power cut, freeze, and what runs inside. The lab (lab.ts) keeps the record. */
+/** Boots, freezes and inspects one lab host. lab.ts maintains the lab record. */
 import { randomUUID } from "node:crypto";
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
@@ -7,12 +7,12 @@ import { invariant, QuorateError } from "@quorate/contracts";
 import { LIBVIRTD_COMMAND, writeGuestFiles } from "./guest/libvirt-host.ts";
 import { ASSETS } from "./paths.ts";
 import {
-  firstChildApart,
+  waitForInitChild,
   type HostProcess,
   isFrozen,
-  nameProcess,
+  identifyProcess,
   processesOfHost,
-  type ProcessName,
+  type ProcessId,
   readProc,
   signalPid,
   signalProcess,
@@ -24,25 +24,25 @@ import { LAB_MARK } from "./switch.ts";
 
 const TICKS_PER_SECOND = 100;
 
-/** The state folder of a host on the machine; it survives the host's power cuts and goes with the lab. */
+/** The directory on the computer that holds a host's disk. It survives power cuts and is removed with the lab. */
 export function hostDir(record: LabRecord, id: number): string {
   return join(record.dataDir, String(id));
 }
 
-/** What the lab's guests boot; goes with the lab. */
+/** The directory with the guests' kernel and initramfs. It is removed with the lab. */
 export function guestImageDirectory(record: LabRecord): string {
   return join(record.dataDir, "guest-image");
 }
 
 /**
- * How far this boot's CLOCK_MONOTONIC is from the machine's. It differs between the hosts and jumps both ways
- * from boot to boot, as on real hosts: code that compares clocks of two hosts, or of two boots, fails here too.
+ * The offset of this boot's CLOCK_MONOTONIC from the computer's. It differs between hosts and jumps in both directions
+ * between boots, as on real hosts, so code that compares the clocks of two hosts or two boots fails here too.
  */
 export function clockOffsetS(id: number, boot: number): number {
   return 1000 + ((id * 7919 + boot * 15_073) % 50_000);
 }
 
-/** Where commands are found in a host: our own Node and the product's commands first. */
+/** The PATH on a host, with the toolchain's Node and the product's commands first. */
 export function hostPath(root: string): string {
   const directories = [".toolchain/node_modules/.bin", "node_modules/.bin"].map((directory) =>
     join(root, directory),
@@ -51,14 +51,14 @@ export function hostPath(root: string): string {
 }
 
 export type BootedHost = {
-  holder: ProcessName;
-  init: ProcessName;
-  /** Plug the network before, prepare the host after. */
+  holder: ProcessId;
+  init: ProcessId;
+  /** Connect the network before calling this, and prepare the host afterwards. */
   mount: () => Promise<void>;
   run: () => void;
 };
 
-/** Switches a host on: new namespaces, new boot id, PID 1 waiting for `mount` and then for `run`. */
+/** Powers a host on with new namespaces and a new boot id. Its PID 1 waits for `mount` and then for `run`. */
 export async function bootHost(record: LabRecord, host: HostRecord, runDir: string): Promise<BootedHost> {
   const directory = hostDir(record, host.id);
   for (const name of ["etc", "state", "log"]) mkdirSync(join(directory, name), { recursive: true });
@@ -66,7 +66,7 @@ export async function bootHost(record: LabRecord, host: HostRecord, runDir: stri
   if (record.guests > 0) {
     writeGuestFiles(directory, { id: host.id, address: host.ports[0]?.address ?? "" }, record.guests);
   }
-  const kept = [host.run, ...(record.guests > 0 ? [LIBVIRTD_COMMAND] : [])];
+  const supervised = [host.run, ...(record.guests > 0 ? [LIBVIRTD_COMMAND] : [])];
   const offset = String(host.clockOffsetS);
   const log = openSync(join(directory, "log", "host.log"), "a");
   const child = spawn(
@@ -74,7 +74,7 @@ export async function bootHost(record: LabRecord, host: HostRecord, runDir: stri
     [
       ...["--net", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc"],
       ...["--time", "--monotonic", offset, "--boottime", offset],
-      ...["--", "sh", join(ASSETS, "init.sh"), ...kept.flatMap((command) => ["--keep", ...command])],
+      ...["--", "sh", join(ASSETS, "init.sh"), ...supervised.flatMap((command) => ["--keep", ...command])],
     ],
     {
       detached: true,
@@ -95,16 +95,16 @@ export async function bootHost(record: LabRecord, host: HostRecord, runDir: stri
   child.unref();
   closeSync(log);
   const holderPid = child.pid ?? 0;
-  const init = await firstChildApart(holderPid);
-  const holder = nameProcess(holderPid);
+  const init = await waitForInitChild(holderPid);
+  const holder = identifyProcess(holderPid);
   const failure = () =>
     new QuorateError("TOOL_FAILED", `host ${host.name} did not boot`, `See ${directory}/log/host.log`);
   if (holder === null || init === null) throw failure();
-  return { holder, init, mount: () => tellAndWait(child, failure), run: () => child.stdin?.end("run\n") };
+  return { holder, init, mount: () => requestMount(child, failure), run: () => child.stdin?.end("run\n") };
 }
 
-/** Says "mount" to PID 1 and resolves at its "ready". */
-function tellAndWait(child: ChildProcess, failure: () => QuorateError): Promise<void> {
+/** Sends "mount" to PID 1, and resolves when it replies "ready". */
+function requestMount(child: ChildProcess, failure: () => QuorateError): Promise<void> {
   return new Promise((resolve, reject) => {
     const answer = child.stdio[3];
     invariant(answer !== null && answer !== undefined, "PID 1 has an answer pipe");
@@ -112,14 +112,17 @@ function tellAndWait(child: ChildProcess, failure: () => QuorateError): Promise<
       answer.destroy();
       resolve();
     });
-    // The holder ends with its child: the pipe alone would stay open in it.
+    // A failure is detected by the holder's exit, because the holder would keep the pipe open.
     child.once("exit", () => reject(failure()));
     child.stdin?.on("error", () => {});
     child.stdin?.write("mount\n");
   });
 }
 
-/** The host's process `name` by its pid file (`PID STARTTIME` in the host's own numbers); null if none runs. */
+/**
+ * Finds a process of the host by its pid file, which holds `PID STARTTIME` as seen on the host. Returns null if it does
+ * not run.
+ */
 export function namedProcess(host: HostRecord, name: string): HostProcess | null {
   if (host.init === null) return null;
   const text = readProc(host.init.pid, `root/run/quorate/pids/${name}.pid`);
@@ -127,16 +130,19 @@ export function namedProcess(host: HostRecord, name: string): HostProcess | null
   const [pidInHost, startTime] = text.trim().split(/\s+/);
   const found = processesOfHost(host.init.pid).find((candidate) => candidate.pidInHost === Number(pidInHost));
   if (found === undefined) return null;
-  // The host counts start times from its own boot: its clock is ahead of ours by the offset.
-  const outside = Number(nameProcess(found.pid)?.startTime);
+  // The host counts start times on its own clock, which is ahead of the computer's by the offset.
+  const outside = Number(identifyProcess(found.pid)?.startTime);
   const inside = outside + host.clockOffsetS * TICKS_PER_SECOND;
   return startTime === undefined || Math.abs(inside - Number(startTime)) <= 1 ? found : null;
 }
 
-/** Picks the processes of a host that a fault leaves alone, beside its PID 1. */
+/** Selects the processes that a fault leaves alone, in addition to PID 1. */
 export type Spared = (process: HostProcess) => boolean;
 
-/** SIGSTOP to everything in the host, until nothing new appears: the kernel goes on, and so does what is spared. */
+/**
+ * Sends SIGSTOP to the host's processes until no running one remains. The kernel, PID 1 and spared processes keep
+ * running.
+ */
 export async function freezeHost(initPid: number, spared?: Spared): Promise<void> {
   const stopAll = () => {
     const running = othersOf(initPid, spared).filter((pid) => !isFrozen(pid));
@@ -152,9 +158,9 @@ export function thawHost(initPid: number): void {
   for (const pid of othersOf(initPid)) signalPid(pid, "SIGCONT");
 }
 
-/** SIGKILL to everything in the host, until none of it is left. */
+/** Sends SIGKILL to the host's processes, except PID 1 and spared ones, and waits until they are gone. */
 export async function killProcesses(initPid: number, spared: Spared): Promise<void> {
-  const named = othersOf(initPid, spared).flatMap((pid) => nameProcess(pid) ?? []);
+  const named = othersOf(initPid, spared).flatMap((pid) => identifyProcess(pid) ?? []);
   for (const process of named) signalProcess(process, "SIGKILL");
   await untilGone(named, 5000, "the host's processes would not die");
 }

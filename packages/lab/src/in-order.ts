@@ -1,4 +1,4 @@
-/** Longer than the nodes wait before they tell what they did, and their events take to get here. */
+/** Longer than the nodes' delay in publishing an event plus its delivery time. */
 const LATEST_MS = 400;
 
 interface Line {
@@ -6,7 +6,10 @@ interface Line {
   readonly text: string;
 }
 
-/** Lines of several tellers, of whom some are late: each is shown 0.4 s after what it tells of, in the order of that. */
+/**
+ * Merges lines from several sources in timestamp order. Each line is held until 0.4 s after its timestamp, so that late
+ * lines can be sorted in.
+ */
 export class InOrder {
   readonly #show: (line: Line) => void;
   #waiting: Line[] = [];
@@ -22,7 +25,7 @@ export class InOrder {
     this.#showUntil(Date.now() - LATEST_MS);
   }
 
-  /** Shows at once all that waits. */
+  /** Prints all buffered lines now. */
   flush(): void {
     this.#showUntil(Number.POSITIVE_INFINITY);
   }

@@ -1,7 +1,8 @@
 /**
- * A lab: three real hosts and a client on one switch, all in namespaces of their own; nothing touches the
- * machine's own network, mounts or folders beyond the run and data folders named in the record.
- * Needs root. Every method that changes the lab holds its lock; every change is in the record before it is made.
+ * A lab is a set of hosts (three by default) and a client on one switch, each in its own namespaces. It does not touch
+ * the computer's network, mounts or files, apart from the run and data directories named in its record.
+ *
+ * It requires root. Every method that changes the lab holds the lab's lock and updates the record.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
@@ -27,21 +28,21 @@ import {
 import {
   type HostProcess,
   isAlive,
-  nameProcess,
+  identifyProcess,
   processesOfHost,
-  type ProcessName,
+  type ProcessId,
   untilGone,
   waitUntil,
 } from "./processes.ts";
 import {
   type HostRecord,
-  type LabPlace,
+  type LabLocation,
   type LabRecord,
   type PortRecord,
-  placeOf,
+  locationOf,
   type Rule,
   readRecord,
-  readRemains,
+  readLeftovers,
   withLock,
   writeRecord,
 } from "./record.ts";
@@ -61,32 +62,32 @@ import {
   STORAGE_PORT,
 } from "./switch.ts";
 
-/** More hosts than that begin one after the other. */
+/** In a lab with more hosts than this, the nodes start one at a time. */
 const AT_ONCE = 8;
 const BEGIN_LIMIT_MS = 30_000;
 
 export class Lab {
-  readonly place: LabPlace;
+  readonly place: LabLocation;
 
-  private constructor(place: LabPlace) {
+  private constructor(place: LabLocation) {
     this.place = place;
   }
 
-  /** An existing lab; USAGE error when there is none of that name. */
+  /** Opens an existing lab. Throws USAGE if there is none of that name. */
   static open(name: string): Lab {
-    const lab = new Lab(placeOf(name));
+    const lab = new Lab(locationOf(name));
     lab.record();
     return lab;
   }
 
   /**
-   * Builds the network and boots every host. When it fails, what was made is taken away again. With `own` the lab belongs to
-   * this process: once that is dead, anybody may take the lab down.
+   * Builds the network and boots every host, and removes everything again on failure. With `own` the lab belongs to
+   * this process, and another process may clear it once this one has exited.
    */
   static async up(name: string, plan: LabPlan, { own = false } = {}): Promise<Lab> {
     requireRoot();
     if (plan.guests > 0) requireGuestTools(plan.root);
-    const lab = new Lab(placeOf(name));
+    const lab = new Lab(locationOf(name));
     await withLock(lab.place, async () => {
       if (readRecord(lab.place) !== null) {
         throw new QuorateError(
@@ -96,7 +97,7 @@ export class Lab {
         );
       }
       const record = firstRecord(name, plan);
-      if (own) record.owner = nameProcess(process.pid);
+      if (own) record.owner = identifyProcess(process.pid);
       writeRecord(lab.place, record);
       for (const host of plan.hosts) {
         const directory = join(hostDir(record, host.id), "etc");
@@ -105,7 +106,7 @@ export class Lab {
       }
       try {
         await lab.build(record);
-        // Where many share two cores, none runs while others are still made ready.
+        // Many hosts share two cores, so no node starts while other hosts are still being prepared.
         const waiting: { host: HostRecord; run: () => void }[] = [];
         for (const host of record.hosts) {
           const run = await lab.boot(record, host);
@@ -114,7 +115,7 @@ export class Lab {
         }
         for (const { host, run } of waiting) {
           run();
-          // Programs that start by the dozen on two cores give each other up.
+          // Dozens of processes that start at once on two cores time out on each other.
           await waitUntil(() => namedProcess(host, "journal") !== null, BEGIN_LIMIT_MS, 100);
         }
       } catch (error) {
@@ -125,17 +126,17 @@ export class Lab {
     return lab;
   }
 
-  /** Takes away whatever the record and the mark name; fine when there is nothing. */
+  /** Removes everything that the record lists or that carries the lab's marker. Succeeds if the lab does not exist. */
   static async down(name: string): Promise<void> {
     requireRoot();
-    const place = placeOf(name);
-    await withLock(place, () => clearLab(place, readRemains(place)));
+    const place = locationOf(name);
+    await withLock(place, () => clearLab(place, readLeftovers(place)));
     removeIfEmpty(dirname(place.runDir));
   }
 
-  /** Takes down a lab whose owner died without doing so. ALREADY_RUNNING when it is in use. */
+  /** Takes down a lab whose owner exited without doing so. Throws ALREADY_RUNNING if the lab is in use. */
   static async clearAbandoned(name: string): Promise<void> {
-    const record = readRecord(placeOf(name));
+    const record = readRecord(locationOf(name));
     if (record === null) return;
     if (record.owner === null || isAlive(record.owner)) {
       throw new QuorateError(
@@ -163,7 +164,7 @@ export class Lab {
     return hostOf(this.record(), id);
   }
 
-  /** What runs in the host, its PID 1 included; nothing while it has no power. */
+  /** Lists the host's processes, including its PID 1. The list is empty while the host is off. */
   processes(id: number): HostProcess[] {
     return processesOfHost(this.host(id).init?.pid ?? 0);
   }
@@ -180,38 +181,38 @@ export class Lab {
     return describeLab(this.record(), this.place.runDir);
   }
 
-  /** Runs a command in the host to its end. */
+  /** Runs a command on the host and waits for it to exit. */
   async exec(id: number | "client", argv: readonly string[], timeoutMs = 30_000): Promise<CommandResult> {
     return await tryCommand(this.enterHost(id, argv), { timeoutMs, env: this.hostEnvironment() });
   }
 
-  /** The same for `quorate ARGS`. */
+  /** Runs `quorate ARGS` on the host. */
   quorate(id: number, args: readonly string[], timeoutMs?: number): Promise<CommandResult> {
     return this.exec(id, [...this.record().quorate, ...args], timeoutMs);
   }
 
-  /** Starts a command in the host. With pipes it leads its own group: end it by killGroup. */
+  /** Starts a command on the host. With pipes it leads its own process group, so end it with `killGroup`. */
   spawn(id: number | "client", argv: readonly string[], stdio: "pipe" | "inherit" = "pipe"): ChildProcess {
     const [file, ...rest] = this.enterHost(id, argv);
     return spawn(file ?? "", rest, { stdio, detached: stdio === "pipe", env: this.hostEnvironment() });
   }
 
-  /** The same with pipes, for a command that tells things line by line. */
+  /** Starts a command on the host and calls `onLine` for each line of its stdout. */
   follow(id: number, argv: readonly string[], onLine: (line: string) => void): ChildProcess {
     const child = this.spawn(id, argv).on("error", () => {});
     if (child.stdout !== null) createInterface({ input: child.stdout }).on("line", onLine);
     return child;
   }
 
-  /** The command line that enters a host, or the client's network (all else there is the machine's). */
+  /** The command line that enters a host. For the client it enters only the network namespace. */
   private enterHost(id: number | "client", argv: readonly string[]): string[] {
     if (id === "client") return inNamespaces(this.clientPid(), "network", argv);
     return inNamespaces(this.poweredInit(id), "all", argv);
   }
 
   /**
-   * Power cut: the ports leave the switch and every process dies at once. Returns that moment, wall clock in ms.
-   * The host's disk (/etc/quorate, /var/lib/quorate) stays.
+   * Cuts the host's power: its ports leave the switch and all its processes die at once. Returns the wall-clock time of
+   * the cut in ms. The host's disk (/etc/quorate, /var/lib/quorate) is preserved.
    */
   async kill(id: number): Promise<number> {
     return this.change(async (record) => {
@@ -243,12 +244,12 @@ export class Lab {
     return found.pid;
   }
 
-  /** kill -9 of everything in the host but its PID 1, which starts the node's command again, and what is spared. */
+  /** Sends SIGKILL to all of the host's processes except spared ones and PID 1, which then restarts the node. */
   async killAll(id: number, spared: Spared): Promise<void> {
     await this.change(() => killProcesses(this.poweredInit(id), spared));
   }
 
-  /** Switches a host on again: new boot id, other clock, same disk. */
+  /** Powers a host on again, with a new boot id, a different monotonic clock and the same disk. */
   async start(id: number): Promise<void> {
     await this.change(async (record) => {
       const host = hostOf(record, id);
@@ -257,7 +258,7 @@ export class Lab {
     });
   }
 
-  /** SIGSTOP to every process of the host except its PID 1 and what is spared. */
+  /** Sends SIGSTOP to all of the host's processes except spared ones and PID 1. */
   async freeze(id: number, spared?: Spared): Promise<void> {
     await this.change(async (record) => {
       const host = hostOf(record, id);
@@ -274,19 +275,19 @@ export class Lab {
     });
   }
 
-  /** Link cut: the switch's port goes down, the host's device has no carrier. `ring` null: all its ports. */
+  /** Takes the host's switch port down, so that its device loses carrier. A null `ring` cuts all its ports. */
   async cut(id: number, ring: number | null = null): Promise<void> {
     await this.change(async (record) => {
       const ports = portsOf(hostOf(record, id), ring);
       for (const port of ports) port.link = "cut";
-      // Together: a master that has one ring left for a moment hands over by it.
+      // The ports go down together. A master that kept one ring for a moment would use it to hand over.
       await setLinks(this.switchPid(), namesOf(ports), "down");
     });
   }
 
   /**
-   * Silent partition: the hosts' ports leave the bridge together; among themselves they still talk, carriers
-   * stay. The client stays with the others.
+   * Moves the hosts' ports to a separate bridge without loss of carrier. These hosts can still reach each other. The
+   * client stays with the remaining hosts.
    */
   async partition(ids: readonly number[], ring: number | null = null): Promise<void> {
     await this.change(async (record) => {
@@ -303,17 +304,17 @@ export class Lab {
     });
   }
 
-  /** What `from` sends no longer reaches `to`; the other direction does. */
+  /** Drops all frames from `from` to `to`. The opposite direction still works. */
   async oneway(from: number, to: number): Promise<void> {
     await this.addRule({ kind: "oneway", from, to });
   }
 
-  /** Of 100 datagrams to the host, `percent` are dropped, each judged once. */
+  /** Drops `percent` of the IP packets sent to the host, at random. */
   async loss(host: number, percent: number): Promise<void> {
     await this.addRule({ kind: "loss", host, percent });
   }
 
-  /** The storage host is silent: for one host, or for all (its port goes down). Connections stay as they are. */
+  /** Cuts the storage host off from one host, or from all by taking its port down. Connections are not reset. */
   async cutStorage(host: number | null = null): Promise<void> {
     if (host !== null) return this.addRule({ kind: "storage-cut", host });
     await this.change(async (record) => {
@@ -324,12 +325,12 @@ export class Lab {
     });
   }
 
-  /** On the network of the address and the VMs the host reaches the storage host and nobody else. */
+  /** Lets the host reach only the storage host on ring 0, the network of the cluster address and the VMs. */
   async leaveOnlyStorage(host: number): Promise<void> {
     await this.addRule({ kind: "storage-only", host });
   }
 
-  /** Ends every fault of the network. Hosts without power and frozen ones stay as they are. */
+  /** Ends all network faults. Hosts that are off or frozen stay so. */
   async heal(): Promise<void> {
     await this.change(async (record) => {
       const switchPid = this.switchPid();
@@ -354,7 +355,7 @@ export class Lab {
     });
   }
 
-  /** The switch itself: while it is down nobody hears anybody, every carrier stays. */
+  /** Turns the switch of ring 0 on or off. While it is off no frames pass, but every link keeps its carrier. */
   async setSwitch(up: boolean): Promise<void> {
     await this.change(() => setLinks(this.switchPid(), [bridgeOf(0)], up ? "up" : "down"));
   }
@@ -391,7 +392,7 @@ export class Lab {
     writeRecord(this.place, record);
   }
 
-  /** All but the host's own program, which runs when the result is called. */
+  /** Boots and prepares the host. The returned function starts the host's program. */
   private async boot(record: LabRecord, host: HostRecord): Promise<() => void> {
     host.boots += 1;
     host.clockOffsetS = clockOffsetS(host.id, host.boots);
@@ -425,7 +426,7 @@ export class Lab {
   }
 
   private hostEnvironment(): NodeJS.ProcessEnv {
-    // What is undefined is not handed on.
+    // Variables that are undefined here are not passed to the child.
     const { NO_COLOR, TERM } = process.env;
     const PATH = hostPath(this.record().root);
     return { PATH, LANG: "C.UTF-8", NO_COLOR, TERM, [LAB_MARK]: this.place.runDir };
@@ -457,7 +458,7 @@ function namesOf(ports: readonly PortRecord[]): string[] {
   return ports.map(({ name }) => name);
 }
 
-function alivePid(process: ProcessName | null, what: string): number {
+function alivePid(process: ProcessId | null, what: string): number {
   if (process === null || !isAlive(process)) {
     throw new QuorateError("USAGE", `the lab's ${what} is gone`, "Take the lab down and up again.");
   }

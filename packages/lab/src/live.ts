@@ -1,10 +1,10 @@
-/** The lab as text, for people who watch it. */
-import type { CaredVm } from "./guest/care.ts";
+/** Formats the lab's state as text for the terminal. */
+import type { ManagedVm } from "./guest/care.ts";
 import { DEFINITION_DIRECTORY } from "./guest/guests.ts";
 import type { Lab } from "./lab.ts";
 import type { Observation, Observer } from "./watch/observer.ts";
 
-/** Hosts, cables and who answers, one screen without escape codes. */
+/** Shows the hosts, their links and which host answers, on one screen without escape codes. */
 export function labText(lab: Lab, observer: Observer | null): string {
   const status = lab.status();
   const last = observer?.last ?? null;
@@ -25,8 +25,8 @@ export function labText(lab: Lab, observer: Observer | null): string {
     lines.push(`  ${line.join(" ")} ${names}${guests}${answers}`);
   }
   if (status.guests.length > 0) {
-    const places = status.guests.map(({ name, address }) => `${name} ${address}`).join(", ");
-    lines.push(`  Virtual machines: ${places}; definitions in each host's ${DEFINITION_DIRECTORY}`);
+    const addresses = status.guests.map(({ name, address }) => `${name} ${address}`).join(", ");
+    lines.push(`  Virtual machines: ${addresses}; definitions in each host's ${DEFINITION_DIRECTORY}`);
   }
   if (observer !== null) {
     const served = serving !== null && Date.now() - serving.atMs < 1000;
@@ -37,10 +37,10 @@ export function labText(lab: Lab, observer: Observer | null): string {
   return `${lines.join("\n")}\n`;
 }
 
-/** A line for each guest, as the product says. */
-export function guestLines(machines: readonly CaredVm[] | null): string {
-  if (machines === null) return "  No master is known who would say where the virtual machines are.\n";
-  const lines = machines.map(({ vm, node, state, movingTo, blocked }) => {
+/** Formats one line per guest, as Quorate lists it. */
+export function guestLines(vms: readonly ManagedVm[] | null): string {
+  if (vms === null) return "  No master is known who would say where the virtual machines are.\n";
+  const lines = vms.map(({ vm, node, state, movingTo, blocked }) => {
     const where = node === null ? "-" : `node-${node}`;
     const doing = movingTo === null ? state : `moving to node-${movingTo}`;
     return `  ${vm.padEnd(10)} ${where.padEnd(8)} ${doing}${blocked === null ? "" : ` (${blocked})`}\n`;

@@ -23,12 +23,12 @@ const program = new Command("quorate-lab")
   .exitOverride()
   .configureHelp({ showGlobalOptions: true });
 
-/** A command that knows the lab's name; --lab may stand before or behind it. */
+/** Adds a subcommand that accepts --lab before or after its name. */
 function command(name: string, description: string): Command {
   return program.command(name).description(description).addOption(new Option("--lab <name>").hideHelp());
 }
 
-/** One whose first argument is a host. */
+/** Adds a subcommand whose first argument is a host. */
 function hostCommand(name: string, description: string): Command {
   return command(name, description).argument("<host>", "node id", hostNumber);
 }
@@ -46,7 +46,7 @@ addTopologyOptions(command("up", "build the lab and boot its hosts"), DEFAULT_TO
     const topology = topologyOf(options);
     const text = options.config === undefined ? undefined : readConfiguration(options.config);
     const lab = await Lab.up(labName, quoratePlan(ROOT, labName, topology, text));
-    // A node that refuses its configuration never runs: then the table shows what does.
+    // A node that rejects its configuration never runs. After the timeout the table shows what does run.
     await waitUntil(() => areNodesRunning(lab.status().hosts), START_LIMIT_MS, 100);
     print(labText(lab, null));
   });
@@ -66,7 +66,7 @@ command("exec", "run a command in a host, or in the client's network")
   .passThroughOptions()
   .action(async (host: number | "client", argv: string[]) => {
     const child = open().spawn(host, argv[0] === "--" ? argv.slice(1) : argv, "inherit");
-    // The terminal's Ctrl-C is the command's.
+    // Ctrl-C is meant for the child command.
     process.on("SIGINT", () => {});
     process.exitCode = await new Promise<number>((done) => child.once("exit", (code) => done(code ?? 1)));
   });

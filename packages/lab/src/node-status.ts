@@ -16,12 +16,12 @@ export function isSameView(one: NodeStatus, other: NodeStatus): boolean {
   return one.view?.term === other.view?.term && one.view?.number === other.view?.number;
 }
 
-/** What the node says of itself, if anything. */
+/** Returns the node's status, or null if it does not answer. */
 export function readNodeStatus(lab: Lab, id: number): Promise<NodeStatus | null> {
   return ask(lab, id, [...lab.record().quorate, "status", "--json"], NodeStatusSchema);
 }
 
-/** The configuration's version that all of `ids` have and hold for committed; null while they differ. */
+/** Returns the configuration version that all of `ids` have committed, or null if they differ. */
 export async function readCommonVersion(lab: Lab, ids: readonly number[]): Promise<number | null> {
   const statuses = await Promise.all(ids.map((id) => readNodeStatus(lab, id)));
   const [version = null, ...others] = statuses.map((status) =>

@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/contracts";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type LabTopology, MOST_NODES } from "./configuration.ts";
-import { DEFAULT_GUESTS, MOST_GUESTS } from "./guest/guests.ts";
+import { type LabTopology, MAX_NODES } from "./configuration.ts";
+import { DEFAULT_GUESTS, MAX_GUESTS } from "./guest/guests.ts";
 
 export type TopologyOptions = {
   nodes: number;
@@ -15,7 +15,7 @@ export type TopologyOptions = {
 
 export function addTopologyOptions(command: Command, defaults: LabTopology): Command {
   return command
-    .option("--nodes <count>", "hosts", upTo(1, MOST_NODES), defaults.nodes)
+    .option("--nodes <count>", "hosts", upTo(1, MAX_NODES), defaults.nodes)
     .option("--token <ms>", "totem.token", wholeNumber, defaults.tokenMs)
     .addOption(
       new Option("--transport <kind>", "heartbeats as the file has them (multicast), or unicast")
@@ -28,7 +28,7 @@ export function addTopologyOptions(command: Command, defaults: LabTopology): Com
         .default(String(defaults.rings)),
     )
     .option("--ipv6", "a second cluster address, IPv6")
-    .option("--vms [count]", `virtual machines, ${DEFAULT_GUESTS} unless told`, upTo(1, MOST_GUESTS))
+    .option("--vms [count]", `virtual machines, ${DEFAULT_GUESTS} unless told`, upTo(1, MAX_GUESTS))
     .option("--relocate-after <ms>", "machines.relocate_after (default: the product's)", wholeNumber);
 }
 
@@ -49,14 +49,14 @@ export function wholeNumber(text: string): number {
   return Number(text);
 }
 
-/** A host by its node id, or by the name under which `status` lists it. */
+/** Parses a node id, or the host name that `status` shows. */
 export function hostNumber(text: string): number {
   const id = /^(?:node-)?(\d+)$/.exec(text)?.[1];
   if (id === undefined) throw new InvalidArgumentError("A node id is wanted, as 4 or node-4.");
   return Number(id);
 }
 
-/** What `--only` names, or all without it. A name that fits none is a USAGE error. */
+/** Returns the items that `--only` selects, or all without it. Throws USAGE for a name that matches none. */
 export function chosenBy<One extends { name: string }>(
   only: readonly string[] | undefined,
   all: readonly One[],
@@ -69,10 +69,10 @@ export function chosenBy<One extends { name: string }>(
   throw new QuorateError("USAGE", `there is no ${noun} ${unknown}`, `There are: ${names}`);
 }
 
-function upTo(least: number, most: number): (text: string) => number {
+function upTo(min: number, max: number): (text: string) => number {
   return (text) => {
     const count = wholeNumber(text);
-    if (count < least || count > most) throw new InvalidArgumentError(`From ${least} to ${most}.`);
+    if (count < min || count > max) throw new InvalidArgumentError(`From ${min} to ${max}.`);
     return count;
   };
 }

@@ -1,6 +1,9 @@
 import type { z } from "zod";
 
-/** For what may well fail: the file of a process that has just ended, of a host that has no power yet. */
+/**
+ * Returns null if `body` throws. Use it for expected failures, such as reading the files of an exited process or of a
+ * host that is off.
+ */
 export function orNull<Result>(body: () => Result): Result | null {
   try {
     return body();
@@ -9,7 +12,7 @@ export function orNull<Result>(body: () => Result): Result | null {
   }
 }
 
-/** Null for a text that is no JSON, or of another form. */
+/** Returns null if the text is not JSON or does not match the schema. */
 export function parseOrNull<Value>(schema: z.ZodType<Value>, text: string): Value | null {
   return orNull(() => schema.parse(JSON.parse(text)));
 }

@@ -1,4 +1,4 @@
-/** What a lab shall be: its hosts, their programs, its addresses. The record (record.ts) is what it is. */
+/** A plan specifies a lab's hosts, programs and addresses. The record (record.ts) holds the lab's actual state. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
@@ -19,26 +19,29 @@ import { bridgeOf } from "./switch.ts";
 export type HostProgram = {
   /** Written to /etc/quorate/cluster.conf before the first boot. */
   configuration: string;
-  /** Command lines, run once in the host before its first start. */
+  /** Commands that run once on the host before its first start. */
   prepare: string[][];
-  /** What PID 1 runs and, 100 ms after it ended, runs again. */
+  /** The command that PID 1 runs, and restarts 100 ms after each exit. */
   run: string[];
 };
 
 type HostPlan = {
   id: number;
-  /** First network's address; a second one gets a second device, ring1. */
+  /** One address per ring. A second address gets its own device, ring1. */
   addresses: string[];
   program: HostProgram;
 };
 
-/** What the record takes over as it is, is described there. */
+/** The fields that are copied into the record are documented there. */
 export type LabPlan = { hosts: HostPlan[] } & Pick<
   LabRecord,
   "root" | "dataDir" | "tokenMs" | "guests" | "vips" | "servicePort" | "keysDir" | "quorate"
 >;
 
-/** Hosts that run `quorate node run` on the original's file. `root` is the checkout. */
+/**
+ * Plans hosts that run `quorate node run`, by default with the configuration from `clusterConf`. `root` is the
+ * checkout.
+ */
 export function quoratePlan(
   root: string,
   name: string,
@@ -49,7 +52,7 @@ export function quoratePlan(
   if (!existsSync(quorate)) {
     throw new QuorateError("TOOL_MISSING", `${quorate} is not there`, "Run: npm run setup");
   }
-  // Not the toolchain's by its place: a machine that brings a good Node of its own has none there.
+  // The toolchain's path cannot be used, because the toolchain has no Node if the computer's own is suitable.
   const text = configuration ?? clusterConf(topology, serviceCommand(process.execPath));
   return {
     root,
@@ -118,7 +121,7 @@ export function firstRecord(name: string, plan: LabPlan): LabRecord {
   };
 }
 
-/** A locally administered address that says whose it is; it stays over a reboot, as real hardware's does. */
+/** A locally administered MAC address that encodes host and ring. It survives reboots, as with real hardware. */
 function macOf(id: number, ring: number): string {
   const digits = id.toString(16).padStart(8, "0");
   return ["02", ring.toString(16).padStart(2, "0"), ...(digits.match(/../g) ?? [])].join(":");

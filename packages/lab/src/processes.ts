@@ -5,32 +5,32 @@ import { QuorateError } from "@quorate/contracts";
 import { z } from "zod";
 import { orNull } from "./or-null.ts";
 
-/** A process named for good: pids are used again, a pid with its start time (clock ticks) is not. */
-export const ProcessNameSchema = z.object({ pid: z.int().min(1), startTime: z.string() });
-export type ProcessName = z.infer<typeof ProcessNameSchema>;
+/** Identifies a process uniquely. Pids are reused, but a pid together with its start time (in clock ticks) is not. */
+export const ProcessIdSchema = z.object({ pid: z.int().min(1), startTime: z.string() });
+export type ProcessId = z.infer<typeof ProcessIdSchema>;
 
-/** A file of /proc/PID; null when the process ended while we looked, or is a kernel thread without it. */
+/** Reads a file of /proc/PID. Returns null if the process has exited or is a kernel thread without that file. */
 export function readProc(pid: number, file: string): string | null {
   return orNull(() => readFileSync(`/proc/${pid}/${file}`, "utf8"));
 }
 
-/** Field 22 and friends of /proc/PID/stat; null when there is no such process. */
+/** Reads state, parent and start time from /proc/PID/stat. Returns null if there is no such process. */
 function readStat(pid: number): { state: string; parent: number; startTime: string } | null {
   const text = readProc(pid, "stat");
   if (text === null) return null;
-  // The program's name stands in brackets and may hold blanks and brackets itself.
+  // The command name is in parentheses and may itself contain spaces and parentheses.
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
   return { state: fields[0] ?? "", parent: Number(fields[1]), startTime: fields[19] ?? "" };
 }
 
-/** Names the process that has this pid now; null when there is none, or only its zombie. */
-export function nameProcess(pid: number): ProcessName | null {
+/** Identifies the process that has this pid now. Returns null if there is none or it is a zombie. */
+export function identifyProcess(pid: number): ProcessId | null {
   const stat = readStat(pid);
   return stat === null || stat.state === "Z" ? null : { pid, startTime: stat.startTime };
 }
 
-export function isAlive(process: ProcessName): boolean {
-  return nameProcess(process.pid)?.startTime === process.startTime;
+export function isAlive(process: ProcessId): boolean {
+  return identifyProcess(process.pid)?.startTime === process.startTime;
 }
 
 /**
@@ -52,20 +52,20 @@ export function childrenOf(pid: number): number[] {
   return allPids().filter((candidate) => readStat(candidate)?.parent === pid);
 }
 
-/** One that has ended by itself needs no signal. */
+/** Sends a signal, and ignores a process that has already exited. */
 export function signalPid(pid: number, signal: NodeJS.Signals): void {
   orNull(() => process.kill(pid, signal));
 }
 
-/** Sends the signal if that very process still lives. */
-export function signalProcess(target: ProcessName, signal: NodeJS.Signals): void {
+/** Sends the signal only if the pid still belongs to the same process. */
+export function signalProcess(target: ProcessId, signal: NodeJS.Signals): void {
   if (isAlive(target)) signalPid(target.pid, signal);
 }
 
-/** Resolves when all of them have ended; `complaint` is the error when they have not in time. */
-export async function untilGone(processes: readonly ProcessName[], limitMs: number, complaint: string) {
+/** Waits until all of the processes have exited. Throws with `errorMessage` on timeout. */
+export async function untilGone(processes: readonly ProcessId[], limitMs: number, errorMessage: string) {
   if (await waitUntil(() => !processes.some(isAlive), limitMs, 2)) return;
-  throw new QuorateError("TOOL_FAILED", complaint, "Look at its processes in /proc.");
+  throw new QuorateError("TOOL_FAILED", errorMessage, "Look at its processes in /proc.");
 }
 
 export function allPids(): number[] {
@@ -90,17 +90,17 @@ export function processesOfHost(initPid: number): HostProcess[] {
   });
 }
 
-/** The lab's managed service (assets/service.mjs): a process of the host, and none of the product's. */
+/** True for the lab's managed service (assets/service.mjs), which runs on a host but is not part of Quorate. */
 export function isManagedService(process: { command: string }): boolean {
   return process.command.includes("assets/service.mjs");
 }
 
-/** Libvirt's daemon and the guests themselves: what goes on when everything of ours stands still. */
+/** True for libvirtd and QEMU, which keep running when all of Quorate stalls. */
 export function isHypervisor(process: { command: string }): boolean {
   return /^(\S*\/)?(libvirtd|qemu-system-\S+)( |$)/.test(process.command);
 }
 
-/** The guest's name when the process is one's QEMU. */
+/** Returns the guest's name if the process is a QEMU instance. */
 export function guestOfProcess(process: { command: string }): string | null {
   return /^(?:\S*\/)?qemu-system-\S+ -name guest=([^, ]+)/.exec(process.command)?.[1] ?? null;
 }
@@ -110,43 +110,43 @@ export function readNamespace(pid: number, kind: "net" | "mnt" | "uts" | "pid" |
   return orNull(() => readlinkSync(`/proc/${pid}/ns/${kind}`));
 }
 
-/** The process, as soon as it lives in another namespace of this kind than ours. Null when it never does. */
-export async function whenApart(kind: "net" | "pid", pidOf: () => number | undefined) {
+/** Waits until the process is in a different namespace of this kind than the caller. Returns null on timeout. */
+export async function waitForNewNamespace(kind: "net" | "pid", pidOf: () => number | undefined) {
   const own = readNamespace(process.pid, kind);
-  const look = () => {
+  const check = () => {
     const pid = pidOf() ?? 0;
-    return (readNamespace(pid, kind) ?? own) === own ? null : nameProcess(pid);
+    return (readNamespace(pid, kind) ?? own) === own ? null : identifyProcess(pid);
   };
-  return await poll(look, 5000, 2);
+  return await poll(check, 5000, 2);
 }
 
-/** The child of `unshare`, once it is a PID 1. */
-export function firstChildApart(holderPid: number): Promise<ProcessName | null> {
-  return whenApart("pid", () => childrenOf(holderPid)[0]);
+/** Waits until the child of `unshare` is PID 1 of a new pid namespace. */
+export function waitForInitChild(holderPid: number): Promise<ProcessId | null> {
+  return waitForNewNamespace("pid", () => childrenOf(holderPid)[0]);
 }
 
 /** Every process that was started with `NAME=value` in its environment. */
-export function processesWithEnvironment(name: string, value: string): ProcessName[] {
+export function processesWithEnvironment(name: string, value: string): ProcessId[] {
   return allPids()
     .filter((pid) => readProc(pid, "environ")?.split("\0").includes(`${name}=${value}`))
-    .flatMap((pid) => nameProcess(pid) ?? []);
+    .flatMap((pid) => identifyProcess(pid) ?? []);
 }
 
-/** Looks every `everyMs` until something is found; null when `timeoutMs` passed first. */
+/** Calls `check` every `everyMs` until it returns a non-null value. Returns null after `timeoutMs`. */
 export async function poll<Found>(
-  look: () => Found | null | Promise<Found | null>,
+  check: () => Found | null | Promise<Found | null>,
   timeoutMs: number,
   everyMs = 10,
 ): Promise<Found | null> {
   const end = performance.now() + timeoutMs;
   for (;;) {
-    const found = await look();
+    const found = await check();
     if (found !== null || performance.now() > end) return found;
     await sleep(everyMs);
   }
 }
 
-/** The same for a condition; false when it did not come to hold. */
+/** Polls until the condition holds. Returns false on timeout. */
 export async function waitUntil(holds: () => boolean | Promise<boolean>, timeoutMs: number, everyMs = 10) {
   return (await poll(async () => ((await holds()) ? true : null), timeoutMs, everyMs)) !== null;
 }

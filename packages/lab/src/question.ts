@@ -3,14 +3,17 @@ import type { Lab } from "./lab.ts";
 import { parseOrNull } from "./or-null.ts";
 
 /**
- * Asks the node that runs where this is run, by the console's API, and prints what `quorate status --json` or `quorate vm list
- * --json` would: who waits for something asks often, and a new Node each time is dear.
+ * A command that queries the local node's console API and prints the same as `quorate status --json` or `quorate vm
+ * list --json`. It uses curl because callers poll, and starting Node each time is expensive.
  */
 export function question(name: "status" | "vms"): string[] {
   return ["curl", "--silent", "--fail", "--max-time", "10", `http://127.0.0.1:7405/api/v1/${name}`];
 }
 
-/** What a command in the host prints; null when the host has no power, does not answer in time, or says something else. */
+/**
+ * Runs a command on the host and parses its JSON output. Returns null if the host is off, the command times out, or the
+ * output does not match.
+ */
 export async function ask<Answer>(
   lab: Lab,
   id: number,

@@ -1,13 +1,13 @@
 /**
- * What a lab has made, on disk before it is made: so that `down` clears everything even when the process that
- * brought the lab up was killed. One folder per lab, /run/quorate-lab/NAME by default.
+ * The lab record lists on disk what a lab has created, so that `down` can remove everything even if the process that
+ * started the lab was killed. Each lab has one directory, /run/quorate-lab/NAME.
  */
 import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { NodeIdSchema, QuorateError } from "@quorate/contracts";
 import { z } from "zod";
 import { orNull } from "./or-null.ts";
-import { isAlive, nameProcess, ProcessNameSchema, waitUntil } from "./processes.ts";
+import { isAlive, identifyProcess, ProcessIdSchema, waitUntil } from "./processes.ts";
 
 export const LAB_RUN_ROOT = "/run/quorate-lab";
 
@@ -16,7 +16,7 @@ const PortRecordSchema = z.object({
   name: z.string(),
   /** The host's end, or the bridge that it is plugged into. */
   device: z.string(),
-  /** The host's end where `device` is a bridge, as on a host of virtual machines; null: `device` itself. */
+  /** The host's end of the cable if `device` is a bridge, as on a VM host. Null if `device` is itself that end. */
   uplink: z.string().nullable(),
   ring: z.int().min(0),
   mac: z.string(),
@@ -32,18 +32,21 @@ const HostRecordSchema = z.object({
   id: NodeIdSchema,
   name: z.string(),
   ports: z.array(PortRecordSchema),
-  /** How often it was switched on. */
+  /** How many times the host has been powered on. */
   boots: z.int().min(0),
-  /** What this boot's CLOCK_MONOTONIC and CLOCK_BOOTTIME are ahead of the machine's, in seconds. */
+  /** How many seconds this boot's CLOCK_MONOTONIC and CLOCK_BOOTTIME are ahead of the computer's. */
   clockOffsetS: z.int().min(0),
-  /** The `unshare` that holds the namespaces, and its child, the host's PID 1; null while it has no power. */
-  holder: ProcessNameSchema.nullable(),
-  init: ProcessNameSchema.nullable(),
+  /**
+   * The `unshare` process that holds the namespaces, and its child, the host's PID 1. Both are null while the host is
+   * off.
+   */
+  holder: ProcessIdSchema.nullable(),
+  init: ProcessIdSchema.nullable(),
   frozen: z.boolean(),
   /** Command lines run once in the host before the node is started for the first time. */
   prepare: z.array(z.array(z.string())),
   prepared: z.boolean(),
-  /** The command that PID 1 runs for ever. */
+  /** The command that PID 1 keeps running. */
   run: z.array(z.string()),
 });
 export type HostRecord = z.infer<typeof HostRecordSchema>;
@@ -57,8 +60,8 @@ const RuleSchema = z.discriminatedUnion("kind", [
 export type Rule = z.infer<typeof RuleSchema>;
 
 const StorageRecordSchema = z.object({
-  holder: ProcessNameSchema,
-  init: ProcessNameSchema,
+  holder: ProcessIdSchema,
+  init: ProcessIdSchema,
   link: z.enum(["up", "cut"]),
 });
 export type StorageRecord = z.infer<typeof StorageRecordSchema>;
@@ -76,28 +79,28 @@ const LabRecordSchema = z.object({
   clientAddresses: z.array(z.string()),
   observerAddress: z.string(),
   rings: z.int().min(1),
-  /** How many virtual machines there are, defined on every host and running nowhere by themselves; 0: none. */
+  /** The number of VMs. Every host has their definition files, but none starts automatically. */
   guests: z.int().min(0),
   /** The storage host with the guests' disks. */
   storage: StorageRecordSchema.nullable(),
-  /** A folder that the first host's `prepare` fills in its /etc/quorate, and all others get a copy of. */
+  /** A directory in /etc/quorate that the first host's `prepare` fills and that is copied to all other hosts. */
   keysDir: z.string(),
-  /** Who takes this lab down when it ends (`npm start`); null: somebody by hand. */
-  owner: ProcessNameSchema.nullable(),
+  /** The process that takes this lab down when it exits (`npm start`). Null if the lab is taken down manually. */
+  owner: ProcessIdSchema.nullable(),
   /** The product's command line as run in a host. */
   quorate: z.array(z.string()),
-  switch: ProcessNameSchema.nullable(),
-  client: ProcessNameSchema.nullable(),
+  switch: ProcessIdSchema.nullable(),
+  client: ProcessIdSchema.nullable(),
   hosts: z.array(HostRecordSchema),
   rules: z.array(RuleSchema),
 });
 export type LabRecord = z.infer<typeof LabRecordSchema>;
 
-export type LabPlace = { name: string; runDir: string };
+export type LabLocation = { name: string; runDir: string };
 
 const NAME_PATTERN = /^[a-z0-9][a-z0-9-]{0,31}$/;
 
-export function placeOf(name: string): LabPlace {
+export function locationOf(name: string): LabLocation {
   if (!NAME_PATTERN.test(name)) {
     throw new QuorateError(
       "USAGE",
@@ -108,38 +111,38 @@ export function placeOf(name: string): LabPlace {
   return { name, runDir: join(LAB_RUN_ROOT, name) };
 }
 
-function recordPath(place: LabPlace): string {
+function recordPath(place: LabLocation): string {
   return join(place.runDir, "lab.json");
 }
 
 /** The lab's record, or null when no lab of that name exists. A damaged record is an error, not absence. */
-export function readRecord(place: LabPlace): LabRecord | null {
+export function readRecord(place: LabLocation): LabRecord | null {
   const text = orNull(() => readFileSync(recordPath(place), "utf8"));
   return text === null ? null : LabRecordSchema.parse(JSON.parse(text));
 }
 
-const RemainsSchema = z.object({
+const LeftoversSchema = z.object({
   dataDir: z.string(),
-  switch: ProcessNameSchema.nullable().catch(null),
-  client: ProcessNameSchema.nullable().catch(null),
-  storage: z.object({ holder: ProcessNameSchema, init: ProcessNameSchema }).nullable().catch(null),
+  switch: ProcessIdSchema.nullable().catch(null),
+  client: ProcessIdSchema.nullable().catch(null),
+  storage: z.object({ holder: ProcessIdSchema, init: ProcessIdSchema }).nullable().catch(null),
   hosts: z
-    .array(z.object({ holder: ProcessNameSchema.nullable(), init: ProcessNameSchema.nullable() }))
+    .array(z.object({ holder: ProcessIdSchema.nullable(), init: ProcessIdSchema.nullable() }))
     .catch([]),
 });
-export type Remains = z.infer<typeof RemainsSchema>;
+export type Leftovers = z.infer<typeof LeftoversSchema>;
 
-/** What there is to clear, even from a damaged record or one that another version wrote. */
-export function readRemains(place: LabPlace): Remains | null {
-  return orNull(() => RemainsSchema.parse(JSON.parse(readFileSync(recordPath(place), "utf8"))));
+/** Reads what has to be cleaned up, even from a damaged record or one that another version wrote. */
+export function readLeftovers(place: LabLocation): Leftovers | null {
+  return orNull(() => LeftoversSchema.parse(JSON.parse(readFileSync(recordPath(place), "utf8"))));
 }
 
-export function writeRecord(place: LabPlace, record: LabRecord): void {
+export function writeRecord(place: LabLocation, record: LabRecord): void {
   mkdirSync(place.runDir, { recursive: true, mode: 0o755 });
   replaceFile(recordPath(place), `${JSON.stringify(record, null, 2)}\n`);
 }
 
-/** Who reads it meanwhile finds the old text or the new one. */
+/** Replaces a file atomically: a concurrent reader sees either the old or the new text. */
 export function replaceFile(path: string, text: string): void {
   const temporary = `${path}.${process.pid}`;
   writeFileSync(temporary, text);
@@ -147,9 +150,9 @@ export function replaceFile(path: string, text: string): void {
 }
 
 /** Runs `body` while no other command changes this lab. A lock whose owner died is taken over. */
-export async function withLock<Result>(place: LabPlace, body: () => Promise<Result>): Promise<Result> {
+export async function withLock<Result>(place: LabLocation, body: () => Promise<Result>): Promise<Result> {
   const path = `${place.runDir}.lock`;
-  const own = nameProcess(process.pid);
+  const own = identifyProcess(process.pid);
   const taken = await waitUntil(() => takeLock(path, JSON.stringify(own)), 60_000, 25);
   if (!taken) {
     throw new QuorateError(
@@ -170,7 +173,7 @@ function takeLock(path: string, owner: string): boolean {
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(temporary, owner);
   try {
-    // A link appears whole: nobody ever reads a lock without its owner's name.
+    // link() is atomic, so a lock file is never seen without its owner.
     linkSync(temporary, path);
     return true;
   } catch {
@@ -182,6 +185,6 @@ function takeLock(path: string, owner: string): boolean {
 }
 
 function ownerLives(path: string): boolean {
-  const owner = orNull(() => ProcessNameSchema.safeParse(JSON.parse(readFileSync(path, "utf8"))));
+  const owner = orNull(() => ProcessIdSchema.safeParse(JSON.parse(readFileSync(path, "utf8"))));
   return owner === null || (owner.success && isAlive(owner.data));
 }

@@ -19,7 +19,7 @@ const PROGRAMS = "program";
 const QUORATE = `/etc/quorate/${PROGRAMS}/packages/cli/bin/quorate`;
 
 export function withRelease(plan: LabPlan, release: Release): LabPlan {
-  const replaced = (argv: string[]) => argv.map((word) => (word === plan.quorate[0] ? QUORATE : word));
+  const replaced = (argv: string[]) => argv.map((arg) => (arg === plan.quorate[0] ? QUORATE : arg));
   const hosts = plan.hosts.map((host) => {
     const directory = join(plan.dataDir, String(host.id), "etc", PROGRAMS);
     mkdirSync(join(directory, "node_modules/.bin"), { recursive: true });

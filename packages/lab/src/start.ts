@@ -1,6 +1,6 @@
 /**
- * `npm start`: the lab, live, until Ctrl-C; with --drill the drill and the end. Either way nothing is left behind.
- * stdout's last line is the drill's JSON with --json.
+ * `npm start` runs a lab and displays its state until Ctrl-C. With --drill it runs the drill and exits, and with --json
+ * the drill's result is the last line of stdout. The lab is taken down in either case.
  */
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -62,32 +62,35 @@ async function live(lab: Lab): Promise<number> {
   const isTerminal = process.stdout.isTTY;
   let isDefined = lab.record().guests === 0;
   while (!stop.signal.aborted) {
-    isDefined ||= await handOver(lab, observer);
-    const machines = isDefined ? await vmsText(lab, observer) : "";
-    const text = `${labText(lab, observer)}${machines}\n${await quorateStatus(lab, observer)}`;
-    // A terminal is redrawn; a file or a pipe gets one picture after the other.
+    isDefined ||= await defineGuestsOnceServing(lab, observer);
+    const vms = isDefined ? await vmsText(lab, observer) : "";
+    const text = `${labText(lab, observer)}${vms}\n${await quorateStatus(lab, observer)}`;
+    // A terminal is redrawn. A file or pipe gets the screens in sequence.
     print(isTerminal ? `\u001b[H\u001b[2J${text}\nCtrl-C ends the lab.` : text);
     await sleep(STATUS_EVERY_MS, undefined, { signal: stop.signal }).catch(() => {});
   }
   return EXIT_CODES.ok;
 }
 
-/** The host that serves, else the first with power. */
+/** Returns the host that serves, or else the first that is on and not frozen. */
 function hostToAsk(lab: Lab, observer: Observer): number | undefined {
   const powered = lab.record().hosts.filter((host) => host.init !== null && !host.frozen);
   const ids = powered.map((host) => host.id);
   return ids.find((id) => id === observer.lastHttp?.host) ?? ids[0];
 }
 
-/** Once a master serves, the guests are the product's, spread over the nodes; false until then. */
-async function handOver(lab: Lab, observer: Observer): Promise<boolean> {
+/**
+ * Once a master serves, defines the guests as managed VMs, spread over the nodes. Returns false until that has
+ * succeeded.
+ */
+async function defineGuestsOnceServing(lab: Lab, observer: Observer): Promise<boolean> {
   const master = observer.lastHttp?.host;
   if (master === undefined) return false;
   const ids = lab.record().hosts.map((host) => host.id);
   const defined = defineGuests(lab, master, ids, STATUS_EVERY_MS).then(
     () => true,
     (error: unknown) => {
-      // Somebody's hypervisor is not there yet: a machine that is known already may be defined again.
+      // A host's libvirtd may not be up yet. Retrying is safe, because a VM may be defined again.
       if (stop.signal.aborted || error instanceof QuorateError) return false;
       throw error;
     },
@@ -101,7 +104,7 @@ async function vmsText(lab: Lab, observer: Observer): Promise<string> {
   return guestLines(await readVms(lab, asked));
 }
 
-/** `quorate status` as `hostToAsk` says. */
+/** Returns the output of `quorate status` on the host that `hostToAsk` picks. */
 async function quorateStatus(lab: Lab, observer: Observer): Promise<string> {
   const asked = hostToAsk(lab, observer);
   if (asked === undefined) return "No host has power.";
@@ -115,5 +118,5 @@ function print(line: string): void {
 }
 
 const exitCode = await main().catch((error: unknown) => reportFailure(error));
-// An interrupted drill still waits for something that will not come. What was printed goes out first.
+// An interrupted drill still has pending waits, so exit explicitly after flushing stdout.
 process.stdout.write("", () => process.exit(exitCode));

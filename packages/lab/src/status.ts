@@ -3,23 +3,23 @@ import { SERVICES } from "@quorate/contracts";
 import { namedProcess } from "./host.ts";
 import { guestsOf } from "./guest/guests.ts";
 import { orNull } from "./or-null.ts";
-import { guestOfProcess, isAlive, processesOfHost, type ProcessName, readNamespace } from "./processes.ts";
+import { guestOfProcess, isAlive, processesOfHost, type ProcessId, readNamespace } from "./processes.ts";
 import type { HostRecord, LabRecord } from "./record.ts";
 
 export type LabStatus = ReturnType<typeof describeLab>;
 type HostStatus = ReturnType<typeof describeHost>;
 
-/** What a node runs, by the names of its pid files. */
+/** A node's processes, by the names of their pid files. */
 export const NODE_PROCESSES = ["nats-server", ...SERVICES, "supervisor"] as const;
 
-/** Whether every process of every node is there, on the hosts that have power. */
+/** True if every host that is on runs all of a node's processes. */
 export function areNodesRunning(hosts: readonly Pick<HostStatus, "power" | "services">[]): boolean {
   return hosts.every(
     ({ power, services }) => power === "off" || NODE_PROCESSES.every((name) => name in services),
   );
 }
 
-/** What the lab is now: the record, held against the kernel. */
+/** Describes the lab's current state by checking its record against the kernel. */
 export function describeLab(record: LabRecord, runDir: string) {
   return {
     name: record.name,
@@ -30,7 +30,7 @@ export function describeLab(record: LabRecord, runDir: string) {
     servicePort: record.servicePort,
     switch: describeHolder(record.switch),
     client: describeHolder(record.client),
-    /** The storage host; null in a lab without virtual machines. */
+    /** The storage host, or null in a lab without VMs. */
     storage: record.storage === null ? null : describeHolder(record.storage.init),
     guests: guestsOf(record.guests),
     rules: record.rules,
@@ -38,7 +38,7 @@ export function describeLab(record: LabRecord, runDir: string) {
   };
 }
 
-function describeHolder(holder: ProcessName | null) {
+function describeHolder(holder: ProcessId | null) {
   const alive = holder !== null && isAlive(holder);
   return {
     pid: holder?.pid ?? null,
@@ -57,15 +57,15 @@ function describeHost(host: HostRecord) {
     power: pid === null ? ("off" as const) : ("on" as const),
     frozen: host.frozen,
     boots: host.boots,
-    /** The host's PID 1 as the machine numbers it: the target for nsenter. */
+    /** The pid of the host's PID 1 as seen from the computer, for nsenter. */
     pid,
     enter: pid === null ? null : `nsenter --target ${pid} --mount --uts --net --pid --time`,
     namespaces: pid === null ? null : namespacesOf(pid),
     ports: host.ports,
-    /** Named processes (/run/quorate/pids) with their pids on the machine. */
+    /** The named processes (/run/quorate/pids), with their pids as seen from the computer. */
     services: pid === null ? {} : namedServices(host, pid),
     processes,
-    /** Those whose QEMU is there, running or paused. */
+    /** The guests that have a QEMU process here, running or paused. */
     guests: processes.flatMap((process) => guestOfProcess(process) ?? []).sort(),
   };
 }

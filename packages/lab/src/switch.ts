@@ -1,19 +1,22 @@
 /**
- * The switch: a network namespace with one bridge per ring, and the client host's namespace beside it. Both are
- * held by a process and have no name, so they end with it: a lab can leave no namespace behind.
+ * The switch is a network namespace with one bridge per ring. The client has a namespace of its own. Both are unnamed
+ * and held by a process, so they vanish with it and a lab cannot leak a namespace.
  */
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { QuorateError } from "@quorate/contracts";
 import { z } from "zod";
-import { commandAt, commandNow, inNamespaces, tryCommand } from "./command.ts";
-import { type ProcessName, signalProcess, waitUntil, whenApart } from "./processes.ts";
+import { commandAt, commandSync, inNamespaces, tryCommand } from "./command.ts";
+import { type ProcessId, signalProcess, waitUntil, waitForNewNamespace } from "./processes.ts";
 import type { HostRecord, LabRecord, PortRecord, Rule } from "./record.ts";
 
-/** In the environment of every process of a lab: how `down` finds those that the record lost. */
+/**
+ * The marker variable in the environment of every lab process. `down` uses it to find processes missing from the
+ * record.
+ */
 export const LAB_MARK = "QUORATE_LAB_RUN";
 
-/** The least environment for a process of the lab. */
+/** The minimal environment for a lab process. */
 export function markedEnvironment(runDir: string): NodeJS.ProcessEnv {
   return { PATH: process.env["PATH"], [LAB_MARK]: runDir };
 }
@@ -28,7 +31,7 @@ export function bridgeOf(ring: number): string {
 }
 
 /** Starts a process that does nothing but hold a new network namespace. */
-export async function holdNetwork(runDir: string): Promise<ProcessName> {
+export async function holdNetwork(runDir: string): Promise<ProcessId> {
   const env = markedEnvironment(runDir);
   const child = spawn("unshare", ["--net", "--", "sleep", "infinity"], {
     detached: true,
@@ -36,7 +39,7 @@ export async function holdNetwork(runDir: string): Promise<ProcessName> {
     env,
   });
   child.unref();
-  const holder = await whenApart("net", () => child.pid);
+  const holder = await waitForNewNamespace("net", () => child.pid);
   if (holder !== null) return holder;
   throw new QuorateError(
     "TOOL_FAILED",
@@ -51,7 +54,7 @@ export async function ipBatch(pid: number, lines: readonly string[]): Promise<vo
 }
 
 export async function buildSwitch(record: LabRecord, switchPid: number, clientPid: number): Promise<void> {
-  // The ports themselves say nothing: no router solicitations, no neighbour discovery of their own.
+  // IPv6 is disabled so that the ports send no router solicitations or neighbour discovery of their own.
   const noIpv6 = "for ports in default all; do echo 1 > /proc/sys/net/ipv6/conf/$ports/disable_ipv6; done";
   await commandAt(switchPid, ["sh", "-c", noIpv6]);
   await ipBatch(switchPid, [
@@ -61,26 +64,28 @@ export async function buildSwitch(record: LabRecord, switchPid: number, clientPi
     `link add ${CLIENT_PORT} type veth peer name ${CLIENT_DEVICE} netns ${clientPid}`,
     `link set ${CLIENT_PORT} master ${bridgeOf(0)} up`,
   ]);
-  // A client that had nobody to talk to asks again after 100 ms, not 1 s: its patience is not our gap.
-  const impatient = `echo 100 > /proc/sys/net/ipv4/neigh/${CLIENT_DEVICE}/retrans_time_ms`;
-  await commandAt(clientPid, ["sh", "-c", impatient]);
+  // The client retries ARP after 100 ms instead of 1 s, so that its retry delay is not measured as the cluster's
+  // outage.
+  const fastArpRetry = `echo 100 > /proc/sys/net/ipv4/neigh/${CLIENT_DEVICE}/retrans_time_ms`;
+  await commandAt(clientPid, ["sh", "-c", fastArpRetry]);
   await ipBatch(clientPid, [
     "link set lo up",
     `link set ${CLIENT_DEVICE} up`,
     ...record.clientAddresses.map((address) => addressLine(address, CLIENT_DEVICE)),
-    // Its ticks are the capture's clock: they go out also while the switch carries nothing.
+    // The client's ticks are the capture's clock. A permanent entry lets them go out even while the switch forwards
+    // nothing.
     `neighbour replace ${record.observerAddress} lladdr ${bridgeMac(bridgeOf(0))} dev ${CLIENT_DEVICE} nud permanent`,
   ]);
 }
 
-/** IPv6 addresses are usable at once: duplicate detection would make them wait for over a second. */
+/** IPv6 addresses skip duplicate address detection, which would make them unusable for over a second. */
 export function addressLine(address: string, device: string): string {
   return `address add ${address} dev ${device}${address.includes(":") ? " nodad" : ""}`;
 }
 
 function bridgeLines(name: string, mac = bridgeMac(name)): string[] {
-  // A plain switch: no spanning tree's delays, no multicast filtering that a querier would have to feed. Its
-  // address is fixed, or it would change with the lowest of the ports'.
+  // The bridge acts as a plain switch: no spanning-tree delays, and no multicast snooping, which would need a querier.
+  // Its MAC address is fixed, because it would otherwise follow the lowest port address.
   return [
     `link add ${name} address ${mac} type bridge stp_state 0 forward_delay 0 mcast_snooping 0`,
     `link set ${name} up`,
@@ -92,7 +97,7 @@ function bridgeMac(name: string): string {
   return ["06", ...(digest.slice(0, 10).match(/../g) ?? [])].join(":");
 }
 
-/** Lays the cables between a booting host and the switch; a cut or partitioned port stays as it was. */
+/** Connects a booting host to the switch. A port that was cut or partitioned stays so. */
 export async function plugHost(switchPid: number, host: HostRecord, hostPid: number): Promise<void> {
   const lines: string[] = [];
   const inside = ["link set lo up"];
@@ -104,7 +109,7 @@ export async function plugHost(switchPid: number, host: HostRecord, hostPid: num
       `link set ${port.name} ${port.link === "cut" ? "down" : "up"}`,
     );
     if (port.uplink !== null) {
-      // As a host of virtual machines has it: the guests' taps join the cable in a bridge that has the host's address.
+      // As on a real VM host, the guests' taps and the uplink share a bridge that has the host's address.
       inside.push(
         ...bridgeLines(port.device, port.mac),
         `link set ${port.uplink} master ${port.device}`,
@@ -120,26 +125,26 @@ export async function plugHost(switchPid: number, host: HostRecord, hostPid: num
   await ipBatch(hostPid, inside);
 }
 
-/** Ports or bridges, all in one go. */
+/** Sets ports or bridges up or down in one batch. */
 export function setLinks(switchPid: number, names: readonly string[], state: "up" | "down"): Promise<void> {
   const lines = names.map((name) => `link set ${name} ${state}`);
   return ipBatch(switchPid, lines);
 }
 
 /**
- * A host's power goes: its ports leave the switch and its PID 1 dies in the same moment, and all else with that. The ports go
- * first: while the host's namespace still winds up, its kernel would go on answering.
+ * Cuts a host's power: removes its ports from the switch, and immediately kills its PID 1 and thus all its processes.
+ * The ports go first, because the kernel would keep answering while it tears the namespace down.
  */
-export function cutPower(switchPid: number, ports: readonly PortRecord[], init: ProcessName): void {
-  // One message to the kernel per port: out of the bridge and down.
+export function cutPower(switchPid: number, ports: readonly PortRecord[], init: ProcessId): void {
+  // A single netlink message per port both detaches it and takes it down.
   for (const port of ports) {
-    commandNow(inNamespaces(switchPid, "network", ["ip", "link", "set", port.name, "nomaster", "down"]));
+    commandSync(inNamespaces(switchPid, "network", ["ip", "link", "set", port.name, "nomaster", "down"]));
   }
-  // The holder follows its child and reaps it.
+  // The holder reaps its child and then exits.
   signalProcess(init, "SIGKILL");
 }
 
-/** Moves ports to a bridge, made if it is new. Their carrier stays as it is. */
+/** Moves ports to a bridge without changing their carrier, and creates the bridge if needed. */
 export async function moveToBridge(
   switchPid: number,
   ports: readonly PortRecord[],
@@ -151,7 +156,7 @@ export async function moveToBridge(
   await ipBatch(switchPid, lines);
 }
 
-/** Removes the links that are there. A dying host's namespace may take them away at the same time. */
+/** Removes those of the links that exist. The teardown of a dying host's namespace may remove them concurrently. */
 export async function removeLinks(switchPid: number, names: readonly string[]): Promise<void> {
   const gone = await waitUntil(async () => {
     const present = new Set((await readLinks(switchPid)).map((link) => link.ifname));
@@ -174,15 +179,15 @@ export async function readLinks(pid: number): Promise<z.infer<typeof LinkSchema>
 }
 
 /**
- * Puts exactly these rules into force. They act on the way out of the switch to the receiver, where every
- * datagram passes once: a loss of 30 is 30 of 100, not 51.
+ * Replaces the switch's rules with these. They act in the forward chain, which each packet passes once, so a loss of 30
+ * % drops 30 of 100 packets and not 51.
  */
 export async function applyRules(
   record: LabRecord,
   switchPid: number,
   rules: readonly Rule[],
 ): Promise<void> {
-  const statements = rules.flatMap((rule) => ruleAssignments(record, rule));
+  const statements = rules.flatMap((rule) => ruleStatements(record, rule));
   const text = `table bridge quorate_lab
 delete table bridge quorate_lab
 table bridge quorate_lab {
@@ -195,7 +200,7 @@ ${statements.map((statement) => `    ${statement}`).join("\n")}
   await commandAt(switchPid, ["nft", "-f", "-"], text);
 }
 
-function ruleAssignments(record: LabRecord, rule: Rule): string[] {
+function ruleStatements(record: LabRecord, rule: Rule): string[] {
   const portsOf = (id: number) => record.hosts.find((host) => host.id === id)?.ports ?? [];
   switch (rule.kind) {
     case "oneway":

@@ -6,17 +6,17 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { Results, type Sample } from "../src/bench/results.ts";
 import { SERIES } from "../src/bench/series.ts";
 import { summarize } from "../src/bench/statistics.ts";
-import { allKept, tableText } from "../src/bench/table.ts";
+import { allTargetsMet, tableText } from "../src/bench/table.ts";
 
 describe("percentiles", () => {
-  it("are values that were measured, by nearest rank", () => {
+  it("are measured values, by nearest rank", () => {
     const hundred = Array.from({ length: 100 }, (_value, index) => index + 1);
     expect(summarize(hundred)).toEqual({ n: 100, median: 50, p99: 99, max: 100 });
     expect(summarize([7])).toEqual({ n: 1, median: 7, p99: 7, max: 7 });
     expect(summarize([])).toBeNull();
   });
 
-  it("come in order", () => {
+  it("are ordered: median, p99, max", () => {
     fc.assert(
       fc.property(fc.array(fc.integer(), { minLength: 1 }), (values) => {
         const summary = summarize(values);
@@ -38,7 +38,7 @@ describe("results", () => {
 
   const sample: Sample = { label: "x", values: { vip_gap_ms: 1 }, load: 0.5 };
 
-  it("are added to over runs of one build, series by series, and never mixed with another build's", () => {
+  it("accumulate per series over runs of one build, and are not mixed with another build's", () => {
     const path = join(directory, "results.json");
     Results.open(path, "build-1").add("death-1000", sample);
     Results.open(path, "build-1").add("move", sample);
@@ -49,7 +49,7 @@ describe("results", () => {
     expect(Results.open(path, "build-2").of("death-1000")).toEqual([]);
   });
 
-  it("of two runs side by side are both kept", () => {
+  it("of two concurrent runs are both stored", () => {
     const path = join(directory, "results.json");
     const [one, other] = [Results.open(path, "build-1"), Results.open(path, "build-1")];
     one.add("move", sample);
@@ -65,16 +65,16 @@ describe("the table", () => {
   const gap = (vip_gap_ms: number): Sample => ({ label: "", load: 1, values: { vip_gap_ms, dual_ms: 0 } });
   const crash = (label: string, values: Record<string, number>): Sample => ({ label, load: 1, values });
 
-  it("says of each reach whether it was kept", () => {
-    const kept = tableText(series("death-1000"), () => [gap(1000), gap(1200)]);
-    expect(kept).toMatch(/vip_gap_ms +2 +0 +1000 +1200 +1200 +p99 <= 1300 +kept +1/);
-    expect(allKept(kept)).toBe(true);
+  it("shows whether each target was met", () => {
+    const met = tableText(series("death-1000"), () => [gap(1000), gap(1200)]);
+    expect(met).toMatch(/vip_gap_ms +2 +0 +1000 +1200 +1200 +p99 <= 1300 +kept +1/);
+    expect(allTargetsMet(met)).toBe(true);
     const missed = tableText(series("death-1000"), () => [gap(1000), gap(1301)]);
     expect(missed).toMatch(/p99 <= 1300 +MISSED/);
-    expect(allKept(missed)).toBe(false);
+    expect(allTargetsMet(missed)).toBe(false);
   });
 
-  it("holds crashes against the undisturbed, the observer's lateness taken off", () => {
+  it("compares crashes with undisturbed samples, minus the observer's lateness", () => {
     const undisturbed = crash("undisturbed", { undisturbed_silence_ms: 12, lateness_ms: 5 });
     const fine = crash("master nats-server", { silence_ms: 20, lateness_ms: 9, new_views: 0 });
     const over = crash("slave membership", { silence_ms: 20, lateness_ms: 1, new_views: 0 });
@@ -83,7 +83,7 @@ describe("the table", () => {
     expect(text).toContain("MISSED: slave membership");
   });
 
-  it("does not call kept what was not run", () => {
+  it("does not report a series without samples as met", () => {
     expect(tableText(series("idle"), () => [])).toMatch(/cpu_percent +0 .*not run/);
   });
 });

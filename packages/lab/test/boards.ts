@@ -1,19 +1,21 @@
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** A management board for each host: a file that is there while the host has power, one by which its cut is asked for. */
+/**
+ * A fake BMC for each host, made of two files: one exists while the host has power, and the other requests a power cut.
+ */
 export class Boards {
-  readonly folder: string;
+  readonly directory: string;
   readonly #timer: NodeJS.Timeout;
   readonly cut: number[] = [];
 
   readonly ids: readonly number[];
 
-  /** Below the clone, which every host sees; each has a /tmp of its own. */
+  /** The files are in the checkout, which all hosts share. Each host has a private /tmp. */
   constructor(root: string, ids: readonly number[], cutPower: (id: number) => Promise<unknown>) {
     this.ids = ids;
     mkdirSync(join(root, ".lab"), { recursive: true });
-    this.folder = mkdtempSync(join(root, ".lab/boards-"));
+    this.directory = mkdtempSync(join(root, ".lab/boards-"));
     for (const id of ids) this.powered(id);
     const agent = `#!/bin/sh
 while IFS='=' read -r key value; do
@@ -46,23 +48,23 @@ exit 1
   }
 
   get agent(): string {
-    return join(this.folder, "fence_lab");
+    return join(this.directory, "fence_lab");
   }
 
   get secrets(): string {
-    return join(this.folder, "secrets");
+    return join(this.directory, "secrets");
   }
 
   plug(id: number): string {
-    return join(this.folder, String(id));
+    return join(this.directory, String(id));
   }
 
   powered(id: number): void {
     writeFileSync(this.plug(id), "on");
   }
 
-  /** Whether its host has power is not known to it from now on. */
-  deafen(id: number): void {
+  /** Makes every later call to this host's BMC fail. */
+  makeUnresponsive(id: number): void {
     writeFileSync(`${this.plug(id)}.deaf`, "");
   }
 
@@ -83,6 +85,6 @@ exit 1
 
   end(): void {
     clearInterval(this.#timer);
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }

@@ -1,4 +1,4 @@
-/** A real browser inside a lab host's network: its loopback address is where the console answers. */
+/** Drives a real browser in a lab host's network namespace, where the console answers on the loopback address. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { inNamespaces } from "../src/command.ts";
 import type { Lab } from "../src/index.ts";
 import { LIMIT_MS, type ProductLab } from "./product-lab.ts";
 
-/** What it would do by itself: ask its maker for news. */
+/** Flags that disable Chromium's own network traffic. */
 const QUIET = [
   "--disable-background-networking",
   "--disable-component-update",
@@ -16,26 +16,26 @@ const QUIET = [
   "--disable-sync",
 ];
 
-/** What somebody may write anywhere: it is text, whatever it looks like. */
-const ODD = "# <img src=x onerror=alert(1)>";
+/** User-supplied text that looks like HTML. The page must show it as text. */
+const HTML_LIKE_TEXT = "# <img src=x onerror=alert(1)>";
 
-/** Gives `look` a browser in that host and ends it afterwards. */
+/** Runs `body` with a browser on that host, and closes the browser afterwards. */
 async function withBrowser<Result>(
   lab: Lab,
   host: number,
-  look: (browser: Browser) => Promise<Result>,
+  body: (browser: Browser) => Promise<Result>,
 ): Promise<Result> {
   const pid = lab.status().hosts.find(({ id }) => id === host)?.pid;
   if (pid == null) throw new Error(`host ${host} has no power`);
   const directory = mkdtempSync(join(tmpdir(), "quorate-browser-"));
   try {
-    // Playwright starts a file, not a command line.
+    // Playwright takes an executable file and not a command line, hence the wrapper script.
     const executablePath = join(directory, "chromium");
     const command = inNamespaces(pid, "network", ["chromium"]).join(" ");
     writeFileSync(executablePath, `#!/bin/sh\nexec ${command} "$@"\n`, { mode: 0o755 });
     const browser = await chromium.launch({ executablePath, args: QUIET, timeout: LIMIT_MS });
     try {
-      return await look(browser);
+      return await body(browser);
     } finally {
       await browser.close();
     }
@@ -44,8 +44,8 @@ async function withBrowser<Result>(
   }
 }
 
-/** What keeps people from using the page as it is now: faults that axe-core finds, and what is wider than the screen. */
-async function flawsOf(page: Page): Promise<string[]> {
+/** Returns the page's accessibility problems: axe-core violations and horizontal overflow. */
+async function accessibilityProblems(page: Page): Promise<string[]> {
   await page.evaluate(axe.source);
   return page.evaluate(async () => {
     const page = globalThis as unknown as {
@@ -63,20 +63,20 @@ async function flawsOf(page: Page): Promise<string[]> {
   });
 }
 
-/** Chooses what to do with a node, has it done, and answers what the page said. Throws where the command failed. */
-async function doIt(page: Page, node: number, choice: string, typed?: string): Promise<string> {
+/** Runs an action on a node through its dialog, and returns the dialog's text. Throws if the action fails. */
+async function runAction(page: Page, node: number, choice: string, typed?: string): Promise<string> {
   await page.getByRole("link", { name: `Actions for node ${node}` }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByRole("radio", { name: choice }).click();
   if (typed !== undefined) await dialog.getByLabel(/to confirm/).fill(typed);
   await dialog.getByRole("button", { name: choice }).click();
-  const said = await outcomeOf(page);
+  const output = await outcomeOf(page);
   await dialog.getByRole("button", { name: "Close" }).click();
-  return said;
+  return output;
 }
 
-/** Takes up again, as a new one, the version of the configuration before the one in force, and shows what that changed. */
-async function goBack(page: Page): Promise<void> {
+/** Restores the previous version of the configuration as a new version, and opens its diff. */
+async function restorePreviousVersion(page: Page): Promise<void> {
   const versions = page.getByRole("region", { name: "Configuration" }).getByRole("listitem");
   const inForce = Number(/version (\d+)/.exec(await versions.first().innerText())?.[1]);
   await versions.nth(1).getByRole("link").click();
@@ -94,13 +94,15 @@ async function outcomeOf(page: Page): Promise<string> {
     .getByRole("status")
     .filter({ hasText: /It succeeded|It failed/ })
     .waitFor();
-  const said = await dialog.innerText();
-  if (!said.includes("It succeeded.")) throw new Error(said);
-  return said;
+  const output = await dialog.innerText();
+  if (!output.includes("It succeeded.")) throw new Error(output);
+  return output;
 }
 
-/** The same without a mouse. Throws where the focus does not come back to what one began with. */
-async function doItByKeys(page: Page, node: number, choice: string): Promise<void> {
+/**
+ * Like `runAction`, using only the keyboard. Throws if the focus does not return to the link that opened the dialog.
+ */
+async function runActionByKeyboard(page: Page, node: number, choice: string): Promise<void> {
   const link = page.getByRole("link", { name: `Actions for node ${node}` });
   const dialog = page.getByRole("dialog");
   await press(page, "Tab", link);
@@ -117,7 +119,7 @@ async function doItByKeys(page: Page, node: number, choice: string): Promise<voi
 
 const KEYS_LIMIT = 300;
 
-/** That key until it has the focus: throws where it never does. */
+/** Presses `key` until `wanted` has the focus. Throws if it never gets it. */
 async function press(page: Page, key: string, wanted: Locator): Promise<void> {
   await wanted.waitFor();
   for (let count = 0; count < KEYS_LIMIT; count += 1) {
@@ -132,11 +134,11 @@ function hasFocus(wanted: Locator): Promise<boolean> {
 }
 
 /**
- * Leaves a slave's page open while the master's host loses its power, and then while one host hears another no more: throws
- * where the page does not tell so by itself. Answers the steps of the failover, as it draws them.
+ * Keeps a slave's page open during a power cut of the master's host and then during a one-way link failure. Throws
+ * unless the page shows both without a reload. Returns the failover's steps as displayed.
  */
 export async function watchFailures(product: ProductLab): Promise<string> {
-  const { master, slaves } = await product.whole();
+  const { master, slaves } = await product.converged();
   const [host = 0, other = 0] = slaves;
   return withBrowser(product.lab, host, async (browser) => {
     const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
@@ -151,12 +153,12 @@ export async function watchFailures(product: ProductLab): Promise<string> {
     await product.lab.start(master);
     await page.getByText("3 of 3 votes, 2 needed").waitFor();
     await page.getByRole("link", { name: "Links" }).click();
-    const heard = (word: string) =>
-      page.getByRole("row", { name: new RegExp(`^node ${other} .*${word}`) }).waitFor();
+    const heard = (state: string) =>
+      page.getByRole("row", { name: new RegExp(`^node ${other} .*${state}`) }).waitFor();
     await heard("heard");
     await product.lab.oneway(other, host);
     await heard("cut");
-    // Nobody can know of the way back: who would say it is not heard.
+    // The reverse direction is unknown, because the node that could report it is not heard.
     await page.getByRole("row", { name: new RegExp(`^node ${host} .*unknown`) }).waitFor();
     await product.lab.heal();
     await page.getByRole("row", { name: /cut/ }).first().waitFor({ state: "detached" });
@@ -164,24 +166,28 @@ export async function watchFailures(product: ProductLab): Promise<string> {
   });
 }
 
-/** Says on a host's page that another one is off, and answers what the page said. */
-export async function vouchByClicking(product: ProductLab, host: number, silent: number): Promise<string> {
+/** Confirms on a host's page that another host is off, and returns the dialog's text. */
+export async function confirmOffInConsole(
+  product: ProductLab,
+  host: number,
+  silent: number,
+): Promise<string> {
   const login = await loginAt(product, host);
   return withBrowser(product.lab, host, async (browser) => {
     const page = await browser.newPage();
     page.setDefaultTimeout(LIMIT_MS);
     await page.goto(login);
-    return doIt(page, silent, "Confirm that it is off", String(silent));
+    return runAction(page, silent, "Confirm that it is off", String(silent));
   });
 }
 
-/** The address that logs one in, as `quorate console` prints it there. */
+/** Returns the login URL that `quorate console` prints on the host. */
 async function loginAt(product: ProductLab, host: number): Promise<string> {
   const shown = await product.quorate(host, "console", "--json");
   return (JSON.parse(shown.stdout) as { login: string }).login;
 }
 
-/** Leaves a host's page open while a voter that it shows as there is lost: throws where it goes on showing it. */
+/** Keeps a host's page open while a voter is lost. Throws if the page keeps showing the voter as present. */
 export async function watchVote(lab: Lab, host: number, voter: string, lose: () => Promise<void>) {
   await withBrowser(lab, host, async (browser) => {
     const page = await browser.newPage();
@@ -196,11 +202,11 @@ export async function watchVote(lab: Lab, host: number, voter: string, lose: () 
 }
 
 /**
- * Opens a slave's console as on a telephone, gives the mastership to another node there, and empties that one again: throws
- * where the page does not tell so by itself. Answers what the page said last, and the flaws of all pages.
+ * Opens a slave's console at phone size, hands mastership to another node, and drains that node. Throws unless the page
+ * updates without a reload. Returns the drain dialog's text and the accessibility problems of all pages.
  */
-export async function leadByClicking(product: ProductLab): Promise<{ said: string; flaws: string[] }> {
-  const { master, slaves } = await product.whole();
+export async function operateInConsole(product: ProductLab): Promise<{ output: string; flaws: string[] }> {
+  const { master, slaves } = await product.converged();
   const [host = 0, next = 0] = slaves;
   const leads = (node: number) => ({ level: 1, name: new RegExp(`node ${node} .*is master`) });
   const login = await loginAt(product, host);
@@ -210,27 +216,27 @@ export async function leadByClicking(product: ProductLab): Promise<{ said: strin
     await page.goto(login);
     await page.getByRole("heading", leads(master)).waitFor();
     await page.getByText("3 of 3 votes, 2 needed").waitFor();
-    const flaws = await flawsOf(page);
+    const flaws = await accessibilityProblems(page);
     if (page.url().includes("login")) flaws.push(`the address still has the login: ${page.url()}`);
-    await doItByKeys(page, next, "Make it master");
+    await runActionByKeyboard(page, next, "Make it master");
     await page.getByRole("heading", leads(next)).waitFor();
-    const said = await doIt(page, next, "Empty it for maintenance");
+    const output = await runAction(page, next, "Empty it for maintenance");
     await page.getByText("In maintenance until").waitFor();
     await page.getByRole("link", { name: `Actions for node ${next}` }).click();
-    flaws.push(...(await flawsOf(page)));
+    flaws.push(...(await accessibilityProblems(page)));
     await page.getByRole("dialog").getByRole("button", { name: "Close" }).click();
-    await doItByKeys(page, next, "End its maintenance");
+    await runActionByKeyboard(page, next, "End its maintenance");
     const pages = page.getByRole("navigation");
     await pages.getByRole("link", { name: "Links" }).click();
     await page.getByRole("row", { name: new RegExp(`^node ${next} .*heard`) }).waitFor();
-    flaws.push(...(await flawsOf(page)));
-    const odd = `quorate config show > /tmp/odd.conf && echo '${ODD}' >> /tmp/odd.conf`;
+    flaws.push(...(await accessibilityProblems(page)));
+    const odd = `quorate config show > /tmp/odd.conf && echo '${HTML_LIKE_TEXT}' >> /tmp/odd.conf`;
     await product.shell(host, `${odd} && quorate config apply /tmp/odd.conf`);
     await pages.getByRole("link", { name: "Configuration" }).click();
-    await page.locator("ins", { hasText: ODD }).waitFor();
-    flaws.push(...(await flawsOf(page)));
-    await goBack(page);
-    await page.locator("del", { hasText: ODD }).waitFor();
-    return { said, flaws };
+    await page.locator("ins", { hasText: HTML_LIKE_TEXT }).waitFor();
+    flaws.push(...(await accessibilityProblems(page)));
+    await restorePreviousVersion(page);
+    await page.locator("del", { hasText: HTML_LIKE_TEXT }).waitFor();
+    return { output, flaws };
   });
 }

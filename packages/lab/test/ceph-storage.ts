@@ -25,7 +25,7 @@ export class CephStorage {
     return ceph;
   }
 
-  /** A command of Ceph's, or any other, in the storage host. */
+  /** Runs a command on the storage host, with Ceph's environment set. */
   async run(...argv: string[]): Promise<string> {
     const { storage } = this.#lab.record();
     if (storage === null) throw new Error("the lab has no storage host");
@@ -41,7 +41,7 @@ export class CephStorage {
     return await command([...inside, ...argv], { env, timeoutMs: LIMIT_MS });
   }
 
-  /** Puts what the guest's image holds where whoever judges the guests' disks reads it. */
+  /** Exports the guest's image to the path that the disk checks read. */
   async copyOut(guest: Guest): Promise<void> {
     const path = diskPath(this.#lab.record(), guest).replace(/^\/proc\/\d+\/root/, "");
     await this.run("rm", "-f", path);

@@ -1,4 +1,4 @@
-/** `npm run chaos` in short: some cheap faults once each. How long anything took is the long run's business. */
+/** A short form of `npm run chaos` that injects a few cheap faults once each. Only the full run checks timings. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ afterAll(async () => {
 });
 
 describe("chaos", () => {
-  it("nobody answers beside another, nobody answers with an old term, the cluster converges, its recordings replay", async () => {
+  it("sees no split brain and no stale answer, and the cluster converges with recordings that replay", async () => {
     await sweepAbandonedTestLabs();
     await BenchLab.with(name, planOf("plain", ROOT, name, 0), async (bench) => {
       for (const fault of chooseFaults(FAULTS)) {

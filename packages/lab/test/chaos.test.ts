@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { chooseFaults, FAULTS, inTurns } from "../src/chaos/catalogue.ts";
+import { chooseFaults, FAULTS, groupByHostKind } from "../src/chaos/catalogue.ts";
 import type { ChaosSample, Fault } from "../src/chaos/fault.ts";
 import { guestValues } from "../src/chaos/guests.ts";
 import { failoversOf, missedBy, spuriousOf, staleAnswersOf, valuesOf } from "../src/chaos/judge.ts";
@@ -36,7 +36,7 @@ function sampleOf(values: Record<string, number>): ChaosSample {
 }
 
 describe("the catalogue", () => {
-  it("names every fault once, and takes beginnings of names", () => {
+  it("has unique fault names, and selects by prefix", () => {
     const names = FAULTS.map(({ name }) => name);
     expect(new Set(names).size).toBe(names.length);
     expect(chooseFaults(["freeze-2s"]).map(({ name }) => name)).toEqual([
@@ -47,14 +47,14 @@ describe("the catalogue", () => {
     expect(() => chooseFaults(["freez"])).toThrow(/no fault freez/);
   });
 
-  it("lets faults of one group share one kind of hosts", () => {
+  it("gives all faults of a group the same kind of host", () => {
     const kinds = new Map(FAULTS.map(({ group, hosts }) => [group, hosts]));
     for (const fault of FAULTS) expect(kinds.get(fault.group), fault.name).toBe(fault.hosts);
   });
 });
 
 describe("a failover", () => {
-  it("is a change of the host that answers, however often one host's answers pause", () => {
+  it("is a change of the answering host, not a pause in one host's answers", () => {
     expect(failoversOf(runs(4, 4, 4))).toBe(0);
     expect(failoversOf(runs(4, 4, 2, 2))).toBe(1);
     expect(failoversOf(runs(4, 2, 4))).toBe(2);
@@ -62,7 +62,7 @@ describe("a failover", () => {
     expect(failoversOf([...runs(4, 2), ...second])).toBe(1);
   });
 
-  it("is spurious when the fault does not excuse it", () => {
+  it("is spurious when the fault does not allow it", () => {
     const raised = { ...BEFORE, term: 8, view: "8.1" };
     const reviewed = { ...BEFORE, view: "7.3" };
     expect(spuriousOf("nothing", 0, BEFORE, BEFORE)).toBe(0);
@@ -77,28 +77,28 @@ describe("a failover", () => {
   });
 });
 
-describe("an answer of the struck host", () => {
-  it("is stale after another took over, unless it is rightly master again", () => {
+describe("an answer from the victim", () => {
+  it("is stale after another host took over, unless the victim is master again", () => {
     const after = { ...BEFORE, master: 2, slaves: [4, 8], term: 8 };
     expect(staleAnswersOf(runs(4, 2, 2), 4, after)).toBe(0);
     expect(staleAnswersOf(runs(4, 2, 4, 2), 4, after)).toBe(1);
     expect(staleAnswersOf(runs(4, 2, 4, 2), 4, null)).toBe(1);
     expect(staleAnswersOf(runs(4, 2, 4), 4, { ...BEFORE, term: 9 })).toBe(0);
-    // A slave that was struck has no mastership to be stale.
+    // A victim that was a slave has no old mastership, so its answers are not stale.
     expect(staleAnswersOf(runs(4, 2), 2, after)).toBe(0);
   });
 });
 
-describe("figures", () => {
-  it("say how long after the fault's end the address came back, and what was lost in all", () => {
+describe("sample values", () => {
+  it("include the time until the address came back, and the total outage", () => {
     const tally = new Tally({ fromMs: 0, holdMs: 20 });
     for (const atMs of [0, 5, 10, 1500, 1505, 2000]) {
       tally.reached("icmp", atMs);
-      tally.spoke(4, VIP, atMs);
+      tally.recordHolder(4, VIP, atMs);
     }
     const values = valuesOf("nothing", {
       report: tally.report(2000),
-      struck: 4,
+      victim: 4,
       before: BEFORE,
       after: BEFORE,
       endedMs: 1200,
@@ -109,8 +109,8 @@ describe("figures", () => {
   });
 });
 
-describe("what was missed", () => {
-  it("is two answers, a spurious failover or no convergence for every fault, and each fault's own", () => {
+describe("missed targets", () => {
+  it("include two holders, spurious failovers and no convergence for every fault, plus the fault's own", () => {
     const cut = faultOf("power-cut-master");
     expect(missedBy(cut, sampleOf({ lost_ms: 1100 }))).toEqual([]);
     expect(missedBy(cut, sampleOf({ dual_ms: 1 }))).toEqual(["dual_ms 1 > 0"]);
@@ -120,7 +120,7 @@ describe("what was missed", () => {
     expect(missedBy(faultOf("freeze-2s-master"), sampleOf({ stale_answers: 1 }))).toHaveLength(1);
   });
 
-  it("stands in the row, with the samples in which the observer was late, none of which is dropped", () => {
+  it("appear in the row, and samples with a late observer still count", () => {
     const fault = faultOf("kill-membership-master");
     const fine = sampleOf({});
     const missed = sampleOf({ spurious: 1, lateness_ms: 40, vip_gap_ms: 900 });
@@ -134,18 +134,18 @@ describe("what was missed", () => {
     expect(text).toMatch(/loss-10 +0 .*not run\n/);
   });
 
-  it("does not count what was seen while the machine stood still, shows it, and is not met by half", () => {
+  it("are shown but not counted for stalled samples, and a mostly stalled row is not met", () => {
     const fault = faultOf("kill-membership-master");
     const fine = sampleOf({});
-    const still = sampleOf({ stood_still_ms: 312, spurious: 1, vip_gap_ms: 2000, lost_ms: 2000 });
-    const row = rowOf(fault, [fine, still]);
+    const stalled = sampleOf({ stood_still_ms: 312, spurious: 1, vip_gap_ms: 2000, lost_ms: 2000 });
+    const row = rowOf(fault, [fine, stalled]);
     expect(row).toMatchObject({ n: 1, set_aside: 1, set_aside_missed: 1, spurious: 0, vip_gap_max_ms: 5 });
     expect(isMet(row)).toBe(true);
     expect(chaosTable([row])).toMatch(/kill-membership-master +1 +1 \(1 missed\) .* met\n/);
-    const half = rowOf(fault, [fine, still, still]);
+    const half = rowOf(fault, [fine, stalled, stalled]);
     expect(isMet(half)).toBe(false);
     expect(chaosTable([half])).toMatch(/NOT MEASURED\n/);
-    expect(isMet(rowOf(fault, [still]))).toBe(false);
+    expect(isMet(rowOf(fault, [stalled]))).toBe(false);
     const two = rowOf(fault, [fine, sampleOf({ stood_still_ms: 312, dual_ms: 2 })]);
     expect(two).toMatchObject({ n: 2, set_aside: 0, two_answers_ms: 2 });
     expect(isMet(two)).toBe(false);
@@ -157,7 +157,7 @@ describe("the recordings of a sample", () => {
   const service = (difference: object | null) => ({ service: "membership", node: 4, steps: 7, difference });
   const replayed = (...services: object[]) => JSON.stringify({ services, equal: true });
 
-  it("replay, or say where not, or why they could not be had", () => {
+  it("replay, or report the difference or why they are unavailable", () => {
     const well = evaluateReplay(4, recorded, replayed(service(null), service(null)));
     expect(well).toEqual({ steps: 14, differences: [], failures: [] });
     const differs = service({ step: 3, what: "decision", place: "effects.0" });
@@ -174,7 +174,7 @@ describe("the recordings of a sample", () => {
     expect(evaluateReplay(4, recorded, "damaged").failures).toEqual(["node-4: not replayed: damaged"]);
   });
 
-  it("are counted in the row; a difference and a crash are missed, also when the machine stood still", () => {
+  it("are counted in the row, and a difference or crash is a miss even during a stall", () => {
     const fault = faultOf("kill-membership-master");
     const of = (equal: number, values: Record<string, number> = {}): ChaosSample => ({
       ...sampleOf(values),
@@ -194,7 +194,7 @@ describe("the recordings of a sample", () => {
 });
 
 describe("converged", () => {
-  const saying = (id: number, change: Partial<ConvergedStatus> = {}): ConvergedStatus => ({
+  const statusOf = (id: number, change: Partial<ConvergedStatus> = {}): ConvergedStatus => ({
     node: { id },
     role: id === 4 ? "master" : "slave",
     leader: 4,
@@ -207,14 +207,14 @@ describe("converged", () => {
     ...change,
   });
   const all = (change: Partial<ConvergedStatus>, of = 4) =>
-    [2, 4, 8].map((id) => saying(id, id === of ? change : {}));
+    [2, 4, 8].map((id) => statusOf(id, id === of ? change : {}));
 
-  it("is what all nodes agree on", () => {
+  it("is the state that all nodes agree on", () => {
     expect(convergedOf(all({}), [2, 4, 8])).toEqual(BEFORE);
   });
 
-  it("is not while one is silent, disagrees, is not joined, or the master does not hold", () => {
-    const { configuration } = saying(2);
+  it("is null while a node is silent, disagrees or has not joined, or the master does not serve", () => {
+    const { configuration } = statusOf(2);
     const wrong: [Partial<ConvergedStatus>, number][] = [
       [{ role: "slave" }, 4],
       [{ term: 8 }, 2],
@@ -225,20 +225,20 @@ describe("converged", () => {
       [{ service: { state: "starting" } }, 4],
     ];
     for (const [change, of] of wrong) expect(convergedOf(all(change, of), [2, 4, 8])).toBeNull();
-    expect(convergedOf([saying(2), saying(4), null], [2, 4, 8])).toBeNull();
+    expect(convergedOf([statusOf(2), statusOf(4), null], [2, 4, 8])).toBeNull();
     const uncommitted = [2, 4, 8].map((id) =>
-      saying(id, { configuration: { ...configuration, committed: false } }),
+      statusOf(id, { configuration: { ...configuration, committed: false } }),
     );
     expect(convergedOf(uncommitted, [2, 4, 8])).toBeNull();
   });
 });
 
 describe("chaos with virtual machines", () => {
-  it("lets all faults of one kind of hosts share a lab", () => {
-    for (const { group, hosts } of inTurns(FAULTS)) expect(group).toBe(hosts);
+  it("lets all faults with the same kind of host share a lab", () => {
+    for (const { group, hosts } of groupByHostKind(FAULTS)) expect(group).toBe(hosts);
   });
 
-  it("counts runs beyond a guest's first, and the longest silence of any", () => {
+  it("counts guest restarts and the longest silence of any guest", () => {
     const run = { firstMs: 0, lastSentMs: 1, lastMs: 1 };
     const report = (guest: string, longestMs: number, runs: string[]) => ({
       ...{ guest, answers: 4, refusals: 0, overlaps: [], repeated: [] },
@@ -250,7 +250,7 @@ describe("chaos with virtual machines", () => {
     ).toEqual({ guest_silence_ms: 7000, guest_restarts: 1 });
   });
 
-  it("misses a double start, a lost write and a guest that does not come back, and shows them", () => {
+  it("reports a double start, a lost write and a guest that does not return as misses", () => {
     const cut = faultOf("power-cut-master");
     const bad = sampleOf({ double_starts: 1, lost_writes: 2, guests_not_back: 1, guest_silence_ms: 8000 });
     expect(missedBy(cut, bad)).toEqual(["double_starts 1 > 0", "lost_writes 2 > 0", "guests_not_back 1 > 0"]);

@@ -37,7 +37,7 @@ describe.runIf(process.arch === "x64")("two hosts with power devices", { timeout
       { ...DEFAULT_TOPOLOGY, transport: "udpu", guests: 1 },
       twoHosts,
     );
-    const { master, slaves } = await product.whole();
+    const { master, slaves } = await product.converged();
     const [other = 0] = slaves;
     const listed = (id: number, line: object) =>
       vi.waitFor(
@@ -49,7 +49,7 @@ describe.runIf(process.arch === "x64")("two hosts with power devices", { timeout
       );
     await defineGuests(product.lab, master, [master], LIMIT_MS);
     await listed(other, { node: master, state: "running" });
-    boards.deafen(other);
+    boards.makeUnresponsive(other);
     await product.lab.partition([master]);
     await listed(other, { node: other, state: "running" });
     await product.shell(other, "quorate vm policy vm1 --prio 9");

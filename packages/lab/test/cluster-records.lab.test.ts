@@ -25,8 +25,8 @@ async function json(id: number, ...args: string[]): Promise<Record<string, unkno
 }
 
 const soon = (check: () => Promise<void>) => vi.waitFor(check, { timeout: LIMIT_MS, interval: 300 });
-const listed = (id: number, machines: object[]) =>
-  soon(async () => expect(await json(id, "vm", "list")).toMatchObject({ masterKnown: true, machines }));
+const listed = (id: number, vms: object[]) =>
+  soon(async () => expect(await json(id, "vm", "list")).toMatchObject({ masterKnown: true, machines: vms }));
 
 // The guests' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")("VMs belong to the cluster", { timeout: 3 * LIMIT_MS }, () => {
@@ -35,8 +35,8 @@ describe.runIf(process.arch === "x64")("VMs belong to the cluster", { timeout: 3
   }, 2 * LIMIT_MS);
   afterAll(() => product?.down());
 
-  it("takes every command while the VMs' host is dead, and that host undoes none when it returns", async () => {
-    const { master: dead, slaves } = await product.whole();
+  it("accepts every command while the VMs' host is dead, and that host undoes none when it returns", async () => {
+    const { master: dead, slaves } = await product.converged();
     const [one = 0, other = 0] = slaves;
     await defineGuests(product.lab, dead, [dead], LIMIT_MS, ["vm2"]);
     await json(dead, "vm", "stop", "vm2");
@@ -62,7 +62,7 @@ describe.runIf(process.arch === "x64")("VMs belong to the cluster", { timeout: 3
     expect(await product.shell(one, "quorate vm dumpxml web1")).toContain(guestOf(1).uuid);
 
     await product.lab.start(dead);
-    await product.whole();
+    await product.converged();
     await listed(dead, [web1]);
 
     expect(await product.shell(other, `stat -c %a ${BACKUP}`)).toBe("600\n");

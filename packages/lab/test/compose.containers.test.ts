@@ -1,4 +1,4 @@
-/** The product as a container on three hosts with Debian's Docker, typed as its page says. */
+/** Runs the product as a container on three hosts with Debian's Docker, following deploy/compose/README.md. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { waitUntil } from "../src/processes.ts";
@@ -8,9 +8,9 @@ import { CONTAINER, ContainerCluster, HAS_GUESTS } from "./container-cluster.ts"
 import { IpmiBoards } from "./ipmi-boards.ts";
 import { ROOT } from "./stand-in-plan.ts";
 
-/** Generous: it ends a test that hangs. The image is built in it. */
+/** The timeout only catches hangs. It includes building the image. */
 const TEST_LIMIT_MS = 400_000;
-/** Of what a busy machine takes its time for. */
+/** The timeout for waits, which allows for a busy computer. */
 const LIMIT_MS = 60_000;
 const POLL_MS = 250;
 const CRASH = "kill -9 $(cat /run/docker.pid); ";
@@ -37,7 +37,7 @@ async function until(isSo: () => Promise<boolean>): Promise<void> {
   expect(await waitUntil(isSo, LIMIT_MS, POLL_MS), String(isSo)).toBe(true);
 }
 
-/** Whom a client outside reached since `begin`, and whether two held the address at once. */
+/** Starts observing. The returned function reports which hosts held the address, and for how long two did at once. */
 function watch() {
   const observed = cluster.observer.observe();
   return () => {
@@ -48,8 +48,11 @@ function watch() {
   };
 }
 
-/** Follows the VM from now on: a function that says what has become of it. Where this machine can run none, nothing has. */
-async function watchMachine(): Promise<(fate: "ran on" | "was started again") => Promise<void>> {
+/**
+ * Starts observing the VM. The returned function asserts what has happened to it, and does nothing on a computer that
+ * cannot run guests.
+ */
+async function watchVm(): Promise<(fate: "ran on" | "was started again") => Promise<void>> {
   if (!HAS_GUESTS) return async () => {};
   const window = cluster.watchVms();
   const before = await cluster.answer();
@@ -63,11 +66,11 @@ async function watchMachine(): Promise<(fate: "ran on" | "was started again") =>
 }
 
 describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
-  it("is built, and no more of the checkout goes to Docker than the image needs", async () => {
-    const said = await cluster.build();
-    // As the classic builder says it, and as BuildKit does.
+  it("builds the image from a small build context", async () => {
+    const output = await cluster.build();
+    // The pattern matches the output of both the classic builder and BuildKit.
     const sizes = /(?:build context to Docker daemon|transferring context:) +([\d.]+)([kMG]?B)/g;
-    const sent = [...said.matchAll(sizes)];
+    const sent = [...output.matchAll(sizes)];
     const [, size = "", unit = ""] = sent.at(-1) ?? [];
     expect({ size: Number(size) < 60, unit }, size).toEqual({ size: true, unit: "MB" });
     const [first = 0] = cluster.ids;
@@ -75,10 +78,10 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     process.stdout.write(`context of ${size} MB, image of ${Math.round(Number(image) / 1e6)} MB\n`);
   });
 
-  it("starts without libvirt: address, service, and each of the five is ready", async () => {
+  it("starts without libvirt, with the address, the managed service and all five services ready", async () => {
     await cluster.follow("bridges");
     await cluster.follow("start");
-    const { master } = await cluster.whole();
+    const { master } = await cluster.converged();
     expect(await cluster.serves([master])).toBe(master);
     for (const id of cluster.ids) {
       expect(await cluster.ready(id)).toEqual([200, 200, 200, 200, 200]);
@@ -86,22 +89,22 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     }
   });
 
-  it("refuses a second container of a node, and the first goes on", async () => {
-    const before = await cluster.whole();
+  it("refuses a second container for a node, and the first keeps running", async () => {
+    const before = await cluster.converged();
     const [host, second] = [cluster.host(before.master), "docker compose --project-name second"];
     await host.run(`${second} up -d`);
     await until(async () => (await host.run(`${second} logs 2>&1`)).includes("runs this node already"));
     await host.run(`${second} down`);
-    expect(await cluster.whole()).toEqual(before);
+    expect(await cluster.converged()).toEqual(before);
   });
 
-  it.runIf(HAS_GUESTS)("takes VMs under care, one as it runs, while a host has no libvirt", async () => {
+  it.runIf(HAS_GUESTS)("defines one VM and adopts a running one while a host has no libvirt", async () => {
     const [first = 0, second = 0, third = 0] = cluster.ids;
     await Promise.all([first, second].map((id) => cluster.bed.startLibvirt(id)));
     await cluster.startVm(first);
-    const becameOf = await watchMachine();
+    const expectVm = await watchVm();
     await cluster.follow("machines");
-    await becameOf("ran on");
+    await expectVm("ran on");
     // The tests that follow are about failovers, so the VM does not wait for a lost host.
     await cluster.inNode(first, "quorate vm policy vm1 --relocate-after 0");
     await cluster.bed.startLibvirt(third);
@@ -117,7 +120,7 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
       const problem = async () =>
         (await cluster.status(id))?.degraded.find(({ code }) => code === "BRIDGE_FILTERED");
       expect(await problem()).toBeUndefined();
-      const becameOf = await watchMachine();
+      const expectVm = await watchVm();
       await cluster
         .host(id)
         .run("rm /etc/sysctl.d/bridged-vms.conf; sysctl net.bridge.bridge-nf-call-iptables=1");
@@ -129,30 +132,30 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
       expect(facts.chain).toBe("ip filter FORWARD");
       await cluster.host(id).run(facts.remedy.slice(facts.remedy.indexOf(": ") + 2));
       await until(async () => (await problem()) === undefined);
-      await becameOf("ran on");
+      await expectVm("ran on");
     },
   );
 
   it.runIf(HAS_GUESTS)("suspends a VM without a quorum, and resumes it with one", async () => {
     const id = await cluster.owner();
-    const becameOf = await watchMachine();
+    const expectVm = await watchVm();
     await cluster.isolate(cluster.ids);
     await until(async () => (await cluster.host(id).run("virsh domstate vm1")).includes("paused"));
-    // Its host is part of the first quorum: two others would rightly start the VM anew.
+    // The VM's host must be part of the first quorum. The other two hosts would rightly restart the VM.
     await cluster.isolate(cluster.ids.filter((other) => other !== id).slice(1));
-    await becameOf("ran on");
+    await expectVm("ran on");
     await cluster.isolate([]);
-    await cluster.whole();
+    await cluster.converged();
   });
 
-  it("goes on elsewhere when the master's container is killed, and tells a client outside of the containers", async () => {
-    const { master, slaves, term } = await cluster.whole();
-    const [witness = 0] = slaves;
-    const events = await cluster.events(witness);
+  it("fails over when the master's container is killed, and notifies a client outside the containers", async () => {
+    const { master, slaves, term } = await cluster.converged();
+    const [peer = 0] = slaves;
+    const events = await cluster.events(peer);
     const mark = events.mark();
     if (HAS_GUESTS && !(await cluster.machines(master)).includes("vm1"))
       await cluster.inNode(master, `quorate vm move vm1 ${master}`);
-    const becameOf = await watchMachine();
+    const expectVm = await watchVm();
     const seen = watch();
     await cluster.host(master).run(`docker kill ${CONTAINER}`);
     const next = await cluster.serves(slaves);
@@ -160,63 +163,63 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     await events.next(mark, "a new master", ({ type, data }) => {
       return type === "quorate.v1.quorum.master_changed" && data.new === next;
     });
-    // Docker takes it for the operator's wish.
+    // Docker treats the kill as deliberate and does not restart the container.
     expect(await cluster.inspect(master, ".State.Running")).toBe("false");
-    await becameOf("was started again");
-    const [left, becameOfNext] = [await cluster.machines(master), await watchMachine()];
+    await expectVm("was started again");
+    const [left, expectNextVm] = [await cluster.machines(master), await watchVm()];
     await cluster.host(master).type("docker compose up -d");
-    expect((await cluster.whole()).term).toBeGreaterThan(term);
-    // What the container left running was cut off; the copy that is right runs on.
+    expect((await cluster.converged()).term).toBeGreaterThan(term);
+    // The instance that the container left running was fenced, and the new instance keeps running.
     expect(left.includes("vm1")).toBe(HAS_GUESTS);
     const isGone = async () => !(await cluster.machines(master)).includes("vm1");
     await until(isGone);
-    await becameOfNext("ran on");
+    await expectNextVm("ran on");
   });
 
   it.each([
     ["restarts", ""],
     ["has crashed and is started again", CRASH],
-  ])("hands over when Docker %s, and is back with it", async (_what, crash) => {
-    const { master, slaves } = await cluster.whole();
-    const [seen, becameOf] = [watch(), await watchMachine()];
+  ])("hands over when Docker %s, and rejoins afterwards", async (_what, crash) => {
+    const { master, slaves } = await cluster.converged();
+    const [seen, expectVm] = [watch(), await watchVm()];
     await cluster.host(master).type(`${crash}systemctl restart docker`);
     const next = await cluster.serves(slaves);
     expect(seen()).toEqual({ dualMs: 0, holders: [master, next] });
-    expect((await cluster.whole()).master).toBe(next);
-    await becameOf("ran on");
+    expect((await cluster.converged()).master).toBe(next);
+    await expectVm("ran on");
   });
 
-  it("does not notice a restart or a crash of Docker with live-restore", async () => {
-    const before = await cluster.whole();
+  it("is unaffected by a restart or a crash of Docker with live-restore", async () => {
+    const before = await cluster.converged();
     await cluster.follow("live-restore");
     const startedAt = await cluster.inspect(before.master, ".State.StartedAt");
-    const [seen, becameOf] = [watch(), await watchMachine()];
+    const [seen, expectVm] = [watch(), await watchVm()];
     for (const crash of ["", CRASH]) {
       await cluster.host(before.master).type(`${crash}systemctl restart docker`);
-      expect(await cluster.whole()).toEqual(before);
+      expect(await cluster.converged()).toEqual(before);
     }
-    await becameOf("ran on");
+    await expectVm("ran on");
     expect(seen()).toEqual({ dualMs: 0, holders: [before.master] });
     expect(await cluster.inspect(before.master, ".State.StartedAt")).toBe(startedAt);
   });
 
-  it("keeps its state while a new image comes to one host after the other", async () => {
-    const before = await cluster.whole();
-    // Its host's container is away for seconds, and the others could start it from its disk.
+  it("keeps its state during a rolling image upgrade", async () => {
+    const before = await cluster.converged();
+    // The host's container is down for seconds, during which the other hosts could start the VM from its disk.
     if (HAS_GUESTS) await cluster.inNode(before.master, "quorate vm policy vm1 --move restart");
-    const [seen, becameOf, local] = [watch(), await watchMachine(), await cluster.localProcess()];
+    const [seen, expectVm, local] = [watch(), await watchVm(), await cluster.localProcess()];
     for (const id of cluster.ids) {
       await cluster
         .host(id)
         .run("printf 'FROM quorate\\nLABEL release=next\\n' | docker build --tag quorate -");
       await cluster.follow("upgrade", [id]);
       expect(await cluster.inspect(id, ".Config.Labels.release")).toBe("next");
-      await cluster.whole();
+      await cluster.converged();
     }
     expect(seen().dualMs).toBe(0);
-    await becameOf("ran on");
+    await expectVm("ran on");
     expect(await cluster.localProcess()).toBe(local);
-    const after = await cluster.whole();
+    const after = await cluster.converged();
     expect(after.term).toBeGreaterThan(before.term);
     expect(after.version).toBeGreaterThanOrEqual(before.version);
     for (const id of cluster.ids) {
@@ -226,33 +229,33 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     }
   });
 
-  it("is left by a host, and joined by it as a new one", async () => {
+  it("lets a host leave and rejoin as a new node", async () => {
     const [first = 0] = cluster.ids;
     const newcomer = 8;
-    const before = await cluster.whole();
+    const before = await cluster.converged();
     await cluster.follow("remove", [newcomer]);
     const others = cluster.ids.filter((id) => id !== newcomer);
     await cluster.serves(others);
     const file = "/etc/quorate/cluster.conf";
     const drained = await cluster.host(first).run(`cat ${file}`);
-    const whole = drained.replace(/\n[ \t]*maintenance_until:.*/, "");
-    expect(whole).not.toBe(drained);
-    const without = whole.replace(/\n\tnode \{[^}]*nodeid: 8\b[^}]*\}/, "");
-    expect(without).not.toBe(whole);
+    const undrained = drained.replace(/\n[ \t]*maintenance_until:.*/, "");
+    expect(undrained).not.toBe(drained);
+    const without = undrained.replace(/\n\tnode \{[^}]*nodeid: 8\b[^}]*\}/, "");
+    expect(without).not.toBe(undrained);
     await cluster.host(first).run(`cat > ${file}`, { input: without });
     const apply = `docker exec ${CONTAINER} quorate config apply ${file}`;
-    // Refused until it is fenced.
+    // The change is refused until the removed node is fenced.
     const isOut = async () => (await cluster.host(first).try(apply)).code === 0;
     await until(isOut);
-    await cluster.whole(others);
+    await cluster.converged(others);
     const isDone = async () =>
       (await cluster.status(first))?.degraded.every(({ code }) => code !== "JOINT") === true;
     await until(isDone);
     const version = /config_version: \d+/;
     const now = version.exec(await cluster.host(first).run(`cat ${file}`))?.[0] ?? "";
-    await cluster.host(first).run(`cat > ${file}`, { input: whole.replace(version, now) });
+    await cluster.host(first).run(`cat > ${file}`, { input: undrained.replace(version, now) });
     await cluster.follow("add");
-    const after = await cluster.whole();
+    const after = await cluster.converged();
     expect(after.version).toBeGreaterThan(before.version);
     expect(await cluster.status(newcomer)).toMatchObject({ amnesic: false });
     const refused = await cluster.host(first).try(`docker exec ${CONTAINER} quorate node remove 8 --yes`);
@@ -262,14 +265,14 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     });
   });
 
-  it("tells the page's own program all that happens", async () => {
+  it("delivers events to the README's example program", async () => {
     await cluster.follow("events");
     const [first = 0] = cluster.ids;
-    const { master, slaves } = await cluster.whole();
+    const { master, slaves } = await cluster.converged();
     const [next = 0] = slaves;
     await cluster.inNode(master, `quorate master move ${next}`);
-    const said = "cd events && docker compose logs --no-color";
-    const isHeard = async () => (await cluster.host(first).run(said)).includes("quorum.master_changed");
+    const output = "cd events && docker compose logs --no-color";
+    const isHeard = async () => (await cluster.host(first).run(output)).includes("quorum.master_changed");
     await until(isHeard);
     await cluster.host(first).run("cd events && docker compose down");
   });
@@ -277,8 +280,8 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
   it.runIf(HAS_GUESTS)("switches a host off by IPMI, and is back after its boot", async (test) => {
     const { bed, ids } = cluster;
     const boards = new Boards(ROOT, ids, (id) => bed.powerOff(id));
-    const [address = ""] = bed.places.record.clientAddresses[0]?.split("/") ?? [];
-    const ipmi = new IpmiBoards(boards, { pid: bed.places.clientPid, address });
+    const [address = ""] = bed.resources.record.clientAddresses[0]?.split("/") ?? [];
+    const ipmi = new IpmiBoards(boards, { pid: bed.resources.clientPid, address });
     test.onTestFinished(() => {
       ipmi.end();
       boards.end();
@@ -292,26 +295,26 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
       .run("cat > /run/nic.xml; virsh attach-device vm1 /run/nic.xml", { input: ungated });
     for (const id of ids.filter((each) => each !== owner))
       await until(async () => (await cluster.inNode(id, "quorate vm list")).includes("by power device"));
-    const [seen, becameOf] = [watch(), await watchMachine()];
+    const [seen, expectVm] = [watch(), await watchVm()];
     await cluster.isolate([owner]);
-    await becameOf("was started again");
+    await expectVm("was started again");
     expect(boards.cut).toEqual([owner]);
 
-    const becameOfNext = await watchMachine();
+    const expectNextVm = await watchVm();
     await cluster.isolate([]);
-    // Docker first: the container has to find a libvirt that comes after it.
+    // Docker starts first, so the container must find a libvirt that starts after it.
     await bed.boot(owner);
     await bed.startLibvirt(owner);
-    await cluster.whole();
-    await becameOfNext("ran on");
+    await cluster.converged();
+    await expectNextVm("ran on");
     expect(seen().dualMs).toBe(0);
   });
 
-  it("runs a service of an image that is built on top", async () => {
-    const { slaves } = await cluster.whole();
+  it("runs a managed service from a derived image", async () => {
+    const { slaves } = await cluster.converged();
     const [id = 0] = slaves;
     await cluster.follow("service", [id]);
-    await cluster.whole();
+    await cluster.converged();
     expect(await cluster.inNode(id, "ls /opt/hello.mjs")).toBe("/opt/hello.mjs\n");
   });
 });

@@ -10,7 +10,7 @@ function read(topology: Partial<typeof DEFAULT_TOPOLOGY>) {
 }
 
 describe("the lab's configuration", () => {
-  it("is the original's file with a token, a cluster address and the lab's service, and nothing to warn of", () => {
+  it("is the original's file plus a token, a cluster address and the lab's service, without warnings", () => {
     const { result } = read({ tokenMs: 300 });
     expect(result.warnings.filter((diagnostic) => diagnostic.severity === "warning")).toEqual([]);
     expect(result.config).toMatchObject({
@@ -29,7 +29,7 @@ describe("the lab's configuration", () => {
     ).toEqual(LAB_NODES.map(({ id, prio, address }) => ({ id, prio, address })));
   });
 
-  it("names the port of each virtual machine's disk, and nothing of machines without any", () => {
+  it("lists the port of each VM's disk, and has no machines section without VMs", () => {
     expect(read({}).result.config.machines).toBeUndefined();
     expect(read({ guests: 2 }).result.config.machines?.storage).toEqual([
       { address: "172.31.223.250", port: 10_809 },

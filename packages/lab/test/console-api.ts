@@ -1,4 +1,4 @@
-/** What a running node answers, held against the document that it serves about its API. */
+/** Validates a running node's API responses against the OpenAPI document that it serves. */
 import { Ajv2020 } from "ajv/dist/2020.js";
 import type { ProductLab } from "./product-lab.ts";
 
@@ -8,15 +8,15 @@ interface Document {
   paths: Record<string, { get?: { responses: Record<string, unknown> } }>;
 }
 
-/** Each question with the answer's code, and what is wrong with its form. */
+/** Returns each GET path with its status code and its schema errors, or null if it has none. */
 export async function apiAnswers(product: ProductLab, host: number): Promise<[string, string, unknown][]> {
   const document = JSON.parse(await product.shell(host, `curl -s ${BASE}/openapi.json`)) as Document;
   const ajv = new Ajv2020({ strict: false, validateFormats: false });
   ajv.addSchema(document, "api");
   const ask = async (question: string) => {
-    const said = await product.shell(host, `curl -s -w '\\n%{http_code}' '${BASE}/api/v1${question}'`);
-    const end = said.lastIndexOf("\n");
-    return { code: said.slice(end + 1).trim(), body: JSON.parse(said.slice(0, end)) as unknown };
+    const output = await product.shell(host, `curl -s -w '\\n%{http_code}' '${BASE}/api/v1${question}'`);
+    const end = output.lastIndexOf("\n");
+    return { code: output.slice(end + 1).trim(), body: JSON.parse(output.slice(0, end)) as unknown };
   };
   const [{ ref }] = (await ask("/config/log")).body as [{ ref: { digest: string } }];
   const queries: Record<string, string> = {

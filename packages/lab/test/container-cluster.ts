@@ -1,4 +1,4 @@
-/** Three nodes as containers, brought up by what their page (deploy/compose/README.md) says to type. */
+/** Three nodes in containers, set up with the commands in deploy/compose/README.md. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { networkOf } from "../src/bed.ts";
@@ -22,23 +22,23 @@ import { question } from "../src/question.ts";
 import { applyRules } from "../src/switch.ts";
 import { EVENT_CLIENT, EventLog, type ProductStatus, StatusSchema } from "./product-lab.ts";
 import { ROOT } from "./stand-in-plan.ts";
-import { SELDOM } from "./seldom.ts";
+import { LOW_PROBE_RATE } from "./seldom.ts";
 
 const DIRECTORY = join(ROOT, "deploy/compose");
 const BASES = join(ROOT, ".toolchain/image-bases");
-/** Generous: it ends a test that hangs. */
+/** The timeout only catches hangs. */
 const LIMIT_MS = 90_000;
 const POLL_MS = 500;
-/** Of the five services. */
+/** The health ports of the five services. */
 const PORTS = [7401, 7402, 7403, 7404, 7405];
-/** The shell's name for the node's container on a host. */
+/** A shell expression for the id of the node's container on a host. */
 export const CONTAINER = "$(docker ps --all --quiet --filter label=com.docker.compose.service=node)";
 
 /** The guests' kernel is Debian's for x86-64. */
 export const HAS_GUESTS = process.arch === "x64";
 const LOCAL_DISK = `${DEFINITION_DIRECTORY}/local.raw`;
 
-/** Who looks at the cluster from outside. */
+/** The watchers that observe the cluster from outside. */
 type Watches = { readonly observer: Observer; readonly guests: GuestWatch; readonly storage: StorageWatch };
 
 export class ContainerCluster {
@@ -52,15 +52,15 @@ export class ContainerCluster {
     this.bed = bed;
     this.#watches = watches;
     this.observer = watches.observer;
-    this.ids = bed.places.record.hosts.map(({ id }) => id);
+    this.ids = bed.resources.record.hosts.map(({ id }) => id);
   }
 
-  /** Hosts with Docker; nothing else runs there. */
+  /** Starts hosts that run only Docker. */
   static async start(): Promise<ContainerCluster> {
     const bed = await DockerHosts.start({ root: ROOT, folder: DIRECTORY, guests: HAS_GUESTS ? 1 : 0 });
-    const { record, switchPid, clientPid } = bed.places;
+    const { record, switchPid, clientPid } = bed.resources;
     const network = networkOf(record, switchPid, clientPid);
-    // What the page says for a Docker that may not do this.
+    // Applies the README's advice for a Docker that may not lower oom_score_adj.
     const isRefused = "! sh -c 'echo -900 > /proc/self/oom_score_adj' 2> /dev/null";
     try {
       for (const { id } of record.hosts) {
@@ -68,7 +68,7 @@ export class ContainerCluster {
       }
       const [observer, guests, storage] = await Promise.all([
         Observer.start(network, { intervalMs: 20, httpIntervalMs: 20 }),
-        GuestWatch.start(network, SELDOM),
+        GuestWatch.start(network, LOW_PROBE_RATE),
         StorageWatch.start(network),
       ]);
       return new ContainerCluster(bed, { observer, guests, storage });
@@ -88,18 +88,21 @@ export class ContainerCluster {
     return this.bed.host(id);
   }
 
-  /** These hosts and the others hear nothing of each other; all reach the storage and the clients. With none, all is well again. */
+  /**
+   * Cuts each of these hosts off from every other host. All still reach the storage and the client. An empty list heals
+   * the network.
+   */
   async isolate(ids: readonly number[]): Promise<void> {
     const pairs = this.ids.flatMap((from) => this.ids.map((to) => ({ kind: "oneway" as const, from, to })));
     const cut = pairs.filter(({ from, to }) => ids.includes(from) || ids.includes(to));
-    await applyRules(this.bed.places.record, this.bed.places.switchPid, cut);
+    await applyRules(this.bed.resources.record, this.bed.resources.switchPid, cut);
   }
 
-  /** Builds the image and brings it to the hosts. Gives what the terminal showed. */
+  /** Builds the image and copies it to the hosts. Returns the terminal's output. */
   async build(): Promise<string> {
-    const { builder } = this.bed.places;
+    const { builder } = this.bed.resources;
     const certificates = "/etc/ssl/certs/ca-certificates.crt";
-    // Where this machine trusts more than others do, npm has to as well.
+    // npm must trust the same additional certificate authorities as this computer.
     const trust = `ENV NODE_EXTRA_CA_CERTS=${certificates} SSL_CERT_FILE=${certificates}`;
     await builder.run(`docker import ${BASES}/debian.tar ${this.#base("BASE")}
 docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
@@ -107,47 +110,47 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
     return await builder.type(step?.text ?? "");
   }
 
-  /** The image that the Dockerfile starts from, as if it had been pulled. */
+  /** Returns the name of a base image in the Dockerfile. A local import under that name replaces the pull. */
   #base(argument: string): string {
     const dockerfile = readFileSync(join(DIRECTORY, "Dockerfile"), "utf8");
     return new RegExp(`^ARG ${argument}=(\\S+)$`, "m").exec(dockerfile)?.[1] ?? "";
   }
 
-  /** Types a procedure of the page, block by block on the hosts that it names. `on` leaves the others out. */
+  /** Runs a procedure of the README block by block, on the hosts that each block names, restricted to those in `on`. */
   async follow(procedure: string, on: readonly number[] = this.ids): Promise<void> {
     for (const { where, file, text } of stepsOf(procedure)) {
-      const typists = this.#typists(where).filter((id) => on.includes(id));
+      const targetHosts = this.#hostsFor(where).filter((id) => on.includes(id));
       await Promise.all(
-        typists.map(async (id) => {
+        targetHosts.map(async (id) => {
           if (file === null) await this.host(id).type(forNode(text, id));
-          else await this.host(id).run(`cat > ${file}`, { input: patient(text) });
+          else await this.host(id).run(`cat > ${file}`, { input: withLongToken(text) });
         }),
       );
     }
   }
 
-  #typists(where: Where): readonly number[] {
+  #hostsFor(where: Where): readonly number[] {
     if (typeof where === "object") return [where.node];
     if (where === "every host") return this.ids;
     return where === "first host" ? this.ids.slice(0, 1) : this.ids.slice(1);
   }
 
-  /** A command in the node's container. */
+  /** Runs a command in the node's container. */
   async inNode(id: number, command: string): Promise<string> {
     return await this.host(id).run(`docker exec ${CONTAINER} ${command}`);
   }
 
-  /** Adds to the configuration; resolves when all have it. */
+  /** Appends a section to the configuration, and resolves when all nodes have it. */
   async configure(section: string): Promise<void> {
-    const { master } = await this.whole();
+    const { master } = await this.converged();
     const file = "/etc/quorate/new.conf";
     const running = await this.inNode(master, "quorate config show");
     await this.host(master).run(`cat > ${file}`, { input: running + section });
     await this.inNode(master, `quorate config apply ${file}`);
-    await this.whole();
+    await this.converged();
   }
 
-  /** vm1, by libvirt alone; resolves when it answers. */
+  /** Starts vm1 as an unmanaged VM, and resolves when it answers. */
   async startVm(id: number): Promise<void> {
     await this.host(id).run("cat > /root/vm1.xml; virsh create /root/vm1.xml", {
       input: domainXml(guestOf(1)),
@@ -155,20 +158,20 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
     await this.answer();
   }
 
-  /** A VM that no other host can run, taken under care. */
+  /** Defines a managed VM that no other host can run. */
   async defineLocalVm(id: number): Promise<void> {
     const disk = `mkdir -p ${DEFINITION_DIRECTORY}; truncate -s 1M ${LOCAL_DISK}; chmod 666 ${LOCAL_DISK}`;
     await this.host(id).run(`${disk}; cat > /etc/quorate/local.xml`, { input: tinyDomainXml("local", 1) });
     await this.inNode(id, "quorate vm define /etc/quorate/local.xml");
   }
 
-  /** Its process, wherever it runs. */
+  /** Returns the pid of that local VM, on whichever host it runs. */
   async localProcess(): Promise<string> {
     const found = this.ids.map((id) => this.host(id).try("cat /run/libvirt/qemu/local.pid"));
     return (await Promise.all(found)).map(({ stdout }) => stdout.trim()).join(" ");
   }
 
-  /** What libvirt runs on a host. */
+  /** Lists the VMs that libvirt runs on a host. */
   async machines(id: number): Promise<string[]> {
     if (!HAS_GUESTS) return [];
     return (await this.host(id).run("virsh list --name")).split("\n").filter((name) => name !== "");
@@ -180,67 +183,67 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
     throw new Error("no host has vm1");
   }
 
-  /** What vm1 says next to a client outside; `since`: by another run than this one. */
+  /** Returns vm1's next answer to the client. With `since`, the answer must come from a different run. */
   async answer(since?: string): Promise<GuestAnswer> {
     const answer = await this.#watches.guests.waitFor(({ run }) => run !== since, LIMIT_MS);
     if (answer === null) throw new Error(`vm1 does not answer, or is still ${since}`);
     return answer;
   }
 
-  /** From now on: did vm1 run twice, was anything lost that it had answered? */
+  /** Opens a window that detects double starts and lost writes of vm1. */
   watchVms(): VmWindow {
     return observeVms(this.#watches);
   }
 
-  /** A part of what `docker inspect` says about the node's container. */
+  /** Returns one field of `docker inspect` for the node's container. */
   async inspect(id: number, part: string): Promise<string> {
     return (await this.host(id).run(`docker inspect --format '{{${part}}}' ${CONTAINER}`)).trim();
   }
 
-  /** What each of the five services answers on the host to the question whether it is ready: 200 is yes. */
+  /** Returns the HTTP status of each service's /readyz on the host. */
   async ready(id: number): Promise<number[]> {
     const ask = `for (const port of ${JSON.stringify(PORTS)}) {
       console.log((await fetch("http://127.0.0.1:" + port + "/readyz")).status);
     }`;
-    const said = await this.host(id).run(`${process.execPath} --input-type=module --eval '${ask}'`);
-    return said.trim().split("\n").map(Number);
+    const output = await this.host(id).run(`${process.execPath} --input-type=module --eval '${ask}'`);
+    return output.trim().split("\n").map(Number);
   }
 
-  /** For a test that failed. */
+  /** Collects diagnostics for a failed test. */
   async describe(): Promise<string> {
     const parts = this.ids.map(async (id) => {
       const why = ["why", "vm list", "log -n 40"]
-        .map((words) => `docker exec ${CONTAINER} quorate ${words}`)
+        .map((args) => `docker exec ${CONTAINER} quorate ${args}`)
         .join("; ");
-      const said = await this.host(id).try(
+      const output = await this.host(id).try(
         `docker ps --all; ${why}; docker logs --tail 30 ${CONTAINER} 2>&1`,
       );
-      return `== host ${id}\n${said.stdout}${said.stderr}`;
+      return `== host ${id}\n${output.stdout}${output.stderr}`;
     });
     // A host may be off.
     return (await Promise.all(parts.map((part) => part.catch(String)))).join("\n");
   }
 
   async status(id: number): Promise<ProductStatus | null> {
-    const said = await this.host(id).try(question("status").join(" "));
-    return said.code === 0 ? StatusSchema.parse(JSON.parse(said.stdout)) : null;
+    const output = await this.host(id).try(question("status").join(" "));
+    return output.code === 0 ? StatusSchema.parse(JSON.parse(output.stdout)) : null;
   }
 
-  /** Waits until all these nodes say the same of one master, who serves. What else a busy machine makes them say is let pass. */
-  async whole(ids: readonly number[] = this.ids): Promise<Converged> {
+  /** Waits until these nodes have converged. It ignores `degraded` entries, which a busy computer can cause. */
+  async converged(ids: readonly number[] = this.ids): Promise<Converged> {
     let found: Converged | null = null;
     let last: (ProductStatus | null)[] = [];
-    const look = async () => {
+    const check = async () => {
       last = await Promise.all(ids.map((id) => this.status(id)));
       found = convergedOf(last, ids);
       return found !== null;
     };
-    await waitUntil(look, LIMIT_MS, POLL_MS);
+    await waitUntil(check, LIMIT_MS, POLL_MS);
     if (found === null) throw new Error(`the cluster does not become whole: ${JSON.stringify(last)}`);
     return found;
   }
 
-  /** Waits until a client at the address is answered by the service, on one of these hosts. */
+  /** Waits until the service answers at the cluster address from one of these hosts. */
   async serves(among: readonly number[]): Promise<number> {
     const answer = await this.observer.waitFor(
       ({ kind, host, vip }) => kind === "http" && vip === VIP && among.includes(host),
@@ -251,7 +254,7 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
     return answer.host;
   }
 
-  /** Events as a stock client hears them on this host, outside of its containers. */
+  /** Collects the events that a stock NATS client receives on this host, outside its containers. */
   async events(id: number): Promise<EventLog> {
     const log = await EventLog.of(this.host(id).spawn([process.execPath, EVENT_CLIENT]));
     this.#events.push(log);
@@ -259,7 +262,7 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
   }
 }
 
-/** What the page has typed for this. */
+/** Returns the README's steps for this procedure. */
 function stepsOf(procedure: string): Step[] {
   const page = readFileSync(join(DIRECTORY, "README.md"), "utf8");
   const steps = readSteps(page).filter((step) => step.procedure === procedure);
@@ -267,7 +270,7 @@ function stepsOf(procedure: string): Step[] {
   return steps;
 }
 
-/** Three hosts, each with its Docker, share this machine's processors with whatever else runs. */
-function patient(configuration: string): string {
+/** Raises the token, because three Docker hosts share this computer's CPUs with everything else. */
+function withLongToken(configuration: string): string {
   return configuration.replace("totem {\n", "totem {\n\ttoken: 5000\n");
 }

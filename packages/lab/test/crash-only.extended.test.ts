@@ -1,4 +1,4 @@
-/** Crash-only, on the product as it is shipped: damaged state, a full disk, and what was decided, decided again. */
+/** Tests crash-only recovery on the shipped product: corrupt state files, a full disk, and the replay of decisions. */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
@@ -22,7 +22,7 @@ function stateOf(id: number, ...names: string[]): string {
   return join(hostDir(product.lab.record(), id), "state", ...names);
 }
 
-/** One bit in the middle of the file. */
+/** Flips one bit in the middle of the file. */
 function flipBit(path: string): void {
   const bytes = readFileSync(path);
   const at = Math.floor(bytes.length / 2);
@@ -34,17 +34,17 @@ function refused(name: string): unknown {
   return expect.objectContaining({ code: "STATE_REFUSED", message: expect.stringContaining(`/${name} `) });
 }
 
-describe("state that the disk gave back wrong", { timeout: TEST_LIMIT_MS }, () => {
+describe("corrupt state files", { timeout: TEST_LIMIT_MS }, () => {
   beforeAll(async () => {
     product = await ProductLab.up("crash", DEFAULT_TOPOLOGY);
-    await product.whole();
-    // As hosts have it that `quorate up` made a cluster of; the other labs have the common key.
+    await product.converged();
+    // Per-host keys are what `quorate up` produces. The other labs use the shared key.
     await product.shell(2, "quorate keys rotate --yes");
     return () => product.down();
   }, TEST_LIMIT_MS);
 
-  it("the evaluator's: the node has no vote until the master re-admits it, then it has one again", async () => {
-    const before = await product.whole();
+  it("of the evaluator: the node has no vote until the master re-admits it", async () => {
+    const before = await product.converged();
     const [slave = 0] = before.slaves;
     const observed = (await product.observer()).observe();
     await product.lab.kill(slave);
@@ -54,7 +54,7 @@ describe("state that the disk gave back wrong", { timeout: TEST_LIMIT_MS }, () =
       const isNamed = degraded.some(({ code }) => code === "STATE_REFUSED");
       return isNamed && !amnesic && quorate === "yes" && view?.members.includes(slave) === true;
     });
-    // It came by a committed configuration, which changed nothing else.
+    // The node was re-admitted by a committed config revision that changed nothing else.
     expect(back.configuration.version).toBeGreaterThan(before.version);
     expect(back.degraded).toEqual([refused("evaluator.json")]);
     expect(back.votes).toMatchObject({ total: 3, present: 3 });
@@ -62,22 +62,22 @@ describe("state that the disk gave back wrong", { timeout: TEST_LIMIT_MS }, () =
     expect(history).toContain(`had lost their stored votes can vote again: ${slave}`);
     expect(await product.shell(slave, "quorate log --raw -n 400")).toContain("STATE_CORRUPT");
     await product.shell(slave, "rm /var/lib/quorate/evaluator.json.refused");
-    const after = await product.whole();
+    const after = await product.converged();
     expect(after.master).toBe(before.master);
     expect(after.term).toBe(before.term);
     expect(observed.report().dualMs).toBe(0);
     observed.close();
-    // Its vote counts: with the other slave gone, master and it are the quorum.
+    // Its vote counts again: with the other slave gone, it forms the quorum with the master.
     const other = before.slaves.find((id) => id !== slave) ?? 0;
     await product.lab.kill(other);
     await product.until(before.master, ({ view }) => view?.members.includes(other) === false);
     expect(await product.status(before.master)).toMatchObject({ role: "master", quorate: "yes" });
     await product.lab.start(other);
-    await product.whole();
+    await product.converged();
   });
 
-  it("the others': each is refused and named, and the node is whole without it", async () => {
-    const before = await product.whole();
+  it("of other services: each is refused and reported, and the node recovers without it", async () => {
+    const before = await product.converged();
     const [slave = 0] = before.slaves;
     await product.lab.kill(slave);
     const names = ["config/running.conf", "membership.state"];
@@ -94,12 +94,12 @@ describe("state that the disk gave back wrong", { timeout: TEST_LIMIT_MS }, () =
     expect(back.degraded).toHaveLength(2);
     expect(back.degraded).toEqual(expect.arrayContaining(names.map(refused)));
     for (const name of names) rmSync(stateOf(slave, `${name}.refused`));
-    const after = await product.whole();
+    const after = await product.converged();
     expect(after.version).toBe(before.version);
   });
 
-  it("and files of the run directory, while the node runs: repaired for the process that needs them", async () => {
-    const { slaves } = await product.whole();
+  it("in the run directory of a running node: they are repaired for the process that needs them", async () => {
+    const { slaves } = await product.converged();
     const [slave = 0] = slaves;
     const files = "cd /run/quorate; sed 's/\"digest\".*//' node.json; cat bus.json";
     const before = await product.shell(slave, files);
@@ -112,10 +112,10 @@ describe("state that the disk gave back wrong", { timeout: TEST_LIMIT_MS }, () =
       slave,
       ({ peers, ages }) => ages.peers !== null && peers.every(({ state }) => state === "joined"),
     );
-    await product.whole();
+    await product.converged();
     expect(pid).toBeGreaterThan(0);
     expect(await product.shell(slave, files)).toBe(before);
-    // It was started once: no start found a broken file.
+    // The service restarted only once, so no start failed on a broken file.
     const starts = "grep -c '\"started\"' /var/lib/quorate/log/membership.log";
     expect(Number(await product.shell(slave, starts))).toBe(4);
     expect(await product.shell(slave, "tail -n 40 /var/lib/quorate/log/membership.log")).not.toContain(
@@ -123,8 +123,8 @@ describe("state that the disk gave back wrong", { timeout: TEST_LIMIT_MS }, () =
     );
   });
 
-  it("what was decided in a failover is decided again from a recording, and no secret is in it", async () => {
-    const before = await product.whole();
+  it("a failover replays identically from a recording that contains no secret", async () => {
+    const before = await product.converged();
     await product.lab.kill(before.master);
     const [first = 0] = before.slaves;
     const { leader } = await product.until(first, ({ leader: now }) => now !== null && now !== before.master);
@@ -149,12 +149,12 @@ describe("state that the disk gave back wrong", { timeout: TEST_LIMIT_MS }, () =
     const password = await product.shell(master, "cat /etc/quorate/keys/route-password");
     const bus = JSON.parse(await product.shell(master, "cat /run/quorate/bus.json")) as { password: string };
     const secrets = [
-      ...(["base64", "hex", "latin1"] as const).map((form) => key.subarray(0, 24).toString(form)),
+      ...(["base64", "hex", "latin1"] as const).map((encoding) => key.subarray(0, 24).toString(encoding)),
       password.trim(),
       bus.password,
     ];
     for (const secret of secrets) expect(text.includes(secret)).toBe(false);
-    // Of the whole cluster, from one node: who is down is named.
+    // A recording of the whole cluster, made from one node, names the node that is down.
     const names = product.ids.map(String);
     const all = await product.quorate(master, "record", "--out", "/tmp/all.gz", "--node", ...names);
     expect(all.code).toBe(0);
@@ -163,15 +163,15 @@ describe("state that the disk gave back wrong", { timeout: TEST_LIMIT_MS }, () =
     expect((await product.quorate(first, "replay", "/tmp/none.gz")).code).toBe(78);
     expect((await product.quorate(master, "replay", "/tmp/all.gz")).code).toBe(0);
     await product.lab.start(before.master);
-    await product.whole();
+    await product.converged();
   });
 });
 
-const ROOM = "24m";
+const DISK_SIZE = "24m";
 
-/** The state folder of every host on a small disk of its own. */
+/** Puts every host's state directory on its own small file system. */
 function onSmallDisks(plan: LabPlan): LabPlan {
-  const mount = ["mount", "-t", "tmpfs", "-o", `size=${ROOM},mode=0700`, "tmpfs", "/var/lib/quorate"];
+  const mount = ["mount", "-t", "tmpfs", "-o", `size=${DISK_SIZE},mode=0700`, "tmpfs", "/var/lib/quorate"];
   const hosts = plan.hosts.map((host) => ({
     ...host,
     program: { ...host.program, prepare: [mount, ...host.program.prepare] },
@@ -188,8 +188,8 @@ describe("a full disk", { timeout: TEST_LIMIT_MS }, () => {
     return () => product.down();
   }, TEST_LIMIT_MS);
 
-  it("of a slave: named, nothing stops, nothing is lost, and all is made up for when there is room", async () => {
-    const before = await product.whole();
+  it("on a slave: is reported, stops nothing, and the node catches up once space is freed", async () => {
+    const before = await product.converged();
     const [slave = 0] = before.slaves;
     const observed = (await product.observer()).observe();
     await product.shell(slave, fill);
@@ -206,39 +206,39 @@ describe("a full disk", { timeout: TEST_LIMIT_MS }, () => {
     await product.until(slave, ({ degraded }) => degraded.some(({ code }) => code === "DISK_FULL"));
     expect(await pids()).toBe(running);
     await product.shell(slave, free);
-    const after = await product.whole();
+    const after = await product.converged();
     expect(after).toMatchObject({ master: before.master, version: behind.configuration.version });
     expect(await pids()).toBe(running);
-    // What it promised is on the disk: it comes back with its vote.
+    // The node's promises are on disk, so it restarts with its vote.
     await product.lab.killAll(slave, () => false);
-    const again = await product.whole();
+    const again = await product.converged();
     expect(again.version).toBe(after.version);
     expect(await product.shell(slave, "ls /var/lib/quorate")).not.toContain("refused");
     expect(observed.report().dualMs).toBe(0);
     observed.close();
   });
 
-  it("of the master: the role goes to a host with room, and can come back when there is room again", async () => {
-    const { master } = await product.whole();
+  it("on the master: mastership moves to a host with free space, and can return once space is freed", async () => {
+    const { master } = await product.converged();
     await product.shell(master, fill);
     await product.until(master, ({ degraded }) => degraded.some(({ code }) => code === "DISK_FULL"));
     await product.until(master, ({ role }) => role === "slave");
     await product.shell(master, free);
-    const after = await product.whole();
+    const after = await product.converged();
     expect(after.master).not.toBe(master);
     const moved = await product.quorate(after.master, "master", "move", String(master));
     expect(moved.code).toBe(0);
     await product.serves(master, VIP);
   });
 
-  it("that refuses writes: the role moves, and the address stays when another host is gone", async () => {
-    const { master } = await product.whole();
+  it("that refuses writes: mastership moves, and the address stays when another host is lost", async () => {
+    const { master } = await product.converged();
     const observed = (await product.observer()).observe();
     await product.shell(master, "d=/var/lib/quorate; mount --bind $d $d; mount -o remount,bind,ro $d");
     const { leader } = await product.until(master, ({ role, leader: other, degraded }) => {
       const codes = degraded.map(({ code }) => code);
-      const isSaid = codes.includes("DISK_REFUSED") && codes.includes("VOTES_MISSING");
-      return role === "slave" && other !== null && isSaid;
+      const isReported = codes.includes("DISK_REFUSED") && codes.includes("VOTES_MISSING");
+      return role === "slave" && other !== null && isReported;
     });
     const other = product.ids.find((id) => id !== master && id !== leader) ?? 0;
     await product.lab.partition([other]);
@@ -246,7 +246,7 @@ describe("a full disk", { timeout: TEST_LIMIT_MS }, () => {
     await product.serves(leader ?? 0, VIP);
     await product.shell(master, "umount -l /var/lib/quorate");
     await product.lab.heal();
-    expect(await product.whole()).toMatchObject({ master: leader });
+    expect(await product.converged()).toMatchObject({ master: leader });
     expect(observed.report().dualMs).toBe(0);
     observed.close();
   });

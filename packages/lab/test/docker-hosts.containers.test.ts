@@ -1,4 +1,4 @@
-/** What the tests on containers promise to who runs them. */
+/** Checks that the container test bed cleans up after itself. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { ROOT } from "./stand-in-plan.ts";
 
 const HOSTS = join(ROOT, "packages/lab/src/docker/docker-hosts.ts");
 
-/** The Docker of each such host, and what holds the hosts; of this run or of another one. */
+/** Returns the pids of the Docker daemons and namespace holders of every test bed, including those of other runs. */
 function dockers(): number[] {
   return allPids().filter((pid) => {
     try {

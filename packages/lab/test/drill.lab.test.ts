@@ -15,7 +15,7 @@ afterEach(async () => {
 });
 
 describe("the drill", () => {
-  it("kills the master's host, shows what follows, brings the host back, and gives figures", async () => {
+  it("kills the master's host, prints the timeline, boots the host again and returns the figures", async () => {
     const lab = await Lab.up(NAME, standInPlan(NAME));
     const lines: string[] = [];
     const result = await runDrill(lab, (line) => lines.push(line));
@@ -32,7 +32,7 @@ describe("the drill", () => {
     expect(result.vip_gap_ms).toBeGreaterThan(100);
     expect(result.service_gap_ms).toBeGreaterThanOrEqual(result.vip_gap_ms);
     const at = (text: string) => lines.findIndex((line) => line.includes(text));
-    // The address may answer before it is announced; all else follows from each other.
+    // The address may answer before it is announced. All other steps have a fixed order.
     expect(at("node-2: announces")).toBeGreaterThan(at("node-4: its port left"));
     const steps = [
       "node-4: its port left",
@@ -40,14 +40,14 @@ describe("the drill", () => {
       "node-2: first HTTP",
       "configuration 2 is on all",
     ];
-    const places = steps.map(at);
-    expect(places).not.toContain(-1);
-    expect(places).toEqual(places.toSorted((left, right) => left - right));
-    expect(lines[places[1] ?? 0]).toMatch(/^ +\+\d+ ms {2}node-2: first ICMP/);
+    const positions = steps.map(at);
+    expect(positions).not.toContain(-1);
+    expect(positions).toEqual(positions.toSorted((left, right) => left - right));
+    expect(lines[positions[1] ?? 0]).toMatch(/^ +\+\d+ ms {2}node-2: first ICMP/);
     expect(lab.status().hosts.every((host) => host.power === "on")).toBe(true);
   });
 
-  it("in which nobody takes over is an error that says so", async () => {
+  it("fails with a clear error when no node takes over", async () => {
     const plan = standInPlan(NAME);
     for (const host of plan.hosts.filter(({ id }) => id !== 4)) host.program.run = ["sleep", "infinity"];
     const lab = await Lab.up(NAME, plan);

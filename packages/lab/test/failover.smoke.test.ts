@@ -1,4 +1,4 @@
-// The one real failover of `npm test`: what `npm start -- --drill --vms 1` shows.
+// This is the only real failover in `npm test`. It matches `npm start -- --drill --vms 1`.
 import { expect, test } from "vitest";
 import { drillSucceeded, runDrill } from "../src/drill.ts";
 import { DEFAULT_TOPOLOGY } from "../src/index.ts";
@@ -15,7 +15,7 @@ test("the address and the VM fail over when the master loses its power", {
     if (task.result?.state === "fail") process.stderr.write(`${product.logTails()}\n`);
     await product.down();
   });
-  await product.whole();
+  await product.converged();
   const timeline: string[] = [];
   const result = await runDrill(product.lab, (line) => timeline.push(line));
   expect(drillSucceeded(result), timeline.join("\n")).toBe(true);

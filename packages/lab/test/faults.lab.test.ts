@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { Lab } from "../src/index.ts";
-import { isFrozen, nameProcess, processesOfHost, readProc, waitUntil } from "../src/processes.ts";
+import { isFrozen, identifyProcess, processesOfHost, readProc, waitUntil } from "../src/processes.ts";
 import { readLinks } from "../src/switch.ts";
 import { idlePlan, sweepAbandonedTestLabs, testLabName } from "./stand-in-plan.ts";
 
@@ -13,7 +13,7 @@ let lab: Lab;
 beforeAll(sweepAbandonedTestLabs);
 
 beforeEach(async () => {
-  // A named process under PID 1, as the supervisor of a node is.
+  // PID 1 runs a process with a pid file, like a node's supervisor.
   const run = "mkdir -p /run/quorate/pids; sleep 1000 & echo $! $(cut -d' ' -f22 /proc/$!/stat)";
   lab = await Lab.up(NAME, idlePlan(NAME, ["sh", "-c", `${run} > /run/quorate/pids/supervisor.pid; wait`]));
 });
@@ -24,7 +24,7 @@ async function out(id: number, script: string): Promise<string> {
   return (await lab.exec(id, ["sh", "-c", script])).stdout.trim();
 }
 
-/** One ping with little patience: 0 when `to` answered. */
+/** Sends one ping with a short timeout, and returns whether `to` answered. */
 async function reaches(from: number, to: keyof typeof ADDRESS): Promise<boolean> {
   return (await lab.exec(from, ["ping", "-q", "-c", "1", "-W", "0.3", ADDRESS[to]])).code === 0;
 }
@@ -34,9 +34,9 @@ async function carrier(id: number): Promise<string> {
 }
 
 describe("a host", () => {
-  it("has its own name, boot id, clock, /run, /tmp, state and network; the machine keeps its own", async () => {
-    const machineBoot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-    const seen = { boots: new Set([machineBoot]), uptimes: new Set<number>() };
+  it("has its own name, boot id, clock, /run, /tmp, state and network, separate from the computer's", async () => {
+    const computerBootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+    const seen = { boots: new Set([computerBootId]), uptimes: new Set<number>() };
     for (const id of [2, 4, 8]) {
       expect(await out(id, "hostname")).toBe(`node-${id}`);
       seen.boots.add(await out(id, "cat /proc/sys/kernel/random/boot_id"));
@@ -68,7 +68,7 @@ describe("a host", () => {
     expect(processes.length).toBeGreaterThan(2);
     expect(await reaches(2, 4)).toBe(true);
     await lab.kill(4);
-    expect(processes.filter((pid) => nameProcess(pid) !== null)).toEqual([]);
+    expect(processes.filter((pid) => identifyProcess(pid) !== null)).toEqual([]);
     expect(await reaches(2, 4)).toBe(false);
     expect(lab.status().hosts.find((host) => host.id === 4)).toMatchObject({ power: "off", pid: null });
     await lab.start(4);
@@ -77,7 +77,7 @@ describe("a host", () => {
     expect(await out(4, "cat /var/lib/quorate/disk; ls /run")).toBe("kept\nquorate");
   });
 
-  it("has its command again soon after it ended, and what the dead one left behind is reaped", async () => {
+  it("restarts its command soon after it exits, and reaps orphans", async () => {
     const service = () => lab.status().hosts[0]?.services["supervisor"];
     expect(await waitUntil(() => service() !== undefined, 5000)).toBe(true);
     const first = await lab.signalNamed(2, "supervisor", "SIGKILL");
@@ -87,10 +87,10 @@ describe("a host", () => {
     expect(await waitUntil(async () => (await zombies()) === "", 5000)).toBe(true);
   });
 
-  it("that is frozen runs nothing, while its kernel answers on; thawed it goes on", async () => {
+  it("that is frozen runs nothing while its kernel still answers, and resumes when thawed", async () => {
     const initPid = lab.host(2).init?.pid ?? 0;
     const others = () => processesOfHost(initPid).filter((process) => process.pid !== initPid);
-    // Its command may be between two lives.
+    // The host's command may be restarting.
     expect(await waitUntil(() => others().length > 0, 5000)).toBe(true);
     await lab.freeze(2);
     expect(others().every((process) => isFrozen(process.pid))).toBe(true);
@@ -102,7 +102,7 @@ describe("a host", () => {
   it("freezes with a zombie, and with a parent that waits in vfork", async () => {
     const initPid = lab.host(2).init?.pid ?? 0;
     await out(2, "(true & exec sleep 1000) > /dev/null 2>&1 &");
-    // The child blocks on the pipe before its exec, as one does that is stopped there.
+    // The child blocks on the pipe before its exec, like a child that was stopped at that point.
     const spawn =
       'os.posix_spawn("/bin/true", ["true"], {}, file_actions=[(os.POSIX_SPAWN_OPEN, 0, "/tmp/pipe", 0, 0)])';
     await out(2, `mkfifo /tmp/pipe; /usr/bin/python3 -c 'import os; ${spawn}' > /dev/null 2>&1 &`);
@@ -116,7 +116,7 @@ describe("a host", () => {
 });
 
 describe("the network", () => {
-  it("cut: no carrier at the host, nobody reaches it; healed: both again", async () => {
+  it("cut: the host has no carrier and is unreachable until healed", async () => {
     await lab.cut(8);
     expect(await carrier(8)).toBe("0");
     expect(await reaches(2, 8)).toBe(false);
@@ -125,7 +125,7 @@ describe("the network", () => {
     expect(await waitUntil(() => reaches(2, 8), 5000)).toBe(true);
   });
 
-  it("partition: carriers stay, sides are apart, each side talks within itself; healed: all", async () => {
+  it("partition: carriers stay, and each side reaches only itself until healed", async () => {
     await lab.partition([2, 8]);
     expect(await carrier(2)).toBe("1");
     expect(await reaches(2, 4)).toBe(false);
@@ -144,20 +144,20 @@ describe("the network", () => {
     expect(await reaches(2, 4)).toBe(false);
   });
 
-  it("oneway: datagrams of one reach the other and not back", async () => {
+  it("oneway: datagrams pass in one direction only", async () => {
     expect(await reaches(2, 4)).toBe(true);
     const heard = (id: number) => out(id, "awk '/^Icmp: [0-9]/ { print $2 }' /proc/net/snmp").then(Number);
     await lab.oneway(2, 4);
     const before = { of2: await heard(2), of4: await heard(4) };
     expect(await reaches(2, 4)).toBe(false);
     expect(await heard(4)).toBe(before.of4);
-    // The other way the request arrives; its answer does not come back.
+    // In the other direction the request arrives, but its reply is dropped.
     expect(await reaches(4, 2)).toBe(false);
     expect(await heard(2)).toBeGreaterThan(before.of2);
     expect(await reaches(8, 4)).toBe(true);
   });
 
-  it("loss: the stated share of the datagrams to a host, judged once each; others lose none", async () => {
+  it("loss: drops the stated share of datagrams to one host, and none to others", async () => {
     await lab.loss(4, 30);
     const lost = async (from: number, to: keyof typeof ADDRESS) => {
       const result = await lab.exec(from, [
@@ -173,7 +173,7 @@ describe("the network", () => {
       ]);
       return Number(/([\d.]+)% packet loss/.exec(result.stdout)?.[1]);
     };
-    // 400 draws at 30 %: four standard deviations are 9.2 %. Twice judged would be 51 %.
+    // For 400 draws at 30 %, four standard deviations are 9.2 %. Applying the rule twice would give 51 %.
     const share = await lost(2, 4);
     expect(share).toBeGreaterThan(20);
     expect(share).toBeLessThan(40);
@@ -187,7 +187,7 @@ describe("two labs", () => {
   const OTHER = testLabName("other");
   afterEach(() => Lab.down(OTHER));
 
-  it("stand side by side on the same addresses and do not hear each other", async () => {
+  it("run side by side on the same addresses without hearing each other", async () => {
     const other = await Lab.up(OTHER, idlePlan(OTHER));
     await lab.kill(4);
     expect(await reaches(2, 4)).toBe(false);

@@ -21,7 +21,7 @@ const TPM =
   "<tpm model='tpm-crb'><backend type='emulator' version='2.0'><active_pcr_banks><sha256/></active_pcr_banks></backend></tpm>";
 const CHANGES = `s|<initrd>.*</initrd>|<initrd>${INITRD}</initrd>${OVMF}|; s|>96<|>256<|; s|<serial type|${TPM}&|`;
 
-/** The manual asks for this setting. Debian creates the group with udev, which this machine need not have. */
+/** The manual asks for this setting. Debian creates the group with udev, which this computer may lack. */
 const PREPARE_HOST = `getent group kvm || echo 'kvm:x:64056:' >> /etc/group
 echo 'swtpm_group = "kvm"' >> /etc/libvirt/qemu.conf
 kill "$(cat /run/libvirtd.pid)"`;
@@ -49,7 +49,7 @@ describe.runIf(process.arch === "x64")("a guest with OVMF and swtpm", { timeout:
     product = await ProductLab.up("firmware", { ...DEFAULT_TOPOLOGY, guests: 1 }, withShortGrace);
     const init = readFileSync(join(ASSETS, "firmware-guest.pl"));
     const initrd = await buildInitrd(ROOT, { init, modules: ["efivarfs"], programs: ["perl"], files: [] });
-    await product.whole();
+    await product.converged();
     [first = 0, second = 0, third = 0] = product.ids;
     for (const id of product.ids)
       writeFileSync(join(directoryOf(id), "libvirt/lib", basename(INITRD)), initrd);

@@ -80,7 +80,7 @@ describe("the capture's frames", () => {
     ]);
   });
 
-  it("a neighbour advertisement speaks for its target", () => {
+  it("a neighbour advertisement counts for its target address", () => {
     const packet = Buffer.alloc(64);
     packet[0] = 0x60;
     packet[6] = 58;
@@ -90,7 +90,7 @@ describe("the capture's frames", () => {
     expect(read(record(1, 3, 0x86dd, packet))).toMatchObject([{ kind: "arp-reply", port: 3 }]);
   });
 
-  it("a tick is the observer's own, by address and port", () => {
+  it("a tick is recognized by the observer's address and port", () => {
     const datagram = (port: number) => {
       const bytes = Buffer.alloc(12);
       bytes.writeUInt16BE(port, 2);
@@ -103,33 +103,33 @@ describe("the capture's frames", () => {
     expect(read(record(5, 9, 0x0800, ipv4(17, CLIENT, "172.31.223.46", datagram(9))))).toEqual([]);
   });
 
-  it("of others are left out", () => {
+  it("from other addresses are ignored", () => {
     expect(read(record(1, 1, 0x0806, arp(2, CLIENT, VIP)))).toEqual([]);
     expect(read(record(1, 1, 0x0806, Buffer.alloc(3)), record(1, 1, 0x0800, Buffer.alloc(3)))).toEqual([]);
   });
 
-  it("come out the same however the stream is cut", () => {
+  it("are the same however the stream is split into chunks", () => {
     const records = [
       record(1000.5, 1, 0x0806, arp(2, VIP, CLIENT)),
       record(1001.25, 2, 0x0800, ipv4(6, VIP, CLIENT, tcp(0x12))),
       record(1002, 3, 0x0800, ipv4(1, VIP, CLIENT, Buffer.alloc(8))),
     ];
-    const whole = Buffer.concat([header(), ...records]);
+    const converged = Buffer.concat([header(), ...records]);
     const expected = read(...records);
     expect(expected).toHaveLength(3);
     fc.assert(
-      fc.property(fc.array(fc.integer({ min: 0, max: whole.length })), (cuts) => {
+      fc.property(fc.array(fc.integer({ min: 0, max: converged.length })), (cuts) => {
         const reader = new FrameReader([VIP], OBSERVER);
-        const edges = [0, ...cuts.toSorted((left, right) => left - right), whole.length];
+        const edges = [0, ...cuts.toSorted((left, right) => left - right), converged.length];
         const frames = edges
           .slice(1)
-          .flatMap((edge, index) => reader.read(whole.subarray(edges[index], edge)));
+          .flatMap((edge, index) => reader.read(converged.subarray(edges[index], edge)));
         expect(frames).toEqual(expected);
       }),
     );
   });
 
-  it("a stream that is no capture is refused", () => {
+  it("a stream that is not a capture is rejected", () => {
     expect(() => new FrameReader([VIP], OBSERVER).read(Buffer.alloc(64, 1))).toThrow(/pcap/);
   });
 });

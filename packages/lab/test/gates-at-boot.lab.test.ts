@@ -8,15 +8,15 @@ import { buildInitrd, KERNEL_FILE, kernelDirectory, requireGuestTools } from "..
 import { ROOT } from "./stand-in-plan.ts";
 
 const UNITS = "etc/systemd/system";
-/** As of an early boot: they say only that they are there. */
+/** The early boot targets, as empty stubs. */
 const TARGETS = ["sysinit", "basic", "sockets", "network", "local-fs", "shutdown"];
 const WANTED = ["nftables.service", "libvirtd.socket", "libvirtd.service", "quorate.service"];
 
 const service = (...lines: string[]) => `[Service]\nType=oneshot\n${lines.join("\n")}\n`;
 const slowly = (text: string) => `/bin/sh -c 'sleep 1; echo "seen: ${text}" > /dev/console'`;
-const say = (text: string) => `/bin/sh -c 'echo "seen: ${text}" > /dev/console'`;
+const printCommand = (text: string) => `/bin/sh -c 'echo "seen: ${text}" > /dev/console'`;
 
-/** The unit as it is delivered, with the loading of the gates taken for two seconds; everything else a stand-in. */
+/** The shipped unit, with loading the gates replaced by a two-second sleep. All other units are stubs. */
 function units(): Record<string, string> {
   const slow = `/bin/sh -c 'echo "seen: gates begin" > /dev/console; sleep 2; echo "seen: gates end" > /dev/console'`;
   return {
@@ -25,9 +25,9 @@ function units(): Record<string, string> {
     "quorate-gates.service": readFileSync(join(ROOT, "deploy/systemd/quorate-gates.service"), "utf8"),
     "quorate-gates.service.d/slow.conf": `[Service]\nEnvironmentFile=\nExecStart=\nExecStart=${slow}\n`,
     "nftables.service": `[Unit]\nDefaultDependencies=no\n${service(`ExecStart=${slowly("nftables")}`)}`,
-    "libvirtd.socket": `[Unit]\nDefaultDependencies=no\n[Socket]\nListenStream=/run/libvirt.sock\nExecStartPost=${say("socket")}\n`,
-    "libvirtd.service": service(`ExecStart=${say("libvirtd")}`),
-    "quorate.service": service(`ExecStart=${say("quorate")}`),
+    "libvirtd.socket": `[Unit]\nDefaultDependencies=no\n[Socket]\nListenStream=/run/libvirt.sock\nExecStartPost=${printCommand("socket")}\n`,
+    "libvirtd.service": service(`ExecStart=${printCommand("libvirtd")}`),
+    "quorate.service": service(`ExecStart=${printCommand("quorate")}`),
     "over.service": `[Unit]\nAfter=${WANTED.join(" ")}\n${service("ExecStart=/bin/busybox poweroff -f")}`,
   };
 }
@@ -61,7 +61,7 @@ describe.runIf(process.arch === "x64")("a host that boots", () => {
   });
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-  it("has loaded the machines' gates before libvirt's sockets and daemon, and after the ruleset was flushed", async () => {
+  it("loads the VM gates after the ruleset is flushed and before libvirt's sockets and daemon start", async () => {
     const options = ["-accel", "tcg", "-cpu", "max", "-m", "1024", "-nodefaults", "-display", "none"];
     const kernel = [
       "-kernel",
@@ -69,11 +69,12 @@ describe.runIf(process.arch === "x64")("a host that boots", () => {
       "-initrd",
       join(directory, "initrd"),
     ];
-    const words = "console=ttyS0 quiet panic=-1 mitigations=off no_timer_check systemd.log_target=console";
+    const kernelArgs =
+      "console=ttyS0 quiet panic=-1 mitigations=off no_timer_check systemd.log_target=console";
     const guest = spawn("qemu-system-x86_64", [
       ...options,
       ...kernel,
-      ...["-serial", "stdio", "-append", words, "-no-reboot"],
+      ...["-serial", "stdio", "-append", kernelArgs, "-no-reboot"],
     ]);
     let console = "";
     const keep = (text: string) => {
@@ -86,8 +87,8 @@ describe.runIf(process.arch === "x64")("a host that boots", () => {
     } finally {
       guest.kill("SIGKILL");
     }
-    const said = console.split("\n").flatMap((line) => /seen: (.*?)\r?$/.exec(line)?.[1] ?? []);
-    expect(said.slice(0, 3), console).toEqual(["nftables", "gates begin", "gates end"]);
-    expect(said.slice(3).toSorted(), console).toEqual(["libvirtd", "quorate", "socket"]);
+    const output = console.split("\n").flatMap((line) => /seen: (.*?)\r?$/.exec(line)?.[1] ?? []);
+    expect(output.slice(0, 3), console).toEqual(["nftables", "gates begin", "gates end"]);
+    expect(output.slice(3).toSorted(), console).toEqual(["libvirtd", "quorate", "socket"]);
   });
 });

@@ -19,7 +19,7 @@ function sectorOf(number: number, run: string): Buffer {
   return sector;
 }
 
-/** A disk of four sectors with these writes, the later over the earlier. */
+/** Builds a four-sector disk from these writes, applied in order. */
 function diskWith(...writes: [number, string][]): ReturnType<typeof parseGuestDisk> {
   const bytes = Buffer.alloc(4 * SECTOR);
   for (const [number, run] of writes) sectorOf(number, run).copy(bytes, ((number - 1) % 4) * SECTOR);
@@ -27,7 +27,7 @@ function diskWith(...writes: [number, string][]): ReturnType<typeof parseGuestDi
 }
 
 describe("a guest's disk", () => {
-  it("has every number that was answered, or one of a later round in its place", () => {
+  it("holds every acknowledged number, or a later number in the same sector", () => {
     const disk = diskWith([1, "a"], [2, "a"], [3, "a"], [4, "a"], [5, "a"]);
     const verdict = evaluateDisk(
       "vm1",
@@ -40,7 +40,7 @@ describe("a guest's disk", () => {
     });
   });
 
-  it("shows a number that was answered and is not there, or is another run's", () => {
+  it("reports an acknowledged number that is missing or was written by another run", () => {
     const disk = diskWith([1, "a"], [2, "b"]);
     const lost = evaluateDisk("vm1", disk, [
       [1, "a"],
@@ -53,24 +53,27 @@ describe("a guest's disk", () => {
     ]);
   });
 
-  it("tells a restart from two runs that write in turns", () => {
-    const judge = (...writes: [number, string][]) => evaluateDisk("vm1", diskWith(...writes), []);
-    expect(judge([1, "a"], [2, "b"], [3, "b"])).toMatchObject({ runs: ["a", "b"], interleaved: false });
-    expect(judge([1, "a"], [2, "b"], [3, "a"])).toMatchObject({ runs: ["a", "b", "a"], interleaved: true });
+  it("distinguishes a restart from two runs with interleaved writes", () => {
+    const evaluate = (...writes: [number, string][]) => evaluateDisk("vm1", diskWith(...writes), []);
+    expect(evaluate([1, "a"], [2, "b"], [3, "b"])).toMatchObject({ runs: ["a", "b"], interleaved: false });
+    expect(evaluate([1, "a"], [2, "b"], [3, "a"])).toMatchObject({
+      runs: ["a", "b", "a"],
+      interleaved: true,
+    });
   });
 
-  it("shows a sector that was written by half, or lies in another's place", () => {
+  it("reports a torn or misplaced sector", () => {
     const bytes = Buffer.concat([sectorOf(1, "a"), sectorOf(7, "a"), sectorOf(3, "a"), Buffer.alloc(SECTOR)]);
     bytes.writeUInt8(0xff, 2 * SECTOR + 40);
     expect(parseGuestDisk(bytes).torn).toEqual([1, 2]);
   });
 });
 
-describe("a window on a guest", () => {
+describe("a guest's tally", () => {
   const answer = (run: string, number: number, sentMs: number, atMs = sentMs + 2) =>
     ({ guest: "vm1", run, number, sentMs, atMs }) as const;
 
-  it("measures the longest silence, also one that lasts", () => {
+  it("measures the longest silence, including one that has not ended", () => {
     const tally = new GuestTally("vm1", 1000);
     for (const [index, atMs] of [1010, 1030, 1330, 1350].entries()) {
       tally.take(answer("a", index + 1, atMs - 2, atMs));
@@ -79,17 +82,17 @@ describe("a window on a guest", () => {
     expect(tally.report(2000).silence).toMatchObject({ longestMs: 650, fromMs: 1350, open: true });
   });
 
-  it("takes a run after another for a restart", () => {
+  it("treats consecutive runs as a restart", () => {
     const tally = new GuestTally("vm1", 0);
     tally.take(answer("a", 1, 10));
     tally.take(answer("b", 2, 5000));
-    // Put before the new run's first answer: it only came late.
+    // This request was sent before the new run's first answer, so its answer is merely late.
     tally.take(answer("a", 3, 4990, 5010));
     expect(tally.report(6000)).toMatchObject({ overlaps: [], repeated: [] });
     expect(tally.report(6000).runs.map(({ run }) => run)).toEqual(["a", "b"]);
   });
 
-  it("takes a run that goes on after another's first answer for a second copy", () => {
+  it("treats a run that continues after another's first answer as a second instance", () => {
     const tally = new GuestTally("vm1", 0);
     tally.take(answer("a", 8, 10));
     tally.take(answer("b", 8, 20));
@@ -100,8 +103,8 @@ describe("a window on a guest", () => {
   });
 });
 
-describe("what a guest is made of", () => {
-  it("differs from guest to guest, and names nothing of ours", () => {
+describe("a guest", () => {
+  it("has a unique identity, and a definition with nothing specific to Quorate", () => {
     const guests = guestsOf(80);
     for (const key of ["name", "uuid", "mac", "address", "diskPort"] as const) {
       expect(new Set(guests.map((guest) => guest[key])).size).toBe(80);
@@ -112,7 +115,7 @@ describe("what a guest is made of", () => {
     expect(domainXml(first)).not.toMatch(/seclabel|<target dev='(qv|vnet)/);
   });
 
-  it("is an archive that names each file with its content, padded to four bytes", () => {
+  it("boots from a cpio archive of named files, padded to four bytes", () => {
     const archive = cpioArchive([
       { kind: "directory", path: "bin" },
       { kind: "file", path: "bin/a", content: Buffer.from("hello") },
@@ -123,7 +126,7 @@ describe("what a guest is made of", () => {
     expect(archive).toContain(`hello${"\0".repeat(3)}070701`);
   });
 
-  it("is told from other processes by its command line", () => {
+  it("is recognized by its QEMU's command line", () => {
     const qemu = { command: "/usr/bin/qemu-system-x86_64 -name guest=vm7,debug-threads=on -S" };
     expect([guestOfProcess(qemu), isHypervisor(qemu)]).toEqual(["vm7", true]);
     expect(isHypervisor({ command: "/usr/sbin/libvirtd --listen" })).toBe(true);

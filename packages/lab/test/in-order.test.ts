@@ -5,7 +5,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-it("shows late lines where they belong, each after 0.4 s, and all at the end", () => {
+it("sorts late lines in, prints each after 0.4 s, and prints the rest on flush", () => {
   vi.useFakeTimers({ now: 10_000 });
   const shown: string[] = [];
   const lines = new InOrder(({ text }) => shown.push(text));

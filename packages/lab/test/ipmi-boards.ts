@@ -7,22 +7,22 @@ import type { Boards } from "./boards.ts";
 const FIRST_PORT = 6230;
 const PASSWORD = "hunter2";
 const SECRETS_FILE = "/etc/quorate/board-secrets";
-/** A controller at the usual address, with nothing but its chassis. */
+/** A BMC at the standard address, with only a chassis device. */
 const CONTROLLER = `mc_setbmc 0x20
 mc_add 0x20 0 no-device-sdrs 1 1 0 0x80 1 1
 mc_enable 0x20
 `;
 
-/** Boards that speak IPMI on the lab's network, as `fence_ipmilan` expects: OpenIPMI's simulator in front of each. */
+/** Exposes each fake BMC over IPMI on the lab's network, for `fence_ipmilan`, through OpenIPMI's simulator. */
 export class IpmiBoards {
-  /** To be typed on each host. */
+  /** The command that stores the BMC password. Run it on each host. */
   static readonly KEEP_SECRETS = `(umask 077; echo password=${PASSWORD} > ${SECRETS_FILE})`;
 
   readonly #boards: Boards;
   readonly #address: string;
   readonly #simulators: ChildProcess[];
 
-  /** They listen at `address` in the network of `pid`. */
+  /** The simulators listen at `address` in the network namespace of `pid`. */
   constructor(boards: Boards, { pid, address }: { pid: number; address: string }) {
     this.#boards = boards;
     this.#address = address;

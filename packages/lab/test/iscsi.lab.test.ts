@@ -6,7 +6,7 @@ import { VmWatchers } from "../src/guest/watchers.ts";
 import { DEFAULT_TOPOLOGY, type GuestAnswer } from "../src/index.ts";
 import { isHypervisor, waitUntil } from "../src/processes.ts";
 import { ProductLab } from "./product-lab.ts";
-import { SELDOM } from "./seldom.ts";
+import { LOW_PROBE_RATE } from "./seldom.ts";
 
 const LIMIT_MS = 60_000;
 const TOKEN_MS = DEFAULT_TOPOLOGY.tokenMs;
@@ -24,7 +24,7 @@ describe.runIf(process.arch === "x64")(
     beforeAll(async () => {
       product = await ProductLab.up("iscsi", { ...DEFAULT_TOPOLOGY, guests: 1 });
       await startIscsi(product.lab.record());
-      watchers = await VmWatchers.start(product.lab, SELDOM);
+      watchers = await VmWatchers.start(product.lab, LOW_PROBE_RATE);
     });
 
     afterAll(async () => {
@@ -33,7 +33,7 @@ describe.runIf(process.arch === "x64")(
     });
 
     it("starts, and migrates live", async () => {
-      const { master } = await product.whole();
+      const { master } = await product.converged();
       const xml = withIscsiDisk(domainXml(GUEST), GUEST, ISCSI_GROUP_ADDRESS).replace(
         "<controller",
         `${CONSOLE}$&`,
@@ -44,14 +44,14 @@ describe.runIf(process.arch === "x64")(
       const to = product.ids.find((id) => id !== from) ?? from;
       await typed(to, `quorate vm move vm1 ${to}`);
       expect([await owner(), (await answer()).run]).toEqual([to, before.run]);
-      // A serial port that people connect to greets them with its telnet options.
+      // A TCP serial port greets each client with its telnet options.
       expect(await product.shell(to, "bash -c 'head -c 3 </dev/tcp/127.0.0.1/7000' | wc -c")).toBe("3\n");
     });
 
-    it("never writes from a host whose processes are frozen, nor after they go on", async () => {
+    it("never writes from a frozen host, even after it thaws", async () => {
       const [host, before] = [await owner(), await answer()];
       await product.lab.freeze(host, isHypervisor);
-      // The last lease was granted before the last process froze. QEMU goes on, and wants to write.
+      // The last lease was granted before the last process froze. QEMU keeps running and tries to write.
       const traffic = watchers.storage.observe(Date.now() + TOKEN_MS);
       const after = await watchers.guests.waitFor(({ run }) => run !== before.run, LIMIT_MS);
       expect(after?.number, product.logTails()).toBeGreaterThan(before.number);
@@ -88,7 +88,7 @@ describe.runIf(process.arch === "x64")(
       expect(command).toContain(STORAGE_ADDRESS);
       await typed(other, command);
       expect(await waitUntil(async () => (await hint()) === undefined, LIMIT_MS, 500)).toBe(true);
-      await product.whole();
+      await product.converged();
       expect((await answer()).run).toBe(before.run);
       watchers.check();
     });
@@ -107,8 +107,8 @@ async function owner(): Promise<number> {
   const areJoined = async () =>
     (await product.status(first))?.summary.includes("3 of 3 nodes joined") === true;
   expect(await waitUntil(areJoined, LIMIT_MS, 200), product.logTails()).toBe(true);
-  const [machine] = (await guestsServe(product.lab, watchers.guests, first, LIMIT_MS)) ?? [];
-  const node = machine?.node ?? null;
+  const [vm] = (await guestsServe(product.lab, watchers.guests, first, LIMIT_MS)) ?? [];
+  const node = vm?.node ?? null;
   if (node === null) throw new Error(`vm1 does not serve\n${product.logTails()}`);
   return node;
 }

@@ -15,7 +15,7 @@ beforeAll(sweepAbandonedTestLabs);
 
 afterEach(() => Lab.down(NAME));
 
-/** Other tests mount things too: only what could be this lab's. */
+/** Lists only the mounts that could be this lab's, because other tests mount things too. */
 function mounts(): string[] {
   const lines = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
   return lines.filter((line) => line.includes(NAME) || /quorate/.test(line));
@@ -37,7 +37,7 @@ async function nothingIsLeft(
   labNamespaces: readonly string[],
 ): Promise<void> {
   expect(processesWithEnvironment(LAB_MARK, RUN_DIR)).toEqual([]);
-  // A pid namespace is there until its PID 1 is reaped, at the latest by the machine's own PID 1.
+  // A pid namespace exists until its PID 1 is reaped, at the latest by the computer's init.
   const areGone = () => namespaces().isDisjointFrom(new Set(labNamespaces));
   expect(await waitUntil(areGone, 10_000)).toBe(true);
   expect(mounts()).toEqual(mountsBefore);
@@ -53,7 +53,7 @@ function namespacesOf(lab: Lab): string[] {
 }
 
 describe("down", () => {
-  it("leaves no process, namespace, mount or folder", async () => {
+  it("leaves no process, namespace, mount or directory", async () => {
     const before = mounts();
     const lab = await Lab.up(NAME, idlePlan(NAME));
     await lab.kill(4);
@@ -64,7 +64,7 @@ describe("down", () => {
     await nothingIsLeft(before, made);
   });
 
-  it("clears by the record after the lab's own process was killed", async () => {
+  it("cleans up from the record after the lab's owner was killed", async () => {
     const before = mounts();
     const script = `
       import { Lab } from ${JSON.stringify(join(ROOT, "packages/lab/src/index.ts"))};
@@ -76,12 +76,12 @@ describe("down", () => {
     const signal = await new Promise((resolve) => child.once("exit", (_code, by) => resolve(by)));
     expect(signal).toBe("SIGKILL");
     const made = namespacesOf(Lab.open(NAME));
-    // Its owner is dead: whoever starts next may clear it without being asked to.
+    // The lab's owner is dead, so any later run may clear it.
     await Lab.clearAbandoned(NAME);
     await nothingIsLeft(before, made);
   });
 
-  it("happens on Ctrl-C, whatever the bench is doing to its lab", async () => {
+  it("runs on Ctrl-C, whatever faults are active in the lab", async () => {
     const before = mounts();
     const script = `
       import { takeDownOnSignal } from ${JSON.stringify(join(ROOT, "packages/lab/src/bench/bench-lab.ts"))};
@@ -104,7 +104,7 @@ describe("down", () => {
     await nothingIsLeft(before, made);
   });
 
-  it("clears by the mark when the record is damaged", async () => {
+  it("cleans up by the marker when the record is damaged", async () => {
     const before = mounts();
     const lab = await Lab.up(NAME, idlePlan(NAME));
     const made = namespacesOf(lab);
@@ -117,7 +117,7 @@ describe("down", () => {
     await nothingIsLeft(before, made);
   });
 
-  it("happens by itself when coming up fails", async () => {
+  it("runs automatically when `up` fails", async () => {
     const before = mounts();
     const plan = idlePlan(NAME);
     const [first] = plan.hosts;

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type CaredVm, defineGuests, guestsServe } from "../src/guest/care.ts";
+import { type ManagedVm, defineGuests, guestsServe } from "../src/guest/care.ts";
 import { DEFINITION_DIRECTORY, guestOf, STORAGE_ADDRESS } from "../src/guest/guests.ts";
 import { VmWatchers } from "../src/guest/watchers.ts";
 import { DEFAULT_TOPOLOGY, type GuestAnswer } from "../src/index.ts";
@@ -7,7 +7,7 @@ import { isHypervisor, waitUntil } from "../src/processes.ts";
 import { CephStorage } from "./ceph-storage.ts";
 import { ProductLab } from "./product-lab.ts";
 
-/** The next host waits for Ceph to give up the last one's client. */
+/** The timeout includes the new host's wait for Ceph to time out the old host's client. */
 const LIMIT_MS = 90_000;
 const TOKEN_MS = DEFAULT_TOPOLOGY.tokenMs;
 
@@ -18,7 +18,7 @@ let watchers: VmWatchers;
 let ceph: CephStorage;
 
 // The guests' kernel is Debian's for x86-64.
-describe.runIf(process.arch === "x64")("a machine whose disk is in Ceph", () => {
+describe.runIf(process.arch === "x64")("a VM whose disk is in Ceph", () => {
   beforeAll(async () => {
     product = await ProductLab.up("ceph", { ...DEFAULT_TOPOLOGY, guests: 1 }, (plan) => {
       for (const host of plan.hosts) host.program.configuration += NETWORK;
@@ -33,28 +33,28 @@ describe.runIf(process.arch === "x64")("a machine whose disk is in Ceph", () => 
     await product?.down();
   });
 
-  it("runs, and its lease is enough to start it elsewhere", async () => {
-    const { master } = await product.whole();
+  it("runs, and can fail over by lease alone", async () => {
+    const { master } = await product.converged();
     const disk = "s#protocol='nbd' name='#protocol='rbd' name='vms/#; s#port='10809'#port='6789'#";
     await product.shell(master, `sed -i "${disk}" ${DEFINITION_DIRECTORY}/vm1.xml`);
     await defineGuests(product.lab, master, product.ids, LIMIT_MS);
-    expect((await machineNow()).node).toBe(product.ids[0]);
+    expect((await vmNow()).node).toBe(product.ids[0]);
     const { stdout } = await product.quorate(master, "vm", "list");
     expect(stdout).toMatch(/^vm1 .* yes$/m);
   });
 
-  it("moves live, with the lock that Ceph has on its image", async () => {
-    const [from, before] = [(await machineNow()).node, await answer()];
+  it("migrates live, together with the Ceph lock on its image", async () => {
+    const [from, before] = [(await vmNow()).node, await answer()];
     const to = product.ids.find((id) => id !== from) ?? from;
     const { stdout } = await product.quorate(to, "vm", "move", "vm1", String(to));
     expect(stdout).toContain(`vm1 runs on node ${to}`);
     expect((await answer()).run).toBe(before.run);
   });
 
-  it("never writes from a host whose processes stand still, and not after they go on either", async () => {
-    const [host, before] = [(await machineNow()).node, await answer()];
+  it("never writes from a frozen host, even after it thaws", async () => {
+    const [host, before] = [(await vmNow()).node, await answer()];
     await product.lab.freeze(host, isHypervisor);
-    // The last lease was granted before the last process stood still. QEMU goes on, and wants to write.
+    // The last lease was granted before the last process froze. QEMU keeps running and tries to write.
     const old = watchers.storage.observe(Date.now() + TOKEN_MS);
     await begunAfter(before);
     expect(bytesFrom(host, old)).toBe(0);
@@ -63,32 +63,32 @@ describe.runIf(process.arch === "x64")("a machine whose disk is in Ceph", () => 
     expect(await waitUntil(async () => (await listed()) === "", LIMIT_MS, 100)).toBe(true);
     expect(bytesFrom(host, old)).toBe(0);
     old.close();
-    await expectOnce();
+    await expectNoViolations();
   });
 
-  it("starts elsewhere when its host dies, and has all that it had answered", async () => {
-    const [host, before] = [(await machineNow()).node, await answer()];
+  it("fails over when its host dies, with every acknowledged write", async () => {
+    const [host, before] = [(await vmNow()).node, await answer()];
     await product.lab.kill(host);
     await begunAfter(before);
-    await expectOnce();
+    await expectNoViolations();
     await product.lab.start(host);
-    await product.whole();
+    await product.converged();
   });
 });
 
-/** Waits until it answers from another start, with what was on its disk. */
+/** Waits until a new run answers and continues the count from the disk. */
 async function begunAfter({ run, number }: GuestAnswer): Promise<void> {
   const found = await watchers.guests.waitFor((each) => each.run !== run, LIMIT_MS);
   if (found === null) throw new Error(`vm1 does not answer elsewhere\n${product.logTails()}`);
   expect(found.number).toBeGreaterThan(number);
 }
 
-async function machineNow(): Promise<CaredVm & { node: number }> {
-  const { master } = await product.whole();
-  const [machine] = (await guestsServe(product.lab, watchers.guests, master, LIMIT_MS)) ?? [];
-  const node = machine?.node ?? null;
-  if (machine === undefined || node === null) throw new Error(`vm1 does not serve\n${product.logTails()}`);
-  return { ...machine, node };
+async function vmNow(): Promise<ManagedVm & { node: number }> {
+  const { master } = await product.converged();
+  const [vm] = (await guestsServe(product.lab, watchers.guests, master, LIMIT_MS)) ?? [];
+  const node = vm?.node ?? null;
+  if (vm === undefined || node === null) throw new Error(`vm1 does not serve\n${product.logTails()}`);
+  return { ...vm, node };
 }
 
 async function answer(): Promise<GuestAnswer> {
@@ -101,14 +101,14 @@ function bytesFrom(host: number, window: ReturnType<VmWatchers["storage"]["obser
   return window.report().reduce((sum, traffic) => sum + (traffic.host === host ? traffic.bytes : 0), 0);
 }
 
-/** Nothing that was answered until now is lost, and no two runs ever wrote in turns. */
-async function expectOnce(): Promise<void> {
+/** Asserts that no acknowledged write was lost and that no two runs interleaved their writes. */
+async function expectNoViolations(): Promise<void> {
   const last = await answer();
   await ceph.copyOut(guestOf(1));
   const [verdict] = watchers.guests.verify();
   expect(verdict).toMatchObject({ torn: [], interleaved: false });
   expect(verdict?.newest).toBeGreaterThanOrEqual(last.number);
-  // It went on writing while its image was copied.
+  // Later numbers may be missing, because the guest kept writing during the export.
   expect(verdict?.lost.filter(({ number }) => number <= last.number)).toEqual([]);
   watchers.check();
 }

@@ -9,7 +9,7 @@ import { guestLines } from "../src/live.ts";
 import type { StorageTraffic } from "../src/watch/storage-watch.ts";
 
 describe("a line of a node's log", () => {
-  it("is a decision when it has a code, with the facts beside it", () => {
+  it("is parsed as a decision with its facts if it has a code", () => {
     const line = { level: "info", time: "2026-01-02T03:04:05.678Z", code: "VM_PLACED", vm: "vm1", node: 4 };
     expect(parseDecision(8, JSON.stringify({ ...line, message: "vm1 is given to node 4." }))).toMatchObject({
       ...{ host: 8, atMs: Date.parse(line.time), code: "VM_PLACED", message: "vm1 is given to node 4." },
@@ -21,7 +21,7 @@ describe("a line of a node's log", () => {
 });
 
 describe("a line of virsh", () => {
-  it("is an event with its moment", () => {
+  it("is parsed as an event with its time", () => {
     const line = "2026-01-02 03:04:05.678+0000: event 'lifecycle' for domain 'vm1': Started Booted";
     expect(parseLibvirtEvent(2, line)).toEqual({
       ...{ host: 2, guest: "vm1", what: "Started Booted" },
@@ -44,7 +44,7 @@ describe("a relocation", () => {
     atMs,
   });
 
-  it("is done when each guest was ordered, runs and answers elsewhere; the slowest one counts", async () => {
+  it("is done when each guest was ordered, runs and answers elsewhere, and is timed by the slowest", async () => {
     const first: string[] = [];
     const relocation = new Relocation(
       2,
@@ -76,13 +76,13 @@ describe("a relocation", () => {
     });
   });
 
-  it("is not done for ever", async () => {
+  it("times out", async () => {
     expect(await new Relocation(2, new Map([["vm1", "a"]])).done(1)).toBe(false);
   });
 });
 
 describe("pauses", () => {
-  it("are told with the last one, and one that went on does not count", async () => {
+  it("report the time of the last one, ignoring a pause that was resumed", async () => {
     const pauses = new Pauses(2, ["vm1", "vm2"]);
     const last = pauses.last(10_000);
     const take = (guest: string, what: string, atMs: number, host = 2) =>
@@ -111,15 +111,15 @@ describe("double starts", () => {
     ...{ guest: "vm1", newest: 1, acknowledged: 1, lost: [], torn: [], runs: ["a"], interleaved: false },
   };
 
-  it("are two hosts that write to one disk within one stretch of time, not one after the other", () => {
+  it("include two hosts that write to one disk in overlapping periods, but not in sequence", () => {
     expect(sharedDisks([traffic(2, 0, 10), traffic(4, 11, 20), traffic(4, 5, 6, "vm2")])).toEqual([]);
     expect(sharedDisks([traffic(2, 0, 10), traffic(4, 10, 20)])).toEqual([{ guest: "vm1", hosts: [2, 4] }]);
     expect(sharedDisks([traffic(2, 0, 10), traffic(2, 5, 20)])).toEqual([]);
-    // Who only reads may do so while another writes.
+    // One host may read while another writes.
     expect(sharedDisks([traffic(2, 0, 10), { ...traffic(4, 10, 20), data: null }])).toEqual([]);
   });
 
-  it("are seen by each of the watchers, and count once for a guest", () => {
+  it("count once per guest, however many watchers detect them", () => {
     expect(doubleStarts([report], [verdict], [])).toEqual([]);
     const overlaps = [{ runs: ["a", "b"] as [string, string], fromMs: 1, toMs: 2 }];
     const all = doubleStarts(
@@ -131,19 +131,16 @@ describe("double starts", () => {
   });
 });
 
-describe("what people read", () => {
+describe("text output", () => {
   it("has a line for each guest", () => {
-    const machine = { vm: "vm1", node: 2, state: "running", movingTo: null, blocked: null };
-    const lines = guestLines([
-      machine,
-      { ...machine, vm: "vm2", node: null, state: "stopped", blocked: "no room" },
-    ]);
+    const vm = { vm: "vm1", node: 2, state: "running", movingTo: null, blocked: null };
+    const lines = guestLines([vm, { ...vm, vm: "vm2", node: null, state: "stopped", blocked: "no room" }]);
     expect(lines).toBe("  vm1        node-2   running\n  vm2        -        stopped (no room)\n");
-    expect(guestLines([{ ...machine, movingTo: 4 }])).toContain("moving to node-4");
+    expect(guestLines([{ ...vm, movingTo: 4 }])).toContain("moving to node-4");
     expect(guestLines(null)).toContain("No master");
   });
 
-  it("has the bench's table in it", () => {
+  it("includes the benchmark table", () => {
     expect(vmDocument("what  value\n")).toContain("```text\nwhat  value\n```");
   });
 });

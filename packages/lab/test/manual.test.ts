@@ -5,7 +5,7 @@ import { forNode, readManual, readSteps } from "../src/debian/manual.ts";
 import { ROOT } from "./stand-in-plan.ts";
 
 describe("the manual's steps", () => {
-  it("are the marked blocks: typed lines of a session, whole scripts, saved files", () => {
+  it("are the marked blocks: commands of a session, whole scripts and saved files", () => {
     const page = [
       "1. Do it:",
       "",
@@ -47,11 +47,11 @@ describe("the manual's steps", () => {
     ["<!-- step start: my host -->\n```sh\ntrue\n```", /no such host as "my host"/],
     ["\n<!-- step start: first host -->\n\n```sh\ntrue\n```", /line 2: .*no code block follows/],
     ["<!-- step start: first host -->\n```\nan answer\n```", /nothing in it is typed/],
-  ])("refuse a mark that would be passed over: %j", (page, message) => {
+  ])("reject a marker that would otherwise be skipped: %j", (page, message) => {
     expect(() => readSteps(page)).toThrow(message);
   });
 
-  it("have a node's own id on its host", () => {
+  it("use each host's own node id", () => {
     const text = "quorate init --node-id 4\necho QUORATE_NODE_ID=4 > /etc/quorate/node.env\n";
     expect(forNode(text, 8)).toBe(
       "quorate init --node-id 8\necho QUORATE_NODE_ID=8 > /etc/quorate/node.env\n",
@@ -67,7 +67,7 @@ describe("the manual's steps", () => {
     expect(optionsOf(script)).toEqual(optionsOf(unit));
   });
 
-  it("can be read on each page", () => {
+  it("can be parsed on every page", () => {
     const procedures = new Set(readManual(ROOT).map(({ procedure }) => procedure));
     for (const wanted of ["install", "first-cluster", "care", "lost-quorum"])
       expect(procedures).toContain(wanted);

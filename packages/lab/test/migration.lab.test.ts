@@ -53,7 +53,7 @@ let product: ProductLab;
 describe.runIf(process.arch === "x64")("the live migration of a busy guest", { timeout: 180_000 }, () => {
   beforeAll(async () => {
     product = await ProductLab.up("migration", { ...DEFAULT_TOPOLOGY, guests: 1 });
-    const { master } = await product.whole();
+    const { master } = await product.converged();
     for (const id of product.ids) {
       await product.shell(
         id,
@@ -72,7 +72,7 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
   it("shows its progress, outlasts a change of master, and is given up when it does not converge", async () => {
     const { from, to, third } = await hosts();
     const pid = await pidOn(from);
-    const { master } = await product.whole();
+    const { master } = await product.converged();
     const moving = move(third, to, "--bandwidth", "1");
     await untilInProgress(moving);
     await succeeds(third, "master", "move", String(master === to ? from : to));
@@ -98,7 +98,7 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     expect(JSON.parse(await succeeds(from, "status", "--json"))).toMatchObject({ degraded: [] });
   });
 
-  it("tells the switch the new port of a silent guest with an e1000", async () => {
+  it("announces the new port of a silent guest with an e1000 to the switch", async () => {
     const { from, to } = await hosts();
     // Only the announcement after its start can have taught the switch this.
     await expect.poll(portOfGuest, { timeout: 10_000 }).toMatch(new RegExp(`\\D${from}$`));
@@ -109,8 +109,8 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     expect([moved.code, await portOfGuest()]).toEqual([0, port]);
   });
 
-  it("brings a guest with a disk over under a new master, with its memory", async () => {
-    const { master } = await product.whole();
+  it("migrates a guest with a disk under a new master, with its memory", async () => {
+    const { master } = await product.converged();
     const [from = 0, to = 0] = product.ids.filter((id) => id !== master);
     await succeeds(from, "vm", "define", `${DEFINITION_DIRECTORY}/vm1.xml`, "--node", String(from));
     const answer = async () => JSON.parse(await product.shell(master, ASK_VM1)) as { run: string };
@@ -131,7 +131,7 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
       "sed 's/ sse2 / /' /proc/cpuinfo > /tmp/cpuinfo; mount --bind /tmp/cpuinfo /proc/cpuinfo",
     );
     await product.lab.signalNamed(to, "failover-actuator", "SIGKILL");
-    await product.whole();
+    await product.converged();
     const restarted = async () => (await product.quorate(to, "vm", "list")).code;
     await expect.poll(restarted, POLL).toBe(0);
     const { stderr } = await move(from, to);
@@ -152,7 +152,7 @@ function move(host: number, to: number, ...options: string[]) {
   return product.lab.exec(host, argv, 150_000);
 }
 
-/** Fails with the command's own words if it ends before the migration has made progress. */
+/** Fails with the command's output if it exits before the migration has made progress. */
 async function untilInProgress(moving: ReturnType<typeof move>): Promise<void> {
   let ended: unknown = null;
   void moving.then((result) => (ended = result));
@@ -171,7 +171,7 @@ async function busy() {
 }
 
 async function hosts(): Promise<{ from: number; to: number; third: number }> {
-  // A new move is refused while the target of an abandoned one still has its copy.
+  // A new migration is refused while the target of an abandoned one still has its instance.
   const show = async () => JSON.parse(await succeeds(product.ids[0] ?? 0, "vm", "show", "busy", "--json"));
   await expect.poll(async () => (await show()).copies, POLL).toHaveLength(1);
   const from = (await busy()).node ?? 0;

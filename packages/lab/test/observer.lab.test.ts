@@ -35,14 +35,16 @@ async function run(id: number, script: string): Promise<void> {
   if (result.code !== 0) throw new Error(result.stderr);
 }
 
-/** The planted figure, give or take the probes' distance, the shell's own time and what the observer admits. */
+/**
+ * Asserts the injected duration, within the probe interval, the shell's overhead and the observer's reported lateness.
+ */
 function expectNear(actualMs: number, plantedMs: number, latenessMs: number): void {
   expect(actualMs).toBeGreaterThanOrEqual(plantedMs - 7 - latenessMs);
   expect(actualMs).toBeLessThanOrEqual(plantedMs + 60 + latenessMs);
 }
 
 describe("the observer", () => {
-  it("sees one holder that never falls silent as just that", async () => {
+  it("reports a single holder that never falls silent", async () => {
     const window = observer.observe();
     await observer.waitFor((answer) => answer.atMs > window.report().fromMs + 1000, 10_000);
     const report = window.report();
@@ -55,7 +57,7 @@ describe("the observer", () => {
     expect(observer.failure).toBeNull();
   });
 
-  it("measures a planted gap on every kind of probe", async () => {
+  it("measures an injected gap on every kind of probe", async () => {
     const window = observer.observe();
     await run(2, `${REMOVE}; sleep 0.3; ${ADD}`);
     const isOver = () => {
@@ -72,7 +74,7 @@ describe("the observer", () => {
     expect(report.dualMs).toBe(0);
   });
 
-  it("says of a silence that lasts that it lasts, with nobody left to answer", async () => {
+  it("reports a silence as open while no host answers", async () => {
     const window = observer.observe();
     await run(2, REMOVE);
     const lasts = () => REACH_KINDS.every((kind) => window.report().silence[kind].longestMs > 400);
@@ -80,7 +82,7 @@ describe("the observer", () => {
     for (const kind of REACH_KINDS) expect(window.report().silence[kind].open).toBe(true);
   });
 
-  it("counts a planted second holder in milliseconds and says who", async () => {
+  it("measures an injected second holder in milliseconds and names it", async () => {
     const window = observer.observe();
     await run(4, `${ADD}; sleep 0.08; ${REMOVE}`);
     await observer.waitFor((answer) => answer.host === 2 && answer.kind === "arp-reply", 5000);
@@ -90,7 +92,7 @@ describe("the observer", () => {
     for (const overlap of report.overlaps) expect(new Set(overlap.hosts)).toEqual(new Set([2, 4]));
   });
 
-  it("sees a second holder that answers nobody's question but its own port's: cut off in a silent partition", async () => {
+  it("detects a second holder in a silent partition, which answers only on its own port", async () => {
     const window = observer.observe();
     await lab.partition([2]);
     await run(8, `${ADD}; ${ANNOUNCE}; sleep 0.1`);
@@ -101,7 +103,7 @@ describe("the observer", () => {
     );
   });
 
-  it("sees the kernel of a frozen host answer on", async () => {
+  it("sees that the kernel of a frozen host keeps answering", async () => {
     await lab.freeze(2);
     const window = observer.observe();
     const first = window.report().fromMs;
@@ -112,7 +114,7 @@ describe("the observer", () => {
     await lab.thaw(2);
   });
 
-  it("measures a power cut and a takeover, and goes on with the host's next boot", async () => {
+  it("measures a power cut and a takeover, and continues after the host's next boot", async () => {
     const window = observer.observe();
     const diedAtMs = await lab.kill(2);
     await run(4, `sleep 0.2; ${ADD}; ${ANNOUNCE}`);

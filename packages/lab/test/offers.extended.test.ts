@@ -5,7 +5,7 @@ import { VmWatchers } from "../src/guest/watchers.ts";
 import { DEFAULT_TOPOLOGY, type GuestAnswer } from "../src/index.ts";
 import type { LabPlan } from "../src/plan.ts";
 import { ProductLab } from "./product-lab.ts";
-import { SELDOM } from "./seldom.ts";
+import { LOW_PROBE_RATE } from "./seldom.ts";
 
 const LIMIT_MS = 90_000;
 const POLL = { timeout: LIMIT_MS, interval: 500 };
@@ -44,8 +44,8 @@ describe.runIf(process.arch === "x64")("what hosts offer", { timeout: 240_000 },
 
   beforeAll(async () => {
     product = await ProductLab.up("offers", { ...DEFAULT_TOPOLOGY, guests: 4 }, withoutStorages);
-    watchers = await VmWatchers.start(product.lab, SELDOM);
-    await product.whole();
+    watchers = await VmWatchers.start(product.lab, LOW_PROBE_RATE);
+    await product.converged();
     [bare = 0, home = 0, other = 0] = product.ids;
     // On one host the network is another bridge, which a cable joins to vmbr0.
     await product.shell(

@@ -9,7 +9,10 @@ const TEST_LIMIT_MS = 240_000;
 
 let product: ProductLab;
 
-/** Three plain hosts for all that needs no others: a cluster takes as long to start as many a test. */
+/**
+ * All tests that need only three plain hosts share one lab, because a cluster takes as long to start as many of the
+ * tests.
+ */
 describe("three hosts", { timeout: TEST_LIMIT_MS }, () => {
   beforeAll(async () => {
     product = await ProductLab.up("hosts", DEFAULT_TOPOLOGY);
@@ -22,7 +25,7 @@ describe("three hosts", { timeout: TEST_LIMIT_MS }, () => {
     });
   });
 
-  describe("the product puts right what others change", () => {
+  describe("the product repairs outside changes", () => {
     describeRepairs(() => product);
   });
 

@@ -25,7 +25,7 @@ echo "seen: over"
 $b poweroff -f
 `;
 
-/** In the order in which they need each other. */
+/** In dependency order. */
 const MODULES = [
   ...["watchdog", "softdog"],
   ...["tls", "bonding", "veth", "llc", "stp", "bridge", "garp", "mrp", "8021q"],
@@ -34,7 +34,7 @@ const MODULES = [
   ...["nf_defrag_ipv4", "nf_defrag_ipv6", "nf_conntrack", "nf_nat", "nf_conncount", "nsh", "openvswitch"],
 ];
 
-/** Prints what a program of ours in Perl loads. */
+/** Prints the files that Quorate's Perl helpers load. */
 const PERL_FILES = `use strict; use warnings; use Socket; use Errno; use Fcntl; require IO::Handle;
 print join(" ", values %INC, @DynaLoader::dl_shared_objects)`;
 
@@ -91,7 +91,7 @@ describe.runIf(process.arch === "x64")("a host with a kernel of its own", { time
   });
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-  it("holds an address on a bond's VLAN and a VM's Open vSwitch port; is reset when nobody feeds its watchdog, and not before", async () => {
+  it("holds an address on a bond's VLAN and a VM's Open vSwitch port, and is reset only once its watchdog is not fed", async () => {
     const options = ["-accel", "tcg", "-cpu", "max", "-m", "1024", "-nodefaults", "-display", "none"];
     const kernel = [
       "-kernel",
@@ -99,9 +99,9 @@ describe.runIf(process.arch === "x64")("a host with a kernel of its own", { time
       "-initrd",
       join(directory, "initrd"),
     ];
-    const words = "console=ttyS0 quiet panic=-1 mitigations=off no_timer_check";
-    // A reset ends it.
-    const rest = ["-serial", "stdio", "-append", words, "-no-reboot"];
+    const kernelArgs = "console=ttyS0 quiet panic=-1 mitigations=off no_timer_check";
+    // With -no-reboot, a reset makes QEMU exit.
+    const rest = ["-serial", "stdio", "-append", kernelArgs, "-no-reboot"];
     const guest = spawn("qemu-system-x86_64", [...options, ...kernel, ...rest]);
     let console = "";
     let fedAtMs = Number.POSITIVE_INFINITY;
@@ -118,8 +118,8 @@ describe.runIf(process.arch === "x64")("a host with a kernel of its own", { time
       guest.kill("SIGKILL");
     }
     const unfedMs = performance.now() - fedAtMs;
-    const said = console.split("\n").flatMap((line) => /seen: (.*?)\r?$/.exec(line)?.[1] ?? []);
-    expect(said, console).toEqual([
+    const output = console.split("\n").flatMap((line) => /seen: (.*?)\r?$/.exec(line)?.[1] ?? []);
+    expect(output, console).toEqual([
       ...VLAN,
       ...PORTS,
       "proved",

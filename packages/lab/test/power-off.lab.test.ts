@@ -7,19 +7,19 @@ import { DEFAULT_TOPOLOGY } from "../src/index.ts";
 import type { LabPlan } from "../src/plan.ts";
 import { waitUntil } from "../src/processes.ts";
 import { Boards } from "./boards.ts";
-import { vouchByClicking } from "./browser.ts";
+import { confirmOffInConsole } from "./browser.ts";
 import { ProductLab } from "./product-lab.ts";
-import { SELDOM } from "./seldom.ts";
+import { LOW_PROBE_RATE } from "./seldom.ts";
 
 const LIMIT_MS = 60_000;
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 let product: ProductLab;
 let watchers: VmWatchers;
 let boards: Boards;
 
 // The guests' kernel is Debian's for x86-64.
-describe.runIf(process.arch === "x64")("a machine that no gate holds", () => {
+describe.runIf(process.arch === "x64")("a VM that no gate can fence", () => {
   beforeAll(async () => {
     const withBoards = (plan: LabPlan) => {
       boards = new Boards(
@@ -31,7 +31,7 @@ describe.runIf(process.arch === "x64")("a machine that no gate holds", () => {
       return plan;
     };
     product = await ProductLab.up("power-off", { ...DEFAULT_TOPOLOGY, guests: 1 }, withBoards);
-    watchers = await VmWatchers.start(product.lab, SELDOM);
+    watchers = await VmWatchers.start(product.lab, LOW_PROBE_RATE);
   });
 
   afterAll(async () => {
@@ -41,26 +41,26 @@ describe.runIf(process.arch === "x64")("a machine that no gate holds", () => {
   });
 
   const ownerNow = async (): Promise<number> => {
-    const { master } = await product.whole();
-    const machines = await guestsServe(product.lab, watchers.guests, master, LIMIT_MS);
-    const node = machines?.[0]?.node ?? null;
+    const { master } = await product.converged();
+    const vms = await guestsServe(product.lab, watchers.guests, master, LIMIT_MS);
+    const node = vms?.[0]?.node ?? null;
     if (node === null) throw new Error(`vm1 does not serve\n${product.logTails()}`);
     return node;
   };
   const answerOfVm1 = (unlike?: string) => watchers.guests.waitFor(({ run }) => run !== unlike, LIMIT_MS);
   const others = (id: number) => product.ids.filter((each) => each !== id);
-  const saidAnywhere = async (ids: readonly number[], command: string[], words: string) =>
+  const printedAnywhere = async (ids: readonly number[], command: string[], text: string) =>
     waitUntil(
       async () => {
         const all = await Promise.all(ids.map((id) => product.quorate(id, ...command)));
-        return all.some(({ stdout }) => stdout.includes(words));
+        return all.some(({ stdout }) => stdout.includes(text));
       },
       LIMIT_MS,
-      LOOK_MS * 3,
+      POLL_MS * 3,
     );
 
-  it("is started elsewhere when its silent host's device has cut the power, and not before", async () => {
-    const { master } = await product.whole();
+  it("is started elsewhere only after the power device has switched its silent host off", async () => {
+    const { master } = await product.converged();
     const [first = 0] = others(master);
     const extra = "<interface type='user'><model type='virtio'/><rom enabled='no'/></interface>";
     const file = "/run/ungated.xml";
@@ -79,22 +79,22 @@ describe.runIf(process.arch === "x64")("a machine that no gate holds", () => {
     expect(boards.calls(owner).slice(0, 2)).toEqual(["status", "off"]);
     expect(sharedDisks(traffic.report())).toEqual([]);
     traffic.close();
-    expect(await saidAnywhere(others(owner), ["log", "-n", "200"], "its power device reports")).toBe(true);
+    expect(await printedAnywhere(others(owner), ["log", "-n", "200"], "its power device reports")).toBe(true);
     await product.lab.heal();
     await product.lab.start(owner);
     boards.powered(owner);
   });
 
-  it("waits for a human where the device is deaf, and starts on his word", async () => {
+  it("waits for an operator's confirmation if the power device does not respond", async () => {
     const owner = await ownerNow();
     const before = await answerOfVm1();
-    boards.deafen(owner);
+    boards.makeUnresponsive(owner);
     const [asked = 0] = others(owner);
     const alive = await product.quorate(asked, "node", "confirm-off", String(owner), "--yes");
     expect(alive.stderr).toMatch(/is a member of the cluster|is the master/);
     await product.lab.kill(owner);
-    expect(await saidAnywhere(others(owner), ["vm", "list"], "quorate node confirm-off")).toBe(true);
-    expect(await vouchByClicking(product, asked, owner)).toMatch(/^vm1: starts on node \d+$/m);
+    expect(await printedAnywhere(others(owner), ["vm", "list"], "quorate node confirm-off")).toBe(true);
+    expect(await confirmOffInConsole(product, asked, owner)).toMatch(/^vm1: starts on node \d+$/m);
     const after = await answerOfVm1(before?.run);
     expect(after?.run).not.toBe(before?.run);
     expect(boards.cut).toHaveLength(1);

@@ -13,13 +13,13 @@ import { waitUntil } from "../src/processes.ts";
 import { question } from "../src/question.ts";
 import { ROOT, sweepAbandonedTestLabs, testLabName } from "./stand-in-plan.ts";
 
-/** Generous: they end a test that hangs. How fast it was is the bench's business. */
+/** The timeout only catches hangs. Speed is checked by the benchmarks. */
 export const LIMIT_MS = 60_000;
 const POLL_MS = 300;
 
 const AgeSchema = z.int().min(0).nullable();
 
-/** The part of `quorate status --json` that people's scripts will read. */
+/** The part of `quorate status --json` that users' scripts rely on. */
 export const StatusSchema = z.object({
   summary: z.string().min(1),
   node: z.object({ id: NodeIdSchema, bootId: z.string().nullable() }),
@@ -50,7 +50,7 @@ export const StatusSchema = z.object({
 });
 export type ProductStatus = z.infer<typeof StatusSchema>;
 
-export type Whole = Converged;
+export type ConvergedCluster = Converged;
 
 /** The real product in a lab of its own: three hosts that run `quorate node run` from its bundles. */
 export class ProductLab {
@@ -84,13 +84,13 @@ export class ProductLab {
     await Lab.down(this.lab.place.name);
   }
 
-  /** Looks from outside, from the first call on. */
+  /** Returns the observer of the cluster address, which the first call starts. */
   async observer(): Promise<Observer> {
     this.#observer ??= await Observer.start(this.lab);
     return this.#observer;
   }
 
-  /** Events as a stock client in this host hears them from now on. */
+  /** Collects the events that a stock NATS client on this host receives from now on. */
   async events(id: number): Promise<EventLog> {
     const log = await EventLog.begin(this.lab, id);
     this.#events.push(log);
@@ -101,25 +101,25 @@ export class ProductLab {
     return hostLogTails(this.lab);
   }
 
-  /** `quorate …` in a host, whatever its exit code. */
+  /** Runs `quorate …` on a host, and resolves with any exit code. */
   quorate(id: number, ...args: string[]): Promise<CommandResult> {
     return this.lab.exec(id, ["quorate", ...args], LIMIT_MS);
   }
 
-  /** What a shell command in a host wrote; it has to end with 0. */
+  /** Runs a shell command on a host and returns its stdout. Throws unless it exits with 0. */
   async shell(id: number, script: string): Promise<string> {
     const result = await this.lab.exec(id, ["sh", "-c", script], LIMIT_MS);
     if (result.code !== 0) throw new Error(`host ${id}: ${script}: ${result.code}: ${result.stderr}`);
     return result.stdout;
   }
 
-  /** What the node says; an answer of another form fails the test, none at all is null. */
+  /** Returns the node's status, or null if it does not answer. An answer that does not match the schema throws. */
   async status(id: number): Promise<ProductStatus | null> {
     const result = await this.lab.exec(id, question("status"), LIMIT_MS);
     return result.code === 0 ? StatusSchema.parse(JSON.parse(result.stdout)) : null;
   }
 
-  /** Waits until the node says what is wanted, and answers that. */
+  /** Waits until the node's status matches, and returns it. */
   async until(id: number, wanted: (status: ProductStatus) => boolean): Promise<ProductStatus> {
     let last: ProductStatus | null = null;
     const came = await waitUntil(
@@ -134,14 +134,14 @@ export class ProductLab {
     return last;
   }
 
-  /** Waits until all nodes say the same of one master, who serves, and nothing is degraded. */
-  async whole(): Promise<Whole> {
-    let found: Whole | null = null;
+  /** Waits until the cluster has converged and nothing is degraded. */
+  async converged(): Promise<ConvergedCluster> {
+    let found: ConvergedCluster | null = null;
     let last: (ProductStatus | null)[] = [];
     await waitUntil(
       async () => {
         last = await Promise.all(this.ids.map((id) => this.status(id)));
-        found = wholeOf(last, this.ids);
+        found = healthyStateOf(last, this.ids);
         return found !== null;
       },
       LIMIT_MS,
@@ -162,8 +162,11 @@ export class ProductLab {
   }
 }
 
-function wholeOf(statuses: readonly (ProductStatus | null)[], ids: readonly number[]): Whole | null {
-  // What a test has ordered is no fault.
+function healthyStateOf(
+  statuses: readonly (ProductStatus | null)[],
+  ids: readonly number[],
+): ConvergedCluster | null {
+  // A drain is requested by the test, so it does not count as a fault.
   const faults = statuses
     .flatMap((status) => status?.degraded ?? [])
     .filter(({ code }) => code !== "drained");
@@ -176,7 +179,7 @@ export const EVENT_CLIENT = join(import.meta.dirname, "../assets/event-client.mj
 const HeardSchema = z.object({ subject: z.string(), event: EventEnvelopeSchema });
 type Heard = { subject: string; event: EventEnvelope };
 
-/** All events that a stock client heard, kept in the order in which they came. */
+/** The events that a stock NATS client received, in order of arrival. */
 export class EventLog {
   readonly heard: Heard[] = [];
   readonly #end: () => void;
@@ -193,15 +196,15 @@ export class EventLog {
   /** `child` is the stock client, started on some host. */
   static async of(child: ChildProcess): Promise<EventLog> {
     const log = new EventLog(() => killGroup(child.pid));
-    let said = "";
+    let output = "";
     child.stderr?.on("data", (chunk: Buffer) => {
-      said = (said + chunk.toString()).slice(-2000);
+      output = (output + chunk.toString()).slice(-2000);
     });
     const { stdout } = child;
     if (stdout === null) throw new Error("a client without output");
     await new Promise<void>((resolve, reject) => {
       child.once("error", reject);
-      child.once("exit", () => reject(new Error(`the stock client ended: ${said}`)));
+      child.once("exit", () => reject(new Error(`the stock client ended: ${output}`)));
       createInterface({ input: stdout }).on("line", (line) => {
         if (line === "listening") resolve();
         else log.#take(HeardSchema.parse(JSON.parse(line)));
@@ -210,12 +213,12 @@ export class EventLog {
     return log;
   }
 
-  /** Everything heard later than this call; give it to `next`. */
+  /** Returns the current position in the log, for `next`. */
   mark(): number {
     return this.heard.length;
   }
 
-  /** The first event since the mark that is wanted, heard already or still to come. */
+  /** Returns the first matching event after `mark`, and waits for it if necessary. */
   async next(mark: number, what: string, wanted: (event: EventEnvelope) => boolean): Promise<Heard> {
     const deadline = performance.now() + LIMIT_MS;
     for (;;) {
@@ -252,7 +255,7 @@ export class EventLog {
   }
 }
 
-/** Those that the switch saw speak for a cluster address. */
+/** Lists each host that answered for a cluster address, as `HOST ADDRESS`. */
 export function holders(observed: { report: () => { holders: { host: number; vip: string }[] } }): string[] {
   return [...new Set(observed.report().holders.map(({ host, vip }) => `${host} ${vip}`))].sort();
 }

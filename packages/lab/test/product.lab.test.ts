@@ -1,17 +1,17 @@
-/** The product itself, as it is shipped, on three hosts: what a client, an operator and an integrator see of it. */
+/** Tests the shipped product on three hosts, as a client, an operator and an integrator see it. */
 import { beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { drillSucceeded, runDrill } from "../src/drill.ts";
 import { DEFAULT_TOPOLOGY, type Observer, VIP, VIP_V6 } from "../src/index.ts";
 import { waitUntil } from "../src/processes.ts";
-import { leadByClicking, watchFailures } from "./browser.ts";
+import { operateInConsole, watchFailures } from "./browser.ts";
 import { apiAnswers } from "./console-api.ts";
-import { tellWebhook } from "./webhook.ts";
-import { holders, LIMIT_MS, ProductLab, StatusSchema, type Whole } from "./product-lab.ts";
+import { startWebhook } from "./webhook.ts";
+import { holders, LIMIT_MS, ProductLab, StatusSchema, type ConvergedCluster } from "./product-lab.ts";
 
 const TEST_LIMIT_MS = 240_000;
 
-/** The part of `quorate drill --json` that people's scripts will read. */
+/** The part of `quorate drill --json` that users' scripts rely on. */
 const DrillSchema = z.object({
   handOvers: z.array(
     z.object({ from: z.int(), to: z.int(), away: z.array(z.object({ addressMs: z.int().nullable() })) }),
@@ -26,7 +26,7 @@ beforeEach(({ onTestFailed }) => {
   });
 });
 
-/** As the original's `corolistener -l`, every blank of it. */
+/** The output of the original's `corolistener -l`, exact to the space. */
 function nodeList(rows: readonly string[]): string {
   return [
     " VMmanager-cloud node list",
@@ -38,7 +38,10 @@ function nodeList(rows: readonly string[]): string {
 }
 
 describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () => {
-  /** Whom the drill killed. Who leads first is not said: rank is a delay, and the hosts boot one by one. */
+  /**
+   * The node that the drill killed. The first master is not predictable, because rank only delays a candidacy and the
+   * hosts boot in sequence.
+   */
   let killed: number | null = null;
 
   beforeAll(async () => {
@@ -56,25 +59,25 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
       config_version_after: result.config_version_before + 1,
       all_nodes_on_new_config: true,
     });
-    const { master, version } = await product.whole();
+    const { master, version } = await product.converged();
     expect({ master, version }).toEqual({ master: result.new_master, version: result.config_version_after });
   });
 
-  it("moves the master back when the operator says so", async () => {
-    const before = await product.whole();
+  it("moves mastership back on the operator's command", async () => {
+    const before = await product.converged();
     const [slave = 0] = before.slaves;
     const target = killed ?? slave;
     const asked = before.slaves.find((id) => id !== target) ?? 0;
     const observer = await product.observer();
     await product.serves(before.master, VIP);
-    const hook = await tellWebhook(product.lab, asked);
+    const hook = await startWebhook(product.lab, asked);
     const observed = observer.observe();
     const moved = await product.quorate(asked, "master", "move", String(target));
-    const said = expect.stringMatching(new RegExp(`^Node ${target} is master of term \\d+;`));
-    expect(moved).toMatchObject({ code: 0, stdout: said });
+    const output = expect.stringMatching(new RegExp(`^Node ${target} is master of term \\d+;`));
+    expect(moved).toMatchObject({ code: 0, stdout: output });
     await hook(`Master of term`);
     await product.serves(target, VIP);
-    const after = await product.whole();
+    const after = await product.converged();
     expect(after.master).toBe(target);
     expect(after.term).toBeGreaterThan(before.term);
     expect(observed.report().dualMs).toBe(0);
@@ -82,8 +85,8 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
     observed.close();
   });
 
-  it("exercises the hand-over there and back, and measures it as a client does", async () => {
-    const before = await product.whole();
+  it("drills a handover and back, and measures the same gap as a client", async () => {
+    const before = await product.converged();
     const [asked = 0] = before.slaves;
     const observer = await product.observer();
     const observed = observer.observe();
@@ -98,7 +101,7 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
     const { dualMs, silence } = observed.report();
     observed.close();
     expect(dualMs).toBe(0);
-    // Two clients, two clocks: they agree to their pace.
+    // The drill and the observer measure independently, so they agree only to within their probe intervals.
     const measured = Math.max(
       ...handOvers.flatMap(({ away }) => away.map(({ addressMs }) => addressMs ?? 0)),
     );
@@ -106,12 +109,12 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
     expect((await product.quorate(asked, "drill", "--list")).stdout).toContain(`seen from node ${asked}:`);
   });
 
-  it("says of itself what is so, on every node", async () => {
-    const { master, term, version } = await product.whole();
+  it("reports its true status on every node", async () => {
+    const { master, term, version } = await product.converged();
     for (const id of product.ids) {
       const isMaster = id === master;
-      const said = await product.quorate(id, "status", "--json");
-      expect(StatusSchema.parse(JSON.parse(said.stdout))).toMatchObject({
+      const output = await product.quorate(id, "status", "--json");
+      expect(StatusSchema.parse(JSON.parse(output.stdout))).toMatchObject({
         summary: expect.stringContaining(
           `is master of term ${term} and ${isMaster ? "holds" : "in charge of"} ${VIP}`,
         ),
@@ -135,12 +138,12 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
   });
 
   it("prints the original's layouts, also under the names of its tools", async () => {
-    const { master } = await product.whole();
+    const { master } = await product.converged();
     await product.serves(master, VIP);
     const conf = await product.shell(2, "quorate config show");
     const letter = (id: number) => (id === master ? "M" : "S");
     const prio = (id: number) => new RegExp(`nodeid: ${id}\\n\\s*prio: (\\d+)\\n`).exec(conf)?.[1] ?? "";
-    // It took the highest priority, and whoever had it got its own.
+    // The master took the highest priority, and the node that had it got the master's old one.
     expect(prio(master)).toBe("100");
     expect([2, 4, 8].map(prio).sort()).toEqual(["100", "98", "99"]);
     const list = nodeList([
@@ -192,8 +195,8 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
     }
   });
 
-  it("takes an edited file on all nodes, and a stock NATS client hears of it", async () => {
-    const before = await product.whole();
+  it("applies an edited file on all nodes, and a stock NATS client receives the events", async () => {
+    const before = await product.converged();
     const events = await product.events(8);
     const mark = events.mark();
     await product.shell(
@@ -221,15 +224,15 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
         source: expect.stringContaining(`/VMmanager/${id}/`),
       });
     }
-    expect((await product.whole()).version).toBe(version);
+    expect((await product.converged()).version).toBe(version);
     const shown = await Promise.all(product.ids.map((id) => product.quorate(id, "config", "show")));
     expect(new Set(shown.map(({ stdout }) => stdout)).size).toBe(1);
     expect(shown[0]?.stdout).toMatch(/\n# edited by hand\n$/);
     expect(shown[0]?.stdout).toContain(`\tconfig_version: ${version}\n`);
   });
 
-  it("refuses a broken file with 78, saying where, and goes on with what it had", async () => {
-    const { version } = await product.whole();
+  it("rejects a broken file with exit code 78 and its position, and keeps the old configuration", async () => {
+    const { version } = await product.converged();
     await product.shell(2, "quorate config show | sed 's/prio: 98/prio: high/' > /tmp/broken.conf");
     const line = (await product.shell(2, "grep -n high /tmp/broken.conf | cut -d: -f1")).trim();
     for (const command of ["apply", "check"]) {
@@ -237,33 +240,33 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
       expect(refused.code).toBe(78);
       expect(refused.stdout + refused.stderr).toMatch(new RegExp(`/tmp/broken\\.conf:${line}:\\d+: `));
     }
-    expect((await product.whole()).version).toBe(version);
+    expect((await product.converged()).version).toBe(version);
   });
 
-  it("is led from a browser, which shows by itself what becomes of it", async () => {
-    const { said, flaws } = await leadByClicking(product);
+  it("can be operated from a browser, which shows the results without a reload", async () => {
+    const { output, flaws } = await operateInConsole(product);
     expect(flaws).toEqual([]);
-    expect(said).toContain("It can be switched off without an interruption");
+    expect(output).toContain("It can be switched off without an interruption");
   });
 
-  it("shows a page that is open how a host dies, step by step, and who does not hear whom", async () => {
+  it("shows a host's death step by step, and a one-way link failure, on an open page", async () => {
     const steps = await watchFailures(product);
     expect(steps).toMatch(/elected[^]*address answers/);
-    // By the new master itself: the other one may have noticed it first, and voted for it.
+    // The step reads the same if the other slave noticed the silence first and voted for the new master.
     expect(steps).toContain("silence noticed");
-    await product.whole();
+    await product.converged();
   });
 
-  it("answers programs as its API's document says", async () => {
-    const { slaves } = await product.whole();
+  it("answers as its OpenAPI document specifies", async () => {
+    const { slaves } = await product.converged();
     const answers = await apiAnswers(product, slaves[0] ?? 0);
     expect(answers.filter(([, , problem]) => problem !== null)).toEqual([]);
     expect(answers).toContainEqual(["/status", "200", null]);
     expect(answers).toContainEqual(["/why", "200", null]);
   });
 
-  it("is led from elsewhere too, by who has a token, wherever the address goes", async () => {
-    const { master, slaves } = await product.whole();
+  it("can be operated remotely with a token, wherever the address moves", async () => {
+    const { master, slaves } = await product.converged();
     const [from = 0, next = 0] = slaves;
     const show = "quorate config show; printf 'console {\\n\\tport: 7443\\n}\\n'";
     await product.shell(from, `(${show}) > /tmp/console.conf && quorate config apply /tmp/console.conf`);
@@ -275,9 +278,9 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
     const given = (content: object) => `-H 'content-type: application/json' -d '${JSON.stringify(content)}'`;
     const login = await product.shell(from, `${get} ${given({ secret: token })} ${url}/session`);
     expect(JSON.parse(login)).toMatchObject({ by: "night", role: "operator" });
-    // The answer is lost with the address, which goes elsewhere.
-    const order = given({ action: "master.move", node: next });
-    await product.shell(from, `curl -sk --max-time 3 ${jar} ${order} ${url}/actions || true`);
+    // The response may be lost, because the address moves to another host.
+    const moveRequest = given({ action: "master.move", node: next });
+    await product.shell(from, `curl -sk --max-time 3 ${jar} ${moveRequest} ${url}/actions || true`);
     const status = await product.shell(from, `${get} ${url}/status`);
     expect(JSON.parse(status)).toMatchObject({ leader: next, node: { id: next } });
     await product.quorate(from, "master", "move", String(master));
@@ -289,7 +292,7 @@ describe("the product on two rings with unicast and a second address, IPv6", {
   timeout: TEST_LIMIT_MS,
 }, () => {
   let observer: Observer;
-  let start: Whole;
+  let start: ConvergedCluster;
 
   beforeAll(async () => {
     const topology = { nodes: 3, tokenMs: 1000, transport: "udpu", rings: 2, ipv6: true, guests: 0 } as const;
@@ -298,7 +301,7 @@ describe("the product on two rings with unicast and a second address, IPv6", {
   }, TEST_LIMIT_MS);
 
   beforeAll(async () => {
-    start = await product.whole();
+    start = await product.converged();
     observer = await product.observer();
   }, TEST_LIMIT_MS);
 
@@ -315,33 +318,36 @@ describe("the product on two rings with unicast and a second address, IPv6", {
   it.each([
     { ring: 1, how: "cut" },
     { ring: 0, how: "silent" },
-  ])("does not mind ring $ring, $how, of a host", async ({ ring, how }) => {
-    const before = await product.whole();
-    // The addresses are on ring 0: its carrier may fail only where nobody serves.
+  ])("tolerates ring $ring of a host being $how", async ({ ring, how }) => {
+    const before = await product.converged();
+    // The addresses are on ring 0, so that ring is failed only on a slave.
     const [slave = 0] = before.slaves;
     const victim = ring === 1 ? before.master : slave;
-    const witness = ring === 1 ? slave : before.master;
+    const observerNode = ring === 1 ? slave : before.master;
     const observed = observer.observe();
     if (how === "cut") await product.lab.cut(victim, ring);
     else await product.lab.partition([victim], ring);
-    const status = await product.until(witness, (said) => linkOf(said, victim, ring)?.hears === false);
+    const status = await product.until(
+      observerNode,
+      (output) => linkOf(output, victim, ring)?.hears === false,
+    );
     expect(status.peers.find(({ id }) => id === victim)?.state).toBe("joined");
     await product.lab.heal();
-    for (const id of [victim, witness]) {
-      const other = id === victim ? witness : victim;
-      await product.until(id, (said) => {
-        const link = linkOf(said, other, ring);
+    for (const id of [victim, observerNode]) {
+      const other = id === victim ? observerNode : victim;
+      await product.until(id, (output) => {
+        const link = linkOf(output, other, ring);
         return link?.hears === true && link.heard;
       });
     }
-    expect(await product.whole()).toEqual(before);
+    expect(await product.converged()).toEqual(before);
     await product.serves(before.master, VIP);
     expect(holders(observed)).toEqual([`${before.master} ${VIP}`, `${before.master} ${VIP_V6}`].sort());
     observed.close();
   });
 
   it("serves from another host within two tokens when the master's port under the addresses goes silent", async () => {
-    const before = await product.whole();
+    const before = await product.converged();
     const observed = observer.observe();
     const taken = observer.waitFor((seen) => seen.kind === "http" && seen.host !== before.master, LIMIT_MS);
     await product.lab.partition([before.master], 0);
@@ -356,26 +362,26 @@ describe("the product on two rings with unicast and a second address, IPv6", {
     expect(dualMs).toBe(0);
     expect(silence.icmp.longestMs).toBeLessThan(2000 + latenessMs + (stoodStillMs ?? 0));
     await product.lab.heal();
-    expect((await product.whole()).master).toBe(next?.host);
+    expect((await product.converged()).master).toBe(next?.host);
   });
 
-  it("takes changes and questions over ring 1 alone", async () => {
-    const { master, slaves, version } = await product.whole();
+  it("handles changes and queries over ring 1 alone", async () => {
+    const { master, slaves, version } = await product.converged();
     const [slave = 0] = slaves;
     for (const id of product.ids) await product.lab.partition([id], 0);
-    await product.until(slave, (said) => linkOf(said, master, 0)?.hears === false);
+    await product.until(slave, (output) => linkOf(output, master, 0)?.hears === false);
     const prio = ["node", "prio", String(slave), "42"];
-    // Until the message servers have found the other way nobody may answer.
+    // The command may fail until the nats-servers have rerouted over ring 1.
     const isTaken = async () => (await product.quorate(slave, ...prio)).code === 0;
     expect(await waitUntil(isTaken, LIMIT_MS, 300)).toBe(true);
     for (const id of product.ids)
       await product.until(id, ({ configuration }) => (configuration.version ?? 0) > version);
     await product.lab.heal();
-    await product.whole();
+    await product.converged();
   });
 
-  it("takes a host back that boots while its cable of ring 0 is out", async () => {
-    const { master, slaves } = await product.whole();
+  it("readmits a host that boots with its ring 0 cable unplugged", async () => {
+    const { master, slaves } = await product.converged();
     const [slave = 0] = slaves;
     await product.lab.cut(slave, 0);
     await product.lab.kill(slave);
@@ -385,11 +391,11 @@ describe("the product on two rings with unicast and a second address, IPv6", {
     expect(status.degraded.map(({ code }) => code)).toContain("NO_CARRIER");
     expect(status.degraded.map(({ code }) => code)).not.toContain("ADDRESS_MISSING");
     await product.lab.heal();
-    await product.whole();
+    await product.converged();
   });
 
   it("brings both addresses to another host when their host dies", async () => {
-    const { master, slaves } = await product.whole();
+    const { master, slaves } = await product.converged();
     const observed = observer.observe();
     const taken = [VIP, VIP_V6].map((vip) =>
       observer.waitFor((seen) => seen.kind === "http" && seen.host !== master && seen.vip === vip, LIMIT_MS),

@@ -1,4 +1,6 @@
-/** A running cluster of the last release is upgraded host by host, used while it is mixed, and taken back. */
+/**
+ * A running cluster of the last release is upgraded host by host, used while its versions are mixed, and rolled back.
+ */
 import { beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { defineGuests, guestsServe } from "../src/guest/care.ts";
 import { VmWatchers } from "../src/guest/watchers.ts";
@@ -7,7 +9,7 @@ import { waitUntil } from "../src/processes.ts";
 import { namedProcess } from "../src/host.ts";
 import { install, withRelease } from "../src/releases.ts";
 import { LIMIT_MS, ProductLab } from "./product-lab.ts";
-import { SELDOM } from "./seldom.ts";
+import { LOW_PROBE_RATE } from "./seldom.ts";
 
 const RELEASE = "7f31c106";
 
@@ -21,8 +23,8 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
   beforeAll(async () => {
     const topology = { ...DEFAULT_TOPOLOGY, guests: 2 };
     product = await ProductLab.up("rolling", topology, (plan) => withRelease(plan, RELEASE));
-    await product.whole();
-    watchers = await VmWatchers.start(product.lab, SELDOM);
+    await product.converged();
+    watchers = await VmWatchers.start(product.lab, LOW_PROBE_RATE);
     [answers, writes] = [watchers.guests.observe(), watchers.observe()];
     await defineGuests(product.lab, 2, [2, 4], LIMIT_MS);
     await placements();
@@ -36,7 +38,7 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
     onTestFailed(() => void process.stderr.write(`${product.logTails()}\n`));
   });
 
-  /** With the version that this host has. */
+  /** Runs the `quorate` of the version that this host has. */
   async function quorate(id: number, line: string): Promise<string> {
     const { code, stdout, stderr } = await product.lab.quorate(id, line.split(" "), LIMIT_MS);
     expect(code, `${line} on node ${id}: ${stderr}`).toBe(0);
@@ -49,8 +51,8 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
     return Object.fromEntries((running ?? []).map(({ vm, node }) => [vm, node]));
   }
 
-  async function moveTo(typist: number, vm: string, node: number): Promise<void> {
-    if ((await placements())[vm] !== node) await quorate(typist, `vm move ${vm} ${node}`);
+  async function moveTo(targetHost: number, vm: string, node: number): Promise<void> {
+    if ((await placements())[vm] !== node) await quorate(targetHost, `vm move ${vm} ${node}`);
     expect((await placements())[vm]).toBe(node);
   }
 
@@ -63,7 +65,7 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
       ![before, undefined].includes(actuator()) &&
       (await product.lab.exec(id, ["test", "-e", "/run/quorate/renewing"])).code !== 0;
     expect(await waitUntil(isRenewed, LIMIT_MS, 200)).toBe(true);
-    await product.whole();
+    await product.converged();
   }
 
   async function expectNoGuestRestarted(): Promise<void> {
@@ -73,8 +75,10 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
   }
 
   const priorities = async (id: number) => {
-    const { machines } = JSON.parse(await quorate(id, "vm list --json")) as { machines: { prio: number }[] };
-    return machines.map(({ prio }) => prio);
+    const { machines: vms } = JSON.parse(await quorate(id, "vm list --json")) as {
+      machines: { prio: number }[];
+    };
+    return vms.map(({ prio }) => prio);
   };
 
   it("an old master migrates VMs to and from an upgraded host, and takes its commands", async () => {
@@ -89,7 +93,7 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
 
   it("an upgraded master migrates the VMs of old hosts, and takes their commands", async () => {
     await quorate(4, "master move 2");
-    await product.whole();
+    await product.converged();
     await moveTo(8, "vm1", 4);
     await quorate(8, "vm policy vm2 --prio 3");
     await expectNoGuestRestarted();
@@ -103,7 +107,7 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
     await expectNoGuestRestarted();
   });
 
-  it("the release takes the cluster back, with what was changed meanwhile", async () => {
+  it("rolls back to the release, keeping the changes made meanwhile", async () => {
     for (const id of [8, 4, 2]) await change(id, RELEASE);
     expect(await priorities(8)).toEqual([9, 3]);
     await moveTo(2, "vm2", 8);

@@ -1,4 +1,4 @@
 import type { GuestWatchOptions } from "../src/index.ts";
 
-/** For tests that want to know whether guests live, not for how long they were silent: an answer costs 5 ms of a core. */
-export const SELDOM: Partial<GuestWatchOptions> = { intervalMs: 200 };
+/** A low probe rate for tests that check only that guests are alive, because each answer costs 5 ms of CPU time. */
+export const LOW_PROBE_RATE: Partial<GuestWatchOptions> = { intervalMs: 200 };

@@ -6,12 +6,12 @@ import { LAB_RUN_ROOT } from "../src/record.ts";
 export const ROOT = resolve(import.meta.dirname, "../../..");
 const STAND_IN = join(import.meta.dirname, "stand-in/quorate");
 
-/** A name that no other run of the tests has at the same time. */
+/** Returns a lab name that no concurrent test run uses. */
 export function testLabName(kind: string): string {
   return `test-${kind}-${process.pid}`;
 }
 
-/** Takes down labs of test runs that were killed before they could. */
+/** Takes down the labs of test runs that were killed before they could clean up. */
 export async function sweepAbandonedTestLabs(): Promise<void> {
   const names = existsSync(LAB_RUN_ROOT) ? readdirSync(LAB_RUN_ROOT) : [];
   for (const name of names) {
@@ -20,7 +20,7 @@ export async function sweepAbandonedTestLabs(): Promise<void> {
   }
 }
 
-/** The lab's usual hosts with another command. They do nothing unless `run` says so. */
+/** The default hosts, running `run` instead of Quorate. By default they do nothing. */
 export function idlePlan(name: string, run: string[] = ["sleep", "infinity"]): LabPlan {
   const plan = quoratePlan(ROOT, name, DEFAULT_TOPOLOGY, "stand-in\n");
   return {

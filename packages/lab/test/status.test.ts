@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { areNodesRunning, NODE_PROCESSES } from "../src/status.ts";
 
-it("counts a node as running when all of its processes are there, and asks nothing of a host without power", () => {
+it("counts a node as running when all its processes exist, and ignores hosts that are off", () => {
   const all = Object.fromEntries(NODE_PROCESSES.map((name, index) => [name, 100 + index]));
   const { journal, ...most } = all;
   expect(journal).toBeTypeOf("number");

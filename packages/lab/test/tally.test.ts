@@ -22,21 +22,21 @@ describe("silence", () => {
     });
   });
 
-  it("in all counts stretches of 100 ms and more, the one at the end too", () => {
+  it("totals all gaps of 100 ms or more, including the last one", () => {
     const meter = tally();
     for (const atMs of [50, 149, 249, 348, 600]) meter.reached("icmp", atMs);
     expect(meter.report(650).silence.icmp.totalMs).toBe(100 + 252);
     expect(meter.report(700).silence.icmp.totalMs).toBe(100 + 252 + 100);
   });
 
-  it("that still lasts at the end is open", () => {
+  it("is open if it has not ended with the window", () => {
     const meter = tally();
     meter.reached("http", 10);
     expect(meter.report(500).silence.http).toMatchObject({ longestMs: 490, fromMs: 10, open: true });
     expect(meter.report(500).silence.arp).toMatchObject({ longestMs: 500, open: true, answers: 0 });
   });
 
-  it("is never shorter than any distance of neighbours", () => {
+  it("is at least as long as every gap between consecutive answers", () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 10_000 }), { maxLength: 50 }), (times) => {
         const meter = tally();
@@ -52,20 +52,20 @@ describe("silence", () => {
 
 describe("two holders", () => {
   const answers = (meter: Tally, host: number, fromMs: number, toMs: number, everyMs = 5) => {
-    for (let atMs = fromMs; atMs <= toMs; atMs += everyMs) meter.spoke(host, VIP, atMs);
+    for (let atMs = fromMs; atMs <= toMs; atMs += everyMs) meter.recordHolder(host, VIP, atMs);
   };
 
-  it("a clean hand-over, last answer before first, is none", () => {
+  it("are not reported for a clean handover", () => {
     const meter = tally();
     answers(meter, 2, 0, 100);
     answers(meter, 4, 101, 200);
     expect(meter.report(200).dualMs).toBe(0);
   });
 
-  it("one answer between two of the other counts a millisecond", () => {
+  it("count one millisecond for one answer between two of the other host", () => {
     const meter = tally();
     answers(meter, 2, 0, 100);
-    meter.spoke(4, VIP, 52);
+    meter.recordHolder(4, VIP, 52);
     const report = meter.report(100);
     expect(report.dualMs).toBe(1);
     expect(report.overlaps).toEqual([{ vip: VIP, hosts: [2, 4], fromMs: 52, toMs: 52 }]);
@@ -79,7 +79,7 @@ describe("two holders", () => {
     expect(meter.report(1000).dualMs).toBe(90);
   });
 
-  it("a holder that fell silent for longer than a run allows holds nothing meanwhile", () => {
+  it("exclude the time in which a holder was silent for longer than holdMs", () => {
     const meter = tally();
     answers(meter, 2, 0, 100);
     answers(meter, 4, 110, 130);
@@ -87,14 +87,14 @@ describe("two holders", () => {
     expect(meter.report(200).dualMs).toBe(0);
   });
 
-  it("of different addresses are two masters of nothing in common", () => {
+  it("are not reported for different addresses", () => {
     const meter = tally();
     answers(meter, 2, 0, 100);
-    for (let atMs = 0; atMs <= 100; atMs += 5) meter.spoke(4, "172.31.223.101", atMs);
+    for (let atMs = 0; atMs <= 100; atMs += 5) meter.recordHolder(4, "172.31.223.101", atMs);
     expect(meter.report(100).dualMs).toBe(0);
   });
 
-  it("are found whatever the order in which their frames come, and never where one ended before the other began", () => {
+  it("are detected in any frame order, and never if one ended before the other began", () => {
     fc.assert(
       fc.property(
         fc.record({
@@ -108,7 +108,7 @@ describe("two holders", () => {
           for (let atMs = begin + phase; atMs <= 500; atMs += 5) frames.push({ host: 4, atMs });
           const meter = tally();
           for (const frame of frames.toSorted((left, right) => left.atMs - right.atMs)) {
-            meter.spoke(frame.host, VIP, frame.atMs);
+            meter.recordHolder(frame.host, VIP, frame.atMs);
           }
           const lastOf2 = end - (end % 5);
           const overlap = lastOf2 - (begin + phase);

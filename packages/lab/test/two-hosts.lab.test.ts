@@ -9,7 +9,7 @@ const HOSTS = [2, 4] as const;
 let product: ProductLab;
 let boards: Boards;
 
-/** Two hosts of the file's three, and a board for each. */
+/** Uses two of the file's three hosts, each with a fake BMC. */
 function twoHosts(plan: LabPlan): LabPlan {
   boards = new Boards(plan.root, HOSTS, (id) => product.lab.kill(id));
   const fencing = `${boards.section()}fencing {\nhead_start: 1000\n}\n`;
@@ -34,19 +34,19 @@ describe("two hosts with power devices, and no third vote", { timeout: 2 * LIMIT
     boards?.end();
   });
 
-  it("one takes over when it has had the other one's power cut, and neither without that", async () => {
-    const { master, slaves } = await product.whole();
+  it("one takes over only after it has switched the other off", async () => {
+    const { master, slaves } = await product.converged();
     const [other = 0] = slaves;
     const observer = await product.observer();
     const window = observer.observe();
-    // The master would have gone first: nobody answers it.
-    boards.deafen(other);
+    // The master would fence first, so the other host's BMC is made to fail.
+    boards.makeUnresponsive(other);
     await product.lab.partition([master]);
     await product.serves(other, VIP);
     expect(boards.cut).toEqual([master]);
     expect(window.report().dualMs).toBe(0);
     window.close();
-    // What needed both votes is decided by one.
+    // One node now commits what used to need both votes.
     await product.until(other, ({ configuration }) => configuration.committed);
   });
 });

@@ -10,7 +10,7 @@ import { LIMIT_MS, ProductLab } from "./product-lab.ts";
 const TINY = "Home Server 1";
 const POLL = { timeout: LIMIT_MS, interval: 300 };
 
-/** It has no guest: the test writes to the ports of its devices as a guest's drivers would. */
+/** This VM has no guest. The test writes to its devices' I/O ports as a guest's drivers would. */
 const TINY_XML = tinyDomainXml("tiny", 2)
   .replace("<name>tiny", `<name>${TINY}`)
   .replace("<vcpu>1", "<maxMemory slots='2' unit='MiB'>1024</maxMemory><vcpu current='1'>2")
@@ -31,14 +31,14 @@ const LineSchema = z.object({
 
 let product: ProductLab;
 
-// The VM is a PC.
+// The VM is an x86 PC.
 describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeout: 300_000 }, () => {
   beforeAll(async () => {
     product = await ProductLab.up("vm-states", { ...DEFAULT_TOPOLOGY, guests: 1 });
     const images = guestImageDirectory(product.lab.record());
     for (const [name, xml] of Object.entries({ tiny: TINY_XML, dimm: DIMM }))
       writeFileSync(join(images, `${name}.xml`), xml);
-    await product.whole();
+    await product.converged();
     await product.shell(
       2,
       `truncate -s 1M ${DEFINITION_DIRECTORY}/tiny.raw && chmod 666 ${DEFINITION_DIRECTORY}/tiny.raw`,
@@ -61,19 +61,19 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
   });
 
   it("stay crashed after a panic, and paused after their watchdog, until the hint is typed", async () => {
-    for (const [port, state, word, libvirt] of [
+    for (const [port, state, text, libvirt] of [
       ["0x505 1", "crashed", "panicked", "crashed (panicked)"],
       ["0x443 0xf", "paused", "<watchdog>", "paused (watchdog)"],
     ] as const) {
       await writePort(port);
       await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state });
-      const trouble = (await lineOf(TINY))?.troubles[0] ?? "";
-      expect(trouble).toContain(word);
+      const problem = (await lineOf(TINY))?.troubles[0] ?? "";
+      expect(problem).toContain(text);
       await product.until(8, ({ degraded }) =>
-        degraded.some(({ code, message }) => code === "machine_waits" && message.includes(word)),
+        degraded.some(({ code, message }) => code === "machine_waits" && message.includes(text)),
       );
       expect(await product.shell(2, `virsh -q domstate '${TINY}' --reason`)).toContain(libvirt);
-      await product.shell(2, trouble.slice(trouble.indexOf("virsh ")));
+      await product.shell(2, problem.slice(problem.indexOf("virsh ")));
       await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running", memoryMib: 16 });
     }
   });
@@ -85,7 +85,7 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
     await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "stopped" });
   });
 
-  it("are said to be replaced by a definition with another UUID or disk", async () => {
+  it("are reported as replaced by a definition with another UUID or disk", async () => {
     const define = async (change: string) => {
       const script = `sed '${change}' /var/lib/quorate-guests/tiny.xml > /tmp/other.xml && quorate vm define --stopped --json /tmp/other.xml`;
       return z
@@ -99,14 +99,14 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
   });
 
   it("are renamed in libvirt too, where it keeps their domain", async () => {
-    const kept = () => product.shell(2, "virsh -q list --inactive --name");
+    const inactiveDomains = () => product.shell(2, "virsh -q list --inactive --name");
     await product.shell(2, "virsh define /var/lib/quorate-guests/tiny.xml");
     for (const [from, to] of [
       [TINY, "tiny"],
       ["tiny", TINY],
     ]) {
       await product.shell(4, `quorate vm rename '${from}' '${to}'`);
-      expect((await kept()).trim()).toBe(to);
+      expect((await inactiveDomains()).trim()).toBe(to);
     }
     await product.shell(2, `virsh undefine '${TINY}'`);
   });
@@ -114,7 +114,7 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
   it.each([
     ["restart", "VM_GUEST_RESET"],
     ["destroy", "VM_(GUEST_RESET|ENDED)"],
-  ])("have a panic named under on_crash restart and on_reboot %s", async (onReboot, code) => {
+  ])("report a panic with on_crash restart and on_reboot %s", async (onReboot, code) => {
     const change = `s/preserve/restart/; s/<on_reboot>[a-z]*/<on_reboot>${onReboot}/`;
     await product.shell(
       2,
@@ -144,14 +144,14 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
       await writePort("0x505 1");
       await expect.poll(async () => ["", before.trim()].includes((await id()).trim()), POLL).toBe(false);
     }
-    // An end in the test before may count too.
+    // An exit during the previous test may be counted too.
     const ends = expect.toSatisfy((count: number) => count >= 3);
     await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running", ends });
     await product.until(8, ({ degraded }) => degraded.some(({ code }) => code === "machine_keeps_ending"));
     expect(await product.shell(4, `quorate why '${TINY}'`)).toContain("panicked");
   });
 
-  it("are unknown when a host dies on which no gate holds them, and down once that is known to be off", async () => {
+  it("are unknown when an unfenced host dies, and down once it is confirmed off", async () => {
     await product.lab.kill(2);
     await expect
       .poll(() => lineOf(TINY), POLL)

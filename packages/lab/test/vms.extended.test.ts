@@ -7,8 +7,8 @@ import {
   guestOfProcess,
   isAlive,
   isHypervisor,
-  nameProcess,
-  type ProcessName,
+  identifyProcess,
+  type ProcessId,
   processesWithEnvironment,
   readNamespace,
   waitUntil,
@@ -52,7 +52,7 @@ describe.runIf(process.arch === "x64")("a lab with virtual machines", () => {
     expect(existsSync("/run/libvirt")).toBe(false);
   });
 
-  it("runs a guest that counts on its disk, seen by a client and at the storage's cable", async () => {
+  it("runs a guest whose disk writes are seen by the client and at the storage port", async () => {
     const window = guests.observe();
     const traffic = storage.observe();
     const first = guests.waitFor(({ guest }) => guest === vm1.name, BOOT_LIMIT_MS);
@@ -72,7 +72,7 @@ describe.runIf(process.arch === "x64")("a lab with virtual machines", () => {
     expect(storage.failure).toBeNull();
   });
 
-  it("goes on counting while the host's other processes stand still, and its libvirtd comes back", async () => {
+  it("keeps the guest counting while the host's other processes are frozen, and restarts libvirtd", async () => {
     await lab.freeze(2, isHypervisor);
     const [frozen] = await answersDuring(500);
     expect(frozen?.silence.longestMs).toBeLessThan(450);
@@ -83,7 +83,7 @@ describe.runIf(process.arch === "x64")("a lab with virtual machines", () => {
     expect((await answersDuring(500))[0]?.runs.length).toBe(1);
   });
 
-  it("falls silent without its storage, and goes on with the same run", async () => {
+  it("silences the guest while its storage is cut, and the same run resumes", async () => {
     const window = guests.observe();
     await lab.cutStorage(2);
     expect(await waitUntil(() => (window.report()[0]?.silence.longestMs ?? 0) > 1000, 10_000)).toBe(true);
@@ -96,7 +96,7 @@ describe.runIf(process.arch === "x64")("a lab with virtual machines", () => {
     expect(guests.verify()[0]?.lost).toEqual([]);
   });
 
-  it("loses it with the host's power, but nothing that it had answered", async () => {
+  it("loses the guest in a power cut, but no acknowledged write", async () => {
     const qemus = runningQemus();
     expect(qemus.length).toBe(1);
     const diedAtMs = await lab.kill(2);
@@ -112,18 +112,18 @@ describe.runIf(process.arch === "x64")("a lab with virtual machines", () => {
     expect(verdict?.acknowledged).toBeGreaterThan(20);
   });
 
-  it("starts it elsewhere as a new run that counts on, and sees a second copy for what it is", async () => {
+  it("continues the count in a new run on another host, and detects a second instance", async () => {
     const window = guests.observe();
     const newest = guests.verify()[0]?.newest ?? 0;
     const first = guests.waitFor(() => true, BOOT_LIMIT_MS);
     await start(4);
     expect((await first)?.number).toBeGreaterThan(newest);
-    // Nobody holds a second host back: that is what the product is for.
+    // Nothing prevents a second start here, because this lab does not run Quorate.
     const writers = () => new Set(traffic.report().map(({ host }) => host));
     const traffic = storage.observe();
     await start(8);
     expect(await waitUntil(() => writers().size === 2, BOOT_LIMIT_MS)).toBe(true);
-    // Which of the two is ahead is chance: the one behind either comes between the other's numbers or writes over them.
+    // Either instance may be ahead. The slower one interleaves with the other's numbers or overwrites them.
     const isTwice = () => guests.verify().some(({ interleaved, lost }) => interleaved || lost.length > 0);
     expect(await waitUntil(isTwice, BOOT_LIMIT_MS, 200)).toBe(true);
     window.close();
@@ -160,11 +160,11 @@ async function start(id: number): Promise<void> {
   if (result.code !== 0) throw new Error(`host ${id}: ${result.stderr}`);
 }
 
-function runningQemus(): ProcessName[] {
+function runningQemus(): ProcessId[] {
   const processes = lab.status().hosts.flatMap((host) => host.processes);
   return processes
     .filter((process) => guestOfProcess(process) !== null)
-    .flatMap(({ pid }) => nameProcess(pid) ?? []);
+    .flatMap(({ pid }) => identifyProcess(pid) ?? []);
 }
 
 function namespaces(): string[] {

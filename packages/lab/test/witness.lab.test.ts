@@ -12,7 +12,7 @@ const STATE = "/var/lib/quorate/witness";
 
 let product: ProductLab;
 
-/** Two hosts of the file's three; on the third machine nothing runs but the witness. */
+/** Uses two of the file's three hosts as nodes. The third runs only the witness. */
 function twoHosts(plan: LabPlan): LabPlan {
   const hosts = plan.hosts.map((host) => {
     if (host.id !== WITNESS) {
@@ -35,19 +35,19 @@ const leaderOf = async (id: number, wanted: (votes: number) => boolean) => {
   return leader ?? 0;
 };
 
-/** The line that is to be typed on the witness's machine, and what came of the invitation. */
+/** Starts an invitation. Returns the command to run on the witness's computer, and the invitation's exit code. */
 async function invited(): Promise<{ line: string; ended: Promise<number> }> {
   const inviting = product.lab.spawn(HOSTS[0], ["quorate", "invite", "--witness"]);
   const ended = once(inviting, "exit").then(([code]) => Number(code));
-  let said = "";
+  let output = "";
   const line = await new Promise<string>((resolve, reject) => {
     const timer = setTimeout(() => {
       killGroup(inviting.pid);
-      reject(new Error(`no invitation came: ${said}`));
+      reject(new Error(`no invitation came: ${output}`));
     }, LIMIT_MS);
     inviting.stderr?.on("data", (chunk: Buffer) => {
-      said += chunk.toString();
-      const found = /quorate (witness join \S+)/.exec(said)?.[1];
+      output += chunk.toString();
+      const found = /quorate (witness join \S+)/.exec(output)?.[1];
       if (found === undefined) return;
       clearTimeout(timer);
       resolve(found);
@@ -63,7 +63,7 @@ describe("two hosts and a witness", { timeout: 4 * LIMIT_MS }, () => {
   }, 2 * LIMIT_MS);
   afterAll(() => product?.down());
 
-  it("has the third vote by one line that is typed there", async () => {
+  it("gains the third vote from one command on the witness", async () => {
     await leaderOf(HOSTS[0], (votes) => votes === 2);
     const refused = await product.quorate(HOSTS[0], "invite", "--witness");
     expect(refused).toMatchObject({ code: 107, stderr: expect.stringContaining("quorate keys rotate") });
@@ -74,12 +74,12 @@ describe("two hosts and a witness", { timeout: 4 * LIMIT_MS }, () => {
     expect(await ended).toBe(0);
   });
 
-  it("lets the master's host die", async () => {
+  it("survives the death of the master's host", async () => {
     const observer = await product.observer();
     const window = observer.observe();
     const master = await leaderOf(HOSTS[0], (votes) => votes === 3);
     const other = HOSTS.find((id) => id !== master) ?? 0;
-    // The witness vouches for the newest configuration: the heir has to have it.
+    // The witness votes only for a node with the newest configuration, so the surviving node must have it.
     const { configuration } = await product.until(master, (status) => status.configuration.committed);
     await product.until(other, (status) => status.configuration.digest === configuration.digest);
     await product.lab.kill(master);
@@ -91,13 +91,14 @@ describe("two hosts and a witness", { timeout: 4 * LIMIT_MS }, () => {
     expect(dualMs).toBe(0);
   });
 
-  it("goes on without the witness, and has its vote back when it is back", async () => {
+  it("continues without the witness, and regains its vote when it returns", async () => {
     const master = await leaderOf(HOSTS[0], (votes) => votes === 3);
     await watchVote(product.lab, HOSTS[1], "witness", async () => {
       await product.lab.kill(WITNESS);
     });
     expect(await leaderOf(HOSTS[0], (votes) => votes === 2)).toBe(master);
-    // Committed without it: it hears of that. A master that is given a lower one gives the role away.
+    // This change is committed while the witness is away. It lowers the slave's priority, because a master would hand
+    // over if its own were lowered.
     const slave = HOSTS.find((id) => id !== master);
     const prio = await product.quorate(HOSTS[0], "node", "prio", String(slave), "7");
     expect(prio.code).toBe(0);
@@ -105,7 +106,7 @@ describe("two hosts and a witness", { timeout: 4 * LIMIT_MS }, () => {
     expect(await leaderOf(HOSTS[0], (votes) => votes === 3)).toBe(master);
   });
 
-  it("is what it was before when the witness is removed", async () => {
+  it("returns to two votes when the witness is removed", async () => {
     expect((await product.quorate(HOSTS[0], "witness", "remove")).code).toBe(0);
     const { votes } = await product.until(HOSTS[1], (status) => status.votes?.total === 2);
     expect(votes).toEqual({ total: 2, quorum: 2, present: 2 });

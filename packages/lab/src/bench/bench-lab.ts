@@ -1,4 +1,4 @@
-/** A lab to measure on: whole before every sample, watched from outside during it. */
+/** A lab for benchmarks. The cluster is complete before each sample and is observed from outside during it. */
 import { loadavg } from "node:os";
 import { QuorateError } from "@quorate/contracts";
 import { type Converged, readConverged } from "../converged.ts";
@@ -11,9 +11,9 @@ import type { LabPlan } from "../plan.ts";
 import type { TallyReport } from "../watch/tally.ts";
 import type { Sample } from "./results.ts";
 
-export const WHOLE_LIMIT_MS = 120_000;
-/** A vote may split a few times. */
-const WHOLE_TOKENS = 12;
+export const FULL_VIEW_LIMIT_MS = 120_000;
+/** The timeout in tokens, which allows for a few split votes. */
+const FULL_VIEW_TOKENS = 12;
 const CONVERGED_POLL_MS = 200;
 
 export class BenchLab {
@@ -44,42 +44,42 @@ export class BenchLab {
     }
   }
 
-  /** Waits until somebody serves and, by his own word, all nodes are in his view. Returns that word. */
-  async whole(): Promise<NodeStatus> {
-    const look = async () => {
+  /** Waits until a master serves HTTP and reports all nodes in its view. Returns that master's status. */
+  async waitForFullView(): Promise<NodeStatus> {
+    const check = async () => {
       const served = this.observer.lastHttp;
       if (served === null || Date.now() - served.atMs > 500) return null;
       const status = await readNodeStatus(this.lab, served.host);
       return status?.role === "master" && status.view?.members.length === this.ids.length ? status : null;
     };
-    const found = await poll(look, Math.max(WHOLE_LIMIT_MS, WHOLE_TOKENS * this.tokenMs), 500);
+    const found = await poll(check, Math.max(FULL_VIEW_LIMIT_MS, FULL_VIEW_TOKENS * this.tokenMs), 500);
     this.#checkObserver();
-    if (found === null) throw this.stuck("the cluster does not become whole");
+    if (found === null) throw this.error("the cluster does not become whole");
     return found;
   }
 
-  /** The master of the whole cluster. */
+  /** Waits until all nodes are in the view, and returns the master's id. */
   async master(): Promise<number> {
-    return (await this.whole()).node.id;
+    return (await this.waitForFullView()).node.id;
   }
 
-  /** Waits until all nodes agree, all joined, one master who holds; null when they do not in time. */
+  /** Waits until the cluster has converged (see converged.ts). Returns null on timeout. */
   converged(limitMs: number): Promise<Converged | null> {
-    const look = () => readConverged(this.lab, this.ids).finally(() => this.#checkObserver());
-    return poll(look, limitMs, CONVERGED_POLL_MS);
+    const check = () => readConverged(this.lab, this.ids).finally(() => this.#checkObserver());
+    return poll(check, limitMs, CONVERGED_POLL_MS);
   }
 
-  /** `quorate ARGS` in a host; it has to end with 0. */
-  async order(id: number, args: readonly string[], limitMs?: number): Promise<void> {
+  /** Runs `quorate ARGS` on a host, and throws unless it exits with 0. */
+  async runQuorate(id: number, args: readonly string[], limitMs?: number): Promise<void> {
     const { code, stdout, stderr } = await this.lab.quorate(id, args, limitMs);
-    if (code !== 0) throw this.stuck(`${args.join(" ")}: ${stderr || stdout}`);
+    if (code !== 0) throw this.error(`${args.join(" ")}: ${stderr || stdout}`);
   }
 
   /** Waits until a host other than `old` answers HTTP requests for the cluster address. */
-  async takenFrom(old: number): Promise<number> {
+  async waitForTakeover(old: number): Promise<number> {
     const limitMs = Math.max(30_000, 5 * this.tokenMs);
     const answer = await this.observer.waitFor((seen) => seen.kind === "http" && seen.host !== old, limitMs);
-    if (answer === null) throw this.stuck(`nobody took over from node-${old}`);
+    if (answer === null) throw this.error(`nobody took over from node-${old}`);
     return answer.host;
   }
 
@@ -94,7 +94,7 @@ export class BenchLab {
     return { label, values: Object.fromEntries(rounded), load: loadavg()[0] ?? 0 };
   }
 
-  /** Closes the window and gives its figures; a failed observer has none. */
+  /** Closes the observation window and returns its report. Throws if the observer has failed. */
   finish(window: Observation): TallyReport {
     this.#checkObserver();
     const report = window.report();
@@ -103,10 +103,10 @@ export class BenchLab {
   }
 
   #checkObserver(): void {
-    if (this.observer.failure !== null) throw this.stuck(`the observer failed: ${this.observer.failure}`);
+    if (this.observer.failure !== null) throw this.error(`the observer failed: ${this.observer.failure}`);
   }
 
-  stuck(message: string): QuorateError {
+  error(message: string): QuorateError {
     return new QuorateError(
       "SERVICE_FAILED",
       `bench: ${message}`,
@@ -117,7 +117,7 @@ export class BenchLab {
 
 let isInterrupted = false;
 
-/** Needs root, as the lab does. At Ctrl-C and the like the lab goes, then we. */
+/** On SIGINT, SIGTERM or SIGHUP, takes the lab down and then exits. Requires root. */
 export function takeDownOnSignal(labName: string): void {
   requireRoot();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
@@ -129,7 +129,7 @@ export function takeDownOnSignal(labName: string): void {
   }
 }
 
-/** As `reportFailure`; after Ctrl-C silent: everything fails that was under way. */
+/** Like `reportFailure`, but silent after Ctrl-C, which makes every operation in flight fail. */
 export function reportUnlessInterrupted(error: unknown): number {
   return isInterrupted ? INTERRUPTED : reportFailure(error);
 }

@@ -8,23 +8,29 @@ const STREAM = "http://127.0.0.1:7405/api/v1/stream";
 
 const opened = new WeakSet<BenchLab>();
 
-/** The same with a page of the console open on every host from the first sample on: somebody reads its stream there. */
+/**
+ * Wraps `take` so that a client reads the console's event stream on every host from the first sample on, as an open
+ * page would.
+ */
 export function withConsoleOpen(take: Series["take"]): Series["take"] {
   return async (bench, round) => {
-    await bench.whole();
+    await bench.waitForFullView();
     if (!opened.has(bench)) await Promise.all(bench.ids.map((id) => read(bench, id)));
     opened.add(bench);
     return take(bench, round);
   };
 }
 
-/** Resolves when the console has begun to tell. The reader is no process of the host, and ends with its journal's. */
+/**
+ * Resolves at the stream's first data. The reader is not a process of the host, and it exits when the host's journal
+ * does.
+ */
 async function read(bench: BenchLab, id: number): Promise<void> {
   const command = inNamespaces(bench.lab.host(id).init?.pid ?? 0, "network", ["curl", "-sN", STREAM]);
   const [file = "", ...rest] = command;
   const reader = spawn(file, rest, { stdio: ["ignore", "pipe", "ignore"] });
   const failed = once(reader, "exit").then(() => {
-    throw bench.stuck(`the console of node-${id} does not answer`);
+    throw bench.error(`the console of node-${id} does not answer`);
   });
   await Promise.race([once(reader.stdout, "data"), failed]);
   failed.catch(() => undefined);

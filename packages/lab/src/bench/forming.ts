@@ -3,11 +3,11 @@ import type { BenchLab } from "./bench-lab.ts";
 import type { Sample } from "./results.ts";
 
 /**
- * From hosts that run and hear nobody to one view of all: the switch is off until every lease has lapsed. Starting that many
- * hosts on one machine would measure the machine.
+ * Measures how long running but isolated hosts take to form one view. The switch stays off until every lease has
+ * expired. The hosts are not restarted, because starting so many on one computer would measure only the computer.
  */
 export async function takeForming(bench: BenchLab): Promise<Sample> {
-  await bench.whole();
+  await bench.waitForFullView();
   const { tokenMs } = bench;
   await bench.lab.setSwitch(false);
   await sleep(3 * tokenMs);
@@ -16,7 +16,7 @@ export async function takeForming(bench: BenchLab): Promise<Sample> {
   await bench.lab.setSwitch(true);
   await bench.observer.waitFor(({ kind }) => kind === "http", 60 * tokenMs);
   const servedMs = performance.now() - fromMs;
-  await bench.whole();
+  await bench.waitForFullView();
   const wholeMs = performance.now() - fromMs;
   const { dualMs } = bench.finish(window);
   return bench.sample(`${bench.ids.length} hosts`, {

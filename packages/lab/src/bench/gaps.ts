@@ -1,4 +1,4 @@
-/** What a window of time says of the cluster address, as the values of a sample. */
+/** Converts an observation of the cluster address into sample values. */
 import type { TallyReport } from "../watch/tally.ts";
 import { latenessOf } from "./stood-still.ts";
 

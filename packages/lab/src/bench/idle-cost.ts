@@ -11,39 +11,39 @@ import type { Sample } from "./results.ts";
 const WATCH_MS = 30_000;
 const TICKS_PER_SECOND = 100;
 const IDLER_WAKES_PER_S = 10;
-/** What grants and renews the leases. */
+/** The services that grant and renew leases. */
 const LEASED_BY = ["membership", "quorum-evaluator"];
 
 /**
- * What one node costs while nothing happens: CPU of all processes of its host (with the children they reaped) in
- * percent of one core, their proportional memory, and what passes its switch port. The lab's managed service and
- * the observer's probes are not ours: the service is left out, the observer looks away meanwhile.
+ * Measures the cost of an idle node: the CPU time of its host's processes and their reaped children in percent of one
+ * core, their proportional set size, and the traffic on its switch port. The lab's managed service is excluded and the
+ * observer is paused, because neither belongs to the product.
  *
- * Most of it is the price of waking up, which differs tenfold between machines. So it is told how often the node's
- * processes were put on a core, and what a process costs here that only wakes.
+ * Most of the CPU time goes to wake-ups, whose cost differs tenfold between computers. The sample therefore also
+ * records how often the node's processes were scheduled, and the cost of a process that does nothing but wake up.
  */
 export async function idleCost(bench: BenchLab, round: number): Promise<Sample> {
-  await bench.whole();
+  await bench.waitForFullView();
   const id = bench.ids[round % bench.ids.length] ?? 0;
   const resume = bench.observer.pause();
   const idler = spawn(process.execPath, ["-e", `setInterval(() => {}, ${1000 / IDLER_WAKES_PER_S})`]);
-  // The probes' last connections are answered and closed.
+  // Let the probes' last connections finish and close.
   await sleep(1000);
-  const look = async () => ({
+  const snapshot = async () => ({
     ticks: ticksOf(ownProcesses(bench, id)),
     leaseTicks: ticksOf(LEASED_BY.map((name) => namedProcess(bench.lab.host(id), name)?.pid ?? 0)),
     runs: new Map(ownProcesses(bench, id).map((pid) => [pid, scheduled(pid).runs])),
     idlerUs: scheduled(idler.pid ?? 0).us,
     port: await portCounters(bench, id),
   });
-  const before = await look();
+  const before = await snapshot();
   const atMs = performance.now();
   await sleep(WATCH_MS);
   const seconds = (performance.now() - atMs) / 1000;
-  const { ticks, leaseTicks, runs, idlerUs, port } = await look();
+  const { ticks, leaseTicks, runs, idlerUs, port } = await snapshot();
   idler.kill();
   const pssKb = ownProcesses(bench, id).reduce((sum, pid) => sum + pssOf(pid), 0);
-  // Of a tool that was replaced meanwhile only the later life counts.
+  // If a helper process was replaced during the sample, only the replacement is counted.
   const ran = [...runs].reduce((sum, [pid, count]) => sum + count - (before.runs.get(pid) ?? 0), 0);
   resume();
   return bench.sample(`node-${id}`, {
@@ -62,7 +62,7 @@ function ownProcesses(bench: BenchLab, id: number): number[] {
   return processes.filter((process) => !isManagedService(process)).map(({ pid }) => pid);
 }
 
-/** User and system time of the living and of the children they have reaped. */
+/** The user and system time of these processes and of the children they have reaped. */
 function ticksOf(pids: readonly number[]): number {
   let sum = 0;
   for (const pid of pids) {
@@ -71,13 +71,13 @@ function ticksOf(pids: readonly number[]): number {
       const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
       sum += fields.slice(11, 15).reduce((ticks, field) => ticks + Number(field), 0);
     } catch {
-      // It ended: its parent has its time by now.
+      // The process has exited, so its time is now counted in its parent's.
     }
   }
   return sum;
 }
 
-/** How often the process's threads were put on a core so far, and for how long in all. */
+/** How often the process's threads have been scheduled, and their total run time. */
 function scheduled(pid: number): { runs: number; us: number } {
   const total = { runs: 0, us: 0 };
   try {
@@ -89,7 +89,7 @@ function scheduled(pid: number): { runs: number; us: number } {
       total.us += (ranNs ?? 0) / 1000;
     }
   } catch {
-    // It ended.
+    // The process has exited.
   }
   return total;
 }
@@ -112,7 +112,7 @@ const CountersSchema = z.array(
   }),
 );
 
-/** Both directions of the host's port. */
+/** The counters of the host's switch port, summed over both directions. */
 async function portCounters(bench: BenchLab, id: number): Promise<{ packets: number; bytes: number }> {
   const port = bench.lab.host(id).ports[0]?.name ?? "";
   const argv = ["ip", "-json", "-statistics", "link", "show", "dev", port];

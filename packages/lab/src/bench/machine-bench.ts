@@ -1,15 +1,15 @@
-/** A lab to measure virtual machines on: a BenchLab whose guests are under the product's care, and watched. */
-import { type CaredVm, defineGuests, guestsServe, readVms } from "../guest/care.ts";
+/** A BenchLab for VM benchmarks. Quorate manages its guests, and watchers observe them from outside. */
+import { type ManagedVm, defineGuests, guestsServe, readVms } from "../guest/care.ts";
 import { Pauses } from "../guest/pauses.ts";
 import { type VmWindow, VmWatchers } from "../guest/watchers.ts";
 import type { LabPlan } from "../plan.ts";
-import { BenchLab, WHOLE_LIMIT_MS } from "./bench-lab.ts";
+import { BenchLab, FULL_VIEW_LIMIT_MS } from "./bench-lab.ts";
 
 const MOVE_LIMIT_MS = 60_000;
 
 export class VmBench extends BenchLab {
   readonly watchers: VmWatchers;
-  #isHanded = false;
+  #areGuestsDefined = false;
 
   private constructor({ lab, observer }: BenchLab, watchers: VmWatchers) {
     super(lab, observer);
@@ -23,36 +23,42 @@ export class VmBench extends BenchLab {
     });
   }
 
-  /** Waits until the cluster is whole and every guest is handed over, runs and answers. Answers with the master and where each runs. */
-  async serving(): Promise<{ master: number; machines: CaredVm[] }> {
+  /**
+   * Waits until the cluster is complete and every guest is managed, runs and answers. Returns the master and each
+   * guest's host.
+   */
+  async serving(): Promise<{ master: number; vms: ManagedVm[] }> {
     const master = await this.master();
-    if (!this.#isHanded) await defineGuests(this.lab, master, this.ids, WHOLE_LIMIT_MS);
-    this.#isHanded = true;
-    const machines = await this.served(master);
-    if (machines === null) throw this.stuck("the guests do not all come to run and answer");
-    return { master, machines };
+    if (!this.#areGuestsDefined) await defineGuests(this.lab, master, this.ids, FULL_VIEW_LIMIT_MS);
+    this.#areGuestsDefined = true;
+    const vms = await this.served(master);
+    if (vms === null) throw this.error("the guests do not all come to run and answer");
+    return { master, vms };
   }
 
-  /** The same, for who does not ask the guests: without waiting for answers. */
-  async settled(): Promise<CaredVm[]> {
-    if (!this.#isHanded) return (await this.serving()).machines;
-    const machines = await readVms(this.lab, await this.master());
-    if (machines === null) throw this.stuck("nobody says where the guests are");
-    return machines;
+  /** Like `serving`, but waits for the guests' answers only if the guests still have to be defined. */
+  async settled(): Promise<ManagedVm[]> {
+    if (!this.#areGuestsDefined) return (await this.serving()).vms;
+    const vms = await readVms(this.lab, await this.master());
+    if (vms === null) throw this.error("nobody says where the guests are");
+    return vms;
   }
 
   move(master: number, vm: string, target: number): Promise<void> {
-    return this.order(master, ["vm", "move", vm, String(target)], MOVE_LIMIT_MS);
+    return this.runQuorate(master, ["vm", "move", vm, String(target)], MOVE_LIMIT_MS);
   }
 
-  /** Waits until every guest runs and has answered since this call; null when they do not come to it in time. */
-  async served(master: number): Promise<CaredVm[] | null> {
-    const machines = await guestsServe(this.lab, this.watchers.guests, master, WHOLE_LIMIT_MS);
+  /** Waits until every guest runs and has answered since this call. Returns null on timeout. */
+  async served(master: number): Promise<ManagedVm[] | null> {
+    const vms = await guestsServe(this.lab, this.watchers.guests, master, FULL_VIEW_LIMIT_MS);
     this.watchers.check();
-    return machines;
+    return vms;
   }
 
-  /** Cuts the host off alone, silently. When the last of these guests stood still there, as libvirt says; null: not in time. */
+  /**
+   * Partitions the host from all others. Returns the time at which libvirt reported the last of these guests paused, or
+   * null on timeout.
+   */
   async pauseByPartition(host: number, guests: readonly string[], limitMs: number): Promise<number | null> {
     const pauses = new Pauses(host, guests);
     const end = this.watchers.libvirt.listen((event) => pauses.take(event));
@@ -60,8 +66,8 @@ export class VmBench extends BenchLab {
     return await pauses.last(limitMs).finally(end);
   }
 
-  /** What must never be seen, counted over the window. */
-  judge(window: VmWindow): { double_starts: number; lost_writes: number } {
+  /** Closes the window and counts the safety violations in it. */
+  countViolations(window: VmWindow): { double_starts: number; lost_writes: number } {
     const { doubleStarts, lostWrites } = window.verdict();
     window.close();
     for (const { guest, why } of doubleStarts) process.stderr.write(`${guest} ran twice: ${why}\n`);

@@ -1,4 +1,4 @@
-/** docs/evidence/figures-machines.md: the bench's table with what it is about. Pure. */
+/** Renders docs/evidence/figures-machines.md: the benchmark table and its explanation. */
 export function vmDocument(table: string): string {
   return `# Figures of virtual machines
 

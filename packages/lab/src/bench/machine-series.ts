@@ -1,4 +1,4 @@
-/** What is measured of virtual machines; the table is in table.ts. */
+/** The VM benchmark series. table.ts prints their results. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { DEFAULT_TOPOLOGY, type LabTopology } from "../configuration.ts";
 import { guestsOn } from "../guest/care.ts";
@@ -12,59 +12,62 @@ import type { Sample } from "./results.ts";
 
 const TOKEN_MS = 1000;
 const STORAGE_SETTLE_MS = 500;
-const ORDER_REACH_MS = 1.5 * TOKEN_MS + STORAGE_SETTLE_MS;
-/** A guest boots in seconds; without KVM, with others beside it, in many of them. */
+const ORDER_TARGET_MS = 1.5 * TOKEN_MS + STORAGE_SETTLE_MS;
+/** A guest boots in seconds, but takes much longer without KVM while other guests run. */
 const ANSWER_LIMIT_MS = 90_000;
 const PAUSE_LIMIT_MS = 20_000;
 
 const TOPOLOGY: LabTopology = { ...DEFAULT_TOPOLOGY, tokenMs: TOKEN_MS, guests: 3 };
-const NEVER_TWICE_NOTHING_LOST = [max("double_starts", 0), max("lost_writes", 0)];
+const NO_SAFETY_VIOLATIONS = [max("double_starts", 0), max("lost_writes", 0)];
 
-/** The host that is struck, with its guests: the master's in every second round, where it has any; else another that has. */
+/** Picks the host to fail, which must have guests. In every second round it is the master's host if possible. */
 async function victimOf(bench: VmBench, round: number) {
-  const { master, machines } = await bench.serving();
-  const hosts = bench.ids.filter((id) => guestsOn(machines, id).length > 0);
+  const { master, vms } = await bench.serving();
+  const hosts = bench.ids.filter((id) => guestsOn(vms, id).length > 0);
   const other = hosts.find((id) => id !== master) ?? master;
   const host = hosts.includes(master) && round % 2 === 0 ? master : other;
-  return { host, isMaster: host === master, lost: guestsOn(machines, host) };
+  return { host, isMaster: host === master, lost: guestsOn(vms, host) };
 }
 
-/** Looks at guests and observer from now on. What it returns ends that, and gives the values of every sample. */
+/**
+ * Starts observing the guests and the cluster address. The returned function stops and returns the values common to all
+ * samples.
+ */
 function watchAll(bench: VmBench): () => Record<string, number> {
   const [window, view] = [bench.watchers.observe(), bench.observer.observe()];
-  return () => ({ ...latenessOf(bench.finish(view)), ...bench.judge(window) });
+  return () => ({ ...latenessOf(bench.finish(view)), ...bench.countViolations(window) });
 }
 
-/** A host with guests loses its power, and gets it back after the sample. */
+/** Cuts the power of a host with guests, and restores it after the sample. */
 async function takeDeath(bench: VmBench, round: number): Promise<Sample> {
   const { host, isMaster, lost } = await victimOf(bench, round);
   const finish = watchAll(bench);
   const { relocation, end } = bench.watchers.relocation(host, lost);
   relocation.begin(await bench.lab.kill(host));
   const isDone = await relocation.done(ANSWER_LIMIT_MS).finally(end);
-  if (!isDone) throw bench.stuck(`guests of node-${host}: ${relocation.missing()}`);
+  if (!isDone) throw bench.error(`guests of node-${host}: ${relocation.missing()}`);
   const values = { ...relocation.figures(), ...finish() };
   await bench.lab.start(host);
   return bench.sample(`${isMaster ? "master" : "slave"} node-${host} with ${lost.join(" ")}`, values);
 }
 
-/** A host with guests is cut off alone, silently; its guests must fall silent, then stand still. */
+/** Partitions a host with guests from all others. Its guests must first stop sending and then be paused. */
 async function takeQuorumLoss(bench: VmBench, round: number): Promise<Sample> {
   const { host, lost } = await victimOf(bench, round);
   const finish = watchAll(bench);
   await using port = await PortWatch.start(bench.lab, host);
   const { relocation, end } = bench.watchers.relocation(host, lost);
-  // Before it is done: what follows is rather too long than too short.
+  // The clock starts before the partition, so that the measured times err on the long side.
   const fromMs = Date.now();
   const pausedMs = await bench.pauseByPartition(host, lost, PAUSE_LIMIT_MS);
   const isDone = await relocation.done(ANSWER_LIMIT_MS).finally(end);
-  if (pausedMs === null) throw bench.stuck(`not all guests of node-${host} were paused`);
-  if (!isDone) throw bench.stuck(`guests of node-${host}: ${relocation.missing()}`);
-  if (port.failure !== null) throw bench.stuck(port.failure);
+  if (pausedMs === null) throw bench.error(`not all guests of node-${host} were paused`);
+  if (!isDone) throw bench.error(`guests of node-${host}: ${relocation.missing()}`);
+  if (port.failure !== null) throw bench.error(port.failure);
   const { networkMs, storageMs } = port.last;
   await bench.lab.heal();
   await bench.serving();
-  // A frame of an old copy that is thawed too early would come now.
+  // If an old instance were resumed too early, its frames would appear during this wait.
   await sleep(TOKEN_MS);
   return bench.sample(`node-${host} with ${lost.join(" ")}`, {
     network_last_ms: networkMs - fromMs,
@@ -74,26 +77,26 @@ async function takeQuorumLoss(bench: VmBench, round: number): Promise<Sample> {
   });
 }
 
-/** One guest is moved live to another host and answers all the time, but for its last moments there and the first here. */
+/** Live-migrates one guest, which should keep answering except during the switch-over. */
 async function takeMove(bench: VmBench, round: number): Promise<Sample> {
-  const { master, machines } = await bench.serving();
-  const [machine] = machines;
-  const from = machine?.node ?? null;
-  if (machine === undefined || from === null) throw bench.stuck("the guest has no owner");
+  const { master, vms } = await bench.serving();
+  const [vm] = vms;
+  const from = vm?.node ?? null;
+  if (vm === undefined || from === null) throw bench.error("the guest has no owner");
   const others = bench.othersOf(from);
   const target = others[round % others.length] ?? master;
-  // What a planned act meets is a cluster at rest.
+  // A planned migration is measured on an idle cluster.
   await sleep(TOKEN_MS);
   const finish = watchAll(bench);
   const answers = bench.watchers.guests.observe();
   const fromMs = Date.now();
-  await bench.move(master, machine.vm, target);
+  await bench.move(master, vm.vm, target);
   const movedMs = Date.now() - fromMs;
   await bench.serving();
   const [report] = answers.report();
   answers.close();
-  if (report === undefined) throw bench.stuck("nobody asked the guest");
-  return bench.sample(`${machine.vm} from node-${from} to node-${target}`, {
+  if (report === undefined) throw bench.error("nobody asked the guest");
+  return bench.sample(`${vm.vm} from node-${from} to node-${target}`, {
     gap_ms: report.silence.longestMs,
     moved_ms: movedMs,
     restarts: report.runs.length - 1,
@@ -108,10 +111,10 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
     topology: TOPOLOGY,
     n: 10,
     shown: [
-      p99("vm_start_ordered_ms", ORDER_REACH_MS),
-      p99("vm_running_ms", ORDER_REACH_MS + 1000),
+      p99("vm_start_ordered_ms", ORDER_TARGET_MS),
+      p99("vm_running_ms", ORDER_TARGET_MS + 1000),
       p99("vm_answer_ms"),
-      ...NEVER_TWICE_NOTHING_LOST,
+      ...NO_SAFETY_VIOLATIONS,
     ],
     take: takeDeath,
   },
@@ -124,7 +127,7 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
       max("network_last_ms", TOKEN_MS),
       max("storage_last_ms", TOKEN_MS),
       max("paused_ms", 2 * TOKEN_MS),
-      ...NEVER_TWICE_NOTHING_LOST,
+      ...NO_SAFETY_VIOLATIONS,
     ],
     take: takeQuorumLoss,
   },
@@ -133,7 +136,7 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
     title: "host with 20 tiny machines cut off alone",
     topology: { ...TOPOLOGY, guests: 1 },
     n: 3,
-    // Each on a host that has none of them yet.
+    // Each sample needs a host that has none of these VMs yet.
     samplesPerLab: 1,
     shown: [max("paused_ms", 2 * TOKEN_MS)],
     take: takeManyPaused,
@@ -141,10 +144,10 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
   {
     name: "vm-move",
     title: "live move of a guest of 96 MiB",
-    // One, so that it is asked often.
+    // With a single guest, that guest is probed more often.
     topology: { ...TOPOLOGY, guests: 1 },
     n: 10,
-    shown: [p99("gap_ms"), p99("moved_ms"), max("restarts", 0), ...NEVER_TWICE_NOTHING_LOST],
+    shown: [p99("gap_ms"), p99("moved_ms"), max("restarts", 0), ...NO_SAFETY_VIOLATIONS],
     take: takeMove,
   },
   {

@@ -1,18 +1,18 @@
-/** Many machines on one host: enough that it takes time to pause them one after the other. */
+/** Measures pausing on a host with so many VMs that pausing them one by one would take noticeable time. */
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { defineGuests, readVms } from "../guest/care.ts";
 import { DEFINITION_DIRECTORY, tinyDomainXml } from "../guest/guests.ts";
 import { hostDir } from "../host.ts";
 import { waitUntil } from "../processes.ts";
-import { WHOLE_LIMIT_MS } from "./bench-lab.ts";
+import { FULL_VIEW_LIMIT_MS } from "./bench-lab.ts";
 import type { VmBench } from "./machine-bench.ts";
 import type { Sample } from "./results.ts";
 import { latenessOf } from "./stood-still.ts";
 
 const COUNT = 20;
 const DISK_BYTES = 64 * 1024;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const PAUSE_LIMIT_MS = 30_000;
 
 export async function takeManyPaused(bench: VmBench, round: number): Promise<Sample> {
@@ -21,18 +21,18 @@ export async function takeManyPaused(bench: VmBench, round: number): Promise<Sam
   const host = hosts[round % hosts.length] ?? master;
   const names = Array.from({ length: COUNT }, (_, index) => `tiny${index + 1}`);
   writeDefinitions(bench, host, names);
-  await defineGuests(bench.lab, host, [host], WHOLE_LIMIT_MS, names);
+  await defineGuests(bench.lab, host, [host], FULL_VIEW_LIMIT_MS, names);
   const isRunning = async () => {
-    const machines = (await readVms(bench.lab, host)) ?? [];
-    return machines.filter(({ state, node }) => state === "running" && node === host).length === COUNT;
+    const vms = (await readVms(bench.lab, host)) ?? [];
+    return vms.filter(({ state, node }) => state === "running" && node === host).length === COUNT;
   };
-  if (!(await waitUntil(isRunning, WHOLE_LIMIT_MS, LOOK_MS)))
-    throw bench.stuck(`the ${COUNT} machines do not all run on node-${host}`);
-  await bench.whole();
+  if (!(await waitUntil(isRunning, FULL_VIEW_LIMIT_MS, POLL_MS)))
+    throw bench.error(`the ${COUNT} machines do not all run on node-${host}`);
+  await bench.waitForFullView();
   const view = bench.observer.observe();
   const fromMs = Date.now();
   const lastMs = await bench.pauseByPartition(host, names, PAUSE_LIMIT_MS);
-  if (lastMs === null) throw bench.stuck(`not all of ${COUNT} machines on node-${host} were paused`);
+  if (lastMs === null) throw bench.error(`not all of ${COUNT} machines on node-${host} were paused`);
   const values = { paused_ms: lastMs - fromMs, ...latenessOf(bench.finish(view)) };
   return bench.sample(`${COUNT} machines on node-${host}`, values);
 }
@@ -48,7 +48,7 @@ function writeDefinitions(bench: VmBench, host: number, names: readonly string[]
     writeFileSync(join(directory, `${name}.xml`), tinyDomainXml(name, index));
     const disk = join(directory, `${name}.raw`);
     writeFileSync(disk, Buffer.alloc(DISK_BYTES));
-    // QEMU is nobody in particular.
+    // QEMU runs as an unprivileged user.
     chmodSync(disk, 0o666);
   }
 }

@@ -1,4 +1,4 @@
-/** How long after a change on its owner's disk every other node's replica of the inventories has it. */
+/** Measures how long a change on the owner's disk takes to reach the inventory replica of every other node. */
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
@@ -10,37 +10,37 @@ import type { VmBench } from "./machine-bench.ts";
 import type { Sample } from "./results.ts";
 
 const LIMIT_MS = 10_000;
-const LOOK_MS = 2;
+const POLL_MS = 2;
 const BASE_PRIO = 1000;
 
 const BodySchema = z.object({ prio: z.int() });
 
 export async function takeReplication(bench: VmBench, round: number): Promise<Sample> {
-  const machines = await bench.settled();
-  const machine = machines[round % machines.length];
-  const owner = machine?.node ?? null;
-  if (machine === undefined || owner === null) throw bench.stuck("a guest has no owner");
+  const vms = await bench.settled();
+  const vm = vms[round % vms.length];
+  const owner = vm?.node ?? null;
+  if (vm === undefined || owner === null) throw bench.error("a guest has no owner");
   const record = bench.lab.record();
   const stateOf = (id: number) => join(hostDir(record, id), "state");
   const prio = BASE_PRIO + round;
   const others = new Map(
     bench.othersOf(owner).map((id) => [id, join(stateOf(id), "inventory/inventory.db")]),
   );
-  const look = () => {
-    for (const [id, path] of others) if (prioIn(path, owner, machine.vm) === prio) others.delete(id);
+  const check = () => {
+    for (const [id, path] of others) if (prioIn(path, owner, vm.vm) === prio) others.delete(id);
     return others.size === 0 ? Date.now() : null;
   };
-  const changing = bench.order(owner, ["vm", "policy", machine.vm, "--prio", String(prio)]);
-  const [seenMs] = await Promise.all([poll(look, LIMIT_MS, LOOK_MS), changing]);
-  if (seenMs === null) throw bench.stuck(`not every replica has the change of ${machine.vm}`);
-  // Written as a whole with each change, and nothing else changes in this lab.
+  const changing = bench.runQuorate(owner, ["vm", "policy", vm.vm, "--prio", String(prio)]);
+  const [seenMs] = await Promise.all([poll(check, LIMIT_MS, POLL_MS), changing]);
+  if (seenMs === null) throw bench.error(`not every replica has the change of ${vm.vm}`);
+  // The file's mtime is the time of the change: each change rewrites it, and nothing else changes in this lab.
   const changedMs = statSync(join(stateOf(owner), "machines/records.state")).mtimeMs;
-  return bench.sample(`${machine.vm} of node-${owner}`, {
+  return bench.sample(`${vm.vm} of node-${owner}`, {
     replication_ms: Math.max(0, seenMs - changedMs),
   });
 }
 
-/** Null while there is no such record, or the file is being written. */
+/** Returns null if the record does not exist yet or the file is being written. */
 function prioIn(path: string, node: number, vm: string): number | null {
   return orNull(() => {
     using database = new DatabaseSync(path, { readOnly: true });

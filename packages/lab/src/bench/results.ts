@@ -1,6 +1,6 @@
 /**
- * Samples on disk, one file for all series, written after every sample: a bench that was stopped goes on where it
- * was, and `--only` adds to what is there. Samples of another build are never mixed in.
+ * Stores the samples of all series in one file, which is written after every sample. An interrupted benchmark therefore
+ * resumes, and `--only` adds to the stored samples. Samples of different builds are never mixed.
  */
 import { createHash } from "node:crypto";
 import { globSync, mkdirSync, readFileSync } from "node:fs";
@@ -11,11 +11,11 @@ import { ROOT } from "../paths.ts";
 import { replaceFile } from "../record.ts";
 
 export const SampleSchema = z.object({
-  /** What was measured, by name; units last in the name. */
+  /** Measured values by name. Each name ends with its unit. */
   values: z.record(z.string(), z.number()),
   /** Which case of the series this was, e.g. `master nats-server`. */
   label: z.string(),
-  /** The machine's load average of the last minute when the sample was taken. */
+  /** The computer's one-minute load average when the sample was taken. */
   load: z.number(),
 });
 export type Sample = z.infer<typeof SampleSchema>;
@@ -45,7 +45,7 @@ export class Results<One extends Sample = Sample> {
     return this.#series[series] ?? [];
   }
 
-  /** What another run beside this one has added meanwhile is kept. */
+  /** Rereads the file first, to preserve samples that a concurrent run has added. */
   add(series: string, sample: One): void {
     this.#read();
     this.#write(series, [...this.of(series), sample]);
@@ -57,7 +57,7 @@ export class Results<One extends Sample = Sample> {
   }
 
   #read(): void {
-    // Null: none yet, or of another format.
+    // The result is null if the file is missing or has another format.
     const stored = orNull(() => this.#schema.parse(JSON.parse(readFileSync(this.#path, "utf8"))));
     this.#series = stored?.build === this.#build ? stored.series : {};
   }
@@ -69,7 +69,7 @@ export class Results<One extends Sample = Sample> {
   }
 }
 
-/** Names what is measured: a digest of the programs that the hosts run. */
+/** Identifies the build under test by a digest of the programs that the hosts run. */
 export function buildDigest(): string {
   const hash = createHash("sha256");
   for (const path of globSync(["packages/cli/dist/*.js", "services/*/dist/*.js"], { cwd: ROOT }).sort()) {

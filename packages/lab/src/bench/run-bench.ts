@@ -1,4 +1,4 @@
-/** What a bench does: takes the samples that are still missing, series by series, and prints the table. */
+/** The benchmark driver. It takes the missing samples of each series and prints the table. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
@@ -9,24 +9,24 @@ import { type LabPlan, quoratePlan } from "../plan.ts";
 import { takeDownOnSignal } from "./bench-lab.ts";
 import { buildDigest, Results, type Sample } from "./results.ts";
 import type { Series } from "./series-shape.ts";
-import { lacks, stoodStillText } from "./stood-still.ts";
-import { allKept, tableText } from "./table.ts";
+import { needsMoreSamples, stallText } from "./stood-still.ts";
+import { allTargetsMet, tableText } from "./table.ts";
 
 type BenchPlan<Bench> = {
-  /** Of the npm script, and of the file with the samples. */
+  /** The name of the npm script and of the samples file. */
   name: string;
   description: string;
   labName: string;
   series: readonly Series<Bench>[];
   /** Brings a lab up, runs `body` on it, takes it down. */
   within: (name: string, plan: LabPlan, body: (bench: Bench) => Promise<void>) => Promise<void>;
-  /** With --document all that is measured is written there. */
+  /** The file to which --document writes the results. */
   document?: { path: string; textOf: (table: string) => string };
 };
 
 type BenchOptions = { only?: string[]; n?: number; fresh?: boolean; table?: boolean; document?: boolean };
 
-/** The exit code: 1 when a reach is missed. */
+/** Returns the exit code, which is 1 if a target is missed. */
 export async function runBench<Bench>(plan: BenchPlan<Bench>): Promise<number> {
   const { series } = plan;
   const program = new Command(plan.name).description(plan.description);
@@ -53,7 +53,7 @@ export async function runBench<Bench>(plan: BenchPlan<Bench>): Promise<number> {
   const { document } = plan;
   if (options.document === true && document !== undefined)
     writeFileSync(document.path, document.textOf(text));
-  return allKept(text) ? EXIT_CODES.ok : EXIT_CODES.error;
+  return allTargetsMet(text) ? EXIT_CODES.ok : EXIT_CODES.error;
 }
 
 async function measure<Bench>(
@@ -63,7 +63,7 @@ async function measure<Bench>(
   results: Results,
 ): Promise<void> {
   const { samplesPerLab = Number.POSITIVE_INFINITY } = series;
-  const isLacking = () => lacks(results.of(series.name), wanted, series.topology.tokenMs);
+  const isLacking = () => needsMoreSamples(results.of(series.name), wanted, series.topology.tokenMs);
   while (isLacking()) {
     await plan.within(plan.labName, quoratePlan(ROOT, plan.labName, series.topology), async (bench) => {
       for (let taken = 0; taken < samplesPerLab && isLacking(); taken += 1) {
@@ -78,7 +78,7 @@ async function measure<Bench>(
 
 function sampleText<Bench>(series: Series<Bench>, sample: Sample): string {
   const values = Object.entries(sample.values).map(([name, value]) => `${name} ${value}`);
-  const still = stoodStillText(sample, series.topology.tokenMs);
-  const shown = [values.join(", "), ...(still === "" ? [] : [`SET ASIDE: ${still}`])].join("; ");
+  const stallNote = stallText(sample, series.topology.tokenMs);
+  const shown = [values.join(", "), ...(stallNote === "" ? [] : [`SET ASIDE: ${stallNote}`])].join("; ");
   return `${sample.label}: ${shown}`;
 }

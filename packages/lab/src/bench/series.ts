@@ -1,4 +1,4 @@
-/** What is measured of the cluster address and of a node. */
+/** The benchmark series for the cluster address and for the cost of a node. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { SERVICES } from "@quorate/contracts";
 import { DEFAULT_TOPOLOGY, type LabTopology } from "../configuration.ts";
@@ -16,16 +16,16 @@ import { latenessOf } from "./stood-still.ts";
 
 const AT_1000: LabTopology = { ...DEFAULT_TOPOLOGY, tokenMs: 1000 };
 const AT_300: LabTopology = { ...DEFAULT_TOPOLOGY, tokenMs: 300 };
-/** Three hosts share two cores here, and 32 of them have no more: they need time. */
+/** All 32 hosts share the same two cores, so they need a long token. */
 const OF_32: LabTopology = { ...DEFAULT_TOPOLOGY, nodes: 32, tokenMs: 30_000 };
 const NO_TWO_HOLDERS = max("dual_ms", 0);
 
-/** Host death: the master's host loses its power, and gets it back after the sample. */
+/** Cuts the power of the master's host, and restores it after the sample. */
 async function takeDeath(bench: BenchLab): Promise<Sample> {
   const master = await bench.master();
   const window = bench.observer.observe();
-  const [next] = await Promise.all([bench.takenFrom(master), bench.lab.kill(master)]);
-  // Two holders would show while the dead one's lease ended: watch for a token more.
+  const [next] = await Promise.all([bench.waitForTakeover(master), bench.lab.kill(master)]);
+  // Two holders could appear while the dead master's lease runs out, so observe for one more token.
   await sleep(bench.tokenMs);
   const report = bench.finish(window);
   await bench.lab.start(master);
@@ -38,38 +38,44 @@ async function takeMove(bench: BenchLab, round: number): Promise<Sample> {
   const master = await bench.master();
   const others = bench.othersOf(master);
   const target = others[round % others.length] ?? master;
-  // A planned act meets a cluster at rest, not one that still tidies up after the one before.
+  // A planned handover is measured on an idle cluster, not on one that is still cleaning up after the previous sample.
   await sleep(MOVE_REST_MS);
   const window = bench.observer.observe();
-  await Promise.all([bench.takenFrom(master), bench.order(master, ["master", "move", String(target)])]);
+  await Promise.all([
+    bench.waitForTakeover(master),
+    bench.runQuorate(master, ["master", "move", String(target)]),
+  ]);
   await sleep(500);
   return bench.sample(`node-${master} to node-${target}`, gapsOf(bench.finish(window)));
 }
 
-/** Does a fault to the master, undoes it and names the sample. */
-type Strike = (bench: BenchLab, master: number, round: number) => Promise<string>;
+/** Injects a fault into the master, reverts it and returns the sample's label. */
+type InjectFault = (bench: BenchLab, master: number, round: number) => Promise<string>;
 
-/** Whether two hosts answer at once: watched from before the fault until the cluster is whole and a while more. */
-function twoHolders(name: string, title: string, n: number, strike: Strike): Series {
+/**
+ * A series that checks whether two hosts ever answer at once, from before the fault until one token after the cluster
+ * is complete again.
+ */
+function twoHolders(name: string, title: string, n: number, injectFault: InjectFault): Series {
   const take = async (bench: BenchLab, round: number) => {
     const master = await bench.master();
     const window = bench.observer.observe();
-    const label = await strike(bench, master, round);
-    await bench.whole();
+    const label = await injectFault(bench, master, round);
+    await bench.waitForFullView();
     await sleep(bench.tokenMs);
     return bench.sample(label, gapsOf(bench.finish(window)));
   };
   return { name, title: `two holders: ${title}`, topology: AT_1000, n, shown: [NO_TWO_HOLDERS], take };
 }
 
-const linkCut: Strike = async (bench, master) => {
-  await Promise.all([bench.takenFrom(master), bench.lab.cut(master)]);
+const linkCut: InjectFault = async (bench, master) => {
+  await Promise.all([bench.waitForTakeover(master), bench.lab.cut(master)]);
   await bench.lab.heal();
   return `link cut node-${master}`;
 };
 
-const partition: Strike = async (bench, master) => {
-  await Promise.all([bench.takenFrom(master), bench.lab.partition([master])]);
+const partition: InjectFault = async (bench, master) => {
+  await Promise.all([bench.waitForTakeover(master), bench.lab.partition([master])]);
   await sleep(3000);
   await bench.lab.heal();
   return `partition node-${master}`;
@@ -77,21 +83,24 @@ const partition: Strike = async (bench, master) => {
 
 const FREEZE_MS = 10_000;
 
-const freeze: Strike = async (bench, master) => {
-  await Promise.all([bench.takenFrom(master), bench.lab.freeze(master)]);
+const freeze: InjectFault = async (bench, master) => {
+  await Promise.all([bench.waitForTakeover(master), bench.lab.freeze(master)]);
   await sleep(FREEZE_MS);
   await bench.lab.thaw(master);
   return `freeze node-${master}`;
 };
 
-/** All frozen, another node master; then one process alone goes on with what it had in hand. */
-const thawAlone: Strike = async (bench, master, round) => {
-  await Promise.all([bench.takenFrom(master), bench.lab.freeze(master)]);
+/**
+ * Freezes the master until another node has taken over, then resumes just one of its processes, which acts on stale
+ * state.
+ */
+const thawAlone: InjectFault = async (bench, master, round) => {
+  await Promise.all([bench.waitForTakeover(master), bench.lab.freeze(master)]);
   const processes = bench.lab
     .processes(master)
     .filter((one) => one.pidInHost !== 1 && !isManagedService(one));
   const alone = processes[round % processes.length];
-  if (alone === undefined) throw bench.stuck(`node-${master} runs nothing`);
+  if (alone === undefined) throw bench.error(`node-${master} runs nothing`);
   process.kill(alone.pid, "SIGCONT");
   await sleep(2 * bench.tokenMs);
   await bench.lab.thaw(master);
@@ -101,24 +110,25 @@ const thawAlone: Strike = async (bench, master, round) => {
 const LATE_LIMIT_MS = 5000;
 
 /**
- * A renewal computed and not committed: the kernel's tool (nft) is stopped at a random instant, so that the
- * actuator's next command lies in its pipe, then the actuator too. When another node has long been master, the
- * tool goes on alone and commits what it finds; then the actuator.
+ * Delays a gate renewal between its computation and its commit. `nft` is stopped at a random instant, so that the
+ * actuator's next command waits in its pipe, and then the actuator is stopped too. After another node has taken over,
+ * `nft` resumes alone and commits whatever is in the pipe. The actuator resumes last.
  */
-const lateCommit: Strike = async (bench, master) => {
+const lateCommit: InjectFault = async (bench, master) => {
   const { lab, observer, tokenMs } = bench;
   const tools = lab.processes(master).filter(({ command }) => /^\S*nft\b/.test(command));
-  if (tools.length === 0) throw bench.stuck(`node-${master} runs no nft`);
+  if (tools.length === 0) throw bench.error(`node-${master} runs no nft`);
   await sleep(Math.random() * tokenMs);
   const taken = observer.waitFor((seen) => seen.kind === "http" && seen.host !== master, LATE_LIMIT_MS);
   for (const tool of tools) signalPid(tool.pid, "SIGSTOP");
-  // A renewal is due every tenth of a token: sometimes it lies in the pipe by then, sometimes only its permit.
+  // A renewal is due every tenth of a token, so the pipe holds sometimes the renewal and sometimes only its permit.
   const pipeMs = Math.random() * (tokenMs / 5);
   await sleep(pipeMs);
   await lab.signalNamed(master, "failover-actuator", "SIGSTOP");
-  // A master that cannot act may stay one when each of the others has had its turn: the lapsed lease is what counts.
+  // A master that cannot act may stay master once all other nodes have been tried. The sample only needs the lease to
+  // expire.
   const isTaken = (await taken) !== null;
-  // The actuator may have replaced a tool that did not answer.
+  // The actuator may have replaced an `nft` process that did not answer.
   for (const tool of tools) signalPid(tool.pid, "SIGCONT");
   await sleep(2 * tokenMs);
   await lab.signalNamed(master, "failover-actuator", "SIGCONT");
@@ -128,9 +138,12 @@ const lateCommit: Strike = async (bench, master) => {
 const CRASH_WATCH_MS = 4000;
 const CRASHED = ["supervisor", "nats-server", ...SERVICES] as const;
 
-/** Undisturbed, or kill -9 of one process of the master or of a slave: longest silence, and whether the view stayed. */
+/**
+ * Kills one process of the master or of a slave, or none for a baseline. Measures the longest silence and whether the
+ * view changed.
+ */
 async function takeCrash(bench: BenchLab, round: number): Promise<Sample> {
-  const before = await bench.whole();
+  const before = await bench.waitForFullView();
   const master = before.node.id;
   const kind = round % (CRASHED.length * 2 + 1);
   const name = CRASHED[Math.floor((kind - 1) / 2)];
@@ -140,7 +153,7 @@ async function takeCrash(bench: BenchLab, round: number): Promise<Sample> {
   if (name !== undefined) await bench.lab.signalNamed(id, name, "SIGKILL");
   await sleep(CRASH_WATCH_MS);
   const report = bench.finish(window);
-  const sameView = isSameView(before, await bench.whole());
+  const sameView = isSameView(before, await bench.waitForFullView());
   const label = name === undefined ? "undisturbed" : `${onMaster ? "master" : "slave"} ${name}`;
   const { icmp, arp, tcp } = report.silence;
   const silence = name === undefined ? "undisturbed_silence_ms" : "silence_ms";
@@ -153,13 +166,13 @@ async function takeCrash(bench: BenchLab, round: number): Promise<Sample> {
 }
 
 function shortCommand(command: string): string {
-  const words = command.split(" ").map((word) => word.split("/").slice(-3).join("/"));
-  return words.slice(0, 3).join(" ");
+  const args = command.split(" ").map((arg) => arg.split("/").slice(-3).join("/"));
+  return args.slice(0, 3).join(" ");
 }
 
-function death(topology: LabTopology, reachMs: number): Series {
+function death(topology: LabTopology, targetMs: number): Series {
   const { tokenMs } = topology;
-  const shown = [p99("vip_gap_ms", reachMs), p99("service_gap_ms"), NO_TWO_HOLDERS];
+  const shown = [p99("vip_gap_ms", targetMs), p99("service_gap_ms"), NO_TWO_HOLDERS];
   return {
     name: `death-${tokenMs}`,
     title: `host death, token ${tokenMs}`,
@@ -209,7 +222,7 @@ export const SERIES: readonly Series[] = [
     n: 3 * (2 * CRASHED.length + 1),
     shown: [
       max("undisturbed_silence_ms"),
-      // Compared with the undisturbed ones in the table.
+      // The table compares this with the undisturbed samples.
       max("silence_ms"),
       max("new_views", 0),
       NO_TWO_HOLDERS,

@@ -1,4 +1,4 @@
-/** Pure arithmetic of samples. Percentiles are nearest-rank: a value that was really measured. */
+/** Sample statistics. Percentiles use the nearest-rank method, so each is a value that was actually measured. */
 export type Summary = { n: number; median: number; p99: number; max: number };
 
 export function summarize(values: readonly number[]): Summary | null {

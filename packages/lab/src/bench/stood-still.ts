@@ -1,59 +1,68 @@
 /**
- * Samples during which the machine itself stood still, for `bench:failover` and `chaos` alike. Pure.
+ * Decides which samples of `bench:failover` and `chaos` are set aside because the computer itself stalled.
  *
- * Such a sample says nothing about us: it is kept, marked, and another is taken in its place. Only the witness's own
- * lateness counts (witness.ts), which nothing of ours can cause; what must never happen is counted in these samples
- * too; and a series of which more than half had to be set aside is not measured.
+ * Such a sample says nothing about the product. It is stored and marked, and another is taken in its place. Only the
+ * stall detector's own lateness counts, which the product cannot cause. Safety violations are counted in every sample.
+ * A series with more than half of its samples set aside is reported as not measured.
  */
 import type { TallyReport } from "../watch/tally.ts";
 import type { Sample } from "./results.ts";
 
 type Measured = Pick<Sample, "values">;
 
-/** A tenth of a token: a renewal is due that often. */
+/** The shortest stall that sets a sample aside: a tenth of a token, the interval between lease renewals. */
 const BOUND_TOKENS = 0.1;
 
-/** The longest stand-still in the window; missing where nothing may run in real time: then nothing is set aside. */
-const STOOD_STILL = "stood_still_ms";
+/**
+ * The longest stall in the window. The value is missing where real-time scheduling is not allowed, and then no sample
+ * is set aside.
+ */
+const STALL_VALUE = "stood_still_ms";
 
-/** None of it is excused by a machine that does not run: these count in every sample, and make it count. */
+/** A stall excuses none of these. They are counted in every sample, and a sample that has one is never set aside. */
 export const ALWAYS_COUNTED: readonly string[] = [
   ...["dual_ms", "stale_answers", "unconverged"],
   ...["replay_differences", "crashes", "double_starts", "lost_writes"],
 ];
 
-/** By how much the observer itself was late, and for how long the machine stood still, where that is known. */
+/** Returns the observer's own lateness and, if known, the computer's longest stall. */
 export function latenessOf({ latenessMs, stoodStillMs }: TallyReport): Record<string, number> {
-  return { lateness_ms: latenessMs, ...(stoodStillMs === null ? {} : { [STOOD_STILL]: stoodStillMs }) };
+  return { lateness_ms: latenessMs, ...(stoodStillMs === null ? {} : { [STALL_VALUE]: stoodStillMs }) };
 }
 
-/** The machine stood still for at least a tenth of a token while this was taken, and nothing unforgivable was seen. */
+/**
+ * True if the computer stalled for at least a tenth of a token during the sample and no `ALWAYS_COUNTED` violation
+ * occurred.
+ */
 export function isSetAside(sample: Measured, tokenMs: number): boolean {
   const { values } = sample;
-  if ((values[STOOD_STILL] ?? 0) < tokenMs * BOUND_TOKENS) return false;
+  if ((values[STALL_VALUE] ?? 0) < tokenMs * BOUND_TOKENS) return false;
   return ALWAYS_COUNTED.every((name) => (values[name] ?? 0) === 0);
 }
 
-export type Sifted<One> = {
+export type SplitSamples<One> = {
   counted: One[];
   aside: One[];
-  /** False when more than half had to be set aside: what is left says too little. */
+  /** False if more than half of the samples were set aside, which leaves too few to trust. */
   isMeasured: boolean;
 };
 
-export function sift<One extends Measured>(samples: readonly One[], tokenMs: number): Sifted<One> {
+export function splitSamples<One extends Measured>(
+  samples: readonly One[],
+  tokenMs: number,
+): SplitSamples<One> {
   const counted = samples.filter((sample) => !isSetAside(sample, tokenMs));
   const aside = samples.filter((sample) => isSetAside(sample, tokenMs));
   return { counted, aside, isMeasured: aside.length * 2 <= samples.length };
 }
 
-/** Whether another sample is to be taken: until `wanted` count, with at most twice as many tries. */
-export function lacks(samples: readonly Measured[], wanted: number, tokenMs: number): boolean {
-  return sift(samples, tokenMs).counted.length < wanted && samples.length < 2 * wanted;
+/** True while fewer than `wanted` samples count, up to a limit of twice that many attempts. */
+export function needsMoreSamples(samples: readonly Measured[], wanted: number, tokenMs: number): boolean {
+  return splitSamples(samples, tokenMs).counted.length < wanted && samples.length < 2 * wanted;
 }
 
-/** `machine stood still 312 ms`; empty when this sample counts. */
-export function stoodStillText(sample: Measured, tokenMs: number): string {
+/** Describes the stall for which a sample is set aside. Returns an empty string if the sample counts. */
+export function stallText(sample: Measured, tokenMs: number): string {
   if (!isSetAside(sample, tokenMs)) return "";
-  return `machine stood still ${Math.round(sample.values[STOOD_STILL] ?? 0)} ms`;
+  return `machine stood still ${Math.round(sample.values[STALL_VALUE] ?? 0)} ms`;
 }

@@ -2,13 +2,13 @@ import { aligned } from "./aligned.ts";
 import type { Sample } from "./results.ts";
 import type { ShownSeries } from "./series-shape.ts";
 import { summarize } from "./statistics.ts";
-import { ALWAYS_COUNTED, type Sifted, sift } from "./stood-still.ts";
+import { ALWAYS_COUNTED, type SplitSamples, splitSamples } from "./stood-still.ts";
 
 type Row = (string | number)[];
 
 const HEADER: Row = ["what", "value", "n", "aside", "median", "p99", "max", "reach", "", "load"];
 
-/** The figures as a table; every line says whether its reach was kept, and what the machine's load was. */
+/** Formats the results as a table. Each row shows whether its target was met, and the computer's load. */
 export function tableText(
   series: readonly ShownSeries[],
   samplesOf: (name: string) => readonly Sample[],
@@ -17,46 +17,46 @@ export function tableText(
 }
 
 function rowsOf(series: ShownSeries, samples: readonly Sample[]): Row[] {
-  const sifted = sift(samples, series.topology.tokenMs);
-  return series.shown.map(({ value, statistic, reach }) => {
+  const split = splitSamples(samples, series.topology.tokenMs);
+  return series.shown.map(({ value, statistic, target }) => {
     const isAlways = ALWAYS_COUNTED.includes(value);
     const has = (sample: Sample) => value in sample.values;
-    const taken = (isAlways ? samples : sifted.counted).filter(has);
-    const aside = isAlways ? 0 : sifted.aside.filter(has).length;
+    const taken = (isAlways ? samples : split.counted).filter(has);
+    const aside = isAlways ? 0 : split.aside.filter(has).length;
     const summary = summarize(taken.map((sample) => sample.values[value] ?? 0));
     const what = [series.title, value, taken.length, aside];
-    const wanted = reach === null ? "" : `${statistic} <= ${reach}`;
+    const wanted = target === null ? "" : `${statistic} <= ${target}`;
     if (summary === null)
       return [...what, "-", "-", "-", wanted, aside === 0 ? "not run" : NOT_MEASURED, "-"];
     const figures = [summary.median, summary.p99, summary.max].map(shown);
     const load = shown(summarize(taken.map((sample) => sample.load))?.median ?? 0);
-    return [...what, ...figures, wanted, verdict(series, value, sifted, summary[statistic], reach), load];
+    return [...what, ...figures, wanted, verdict(series, value, split, summary[statistic], target), load];
   });
 }
 
 function verdict(
   series: ShownSeries,
   value: string,
-  sifted: Sifted<Sample>,
+  split: SplitSamples<Sample>,
   reached: number,
-  reach: number | null,
+  target: number | null,
 ): string {
-  const isMeasured = sifted.isMeasured || ALWAYS_COUNTED.includes(value);
+  const isMeasured = split.isMeasured || ALWAYS_COUNTED.includes(value);
   if (series.name === "crash" && value === "silence_ms") {
-    return isMeasured ? crashVerdict(sifted.counted) : NOT_MEASURED;
+    return isMeasured ? crashVerdict(split.counted) : NOT_MEASURED;
   }
-  if (reach === null) return "";
-  if (!isMeasured && reached <= reach) return NOT_MEASURED;
-  return reached <= reach ? "kept" : "MISSED";
+  if (target === null) return "";
+  if (!isMeasured && reached <= target) return NOT_MEASURED;
+  return reached <= target ? "kept" : "MISSED";
 }
 
-/** More than half of the samples were taken while the machine stood still. */
+/** The verdict when the computer stalled during more than half of the samples. */
 const NOT_MEASURED = "NOT MEASURED";
 
-/** The observer asks every 5 ms: a silence that is longer by less than that has not lost one answer. */
+/** The observer probes every 5 ms, so a silence that is longer by less than that has lost no answer. */
 const PROBE_INTERVAL_MS = 5;
 
-/** No crash may be longer than the longest undisturbed silence, the observer's own lateness taken off. */
+/** After subtracting the observer's lateness, no crash may cause a longer silence than the longest undisturbed one. */
 function crashVerdict(samples: readonly Sample[]): string {
   const undisturbed = samples.map((sample) => sample.values["undisturbed_silence_ms"] ?? 0);
   const limit = Math.max(0, ...undisturbed);
@@ -74,7 +74,7 @@ function shown(value: number): string {
   return Number.isInteger(value) ? String(value) : value.toFixed(1);
 }
 
-/** True when no reach is missed, and none could not be measured. */
-export function allKept(text: string): boolean {
+/** True if the table has no missed and no unmeasured target. */
+export function allTargetsMet(text: string): boolean {
   return !text.includes("MISSED") && !text.includes(NOT_MEASURED);
 }

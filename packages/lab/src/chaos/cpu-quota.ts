@@ -1,21 +1,21 @@
-/** Lets a group of processes have a CPU for a part of the time alone, as a busy host or its hypervisor does. */
+/** Limits the CPU time of a group of processes, as a busy host or hypervisor would. */
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Lab } from "../lab.ts";
 
 const ROOT = "/sys/fs/cgroup";
 
-/** The kernel takes no period longer than a second. */
+/** The kernel accepts no period longer than a second. */
 type Quota = { runUs: number; periodUs: number };
 
-/** Of cgroups' second version everything is in one tree. */
+/** True with cgroup v2, which has one hierarchy for all controllers. */
 function isUnified(): boolean {
   return existsSync(join(ROOT, "cgroup.controllers"));
 }
 
 /**
- * For so much of each period, in one piece, the processes run; for the rest they stand still. What
- * they start meanwhile is held like them.
+ * Lets the processes run for `runUs` of each period and throttles them for the rest. Their new children inherit the
+ * limit.
  */
 export function limitCpu(lab: Lab, pids: readonly number[], { runUs, periodUs }: Quota): Disposable {
   const tree = isUnified() ? ROOT : join(ROOT, "cpu");
@@ -27,7 +27,8 @@ export function limitCpu(lab: Lab, pids: readonly number[], { runUs, periodUs }:
     writeFileSync(join(group, "cpu.cfs_period_us"), String(periodUs));
     writeFileSync(join(group, "cpu.cfs_quota_us"), String(runUs));
   }
-  // As much weight as our processes have by their niceness: on a busy machine the group would get less than its quota.
+  // The weight matches the niceness of Quorate's processes. Otherwise the group would get less than its quota on a busy
+  // computer.
   writeFileSync(join(group, isUnified() ? "cpu.weight" : "cpu.shares"), isUnified() ? "1000" : "10240");
   for (const pid of pids) move(pid, group);
   const end = () => {
@@ -42,7 +43,7 @@ function move(pid: number, group: string): void {
   try {
     writeFileSync(join(group, "cgroup.procs"), String(pid));
   } catch (error) {
-    // It has ended meanwhile.
+    // ESRCH means that the process has already exited.
     if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
   }
 }

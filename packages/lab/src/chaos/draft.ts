@@ -1,14 +1,14 @@
-/** A fault as its author writes it; the rest follows from whom it strikes. */
-import type { Excuse, Fault } from "./fault.ts";
+/** A fault as written in the catalogue. The functions below add the defaults and the victim. */
+import type { AllowedReaction, Fault } from "./fault.ts";
 
-export type Draft = Pick<Fault, "title" | "expectedCause" | "inject"> &
-  Partial<Pick<Fault, "n" | "hosts" | "group" | "samplesPerLab" | "watchMs" | "reach" | "excuse">>;
+export type FaultDraft = Pick<Fault, "title" | "expectedCause" | "inject"> &
+  Partial<Pick<Fault, "n" | "hosts" | "group" | "samplesPerLab" | "watchMs" | "targets" | "allows">>;
 
 const SAMPLES = 10;
-/** Two tokens of the lab and a bit: by then a lease has lapsed and a view was made, or they never will. */
+/** Two and a half tokens. If the fault causes a lease to expire or the view to change, that has happened by then. */
 const WATCH_MS = 2500;
 
-function build(name: string, struck: Fault["struck"], draft: Draft, excuse: Excuse): Fault {
+function build(name: string, victim: Fault["victim"], draft: FaultDraft, allows: AllowedReaction): Fault {
   return {
     n: SAMPLES,
     hosts: "plain",
@@ -16,30 +16,33 @@ function build(name: string, struck: Fault["struck"], draft: Draft, excuse: Excu
     group: name,
     samplesPerLab: SAMPLES,
     watchMs: WATCH_MS,
-    reach: [],
-    excuse,
+    targets: [],
+    allows,
     ...draft,
     name,
-    struck,
+    victim,
   };
 }
 
-/** On the master a failover is excused, on a slave a change of view; or, for both, what is said. */
-export function onBoth(family: string, draft: Draft, excuse?: Excuse): Fault[] {
+/**
+ * Builds a master and a slave variant. Unless `allows` is given, the first allows a failover and the second a view
+ * change.
+ */
+export function onBoth(family: string, draft: FaultDraft, allows?: AllowedReaction): Fault[] {
   return [
-    build(`${family}-master`, "master", draft, excuse ?? "failover"),
-    build(`${family}-slave`, "slave", draft, excuse ?? "view"),
+    build(`${family}-master`, "master", draft, allows ?? "failover"),
+    build(`${family}-slave`, "slave", draft, allows ?? "view"),
   ];
 }
 
-export function onMaster(family: string, draft: Draft, excuse: Excuse = "failover"): Fault {
-  return build(`${family}-master`, "master", draft, excuse);
+export function onMaster(family: string, draft: FaultDraft, allows: AllowedReaction = "failover"): Fault {
+  return build(`${family}-master`, "master", draft, allows);
 }
 
-export function onSlave(family: string, draft: Draft, excuse: Excuse): Fault {
-  return build(`${family}-slave`, "slave", draft, excuse);
+export function onSlave(family: string, draft: FaultDraft, allows: AllowedReaction): Fault {
+  return build(`${family}-slave`, "slave", draft, allows);
 }
 
-export function onAll(name: string, draft: Draft, excuse: Excuse): Fault {
-  return build(name, "all", draft, excuse);
+export function onAll(name: string, draft: FaultDraft, allows: AllowedReaction): Fault {
+  return build(name, "all", draft, allows);
 }

@@ -1,4 +1,4 @@
-/** What a fault is: how it is done, what it excuses, what has to hold all the same. */
+/** The definition of a fault: how it is injected, which reactions it allows, and which targets must still be met. */
 import { z } from "zod";
 import { SampleSchema } from "../bench/results.ts";
 import { DEFAULT_TOPOLOGY } from "../configuration.ts";
@@ -6,58 +6,70 @@ import { ConvergedSchema } from "../converged.ts";
 import type { Injection } from "./injection.ts";
 import { ReplaySchema } from "./recordings.ts";
 
-/** Of every lab of chaos. */
+/** The token of every chaos lab. */
 export const CHAOS_TOKEN_MS = DEFAULT_TOPOLOGY.tokenMs;
 
-/** Whom it strikes. `all`: everybody at once. */
-export type Struck = "master" | "slave" | "all";
+/** The node that the fault is injected into. `all` means every node at once. */
+export type Victim = "master" | "slave" | "all";
 
 /**
- * What the fault excuses.
- * nothing: master, term and view stay. view: the node may leave the view and return. failover: besides, one change
- * of master. anything: shown, not judged.
+ * The reaction that a fault allows.
+ * - nothing: master, term and view must not change.
+ * - view: the node may leave the view and return.
+ * - failover: in addition, the master may change once.
+ * - anything: changes are displayed but not checked.
  */
-export type Excuse = "nothing" | "view" | "failover" | "anything";
+export type AllowedReaction = "nothing" | "view" | "failover" | "anything";
 
 /**
- * How the hosts are made. faketime: our processes' wall clock can be stepped. small-disk: 64 MB of state folder.
- * own-disk: the state folder is a file system that can be frozen. dual-stack: a cluster address of IPv6 too.
- * All but the plain ones have a second network between them, which does not carry the address.
+ * The host set-up that a fault needs.
+ * - faketime: the wall clock of Quorate's processes can be stepped.
+ * - small-disk: the state directory has 64 MB.
+ * - own-disk: the state directory is a file system that can be frozen.
+ * - dual-stack: there is also an IPv6 cluster address.
+ *
+ * All kinds except `plain` have a second ring, which does not carry the cluster address.
  */
 export type HostKind = "plain" | "faketime" | "small-disk" | "two-rings" | "own-disk" | "dual-stack";
 
-/** A value of every sample that must not exceed the limit. */
-export type Reach = { value: string; limit: number };
+/** An upper limit for one value of every sample. */
+export type Target = { value: string; limit: number };
 
-/** Who is asked: the struck node, or one that was not; what `kind: phrase` of the cause has to match. */
+/**
+ * The node on which `quorate why` is run (the victim or another), and the pattern that the cause's `kind: phrase` must
+ * match.
+ */
 export type ExpectedCause = { asked: "struck" | "other"; kind: RegExp };
 
 export type Fault = {
-  /** `<family>-<whom>`. */
+  /** `<family>-<victim>`. */
   name: string;
   title: string;
-  struck: Struck;
-  /** Samples wanted. */
+  victim: Victim;
+  /** The number of samples to take. */
   n: number;
   hosts: HostKind;
-  /** There is nothing to strike without virtual machines. */
+  /** True if the fault applies only to a lab with VMs. */
   needsGuests: boolean;
-  /** Faults of one group share a lab and take turns. */
+  /** Faults of one group share a lab and alternate. */
   group: string;
-  /** So many samples on one lab, then a new one: who was removed often is kept out ever longer. */
+  /**
+   * The number of samples after which the lab is rebuilt, because a node that is removed often is kept out longer each
+   * time.
+   */
   samplesPerLab: number;
-  excuse: Excuse;
-  /** At least so long after the fault is over before "converged" counts: later effects must have shown. */
+  allows: AllowedReaction;
+  /** The minimum time from the end of the fault until convergence counts, so that delayed effects are seen. */
   watchMs: number;
-  reach: readonly Reach[];
-  /** What `quorate why` has to say of it. Null: nothing is decided, so nothing is asked. */
+  targets: readonly Target[];
+  /** What `quorate why` must report. Null if the fault leads to no decision, in which case the command is not run. */
   expectedCause: ExpectedCause | null;
-  /** Does it and undoes it. It is in force from call to return, unless it says otherwise by `began` and `ended`. */
+  /** Injects and reverts the fault. The fault lasts from call to return, unless it calls `began` or `ended`. */
   inject: (injection: Injection) => Promise<unknown>;
 };
 
 export const ChaosSampleSchema = SampleSchema.extend({
-  /** What was done, to whom, and when: wall clock, ms. */
+  /** The fault, its victim and its wall-clock times in ms. */
   injected: z.object({
     fault: z.string(),
     node: z.int().nullable(),
@@ -66,29 +78,29 @@ export const ChaosSampleSchema = SampleSchema.extend({
     details: z.array(z.string()),
   }),
   before: ConvergedSchema,
-  /** Null: the cluster did not converge in time. */
+  /** Null if the cluster did not converge in time. */
   after: ConvergedSchema.nullable(),
-  /** Who held the cluster address, in order of time. */
+  /** The hosts that held the cluster address, in chronological order. */
   holders: z.array(z.object({ host: z.int(), vip: z.string(), fromMs: z.number(), toMs: z.number() })),
-  /** What `quorate why` said; null when it was not asked. */
+  /** The answer of `quorate why`, or null if it was not run. */
   cause: z
     .object({
       asked: z.int(),
       expected: z.string(),
-      /** The kind of cause that it named; null when it named none. */
+      /** The kind of cause that it named, or null if it named none. */
       kind: z.string().nullable(),
       printed: z.string(),
       isRight: z.boolean(),
-      /** What `quorate why` prints on a host that was not struck, for who only knows that something happened. */
+      /** The text that `quorate why` prints on a host other than the victim. */
       text: z.string().default(""),
     })
     .nullable(),
-  /** What became of the recordings of all nodes; null when none were asked for. */
+  /** The result of replaying all nodes' recordings, or null if recording was disabled. */
   replay: ReplaySchema.nullable().default(null),
 });
 export type ChaosSample = z.infer<typeof ChaosSampleSchema>;
 
-/** A sample in which the observer itself stood still for longer is marked. */
+/** A sample is marked as late if the observer's own probes were delayed by more than this. */
 const LATE_MS = 10;
 
 export function isLate(sample: ChaosSample): boolean {

@@ -1,24 +1,24 @@
-/** Faults of whole hosts and of our processes: power, freezes, kills, a bus that stays away. */
+/** Faults of whole hosts and of Quorate's processes: power cuts, freezes, kills and an unavailable bus. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type HostProcess, isHypervisor, isManagedService } from "../processes.ts";
 import { NODE_PROCESSES } from "../status.ts";
-import { type Draft, onBoth, onMaster } from "./draft.ts";
-import { CHAOS_TOKEN_MS, type Fault, type Reach } from "./fault.ts";
+import { type FaultDraft, onBoth, onMaster } from "./draft.ts";
+import { CHAOS_TOKEN_MS, type Fault, type Target } from "./fault.ts";
 import type { Injection } from "./injection.ts";
 
-/** Nothing may be seen from outside: no answer of the VIP is missing for a tenth of a second. */
-export const NOT_A_GAP: Reach = { value: "lost_ms", limit: 0 };
-/** A token: a guest that is paused, started anew or shut off from its disk is silent for longer. */
-export const GUESTS_GO_ON: Reach = { value: "guest_silence_ms", limit: CHAOS_TOKEN_MS };
-export const GUESTS_KEEP_MEMORY: Reach = { value: "guest_restarts", limit: 0 };
-/** The role went by the clean way: whoever waits for a lease to end takes longer. */
-export const HANDED_OVER: Reach = { value: "vip_gap_ms", limit: CHAOS_TOKEN_MS / 2 };
-/** A thawed node that answers before it has learnt the term. */
-const NO_STALE_ANSWER: Reach = { value: "stale_answers", limit: 0 };
+/** Clients must notice nothing: the cluster address is never silent for 100 ms. */
+export const NO_OUTAGE: Target = { value: "lost_ms", limit: 0 };
+/** The limit is one token. A guest that is paused, restarted or cut off from its disk is silent for longer. */
+export const GUESTS_KEEP_RUNNING: Target = { value: "guest_silence_ms", limit: CHAOS_TOKEN_MS };
+export const GUESTS_KEEP_MEMORY: Target = { value: "guest_restarts", limit: 0 };
+/** Mastership must pass by a handover. Waiting for a lease to expire would exceed this limit. */
+export const HANDED_OVER: Target = { value: "vip_gap_ms", limit: CHAOS_TOKEN_MS / 2 };
+/** A thawed node must not answer for the address before it has learned the new term. */
+const NO_STALE_ANSWER: Target = { value: "stale_answers", limit: 0 };
 
 const REST_MS = 3000;
 
-const powerCut: Draft = {
+const powerCut: FaultDraft = {
   title: "power cut",
   samplesPerLab: 4,
   expectedCause: { asked: "other", kind: /^(peer-silent|peer-removed|host-went-down): / },
@@ -31,22 +31,22 @@ const powerCut: Draft = {
 
 const spareNothing = (): boolean => false;
 
-/** What is not the product's, and would go on when everything of ours stands still. */
+/** True for processes that are not Quorate's and would keep running if all of Quorate stalled. */
 export function isNotOurs(process: HostProcess): boolean {
   return isManagedService(process) || isHypervisor(process);
 }
 
-function freeze(title: string, durationMs: number, spared = isNotOurs): Draft {
+function freeze(title: string, durationMs: number, spared = isNotOurs): FaultDraft {
   return {
     title,
     samplesPerLab: 4,
-    reach: [NO_STALE_ANSWER],
+    targets: [NO_STALE_ANSWER],
     expectedCause: { asked: "struck", kind: /^processes-frozen: / },
     inject: async (injection) => {
       const { lab, node } = injection;
       await lab.freeze(node, spared);
       injection.values["freezing_ms"] = Date.now() - injection.fromMs;
-      await injection.lasted(durationMs);
+      await injection.waitUntilElapsed(durationMs);
       await lab.thaw(node);
       injection.ended();
       injection.askedMs = injection.toMs;
@@ -55,40 +55,40 @@ function freeze(title: string, durationMs: number, spared = isNotOurs): Draft {
   };
 }
 
-/** What a pause shorter than token/2 may do: nothing. */
-function shortFreeze(title: string, durationMs: number, spared = isNotOurs): Draft {
+/** A freeze of up to half a token, which must have no effect. */
+function shortFreeze(title: string, durationMs: number, spared = isNotOurs): FaultDraft {
   return {
     ...freeze(title, durationMs, spared),
     samplesPerLab: 10,
     group: "freeze-short",
-    excuse: "nothing",
-    reach: [NO_STALE_ANSWER, NOT_A_GAP, GUESTS_GO_ON],
+    allows: "nothing",
+    targets: [NO_STALE_ANSWER, NO_OUTAGE, GUESTS_KEEP_RUNNING],
   };
 }
 
-function kill(name: string): Draft {
+function kill(name: string): FaultDraft {
   return {
     title: `kill -9 of ${name}`,
     samplesPerLab: 60,
     group: "kill",
-    // A killed process comes back at once; what follows from its absence shows within two tokens.
-    reach: [NOT_A_GAP, GUESTS_GO_ON],
+    // A killed process restarts at once, and any effect of its absence appears within two tokens.
+    targets: [NO_OUTAGE, GUESTS_KEEP_RUNNING],
     expectedCause: { asked: "struck", kind: new RegExp(`^(process-killed|supervisor_restarted): .*${name}`) },
     inject: (injection) => injection.lab.signalNamed(injection.node, name, "SIGKILL"),
   };
 }
 
-const killAll: Draft = {
+const killAll: FaultDraft = {
   title: "kill -9 of all our processes at once",
   samplesPerLab: 4,
-  reach: [NO_STALE_ANSWER],
+  targets: [NO_STALE_ANSWER],
   expectedCause: { asked: "struck", kind: /^process-killed: / },
   inject: (injection) => injection.lab.killAll(injection.node, isNotOurs),
 };
 
 const BUS_AWAY_MS = 5000;
 
-/** A program that ends at once lies over the server's, in this host alone. */
+/** Keeps the bus down by bind-mounting /bin/false over nats-server, on this host only. */
 async function keepBusAway(injection: Injection): Promise<void> {
   const path = (await injection.shell("command -v nats-server")).stdout.trim();
   await injection.shell(`mount --bind /bin/false ${path}`);
@@ -101,7 +101,7 @@ async function keepBusAway(injection: Injection): Promise<void> {
   }
 }
 
-const busAway: Draft = {
+const busAway: FaultDraft = {
   title: "nats-server killed and kept away for 5 s",
   samplesPerLab: 4,
   expectedCause: { asked: "struck", kind: /^(process-killed|bus-away): / },

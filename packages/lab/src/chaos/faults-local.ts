@@ -1,73 +1,73 @@
-/** Faults inside one host's kernel, disk and clock, and of a machine that has no time or memory for us. */
+/** Faults in one host's kernel, disk or clock, and shortages of CPU time or memory on the computer. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { VIP } from "../configuration.ts";
 import { startLoad } from "../load.ts";
 import { NODE_PROCESSES } from "../status.ts";
 import { limitCpu } from "./cpu-quota.ts";
-import { type Draft, onAll, onBoth, onMaster } from "./draft.ts";
+import { type FaultDraft, onAll, onBoth, onMaster } from "./draft.ts";
 import type { Fault } from "./fault.ts";
-import { GUESTS_GO_ON, NOT_A_GAP } from "./faults-host.ts";
+import { GUESTS_KEEP_RUNNING, NO_OUTAGE } from "./faults-host.ts";
 import { FAKETIME_FILE } from "./hosts.ts";
 
-const rulesetFlushed: Draft = {
+const rulesetFlushed: FaultDraft = {
   title: "ruleset flushed",
   expectedCause: { asked: "struck", kind: /^ruleset-flushed: / },
   inject: (injection) => injection.shell("nft flush ruleset"),
 };
 
-const addressRemoved: Draft = {
+const addressRemoved: FaultDraft = {
   title: "cluster address removed by hand",
-  reach: [GUESTS_GO_ON],
+  targets: [GUESTS_KEEP_RUNNING],
   expectedCause: { asked: "struck", kind: /^(address-missing|changed-by-others): / },
   inject: (injection) => injection.shell(`ip address delete ${VIP}/24 dev vmbr0`),
 };
 
 const CLOCK_MS = 4000;
-const TRUE_TIME = `echo '+0' > ${FAKETIME_FILE}`;
+const RESET_CLOCK = `echo '+0' > ${FAKETIME_FILE}`;
 
-/** Back again at the end: both directions are stepped in each sample. */
-function clockStep(offset: string): Draft {
+/** The clock is stepped back at the end, so each sample covers both directions. */
+function clockStep(offset: string): FaultDraft {
   return {
     title: `wall clock stepped by ${offset === "+1h" ? "an hour forward" : "an hour back"}, and back again`,
     hosts: "faketime",
     group: "clock",
     samplesPerLab: 40,
-    reach: [NOT_A_GAP, GUESTS_GO_ON],
+    targets: [NO_OUTAGE, GUESTS_KEEP_RUNNING],
     expectedCause: { asked: "struck", kind: /^clock-stepped: / },
-    inject: (injection) => injection.shellFor(CLOCK_MS, `echo '${offset}' > ${FAKETIME_FILE}`, TRUE_TIME),
+    inject: (injection) => injection.shellFor(CLOCK_MS, `echo '${offset}' > ${FAKETIME_FILE}`, RESET_CLOCK),
   };
 }
 
-const clockStopped: Draft = {
+const clockStopped: FaultDraft = {
   ...clockStep("+0"),
   title: "wall clock stands still for 10 s",
   expectedCause: { asked: "struck", kind: /^clock-stepped: .*stands still/ },
-  // A date without a sign is one that stays.
-  inject: (injection) => injection.shellFor(10_000, `date '+%F %T' > ${FAKETIME_FILE}`, TRUE_TIME),
+  // libfaketime holds the clock still when given a date without a sign.
+  inject: (injection) => injection.shellFor(10_000, `date '+%F %T' > ${FAKETIME_FILE}`, RESET_CLOCK),
 };
 
 const FULL_MS = 5000;
 const FILLER = "/var/lib/quorate/filler";
-/** It ends with "no space left". */
+/** Fills the disk. `dd` is expected to fail with "no space left". */
 const FILL = `dd if=/dev/zero of=${FILLER} bs=64k 2>/dev/null || true`;
 
-const diskFull: Draft = {
+const diskFull: FaultDraft = {
   title: "state folder full for 5 s",
   hosts: "small-disk",
   group: "disk",
-  reach: [NOT_A_GAP, GUESTS_GO_ON],
-  // The role goes to a host with room, by the clean way.
+  targets: [NO_OUTAGE, GUESTS_KEEP_RUNNING],
+  // Mastership is handed over to a host that has free space.
   expectedCause: { asked: "struck", kind: /^disk-(full|refused): / },
   inject: (injection) => injection.shellFor(FULL_MS, FILL, `rm ${FILLER}`),
 };
 
 /**
- * Who comes back finds no room: for a lock, a log line, a promise. An evaluator that cannot write says nothing (INV-6),
- * so its node may be taken for dead: two faults at once, and more is excused.
+ * The restarted process has no space for a lock, a log line or a promise. An evaluator that cannot write sends nothing
+ * (INV-6), so its node may be declared failed. This is a double fault, and so it has looser targets.
  */
-const diskFullKill: Draft = {
+const diskFullKill: FaultDraft = {
   ...diskFull,
-  reach: [],
+  targets: [],
   title: "state folder full for 5 s, one process killed meanwhile",
   expectedCause: { asked: "struck", kind: /^(process-killed|disk-refused|disk-full): / },
   inject: async (injection) => {
@@ -82,12 +82,12 @@ const diskFullKill: Draft = {
 
 const NO_QUORUM_MS = 4000;
 
-/** The one whose vote is needed cannot write it down: no vote, no master, until there is room again. */
-const diskFullElection: Draft = {
+/** The node whose vote is needed cannot store it, so there is no master until space is freed. */
+const diskFullElection: FaultDraft = {
   ...diskFull,
   title: "state folder of a slave full while the master is cut off for 4 s",
   expectedCause: { asked: "struck", kind: /^(disk-refused|peer-silent): / },
-  reach: [],
+  targets: [],
   inject: async (injection) => {
     const { lab, before, someSlave: full } = injection;
     injection.details.push(`the full one: node-${full}`);
@@ -102,14 +102,14 @@ const diskFullElection: Draft = {
 
 const PRESSURE_MS = 60_000;
 
-/** Runs these beside the hosts for a minute. */
-function pressure(title: string, scripts: readonly string[]): Draft {
+/** Runs these Perl scripts alongside the hosts for a minute. */
+function pressure(title: string, scripts: readonly string[]): FaultDraft {
   return {
     title,
     n: 3,
     group: "pressure",
     samplesPerLab: 6,
-    reach: [NOT_A_GAP],
+    targets: [NO_OUTAGE],
     expectedCause: null,
     inject: async (injection) => {
       using _ = startLoad(injection.lab, "perl", scripts);
@@ -119,15 +119,15 @@ function pressure(title: string, scripts: readonly string[]): Draft {
 }
 
 const BUSY = "1 while 1";
-/** 1 GB, touched page by page and given back, over and over. */
-const GREEDY = 'while (1) { my $block = "\\0" x (1 << 30); undef $block }';
+/** Repeatedly allocates 1 GB, touches every page and frees it. */
+const MEMORY_HOG = 'while (1) { my $block = "\\0" x (1 << 30); undef $block }';
 
 const STARVED_MS = 12_000;
-/** Of each second. A node needs twice as much: it stands still for most of the rest. */
+/** The CPU time granted per second. A node needs twice as much, so it is throttled for most of each second. */
 const RUN_US = 24_000;
 
-/** A host that is sold too often, or whose hypervisor is busy: everything on it stands still again and again. */
-const starved: Draft = {
+/** Simulates an overcommitted host or a busy hypervisor, on which every process stalls repeatedly. */
+const starved: FaultDraft = {
   title: `the host's processes have a CPU for ${RUN_US / 1000} ms of each second, for ${STARVED_MS / 1000} s`,
   expectedCause: { asked: "struck", kind: /^host-overloaded: / },
   inject: async (injection) => {
@@ -149,5 +149,5 @@ export const LOCAL_FAULTS: readonly Fault[] = [
   onAll("disk-full-election", diskFullElection, "failover"),
   onMaster("cpu-starved", starved),
   onAll("cpu-pressure", pressure("both cores busy for 60 s", [BUSY, BUSY]), "nothing"),
-  onAll("memory-pressure", pressure("both cores allocating for 60 s", [GREEDY, GREEDY]), "nothing"),
+  onAll("memory-pressure", pressure("both cores allocating for 60 s", [MEMORY_HOG, MEMORY_HOG]), "nothing"),
 ];

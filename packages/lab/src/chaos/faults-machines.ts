@@ -1,11 +1,11 @@
-/** Faults of virtual machines and of their storage: `npm run chaos -- --vms`. */
-import { guestOfProcess, nameProcess, waitUntil } from "../processes.ts";
-import { type Draft, onAll, onMaster, onSlave } from "./draft.ts";
+/** Faults of VMs and their storage, run by `npm run chaos -- --vms`. */
+import { guestOfProcess, identifyProcess, waitUntil } from "../processes.ts";
+import { type FaultDraft, onAll, onMaster, onSlave } from "./draft.ts";
 import type { Fault } from "./fault.ts";
-import { GUESTS_GO_ON, GUESTS_KEEP_MEMORY, NOT_A_GAP } from "./faults-host.ts";
+import { GUESTS_KEEP_RUNNING, GUESTS_KEEP_MEMORY, NO_OUTAGE } from "./faults-host.ts";
 import type { Injection } from "./injection.ts";
 
-/** The guest on the struck host and its QEMU; what is asked afterwards is about that guest. */
+/** Returns the guest on the victim host and its QEMU's pid, and makes that guest the subject of `quorate why`. */
 function guestHere(injection: Injection): { name: string; pid: number } {
   for (const { pid, command } of injection.processes()) {
     const name = guestOfProcess({ command });
@@ -14,19 +14,19 @@ function guestHere(injection: Injection): { name: string; pid: number } {
     injection.details.push(name);
     return { name, pid };
   }
-  throw injection.bench.stuck(`node-${injection.node} runs no guest`);
+  throw injection.bench.error(`node-${injection.node} runs no guest`);
 }
 
-type Strike = (injection: Injection, guest: { name: string; pid: number }) => unknown;
+type InjectGuestFault = (injection: Injection, guest: { name: string; pid: number }) => unknown;
 
-/** A fault of the struck host's guest, which the cluster address must not feel. */
-function onGuest(title: string, kind: RegExp, strike: Strike): Draft {
+/** A fault of the victim host's guest, which must not affect the cluster address. */
+function onGuest(title: string, kind: RegExp, injectFault: InjectGuestFault): FaultDraft {
   const inject = async (injection: Injection) => {
     const guest = guestHere(injection);
     injection.began();
-    await strike(injection, guest);
+    await injectFault(injection, guest);
   };
-  return { title, reach: [NOT_A_GAP], expectedCause: { asked: "struck", kind }, inject };
+  return { title, targets: [NO_OUTAGE], expectedCause: { asked: "struck", kind }, inject };
 }
 
 const killed = onGuest("kill -9 of a VM's QEMU", /^VM_ENDED: .*was killed/, (_, { pid }) =>
@@ -45,7 +45,7 @@ const suspended = onGuest(
 
 const STORAGE_MS = 12_000;
 
-function storageAway(title: string, isForAll: boolean, forMs = STORAGE_MS): Draft {
+function storageAway(title: string, isForAll: boolean, forMs = STORAGE_MS): FaultDraft {
   const draft = onGuest(title, /^STORAGE_GONE: /, async (injection) => {
     await injection.lab.cutStorage(isForAll ? null : injection.node);
     await injection.healAfter(forMs);
@@ -53,29 +53,32 @@ function storageAway(title: string, isForAll: boolean, forMs = STORAGE_MS): Draf
   return { ...draft, hosts: "two-rings", samplesPerLab: 3 };
 }
 
-/** Longer than `storage_patience`, and than it takes to notice. */
+/** Longer than `storage_patience` plus the detection time. */
 const STRANDED_MS = 45_000;
 
-const stranded: Draft = {
+const stranded: FaultDraft = {
   ...storageAway(`a host does not reach the VMs' storage for ${STRANDED_MS / 1000} s`, false, STRANDED_MS),
   expectedCause: { asked: "other", kind: /^(VM_STRANDED|VM_PLACED|STORAGE_GONE): / },
 };
 
 const PORT_DEAD_MS = 75_000;
 
-/** The network is missed first, so a live move begins, which cannot end. The VM must not wait for the port. */
-const portDead: Draft = {
+/**
+ * The network failure is detected first, so a live migration begins that cannot finish. The VM must leave without
+ * waiting for the port to recover.
+ */
+const portDead: FaultDraft = {
   title: "the port of address, VMs and storage is silent until 12 s after the VM has left",
   hosts: "two-rings",
   samplesPerLab: 3,
-  reach: [{ value: "guest_stayed", limit: 0 }],
+  targets: [{ value: "guest_stayed", limit: 0 }],
   expectedCause: { asked: "other", kind: /^(VM_STRANDED|STORAGE_GONE): / },
   inject: async (injection) => {
     const { lab, node } = injection;
     const { pid } = guestHere(injection);
     injection.began();
     await lab.partition([node], 0);
-    const hasLeft = await waitUntil(() => nameProcess(pid) === null, PORT_DEAD_MS, 500);
+    const hasLeft = await waitUntil(() => identifyProcess(pid) === null, PORT_DEAD_MS, 500);
     injection.values["guest_stayed"] = hasLeft ? 0 : 1;
     await injection.healAfter(STORAGE_MS);
   },
@@ -83,17 +86,17 @@ const portDead: Draft = {
 
 const NETWORK_MS = 25_000;
 
-/** Nobody reaches the host's VMs, and their disks answer: they leave with their memory. */
-const networkGone: Draft = {
+/** The host's VMs are unreachable but their disks work, so they are live-migrated. */
+const networkGone: FaultDraft = {
   title: `the VMs' network is gone on one host for ${NETWORK_MS / 1000} s, their storage is there`,
   hosts: "two-rings",
   group: "vm-network",
   samplesPerLab: 3,
-  reach: [GUESTS_KEEP_MEMORY],
+  targets: [GUESTS_KEEP_MEMORY],
   expectedCause: { asked: "struck", kind: /^not-reached: / },
   inject: async (injection) => {
     guestHere(injection);
-    // The same takes the role away.
+    // The same fault also causes a handover, so `quorate why` is asked about the time instead of the VM.
     injection.about = null;
     injection.began();
     await injection.lab.leaveOnlyStorage(injection.node);
@@ -101,11 +104,11 @@ const networkGone: Draft = {
   },
 };
 
-/** The same where the role is not, and asked of the VM. */
-const vlanMissing: Draft = {
+/** The same fault on a slave. Here `quorate why` is asked about the VM. */
+const vlanMissing: FaultDraft = {
   ...networkGone,
   title: `a slave's switch port carries the storage's VLAN and not the VMs' for ${NETWORK_MS / 1000} s`,
-  reach: [NOT_A_GAP, GUESTS_KEEP_MEMORY],
+  targets: [NO_OUTAGE, GUESTS_KEEP_MEMORY],
   expectedCause: { asked: "other", kind: /^VM_MOVING: .*cannot be reached/ },
   inject: async (injection) => {
     const { name } = guestHere(injection);
@@ -117,23 +120,23 @@ const vlanMissing: Draft = {
 const AWAY_MS = 8000;
 const CONVERGED_MS = 60_000;
 
-const unprotectedStop: Draft = {
+const unprotectedStop: FaultDraft = {
   title: `all VMs are left unprotected, and Quorate is stopped on all hosts for ${AWAY_MS / 1000} s`,
   hosts: "two-rings",
   samplesPerLab: 2,
-  reach: [GUESTS_GO_ON, GUESTS_KEEP_MEMORY],
+  targets: [GUESTS_KEEP_RUNNING, GUESTS_KEEP_MEMORY],
   expectedCause: null,
   inject: async (injection) => {
     const { bench, lab } = injection;
     const quorate = lab.record().quorate.join(" ");
     await injection.shell(`${quorate} vm unprotect --all`);
     await injection.stopNodes(bench.ids, AWAY_MS);
-    if ((await bench.converged(CONVERGED_MS)) === null) throw bench.stuck("the cluster does not come back");
+    if ((await bench.converged(CONVERGED_MS)) === null) throw bench.error("the cluster does not come back");
     await injection.shell(`${quorate} vm protect --all`);
   },
 };
 
-export const VMS_FAULTS: readonly Fault[] = [
+export const VM_FAULTS: readonly Fault[] = [
   onMaster("vm-killed", killed, "nothing"),
   onMaster("vm-destroyed", destroyed, "nothing"),
   onMaster("vm-suspended", suspended, "nothing"),

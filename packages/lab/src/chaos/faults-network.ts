@@ -1,24 +1,24 @@
-/** Faults of cables and of the switch, and of who else is plugged in. */
+/** Faults of cables, of the switch, and of other computers on the network. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { inNamespaces, tryCommand } from "../command.ts";
 import { readStatus } from "../converged.ts";
 import { guestOfProcess, waitUntil } from "../processes.ts";
 import { bridgeOf, ipBatch } from "../switch.ts";
-import { type Draft, onAll, onBoth, onMaster } from "./draft.ts";
+import { type FaultDraft, onAll, onBoth, onMaster } from "./draft.ts";
 import { CHAOS_TOKEN_MS, type ExpectedCause, type Fault } from "./fault.ts";
-import { GUESTS_KEEP_MEMORY, NOT_A_GAP } from "./faults-host.ts";
+import { GUESTS_KEEP_MEMORY, NO_OUTAGE } from "./faults-host.ts";
 import type { Injection } from "./injection.ts";
-import { holdStranger, setUpRouter } from "./router.ts";
+import { createOutsider, setUpRouter } from "./router.ts";
 
 const CUT_MS = 4000;
 
-/** A fault of the network that lasts a while and is healed. */
+/** A network fault that is healed after `durationMs`. */
 function lasting(
   title: string,
   expectedCause: ExpectedCause,
   begin: (injection: Injection) => Promise<void>,
   durationMs = CUT_MS,
-): Draft {
+): FaultDraft {
   return {
     title,
     samplesPerLab: 4,
@@ -38,7 +38,7 @@ const partition = lasting("silent partition", { asked: "struck", kind: /^cut-off
   lab.partition([node]),
 );
 
-function oneWay(title: string, asked: ExpectedCause["asked"], direction: "out" | "in"): Draft {
+function oneWay(title: string, asked: ExpectedCause["asked"], direction: "out" | "in"): FaultDraft {
   return lasting(`one-way cut: ${title}`, { asked, kind: /^one-way: / }, async ({ lab, node, others }) => {
     for (const other of others)
       await (direction === "out" ? lab.oneway(node, other) : lab.oneway(other, node));
@@ -47,18 +47,20 @@ function oneWay(title: string, asked: ExpectedCause["asked"], direction: "out" |
 
 const ADDRESS_AWAY_MS = 8000;
 
-/** The network of the address alone fails, on one host: the others go on hearing it by the other ring. */
+/**
+ * Only the network of the cluster address fails, on one host. The other nodes still hear that host on the second ring.
+ */
 function addressAway(
   title: string,
   limitMs: number,
   expectedCause: ExpectedCause,
   begin: (injection: Injection) => Promise<void>,
-): Draft {
+): FaultDraft {
   return {
     ...lasting(title, expectedCause, begin, ADDRESS_AWAY_MS),
     hosts: "two-rings",
     group: "address-away",
-    reach: [{ value: "vip_gap_ms", limit: limitMs }, GUESTS_KEEP_MEMORY],
+    targets: [{ value: "vip_gap_ms", limit: limitMs }, GUESTS_KEEP_MEMORY],
   };
 }
 
@@ -76,11 +78,11 @@ const carrierLost = addressAway(
   ({ lab, node }) => lab.cut(node, 0),
 );
 
-/** No host would do better, so the role stays. The storage has a VLAN of its own, which lives. */
-const ringDead: Draft = {
+/** No other host would do better, so the master stays. The storage has its own VLAN, which keeps working. */
+const ringDead: FaultDraft = {
   title: "ring 0 dead between all hosts; the configuration is changed twice, and a VM moved live",
   hosts: "two-rings",
-  reach: [{ value: "orders_failed", limit: 0 }, GUESTS_KEEP_MEMORY],
+  targets: [{ value: "orders_failed", limit: 0 }, GUESTS_KEEP_MEMORY],
   expectedCause: null,
   inject: async (injection) => {
     const { bench, lab, node, others } = injection;
@@ -91,9 +93,9 @@ const ringDead: Draft = {
     for (const id of bench.ids) await lab.leaveOnlyStorage(id);
     await sleep(CUT_MS);
     injection.values["orders_failed"] = 0;
-    for (const order of [["disarm", "--for", "1m"], ["arm"], ...moves]) {
-      const { code, stdout, stderr } = await lab.quorate(slave, order, 60_000);
-      injection.details.push(`${order.join(" ")}: ${stdout}${stderr}`);
+    for (const args of [["disarm", "--for", "1m"], ["arm"], ...moves]) {
+      const { code, stdout, stderr } = await lab.quorate(slave, args, 60_000);
+      injection.details.push(`${args.join(" ")}: ${stdout}${stderr}`);
       if (code !== 0) injection.values["orders_failed"] += 1;
     }
     await lab.heal();
@@ -102,25 +104,25 @@ const ringDead: Draft = {
 
 const ROUTER_LIMIT_MS = 10_000;
 
-const routerAstray: Draft = {
+const routerStaleCache: FaultDraft = {
   title: "a router that keeps its entries for four hours is cut off with the master for 8 s; IPv4 and IPv6",
   hosts: "dual-stack",
   samplesPerLab: 4,
-  reach: [{ value: "router_back_ms", limit: ROUTER_LIMIT_MS }],
+  targets: [{ value: "router_back_ms", limit: ROUTER_LIMIT_MS }],
   expectedCause: { asked: "struck", kind: /^cut-off: / },
   inject: async (injection) => {
     const { bench, lab, node } = injection;
-    await using machine = await holdStranger(lab, "router");
-    const router = await setUpRouter(lab, machine.pid);
+    await using outsider = await createOutsider(lab, "router");
+    const router = await setUpRouter(lab, outsider.pid);
     const findsAll = () =>
       waitUntil(async () => (await router.reached()) === lab.record().vips.length, 2 * ROUTER_LIMIT_MS, 50);
     await router.plugInto(bridgeOf(0));
-    if (!(await findsAll())) throw bench.stuck("the router does not reach the address before the fault");
+    if (!(await findsAll())) throw bench.error("the router does not reach the address before the fault");
     injection.began();
     await lab.partition([node]);
     await router.plugInto(lab.host(node).ports[0]?.bridge ?? "");
     await sleep(ADDRESS_AWAY_MS);
-    if ((await router.reached()) > 0) throw bench.stuck("the router reaches the address across the split");
+    if ((await router.reached()) > 0) throw bench.error("the router reaches the address across the split");
     await lab.heal();
     await router.plugInto(bridgeOf(0));
     injection.ended();
@@ -131,13 +133,13 @@ const routerAstray: Draft = {
 
 const LOSS_MS = 60_000;
 
-function loss(percent: number): Draft {
+function loss(percent: number): FaultDraft {
   return {
     title: `${percent} % loss on every host for 60 s`,
     n: 3,
     samplesPerLab: 12,
     group: "loss",
-    reach: percent <= 30 ? [NOT_A_GAP] : [],
+    targets: percent <= 30 ? [NO_OUTAGE] : [],
     expectedCause: null,
     inject: async (injection) => {
       for (const id of injection.bench.ids) await injection.lab.loss(id, percent);
@@ -146,14 +148,14 @@ function loss(percent: number): Draft {
   };
 }
 
-/** By then every lease has lapsed and everybody has said so. */
+/** By this time every lease has expired and every node reports it. */
 const ALL_SUSPENDED_AFTER_MS = 3000;
 
-function switchDown(durationMs: number): Draft {
+function switchDown(durationMs: number): FaultDraft {
   return {
     title: `switch down for everybody for ${durationMs / 1000} s`,
     n: durationMs > 30_000 ? 3 : 10,
-    reach: [
+    targets: [
       { value: "not_suspended", limit: 0 },
       { value: "processes_lost", limit: 0 },
       { value: "back_ms", limit: 2000 },
@@ -170,7 +172,7 @@ function switchDown(durationMs: number): Draft {
       const roles = statuses.map((status) => status?.role ?? "silent");
       injection.details.push(`roles while the switch was down: ${roles.join(" ")}`);
       injection.values["not_suspended"] = roles.filter((role) => role !== "suspended").length;
-      await injection.lasted(durationMs);
+      await injection.waitUntilElapsed(durationMs);
       await lab.setSwitch(true);
       injection.ended();
       injection.values["processes_lost"] = processes() === before ? 0 : 1;
@@ -180,24 +182,24 @@ function switchDown(durationMs: number): Draft {
 
 const CLAIM_MS = 5000;
 
-/** A machine that is not ours takes the cluster address: it has it, announces it and answers for it. */
-const foreignClaim: Draft = {
+/** A computer outside the cluster configures the cluster address, announces it and answers for it. */
+const foreignClaim: FaultDraft = {
   title: "a foreign machine claims the VIP for 5 s",
   expectedCause: { asked: "struck", kind: /^foreign-claim: / },
   inject: async (injection) => {
     const { lab } = injection;
     const [vip = ""] = lab.record().vips;
-    await using machine = await holdStranger(lab, "foreign");
+    await using outsider = await createOutsider(lab, "foreign");
     await ipBatch(lab.switchPid(), [
-      `link add foreign type veth peer name eth0 address 02:ff:00:00:00:66 netns ${machine.pid}`,
+      `link add foreign type veth peer name eth0 address 02:ff:00:00:00:66 netns ${outsider.pid}`,
       "link set foreign master br0 up",
     ]);
-    await ipBatch(machine.pid, ["link set lo up", "link set eth0 up"]);
+    await ipBatch(outsider.pid, ["link set lo up", "link set eth0 up"]);
     injection.began();
-    await ipBatch(machine.pid, [`address add ${vip}/24 dev eth0`]);
+    await ipBatch(outsider.pid, [`address add ${vip}/24 dev eth0`]);
     const announce = ["arping", "-q", "-U", "-c", "5", "-I", "eth0", "-s", vip, vip];
-    await tryCommand(inNamespaces(machine.pid, "network", announce));
-    await injection.lasted(CLAIM_MS);
+    await tryCommand(inNamespaces(outsider.pid, "network", announce));
+    await injection.waitUntilElapsed(CLAIM_MS);
   },
 };
 
@@ -205,7 +207,7 @@ export const NETWORK_FAULTS: readonly Fault[] = [
   onMaster("port-silent", portSilent),
   onMaster("carrier-lost", carrierLost),
   onAll("ring-0-dead", ringDead, "nothing"),
-  onMaster("router-astray", routerAstray),
+  onMaster("router-astray", routerStaleCache),
   ...onBoth("link-cut", linkCut),
   ...onBoth("partition", partition),
   ...onBoth("one-way-out", oneWay("the others do not hear it", "struck", "out")),

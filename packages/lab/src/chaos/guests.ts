@@ -1,30 +1,32 @@
-/** Chaos with virtual machines: the struck host has a guest, and what became of all guests is part of the sample. */
+/** Chaos runs with VMs. The victim host has a guest, and the sample records the effect on all guests. */
 import { randomInt } from "node:crypto";
 import type { VmBench } from "../bench/machine-bench.ts";
 import type { GuestReport } from "../watch/guest-watch.ts";
 
-/** One for each host. */
+/** One guest per host. */
 export const GUESTS = 3;
 
-/** Waits until all guests serve, and moves one to this host if it has none. */
-export async function giveGuest(machines: VmBench, host: number): Promise<void> {
-  const { master, machines: all } = await machines.serving();
+/** Waits until all guests serve, and migrates one to this host if it has none. */
+export async function ensureGuestOn(bench: VmBench, host: number): Promise<void> {
+  const { master, vms: all } = await bench.serving();
   if (all.some(({ node }) => node === host)) return;
   const guest = all[randomInt(all.length)];
   if (guest === undefined) return;
-  await machines.move(master, guest.vm, host);
-  await machines.serving();
+  await bench.move(master, guest.vm, host);
+  await bench.serving();
 }
 
-/** Looks at the guests from now on; resolves when each has answered: what answers later is held against that run. */
-export async function watchGuests(machines: VmBench, master: number) {
-  const window = machines.watchers.observe();
-  const answers = machines.watchers.guests.observe();
-  if ((await machines.served(master)) === null) throw machines.stuck("the guests do not all answer");
+/**
+ * Starts observing the guests. Resolves when each has answered, so that later answers can be compared with that run.
+ */
+export async function watchGuests(bench: VmBench, master: number) {
+  const window = bench.watchers.observe();
+  const answers = bench.watchers.guests.observe();
+  if ((await bench.served(master)) === null) throw bench.error("the guests do not all answer");
   return {
-    /** Waits until all guests serve again, as `leader` says too; the fault was over at `endedMs`. */
+    /** Waits until all guests answer again and `leader` reports them running. `endedMs` is when the fault ended. */
     finish: async (leader: number | null, endedMs: number): Promise<Record<string, number>> => {
-      const served = leader === null ? null : await machines.served(leader);
+      const served = leader === null ? null : await bench.served(leader);
       const backMs = Date.now() - endedMs;
       const reports = answers.report();
       answers.close();
@@ -32,7 +34,7 @@ export async function watchGuests(machines: VmBench, master: number) {
         ...guestValues(reports),
         ...(served === null ? {} : { guests_back_ms: backMs }),
         guests_not_back: served === null ? 1 : 0,
-        ...machines.judge(window),
+        ...bench.countViolations(window),
       };
     },
   };

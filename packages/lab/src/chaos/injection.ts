@@ -5,24 +5,30 @@ import type { Lab } from "../lab.ts";
 import type { Converged } from "../converged.ts";
 import type { HostProcess } from "../processes.ts";
 
-/** Nodes start one after the other: the hosts share the machine's cores, and three at once take them from all guests. */
+/**
+ * The interval between node starts. The hosts share the computer's cores, and three starts at once would starve the
+ * guests.
+ */
 const START_MS = 5000;
 
-/** One fault as it is done: on whom, when it began and ended, what was seen meanwhile. */
+/** One injection of a fault: its victim, its start and end, and the values recorded during it. */
 export class Injection {
   readonly bench: BenchLab;
   readonly lab: Lab;
-  /** The struck node; for faults that strike all, the master. */
+  /** The victim. For faults on all nodes it is the master. */
   readonly node: number;
   readonly before: Converged;
   readonly round: number;
   readonly values: Record<string, number> = {};
   readonly details: string[] = [];
-  /** Whose journal has to know, if not whose the fault says. */
+  /** The node on which to run `quorate why`, if not the one that the fault specifies. */
   askedNode: number | null = null;
-  /** Of which moment it is asked, if not of the fault's beginning: who is frozen decides when it is over. */
+  /**
+   * The time to ask `quorate why` about, if not the start of the fault. A frozen node, for example, decides only after
+   * it thaws.
+   */
   askedMs: number | null = null;
-  /** What people ask about, if not about the last that happened: a virtual machine. */
+  /** The VM to ask `quorate why` about, instead of a time. */
   about: string | null = null;
   fromMs = 0;
   toMs = 0;
@@ -39,7 +45,7 @@ export class Injection {
     return this.bench.othersOf(this.node);
   }
 
-  /** A slave; another one in each round. */
+  /** A slave, which rotates with the round. */
   get someSlave(): number {
     return this.before.slaves[this.round % this.before.slaves.length] ?? this.before.master;
   }
@@ -48,37 +54,37 @@ export class Injection {
     return this.lab.processes(this.node);
   }
 
-  /** From now on the fault is in force (or has been since `atMs`). */
+  /** Marks the start of the fault. */
   began(atMs = Date.now()): void {
     this.fromMs = atMs;
   }
 
-  /** The fault is over: from now on the cluster has to recover. */
+  /** Marks the end of the fault, from which recovery is timed. */
   ended(): void {
     this.toMs = Date.now();
   }
 
-  /** Waits until the fault has been in force for so long. */
-  lasted(durationMs: number): Promise<void> {
+  /** Waits until the fault has lasted `durationMs`. */
+  waitUntilElapsed(durationMs: number): Promise<void> {
     return sleep(Math.max(0, this.fromMs + durationMs - Date.now()));
   }
 
-  /** Ends every fault of the network, so long from now. */
+  /** Heals all network faults after `durationMs`. */
   async healAfter(durationMs: number): Promise<void> {
     await sleep(durationMs);
     await this.lab.heal();
   }
 
-  /** Shell commands in the struck host: one now, and one that undoes it so long afterwards. */
-  async shellFor(durationMs: number, script: string, undoing: string): Promise<void> {
+  /** Runs `script` on the victim host, and `undoScript` after `durationMs`. */
+  async shellFor(durationMs: number, script: string, undoScript: string): Promise<void> {
     await this.shell(script);
     await sleep(durationMs);
-    await this.shell(undoing);
+    await this.shell(undoScript);
   }
 
-  /** Tells Quorate on these hosts to stop, and has it started again so long afterwards. */
+  /** Stops Quorate on these hosts, and lets it start again after `forMs`. */
   async stopNodes(nodes: readonly number[], forMs: number): Promise<void> {
-    // The lab's first process starts whatever has ended again: it looks away meanwhile.
+    // A host's PID 1 restarts whatever exits, so it is suspended meanwhile.
     const inits = nodes.flatMap((node) => this.lab.host(node).init?.pid ?? []);
     for (const pid of inits) process.kill(pid, "SIGSTOP");
     try {
@@ -92,11 +98,11 @@ export class Injection {
     }
   }
 
-  /** A shell command in the struck host, or in another; it has to end with 0. */
+  /** Runs a shell command on the victim host or on `node`, and throws unless it exits with 0. */
   async shell(script: string, node = this.node): Promise<CommandResult> {
     const result = await this.lab.exec(node, ["sh", "-c", script]);
     if (result.code !== 0) {
-      throw this.bench.stuck(`node-${node}: ${script}: ${result.code}: ${result.stderr.trim()}`);
+      throw this.bench.error(`node-${node}: ${script}: ${result.code}: ${result.stderr.trim()}`);
     }
     return result;
   }

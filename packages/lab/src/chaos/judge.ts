@@ -1,10 +1,10 @@
-/** From what was seen to figures, and from figures to what was missed. Pure. */
+/** Pure functions that turn observations into sample values, and values into missed targets. */
 import { gapsOf } from "../bench/gaps.ts";
 import type { Converged } from "../converged.ts";
 import type { HolderRun, TallyReport } from "../watch/tally.ts";
-import type { ChaosSample, Excuse, Fault, Reach } from "./fault.ts";
+import type { ChaosSample, AllowedReaction, Fault, Target } from "./fault.ts";
 
-/** How often the cluster address came to answer from another host than before; of several, the one that did most often. */
+/** Counts how often the cluster address changed hosts. With several addresses it returns the highest count. */
 export function failoversOf(holders: readonly HolderRun[]): number {
   const last = new Map<string, number>();
   const counts = new Map<string, number>();
@@ -17,18 +17,18 @@ export function failoversOf(holders: readonly HolderRun[]): number {
 }
 
 /**
- * Changes of master, term or view that the fault does not excuse. A lost vote raises the term and is no failover:
- * where a failover is excused, terms are not counted.
+ * Counts the changes of master, term or view that the fault does not allow. A failed election raises the term without a
+ * failover, so terms are not counted where a failover is allowed.
  */
 export function spuriousOf(
-  excuse: Excuse,
+  allows: AllowedReaction,
   failovers: number,
   before: Converged,
   after: Converged | null,
 ): number {
   const terms = after === null ? 0 : after.term - before.term;
   const views = after === null || after.view === before.view ? 0 : 1;
-  switch (excuse) {
+  switch (allows) {
     case "nothing":
       return Math.max(failovers, terms, views);
     case "view":
@@ -38,66 +38,67 @@ export function spuriousOf(
     case "anything":
       return 0;
     default:
-      return excuse satisfies never;
+      return allows satisfies never;
   }
 }
 
 /**
- * How often the struck host answered after another host had taken over: a thawed node with an old mastership would.
- * Zero when it is rightly master again at the end.
+ * Counts how often the victim answered after another host had taken over, as a thawed former master might. Returns zero
+ * if the victim is legitimately master again at the end.
  */
 export function staleAnswersOf(
   holders: readonly HolderRun[],
-  struck: number,
+  victim: number,
   after: Converged | null,
 ): number {
-  if (after?.master === struck) return 0;
-  const taken = holders.find(({ host }) => host !== struck);
-  const first = holders.findIndex(({ host }) => host === struck);
+  if (after?.master === victim) return 0;
+  const taken = holders.find(({ host }) => host !== victim);
+  const first = holders.findIndex(({ host }) => host === victim);
   if (taken === undefined || first === -1) return 0;
-  return holders.filter(({ host, fromMs }) => host === struck && fromMs > taken.fromMs).length;
+  return holders.filter(({ host, fromMs }) => host === victim && fromMs > taken.fromMs).length;
 }
 
-export type Seen = {
+export type SampleObservations = {
   report: TallyReport;
-  struck: number;
+  victim: number;
   before: Converged;
   after: Converged | null;
-  /** Wall clock, ms; the second null when the cluster did not converge. */
+  /** Wall-clock times in ms. `convergedMs` is null if the cluster did not converge. */
   endedMs: number;
   convergedMs: number | null;
 };
 
-export function valuesOf(excuse: Excuse, seen: Seen): Record<string, number> {
-  const { report, before, after } = seen;
+export function valuesOf(allows: AllowedReaction, observed: SampleObservations): Record<string, number> {
+  const { report, before, after } = observed;
   const { icmp } = report.silence;
   const failovers = failoversOf(report.holders);
-  // The silence in which the fault ended is over when the address is back.
-  const backMs = icmp.fromMs < seen.endedMs && icmp.toMs > seen.endedMs ? icmp.toMs - seen.endedMs : 0;
+  // If the fault ended during the longest silence, the address is back when that silence ends.
+  const backMs =
+    icmp.fromMs < observed.endedMs && icmp.toMs > observed.endedMs ? icmp.toMs - observed.endedMs : 0;
   return {
     ...gapsOf(report),
     lost_ms: icmp.totalMs,
     failovers,
     terms: after === null ? 0 : after.term - before.term,
-    spurious: spuriousOf(excuse, failovers, before, after),
-    stale_answers: staleAnswersOf(report.holders, seen.struck, after),
+    spurious: spuriousOf(allows, failovers, before, after),
+    stale_answers: staleAnswersOf(report.holders, observed.victim, after),
     back_ms: backMs,
-    ...(seen.convergedMs === null ? {} : { recovery_ms: seen.convergedMs - seen.endedMs }),
+    ...(observed.convergedMs === null ? {} : { recovery_ms: observed.convergedMs - observed.endedMs }),
     unconverged: after === null ? 1 : 0,
   };
 }
 
-/** What no fault may bring about. */
-const ALWAYS: readonly Reach[] = [
+/** The targets that apply to every fault. */
+const ALWAYS: readonly Target[] = [
   ...["dual_ms", "spurious", "unconverged", "replay_differences", "replay_failures", "crashes"],
-  // Of the guests, where there are any.
+  // These apply to labs with guests.
   ...["double_starts", "lost_writes", "guests_not_back"],
 ].map((value) => ({ value, limit: 0 }));
 
-/** What this sample missed, in words; empty when all was reached. */
+/** Describes each target that the sample missed. */
 export function missedBy(fault: Fault, sample: ChaosSample): string[] {
   const missed: string[] = [];
-  for (const { value, limit } of [...ALWAYS, ...fault.reach]) {
+  for (const { value, limit } of [...ALWAYS, ...fault.targets]) {
     const measured = sample.values[value] ?? 0;
     if (measured > limit) missed.push(`${value} ${Math.round(measured)} > ${limit}`);
   }

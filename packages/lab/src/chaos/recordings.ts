@@ -1,6 +1,6 @@
 /**
- * After a fault: what the cores of each living node were given and decided meanwhile is fetched and given to the same
- * cores again, by `quorate record` and `quorate replay` themselves.
+ * After a fault, fetches the recorded inputs and decisions of each running node's cores and replays them, using
+ * `quorate record` and `quorate replay`.
  */
 import { cpSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -22,24 +22,24 @@ const ReplayedSchema = z.object({
 });
 
 export const ReplaySchema = z.object({
-  /** Nodes that lived when they were asked. */
+  /** The number of nodes that were running when the recordings were fetched. */
   nodes: z.int(),
-  /** Nodes whose recording has all services and replays to the same decisions and states. */
+  /** The number of nodes whose recording covers all services and replays to the same decisions and states. */
   equal: z.int(),
-  /** Steps replayed, of all services of all nodes. */
+  /** The number of steps replayed, over all services and nodes. */
   steps: z.int(),
-  /** In words: where a core decided otherwise. */
+  /** Descriptions of where a core decided differently. */
   differences: z.array(z.string()),
-  /** In words: what could not be recorded or read. */
+  /** Descriptions of what could not be recorded or read. */
   failures: z.array(z.string()),
-  /** Recordings that services left which ended by an error of their own. */
+  /** The recordings left by services that crashed. */
   crashes: z.array(z.string()),
 });
 export type Replay = z.infer<typeof ReplaySchema>;
 
 type NodeReplay = { steps: number; differences: string[]; failures: string[] };
 
-/** What the two commands said of one node. Pure. */
+/** Evaluates the output of `quorate record` and `quorate replay` for one node. */
 export function evaluateReplay(node: number, recorded: string, replayed: string): NodeReplay {
   const record = parseOrNull(RecordedSchema, recorded);
   if (record === null) return failed(node, `no recording: ${recorded}`);
@@ -62,22 +62,32 @@ function failed(node: number, why: string): NodeReplay {
   return { steps: 0, differences: [], failures: [failure] };
 }
 
-/** In the host, beside its logs and not on its disk: that may be small. */
+/** The recording's path on the host. It is in /tmp because the host's disk may be small. */
 const IN_HOST = "/tmp/chaos.recording.gz";
-/** Measured nothing any more: what is asked now shall not be in the way of who measures beside us. */
-const GENTLY = ["nice", "-n", "10"];
+/** The measurement is over, so these commands run at low priority and do not disturb a concurrent lab. */
+const LOW_PRIORITY = ["nice", "-n", "10"];
 
-/** Fetches and replays the recordings of all living nodes, one after the other; the files stay in `folder` until the next sample's. */
+/**
+ * Fetches and replays the recordings of all running nodes, one at a time. The files stay in `directory` until the next
+ * sample.
+ */
 export async function replayAll(bench: BenchLab, directory: string): Promise<Replay> {
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
   const { hosts, quorate } = bench.lab.record();
-  const living = hosts.filter(({ init }) => init !== null);
+  const runningHosts = hosts.filter(({ init }) => init !== null);
   const replays: NodeReplay[] = [];
   const crashes: string[] = [];
-  for (const { id, init } of living) {
+  for (const { id, init } of runningHosts) {
     crashes.push(...takeCrashes(init?.pid ?? 0, directory).map((name) => `node-${id}: ${name}`));
-    const recorded = await bench.lab.exec(id, [...GENTLY, ...quorate, "record", "--out", IN_HOST, "--json"]);
+    const recorded = await bench.lab.exec(id, [
+      ...LOW_PRIORITY,
+      ...quorate,
+      "record",
+      "--out",
+      IN_HOST,
+      "--json",
+    ]);
     const path = join(directory, `node-${id}.recording.gz`);
     try {
       cpSync(`/proc/${init?.pid}/root${IN_HOST}`, path);
@@ -85,11 +95,11 @@ export async function replayAll(bench: BenchLab, directory: string): Promise<Rep
       replays.push(failed(id, `no recording: ${recorded.stdout}${recorded.stderr}`));
       continue;
     }
-    const replayed = await tryCommand([...GENTLY, ...quorate, "replay", path, "--json"]);
+    const replayed = await tryCommand([...LOW_PRIORITY, ...quorate, "replay", path, "--json"]);
     replays.push(evaluateReplay(id, recorded.stdout, replayed.stdout || replayed.stderr));
   }
   return {
-    nodes: living.length,
+    nodes: runningHosts.length,
     equal: replays.filter((one) => one.differences.length + one.failures.length === 0).length,
     steps: replays.reduce((sum, { steps }) => sum + steps, 0),
     differences: replays.flatMap(({ differences }) => differences),
@@ -98,10 +108,10 @@ export async function replayAll(bench: BenchLab, directory: string): Promise<Rep
   };
 }
 
-/** Moves what crashed services of a host left into `folder`: the next sample on this lab shall not find it again. */
+/** Moves a host's crash recordings into `directory`, so that the next sample on this lab does not count them again. */
 function takeCrashes(initPid: number, directory: string): string[] {
   const from = `/proc/${initPid}/root/var/lib/quorate/crash`;
-  // Without the folder nobody has crashed there.
+  // The directory exists only after a crash.
   const names = (orNull(() => readdirSync(from)) ?? []).filter((name) => name.endsWith(".recording.gz"));
   for (const name of names) {
     cpSync(join(from, name), join(directory, name));
@@ -110,7 +120,7 @@ function takeCrashes(initPid: number, directory: string): string[] {
   return names;
 }
 
-/** For the row and for what was missed. */
+/** Converts a replay result into sample values. */
 export function replayValues(replay: Replay | null): Record<string, number> {
   if (replay === null) return {};
   return {

@@ -1,13 +1,13 @@
-/** The table of `npm run chaos`: a row per fault. Pure. */
+/** Formats the table of `npm run chaos`, with one row per fault. */
 import { aligned } from "../bench/aligned.ts";
 import { sum, summarize } from "../bench/statistics.ts";
-import { sift } from "../bench/stood-still.ts";
+import { splitSamples } from "../bench/stood-still.ts";
 import { CHAOS_TOKEN_MS, type ChaosSample, type Fault, isLate } from "./fault.ts";
 import { missedBy } from "./judge.ts";
 
 type FaultRow = ReturnType<typeof rowOf>;
 
-/** The values of this name, of the samples that have it. */
+/** Collects the value with this name from every sample that has it. */
 function named(samples: readonly ChaosSample[], name: string): number[] {
   return samples.flatMap(({ values }) => values[name] ?? []);
 }
@@ -22,7 +22,7 @@ function medianLoad(samples: readonly ChaosSample[]): number {
 }
 
 export function rowOf(fault: Fault, taken: readonly ChaosSample[]) {
-  const { counted: samples, aside, isMeasured } = sift(taken, CHAOS_TOKEN_MS);
+  const { counted: samples, aside, isMeasured } = splitSamples(taken, CHAOS_TOKEN_MS);
   const max = (name: string) => Math.round(Math.max(0, ...named(samples, name)));
   const gap = medianAndMax(samples, "vip_gap_ms") ?? [0, 0];
   const recovery = medianAndMax(samples, "recovery_ms") ?? [null, null];
@@ -31,12 +31,12 @@ export function rowOf(fault: Fault, taken: readonly ChaosSample[]) {
   return {
     fault: fault.name,
     title: fault.title,
-    /** Samples that count. */
+    /** The number of counted samples. */
     n: samples.length,
-    /** Samples beside these that were set aside, because the machine itself stood still; and how many of them missed. */
+    /** The number of further samples set aside because the computer stalled, and how many of those missed a target. */
     set_aside: aside.length,
     set_aside_missed: aside.filter((sample) => missedBy(fault, sample).length > 0).length,
-    /** False when more than half were set aside: then nothing is said to be met. */
+    /** False if more than half of the samples were set aside. The row then cannot count as met. */
     measured: isMeasured,
     vip_gap_p50_ms: gap[0],
     vip_gap_max_ms: gap[1],
@@ -47,17 +47,19 @@ export function rowOf(fault: Fault, taken: readonly ChaosSample[]) {
     back_max_ms: max("back_ms"),
     recovery_p50_ms: recovery[0],
     recovery_max_ms: recovery[1],
-    /** Samples in which the observer itself stood still for more than 10 ms, and by how much at most. */
+    /** The number of samples in which the observer was more than 10 ms late, and its worst lateness. */
     late: samples.filter(isLate).length,
     late_max_ms: max("lateness_ms"),
     load_p50: medianLoad(samples),
-    /** Samples whose cause `quorate why` named rightly, of those in which it was asked. */
+    /** The number of samples in which `quorate why` named the right cause, and in which it was run. */
     causes_right: asked.filter(({ isRight }) => isRight).length,
     causes_asked: asked.length,
-    /** Recordings of nodes that were fetched and replayed to the same decisions, of those that were to be. */
+    /** The number of node recordings that replayed to the same decisions, and the number expected. */
     replays_equal: sum(replays.map(({ equal }) => equal)),
     replays: sum(replays.map(({ nodes }) => nodes)),
-    /** What was missed, each with the number of samples, and in how many of these the observer was late. */
+    /**
+     * The missed targets, with the number of samples that missed one and in how many of those the observer was late.
+     */
     missed: missedOf(fault, samples),
   };
 }
@@ -103,7 +105,7 @@ const GUEST_HEADER = [
   ...["silence p50", "max ms", "back p50", "max ms", "load"],
 ];
 
-/** Of chaos with virtual machines: what became of the guests, all samples, set aside or not. */
+/** Formats the effect of each fault on the guests, over all samples including those set aside. */
 export function guestTable(
   faults: readonly Fault[],
   samplesOf: (fault: Fault) => readonly ChaosSample[],
@@ -121,7 +123,7 @@ export function guestTable(
   return aligned([GUEST_HEADER, ...cells], [0, GUEST_HEADER.length - 1]);
 }
 
-/** Those that missed something are shown too, so that nobody need wonder what was set aside. */
+/** Also shows how many set-aside samples missed a target, so that setting aside hides nothing. */
 function asideText({ set_aside: count, set_aside_missed: missed }: FaultRow): string {
   return missed === 0 ? String(count) : `${count} (${missed} missed)`;
 }
@@ -131,7 +133,7 @@ function verdictOf(row: FaultRow): string {
   return row.measured ? "met" : "NOT MEASURED";
 }
 
-/** Nothing missed, and not because the machine stood still too often. */
+/** True if no target was missed and enough samples were counted. */
 export function isMet(row: FaultRow): boolean {
   return row.measured && row.missed.length === 0;
 }

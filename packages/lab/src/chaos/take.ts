@@ -1,4 +1,7 @@
-/** One sample: a converged cluster, the fault, the cluster converged again, and what was seen from outside. */
+/**
+ * Takes one chaos sample: waits for convergence, injects the fault, waits for convergence again, and collects the
+ * observations.
+ */
 import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BenchLab } from "../bench/bench-lab.ts";
@@ -8,7 +11,7 @@ import { hostDir } from "../host.ts";
 import type { Lab } from "../lab.ts";
 import { orNull } from "../or-null.ts";
 import type { ChaosSample, Fault } from "./fault.ts";
-import { giveGuest, watchGuests } from "./guests.ts";
+import { ensureGuestOn, watchGuests } from "./guests.ts";
 import { Injection } from "./injection.ts";
 import { valuesOf } from "./judge.ts";
 import { replayAll, replayValues } from "./recordings.ts";
@@ -17,8 +20,8 @@ import { askWhy } from "./why.ts";
 const CONVERGED_LIMIT_MS = 120_000;
 
 /**
- * Takes one sample. A cluster that does not converge afterwards is a sample too: `after` is null. `recordings`: where those of
- * all nodes go; null when none are wanted.
+ * Takes one sample. If the cluster does not converge afterwards, the sample's `after` is null. `recordings` is the
+ * directory for the nodes' recordings, or null to skip them.
  */
 export async function takeSample(
   bench: BenchLab,
@@ -26,10 +29,10 @@ export async function takeSample(
   round: number,
   recordings: string | null,
 ): Promise<ChaosSample> {
-  const machines = bench instanceof VmBench ? bench : null;
-  if (machines !== null) await giveGuest(machines, chosenNode(fault, await unshaken(bench), round));
-  const guests = machines === null ? null : await watchGuests(machines, (await unshaken(bench)).master);
-  const before = await unshaken(bench);
+  const vmBench = bench instanceof VmBench ? bench : null;
+  if (vmBench !== null) await ensureGuestOn(vmBench, chosenNode(fault, await waitUntilStable(bench), round));
+  const guests = vmBench === null ? null : await watchGuests(vmBench, (await waitUntilStable(bench)).master);
+  const before = await waitUntilStable(bench);
   const injection = new Injection(bench, chosenNode(fault, before, round), before, round);
   const window = bench.observer.observe();
   injection.began();
@@ -37,9 +40,9 @@ export async function takeSample(
   if (injection.toMs === 0) injection.ended();
   const settled = await settle(bench, injection.toMs + fault.watchMs);
   const report = bench.finish(window);
-  const values = valuesOf(fault.excuse, {
+  const values = valuesOf(fault.allows, {
     report,
-    struck: injection.node,
+    victim: injection.node,
     before,
     after: settled?.state ?? null,
     endedMs: injection.toMs,
@@ -53,7 +56,7 @@ export async function takeSample(
     ...bench.sample(`node-${injection.node}`, all),
     injected: {
       fault: fault.name,
-      node: fault.struck === "all" ? null : injection.node,
+      node: fault.victim === "all" ? null : injection.node,
       fromMs: injection.fromMs,
       toMs: injection.toMs,
       details: injection.details,
@@ -66,14 +69,14 @@ export async function takeSample(
   };
 }
 
-/** Ten probes. */
+/** Ten probe intervals. */
 const ANSWER_LIMIT_MS = 50;
 
 /**
- * Waits until the cluster is converged and its master answers right now. On a machine that stands still for a second
- * what the nodes said may be over when it is read: a lease that lapsed before the fault would be counted as its work.
+ * Waits until the cluster has converged and its master answers right now. If the computer stalls for a second, the
+ * nodes' status may be stale when it is read, and a lease that expired before the fault would be blamed on the fault.
  */
-async function unshaken(bench: BenchLab): Promise<Converged> {
+async function waitUntilStable(bench: BenchLab): Promise<Converged> {
   const endMs = Date.now() + CONVERGED_LIMIT_MS;
   while (Date.now() < endMs) {
     const state = await bench.converged(endMs - Date.now());
@@ -81,32 +84,32 @@ async function unshaken(bench: BenchLab): Promise<Converged> {
     const answer = await bench.observer.waitFor(({ host }) => host === state.master, ANSWER_LIMIT_MS);
     if (answer !== null) return state;
   }
-  throw bench.stuck("the cluster does not converge before the fault");
+  throw bench.error("the cluster does not converge before the fault");
 }
 
 /**
- * Five seconds without news divide one story from the next in the nodes' journals: what comes earlier after the
- * boot of a lab would be told as part of it.
+ * The journal starts a new incident after five quiet seconds. A fault injected sooner after the lab's boot would be
+ * treated as part of the boot.
  */
 const INCIDENT_MS = 5500;
 
-/** Waits until the cluster of a new lab has been converged for as long as it takes to begin a new story. */
-export async function calm(bench: BenchLab): Promise<void> {
+/** Waits until a new lab's cluster has been converged long enough for the next event to start a new incident. */
+export async function waitUntilQuiet(bench: BenchLab): Promise<void> {
   const first = await bench.converged(CONVERGED_LIMIT_MS);
   const settled = first === null ? null : await settle(bench, Date.now() + INCIDENT_MS);
-  if (settled === null) throw bench.stuck("the cluster of a new lab does not converge");
+  if (settled === null) throw bench.error("the cluster of a new lab does not converge");
 }
 
 function chosenNode(fault: Fault, before: Converged, round: number): number {
-  if (fault.struck !== "slave") return before.master;
+  if (fault.victim !== "slave") return before.master;
   return before.slaves[round % before.slaves.length] ?? before.master;
 }
 
 type Settled = { state: Converged; sinceMs: number };
 
 /**
- * Waits until the cluster is converged, and still or again is so at `notBeforeMs`. `sinceMs`: when the last
- * stretch of it began, as well as asking every few tenths of a second can tell.
+ * Waits until the cluster is converged at or after `notBeforeMs`. `sinceMs` is the start of the last converged period,
+ * accurate to the polling interval of a few tenths of a second.
  */
 async function settle(bench: BenchLab, notBeforeMs: number): Promise<Settled | null> {
   const endMs = Date.now() + CONVERGED_LIMIT_MS;
@@ -122,8 +125,8 @@ async function settle(bench: BenchLab, notBeforeMs: number): Promise<Settled | n
   return null;
 }
 
-/** Keeps what a sample that missed something was made of, for whoever looks for the reason. */
-export function keepEvidence(
+/** Saves the logs and recordings of a sample that missed a target, for later diagnosis. */
+export function saveEvidence(
   lab: Lab,
   sample: ChaosSample,
   directory: string,
@@ -147,7 +150,7 @@ export function keepEvidence(
       log: join(state, "log"),
     };
     for (const [name, source] of Object.entries(sources)) {
-      // The host may have written none, or is just being switched off.
+      // The host may have no such log, or may be powering off.
       orNull(() => cpSync(source, join(directory, host.name, name), { recursive: true }));
     }
   }

@@ -1,60 +1,60 @@
-/** One Debian host with systemd as PID 1: boots, reboots by itself, power cuts, and commands typed on it. */
+/** One Debian host with systemd as PID 1. It can boot, reboot itself, lose power and run commands. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { invariant, QuorateError } from "@quorate/contracts";
-import { TypedHost } from "../bed.ts";
+import { ShellHost } from "../bed.ts";
 import { type CommandOptions, type CommandResult, tryCommand } from "../command.ts";
 import { ASSETS } from "../paths.ts";
-import { firstChildApart, isAlive, type ProcessName, waitUntil } from "../processes.ts";
+import { waitForInitChild, isAlive, type ProcessId, waitUntil } from "../processes.ts";
 import type { PortRecord } from "../record.ts";
 import { cutPower, ipBatch, removeLinks } from "../switch.ts";
 
 export const HOST_SCRIPT = join(ASSETS, "debian-host.sh");
 
-/** From the end of a reboot's first half to the kernel: longer than a token, as with every real machine. */
+/** The simulated firmware delay between shutdown and boot. It is longer than a token, as on any real computer. */
 const FIRMWARE_MS = 3000;
 const BOOT_LIMIT_MS = 90_000;
 const ANSWER_LIMIT_MS = 2000;
-/** As tmpfs has it. */
+/** In the syntax of tmpfs's size option. */
 const DISK_SIZE = "1500m";
-const CONSOLE_KEPT = 20_000;
+const CONSOLE_TAIL_CHARS = 20_000;
 
 export type DebianHostPlan = {
   id: number;
   name: string;
   port: PortRecord;
-  /** The folder with an unpacked Debian, shared by all hosts and never written to. */
+  /** The directory with an unpacked Debian system, shared read-only by all hosts. */
   tree: string;
-  /** Seen read-only at /root/quorate; null: this host has no checkout. */
+  /** The checkout that is mounted read-only at /root/quorate, or null for none. */
   checkout: string | null;
 };
 
-/** What holds the switch's network and the hosts' disks, and where these are. */
-export type DebianGround = { holder: ProcessName; folder: string };
+/** The process that holds the switch's network namespace and the hosts' disks, and the directory of those disks. */
+export type DebianBedResources = { holder: ProcessId; directory: string };
 
-export class DebianHost extends TypedHost {
+export class DebianHost extends ShellHost {
   readonly id: number;
   readonly name: string;
   readonly address: string;
   readonly #plan: DebianHostPlan;
-  readonly #ground: DebianGround;
-  #init: ProcessName | null = null;
+  readonly #resources: DebianBedResources;
+  #init: ProcessId | null = null;
   #ended: Promise<void> = Promise.resolve();
-  /** What its PID 1 printed, its newest part. */
+  /** The most recent output of the host's PID 1. */
   #console = "";
   #isCut = false;
 
-  constructor(plan: DebianHostPlan, ground: DebianGround) {
+  constructor(plan: DebianHostPlan, resources: DebianBedResources) {
     super();
     this.id = plan.id;
     this.name = plan.name;
     this.address = plan.port.address;
     this.#plan = plan;
-    this.#ground = ground;
+    this.#resources = resources;
   }
 
-  /** Power on; resolves when systemd has started everything. */
+  /** Powers the host on, and resolves when systemd has finished starting. */
   async boot(): Promise<void> {
     invariant(this.#init === null, "a host that runs is not switched on");
     this.#isCut = false;
@@ -64,19 +64,19 @@ export class DebianHost extends TypedHost {
 
   async #boot(): Promise<void> {
     const { name, tree, checkout, port } = this.#plan;
-    const { holder, folder: directory } = this.#ground;
+    const { holder, directory } = this.#resources;
     const boot = ["sh", HOST_SCRIPT, "boot", directory, name, port.address, tree, DISK_SIZE, checkout ?? ""];
     const enter = ["nsenter", "--target", String(holder.pid), "--mount", "--"];
-    // Whoever started the host is its power supply: with him it ends, and with it all that runs in it.
+    // The host and everything on it die with the process that started it.
     const child = spawn("setpriv", ["--pdeathsig", "KILL", ...enter, ...boot], { cwd: "/" });
     for (const stream of [child.stdout, child.stderr]) {
       stream.setEncoding("utf8").on("data", (text: string) => {
-        this.#console = (this.#console + text).slice(-CONSOLE_KEPT);
+        this.#console = (this.#console + text).slice(-CONSOLE_TAIL_CHARS);
       });
     }
     child.stdin.on("error", () => {});
     this.#ended = this.#follow(child);
-    const init = await firstChildApart(child.pid ?? 0);
+    const init = await waitForInitChild(child.pid ?? 0);
     if (init === null) throw this.#failed("did not boot");
     this.#init = init;
     await ipBatch(holder.pid, [
@@ -86,7 +86,10 @@ export class DebianHost extends TypedHost {
     child.stdin.end("plugged\n");
   }
 
-  /** What `systemctl reboot` ends with is a SIGHUP to its init, and another boot; all else leaves it switched off. */
+  /**
+   * `systemctl reboot` ends the host's init with SIGHUP, and the host then boots again. After any other exit it stays
+   * off.
+   */
   async #follow(child: ChildProcess): Promise<void> {
     const signal = await new Promise((resolve) => {
       child.once("error", () => resolve(null));
@@ -94,24 +97,24 @@ export class DebianHost extends TypedHost {
     });
     this.#init = null;
     if (this.#isCut) return;
-    await removeLinks(this.#ground.holder.pid, [this.#plan.port.name]).catch(() => undefined);
+    await removeLinks(this.#resources.holder.pid, [this.#plan.port.name]).catch(() => undefined);
     if (signal !== "SIGHUP") return;
     await sleep(FIRMWARE_MS);
     if (!this.#isCut) void this.#boot().catch(() => undefined);
   }
 
-  /** Waits until systemd says that the host runs, with whatever has failed. */
+  /** Waits until systemd reports that start-up has finished, even if some units failed. */
   async ready(): Promise<void> {
     const isUp = async () => {
       if (this.#init === null) return false;
-      // Asked while systemd itself begins, it may be answered a minute later only: rather asked again.
-      const said = await this.try("systemctl is-system-running", { timeoutMs: ANSWER_LIMIT_MS });
-      return /running|degraded/.test(said.stdout);
+      // A query sent while systemd is starting can hang for a minute, so use a short timeout and retry.
+      const output = await this.try("systemctl is-system-running", { timeoutMs: ANSWER_LIMIT_MS });
+      return /running|degraded/.test(output.stdout);
     };
     if (!(await waitUntil(isUp, BOOT_LIMIT_MS, 200))) throw this.#failed("is not up");
   }
 
-  /** `systemctl reboot`; resolves when it is up again. */
+  /** Runs `systemctl reboot`, and resolves when the host is up again. */
   async reboot(): Promise<void> {
     const before = this.#init;
     await this.try("systemctl reboot");
@@ -123,12 +126,12 @@ export class DebianHost extends TypedHost {
   async cutPower(): Promise<void> {
     this.#isCut = true;
     const { port } = this.#plan;
-    if (this.#init !== null) cutPower(this.#ground.holder.pid, [port], this.#init);
+    if (this.#init !== null) cutPower(this.#resources.holder.pid, [port], this.#init);
     await this.#ended;
-    await removeLinks(this.#ground.holder.pid, [port.name]);
+    await removeLinks(this.#resources.holder.pid, [port.name]);
   }
 
-  /** In the checkout, if there is one. */
+  /** The script runs in the checkout if the host has one. */
   async try(script: string, options: CommandOptions = {}): Promise<CommandResult> {
     const init = this.#init;
     if (init === null || !isAlive(init)) {

@@ -1,56 +1,55 @@
 /**
- * Whole Debian hosts on one network, with systemd as PID 1: for what only a stock system shows. Everything hangs on
- * the process that started them: when it ends, however, no process, mount, namespace or disk is left.
+ * Complete Debian hosts on one network, with systemd as PID 1, for behaviour that only a stock system shows. When the
+ * process that started them exits for any reason, no process, mount, namespace or disk remains.
  */
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { type BedNode, bedRecord, IDLE_HOLDER, networkOf, whenReady } from "../bed.ts";
-import { tryCommand, WITH_US } from "../command.ts";
+import { tryCommand, DIE_WITH_PARENT } from "../command.ts";
 import { LAB_NODES } from "../configuration.ts";
 import { startStorage } from "../guest/storage-host.ts";
 import { requireRoot } from "../lab.ts";
 import { Observer } from "../watch/observer.ts";
 import type { ObservedNetwork } from "../watch/observed-network.ts";
-import { isAlive, type ProcessName, signalProcess, waitUntil } from "../processes.ts";
+import { isAlive, type ProcessId, signalProcess, waitUntil } from "../processes.ts";
 import { buildSwitch } from "../switch.ts";
 import { forNode, readManual, type Where } from "./manual.ts";
 import { DebianHost, HOST_SCRIPT } from "./debian-host.ts";
 
-/** The hosts' disks are mounted in a folder of it, and the guests' in another; the machine itself sees both empty. */
+/**
+ * The hosts' and the guests' disks are mounted in two subdirectories. Both look empty outside the test bed's
+ * namespaces.
+ */
 const CACHE = "/var/cache/quorate";
 const DISKS = join(CACHE, "disks");
 
-/** Rarer than in a lab: here nobody measures, and whole systems want their part of the machine. */
+/** Probes are less frequent than in a lab, because nothing is timed here and complete systems need the CPU. */
 const PROBES = { intervalMs: 20, httpIntervalMs: 50, holdMs: 80 };
 
-/** Generous: some commands work on all hosts, one after the other. */
+/** The timeout is generous because some commands work through all hosts in sequence. */
 const TYPED_LIMIT_MS = 300_000;
 
 export type DebianHostsPlan = {
-  /** The checkout. Its set-up has made the Debian trees, and the first host sees it at /root/quorate. */
+  /** The checkout, whose set-up has built the Debian trees. The first host sees it at /root/quorate. */
   root: string;
   suite?: "bookworm" | "trixie";
-  /** Hosts beside those of the manual's first cluster, without power until a test boots them. */
+  /** Hosts in addition to the manual's first cluster. They stay off until a test boots them. */
   later?: readonly BedNode[];
-  /** How many guests have a disk on the network (storage-host.ts); none by default. */
+  /** The number of guests that have a disk on the storage host (storage-host.ts). The default is 0. */
   guests?: number;
 };
 
 export class DebianHosts {
   readonly hosts: readonly DebianHost[];
-  /** For who looks at it from outside. */
+  /** The network, for observers and watchers. */
   readonly network: ObservedNetwork;
-  /** Of the switch and the disks, and of the client. */
-  readonly #holders: readonly ProcessName[];
+  /** The processes that hold the namespaces: one for the switch and the disks, and one for the client. */
+  readonly #holders: readonly ProcessId[];
   #observer: Observer | null = null;
 
-  private constructor(
-    holders: readonly ProcessName[],
-    network: ObservedNetwork,
-    hosts: readonly DebianHost[],
-  ) {
+  private constructor(holders: readonly ProcessId[], network: ObservedNetwork, hosts: readonly DebianHost[]) {
     this.#holders = holders;
     this.network = network;
     this.hosts = hosts;
@@ -73,13 +72,13 @@ export class DebianHosts {
     const hosts = record.hosts.flatMap(({ id, name, ports }, index) => {
       const checkout = index === 0 ? plan.root : null;
       return ports.map(
-        (port) => new DebianHost({ id, name, port, tree, checkout }, { holder, folder: DISKS }),
+        (port) => new DebianHost({ id, name, port, tree, checkout }, { holder, directory: DISKS }),
       );
     });
     const bed = new DebianHosts([holder, client], network, hosts);
     try {
       if (record.guests > 0)
-        record.storage = await startStorage(record, holder.pid, network.place.runDir, WITH_US);
+        record.storage = await startStorage(record, holder.pid, network.place.runDir, DIE_WITH_PARENT);
       await Promise.all(hosts.slice(0, LAB_NODES.length).map((host) => host.boot()));
     } catch (error) {
       await bed.stop();
@@ -95,17 +94,17 @@ export class DebianHosts {
   }
 
   /**
-   * Types a procedure of the manual (manual.ts), block by block on the hosts that it names, on all of them at once. `on`
-   * leaves the others out.
+   * Runs a procedure of the manual (manual.ts) block by block. Each block runs concurrently on the hosts that it names,
+   * restricted to those in `on`.
    */
   async follow(procedure: string, on: readonly DebianHost[] = this.hosts): Promise<void> {
     const steps = readManual(this.network.record().root).filter((step) => step.procedure === procedure);
     if (steps.length === 0)
       throw new QuorateError("USAGE", `the manual has no steps "${procedure}"`, "See docs/manual.");
     for (const { where, file, text: typed } of steps) {
-      const typists = this.#typists(where).filter((typist) => on.includes(typist));
+      const targetHosts = this.#hostsFor(where).filter((targetHost) => on.includes(targetHost));
       await Promise.all(
-        typists.map(async (host) => {
+        targetHosts.map(async (host) => {
           if (file === null) await host.run(forNode(typed, host.id), { timeoutMs: TYPED_LIMIT_MS });
           else await host.run(`cat > ${file}`, { input: typed });
         }),
@@ -113,19 +112,19 @@ export class DebianHosts {
     }
   }
 
-  #typists(where: Where): readonly DebianHost[] {
+  #hostsFor(where: Where): readonly DebianHost[] {
     if (typeof where === "object") return [this.host(where.node)];
     if (where === "every host") return this.hosts;
     return where === "first host" ? this.hosts.slice(0, 1) : this.hosts.slice(1);
   }
 
-  /** Looks at the cluster address from outside, from the first call on. */
+  /** Returns the observer of the cluster address, which the first call starts. */
   async observer(): Promise<Observer> {
     this.#observer ??= await Observer.start(this.network, PROBES);
     return this.#observer;
   }
 
-  /** Takes everything away. */
+  /** Stops all hosts and removes everything that was created. */
   async stop(): Promise<void> {
     await this.#observer?.stop();
     await Promise.all(this.hosts.map((host) => host.cutPower()));
@@ -138,8 +137,10 @@ export class DebianHosts {
   }
 }
 
-/** Runs a program that holds new network and mount namespaces, until we end; resolves when it says "ready". */
-function hold(argv: readonly string[]): Promise<ProcessName> {
-  const [file = "", ...rest] = [...WITH_US, "unshare", "--net", "--mount", "--", ...argv];
+/**
+ * Runs a program that holds new network and mount namespaces until this process exits. Resolves when it prints "ready".
+ */
+function hold(argv: readonly string[]): Promise<ProcessId> {
+  const [file = "", ...rest] = [...DIE_WITH_PARENT, "unshare", "--net", "--mount", "--", ...argv];
   return whenReady(spawn(file, rest, { stdio: ["ignore", "pipe", "inherit"], cwd: "/" }));
 }

@@ -1,15 +1,16 @@
 /**
- * The steps of the manual, as an administrator types them. A page marks a code block that the tests follow by a comment
- * in the line before it:
+ * Extracts the commands that tests run from the manual. A page marks such a code block with a comment on the line
+ * before it:
  *
  *     <!-- step first-cluster: every other host -->
  *     ```sh
  *     quorate init --node-id 4
  *     ```
  *
- * `step NAME: HOST`. Blocks of one name are one procedure, in the order of the page. HOST is `first host`, `every host`,
- * `every other host` or `node N`; with `save PATH on HOST` the block is what is saved there. Of a block that is not `sh`
- * the lines with a prompt (`# quorate …`) are typed, the others are answers. `nano` is what the test makes it.
+ * The marker is `step NAME: HOST`. Blocks with the same name form one procedure, in page order. HOST is `first host`,
+ * `every host`, `every other host` or `node N`. With `save PATH on HOST` the block is the content of that file. In a
+ * block that is not `sh`, only the lines with a prompt (`# quorate …`) are run, and the others are sample output. A
+ * test that follows a step with `nano` has to provide that command.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,10 +21,10 @@ export type Where = (typeof GROUPS)[number] | { readonly node: number };
 export type Step = {
   readonly procedure: string;
   readonly where: Where;
-  /** What is typed; with `file`, what is saved in it. */
+  /** The commands to run or, if `file` is set, the content of that file. */
   readonly text: string;
   readonly file: string | null;
-  /** Of the block, in the page. */
+  /** The block's line number in the page. */
   readonly line: number;
 };
 
@@ -37,7 +38,7 @@ export function readManual(root: string): Step[] {
 const MARK = /^\s*<!-- step (.*?) -->$/;
 const FENCE = /^(\s*)```(\S*)$/;
 
-/** Every marked block of a page. A mark that cannot be read, or without a block, is an error with its line. */
+/** Returns every marked block of a page. Throws with the line number if a marker is malformed or has no block. */
 export function readSteps(page: string): Step[] {
   const lines = page.split("\n");
   return lines.flatMap((line, index) => {
@@ -69,7 +70,7 @@ function readWhere(text: string): Where | null {
   return GROUPS.find((group) => group === text) ?? null;
 }
 
-/** The one thing that a step has for each host in its own way: the page shows one node's id. */
+/** Replaces the example node id, which is the only part of a step that differs between hosts. */
 export function forNode(text: string, id: number): string {
   return text.replaceAll(/(--node-id |QUORATE_NODE_ID=)\d+/g, `$1${id}`);
 }

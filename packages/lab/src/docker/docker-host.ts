@@ -1,33 +1,33 @@
-/** A host with a Docker of its own: commands typed on it. */
+/** A host with its own Docker daemon, on which tests run commands. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { QuorateError } from "@quorate/contracts";
-import { TypedHost } from "../bed.ts";
+import { ShellHost } from "../bed.ts";
 import { type CommandOptions, type CommandResult, tryCommand } from "../command.ts";
 import {
   allPids,
-  nameProcess,
-  type ProcessName,
+  identifyProcess,
+  type ProcessId,
   readNamespace,
   signalProcess,
   waitUntil,
 } from "../processes.ts";
 
-/** Generous: it ends what hangs. An image is built within it on a machine that has other things to do. */
+/** The timeout only catches hangs. It must allow for building an image on a busy computer. */
 const LIMIT_MS = 400_000;
 
-/** As at root's login; the commands that differ here come first. */
+/** The environment of a root login. The test bed's command wrappers come first in PATH. */
 const LOGIN = [
   ...["env", "-i", "HOME=/root", "USER=root", "LANG=C.UTF-8", "TERM=dumb", "SHELL=/bin/sh"],
   "PATH=/run/typed:/usr/sbin:/usr/bin:/sbin:/bin",
 ];
 
-export class DockerHost extends TypedHost {
+export class DockerHost extends ShellHost {
   readonly name: string;
-  readonly #holder: ProcessName;
+  readonly #holder: ProcessId;
   readonly #directory: string;
 
-  /** `folder`: where commands are typed. */
-  constructor(name: string, holder: ProcessName, directory: string) {
+  /** `directory` is the working directory for commands. */
+  constructor(name: string, holder: ProcessId, directory: string) {
     super();
     this.name = name;
     this.#holder = holder;
@@ -38,19 +38,22 @@ export class DockerHost extends TypedHost {
     return this.#enter(["sh", "-c", script], options);
   }
 
-  /** As `run` at a terminal, as a person types it: Docker behaves otherwise there. Gives what the terminal showed. */
+  /** Like `run`, but on a terminal, where Docker behaves differently. Returns the terminal's output. */
   async type(script: string): Promise<string> {
     const argv = ["script", "--quiet", "--flush", "--return", "--command", `set -e\n${script}`, "/dev/null"];
     return this.outputOf(script, await this.#enter(argv)).replaceAll("\r\n", "\n");
   }
 
-  /** A program on the host, outside of its containers. */
+  /** Starts a program on the host, outside its containers. */
   spawn(argv: readonly string[]): ChildProcess {
     const [file = "", ...rest] = this.#inHost(argv);
     return spawn(file, rest, { detached: true, stdio: ["ignore", "pipe", "pipe"] });
   }
 
-  /** Kills all that runs on it, its containers and VMs too: they share its network. Not for a host on the machine's network. */
+  /**
+   * Kills every process in the host's network namespace, including its containers and VMs. Throws if the host shares
+   * the computer's network.
+   */
   async kill(): Promise<void> {
     const network = readNamespace(this.#holder.pid, "net");
     if (network === null || network === readNamespace(process.pid, "net"))
@@ -58,15 +61,15 @@ export class DockerHost extends TypedHost {
     const isEmpty = () => {
       const left = allPids()
         .filter((pid) => pid !== this.#holder.pid && readNamespace(pid, "net") === network)
-        .flatMap((pid) => nameProcess(pid) ?? []);
-      // None is to see another one end, and write that down.
+        .flatMap((pid) => identifyProcess(pid) ?? []);
+      // All are stopped first, so that none sees another exit and records it.
       for (const signal of ["SIGSTOP", "SIGKILL"] as const)
         for (const each of left) signalProcess(each, signal);
       return left.length === 0;
     };
     if (!(await waitUntil(isEmpty, LIMIT_MS)))
       throw new QuorateError("TOOL_FAILED", `processes of ${this.name} do not end`, "Try again.");
-    // Last: while it lives, the kernel gives the number of its network to no other.
+    // The holder dies last, because the kernel cannot reuse the namespace's id while it lives.
     signalProcess(this.#holder, "SIGKILL");
   }
 

@@ -1,4 +1,4 @@
-/** The guests under the product's care: handed over to it as an operator would, and what it says of them. */
+/** Defines the lab's guests as managed VMs, as an operator would, and reads their state from Quorate. */
 import { NodeIdSchema, QuorateError } from "@quorate/contracts";
 import { z } from "zod";
 import type { GuestWatch } from "../watch/guest-watch.ts";
@@ -7,10 +7,10 @@ import { poll, waitUntil } from "../processes.ts";
 import { ask, question } from "../question.ts";
 import { DEFINITION_DIRECTORY, guestsOf } from "./guests.ts";
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 const COMMAND_LIMIT_MS = 20_000;
 
-const MachineListSchema = z.object({
+const VmListSchema = z.object({
   machines: z.array(
     z.object({
       vm: z.string(),
@@ -22,17 +22,17 @@ const MachineListSchema = z.object({
   ),
   masterKnown: z.boolean(),
 });
-export type CaredVm = z.infer<typeof MachineListSchema>["machines"][number];
+export type ManagedVm = z.infer<typeof VmListSchema>["machines"][number];
 
-/** The VMs as the node of this host sees them; null when it does not answer, or knows no master. */
-export async function readVms(lab: Lab, id: number): Promise<CaredVm[] | null> {
-  const list = await ask(lab, id, question("vms"), MachineListSchema, COMMAND_LIMIT_MS);
+/** Returns the VMs as this host's node lists them, or null if it does not answer or knows no master. */
+export async function readVms(lab: Lab, id: number): Promise<ManagedVm[] | null> {
+  const list = await ask(lab, id, question("vms"), VmListSchema, COMMAND_LIMIT_MS);
   return list?.masterKnown === true ? list.machines : null;
 }
 
 /**
- * `quorate vm define` for each file of `names` (all guests of the lab unless told), said in host `from`, the owners taken from
- * `owners` in turn. Each is tried again until `limitMs`: a host that has just got its power may not have its libvirtd yet.
+ * Runs `quorate vm define` on host `from` for each of `names` (default: all guests), assigning `owners` round-robin.
+ * Each command is retried for up to `limitMs`, because libvirtd may not yet run on a host that has just booted.
  */
 export async function defineGuests(
   lab: Lab,
@@ -45,43 +45,43 @@ export async function defineGuests(
     const file = `${DEFINITION_DIRECTORY}/${name}.xml`;
     const owner = owners[index % owners.length] ?? from;
     const argv = [...lab.record().quorate, "vm", "define", file, "--node", String(owner)];
-    let said = "";
+    let output = "";
     const isTaken = async () => {
       const result = await lab.exec(from, argv, COMMAND_LIMIT_MS);
-      said = (result.stderr || result.stdout).trim();
+      output = (result.stderr || result.stdout).trim();
       return result.code === 0;
     };
-    if (await waitUntil(isTaken, limitMs, LOOK_MS)) continue;
-    throw new QuorateError("SERVICE_FAILED", `${argv.join(" ")}: ${said}`, "The hosts' logs say more.");
+    if (await waitUntil(isTaken, limitMs, POLL_MS)) continue;
+    throw new QuorateError("SERVICE_FAILED", `${argv.join(" ")}: ${output}`, "The hosts' logs say more.");
   }
 }
 
 /**
- * Waits until every guest runs, as the product says on host `id`, and has answered since this call. Answers where each
- * runs; null when they do not come to it.
+ * Waits until host `id` lists every guest as running and each has answered since this call. Returns the VMs with their
+ * hosts, or null on timeout or if the watch fails.
  */
 export async function guestsServe(
   lab: Lab,
   watch: GuestWatch,
   id: number,
   limitMs: number,
-): Promise<CaredVm[] | null> {
+): Promise<ManagedVm[] | null> {
   const silent = new Set(watch.guests.map(({ name }) => name));
   const end = watch.listen(({ guest }) => silent.delete(guest));
-  const look = async () => {
+  const check = async () => {
     if (watch.failure !== null) return [];
-    const machines = silent.size > 0 ? null : await readVms(lab, id);
-    return machines?.every(isSettled) === true && machines.length >= watch.guests.length ? machines : null;
+    const vms = silent.size > 0 ? null : await readVms(lab, id);
+    return vms?.every(isSettled) === true && vms.length >= watch.guests.length ? vms : null;
   };
-  const machines = await poll(look, limitMs, LOOK_MS).finally(end);
-  return watch.failure === null ? machines : null;
+  const vms = await poll(check, limitMs, POLL_MS).finally(end);
+  return watch.failure === null ? vms : null;
 }
 
-/** The names of those that this host has. */
-export function guestsOn(machines: readonly CaredVm[], host: number): string[] {
-  return machines.filter(({ node }) => node === host).map(({ vm }) => vm);
+/** Returns the names of the VMs on this host. */
+export function guestsOn(vms: readonly ManagedVm[], host: number): string[] {
+  return vms.filter(({ node }) => node === host).map(({ vm }) => vm);
 }
 
-function isSettled({ state, node, movingTo }: CaredVm): boolean {
+function isSettled({ state, node, movingTo }: ManagedVm): boolean {
   return state === "running" && node !== null && movingTo === null;
 }

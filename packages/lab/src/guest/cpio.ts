@@ -1,4 +1,4 @@
-/** The archive form that Linux takes as its first root file system ("newc"). */
+/** Writes the cpio "newc" format, which Linux accepts as an initramfs. */
 const HEADER = "070701";
 const TRAILER = "TRAILER!!!";
 
@@ -9,7 +9,7 @@ export type ArchiveEntry =
   | { kind: "file"; path: string; content: Buffer }
   | { kind: "device"; path: string; major: number; minor: number };
 
-/** Pure. A path needs its parents before it. */
+/** Each entry must come after its parent directories. */
 export function cpioArchive(entries: readonly ArchiveEntry[]): Buffer {
   const parts = entries.flatMap((entry, index) => member(entry, index + 1));
   return Buffer.concat([...parts, ...member({ kind: "trailer", path: TRAILER }, 0)]);

@@ -1,4 +1,4 @@
-/** What a guest wrote to its disk, as assets/guest-server.pl lays it out. Pure. */
+/** Parses and checks a guest's disk, in the layout that assets/guest-server.pl writes. */
 
 const SECTOR = 512;
 const MAGIC = "quorate-guest-1";
@@ -8,9 +8,9 @@ export type WrittenNumber = { number: number; run: string };
 
 export type GuestDisk = {
   sectors: number;
-  /** Every whole record, by its sector. */
+  /** The valid records, by sector. */
   written: ReadonlyMap<number, WrittenNumber>;
-  /** Sectors that hold something else than nothing or a whole record in its place. */
+  /** Sectors that are neither empty nor hold a valid record that belongs there. */
   torn: number[];
 };
 
@@ -20,7 +20,7 @@ export function parseGuestDisk(bytes: Buffer): GuestDisk {
   const torn: number[] = [];
   for (let index = 0; index < sectors; index += 1) {
     const sector = bytes.subarray(index * SECTOR, (index + 1) * SECTOR);
-    // Most are empty; the rest of an empty one is looked at only where it does not begin so.
+    // Most sectors are empty. The whole sector is scanned only if its first four bytes are zero.
     if (sector.readUInt32BE(0) === 0 && sector.every((byte) => byte === 0)) continue;
     const found = parseSector(sector);
     if (found === null || (found.number - 1) % sectors !== index) torn.push(index);
@@ -44,22 +44,22 @@ function textAt(sector: Buffer, offset: number): string {
 
 export type DiskVerdict = {
   guest: string;
-  /** The highest number on the disk; 0: none. */
+  /** The highest number on the disk, or 0 if there is none. */
   newest: number;
   acknowledged: number;
-  /** Answered over the network as this run's, and not on the disk. */
+  /** Numbers that a run acknowledged over the network but that are not on the disk. */
   lost: { number: number; run: string }[];
   torn: number[];
-  /** Runs in the order of their numbers, each as often as it begins anew. */
+  /** The runs in the order of the numbers they wrote. A run appears again each time it resumes. */
   runs: string[];
   /**
-   * A run goes on after another had begun: two wrote at once. Not seen here when they began together: then the slower
-   * one writes over what the other had answered, which is lost.
+   * True if a run wrote again after another had begun, which means that two were writing at once. Two runs that began
+   * together show up under `lost` instead, because the slower one overwrites what the other acknowledged.
    */
   interleaved: boolean;
 };
 
-/** Holds what was answered (number to run) against the disk. */
+/** Checks the acknowledged (number, run) pairs against the disk. */
 export function evaluateDisk(
   guest: string,
   disk: GuestDisk,
@@ -69,7 +69,7 @@ export function evaluateDisk(
   const lost: DiskVerdict["lost"] = [];
   for (const [number, run] of acknowledged) {
     const found = disk.written.get((number - 1) % disk.sectors);
-    // One of an earlier round had to make room for a later one, which stands for it.
+    // The disk is a ring buffer, so a higher number in the same sector has legitimately overwritten this one.
     const stands =
       found !== undefined && (found.number > number || (found.number === number && found.run === run));
     if (!stands) lost.push({ number, run });

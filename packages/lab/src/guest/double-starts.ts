@@ -1,6 +1,6 @@
 /**
- * Whether a guest ran twice, by everything that is seen from outside: two runs that answered at once, two runs that
- * wrote in turns, two hosts that wrote to one disk at once. Pure.
+ * Detects from outside whether a guest ran twice: two runs answered at once, two runs interleaved their writes, or two
+ * hosts wrote to one disk at once.
  */
 import type { StorageTraffic } from "../watch/storage-watch.ts";
 import type { DiskVerdict } from "./disk.ts";
@@ -8,7 +8,7 @@ import type { GuestReport } from "../watch/guest-tally.ts";
 
 export type DoubleStart = { guest: string; why: string };
 
-/** One for each guest at most. */
+/** Returns at most one entry per guest. */
 export function doubleStarts(
   reports: readonly GuestReport[],
   verdicts: readonly DiskVerdict[],
@@ -28,7 +28,10 @@ export function doubleStarts(
   return [...found].map(([guest, why]) => ({ guest, why }));
 }
 
-/** Disks to which two hosts sent data within one stretch of time. The target of a live move reads before it owns. */
+/**
+ * Returns the disks that two hosts wrote to in overlapping periods. Reads are ignored, because a migration target reads
+ * before it becomes the owner.
+ */
 export function sharedDisks(traffic: readonly StorageTraffic[]): { guest: string; hosts: number[] }[] {
   const writers = traffic.flatMap(({ guest, host, data }) => (data === null ? [] : { guest, host, ...data }));
   return writers.flatMap((one, index) =>

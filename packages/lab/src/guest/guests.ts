@@ -1,16 +1,16 @@
-/** The lab's virtual machines: what each is called, where it answers, and how libvirt is told of it. Pure. */
+/** The names, addresses and libvirt definitions of the lab's VMs. */
 import { INITRD_FILE, KERNEL_FILE } from "./image.ts";
 
 export const STORAGE_ADDRESS = "172.31.223.250";
-/** As large as leaves room for half an hour of numbers before the first is written over. */
+/** Large enough for half an hour of numbers before the first is overwritten. */
 export const DISK_BYTES = 64 * 1024 * 1024;
-export const MOST_GUESTS = 80;
+export const MAX_GUESTS = 80;
 export const DEFAULT_GUESTS = 3;
 
 const FIRST_ADDRESS = 150;
 const FIRST_PORT = 10_809;
 const MEMORY_MIB = 96;
-/** How often a guest writes by itself, without being asked over the network. */
+/** The interval at which a guest writes on its own, without a request. */
 const WRITE_EVERY_MS = 100;
 
 /** Tracing, BTF and signature checks, which no guest uses. Without KVM they take a fifth of the boot's CPU time. */
@@ -22,7 +22,7 @@ const UNUSED_INITCALLS = [
 /** Paths in a lab host (assets/init.sh). */
 const IMAGE_DIRECTORY = "/var/lib/quorate-guests";
 const CONSOLE_DIRECTORY = "/var/log/quorate-guests";
-/** Where the definitions lie in a lab host. */
+/** The directory of the VM definitions on a lab host. */
 export const DEFINITION_DIRECTORY = "/etc/quorate/vms";
 
 export type Guest = {
@@ -52,7 +52,7 @@ export function guestsOf(count: number): Guest[] {
   return Array.from({ length: count }, (_, index) => guestOf(index + 1));
 }
 
-/** The cluster configuration's part for the guests; nothing without any. */
+/** Returns the `machines` section of cluster.conf, or nothing if there are no guests. */
 export function vmsSection(count: number, relocateAfterMs: number | undefined): string[] {
   if (count === 0) return [];
   const storage = guestsOf(count).flatMap(({ diskPort }) => [
@@ -62,20 +62,25 @@ export function vmsSection(count: number, relocateAfterMs: number | undefined): 
     "\t}",
   ]);
   const wait = relocateAfterMs === undefined ? [] : [`\trelocate_after: ${relocateAfterMs}`];
-  // All hosts share this machine's few cores: they are not what says how many guests there may be.
+  // All hosts share the computer's few cores, so the vCPU limit is raised until it no longer restricts the number of
+  // guests.
   return ["machines {", "\tvcpu_percent: 2000", ...wait, ...storage, "}"];
 }
 
-/** For the guests' kernel: who the guest is, and nothing that makes its boot longer. */
+/** The guest's kernel command line: its identity, and options that shorten the boot. */
 export function kernelArguments({ name, address }: Guest): string {
-  const words = ["console=ttyS0", "quiet", "panic=1", "nokaslr", "mitigations=off", "no_timer_check"];
-  words.push("tsc=reliable", "i8042.nopnp", "i8042.noaux", "i8042.nokbd", "cryptomgr.notests");
-  words.push(`initcall_blacklist=${UNUSED_INITCALLS.join(",")}`);
-  words.push(`quorate.name=${name}`, `quorate.address=${address}/24`, `quorate.write_ms=${WRITE_EVERY_MS}`);
-  return words.join(" ");
+  const kernelArgs = ["console=ttyS0", "quiet", "panic=1", "nokaslr", "mitigations=off", "no_timer_check"];
+  kernelArgs.push("tsc=reliable", "i8042.nopnp", "i8042.noaux", "i8042.nokbd", "cryptomgr.notests");
+  kernelArgs.push(`initcall_blacklist=${UNUSED_INITCALLS.join(",")}`);
+  kernelArgs.push(
+    `quorate.name=${name}`,
+    `quorate.address=${address}/24`,
+    `quorate.write_ms=${WRITE_EVERY_MS}`,
+  );
+  return kernelArgs.join(" ");
 }
 
-/** What an operator would hand to `quorate vm define`: nothing in it knows of us. */
+/** An ordinary definition for `quorate vm define`, with nothing specific to Quorate in it. */
 export function domainXml(guest: Guest): string {
   const { name, uuid, mac, diskPort } = guest;
   return `<domain type='qemu'>
@@ -130,8 +135,8 @@ export function domainXml(guest: Guest): string {
 }
 
 /**
- * A machine that has nothing to boot from and stands at that for ever: for what only counts machines. Its disk, an empty
- * file beside its definition, lies on one host only, so it runs there or nowhere.
+ * A VM with nothing to boot, for tests that only need many VMs. Its disk is an empty file beside its definition on one
+ * host, so it can run only there.
  */
 export function tinyDomainXml(name: string, index: number): string {
   const digits = index.toString(16).padStart(2, "0");

@@ -1,7 +1,7 @@
 /**
- * What the lab's guests boot: Debian's cloud kernel (the set-up fetched it) and a first root file system of our own,
- * with busybox, this machine's perl and the server (assets/guest-server.pl). Nothing else: a guest's only disk is the
- * one on which it counts.
+ * Builds what the lab's guests boot: Debian's cloud kernel, which the set-up fetched, and an initramfs with busybox,
+ * this computer's perl and the server (assets/guest-server.pl). There is no root disk; a guest's only disk holds its
+ * counter.
  */
 import {
   copyFileSync,
@@ -18,22 +18,22 @@ import { command } from "../command.ts";
 import { ASSETS } from "../paths.ts";
 import { type ArchiveEntry, cpioArchive } from "./cpio.ts";
 
-/** In the order in which they need each other. */
+/** In dependency order. */
 const MODULES = [
   ...["failover", "net_failover", "virtio_ring", "virtio"],
   ...["virtio_pci_legacy_dev", "virtio_pci_modern_dev", "virtio_pci", "virtio_net", "virtio_blk"],
   ...["button", "evdev"],
 ];
 
-/** What a lab with guests calls, as the command line names it. */
+/** The programs that a lab with guests needs. */
 const GUEST_PROGRAMS = ["libvirtd", "virsh", "qemu-system-x86_64", "qemu-img", "qemu-nbd", "busybox"];
 
 export const KERNEL_FILE = "vmlinuz";
 export const INITRD_FILE = "initrd";
-/** What stands in the place of QEMU. */
+/** The wrapper script that replaces the QEMU binary. */
 export const EMULATOR_FILE = "guest-emulator.sh";
 
-/** TOOL_MISSING, naming all that is missing, unless this machine can run guests. */
+/** Throws TOOL_MISSING with everything that this computer lacks to run guests. */
 export function requireGuestTools(root: string): void {
   const directories = [...(process.env["PATH"] ?? "").split(":"), "/usr/sbin", "/sbin"];
   const missing: string[] = GUEST_PROGRAMS.filter(
@@ -48,7 +48,7 @@ export function requireGuestTools(root: string): void {
   );
 }
 
-/** Writes the kernel and the first root file system into `folder`. */
+/** Writes the kernel and the initramfs into `directory`. */
 export async function buildGuestImage(root: string, directory: string): Promise<void> {
   requireGuestTools(root);
   mkdirSync(directory, { recursive: true });
@@ -63,7 +63,7 @@ export async function buildGuestImage(root: string, directory: string): Promise<
   await putEmulator(directory);
 }
 
-/** QEMU looks for its firmware and modules beside the folder that it lies in. */
+/** QEMU finds its firmware and modules relative to the directory of its binary. */
 async function putEmulator(directory: string): Promise<void> {
   copyFileSync(join(ASSETS, EMULATOR_FILE), join(directory, EMULATOR_FILE));
   const emulator = join(directory, "qemu");
@@ -73,16 +73,19 @@ async function putEmulator(directory: string): Promise<void> {
 }
 
 export interface InitrdParts {
-  /** PID 1; `/modules/order` names what it has to load. */
+  /** The script that runs as PID 1. `/modules/order` lists the modules that it must load. */
   readonly init: Buffer;
-  /** In the order in which they need each other. One that the kernel has built in is left out. */
+  /** In dependency order. Modules that are built into the kernel are skipped. */
   readonly modules: readonly string[];
-  /** This machine's, by name or path; each comes with its libraries as `/bin/NAME`, beside busybox. */
+  /**
+   * Programs of this computer, by name or path. Each is installed as `/bin/NAME` with its libraries, in addition to
+   * busybox.
+   */
   readonly programs: readonly string[];
   readonly files: readonly { path: string; content: Buffer }[];
 }
 
-/** A first root file system for the guests' kernel. */
+/** Builds an initramfs for the guests' kernel. */
 export async function buildInitrd(root: string, parts: InitrdParts): Promise<Buffer> {
   const modules = moduleFiles(join(kernelDirectory(root), "modules"), parts.modules);
   const programs = await Promise.all(parts.programs.map((program) => withLibraries(program)));
@@ -92,7 +95,7 @@ export async function buildInitrd(root: string, parts: InitrdParts): Promise<Buf
     { path: "modules/order", content: Buffer.from(modules.map(({ name }) => `${name}\n`).join("")) },
     ...modules.map(({ name, content }) => ({ path: `modules/${name}.ko`, content })),
     { path: "bin/busybox", content: readFileSync(await whichProgram("busybox")) },
-    // What two of them load is there once.
+    // A library that several programs load is included once.
     ...new Map(programs.flat().map((file) => [file.path, file])).values(),
   ];
   return cpioArchive(entriesOf(files));
@@ -124,7 +127,7 @@ async function whichProgram(name: string): Promise<string> {
   return (await command(["sh", "-c", `command -v ${name}`])).trim();
 }
 
-/** A program of this machine and the libraries that it loads, where it expects them. */
+/** Returns a program of this computer and its shared libraries, at the paths where it expects them. */
 async function withLibraries(name: string): Promise<{ path: string; content: Buffer }[]> {
   const program = await whichProgram(name);
   const lines = (await command(["ldd", program])).split("\n");
@@ -147,7 +150,7 @@ function entriesOf(files: readonly { path: string; content: Buffer }[]): Archive
   }
   return [
     ...[...directories].sort().map((path) => ({ kind: "directory" as const, path })),
-    // Before anything is mounted, what PID 1 says goes here.
+    // PID 1 needs a console before anything is mounted.
     { kind: "device", path: "dev/console", major: 5, minor: 1 },
     ...files.map(({ path, content }) => ({ kind: "file" as const, path, content })),
   ];

@@ -1,9 +1,11 @@
-/** What a host with guests has on its disk, and what it runs beside the node: one libvirtd of its own. */
+/** The configuration and command line of the libvirtd that each host with guests runs. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { domainXml, guestsOf } from "./guests.ts";
 
-/** PID 1 keeps it running. It listens for live moves on TCP; the lab's network is nobody else's. */
+/**
+ * PID 1 keeps libvirtd running. It accepts live migrations over plain TCP, which is safe on the lab's private network.
+ */
 export const LIBVIRTD_COMMAND = ["/usr/sbin/libvirtd", "--listen"];
 
 /** Writes libvirtd's configuration and the guests' definitions to a host's disk. */
@@ -19,7 +21,7 @@ export function writeGuestFiles(
   writeLibvirtFiles(hostDirectory, host);
 }
 
-/** The former alone. */
+/** Writes only libvirtd's configuration. */
 export function writeLibvirtFiles(hostDirectory: string, host: { id: number; address: string }): void {
   const libvirt = join(hostDirectory, "libvirt/etc");
   mkdirSync(libvirt, { recursive: true });
@@ -28,7 +30,7 @@ export function writeLibvirtFiles(hostDirectory: string, host: { id: number; add
 }
 
 function libvirtdConf(id: number): string {
-  // All hosts of a lab are one machine, which has one UUID: libvirt would take a move for one to itself.
+  // All lab hosts would share the computer's UUID, and libvirt would refuse a migration as one to the same host.
   const uuid = `51554f52-4154-4500-9000-${id.toString(16).padStart(12, "0")}`;
   return `listen_tls = 0
 listen_tcp = 1
@@ -41,7 +43,8 @@ log_outputs = "3:file:/var/log/libvirt/libvirtd.log"
 }
 
 function qemuConf(address: string): string {
-  // Users and the ownership of files are as Debian ships them. AppArmor, cgroups and virtlogd need a whole host.
+  // Users and file ownership are Debian's defaults. AppArmor, cgroups and virtlogd are off because they need a complete
+  // host.
   return `security_driver = "none"
 namespaces = []
 cgroup_controllers = []

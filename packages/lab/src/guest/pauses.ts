@@ -1,7 +1,7 @@
 import { waitUntil } from "../processes.ts";
 import { isRunningEvent, isStoppedEvent, type LibvirtEvent } from "../watch/libvirt-watch.ts";
 
-/** When each of some guests on one host came to stand still, from now on. */
+/** Records when each of the given guests on one host stops running. */
 export class Pauses {
   readonly #host: number;
   readonly #guests: readonly string[];
@@ -14,13 +14,13 @@ export class Pauses {
 
   take(event: LibvirtEvent): void {
     if (event.host !== this.#host || !this.#guests.includes(event.guest)) return;
-    // What stood still for its storage and went on has not been paused by anybody.
+    // A guest that paused on a storage error and then resumed does not count as paused.
     if (isRunningEvent(event)) this.#stoppedMs.delete(event.guest);
     if (isStoppedEvent(event) && !this.#stoppedMs.has(event.guest))
       this.#stoppedMs.set(event.guest, event.atMs);
   }
 
-  /** When the last one stood still; null when that took longer than `limitMs`. */
+  /** Returns the time at which the last guest stopped, or null if not all stop within `limitMs`. */
   async last(limitMs: number): Promise<number | null> {
     const areAll = await waitUntil(() => this.#stoppedMs.size === this.#guests.length, limitMs);
     return areAll ? Math.max(...this.#stoppedMs.values()) : null;

@@ -1,19 +1,22 @@
-/** From a host's death to the answers of the guests that it had: each one's three moments. Pure but for the waiting. */
+/** Times the relocation of a dead host's guests: when each was ordered to start, ran, and first answered. */
 import { waitUntil } from "../processes.ts";
 import type { Decision } from "../watch/decision-log.ts";
 import { isRunningEvent, type LibvirtEvent } from "../watch/libvirt-watch.ts";
 import type { GuestAnswer } from "../watch/guest-tally.ts";
 
-type Moments = { orderedMs: number | null; runningMs: number | null; answerMs: number | null };
+type Milestones = { orderedMs: number | null; runningMs: number | null; answerMs: number | null };
 
 export class Relocation {
   readonly #oldHost: number;
-  readonly #moments: ReadonlyMap<string, Moments>;
+  readonly #milestones: ReadonlyMap<string, Milestones>;
   readonly #oldRuns: ReadonlyMap<string, string>;
   readonly #onAnswer: (answer: GuestAnswer) => void;
   #diedAtMs = 0;
 
-  /** `runs`: by guest, what ran on the host: an answer of another one is the new start's. `onAnswer`: its first. */
+  /**
+   * `runs` maps each guest to its run on the old host, so an answer from any other run comes from the new instance.
+   * `onAnswer` receives the first such answer.
+   */
   constructor(
     oldHost: number,
     runs: ReadonlyMap<string, string>,
@@ -23,7 +26,7 @@ export class Relocation {
     this.#oldHost = oldHost;
     this.#oldRuns = runs;
     const none = { orderedMs: null, runningMs: null, answerMs: null };
-    this.#moments = new Map([...runs.keys()].map((guest) => [guest, { ...none }]));
+    this.#milestones = new Map([...runs.keys()].map((guest) => [guest, { ...none }]));
   }
 
   begin(diedAtMs: number): void {
@@ -32,45 +35,47 @@ export class Relocation {
 
   decided({ code, facts, atMs }: Decision): void {
     const { vm, node } = facts;
-    const moments = typeof vm === "string" ? this.#moments.get(vm) : undefined;
-    if (code !== "VM_PLACED" || node === this.#oldHost || moments === undefined) return;
-    moments.orderedMs ??= atMs;
+    const milestones = typeof vm === "string" ? this.#milestones.get(vm) : undefined;
+    if (code !== "VM_PLACED" || node === this.#oldHost || milestones === undefined) return;
+    milestones.orderedMs ??= atMs;
   }
 
   happened(event: LibvirtEvent): void {
-    const moments = this.#moments.get(event.guest);
-    if (event.host === this.#oldHost || moments === undefined || !isRunningEvent(event)) return;
-    moments.runningMs ??= event.atMs;
+    const milestones = this.#milestones.get(event.guest);
+    if (event.host === this.#oldHost || milestones === undefined || !isRunningEvent(event)) return;
+    milestones.runningMs ??= event.atMs;
   }
 
-  /** Counts when it is the first one of a guest's new run. */
+  /** Records the answer if it is the first from a guest's new run. */
   answered(answer: GuestAnswer): void {
     const { guest, run, atMs } = answer;
-    const moments = this.#moments.get(guest);
-    if (moments === undefined || moments.answerMs !== null || this.#oldRuns.get(guest) === run) return;
-    moments.answerMs = atMs;
+    const milestones = this.#milestones.get(guest);
+    if (milestones === undefined || milestones.answerMs !== null || this.#oldRuns.get(guest) === run) return;
+    milestones.answerMs = atMs;
     this.#onAnswer(answer);
   }
 
-  /** Guests of which a moment is not known yet, in words; empty when all is known. */
+  /** Describes the guests that have not yet reached all three milestones. Returns an empty string when all have. */
   missing(): string {
-    const lacks = [...this.#moments].flatMap(([guest, { orderedMs, runningMs, answerMs }]) => {
+    const pending = [...this.#milestones].flatMap(([guest, { orderedMs, runningMs, answerMs }]) => {
       if (orderedMs === null) return [`${guest} was not ordered elsewhere`];
       if (runningMs === null) return [`${guest} does not run`];
       return answerMs === null ? [`${guest} does not answer`] : [];
     });
-    return lacks.join(", ");
+    return pending.join(", ");
   }
 
-  /** Resolves when every guest has answered; false when that took longer than `limitMs`. */
+  /** Resolves with true when every guest has reached all three milestones, or with false after `limitMs`. */
   done(limitMs: number): Promise<boolean> {
     return waitUntil(() => this.missing() === "", limitMs);
   }
 
-  /** Since the death, of the slowest guest each. */
+  /** Returns the time from the host's death to each milestone, for the slowest guest. */
   figures(): { vm_start_ordered_ms: number; vm_running_ms: number; vm_answer_ms: number } {
-    const since = (read: (moments: Moments) => number | null) => {
-      const all = [...this.#moments.values()].map((moments) => read(moments) ?? Number.POSITIVE_INFINITY);
+    const since = (read: (milestones: Milestones) => number | null) => {
+      const all = [...this.#milestones.values()].map(
+        (milestones) => read(milestones) ?? Number.POSITIVE_INFINITY,
+      );
       return Math.round(Math.max(...all) - this.#diedAtMs);
     };
     return {

@@ -1,20 +1,23 @@
 /**
- * The storage host: one more network on the switch, with one `qemu-nbd` and one port for each guest's disk. It has
- * power as long as the lab; its disks are seen from outside through its PID 1.
+ * The storage host is another network namespace on the switch, with one `qemu-nbd` and one TCP port per guest disk. It
+ * runs for as long as the lab does. Its disks can be read from outside through /proc of its PID 1.
  */
 import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { ASSETS } from "../paths.ts";
-import { firstChildApart, nameProcess, waitUntil } from "../processes.ts";
+import { waitForInitChild, identifyProcess, waitUntil } from "../processes.ts";
 import type { LabRecord, StorageRecord } from "../record.ts";
 import { bridgeOf, ipBatch, markedEnvironment, STORAGE_PORT } from "../switch.ts";
 import { DISK_BYTES, type Guest, guestsOf, STORAGE_ADDRESS } from "./guests.ts";
 
 const STORAGE_DEVICE = "eth0";
 
-/** Resolves when every disk can be reached. `prefix`: a command that runs it; without one it outlives us. */
+/**
+ * Resolves when every disk is reachable. `prefix` is a wrapper command; without one the storage host outlives this
+ * process.
+ */
 export async function startStorage(
   record: LabRecord,
   switchPid: number,
@@ -41,8 +44,8 @@ export async function startStorage(
     },
   });
   child.unref();
-  const holder = child.pid === undefined ? null : nameProcess(child.pid);
-  const init = child.pid === undefined ? null : await firstChildApart(child.pid);
+  const holder = child.pid === undefined ? null : identifyProcess(child.pid);
+  const init = child.pid === undefined ? null : await waitForInitChild(child.pid);
   if (holder === null || init === null) throw storageFailed("has no PID 1");
   await ipBatch(switchPid, [
     `link add ${STORAGE_PORT} type veth peer name ${STORAGE_DEVICE} netns ${init.pid}`,
@@ -62,7 +65,7 @@ export async function startStorage(
   return { holder, init, link: "up" };
 }
 
-/** Where a guest's disk can be read on this machine while the storage host lives. */
+/** The path at which this computer can read a guest's disk while the storage host runs. */
 export function diskPath(record: LabRecord, guest: Guest): string {
   if (record.storage === null) throw storageFailed("is not there");
   return join(`/proc/${record.storage.init.pid}/root`, storageDirectory(record), `${guest.name}.raw`);

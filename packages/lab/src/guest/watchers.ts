@@ -1,4 +1,4 @@
-/** Everybody who looks at a lab's guests from outside, begun and ended together. */
+/** All watchers of a lab's guests, started and stopped together. */
 import { QuorateError } from "@quorate/contracts";
 import { type GuestAnswer, GuestWatch, type GuestWatchOptions } from "../watch/guest-watch.ts";
 import type { Lab } from "../lab.ts";
@@ -18,7 +18,7 @@ export class VmWatchers {
   readonly storage: StorageWatch;
   readonly decisions: DecisionLog;
   readonly libvirt: LibvirtWatch;
-  /** By guest: the run that answered last. */
+  /** The run that answered last, by guest. */
   readonly #runs = new Map<string, string>();
 
   private constructor(lab: Lab, guests: GuestWatch, storage: StorageWatch) {
@@ -49,7 +49,7 @@ export class VmWatchers {
     return this.stop();
   }
 
-  /** Follows what becomes of these guests of a host that is about to fail. */
+  /** Follows the relocation of these guests from a host that is about to fail. */
   relocation(oldHost: number, guests: readonly string[], onAnswer?: (answer: GuestAnswer) => void) {
     const runs = new Map(guests.map((guest) => [guest, this.#runs.get(guest) ?? ""]));
     const relocation = new Relocation(oldHost, runs, onAnswer);
@@ -61,12 +61,12 @@ export class VmWatchers {
     return { relocation, end: () => ends.forEach((end) => end()) };
   }
 
-  /** A window of time that begins now: did a guest run twice, was an answered number lost? */
+  /** Opens a window that detects double starts and lost writes from now on. */
   observe(): VmWindow {
     return observeVms(this);
   }
 
-  /** Throws when one of them ended by itself: what was not seen then means nothing. */
+  /** Throws if a watcher has exited, because the absence of violations then proves nothing. */
   check(): void {
     checkWatches(this);
   }
@@ -74,7 +74,7 @@ export class VmWatchers {
 
 type Watches = Pick<VmWatchers, "guests" | "storage">;
 
-/** As MachineWatchers.observe, for who has these two alone: they need no more than the network. */
+/** Like `VmWatchers.observe`, for test beds that have only the two watchers that work from the network. */
 export function observeVms(watches: Watches): VmWindow {
   const answers = watches.guests.observe();
   const traffic = watches.storage.observe();

@@ -1,15 +1,15 @@
-/** What passes the ports of the lab's switch, with the kernel's timestamps, as tcpdump says it. */
+/** Captures frames on the lab's switch with tcpdump, with kernel timestamps. */
 import { inNamespaces } from "../command.ts";
 import { STORAGE_ADDRESS } from "../guest/guests.ts";
 import { LabProcess, type Reader } from "./lab-process.ts";
 import type { ObservedNetwork } from "./observed-network.ts";
 
-/** Segments for the storage with bytes in them: questions to a disk or bytes to be written, no mere acknowledgements. */
+/** A filter for TCP segments to the storage host that carry payload (requests or data), which excludes bare ACKs. */
 export const STORAGE_PAYLOAD = `dst host ${STORAGE_ADDRESS} and tcp and (ip[2:2] - ((ip[0] & 0xf) << 2) - ((tcp[12] & 0xf0) >> 2)) != 0`;
 
 /**
- * Into the switch, or out of it, at `port` ("any": all). By lines, each begins with its seconds of the wall clock; else it
- * is a pcap stream. Resolves when the capture runs.
+ * Captures one direction of a switch port ("any" for all ports), and resolves when the capture runs. A line reader gets
+ * text lines that begin with the wall-clock time in seconds; a data reader gets a pcap stream.
  */
 export function startCapture(
   lab: ObservedNetwork,

@@ -1,6 +1,6 @@
 /**
- * What the nodes decide, as their own logs say it, read from outside while it is written: code, facts, and the wall
- * clock at which it was decided, which all hosts of a lab share.
+ * Tails the nodes' logs from outside and emits each decision with its code, facts and time. All lab hosts share one
+ * wall clock.
  */
 import { statSync } from "node:fs";
 import { join } from "node:path";
@@ -12,8 +12,8 @@ import { orNull, parseOrNull } from "../or-null.ts";
 import { Listeners } from "./listeners.ts";
 
 const LOGS = ["quorum-evaluator.log", "failover-actuator.log"];
-const LOOK_MS = 10;
-const MOST_BYTES = 1024 * 1024;
+const POLL_MS = 10;
+const MAX_READ_BYTES = 1024 * 1024;
 
 const LineSchema = z.looseObject({ time: z.iso.datetime(), code: z.string(), message: z.string() });
 
@@ -30,7 +30,7 @@ type Followed = { host: number; path: string; offset: number; rest: string };
 export class DecisionLog extends Listeners<Decision> {
   readonly #timer: NodeJS.Timeout;
 
-  /** Everything that is decided from now on. */
+  /** Emits only the decisions logged from now on. */
   constructor(lab: Lab) {
     super();
     const record = lab.record();
@@ -40,27 +40,29 @@ export class DecisionLog extends Listeners<Decision> {
         return { host: id, path, offset: sizeOf(path) ?? 0, rest: "" };
       }),
     );
-    this.#timer = setInterval(() => files.forEach((file) => this.#look(file)), LOOK_MS);
+    this.#timer = setInterval(() => files.forEach((file) => this.#readNewLines(file)), POLL_MS);
   }
 
   stop(): void {
     clearInterval(this.#timer);
   }
 
-  #look(file: Followed): void {
+  #readNewLines(file: Followed): void {
     const size = sizeOf(file.path);
     if (size === undefined) return;
-    // Emptied, because it had grown too large.
+    // The log was truncated because it had grown too large.
     if (size < file.offset) file.offset = 0;
-    const bytes = orNull(() => readPart(file.path, file.offset, Math.min(MOST_BYTES, size - file.offset)));
+    const bytes = orNull(() =>
+      readPart(file.path, file.offset, Math.min(MAX_READ_BYTES, size - file.offset)),
+    );
     file.offset += bytes?.length ?? 0;
     const lines = `${file.rest}${bytes ?? ""}`.split("\n");
     file.rest = lines.pop() ?? "";
-    for (const decision of lines.flatMap((line) => parseDecision(file.host, line) ?? [])) this.tell(decision);
+    for (const decision of lines.flatMap((line) => parseDecision(file.host, line) ?? [])) this.emit(decision);
   }
 }
 
-/** Null for a line of the log that is no decision. */
+/** Returns null for a log line that is not a decision. */
 export function parseDecision(host: number, line: string): Decision | null {
   const parsed = parseOrNull(LineSchema, line);
   if (parsed === null) return null;
@@ -68,7 +70,7 @@ export function parseDecision(host: number, line: string): Decision | null {
   return { host, atMs: Date.parse(time), code, message, facts };
 }
 
-/** Undefined while the host has not got its power yet. */
+/** Returns undefined if the log does not exist, as before the host's first boot. */
 function sizeOf(path: string): number | undefined {
   return statSync(path, { throwIfNoEntry: false })?.size;
 }

@@ -1,25 +1,24 @@
 /**
- * Reads what `tcpdump -i any -w -` writes (pcap, Linux cooked v2) and says what each frame means for the cluster
- * address. Pure: bytes in, frames out. A frame that it does not know is "other", never an error; a stream that is
- * not such a capture is.
+ * Parses the output of `tcpdump -i any -w -` (pcap, Linux cooked v2) and classifies the frames that concern the cluster
+ * address. An unknown frame is "other" and never an error, but a stream in another format throws.
  */
 import { invariant } from "@quorate/contracts";
 import { addressBytes } from "@quorate/contracts/addresses";
 
-/** All but the tick are from the cluster address: somebody answers, or says that he would. */
+/** Every kind except "tick" is an answer from the cluster address or an announcement of it. */
 export type FrameKind =
-  /** The client's own clock, twenty times a second: how far the capture has come when nobody answers. */
+  /** The client sends a tick 20 times a second, which shows the capture's progress while no host answers. */
   "tick" | "arp-reply" | "arp-announcement" | "icmp-reply" | "tcp-open" | "tcp-reset" | "http" | "other";
 
 export type Frame = {
-  /** The kernel's timestamp, milliseconds of the wall clock with microseconds behind the point. */
+  /** The kernel's timestamp, in wall-clock milliseconds with microsecond precision. */
   atMs: number;
   /** The interface index of the switch's port at which the frame came in. */
   port: number;
   kind: FrameKind;
   /** The cluster address in question. */
   vip: string;
-  /** Whom it is sent to (IPv6 as 32 hex digits); for ARP the target's protocol address. */
+  /** The destination address (IPv6 as 32 hex digits). For ARP it is the target protocol address. */
   to: string;
 };
 
@@ -32,7 +31,7 @@ const LINKTYPE_LINUX_SLL2 = 276;
 const MAX_RECORD = 262_144;
 
 export class FrameReader {
-  /** One spelling to compare, to the spelling that was given. */
+  /** Maps each address's canonical form to the form in which it was given. */
   readonly #vips: ReadonlyMap<string, string>;
   readonly #observer: string;
   #rest: Buffer = Buffer.alloc(0);
@@ -40,10 +39,10 @@ export class FrameReader {
 
   constructor(vips: Iterable<string>, observer: string) {
     this.#observer = observer;
-    this.#vips = new Map([...vips].map((vip) => [spelling(vip), vip]));
+    this.#vips = new Map([...vips].map((vip) => [canonicalAddress(vip), vip]));
   }
 
-  /** Takes the stream's next bytes, gives the frames that are complete. */
+  /** Consumes the next bytes of the stream, and returns the frames that are complete. */
   read(chunk: Buffer): Frame[] {
     this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     let offset = this.#fractionsPerMs === 0 ? this.#readHeader() : 0;
@@ -78,27 +77,27 @@ export class FrameReader {
     const protocol = body.readUInt16BE(0);
     const port = body.readUInt32BE(4);
     const packet = body.subarray(COOKED_HEADER);
-    const meaning = READERS.get(protocol)?.(packet) ?? null;
-    if (meaning === null) return null;
-    if (meaning.kind === "tick" && meaning.to === this.#observer) {
-      return { atMs, port, kind: "tick", vip: "", to: meaning.to };
+    const parsed = READERS.get(protocol)?.(packet) ?? null;
+    if (parsed === null) return null;
+    if (parsed.kind === "tick" && parsed.to === this.#observer) {
+      return { atMs, port, kind: "tick", vip: "", to: parsed.to };
     }
-    const vip = this.#vips.get(meaning.from);
+    const vip = this.#vips.get(parsed.from);
     if (vip === undefined) return null;
-    return { atMs, port, kind: meaning.kind === "tick" ? "other" : meaning.kind, vip, to: meaning.to };
+    return { atMs, port, kind: parsed.kind === "tick" ? "other" : parsed.kind, vip, to: parsed.to };
   }
 }
 
-type Meaning = { kind: FrameKind; from: string; to: string };
+type ParsedPacket = { kind: FrameKind; from: string; to: string };
 
-/** By the frame's EtherType. */
+/** The packet parsers, by EtherType. */
 const READERS = new Map([
   [0x0806, readArp],
   [0x0800, readIpv4],
   [0x86dd, readIpv6],
 ]);
 
-function readArp(packet: Buffer): Meaning | null {
+function readArp(packet: Buffer): ParsedPacket | null {
   if (packet.length < 28) return null;
   const operation = packet.readUInt16BE(6);
   const from = ipv4At(packet, 14);
@@ -106,7 +105,7 @@ function readArp(packet: Buffer): Meaning | null {
   return { kind: operation === 2 && from !== to ? "arp-reply" : "arp-announcement", from, to };
 }
 
-function readIpv4(packet: Buffer): Meaning | null {
+function readIpv4(packet: Buffer): ParsedPacket | null {
   if (packet.length < 20) return null;
   const headerLength = ((packet[0] ?? 0) & 0x0f) * 4;
   const from = ipv4At(packet, 12);
@@ -115,13 +114,13 @@ function readIpv4(packet: Buffer): Meaning | null {
   return { kind: kindOfPayload(packet[9] ?? 0, payload), from, to };
 }
 
-function readIpv6(packet: Buffer): Meaning | null {
+function readIpv6(packet: Buffer): ParsedPacket | null {
   if (packet.length < 40) return null;
   const from = ipv6At(packet, 8);
   const to = ipv6At(packet, 24);
   const payload = packet.subarray(40);
   const next = packet[6] ?? 0;
-  // A neighbour advertisement speaks for its target, whatever address it is sent from.
+  // A neighbour advertisement counts for its target address, whatever its source address is.
   if (next === 58 && payload[0] === 136 && payload.length >= 24) {
     const solicited = ((payload[4] ?? 0) & 0x40) !== 0;
     return { kind: solicited ? "arp-reply" : "arp-announcement", from: ipv6At(payload, 8), to };
@@ -163,12 +162,12 @@ function ipv6At(packet: Buffer, offset: number): string {
   return packet.subarray(offset, offset + 16).toString("hex");
 }
 
-/** One spelling to compare: of IPv6 32 hex digits. */
-export function spelling(address: string): string {
+/** Returns an address in a canonical form for comparison. IPv6 becomes 32 hex digits. */
+export function canonicalAddress(address: string): string {
   return address.includes(":") ? addressBytes(address).toString("hex") : address;
 }
 
-/** The capture's filter: everything that speaks for a cluster address, and the observer's ticks. */
+/** A capture filter for every frame sent on behalf of a cluster address, and for the observer's ticks. */
 export function captureFilter(vips: readonly string[], observer: string): string {
   const answers = vips.map((vip) =>
     vip.includes(":") ? `(ip6 src host ${vip}) or (icmp6 and ip6[40] = 136)` : `(src host ${vip})`,

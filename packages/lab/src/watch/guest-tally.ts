@@ -1,4 +1,4 @@
-/** What a window of time says about one guest, from its answers alone. Pure. */
+/** Summarizes one guest's answers over a window of time. */
 import { type Silence, SilenceMeter } from "./silence.ts";
 
 export type GuestAnswer = { guest: string; run: string; number: number; sentMs: number; atMs: number };
@@ -6,7 +6,7 @@ export type GuestAnswer = { guest: string; run: string; number: number; sentMs: 
 type RunReport = {
   run: string;
   firstMs: number;
-  /** When the last question was put that this run answered, and when the answer came. */
+  /** When the last request that this run answered was sent, and when its last answer arrived. */
   lastSentMs: number;
   lastMs: number;
 };
@@ -14,14 +14,14 @@ type RunReport = {
 export type GuestReport = {
   guest: string;
   answers: number;
-  /** Answers that a number could not be written. */
+  /** The number of answers which reported that the write had failed. */
   refusals: number;
   silence: Pick<Silence, "longestMs" | "fromMs" | "open">;
-  /** In the order in which they were first heard. */
+  /** In the order of their first answers. */
   runs: RunReport[];
-  /** A run that answered a question which was put after another run's first answer: two ran at once. */
+  /** Pairs of runs that were active at once: one answered a request that was sent after the other's first answer. */
   overlaps: { runs: [string, string]; fromMs: number; toMs: number }[];
-  /** Numbers that were answered twice, by whatever run. */
+  /** Numbers that were returned more than once, by any run. */
   repeated: number[];
 };
 
@@ -77,7 +77,7 @@ function overlapsOf(runs: readonly RunReport[]): GuestReport["overlaps"] {
   return runs.flatMap((earlier, index) =>
     runs
       .slice(index + 1)
-      // A question put before the later run's first answer proves nothing: its answer may have waited on the way.
+      // A request sent before the later run's first answer proves nothing, because its answer may have been delayed.
       .filter((later) => earlier.lastSentMs > later.firstMs)
       .map((later) => ({
         runs: [earlier.run, later.run] as [string, string],

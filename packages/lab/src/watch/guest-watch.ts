@@ -1,7 +1,9 @@
 /**
- * Looks at the guests from outside: asks them for their next numbers over HTTP from the client host, 50 times a second in
- * all, and holds what was answered against the disks in the storage host. A restart is a new run; a double start is two runs that
- * answer at once, or that wrote in turns; a lost write is a number that was answered and is not on the disk.
+ * Observes the guests from outside. The client requests each guest's next number over HTTP, 50 times a second in total,
+ * and the answers are checked against the disks on the storage host.
+ *
+ * A run is one boot of a guest, so a restart shows as a new run. A double start is two runs that answer at once or
+ * interleave their writes. A lost write is an acknowledged number that is not on the disk.
  */
 import { readFileSync } from "node:fs";
 import { z } from "zod";
@@ -16,13 +18,16 @@ import { Watch } from "./watch.ts";
 export type { GuestAnswer, GuestReport } from "./guest-tally.ts";
 
 export type GuestWatchOptions = {
-  /** Between two questions to a guest. Unless told 20 ms for each guest: an answer costs 5 ms of a core. */
+  /**
+   * The interval between requests to one guest. The default is 20 ms times the number of guests, because an answer
+   * costs 5 ms of CPU time.
+   */
   intervalMs: number;
 };
 
 const INTERVAL_PER_GUEST_MS = 20;
-/** After which a question is given up and put anew. */
-const PATIENCE_MS = 200;
+/** The time after which a request is abandoned and sent again. */
+const REQUEST_TIMEOUT_MS = 200;
 
 const BodySchema = z.object({
   name: z.string(),
@@ -31,7 +36,7 @@ const BodySchema = z.object({
 });
 
 export type GuestObservation = {
-  /** One for each guest, until the newest tick of the asking; at most 100 ms behind. */
+  /** Returns one report per guest, up to the probe's latest tick, which is at most 100 ms old. */
   report: () => GuestReport[];
   close: () => void;
 };
@@ -40,7 +45,7 @@ export class GuestWatch extends Watch<GuestAnswer> {
   readonly guests: readonly Guest[];
   readonly #lab: ObservedNetwork;
   readonly #windows = new Set<ReadonlyMap<string, GuestTally>>();
-  /** By guest: every number that was answered, and whose it was. Two runs may have answered one number. */
+  /** Every acknowledged number with its run, by guest. Two runs may have acknowledged the same number. */
   readonly #acknowledged = new Map<string, [number, string][]>();
   #newestMs = Date.now();
 
@@ -51,22 +56,22 @@ export class GuestWatch extends Watch<GuestAnswer> {
     for (const { name } of this.guests) this.#acknowledged.set(name, []);
   }
 
-  /** Starts asking; resolves when the asking runs. */
+  /** Starts the probe, and resolves when it runs. */
   static async start(lab: ObservedNetwork, options: Partial<GuestWatchOptions> = {}): Promise<GuestWatch> {
     const watch = new GuestWatch(lab);
     const { intervalMs = INTERVAL_PER_GUEST_MS * watch.guests.length } = options;
-    const places = watch.guests.map(({ name, address }) => `${name}=${address}`);
+    const targets = watch.guests.map(({ name, address }) => `${name}=${address}`);
     const probe = await startProbe(
       lab,
       lab.clientPid(),
       "probe-guests",
-      [intervalMs, PATIENCE_MS, ...places],
+      [intervalMs, REQUEST_TIMEOUT_MS, ...targets],
       {
         onTick: ({ atMs }) => (watch.#newestMs = Math.max(watch.#newestMs, atMs)),
         onLine: (line) => watch.#take(line),
       },
     );
-    watch.keep(probe);
+    watch.track(probe);
     return watch;
   }
 
@@ -81,7 +86,7 @@ export class GuestWatch extends Watch<GuestAnswer> {
     };
   }
 
-  /** Holds every number that was answered since the start against the disks, as they are now in the storage host. */
+  /** Checks every number acknowledged since the start against the current contents of the disks. */
   verify(): DiskVerdict[] {
     return this.guests.map((guest) => {
       const disk = parseGuestDisk(readFileSync(diskPath(this.#lab.record(), guest)));
@@ -90,16 +95,16 @@ export class GuestWatch extends Watch<GuestAnswer> {
   }
 
   #take(line: string): void {
-    const [, sentMs, cameMs, status, name = "", ...body] = line.split(" ");
+    const [, sentMs, receivedMs, status, name = "", ...body] = line.split(" ");
     const { run, number } = BodySchema.parse(JSON.parse(body.join(" ")));
     if (status !== "200" || number === undefined) {
       for (const tallies of this.#windows) tallies.get(name)?.refused();
       return;
     }
-    const answer = { guest: name, run, number, sentMs: Number(sentMs), atMs: Number(cameMs) };
+    const answer = { guest: name, run, number, sentMs: Number(sentMs), atMs: Number(receivedMs) };
     this.#newestMs = Math.max(this.#newestMs, answer.atMs);
     this.#acknowledged.get(name)?.push([number, run]);
     for (const tallies of this.#windows) tallies.get(name)?.take(answer);
-    this.tell(answer);
+    this.emit(answer);
   }
 }

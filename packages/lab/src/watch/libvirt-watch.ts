@@ -1,4 +1,4 @@
-/** What libvirt says of the guests on each host, as it happens: a `virsh event` in every host with power. */
+/** Follows libvirt's lifecycle events by running `virsh event` on every host that is on. */
 import type { ChildProcess } from "node:child_process";
 import { killGroup } from "../command.ts";
 import type { Lab } from "../lab.ts";
@@ -10,9 +10,9 @@ const AGAIN_MS = 250;
 export type LibvirtEvent = {
   host: number;
   guest: string;
-  /** As libvirt words it: `Started Booted`, `Suspended Paused`, … */
+  /** libvirt's own text, such as `Started Booted` or `Suspended Paused`. */
   what: string;
-  /** When virsh heard it, wall clock. */
+  /** The wall-clock time at which virsh received the event. */
   atMs: number;
 };
 
@@ -35,14 +35,14 @@ export class LibvirtWatch extends Listeners<LibvirtEvent> {
     for (const child of this.#children.values()) killGroup(child.pid);
   }
 
-  /** It ends with the host's power, or with libvirtd's connection, and is begun again until both are there. */
+  /** virsh exits when the host loses power or libvirtd disconnects, so it is restarted until both are back. */
   #follow(id: number): void {
     if (this.#isStopped) return;
-    // virsh keeps what it writes to a pipe until it has a page full.
+    // virsh buffers its output to a pipe, hence `stdbuf`.
     const virsh = ["virsh", "-c", "qemu:///system", "event", "--event", "lifecycle", "--loop", "--timestamp"];
     const onLine = (line: string) => {
       const event = parseLibvirtEvent(id, line);
-      if (event !== null) this.tell(event);
+      if (event !== null) this.emit(event);
     };
     const again = () => setTimeout(() => this.#follow(id), AGAIN_MS).unref();
     const child = orNull(() => this.#lab.follow(id, ["stdbuf", "-oL", ...virsh], onLine));
@@ -57,12 +57,12 @@ export function parseLibvirtEvent(host: number, line: string): LibvirtEvent | nu
   return { host, guest, what, atMs: Date.parse(`${day}T${time}Z`) };
 }
 
-/** The guest's processors run from then on. */
+/** True if the guest's vCPUs run after this event. */
 export function isRunningEvent({ what }: LibvirtEvent): boolean {
   return /^(Started|Resumed)\b/.test(what);
 }
 
-/** They stand still. */
+/** True if the guest's vCPUs do not run after this event. */
 export function isStoppedEvent({ what }: LibvirtEvent): boolean {
   return /^(Suspended|Stopped|Crashed)\b/.test(what);
 }

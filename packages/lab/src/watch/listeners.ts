@@ -1,29 +1,29 @@
-/** Somebody who tells of things as they happen. */
-export class Listeners<Thing> {
-  readonly #listeners = new Set<(thing: Thing) => void>();
+/** A minimal typed event emitter. */
+export class Listeners<Item> {
+  readonly #listeners = new Set<(item: Item) => void>();
 
-  /** Calls `listener` for each from now on. Returns the way to end it. */
-  listen(listener: (thing: Thing) => void): () => void {
+  /** Calls `listener` for every later event. Returns a function that unsubscribes it. */
+  listen(listener: (item: Item) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Resolves with the first from now on that is wanted; null when `timeoutMs` passed first. */
-  waitFor(wanted: (thing: Thing) => boolean, timeoutMs: number): Promise<Thing | null> {
+  /** Resolves with the next event that `matches` accepts, or with null after `timeoutMs`. */
+  waitFor(matches: (item: Item) => boolean, timeoutMs: number): Promise<Item | null> {
     return new Promise((resolve) => {
-      const end = (thing: Thing | null) => {
+      const end = (item: Item | null) => {
         clearTimeout(timer);
         stop();
-        resolve(thing);
+        resolve(item);
       };
       const timer = setTimeout(() => end(null), timeoutMs);
-      const stop = this.listen((thing) => {
-        if (wanted(thing)) end(thing);
+      const stop = this.listen((item) => {
+        if (matches(item)) end(item);
       });
     });
   }
 
-  protected tell(thing: Thing): void {
-    for (const listener of [...this.#listeners]) listener(thing);
+  protected emit(item: Item): void {
+    for (const listener of [...this.#listeners]) listener(item);
   }
 }

@@ -1,8 +1,8 @@
-import type { LabPlace, LabRecord } from "../record.ts";
+import type { LabLocation, LabRecord } from "../record.ts";
 
-/** Hosts behind a switch with a client beside it: a lab, or what is built like one. */
+/** Hosts and a client on a switch: a lab, or a test bed with the same network. */
 export type ObservedNetwork = {
-  readonly place: LabPlace;
+  readonly place: LabLocation;
   record: () => LabRecord;
   switchPid: () => number;
   clientPid: () => number;

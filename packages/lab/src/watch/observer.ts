@@ -1,25 +1,30 @@
 /**
- * Looks at the cluster address from outside: a client that probes it every 5 ms by ICMP and TCP (with an HTTP
- * GET), an ARP and ICMP question to every host by itself on its own port, and a capture at the switch that says
- * by the port at which a frame came in who sent it, with the kernel's timestamps. The probes measure nothing and
- * the capture asks nothing, so their own lateness cannot look like a gap: it is measured beside it.
+ * Observes the cluster address from outside. A client probes it every 5 ms by ICMP and by TCP with an HTTP GET. Each
+ * host is also probed by ARP and ICMP directly on its own port. A capture at the switch attributes each frame to a host
+ * by its ingress port, with kernel timestamps.
+ *
+ * The probes only send and the capture only measures. The probes' own lateness is reported separately, so that it is
+ * not mistaken for an outage.
  */
 import { inNamespaces } from "../command.ts";
 import { bridgeOf, readLinks } from "../switch.ts";
 import { startCapture } from "./capture.ts";
-import { captureFilter, type Frame, FrameReader, spelling } from "./frames.ts";
+import { captureFilter, type Frame, FrameReader, canonicalAddress } from "./frames.ts";
 import { LabProcess } from "./lab-process.ts";
 import type { ObservedNetwork } from "./observed-network.ts";
-import { ASKER_V6, startProbe, type Tick } from "./probe.ts";
+import { PROBE_SOURCE_V6, startProbe, type Tick } from "./probe.ts";
 import { type ReachKind, Tally, type TallyReport } from "./tally.ts";
 import { Watch } from "./watch.ts";
-import { startWitness } from "./witness.ts";
+import { startStallDetector } from "./witness.ts";
 
 export type ObserverOptions = {
-  /** Between two probes of one kind. */
+  /** The interval between two probes of one kind. */
   intervalMs: number;
   httpIntervalMs: number;
-  /** Answers of a host this far apart are one holding of the address: four probes, so that three may be lost. */
+  /**
+   * Answers of a host at most this far apart count as holding the address continuously. The default is four probe
+   * intervals, so three probes may be lost.
+   */
   holdMs: number;
 };
 
@@ -29,12 +34,15 @@ const DEFAULT_OBSERVER: ObserverOptions = { intervalMs: 5, httpIntervalMs: 5, ho
 export type Answer = { host: number; vip: string; kind: Frame["kind"]; atMs: number };
 
 export type Observation = {
-  /** The window's figures until the newest frame seen; at most 50 ms behind, however silent it is. */
+  /**
+   * Returns the window's figures up to the newest captured frame, which is at most 50 ms old even while no host
+   * answers.
+   */
   report: () => TallyReport;
   close: () => void;
 };
 
-/** As what the client of the first cluster address takes a frame. */
+/** The kinds of reachability that each kind of frame proves to the client of the first cluster address. */
 const REACHED: Partial<Record<Frame["kind"], ReachKind[]>> = {
   "icmp-reply": ["icmp"],
   "tcp-open": ["tcp"],
@@ -54,13 +62,13 @@ export class Observer extends Watch<Answer> {
   readonly #switchPid: number;
   readonly #probes: LabProcess[] = [];
   readonly #tallies = new Set<Tally>();
-  /** Interface index of a switch port to the host behind it. */
+  /** Maps the interface index of a switch port to the id of the host behind it. */
   #hosts = new Map<number, number>();
   #bridge = 0;
   #refreshing: Promise<void> = Promise.resolve();
   #portsProbe: LabProcess | null = null;
   #newestMs = 0;
-  #witness: LabProcess | null = null;
+  #stallDetector: LabProcess | null = null;
   #failure: string | null = null;
   #stopping = false;
 
@@ -70,15 +78,17 @@ export class Observer extends Watch<Answer> {
     this.#lab = lab;
     this.#options = options;
     this.#vip = record.vips[0] ?? "";
-    this.#clients = new Set(record.clientAddresses.map((address) => spelling(address.split("/")[0] ?? "")));
+    this.#clients = new Set(
+      record.clientAddresses.map((address) => canonicalAddress(address.split("/")[0] ?? "")),
+    );
     this.#observerAddress = record.observerAddress;
     this.#switchPid = lab.switchPid();
   }
 
-  /** Starts looking; resolves when the capture runs and the ports are known. */
+  /** Starts observing, and resolves when the capture runs and the ports are known. */
   static async start(lab: ObservedNetwork, options: Partial<ObserverOptions> = {}): Promise<Observer> {
     const observer = new Observer(lab, { ...DEFAULT_OBSERVER, ...options });
-    return await observer.begun(observer.#begin());
+    return await observer.awaitStartup(observer.#begin());
   }
 
   /** Opens a window of time that begins now. Several may be open. */
@@ -86,7 +96,7 @@ export class Observer extends Watch<Answer> {
     const fromMs = Date.now();
     const tally = new Tally({ fromMs, holdMs: this.#options.holdMs });
     this.#tallies.add(tally);
-    if (this.#witness?.failure === null) tally.watched();
+    if (this.#stallDetector?.failure === null) tally.markStallDetectorRunning();
     return {
       report: () => tally.report(Math.max(fromMs, this.#newestMs)),
       close: () => this.#tallies.delete(tally),
@@ -97,18 +107,18 @@ export class Observer extends Watch<Answer> {
     return this.#failure ?? super.failure;
   }
 
-  /** Stops asking; the windows that are open see silence until the returned function is called. */
+  /** Pauses the probes until the returned function is called. Open windows record silence meanwhile. */
   pause(): () => void {
     const resume = this.#probes.map((probe) => probe.pause());
     return () => {
-      for (const goOn of resume) goOn();
+      for (const resumeProbe of resume) resumeProbe();
     };
   }
 
   override async stop(): Promise<void> {
     this.#stopping = true;
     await this.#refreshing;
-    await Promise.all([super.stop(), this.#witness?.stop()]);
+    await Promise.all([super.stop(), this.#stallDetector?.stop()]);
   }
 
   async #begin(): Promise<void> {
@@ -123,9 +133,9 @@ export class Observer extends Watch<Answer> {
       for (const frame of frames.read(chunk)) this.#take(frame);
     };
     const filter = captureFilter(record.vips, record.observerAddress);
-    this.keep(await startCapture(lab, { port: "any", direction: "in", filter }, { onData }));
-    this.#witness = await startWitness(lab, ({ fromMs, toMs }) => {
-      for (const tally of this.#tallies) tally.stoodStill(fromMs, toMs);
+    this.track(await startCapture(lab, { port: "any", direction: "in", filter }, { onData }));
+    this.#stallDetector = await startStallDetector(lab, ({ fromMs, toMs }) => {
+      for (const tally of this.#tallies) tally.recordStall(fromMs, toMs);
     });
     const onTick = ({ lateMs }: Tick) => {
       for (const tally of this.#tallies) tally.late(lateMs);
@@ -133,19 +143,19 @@ export class Observer extends Watch<Answer> {
     const { intervalMs, httpIntervalMs } = this.#options;
     for (const vip of record.vips) {
       const args = [vip, record.servicePort, intervalMs, httpIntervalMs, record.observerAddress];
-      this.#probes.push(this.keep(await startProbe(lab, lab.clientPid(), "probe-client", args, { onTick })));
+      this.#probes.push(this.track(await startProbe(lab, lab.clientPid(), "probe-client", args, { onTick })));
     }
-    const args = [intervalMs, bridge?.address ?? "", record.observerAddress, ASKER_V6, ...record.vips];
-    this.#portsProbe = this.keep(await startProbe(lab, this.#switchPid, "probe-ports", args, { onTick }));
+    const args = [intervalMs, bridge?.address ?? "", record.observerAddress, PROBE_SOURCE_V6, ...record.vips];
+    this.#portsProbe = this.track(await startProbe(lab, this.#switchPid, "probe-ports", args, { onTick }));
     this.#probes.push(this.#portsProbe);
-    // Ports come and go with the hosts' power: the kernel says so.
+    // Ports appear and vanish as hosts are powered on and off, so follow the kernel's link events.
     const monitor = inNamespaces(this.#switchPid, "network", ["ip", "-oneline", "monitor", "link"]);
-    this.keep(await LabProcess.start(lab, monitor, { onLine: () => this.#refresh() }));
+    this.track(await LabProcess.start(lab, monitor, { onLine: () => this.#refresh() }));
     this.#refresh();
     await this.#refreshing;
   }
 
-  /** Reads the switch's ports anew; one reading at a time, the last one after the last change. */
+  /** Rereads the switch's ports. Reads are serialized, so the last one starts after the last change. */
   #refresh(): void {
     this.#refreshing = this.#refreshing
       .then(() => this.#readPorts())
@@ -174,7 +184,8 @@ export class Observer extends Watch<Answer> {
     this.#newestMs = Math.max(this.#newestMs, frame.atMs);
     if (frame.kind === "tick") return;
     if (frame.port === this.#bridge) {
-      // What the bridge delivered to the observer: a host cut off from the bridge reaches nobody.
+      // Only ARP replies that the bridge delivered count, because a host that is cut off from the bridge reaches no
+      // client.
       if (frame.kind === "arp-reply" && frame.vip === this.#vip && frame.to === this.#observerAddress) {
         for (const tally of this.#tallies) tally.reached("arp", frame.atMs);
       }
@@ -185,12 +196,12 @@ export class Observer extends Watch<Answer> {
     const isForClient = frame.vip === this.#vip && this.#clients.has(frame.to);
     const reached = isForClient ? (REACHED[frame.kind] ?? []) : [];
     for (const tally of this.#tallies) {
-      tally.spoke(host, frame.vip, frame.atMs);
+      tally.recordHolder(host, frame.vip, frame.atMs);
       for (const kind of reached) tally.reached(kind, frame.atMs);
     }
     const answer: Answer = { host, vip: frame.vip, kind: frame.kind, atMs: frame.atMs };
     this.last = answer;
     if (frame.kind === "http") this.lastHttp = answer;
-    this.tell(answer);
+    this.emit(answer);
   }
 }

@@ -1,17 +1,17 @@
-/** Those who ask, every few ms, from a network of the lab (assets/probe-*.pl). */
+/** Starts the probes (assets/probe-*.pl), which send requests every few ms from one of the lab's network namespaces. */
 import { join } from "node:path";
 import { inNamespaces } from "../command.ts";
 import { ASSETS } from "../paths.ts";
 import { LabProcess, realTimePrefix } from "./lab-process.ts";
 import type { ObservedNetwork } from "./observed-network.ts";
 
-/** The asker's IPv6 address on the switch's ports. No machine has it. */
-export const ASKER_V6 = "fd51:223::fd";
+/** The IPv6 source address of the probes on the switch's ports. No host has it. */
+export const PROBE_SOURCE_V6 = "fd51:223::fd";
 
-/** Ten times a second: how far the asking has come, wall clock, and by how much its worst round was late. */
+/** A probe's progress report, sent ten times a second: its wall-clock time and the lateness of its worst round. */
 export type Tick = { atMs: number; lateMs: number };
 
-/** Asks from the network of process `pid`; resolves when the asking runs. */
+/** Starts a probe in the network namespace of process `pid`, and resolves at its first tick. */
 export async function startProbe(
   lab: ObservedNetwork,
   pid: number,

@@ -1,18 +1,18 @@
-/** The stretches without an answer in one window of time. Pure. */
+/** Measures the periods without an answer in one window of time. */
 
 export type Silence = {
   longestMs: number;
-  /** When the longest one began and ended, wall clock ms. */
+  /** The start and end of the longest silence, in wall-clock ms. */
   fromMs: number;
   toMs: number;
-  /** All stretches of 100 ms and more together: the time without an answer, a lost probe left out. */
+  /** The sum of all silences of 100 ms or more, which ignores single lost probes. */
   totalMs: number;
-  /** It had not ended when the window did. */
+  /** True if the longest silence had not ended when the window closed. */
   open: boolean;
   answers: number;
 };
 
-/** Twenty probes: a shorter silence is the loss of some, or the probes' own lateness. */
+/** Twenty probe intervals. A shorter silence is attributed to lost or late probes. */
 const OUTAGE_MS = 100;
 
 function outageMs(durationMs: number): number {
@@ -31,7 +31,7 @@ export class SilenceMeter {
   }
 
   mark(atMs: number): void {
-    // Frames of two ports may be handed over a hair out of order.
+    // Frames from two ports may arrive slightly out of order.
     if (atMs < this.#lastMs) return;
     this.#answers += 1;
     const longestMs = atMs - this.#lastMs;

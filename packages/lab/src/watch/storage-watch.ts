@@ -1,6 +1,6 @@
 /**
- * Looks at the storage host's cable: who sends bytes to which disk, and when, as the kernel captured it on the way in.
- * No part of the product has a say in that, and no client: what is seen here has reached the storage.
+ * Captures the traffic into the storage host: which host sends bytes to which disk, and when. The capture depends on
+ * neither the product nor a client, so everything that it sees has reached the storage.
  */
 import { guestsOf } from "../guest/guests.ts";
 import { STORAGE_PORT } from "../switch.ts";
@@ -8,10 +8,10 @@ import { STORAGE_PAYLOAD, startCapture } from "./capture.ts";
 import type { ObservedNetwork } from "./observed-network.ts";
 import { Watch } from "./watch.ts";
 
-/** One segment with bytes in it: a question to the disk or bytes to be written, no mere acknowledgement. */
+/** One TCP segment with payload: a disk request or data to be written. */
 type StoragePayload = {
   atMs: number;
-  /** The lab host that it came from; null: from elsewhere. */
+  /** The lab host that sent it, or null for any other sender. */
   host: number | null;
   /** The sender's address and port. */
   from: string;
@@ -21,7 +21,7 @@ type StoragePayload = {
 
 /** What came over one connection within a window. */
 export type StorageTraffic = Omit<StoragePayload, "atMs"> & {
-  /** Of the segments that carried data for the disk; null without any. */
+  /** The times of the first and last segments that carried disk data, or null if none did. */
   data: { firstMs: number; lastMs: number } | null;
 };
 
@@ -32,7 +32,7 @@ export type StorageObservation = {
 };
 
 /** Guests write whole sectors. Nothing else in NBD is as long: a request without data has 28 bytes. */
-const LEAST_DATA_BYTES = 512;
+const MIN_DATA_BYTES = 512;
 
 /** `1700000000.123456 IP 172.31.223.46.51034 > 172.31.223.250.10809: tcp 28` */
 const LINE = /^(\d+\.\d+) IP (\d+\.\d+\.\d+\.\d+)\.(\d+) > [\d.]+\.(\d+): tcp (\d+)/;
@@ -47,7 +47,7 @@ export class StorageWatch extends Watch<StoragePayload> {
     const onLine = (line: string) => {
       const [, seconds, address = "", sourcePort, port, bytes] = LINE.exec(line) ?? [];
       if (seconds === undefined) return;
-      watch.tell({
+      watch.emit({
         atMs: Number(seconds) * 1000,
         host: hosts.get(address) ?? null,
         from: `${address}:${sourcePort}`,
@@ -55,9 +55,9 @@ export class StorageWatch extends Watch<StoragePayload> {
         bytes: Number(bytes),
       });
     };
-    // Out of the switch's end of the cable is into the storage host.
+    // What leaves the switch's port enters the storage host.
     const toStorage = { port: STORAGE_PORT, direction: "out", filter: STORAGE_PAYLOAD } as const;
-    watch.keep(await startCapture(lab, toStorage, { onLine }));
+    watch.track(await startCapture(lab, toStorage, { onLine }));
     return watch;
   }
 
@@ -69,7 +69,7 @@ export class StorageWatch extends Watch<StoragePayload> {
       const key = `${connection.from} ${connection.guest}`;
       const known = connections.get(key) ?? { bytes: 0, data: null };
       const data =
-        bytes < LEAST_DATA_BYTES ? known.data : { firstMs: known.data?.firstMs ?? atMs, lastMs: atMs };
+        bytes < MIN_DATA_BYTES ? known.data : { firstMs: known.data?.firstMs ?? atMs, lastMs: atMs };
       connections.set(key, { ...connection, bytes: known.bytes + bytes, data });
     });
     return { report: () => [...connections.values()], close };

@@ -1,20 +1,20 @@
 /**
- * Counts what the capture saw in one window of time. Pure: frames in by time, a report out.
+ * Summarizes the captured frames of one window of time.
  *
- * Silence: the longest stretch between two answers of one kind, the window's edges included.
- * Holding: a host holds a cluster address from its first to its last answer of a run; a run goes on while its
- * answers are at most `holdMs` apart. Every host is asked by itself every probe interval, so a holder answers at
- * every one of them.
- * dual_ms: the time during which two hosts held the same address: the sum of the overlaps of their runs, each
- * rounded up to a whole millisecond. An answer of B between two answers of A in one run counts (1 ms at least);
- * A's last answer just before B's first does not. What two hosts do between two probes goes unseen: an
- * overlap shorter than the probe interval may be missed, one longer may not.
+ * A silence is the time between two answers of one kind, or between an answer and an edge of the window.
+ *
+ * A host holds a cluster address from the first to the last answer of a run, which is a sequence of answers at most
+ * `holdMs` apart. Every host is probed directly in each probe interval, so a holder answers in each.
+ *
+ * dual_ms is the time during which two hosts held the same address: the sum of the overlaps of their runs, each rounded
+ * up to a whole millisecond. An answer from B between two answers of one run of A counts as at least 1 ms. A's last
+ * answer just before B's first does not count. Only an overlap shorter than the probe interval can be missed.
  */
 
 import { type Silence, SilenceMeter } from "./silence.ts";
 
 export const REACH_KINDS = ["icmp", "tcp", "arp", "http"] as const;
-/** `http` is the service, the others are the kernel. */
+/** `http` is answered by the service, and the others by the kernel. */
 export type ReachKind = (typeof REACH_KINDS)[number];
 
 export type Overlap = { vip: string; hosts: [number, number]; fromMs: number; toMs: number };
@@ -25,11 +25,11 @@ export type TallyReport = {
   silence: Record<ReachKind, Silence>;
   dualMs: number;
   overlaps: Overlap[];
-  /** By how much a probe was sent too late, at worst: a silence of no more than this is our own noise. */
+  /** The worst delay in sending a probe. A silence no longer than this is measurement noise. */
   latenessMs: number;
-  /** The longest time that the machine itself stood still in the window; null when nobody could tell. */
+  /** The computer's longest stall in the window, or null if no stall detector ran. */
   stoodStillMs: number | null;
-  /** Who held the address, in order of time. */
+  /** The hosts that held the address, in chronological order. */
   holders: HolderRun[];
 };
 
@@ -50,29 +50,29 @@ export class Tally {
     this.#silence = new Map(REACH_KINDS.map((kind) => [kind, new SilenceMeter(options.fromMs)]));
   }
 
-  /** The client (for ARP: the observer on the bridge) got an answer of this kind. */
+  /** Records that the client (for ARP, the observer on the bridge) received an answer of this kind. */
   reached(kind: ReachKind, atMs: number): void {
     this.#silence.get(kind)?.mark(atMs);
   }
 
-  /** A probe was sent this much too late. */
+  /** Records that a probe was sent `byMs` late. */
   late(byMs: number): void {
     this.#latenessMs = Math.max(this.#latenessMs, byMs);
   }
 
-  /** Somebody watches whether the machine runs. */
-  watched(): void {
+  /** Records that a stall detector is running. */
+  markStallDetectorRunning(): void {
     this.#stoodStillMs ??= 0;
   }
 
-  /** The machine stood still; what was over before the window is not its business. */
-  stoodStill(fromMs: number, toMs: number): void {
+  /** Records a stall of the computer. The part before the window is ignored. */
+  recordStall(fromMs: number, toMs: number): void {
     const inWindowMs = toMs - Math.max(fromMs, this.#options.fromMs);
     this.#stoodStillMs = Math.max(this.#stoodStillMs ?? 0, inWindowMs);
   }
 
-  /** A frame that speaks for `vip` left `host`. */
-  spoke(host: number, vip: string, atMs: number): void {
+  /** Records that `host` sent a frame on behalf of `vip`. */
+  recordHolder(host: number, vip: string, atMs: number): void {
     const key = `${host} ${vip}`;
     const run = this.#current.get(key);
     if (run !== undefined && atMs - run.toMs <= this.#options.holdMs) {
@@ -106,7 +106,7 @@ function wholeMs(durationMs: number): number {
   return Math.max(1, Math.ceil(durationMs));
 }
 
-/** `runs` by their beginnings. A run that begins the instant another ends is a hand-over, not an overlap. */
+/** `runs` must be sorted by start time. A run that begins exactly when another ends is a handover, not an overlap. */
 function overlapsOf(runs: readonly HolderRun[]): Overlap[] {
   const found: Overlap[] = [];
   for (const [index, first] of runs.entries()) {

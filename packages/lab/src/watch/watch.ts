@@ -1,11 +1,14 @@
 import type { LabProcess } from "./lab-process.ts";
 import { Listeners } from "./listeners.ts";
 
-/** Who looks at a lab by programs of its own: they begin and end with it, and the failure of one is its own. */
-export class Watch<Thing = never> extends Listeners<Thing> {
+/**
+ * The base class of watchers that run helper processes. The helpers start and stop with the watcher, and it fails if
+ * one of them does.
+ */
+export class Watch<Item = never> extends Listeners<Item> {
   readonly #processes: LabProcess[] = [];
 
-  /** Why looking ended by itself; null while all is well. Figures taken after a failure mean nothing. */
+  /** Why the watcher failed, or null if it has not. Figures taken after a failure are invalid. */
   get failure(): string | null {
     return this.#processes.find(({ failure }) => failure !== null)?.failure ?? null;
   }
@@ -18,15 +21,15 @@ export class Watch<Thing = never> extends Listeners<Thing> {
     return this.stop();
   }
 
-  protected keep(process: LabProcess): LabProcess {
+  protected track(process: LabProcess): LabProcess {
     this.#processes.push(process);
     return process;
   }
 
-  /** When the beginning fails, what runs already is ended. */
-  protected async begun(beginning: Promise<void>): Promise<this> {
+  /** Awaits the start-up. If that fails, stops the helpers that already run. */
+  protected async awaitStartup(startup: Promise<void>): Promise<this> {
     try {
-      await beginning;
+      await startup;
       return this;
     } catch (error) {
       await this.stop();

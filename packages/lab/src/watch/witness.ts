@@ -1,7 +1,7 @@
 /**
- * Measures when the machine itself stood still, by a process of its own outside of every lab host: what it says is
- * about the machine and not about us. It runs in real time above everything else; on a machine that does not allow
- * that it is not started and says nothing, so that no load, and no loop of ours, can pass for a machine at rest.
+ * Detects stalls of the computer itself, with a process outside all lab hosts. The process runs at the highest
+ * real-time priority, so neither load nor a busy loop in the product can look like a stall. Where real-time scheduling
+ * is not permitted, the detector is not started.
  */
 import { join } from "node:path";
 import { ASSETS } from "../paths.ts";
@@ -10,30 +10,33 @@ import type { ObservedNetwork } from "./observed-network.ts";
 
 const SCRIPT = join(ASSETS, "witness.pl");
 const INTERVAL_MS = 5;
-/** A shorter lateness is everyday life and not told. */
-const LEAST_MS = 10;
-const ABOVE_ALL = 99;
+/** Shorter delays are normal and are not reported. */
+const MIN_STALL_MS = 10;
+const MAX_RT_PRIORITY = 99;
 
-/** The machine ran nothing in real time between these, wall clock ms. */
-export type StandStill = { fromMs: number; toMs: number };
+/** A period, in wall-clock ms, in which the computer did not run even a real-time process. */
+export type Stall = { fromMs: number; toMs: number };
 
-/** Null for a line that is none. */
-export function parseStandStill(line: string): StandStill | null {
+/** Returns null for a line that does not describe a stall. */
+export function parseStall(line: string): Stall | null {
   const [fromMs = Number.NaN, toMs = Number.NaN] = line.split(" ").map(Number);
   return Number.isFinite(fromMs) && Number.isFinite(toMs) ? { fromMs, toMs } : null;
 }
 
-/** Null where nothing may run in real time. One that ended by itself means nothing from then on. */
-export async function startWitness(
+/**
+ * Returns null if real-time scheduling is not permitted. If the detector exits, the absence of reports no longer proves
+ * anything.
+ */
+export async function startStallDetector(
   lab: Pick<ObservedNetwork, "place">,
-  tell: (still: StandStill) => void,
+  onStall: (stall: Stall) => void,
 ): Promise<LabProcess | null> {
-  const realTime = await realTimePrefix(ABOVE_ALL);
+  const realTime = await realTimePrefix(MAX_RT_PRIORITY);
   if (realTime.length === 0) return null;
   const onLine = (line: string) => {
-    const still = parseStandStill(line);
-    if (still !== null) tell(still);
+    const stall = parseStall(line);
+    if (stall !== null) onStall(stall);
   };
-  const argv = [...realTime, "perl", SCRIPT, String(INTERVAL_MS), String(LEAST_MS)];
+  const argv = [...realTime, "perl", SCRIPT, String(INTERVAL_MS), String(MIN_STALL_MS)];
   return LabProcess.start(lab, argv, { onLine });
 }

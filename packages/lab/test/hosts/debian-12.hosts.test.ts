@@ -9,7 +9,7 @@ const hasGuests = process.arch === "x64";
 
 let hosts: DebianHosts;
 
-/** One bed for all that is tried on Debian 12: installing it takes as long as many a test. */
+/** All Debian 12 tests share one test bed, because installing it takes as long as many of the tests. */
 describe("Debian 12, set up by the manual", () => {
   beforeAll(async () => {
     hosts = await startCluster({ later: [NEW], guests: hasGuests ? 1 : 0 });
@@ -20,7 +20,7 @@ describe("Debian 12, set up by the manual", () => {
     describeManual(() => hosts);
   });
 
-  describe.runIf(hasGuests)("a machine by virt-install", () => {
+  describe.runIf(hasGuests)("a VM by virt-install", () => {
     describeVms(() => hosts);
   });
 });

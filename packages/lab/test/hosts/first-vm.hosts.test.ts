@@ -1,4 +1,4 @@
-/** The whole way of a new user on stock Debian 12, in which nobody edits a file: from `quorate up` to a VM's failover. */
+/** Follows a new user on stock Debian 12 from `quorate up` to a VM's failover, without editing any file. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { z } from "zod";
@@ -11,14 +11,14 @@ import { startIscsi } from "../../src/guest/iscsi.ts";
 import { type GuestObservation, guestOf, GuestWatch } from "../../src/index.ts";
 import { poll } from "../../src/processes.ts";
 import { bridgeOf, ipBatch } from "../../src/switch.ts";
-import { firstCluster, startHosts, untilWhole } from "./stock-cluster.ts";
+import { firstCluster, startHosts, untilConverged } from "./stock-cluster.ts";
 import { copyGuestImage } from "./stock-machine.ts";
 
 const LIMIT_MS = 120_000;
 const CUT_MS = 5000;
 const GUEST = guestOf(1);
 
-/** The token is given, because `up` would choose it by how busy this machine is at that moment. */
+/** The token is explicit, because `up` would derive it from the computer's current load. */
 const UP = `quorate up 172.31.223.46 172.31.223.47 172.31.223.48 --address 172.31.223.100/24 --service vmmgr.service \\
   --port 1500 --token 1000 --package ~/quorate.deb --yes`;
 
@@ -59,8 +59,8 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
   beforeEach(({ onTestFailed }) => {
     onTestFailed(async () => {
       for (const host of cluster) {
-        const said = await host.try("quorate vm list; quorate log -n 40").catch(() => null);
-        process.stderr.write(`--- ${host.name}\n${said?.stdout}${said?.stderr}\n`);
+        const output = await host.try("quorate vm list; quorate log -n 40").catch(() => null);
+        process.stderr.write(`--- ${host.name}\n${output?.stdout}${output?.stderr}\n`);
       }
     });
   });
@@ -98,7 +98,7 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     expect(await boots()).toBe(1);
     await hosts.host(4).run("quorate vm adopt web1 --yes");
     expect(await boots()).toBe(1);
-    await untilWhole(cluster);
+    await untilConverged(cluster);
     expect(await hosts.host(2).run("quorate vm list")).toMatch(/^web1 .* running .* yes$/m);
     await hosts.host(2).run("quorate check");
   });
@@ -109,7 +109,7 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     await sleep(CUT_MS);
     await ipBatch(hosts.network.switchPid(), [`link set h${host.id} master ${bridgeOf(0)}`]);
     expect(await boots()).toBe(1);
-    await untilWhole(cluster);
+    await untilConverged(cluster);
     expect((await hostOfVm()).id).toBe(host.id);
   });
 

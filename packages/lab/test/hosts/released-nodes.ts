@@ -1,4 +1,6 @@
-/** Nodes of the released version, as its manual set them up: from a folder, with the state that such nodes had. */
+/**
+ * Sets up nodes of the released version as its manual did: installed as a directory, with state saved from real nodes.
+ */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -9,10 +11,10 @@ import { copyGuestImage } from "./stock-machine.ts";
 
 const SERVICE = join(ROOT, "packages/lab/assets/service.mjs");
 
-/** That version brought the same Node. */
+/** That release shipped the same Node version. */
 const NODE = ["-C", dirname(process.execPath), basename(process.execPath)];
 
-/** The state names its service by the place that it had. */
+/** The saved state refers to its managed service by this path. */
 const CHECKOUT_THEN = "/tmp/fresh/quorate";
 
 const SET_UP = `
@@ -35,14 +37,14 @@ const NODE_IN_PLACE = `
 mkdir -p /opt/quorate/.toolchain/node_modules/.bin
 tar -x -C /opt/quorate/.toolchain/node_modules/.bin`;
 
-/** Where the definitions of its machines have what they boot. */
+/** Copies the boot files to the paths in the saved VM definitions. */
 const GUEST_FILES = `
 cp /var/lib/libvirt/boot/* /var/lib/quorate-guests/
 chmod -R a+rX /var/lib/quorate-guests
 mkdir -m 1777 -p /var/log/quorate-guests
 chmod 751 /var/lib/libvirt/qemu`;
 
-/** Three of them with three machines, vm3 stopped. */
+/** Starts three nodes with three VMs, of which vm3 is stopped. */
 export async function startReleasedNodes(hosts: readonly DebianHost[]): Promise<void> {
   await copyGuestImage(hosts);
   const program = execFileSync("xz", ["--decompress", "--stdout", releaseFile("998cd12", "program.tar.xz")], {

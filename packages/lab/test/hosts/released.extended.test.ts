@@ -6,11 +6,11 @@ import { doubleStarts } from "../../src/guest/double-starts.ts";
 import { GuestWatch, type Observer, StorageWatch } from "../../src/index.ts";
 import { versionOn } from "./manual.ts";
 import { startReleasedNodes } from "./released-nodes.ts";
-import { firstCluster, startHosts, untilWhole } from "./stock-cluster.ts";
-import { SELDOM } from "../seldom.ts";
+import { firstCluster, startHosts, untilConverged } from "./stock-cluster.ts";
+import { LOW_PROBE_RATE } from "../seldom.ts";
 
 const LIMIT_MS = 120_000;
-/** Six installations, one after the other, each with the renewal of a node behind it. */
+/** The timeout covers six sequential installations, each followed by a rolling restart of the node. */
 const UPGRADES_LIMIT_MS = 900_000;
 
 const ListSchema = z.object({
@@ -32,9 +32,9 @@ describe.runIf(process.arch === "x64")("Debian hosts that run the first release"
   afterAll(() => hosts?.stop());
 
   it(
-    "are upgraded while their machines run on, whatever loses its power, and go back",
+    "are upgraded and rolled back while their VMs run, despite a power cut",
     async () => {
-      const guests = await GuestWatch.start(hosts.network, SELDOM);
+      const guests = await GuestWatch.start(hosts.network, LOW_PROBE_RATE);
       const storage = await StorageWatch.start(hosts.network);
       const [answers, traffic, window] = [guests.observe(), storage.observe(), observer.observe()];
       const runOf = async (vm: string) => (await guests.waitFor(({ guest }) => guest === vm, LIMIT_MS))?.run;
@@ -47,10 +47,10 @@ describe.runIf(process.arch === "x64")("Debian hosts that run the first release"
       await first?.run("cp dist/quorate_*_amd64.deb ~/quorate.deb");
       const typed = hosts.follow("upgrade-folder").catch(String);
       await cutWhileUnpacking(unlucky);
-      // It names the host, unless that is back before anybody misses it.
+      // The error names the host, unless the host returns before the upgrade notices.
       expect((await typed) ?? unlucky.address).toContain(unlucky.address);
       await hosts.follow("upgrade-folder");
-      await untilWhole(cluster);
+      await untilConverged(cluster);
       expect(new Set(await Promise.all(cluster.map(versionOn))).size).toBe(1);
       expect(await runs()).toEqual(before);
 
@@ -68,22 +68,22 @@ describe.runIf(process.arch === "x64")("Debian hosts that run the first release"
   );
 });
 
-/** Its power is back at once, with whatever was on its disk. */
+/** Cuts the power while dpkg is unpacking, and boots the host again at once. */
 async function cutWhileUnpacking(host: DebianHost): Promise<void> {
   await host.run("until [ -e /usr/lib/quorate/node.dpkg-new ]; do sleep 0.02; done");
   await host.cutPower();
   await host.boot();
 }
 
-/** One that can lose its power without ending a machine; not the first, where the commands are typed. */
+/** Returns a host without VMs, other than the first host, on which the commands run. */
 async function hostWithoutVms(): Promise<DebianHost> {
   const [first, ...others] = cluster;
   if (first === undefined) throw new Error("a cluster has hosts");
-  const { machines } = ListSchema.parse(JSON.parse(await first.run("quorate vm list --json")));
-  const free = others.find(({ id }) => machines.every(({ node }) => node !== id));
+  const { machines: vms } = ListSchema.parse(JSON.parse(await first.run("quorate vm list --json")));
+  const free = others.find(({ id }) => vms.every(({ node }) => node !== id));
   if (free !== undefined) return free;
-  const vm = machines.find(({ node }) => node === others[0]?.id)?.vm;
-  // That version moves machines live between hosts on which libvirt listens: not here.
+  const vm = vms.find(({ node }) => node === others[0]?.id)?.vm;
+  // That release can migrate live only if libvirt listens on TCP, which it does not here.
   await first.run(`quorate vm policy ${vm} --move restart && quorate vm move ${vm} ${first.id}`);
   return await hostWithoutVms();
 }

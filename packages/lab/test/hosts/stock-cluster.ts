@@ -9,32 +9,29 @@ import { question } from "../../src/question.ts";
 import { type ProductStatus, StatusSchema } from "../product-lab.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
-/** Generous: it ends a test that hangs. */
+/** The timeout only catches hangs. */
 const LIMIT_MS = 180_000;
 
-/** The unit that the manual's first cluster manages: the lab's service, under the Node that the product brings. */
+/** The unit that the manual's first cluster manages. It runs the lab's service on the product's Node. */
 const SERVICE_UNIT = `[Service]
 ExecStart=/usr/lib/quorate/node /usr/local/lib/vmmgr.mjs --port 1500
 `;
 
-/** Hosts as Debian configures them, with nothing of ours but what the manual says. */
+/** Starts stock Debian hosts, with only the managed service's unit added. */
 export async function startHosts(plan: Partial<DebianHostsPlan> = {}): Promise<DebianHosts> {
   const hosts = await DebianHosts.start({ root: ROOT, ...plan });
   for (const host of firstCluster(hosts)) await addService(host);
   return hosts;
 }
 
-/** The service that the manual's cluster manages; an administrator has it already. */
+/** Installs the service that the manual's cluster manages, which an administrator would already have. */
 export async function addService(host: DebianHost): Promise<void> {
   const service = readFileSync(join(ROOT, "packages/lab/assets/service.mjs"), "utf8");
   await host.run("cat > /usr/local/lib/vmmgr.mjs", { input: service });
   await host.run("cat > /etc/systemd/system/vmmgr.service", { input: SERVICE_UNIT });
 }
 
-/**
- * The cluster of the manual: its steps "Install" and "First cluster", typed on its three hosts. Others that the plan names
- * have no power yet.
- */
+/** Runs the manual's "Install" and "First cluster" steps on its three hosts. Further hosts of the plan stay off. */
 export async function startCluster(plan: Partial<DebianHostsPlan> = {}): Promise<DebianHosts> {
   return start(plan, async (hosts, cluster) => {
     await hosts.follow("install", cluster);
@@ -42,7 +39,9 @@ export async function startCluster(plan: Partial<DebianHostsPlan> = {}): Promise
   });
 }
 
-/** The same from the file alone, by one command on the first host: the others have nothing of ours. */
+/**
+ * Builds the same cluster with one `quorate up --config` on the first host. Quorate is not yet installed on the others.
+ */
 export async function startClusterByUp(plan: Partial<DebianHostsPlan> = {}): Promise<DebianHosts> {
   return start(plan, async (hosts, [first]) => {
     if (first === undefined) throw new Error("a cluster has hosts");
@@ -64,7 +63,7 @@ async function start(
   const cluster = firstCluster(hosts);
   try {
     await setUp(hosts, cluster);
-    await untilWhole(cluster);
+    await untilConverged(cluster);
   } catch (error) {
     await hosts.stop();
     throw error;
@@ -78,19 +77,19 @@ export function firstCluster(hosts: DebianHosts): readonly DebianHost[] {
 
 export async function statusOf(host: DebianHost): Promise<ProductStatus | null> {
   // The released version has no API.
-  const said = await host.try(`${question("status").join(" ")} || quorate status --json`);
-  return said.code === 0 ? StatusSchema.parse(JSON.parse(said.stdout)) : null;
+  const output = await host.try(`${question("status").join(" ")} || quorate status --json`);
+  return output.code === 0 ? StatusSchema.parse(JSON.parse(output.stdout)) : null;
 }
 
-/** Waits until each of these hosts is joined and says that nothing is degraded; who leads. */
-export async function untilWhole(
+/** Waits until all these hosts have joined and none is degraded, and returns the master's id. */
+export async function untilConverged(
   hosts: readonly DebianHost[],
   excused: readonly string[] = [],
 ): Promise<number> {
   let last: (ProductStatus | null)[] = [];
   const isWhole = await waitUntil(
     async () => {
-      // One after the other: on a busy machine three commands that begin at once miss each other's time limits.
+      // The hosts are queried in sequence, because three concurrent commands would time out on a busy computer.
       last = [];
       for (const host of hosts) last.push(await statusOf(host));
       const leaders = new Set(last.map((status) => status?.leader ?? null));
@@ -105,8 +104,8 @@ export async function untilWhole(
   );
   const [leader] = last.map((status) => status?.leader ?? null);
   if (isWhole && leader !== undefined && leader !== null) return leader;
-  const said = last.map(
+  const output = last.map(
     (status, index) => `${hosts[index]?.name}: ${JSON.stringify(status?.degraded)} ${status?.summary}`,
   );
-  throw new Error(`the cluster is not whole:\n${said.join("\n")}`);
+  throw new Error(`the cluster is not whole:\n${output.join("\n")}`);
 }

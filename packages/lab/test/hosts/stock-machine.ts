@@ -6,16 +6,16 @@ import { type Guest, kernelArguments, STORAGE_ADDRESS } from "../../src/guest/gu
 import { buildGuestImage, EMULATOR_FILE, INITRD_FILE, KERNEL_FILE } from "../../src/guest/image.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
-/** Libvirt's own folder for what machines boot from. */
+/** libvirt's directory for boot files. */
 const BOOT_DIRECTORY = "/var/lib/libvirt/boot";
 
-/** As in the lab's hosts: assets/guest-emulator.sh says why. */
+/** Installs the same QEMU wrapper as on lab hosts. assets/guest-emulator.sh explains why. */
 const EMULATOR_IN_PLACE = `
 qemu=/var/lib/quorate-guests/qemu; program=/usr/bin/qemu-system-x86_64
 mkdir -p $qemu/bin; ln -s /usr/share /usr/lib $qemu; mv $program $qemu/bin
 cat > $program; chmod 755 $program`;
 
-/** Puts what the guests boot on these hosts, as an administrator copies files there. */
+/** Copies the guests' boot files to these hosts. */
 export async function copyGuestImage(hosts: readonly DebianHost[]): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "quorate-guest-"));
   try {
@@ -32,7 +32,8 @@ export async function copyGuestImage(hosts: readonly DebianHost[]): Promise<void
 }
 
 /**
- * As virt-install writes it on a Debian 12 without KVM, with `--import --boot kernel=…`: with all that it adds unasked.
+ * The definition that virt-install writes on Debian 12 without KVM for `--import --boot kernel=…`, including all its
+ * default devices.
  */
 export function installedXml(name: string, guest: Guest): string {
   return `<domain type="qemu">

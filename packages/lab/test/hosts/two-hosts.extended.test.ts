@@ -4,7 +4,7 @@ import type { DebianHost } from "../../src/debian/debian-host.ts";
 import type { DebianHosts } from "../../src/debian/debian-hosts.ts";
 import { VIP } from "../../src/index.ts";
 import { waitUntil } from "../../src/processes.ts";
-import { startHosts, statusOf, untilWhole } from "./stock-cluster.ts";
+import { startHosts, statusOf, untilConverged } from "./stock-cluster.ts";
 
 const LIMIT_MS = 60_000;
 const UP = `quorate up alpha beta --address ${VIP}/24 --token 3000 --package ~/quorate.deb`;
@@ -35,7 +35,7 @@ Host *
 `;
 }
 
-describe("two Debian 12 hosts, and a third machine beside them", () => {
+describe("two Debian 12 hosts and a third computer", () => {
   beforeAll(async () => {
     hosts = await startHosts();
     [first, second, third] = [hosts.host(2), hosts.host(4), hosts.host(8)];
@@ -70,7 +70,7 @@ describe("two Debian 12 hosts, and a third machine beside them", () => {
 
   it("`up --yes` accepts the new key, and turns VM management on", async () => {
     await first.run(`${UP} --yes`, { timeoutMs: 3 * LIMIT_MS });
-    await untilWhole([first, second]);
+    await untilConverged([first, second]);
     await first.run("ssh-keygen -F beta");
     for (const host of [first, second])
       await host.run("systemctl is-enabled quorate-gates; quorate vm discover");
@@ -82,7 +82,7 @@ describe("two Debian 12 hosts, and a third machine beside them", () => {
       return { code, ...CheckSchema.parse(JSON.parse(stdout)) };
     };
     expect((await check()).hosts).toContainEqual({ host: "beta", looked: true });
-    // The name now leads to a machine that is not the node.
+    // The name now leads to a computer that is not the node.
     await first.run("cat > ~/.ssh/config", { input: sshConfig(third.address) });
     const { code, findings } = await check();
     expect(code).toBe(1);

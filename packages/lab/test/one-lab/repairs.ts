@@ -1,25 +1,25 @@
-/** What somebody or something else changes on a host that leads, the product puts right. */
+/** Tests that the product repairs changes that others make on the master's host. */
 import { readFileSync } from "node:fs";
 import { beforeAll, expect, it } from "vitest";
 import { type Observer, VIP } from "../../src/index.ts";
 import { isManagedService, processesOfHost } from "../../src/processes.ts";
-import { type EventLog, holders, LIMIT_MS, type ProductLab, type Whole } from "../product-lab.ts";
+import { type EventLog, holders, LIMIT_MS, type ProductLab, type ConvergedCluster } from "../product-lab.ts";
 
 let product: ProductLab;
 
 export function describeRepairs(bed: () => ProductLab): void {
   let observer: Observer;
   let events: EventLog;
-  let start: Whole;
+  let start: ConvergedCluster;
 
   beforeAll(async () => {
     product = bed();
-    start = await product.whole();
+    start = await product.converged();
     observer = await product.observer();
     events = await product.events(start.master);
   });
 
-  /** Waits for the master's word that it repaired, and then for the service's answer at the address. */
+  /** Waits for the master's repair event, and then for the service to answer at the address. */
   async function repaired(mark: number, what: string): Promise<void> {
     await events.next(
       mark,
@@ -31,11 +31,11 @@ export function describeRepairs(bed: () => ProductLab): void {
   }
 
   async function stillTheSame(): Promise<void> {
-    const { master, term, view } = await product.whole();
+    const { master, term, view } = await product.converged();
     expect({ master, term, view }).toEqual({ master: start.master, term: start.term, view: start.view });
   }
 
-  it("an address that was taken off its interface", async () => {
+  it("an address that was removed from its interface", async () => {
     const observed = observer.observe();
     const mark = events.mark();
     await product.shell(start.master, `ip address delete ${VIP}/24 dev vmbr0`);
@@ -46,7 +46,7 @@ export function describeRepairs(bed: () => ProductLab): void {
     observed.close();
   });
 
-  it("a gate whose rules were flushed: shut again, then opened, for as long as the lease lasts", async () => {
+  it("a gate whose rules were flushed: it is reloaded closed, then opened for the length of the lease", async () => {
     const observed = observer.observe();
     const mark = events.mark();
     await product.shell(start.master, "nft flush ruleset");
@@ -87,7 +87,7 @@ export function describeRepairs(bed: () => ProductLab): void {
     await stillTheSame();
   });
 
-  it("and without quorum gives everything up, says so and how old that is, and comes back", async () => {
+  it("and without quorum releases everything, reports that with the data's age, and recovers", async () => {
     const { master, slaves } = start;
     const observed = observer.observe();
     const mark = events.mark();
@@ -95,7 +95,7 @@ export function describeRepairs(bed: () => ProductLab): void {
       seen.host !== master && (seen.kind === "icmp-reply" || seen.kind === "arp-reply");
     const taken = observer.waitFor(others, LIMIT_MS);
     await product.lab.partition(slaves);
-    // Events go on for whoever listens on the node itself.
+    // A client on the node itself still receives events.
     await events.next(
       mark,
       "the suspension",
@@ -123,9 +123,9 @@ export function describeRepairs(bed: () => ProductLab): void {
     const next = await taken;
     expect(slaves).toContain(next?.host);
     await product.lab.heal();
-    const whole = await product.whole();
-    expect(whole.term).toBeGreaterThan(start.term);
-    await product.serves(whole.master, VIP);
+    const converged = await product.converged();
+    expect(converged.term).toBeGreaterThan(start.term);
+    await product.serves(converged.master, VIP);
     expect(observed.report().dualMs).toBe(0);
     observed.close();
   });

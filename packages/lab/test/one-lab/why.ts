@@ -1,11 +1,11 @@
-/** `quorate why` and `quorate log` on real hosts: what was done is what they say. */
+/** Tests on real hosts that `quorate why` and `quorate log` report what was actually done. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, expect, it, onTestFinished } from "vitest";
 import { z } from "zod";
 import { waitUntil } from "../../src/processes.ts";
 import { LIMIT_MS, type ProductLab } from "../product-lab.ts";
 
-/** Longer than decisions of one story lie apart. */
+/** Longer than the gap between two decisions of one incident. */
 const INCIDENT_MS = 10_000;
 
 const WhySchema = z.object({
@@ -26,14 +26,14 @@ type Why = z.infer<typeof WhySchema>;
 
 let product: ProductLab;
 
-/** Waits until the node explains something that fits. */
+/** Polls `quorate why` until the explanation matches. */
 async function whyOf(id: number, about: string[], wanted: (why: Why) => boolean): Promise<Why> {
   let last: Why | null = null;
-  let said = "";
+  let output = "";
   const came = await waitUntil(
     async () => {
       const result = await product.quorate(id, "why", ...about, "--json");
-      said = result.stdout + result.stderr;
+      output = result.stdout + result.stderr;
       if (result.code !== 0) return false;
       last = WhySchema.parse(JSON.parse(result.stdout));
       return wanted(last);
@@ -41,11 +41,12 @@ async function whyOf(id: number, about: string[], wanted: (why: Why) => boolean)
     LIMIT_MS,
     500,
   );
-  if (!came || last === null) throw new Error(`node ${id} does not say so, but: ${toldBy(last)}\n${said}`);
+  if (!came || last === null)
+    throw new Error(`node ${id} does not say so, but: ${summarize(last)}\n${output}`);
   return last;
 }
 
-/** What follows within seconds is told as one story, by what began it. */
+/** Decisions within seconds of each other form one incident, which is explained by its first cause. */
 async function untilIncidentIsOver(id: number): Promise<void> {
   for (;;) {
     const { decision } = await whyOf(id, [], () => true);
@@ -55,8 +56,8 @@ async function untilIncidentIsOver(id: number): Promise<void> {
   }
 }
 
-/** In one line: a summary shows no more of an error. */
-function toldBy(why: Why | null): string {
+/** Formats an explanation on one line, because a test summary shows only an error's first line. */
+function summarize(why: Why | null): string {
   return why === null
     ? "nothing"
     : `${why.sentence} (${why.decision.code}, cause ${why.cause?.kind ?? "none"})`;
@@ -70,8 +71,8 @@ export function describeWhy(bed: () => ProductLab): void {
     product = bed();
   });
 
-  it("names the process that was killed, and the signal; the journal's own death costs nothing", async () => {
-    const { master } = await product.whole();
+  it("names the killed process and the signal, and loses nothing when the journal is killed", async () => {
+    const { master } = await product.converged();
     await untilIncidentIsOver(master);
     await product.shell(master, `kill -9 ${await pidOf(master, "journal")}`);
     await product.shell(master, `kill -9 ${await pidOf(master, "quorum-evaluator")}`);
@@ -80,15 +81,15 @@ export function describeWhy(bed: () => ProductLab): void {
     expect(why.sentence).toContain("killed by SIGKILL");
     const log = await product.quorate(master, "log", "--level", "detail", "-n", "1000");
     expect(log.code).toBe(0);
-    // What was decided while the journal was away is there too.
-    for (const words of ["journal (pid", "quorum-evaluator (pid", "Master of term"]) {
-      expect(log.stdout).toContain(words);
+    // The log includes decisions made while the journal was down.
+    for (const text of ["journal (pid", "quorum-evaluator (pid", "Master of term"]) {
+      expect(log.stdout).toContain(text);
     }
     expect(log.stdout).not.toContain("DECISIONS_LOST");
   });
 
-  it("tells a cut cable from a silent host: the victim knows, the others say that they cannot", async () => {
-    const before = await product.whole();
+  it("distinguishes a cut cable from a silent host on the victim, while the others report that they cannot", async () => {
+    const before = await product.converged();
     const [other = 0] = before.slaves;
     await untilIncidentIsOver(other);
     const cutMs = Date.now();
@@ -112,18 +113,18 @@ export function describeWhy(bed: () => ProductLab): void {
     const about = await whyOf(other, [`node:${before.master}`], ({ cause }) => cause !== null);
     expect(about.sentence).toContain(`node ${before.master}`);
     await product.lab.heal();
-    // Being back does not hide why it was away.
-    await product.whole();
+    // After rejoining, the node still explains why it was away.
+    await product.converged();
     const later = await whyOf(before.master, [], ({ cause }) => cause?.kind === "no-carrier");
     expect(later.sentence).toBe(own.sentence);
-    // And now the others know it from the host itself.
-    const told = await whyOf(
+    // The other nodes now get the cause from the host itself.
+    const reported = await whyOf(
       other,
       [`node:${before.master}`],
       ({ decision, cause }) => decision.node === before.master && cause?.kind === "no-carrier",
     );
-    expect(told.sentence).not.toContain("look alike");
-    // So does who gets it as a file, and has no cluster.
+    expect(reported.sentence).not.toContain("look alike");
+    // A bundle file gives the same explanation without a cluster.
     const file = "/tmp/incident.gz";
     const written = await product.quorate(other, "incident", `node:${before.master}`, "--bundle", file);
     expect(written.stdout).toContain("what 3 of 3 hosts decided");
@@ -132,20 +133,20 @@ export function describeWhy(bed: () => ProductLab): void {
       [`node:${before.master}`, "--bundle", file, "--run-dir", "/none"],
       () => true,
     );
-    // By how much the other host's clock is ahead is measured anew each time.
-    const { code } = told.decision;
-    expect(read).toMatchObject({ decision: { code }, cause: told.cause, others: told.others });
+    // Times are not compared, because the other host's clock offset is measured again each time.
+    const { code } = reported.decision;
+    expect(read).toMatchObject({ decision: { code }, cause: reported.cause, others: reported.others });
   });
 
-  it("names what others did to the kernel", async () => {
-    const { master } = await product.whole();
+  it("names outside changes to the kernel's ruleset", async () => {
+    const { master } = await product.converged();
     await product.shell(master, "nft flush ruleset");
     const why = await whyOf(master, [], ({ cause }) => cause?.kind === "ruleset-flushed");
     expect(why.sentence).toContain("table ip quorate is missing");
   });
 
-  it("names who moved the role, where, and with which command", async () => {
-    const { master, slaves } = await product.whole();
+  it("names the user, host and command that moved mastership", async () => {
+    const { master, slaves } = await product.converged();
     const [id = 0] = slaves;
     await untilIncidentIsOver(master);
     await product.quorate(id, "master", "move", `node-${id}`);
@@ -153,19 +154,19 @@ export function describeWhy(bed: () => ProductLab): void {
     expect(why.sentence).toContain(`(root on node-${id}: quorate master move node-${id})`);
   });
 
-  it("says of who claims the cluster address whether it is one of our hosts", async () => {
-    const { master } = await product.whole();
+  it("reports whether a claimant of the cluster address is a cluster host", async () => {
+    const { master } = await product.converged();
     const [vip = ""] = product.lab.record().vips;
     const claim = `ip address add ${vip}/32 dev vip0; arping -q -A -c 3 -I vip0 ${vip}; ip address del ${vip}/32 dev vip0`;
     await product.lab.exec("client", ["sh", "-c", claim]);
     const mac = (await product.lab.exec("client", ["cat", "/sys/class/net/vip0/address"])).stdout.trim();
-    const words = `${mac}, which answers for ${vip}, is no host of this cluster`;
-    const said = async () => (await product.quorate(master, "log", "-n", "100")).stdout.includes(words);
-    expect(await waitUntil(said, LIMIT_MS, 500)).toBe(true);
+    const text = `${mac}, which answers for ${vip}, is no host of this cluster`;
+    const output = async () => (await product.quorate(master, "log", "-n", "100")).stdout.includes(text);
+    expect(await waitUntil(output, LIMIT_MS, 500)).toBe(true);
   });
 
-  it("works while everything of ours is stopped, and says how old it is", async () => {
-    const { slaves } = await product.whole();
+  it("works while all of Quorate is stopped, and warns that the journal is not running", async () => {
+    const { slaves } = await product.converged();
     const [id = 0] = slaves;
     const supervisor = await pidOf(id, "supervisor");
     await product.shell(id, `kill -STOP ${supervisor}`);
@@ -176,10 +177,10 @@ export function describeWhy(bed: () => ProductLab): void {
     expect(result.code).toBe(0);
     expect(result.stdout).toContain("the journal service does not run");
     await product.shell(id, `kill -CONT ${supervisor}`);
-    // The others have missed it meanwhile, or have not: then it tells by itself.
+    // If the other nodes noticed the outage, the node's own account is under `others`. Otherwise it is the main one.
     const ownSide = ({ sentence, cause, others }: Why) =>
       [{ sentence, cause }, ...others].find((side) => side.cause?.kind === "process-killed")?.sentence;
-    const why = await whyOf(id, [], (told) => ownSide(told) !== undefined);
+    const why = await whyOf(id, [], (reported) => ownSide(reported) !== undefined);
     expect(ownSide(why)).toContain("quorum-evaluator");
   });
 }
