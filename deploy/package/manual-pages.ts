@@ -11,7 +11,7 @@ export async function cliOutput(...args: string[]): Promise<string> {
   const write = (more: string) => {
     text += more;
   };
-  const exitCode = await runCommand("quorate", args, { write, complain: write, isTerminal: false });
+  const exitCode = await runCommand("quorate", args, { write, writeError: write, isTerminal: false });
   if (exitCode !== 0) throw new Error(`quorate ${args.join(" ")}: ${text}`);
   return text;
 }

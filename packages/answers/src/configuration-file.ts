@@ -79,7 +79,7 @@ export function parseConfiguration(text: string, fileName: string): LoadedConfig
 }
 
 /** Returns the name that the user meant: an exact match, or else the only match that ignores case. */
-export function nameAsTyped(names: readonly string[], wanted: string): string | undefined {
+export function matchName(names: readonly string[], wanted: string): string | undefined {
   if (names.includes(wanted)) return wanted;
   // macOS writes an accent as a separate combining character.
   const plain = (text: string) => text.normalize().toLowerCase();
@@ -95,7 +95,7 @@ export function nameAsTyped(names: readonly string[], wanted: string): string | 
 export function findNode(config: ClusterConfig, wanted: string): NodeConfig {
   const { nodes } = config;
   const bare = bareWord(wanted);
-  const name = nameAsTyped(
+  const name = matchName(
     nodes.flatMap((each) => each.name ?? []),
     bare,
   );

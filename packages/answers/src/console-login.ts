@@ -34,7 +34,7 @@ export function consoleAddresses({ console, clusterIps }: ClusterConfig): string
 }
 
 /** Creates a login and returns its secret. Only the secret's fingerprint is stored. */
-export function offerLogin(runDir: string, by: string): { secret: string; untilMs: number } {
+export function createLogin(runDir: string, by: string): { secret: string; untilMs: number } {
   const directory = join(runDir, DIRECTORY);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const now = Date.now();
@@ -50,7 +50,7 @@ export function offerLogin(runDir: string, by: string): { secret: string; untilM
 }
 
 /** Consumes a login and returns the user who created it. Returns null if it is unknown, used or expired. */
-export function takeLogin(runDir: string, secret: string): string | null {
+export function consumeLogin(runDir: string, secret: string): string | null {
   const path = join(runDir, DIRECTORY, fingerprint(secret));
   try {
     const text = readFileSync(path, "utf8");

@@ -1,5 +1,5 @@
 import { drainLeftMs, type Reason, type ReasonCode } from "@quorate/contracts";
-import { LITTLE_ROOM_BYTES } from "@quorate/runtime";
+import { LOW_SPACE_BYTES } from "@quorate/runtime";
 import { groupProblems } from "./group-problems.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { Status } from "./status-form.ts";
@@ -147,11 +147,11 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
       },
     );
   }
-  const { stateRoomBytes, stateDir } = snapshot;
-  if (stateRoomBytes !== null && stateRoomBytes < LITTLE_ROOM_BYTES && !isReported("DISK_FULL")) {
-    const left = `${Math.floor(stateRoomBytes / 1024)} KB`;
+  const { stateFreeBytes, stateDir } = snapshot;
+  if (stateFreeBytes !== null && stateFreeBytes < LOW_SPACE_BYTES && !isReported("DISK_FULL")) {
+    const left = `${Math.floor(stateFreeBytes / 1024)} KB`;
     const message =
-      stateRoomBytes === 0
+      stateFreeBytes === 0
         ? `The file system of ${stateDir} is full or read-only: this node cannot vote when the next master is elected.`
         : `The file system of ${stateDir} has only ${left} left. Soon this node may be unable to store a vote, a configuration or its log.`;
     add("DISK_FULL", message, {

@@ -13,7 +13,7 @@ export {
   configurationOf,
   findNode,
   loadConfiguration,
-  nameAsTyped,
+  matchName,
   nodeIdOf,
   parseConfiguration,
   readConfigurationFile,
@@ -21,13 +21,13 @@ export {
   runningConfiguration,
   runningText,
 } from "./configuration-file.ts";
-export { consoleAddresses, offerLogin, type Session, SessionSchema, takeLogin } from "./console-login.ts";
-export { type Drill, DrillSchema, type HandOver, keepDrill, keptDrills } from "./kept-drills.ts";
-export { lookIntoJournal } from "./journal-source.ts";
+export { consoleAddresses, createLogin, type Session, SessionSchema, consumeLogin } from "./console-login.ts";
+export { type Drill, DrillSchema, type HandOver, storeDrill, storedDrills } from "./kept-drills.ts";
+export { queryJournal } from "./journal-source.ts";
 export {
   type VmLine,
   type VmList,
-  MachineListSchema,
+  VmListSchema,
   type VmPlan,
   VmPlanSchema,
 } from "./machine-form.ts";
@@ -41,23 +41,23 @@ export {
   proofNeeded,
   relocatable,
   unprotectedOf,
-  type Wish,
+  type DesiredState,
 } from "./machine-lines.ts";
 export { lackText, lackWithRemedy, offerNotes } from "./vm-offers.ts";
 export { parseDuration, parseMoment } from "./moment.ts";
-export { noteRenewalProblem } from "./renewal-problem.ts";
+export { storeRollingRestartProblem } from "./renewal-problem.ts";
 export {
-  ask,
+  snapshotOver,
   locateNode,
-  type Places,
-  type Said,
+  type NodeDirs,
+  type ServiceReply,
   type Snapshot,
   storedRef,
   takeSnapshot,
 } from "./snapshot.ts";
 export { quotedForShell } from "@quorate/contracts";
 export { VmStates } from "./vm-state.ts";
-export { vmGuarantees, machineRows, vmsStatus } from "./status-machines.ts";
+export { vmGuarantees, vmStatusRows, vmsStatus } from "./status-machines.ts";
 export { networkRows } from "./status-networks.ts";
 export { lostStorageText } from "./status-storages.ts";
 export { hostVersions, type HostVersion, HostVersionSchema } from "./host-versions.ts";
@@ -69,23 +69,23 @@ export {
   accountText,
   advise,
   beganMs,
-  hostsBehind,
-  toldByAll,
+  hostsInvolved,
+  withoutGuesses,
 } from "./why/accounts.ts";
 export { asJournal, peerLogs, peerLog } from "./why/ask-hosts.ts";
-export { awayIn, awayText } from "./why/away.ts";
-export { choose } from "./why/choose.ts";
+export { outagesIn, outageText } from "./why/away.ts";
+export { chooseHeadline } from "./why/choose.ts";
 export { explain, type Explanation } from "./why/explain.ts";
 export { INCIDENT_FROM } from "./why/headlines.ts";
 export { ago, clock, day, list, seconds } from "./why/phrases.ts";
 export { peerOf } from "./why/rows.ts";
 export { parseTarget, type WhyTarget } from "./why/target.ts";
 export { type Journal } from "./why/journal.ts";
-export { chooseTelling, tellings } from "./why/telling.ts";
-export { heirOf } from "./losses.ts";
+export { chooseIncidentView, incidentViews } from "./why/telling.ts";
+export { nextMasterOf } from "./losses.ts";
 export {
   downNode,
-  lookAround,
+  fetchVmKnowledge,
   vmList,
   lostNetwork,
   type NetworkPlan,
@@ -94,10 +94,10 @@ export {
   unlessVmsOff,
 } from "./machines.ts";
 export { otherNodes, whyFrom, type WhyAnswer, whyJson, whyOf } from "./why/answer.ts";
-export { type Account, type Away, type WhyJson, WhySchema } from "./why/form.ts";
+export { type Account, type Outage, type WhyJson, WhySchema } from "./why/form.ts";
 export { failureJson } from "./failure.ts";
 export { type Direction, type Links, LinksSchema } from "./link-form.ts";
-export { hearings, linksOf } from "./links.ts";
+export { peerReports, linksOf } from "./links.ts";
 export {
   askVersions,
   commitDoubts,

@@ -14,7 +14,7 @@ export interface JournalView {
  * Reads the journal file, and adds the decisions that the journal service holds in memory because it could not write
  * them. This works without the bus and without any service. Throws what `readJournal` throws.
  */
-export async function lookIntoJournal(
+export async function queryJournal(
   where: { stateDir: string; runDir: string },
   query: JournalQuery,
 ): Promise<JournalView> {

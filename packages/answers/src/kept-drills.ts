@@ -40,7 +40,7 @@ function fileOf(stateDir: string): string {
 }
 
 /** Appends the result to the file. Returns the error message on failure, and null on success. */
-export function keepDrill(stateDir: string, drill: Drill): string | null {
+export function storeDrill(stateDir: string, drill: Drill): string | null {
   try {
     appendFileSync(fileOf(stateDir), `${JSON.stringify(drill)}\n`, { mode: 0o600 });
     return null;
@@ -50,7 +50,7 @@ export function keepDrill(stateDir: string, drill: Drill): string | null {
 }
 
 /** Returns the stored drills, oldest first. A line that a host crash left incomplete is skipped. */
-export function keptDrills(stateDir: string): Drill[] {
+export function storedDrills(stateDir: string): Drill[] {
   let text = "";
   try {
     text = readFileSync(fileOf(stateDir), "utf8");

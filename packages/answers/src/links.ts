@@ -13,7 +13,7 @@ export interface PeerReport {
 }
 
 /** Asks every node which peers it hears. */
-export async function hearings(bus: Bus, nodes: readonly NodeId[]): Promise<PeerReport[]> {
+export async function peerReports(bus: Bus, nodes: readonly NodeId[]): Promise<PeerReport[]> {
   return Promise.all(
     nodes.map(async (node): Promise<PeerReport> => {
       try {

@@ -12,13 +12,13 @@ export function lossesOf(
       .nodes.filter((other) => other.id !== id && members.includes(other.id))
       .reduce((sum, { votes }) => sum + votes, 0);
     const quorate = votesLeft >= config.quorumVotes;
-    const nextMaster = leader === id || leader === null ? heirOf(config, members, id, wallMs) : leader;
+    const nextMaster = leader === id || leader === null ? nextMasterOf(config, members, id, wallMs) : leader;
     return { node: id, votesLeft, quorate, nextMaster: quorate ? nextMaster : null };
   });
 }
 
 /** Returns the node that would replace `node` as master: the undrained member with the highest priority above zero. */
-export function heirOf(
+export function nextMasterOf(
   config: Pick<ClusterConfig, "nodes">,
   members: readonly NodeId[],
   node: NodeId,

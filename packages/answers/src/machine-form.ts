@@ -1,6 +1,6 @@
 /** The schemas of `quorate vm list --json` and `quorate plan --json`. Only generators need them at run time. */
 import {
-  HostLackSchema,
+  UnmetRequirementSchema,
   MigrationProgressSchema,
   NodeIdSchema,
   REQUESTS,
@@ -35,7 +35,7 @@ const VmLineSchema = z
     elsewhere: texts.describe("What is otherwise with it once another host starts it."),
     offers: z
       .object({
-        lacking: z.array(HostLackSchema),
+        lacking: z.array(UnmetRequirementSchema),
         unchecked: z
           .array(NodeIdSchema)
           .describe("Other hosts of which it is not known whether they could start it."),
@@ -97,7 +97,7 @@ const VmLineSchema = z
 /** One VM, combined from its owner's report and the master's decisions. */
 export type VmLine = z.infer<typeof VmLineSchema>;
 
-export const MachineListSchema = z.object({
+export const VmListSchema = z.object({
   machines: z.array(VmLineSchema),
   hosts: z
     .array(z.object({ node: NodeIdSchema, memoryMib: z.int(), vcpus: z.int() }))
@@ -111,7 +111,7 @@ export const MachineListSchema = z.object({
     ),
 });
 /** The output of `quorate vm list --json`. */
-export type VmList = z.infer<typeof MachineListSchema>;
+export type VmList = z.infer<typeof VmListSchema>;
 
 const [planned] = REQUESTS["failover-actuator"]["machine-plan"].answer.options;
 const { elsewhere, placed, left, unreachable, orderedWithinMs } = planned.shape;

@@ -1,7 +1,7 @@
 import {
   type InstanceReport,
   type NodeId,
-  OUTSIDE_PROCESS,
+  UNGATED_PROCESS_NOTE,
   quotedForShell,
   type VmRecord,
   type VmReport,
@@ -16,7 +16,7 @@ import { migrationText } from "./migration-text.ts";
 /** The number of quick exits from which a VM is reported. Two within a minute may be an administrator's doing. */
 const REPEATED_ENDS = 3;
 
-export type Wish = VmRecord["wanted"];
+export type DesiredState = VmRecord["wanted"];
 
 /** What one node knows about the cluster's VMs. */
 export type KnownVms = Extract<Answer<"failover-actuator", "machines">, { ok: true }>;
@@ -163,8 +163,8 @@ function problemsOf(
           `it was found paused ${times} times in a row, as after a disk error. It is resumed automatically, with growing pauses`,
         ];
   const given = (record.started?.given ?? []).map((device) =>
-    device === OUTSIDE_PROCESS
-      ? `it runs as ${OUTSIDE_PROCESS}, which Quorate cannot cut off. A live move or a restart changes that; run on node ${node}: quorate vm adopt ${quotedForShell(record.vm)}`
+    device === UNGATED_PROCESS_NOTE
+      ? `it runs as ${UNGATED_PROCESS_NOTE}, which Quorate cannot cut off. A live move or a restart changes that; run on node ${node}: quorate vm adopt ${quotedForShell(record.vm)}`
       : `${device} was attached while it ran, but is missing in its definition: a restart removes it`,
   );
   const storages = gone.map((storage) => `its storage ${storage} does not answer node ${report.node}`);

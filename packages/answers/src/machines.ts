@@ -42,7 +42,7 @@ async function requestVms(bus: Bus, node: NodeId): Promise<KnownVms> {
 }
 
 /** Fetches this node's knowledge of the VMs, and the master's too if there is a master and it answers. */
-export async function lookAround(
+export async function fetchVmKnowledge(
   bus: Bus,
   nodeId: NodeId,
 ): Promise<{ own: KnownVms; master: KnownVms | null }> {

@@ -21,7 +21,7 @@ export function readRollingRestartProblem(runDir: string): RollingRestartProblem
 }
 
 /** Writes or removes the file. This is best effort, because the log and the journal also record the problem. */
-export function noteRenewalProblem(runDir: string, problem: RollingRestartProblem | null): void {
+export function storeRollingRestartProblem(runDir: string, problem: RollingRestartProblem | null): void {
   try {
     if (problem === null) rmSync(pathOf(runDir), { force: true });
     else writeRunFileSync(pathOf(runDir), problem, 0o644);

@@ -13,7 +13,7 @@ import {
   type ReportMessage,
   SERVICES,
 } from "@quorate/contracts";
-import { decodeText, documentDigest, encodeText } from "@quorate/corosync-conf";
+import { decodeText, revisionDigest, encodeText } from "@quorate/corosync-conf";
 import {
   type Bus,
   type CrashRecording,
@@ -25,10 +25,10 @@ import {
   readNodeFile,
   readPidFile,
   type RefusedFile,
-  readRunningDocument,
+  readRunningRevision,
   readStateFile,
   refusedStateFiles,
-  roomInBytes,
+  freeSpaceBytes,
 } from "@quorate/runtime";
 import { ASK_LIMIT_MS, openBus } from "./bus-client.ts";
 import { parseConfiguration } from "./configuration-file.ts";
@@ -36,7 +36,7 @@ import { readRollingRestartProblem, type RollingRestartProblem } from "./renewal
 import { askJournal, type JournalAnswer } from "./journal-source.ts";
 import type { KnownVms } from "./machine-lines.ts";
 
-export interface Places {
+export interface NodeDirs {
   runDir?: string | undefined;
   stateDir?: string | undefined;
 }
@@ -48,7 +48,7 @@ export interface VmKnowledge {
 }
 
 /** A service's reply, or the reason why there is none. */
-export interface Said<Value> {
+export interface ServiceReply<Value> {
   value: Value | null;
   /** The age of the value, by the monotonic clock that all processes of the host share. */
   ageMs: number | null;
@@ -75,28 +75,28 @@ export interface Snapshot {
   busAnswers: boolean;
   /** Whether any process of the node is alive. */
   isRunning: boolean;
-  quorum: Said<QuorumMessage>;
-  peers: Said<{
+  quorum: ServiceReply<QuorumMessage>;
+  peers: ServiceReply<{
     message: PeersMessage;
     counters: Record<string, number>;
     problems: Reason[];
     keys?: { own: string; others: string[] } | undefined;
   }>;
-  report: Said<ReportMessage>;
-  distributor: Said<DistributorAnswer>;
+  report: ServiceReply<ReportMessage>;
+  distributor: ServiceReply<DistributorAnswer>;
   /** Null if the configuration has no `machines` section, in which case no request is sent. */
-  machines: Said<VmKnowledge> | null;
+  machines: ServiceReply<VmKnowledge> | null;
   /** State files that were rejected as invalid and are still on disk. */
   refusedFiles: RefusedFile[];
   /** The free space on the state directory's file system, or null if it is unknown. */
-  stateRoomBytes: number | null;
+  stateFreeBytes: number | null;
   /** The recordings that crashed services left behind. */
   crashes: CrashRecording[];
   /** Why a rolling restart left old processes running, or null if it did not. */
   renewal: RollingRestartProblem | null;
   journal: Pick<JournalAnswer, "answers" | "problem">;
   /** The quorum-evaluator's state file. It is only read when that service does not answer. */
-  durable: Said<EvaluatorState>;
+  durable: ServiceReply<EvaluatorState>;
   config: ClusterConfig | null;
   configText: string | null;
   /** Where `configText` came from. */
@@ -107,7 +107,7 @@ export interface Snapshot {
 /**
  * Returns the node's identity and directories, from node.json or, if the node is not running, from the state directory.
  */
-export function locateNode(paths: Places): {
+export function locateNode(paths: NodeDirs): {
   nodeId: NodeId;
   clusterName: string;
   stateDir: string;
@@ -138,21 +138,21 @@ export function locateNode(paths: Places): {
  * Queries all services of this node in parallel. A service that is down causes no error. Throws QuorateError NOT_ROOT
  * for users other than root.
  */
-export async function takeSnapshot(paths: Places): Promise<Snapshot> {
+export async function takeSnapshot(paths: NodeDirs): Promise<Snapshot> {
   const where = locateNode(paths);
   const bus = await openBus(where).catch((error: unknown) => {
     if (error instanceof QuorateError && error.code === "NOT_ROOT") throw error;
     return null;
   });
   try {
-    return await ask(bus, where);
+    return await snapshotOver(bus, where);
   } finally {
     await bus?.close();
   }
 }
 
 /** Like `takeSnapshot`, but uses the caller's bus connection and leaves it open. */
-export async function ask(bus: Bus | null, where: ReturnType<typeof locateNode>): Promise<Snapshot> {
+export async function snapshotOver(bus: Bus | null, where: ReturnType<typeof locateNode>): Promise<Snapshot> {
   const { nodeId, stateDir, runDir } = where;
   const [quorum, peers, report, distributor, journal] = await Promise.all([
     replyOf(bus, async (open) => {
@@ -186,7 +186,7 @@ export async function ask(bus: Bus | null, where: ReturnType<typeof locateNode>)
     }),
     askJournal(runDir),
   ]);
-  const durable: Said<EvaluatorState> =
+  const durable: ServiceReply<EvaluatorState> =
     quorum.value === null ? readDurable(stateDir) : { value: null, ageMs: null, problem: "" };
   const configuration = readConfig(distributor, stateDir);
   const managesVms = configuration.config?.machines !== undefined;
@@ -206,7 +206,7 @@ export async function ask(bus: Bus | null, where: ReturnType<typeof locateNode>)
     machines,
     durable,
     refusedFiles: listRefused(where),
-    stateRoomBytes: roomInBytes(stateDir),
+    stateFreeBytes: freeSpaceBytes(stateDir),
     crashes: crashRecordings(stateDir),
     renewal: readRollingRestartProblem(runDir),
     journal: { answers: journal.answers, problem: journal.problem },
@@ -215,7 +215,11 @@ export async function ask(bus: Bus | null, where: ReturnType<typeof locateNode>)
 }
 
 /** Queries this node and the master, because only the master knows which VMs are waiting, and why. */
-async function askVms(bus: Bus | null, nodeId: NodeId, leader: NodeId | null): Promise<Said<VmKnowledge>> {
+async function askVms(
+  bus: Bus | null,
+  nodeId: NodeId,
+  leader: NodeId | null,
+): Promise<ServiceReply<VmKnowledge>> {
   const askNode = (node: NodeId) =>
     replyOf(bus, async (open) => {
       const value = await open.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS);
@@ -233,7 +237,7 @@ async function askVms(bus: Bus | null, nodeId: NodeId, leader: NodeId | null): P
 async function replyOf<Value>(
   bus: Bus | null,
   request: (bus: Bus) => Promise<{ value: Value; stampUs: number }>,
-): Promise<Said<Value>> {
+): Promise<ServiceReply<Value>> {
   if (bus === null) return { value: null, ageMs: null, problem: "The local NATS server does not answer." };
   try {
     const { value, stampUs } = await request(bus);
@@ -251,7 +255,7 @@ function listRefused({ stateDir, runDir }: { stateDir: string; runDir: string })
 /** Reads the running config revision from disk. Returns null if it is missing or cannot be verified. */
 function configTextOnDisk(stateDir: string): string | null {
   try {
-    return decodeText(readRunningDocument({ stateDir, configFile: "", encodeText }).bytes);
+    return decodeText(readRunningRevision({ stateDir, configFile: "", encodeText }).bytes);
   } catch {
     return null;
   }
@@ -265,7 +269,7 @@ function fileAgeMs(path: string): number | null {
   }
 }
 
-function readDurable(stateDir: string): Said<EvaluatorState> {
+function readDurable(stateDir: string): ServiceReply<EvaluatorState> {
   const path = join(stateDir, "evaluator.json");
   try {
     const value = readStateFile(path, EvaluatorStateSchema);
@@ -277,7 +281,7 @@ function readDurable(stateDir: string): Said<EvaluatorState> {
 }
 
 function readConfig(
-  distributor: Said<DistributorAnswer>,
+  distributor: ServiceReply<DistributorAnswer>,
   stateDir: string,
 ): Pick<Snapshot, "config" | "configText" | "configSource" | "configAgeMs"> {
   const path = join(stateDir, "config", "running.conf");
@@ -303,5 +307,5 @@ export function storedRef(snapshot: Snapshot): ConfigRef | null {
     snapshot.distributor.value?.stored ?? snapshot.quorum.value?.stored ?? snapshot.durable.value?.stored;
   if (ref !== undefined) return ref;
   if (snapshot.config === null || snapshot.configText === null) return null;
-  return { term: 0, version: snapshot.config.configVersion, digest: documentDigest(snapshot.configText) };
+  return { term: 0, version: snapshot.config.configVersion, digest: revisionDigest(snapshot.configText) };
 }

@@ -9,7 +9,7 @@ import {
   proofNeeded,
   unprotectedOf,
 } from "./machine-lines.ts";
-import type { VmKnowledge, Said } from "./snapshot.ts";
+import type { VmKnowledge, ServiceReply } from "./snapshot.ts";
 import { lostStorages } from "./status-storages.ts";
 import { lackedEverywhere, lackProblems, lackText } from "./vm-offers.ts";
 import { VmStates } from "./vm-state.ts";
@@ -17,7 +17,7 @@ import type { VmsStatus, Status } from "./status-form.ts";
 
 type Guarantee = Status["guarantees"][number];
 
-export function vmsStatus(reply: Said<VmKnowledge> | null): VmsStatus | null {
+export function vmsStatus(reply: ServiceReply<VmKnowledge> | null): VmsStatus | null {
   const knowledge = reply?.value ?? null;
   if (knowledge === null) return null;
   const lines = vmLines(knowledge.own, knowledge.master);
@@ -122,7 +122,7 @@ function relocationObstacleOf(line: VmLine): { vm: string; why: string }[] {
 }
 
 /** Reports VMs in a crash loop. Such a VM runs most of the time, so it is not listed as waiting. */
-export function vmsThatKeepEnding(reply: Said<VmKnowledge> | null): Reason[] {
+export function vmsThatKeepEnding(reply: ServiceReply<VmKnowledge> | null): Reason[] {
   const knowledge = reply?.value ?? null;
   if (knowledge === null || knowledge.master?.table.some(({ ends = 0 }) => ends > 0) !== true) return [];
   return vmLines(knowledge.own, knowledge.master).flatMap(({ vm, ends }) => {
@@ -132,7 +132,7 @@ export function vmsThatKeepEnding(reply: Said<VmKnowledge> | null): Reason[] {
   });
 }
 
-export function hostsThatLack(reply: Said<VmKnowledge> | null): Reason[] {
+export function hostsThatLack(reply: ServiceReply<VmKnowledge> | null): Reason[] {
   const knowledge = reply?.value ?? null;
   if (knowledge === null) return [];
   const { offers } = knowledge.master ?? knowledge.own;
@@ -141,12 +141,12 @@ export function hostsThatLack(reply: Said<VmKnowledge> | null): Reason[] {
 }
 
 /** Returns the problems with the hypervisor and the gates that this host's failover-actuator reports. */
-export function vmProblems(reply: Said<VmKnowledge> | null): readonly Reason[] {
+export function vmProblems(reply: ServiceReply<VmKnowledge> | null): readonly Reason[] {
   return reply?.value?.own.problems ?? [];
 }
 
 /** Returns which kinds of VM fencing are in force on this host, and which are not. */
-export function vmGuarantees(reply: Said<VmKnowledge> | null): Guarantee[] {
+export function vmGuarantees(reply: ServiceReply<VmKnowledge> | null): Guarantee[] {
   if (reply === null) return [];
   const own = reply.value?.own ?? null;
   const gateProblem = vmProblems(reply).find(({ facts }) => String(facts?.["subject"]).endsWith("-gates"));
@@ -197,7 +197,7 @@ const WATCHDOG_TEXTS = {
 };
 
 /** Returns the VM section of the status text, which is empty if the VMs are unmanaged or unknown. */
-export function machineRows(machines: VmsStatus | null): string[] {
+export function vmStatusRows(machines: VmsStatus | null): string[] {
   if (machines === null) return [];
   const { running, waiting, stopped, notRelocatable, masterKnown, powerDevices, power, watchdog } = machines;
   const unknown = masterKnown ? "" : "; no master is known, so this is what the nodes last reported";

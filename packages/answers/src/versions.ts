@@ -1,6 +1,6 @@
 import { compareConfigRefs, type ConfigRef, type NodeId, QuorateError } from "@quorate/contracts";
 import { encodeText } from "@quorate/corosync-conf";
-import { type Bus, type DocumentEntry, readDocumentHistory } from "@quorate/runtime";
+import { type Bus, type RevisionEntry, readRevisionHistory } from "@quorate/runtime";
 import { parseConfiguration } from "./configuration-file.ts";
 import type { VersionLine } from "./version-form.ts";
 
@@ -46,7 +46,7 @@ async function versionsElsewhere(bus: Bus, own: NodeId, text: string): Promise<C
   );
 }
 
-type Version = Omit<DocumentEntry, "text" | "stickinessDue">;
+type Version = Omit<RevisionEntry, "text" | "stickinessDue">;
 
 export interface Versions {
   /** Newest first. */
@@ -74,7 +74,7 @@ export function readVersions(stateDir: string, limit: number): Versions {
   const leftOut: string[] = [];
   const refuse = (_: string, error: QuorateError) => leftOut.push(error.message);
   try {
-    for (const { ref, storedAt, from, reason } of readDocumentHistory(stateDir, encodeText, refuse)) {
+    for (const { ref, storedAt, from, reason } of readRevisionHistory(stateDir, encodeText, refuse)) {
       entries.push({ ref, storedAt, from, reason });
     }
   } catch (error) {
@@ -103,7 +103,7 @@ export function versionList({ entries, committed, elsewhere }: Versions): Versio
 /** Returns the text of a config revision, or null if it is not in this node's history. */
 export function versionText(stateDir: string, digest: string): string | null {
   try {
-    for (const { ref, text } of readDocumentHistory(stateDir, encodeText, () => undefined)) {
+    for (const { ref, text } of readRevisionHistory(stateDir, encodeText, () => undefined)) {
       if (ref.digest === digest) return text;
     }
   } catch (error) {

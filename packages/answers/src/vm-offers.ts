@@ -1,5 +1,5 @@
 /** Which hosts could start a VM, for `vm list`, `vm define` and `status`. */
-import type { HostLack, NodeId, OfferSummary, Reason } from "@quorate/contracts";
+import type { UnmetRequirement, NodeId, OfferSummary, Reason } from "@quorate/contracts";
 import type { VmLine } from "./machine-form.ts";
 
 type VmOffers = NonNullable<VmLine["offers"]>;
@@ -11,7 +11,7 @@ const NAMED_AT_MOST = 5;
 export function offersByVm(
   summary: OfferSummary | undefined,
 ): (vm: string, node: NodeId) => VmOffers | undefined {
-  const lacks = new Map<string, HostLack[]>();
+  const lacks = new Map<string, UnmetRequirement[]>();
   for (const { vms, ...lack } of summary?.lacking ?? [])
     for (const vm of vms) lacks.set(vm, [...(lacks.get(vm) ?? []), lack]);
   const unknown = new Map(summary?.unchecked.flatMap(({ nodes, vms }) => vms.map((vm) => [vm, nodes])));
@@ -25,7 +25,7 @@ export function offersByVm(
 }
 
 /** What other hosts lack, if that leaves none of them that could start the VM. */
-export function lackedEverywhere({ offers, node, keeper }: VmLine): HostLack[] {
+export function lackedEverywhere({ offers, node, keeper }: VmLine): UnmetRequirement[] {
   if (offers === undefined || offers.able.length + offers.unchecked.length > 0) return [];
   return offers.lacking.filter(({ nodes }) => nodes.some((each) => each !== (node ?? keeper)));
 }
@@ -40,11 +40,11 @@ function nodesText(nodes: readonly NodeId[]): string {
 }
 
 /** `node 8 lacks the bridge br20` */
-export function lackText({ nodes, what }: HostLack): string {
+export function lackText({ nodes, what }: UnmetRequirement): string {
   return `${nodesText(nodes)} ${nodes.length === 1 ? "lacks" : "lack"} ${what}`;
 }
 
-export function lackWithRemedy(lack: HostLack): string {
+export function lackWithRemedy(lack: UnmetRequirement): string {
   return `${lackText(lack)}. ${lack.remedy}`;
 }
 

@@ -1,6 +1,6 @@
 /** The master decides where a VM starts, so `vm define` names a node only after it has seen the VM run there. */
 import { setTimeout as delay } from "node:timers/promises";
-import { lookAround, type VmLine, vmLines } from "@quorate/answers";
+import { fetchVmKnowledge, type VmLine, vmLines } from "@quorate/answers";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
@@ -31,7 +31,7 @@ export async function firstStarts(
   const starts = new Map<string, FirstStart>();
   const open = new Set(vms);
   for (const endMs = performance.now() + START_LIMIT_MS; open.size > 0 && performance.now() < endMs; ) {
-    const around = await lookAround(bus, nodeId).catch((error: unknown) => {
+    const around = await fetchVmKnowledge(bus, nodeId).catch((error: unknown) => {
       // The definitions are stored, so the command must not fail now.
       if (error instanceof QuorateError) return null;
       throw error;

@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { hostname } from "node:os";
 import { quotedForShell } from "@quorate/answers";
 import { type Issuer, issuerOf } from "@quorate/contracts";
-import { issuerGiven, personBehind, processFacts } from "@quorate/runtime";
+import { issuerFromEnvironment, responsibleUser, processFacts } from "@quorate/runtime";
 
 /** The commands whose arguments are secret. */
 const WITH_SECRETS: readonly string[] = ["quorate join", "quorate witness join"];
@@ -21,7 +21,7 @@ export function withCommandLine<Result>(
 
 /** Returns who issued the current command or, for a command run remotely, on whose behalf it runs. */
 export function issuer(environment: NodeJS.ProcessEnv = process.env): Issuer {
-  const given = issuerGiven(environment);
+  const given = issuerFromEnvironment(environment);
   if (given !== null) return given;
   const command = commandText(commandLine.getStore() ?? []);
   return issuerOf({ user: person(environment), host: hostname(), command });
@@ -29,7 +29,7 @@ export function issuer(environment: NodeJS.ProcessEnv = process.env): Issuer {
 
 export function person(environment: NodeJS.ProcessEnv = process.env): string {
   const { login = null, account = "?" } = processFacts("self") ?? {};
-  return personBehind({ environment, login, account });
+  return responsibleUser({ environment, login, account });
 }
 
 /** Formats the command line so that it could be typed again, with secrets masked. */

@@ -1,6 +1,6 @@
 import { basename } from "node:path";
 import { isMainThread } from "node:worker_threads";
-import { answerSeeds } from "@quorate/sim";
+import { serveSeeds } from "@quorate/sim";
 import { runCommand } from "./program.ts";
 
 const calledAs = basename(process.env["QUORATE_CALLED_AS"] ?? process.argv[1] ?? "quorate").replace(
@@ -13,7 +13,7 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   throw error;
 });
 // The bundle is a single file, so this is also the entry point of the simulator's worker threads.
-if (!isMainThread) answerSeeds();
+if (!isMainThread) serveSeeds();
 else {
   const exitCode = await runCommand(calledAs, process.argv.slice(2));
   // The process exits only after stdout is flushed, so that a slow reader gets all of the output.

@@ -5,14 +5,14 @@ import { type Colors, PLAIN } from "./status-text.ts";
 /** The standard output and standard error of a command. */
 export interface Output {
   write(text: string): void;
-  complain(text: string): void;
+  writeError(text: string): void;
   /** Whether the output is a terminal, which allows colour and clearing the screen. */
   readonly isTerminal: boolean;
 }
 
 export const PROCESS_OUTPUT: Output = {
   write: (text) => void process.stdout.write(text),
-  complain: (text) => void process.stderr.write(text),
+  writeError: (text) => void process.stderr.write(text),
   isTerminal: process.stdout.isTTY,
 };
 
@@ -63,7 +63,7 @@ export async function show(
       if (options.watch === true && output.isTerminal) output.write("\u001b[H\u001b[2J");
       output.write(result.text);
     }
-    if (result.errorText !== undefined) output.complain(result.errorText);
+    if (result.errorText !== undefined) output.writeError(result.errorText);
     if (options.watch !== true) return result.exit ?? EXIT_CODES.ok;
     await new Promise((resolve) => setTimeout(resolve, WATCH_EVERY_MS));
   }

@@ -15,7 +15,7 @@ export function newProgram(output: Output, args: readonly string[]): Command {
     .configureHelp({ showGlobalOptions: true })
     .configureOutput({
       writeOut: (text) => output.write(text),
-      writeErr: (text) => output.complain(text),
+      writeErr: (text) => output.writeError(text),
       outputError: (text, write) => write(`${text}${usageHint(program, args, text)}`),
     });
   return program;
@@ -32,7 +32,7 @@ export async function runProgram(program: Command, args: readonly string[], outp
     }
     if (!(error instanceof QuorateError)) throw error;
     if (args.includes("--json")) output.write(`${JSON.stringify(failureJson(error))}\n`);
-    output.complain(failureText(error));
+    output.writeError(failureText(error));
     return error.exitCode;
   }
 }

@@ -1,4 +1,4 @@
-import { machineRows, networkRows, type Status } from "@quorate/answers";
+import { vmStatusRows, networkRows, type Status } from "@quorate/answers";
 import { nodeList } from "./layouts.ts";
 
 /** Colours text. Without colour support the text is returned unchanged. */
@@ -81,7 +81,7 @@ export function statusText(status: Status, colors: Colors = PLAIN): string {
   const ports = status.service.ports.length === 0 ? "" : ` (port ${status.service.ports.join(", ")})`;
   part("Service", `${status.service.state} here${ports}`);
   if (status.console.length > 0) part("Console", status.console.join(" "));
-  if (status.machines !== null) part("VMs", ...machineRows(status.machines));
+  if (status.machines !== null) part("VMs", ...vmStatusRows(status.machines));
   if (status.reason !== null) part("Why", status.reason.message);
   part(
     "Degraded",

@@ -3,7 +3,7 @@ import { chmodSync, copyFileSync, mkdirSync, rmSync, writeFileSync } from "node:
 import { join } from "node:path";
 import { parseConfiguration } from "@quorate/answers";
 import { type ConfigRef, type EventEnvelope, QuorateError, type QuorumMessage } from "@quorate/contracts";
-import { documentDigest, readClusterConfig, setConfigVersion, printDocument } from "@quorate/corosync-conf";
+import { revisionDigest, readClusterConfig, setConfigVersion, printDocument } from "@quorate/corosync-conf";
 import { Bus, createLogger, EventPublisher, readBusCredentials } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { until } from "@quorate/testing";
@@ -41,7 +41,7 @@ let rivalChanges = 0;
 
 /** Serves a fake config store with one revision, which the commands can change. */
 function serveDistributor(): void {
-  committed = { term: 1, version: 1, digest: documentDigest(text) };
+  committed = { term: 1, version: 1, digest: revisionDigest(text) };
   bus.serve("config-distributor", "status", () => ({
     stored: committed,
     committed: isQuorate && unsettledAnswers-- <= 0 ? committed : null,
@@ -51,7 +51,7 @@ function serveDistributor(): void {
   }));
   const commit = (next: string) => {
     text = next;
-    committed = { term: 1, version: committed.version + 1, digest: documentDigest(text) };
+    committed = { term: 1, version: committed.version + 1, digest: revisionDigest(text) };
   };
   bus.serve("config-distributor", "propose", (body) => {
     if (rivalChanges-- > 0) commit(`${text}# by somebody else\n`);

@@ -1,16 +1,16 @@
 import { appendFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
-import { type Drill, keepDrill, keptDrills } from "@quorate/answers";
+import { type Drill, storeDrill, storedDrills } from "@quorate/answers";
 import { until } from "@quorate/testing";
 import { afterEach, describe, expect, it } from "vitest";
 import { handOverLine } from "../src/drill/drill-text.ts";
-import { Reach } from "../src/drill/reach.ts";
-import { Silence } from "../src/drill/silence.ts";
+import { PortProbe } from "../src/drill/reach.ts";
+import { ResponseLog } from "../src/drill/silence.ts";
 import { temporaryDirectory } from "./fixture.ts";
 
-function heardAt(...times: number[]): Silence {
-  const responses = new Silence();
+function heardAt(...times: number[]): ResponseLog {
+  const responses = new ResponseLog();
   for (const time of times) responses.answered(time);
   return responses;
 }
@@ -33,7 +33,7 @@ describe("the longest gap in a response log", () => {
 
 describe("a port probe", () => {
   let server: Server | undefined;
-  let probe: Reach | undefined;
+  let probe: PortProbe | undefined;
   afterEach(() => {
     probe?.stop();
     server?.close();
@@ -50,7 +50,7 @@ describe("a port probe", () => {
 
   it("distinguishes a service that is down from an address that is down", async () => {
     const port = await listening(0);
-    probe = new Reach("127.0.0.1", port);
+    probe = new PortProbe("127.0.0.1", port);
     const { address, service } = probe;
     await until("the service", () => service.hasAnsweredSince(0));
     server?.close();
@@ -82,11 +82,11 @@ const DRILL: Drill = {
 describe("drill results", () => {
   it("are stored, and a truncated line is skipped", () => {
     const directory = temporaryDirectory();
-    expect(keptDrills(directory)).toEqual([]);
-    keepDrill(directory, DRILL);
+    expect(storedDrills(directory)).toEqual([]);
+    storeDrill(directory, DRILL);
     appendFileSync(join(directory, "drills.jsonl"), '{"at":"2026\n');
-    keepDrill(directory, { ...DRILL, seenFrom: 2 });
-    expect(keptDrills(directory)).toEqual([DRILL, { ...DRILL, seenFrom: 2 }]);
+    storeDrill(directory, { ...DRILL, seenFrom: 2 });
+    expect(storedDrills(directory)).toEqual([DRILL, { ...DRILL, seenFrom: 2 }]);
   });
 
   it("are formatted as one line", () => {

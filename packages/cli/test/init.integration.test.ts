@@ -3,10 +3,10 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EvaluatorStateSchema, QuorateError } from "@quorate/contracts";
-import { holdDirectory, readStateFile, writeStateFileSync } from "@quorate/runtime";
+import { lockDirectory, readStateFile, writeStateFileSync } from "@quorate/runtime";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { initNode } from "../src/commands/init.ts";
-import { documentDigest } from "@quorate/corosync-conf";
+import { revisionDigest } from "@quorate/corosync-conf";
 import { checkClusterKeys } from "../src/keys/cluster-keys.ts";
 import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 
@@ -48,7 +48,7 @@ describe("quorate init", () => {
     expect(state).toMatchObject({
       node: 4,
       term: 0,
-      stored: { term: 0, version: 1, digest: documentDigest(CLUSTER_CONF) },
+      stored: { term: 0, version: 1, digest: revisionDigest(CLUSTER_CONF) },
       amnesic: false,
     });
   });
@@ -137,7 +137,7 @@ describe("quorate init", () => {
 
   it("is refused while the node runs, because it would overwrite the new state", async () => {
     await initNode(options);
-    const evaluator = await holdDirectory(options.stateDir);
+    const evaluator = await lockDirectory(options.stateDir);
     try {
       const refusalError = await failure(() => initNode({ ...options, force: true }));
       expect(refusalError).toMatchObject({ code: "ALREADY_RUNNING" });

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { afterEach, expect, it } from "vitest";
-import { InviteeMessageSchema, readMessages, send, watch } from "../src/invitation/lines.ts";
+import { InviteeMessageSchema, readMessages, send, keepAlive } from "../src/invitation/lines.ts";
 
 const EVERY_MS = 20;
 const open: { destroy(): void }[] = [];
@@ -23,7 +23,7 @@ async function connected(): Promise<{ here: Socket; there: Socket }> {
 
 it("a connection is closed when the peer stops sending keep-alives", async () => {
   const { here, there } = await connected();
-  watch(here, EVERY_MS);
+  keepAlive(here, EVERY_MS);
   send(there, { secret: "a" });
   const lines = readMessages(here, InviteeMessageSchema);
   expect((await lines.next()).value).toEqual({ secret: "a" });
@@ -33,8 +33,8 @@ it("a connection is closed when the peer stops sending keep-alives", async () =>
 
 it("an idle connection stays open while both sides send keep-alives", async () => {
   const { here, there } = await connected();
-  watch(here, EVERY_MS);
-  watch(there, EVERY_MS);
+  keepAlive(here, EVERY_MS);
+  keepAlive(there, EVERY_MS);
   const lines = readMessages(here, InviteeMessageSchema);
   const next = lines.next();
   // This waits for more keep-alives than may be missed.

@@ -13,7 +13,7 @@ async function invited(): Promise<Invitation> {
 function silent() {
   const printed: string[] = [];
   const write = (text: string) => void printed.push(text);
-  return { printed, output: { write, complain: write, isTerminal: false } };
+  return { printed, output: { write, writeError: write, isTerminal: false } };
 }
 
 describe("an invitation", () => {

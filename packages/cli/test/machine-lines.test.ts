@@ -3,7 +3,7 @@ import {
   lostStorageText,
   vmGuarantees,
   vmLines,
-  machineRows,
+  vmStatusRows,
   vmsStatus,
   vmTable,
   proofNeeded,
@@ -112,21 +112,21 @@ describe("VMs in the status", () => {
   });
 
   it("are counted, and those that wait or cannot be relocated are listed", () => {
-    expect(machineRows(vmsStatus(reply(known())))).toEqual([
+    expect(vmStatusRows(vmsStatus(reply(known())))).toEqual([
       "3 run, 1 waits, 1 stopped",
       WAITS,
       "disk: if its host fails, it stays down: disk vda is on this host only (/var/disk.img)",
       "raw: if its host fails, it is not started elsewhere at once: Quorate cannot cut off all of its disks and networks; when node 4 is silent, it waits until you switch that host off and confirm it: quorate node confirm-off 4",
     ]);
-    expect(machineRows(vmsStatus(reply(known(), null)))[0]).toContain("no master is known");
-    expect(machineRows(vmsStatus(null))).toEqual([]);
+    expect(vmStatusRows(vmsStatus(reply(known(), null)))[0]).toContain("no master is known");
+    expect(vmStatusRows(vmsStatus(null))).toEqual([]);
   });
 
   it("are not counted as stopped while they may still run", () => {
     const reports = [report(2, [record("web", { wanted: "stopped" })], ["web"])];
     const status = vmsStatus(reply(known({ reports, forgotten: [{ vm: "gone", node: 4 }] })));
     expect(status).toMatchObject({ stopped: 0, stopping: [{ vm: "web" }, { vm: "gone" }] });
-    expect(machineRows(status).slice(1)).toEqual(status?.stopping?.map(({ why }) => why));
+    expect(vmStatusRows(status).slice(1)).toEqual(status?.stopping?.map(({ why }) => why));
   });
 
   it("are not counted as stopped when they were started outside Quorate", () => {
@@ -138,7 +138,7 @@ describe("VMs in the status", () => {
   it("are named while an older host does not confine them", () => {
     const note = { vm: "web", message: "Two writers.", remedy: "Upgrade." };
     const rows = (isUnconfined: boolean) =>
-      machineRows(vmsStatus(reply(known({ fencingNotes: [{ ...note, isUnconfined }] }))));
+      vmStatusRows(vmsStatus(reply(known({ fencingNotes: [{ ...note, isUnconfined }] }))));
     expect(rows(true)).toContain("web: Two writers. Upgrade.");
     expect(rows(false)).not.toContain("web: Two writers. Upgrade.");
   });
@@ -149,7 +149,7 @@ describe("VMs in the status", () => {
       offProofs: [{ node: 8, witness: "operator", agoMs: 4200 }],
       offAttempts: [{ node: 2, failures: 3, why: "no route." }],
     });
-    expect(machineRows(vmsStatus(reply(own))).slice(3)).toEqual([
+    expect(vmStatusRows(vmsStatus(reply(own))).slice(3)).toEqual([
       "raw: if its host fails, it is not started elsewhere at once: Quorate cannot cut off all of its disks and networks; when node 4 is silent, its power device switches it off first",
       "power devices: node 2, 4",
       "node 8 is off, as an operator confirmed 4 s ago",
@@ -197,7 +197,7 @@ describe("VMs in the status", () => {
     const [line] = vmLines(own, own);
     expect(line === undefined ? "" : relocatable(line)).toBe("by watchdog");
     expect(line === undefined ? "" : proofNeeded(line)).toContain("a token and 33 s");
-    const rows = machineRows(vmsStatus(reply(own)));
+    const rows = vmStatusRows(vmsStatus(reply(own)));
     expect(rows).toContain("the watchdog of this host IS NOT FED and resets it within 10 s");
     expect(vmGuarantees(reply(own)).at(-1)?.detail).toContain("33 s and a token after that host is fenced");
   });

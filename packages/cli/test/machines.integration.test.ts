@@ -4,7 +4,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { vmLines, vmTable } from "@quorate/answers";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
-import { documentDigest } from "@quorate/corosync-conf";
+import { revisionDigest } from "@quorate/corosync-conf";
 import { Bus, createLogger } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { until } from "@quorate/testing";
@@ -75,7 +75,7 @@ describe("the VM commands", () => {
     const bus = serve(4, port);
     serve(2, port);
     await until("the bus", () => buses.every(({ connected }) => connected));
-    const ref = { term: 1, version: 1, digest: documentDigest(CLUSTER_CONF) };
+    const ref = { term: 1, version: 1, digest: revisionDigest(CLUSTER_CONF) };
     bus.serve("config-distributor", "status", () => ({
       stored: ref,
       committed: ref,

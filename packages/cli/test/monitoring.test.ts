@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Status } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import { mergedMetrics, showMetrics } from "../src/commands/metrics.ts";
-import { judge } from "../src/commands/nagios.ts";
+import { nagiosResult } from "../src/commands/nagios.ts";
 
 const root = join(import.meta.dirname, "../../..");
 
@@ -37,7 +37,7 @@ describe("integration with monitoring systems", () => {
 
   it("the Nagios output is one line, with an exit code for the severity", () => {
     const status = (given: object) =>
-      judge({
+      nagiosResult({
         summary: "All is well.",
         quorate: "yes",
         leader: 2,

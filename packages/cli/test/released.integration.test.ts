@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { brokenPromises } from "@quorate/contracts";
+import { breakingChanges } from "@quorate/contracts";
 import { beforeAll, describe, expect, it } from "vitest";
 import { temporaryDirectory } from "./fixture.ts";
 import { helpAsData } from "./help-as-data.ts";
@@ -52,7 +52,7 @@ it.each(RELEASES)(
     expect(released.length).toBe(commands);
     for (const [command = "", help = ""] of [["", top], ...released]) {
       const { out } = await runProgram(...command.split(" ").filter((word) => word !== ""), "--help");
-      expect(brokenPromises(helpAsData(help), helpAsData(out)), `quorate ${command} --help`).toEqual([]);
+      expect(breakingChanges(helpAsData(help), helpAsData(out)), `quorate ${command} --help`).toEqual([]);
     }
   },
 );
@@ -94,7 +94,7 @@ describe.each(RELEASES)(
           .split("\n")
           .map((line) => JSON.parse(line));
       const now = lines(await ask(2, "log", "--limit", "1000"));
-      expect(brokenPromises(lines(surface(release, "log.jsonl")), now)).toEqual([]);
+      expect(breakingChanges(lines(surface(release, "log.jsonl")), now)).toEqual([]);
     });
 
     it.each([2, 4, 8])("has all versions of the configuration on node %i", async (id) => {
@@ -105,7 +105,7 @@ describe.each(RELEASES)(
       // A new master stamps the unchanged version with its term, and each node keeps only the last such entry.
       const log = JSON.parse(surface(release, "config-log.json")) as { reason: { code: string } }[];
       const then = log.filter(({ reason }) => reason.code !== "RESTAMPED");
-      expect(brokenPromises(then, now, own)).toEqual([]);
+      expect(breakingChanges(then, now, own)).toEqual([]);
       expect(now.length).toBe(versions);
       expect(now[0]).toMatchObject({ ref: newest, doubt: "not known to be committed" });
     });

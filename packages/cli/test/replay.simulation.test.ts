@@ -7,7 +7,7 @@ import {
   decodeTagged,
   encodeTagged,
   InputRecorder,
-  MACHINE_CORES,
+  VM_CORES,
   type VmCore,
   QUORATE_VERSION,
 } from "@quorate/runtime";
@@ -41,7 +41,7 @@ beforeAll(async () => {
     recorder: Pick<InputRecorder<object, object>, "steps" | "dump" | "forget">;
   }[] = [];
   const recorderOf = <State, Input>(core: string, node: number) => {
-    const isOfVms = (MACHINE_CORES as readonly string[]).includes(core);
+    const isOfVms = (VM_CORES as readonly string[]).includes(core);
     const source = isOfVms
       ? { service: "failover-actuator", node, core: core as VmCore }
       : { service: core, node };

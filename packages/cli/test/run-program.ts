@@ -18,7 +18,7 @@ export async function runProgramAs(calledAs = "quorate", args: readonly string[]
     write: (text) => {
       out += text;
     },
-    complain: (text) => {
+    writeError: (text) => {
       errors += text;
     },
     isTerminal: false,

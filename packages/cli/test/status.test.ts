@@ -1,4 +1,4 @@
-import { parseConfiguration, type Said, type Snapshot, statusOf } from "@quorate/answers";
+import { parseConfiguration, type ServiceReply, type Snapshot, statusOf } from "@quorate/answers";
 import type { PeersMessage, QuorumMessage, ReportMessage } from "@quorate/contracts";
 import { initialState } from "@quorate/core-quorum";
 import { describe, expect, it } from "vitest";
@@ -10,7 +10,7 @@ const ref = { term: 7, version: 3, digest: "ab".repeat(32) };
 const reason = { code: "MASTER", message: "Master of term 7, acknowledged by a quorum." };
 const bootId = "0123456789abcdef";
 
-function reply<Value>(value: Value, ageMs: number): Said<Value> {
+function reply<Value>(value: Value, ageMs: number): ServiceReply<Value> {
   return { value, ageMs, problem: "" };
 }
 const silent = { value: null, ageMs: null, problem: "Nobody answers." };
@@ -94,7 +94,7 @@ function snapshot(parts: Partial<Snapshot> = {}): Snapshot {
     machines: null,
     durable: { value: null, ageMs: null, problem: "" },
     refusedFiles: [],
-    stateRoomBytes: 1e9,
+    stateFreeBytes: 1e9,
     journal: { answers: true, problem: null },
     crashes: [],
     renewal: null,
@@ -384,15 +384,15 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
   });
 
   it("names a disk that is nearly full, once", () => {
-    const { degraded } = statusOf(snapshot({ stateRoomBytes: 4096 }));
+    const { degraded } = statusOf(snapshot({ stateFreeBytes: 4096 }));
     expect(degraded).toMatchObject([
       { code: "DISK_FULL", message: expect.stringContaining("/state has only 4 KB left") },
     ]);
     const problem = { code: "DISK_FULL", message: "The disk refuses it." };
-    const own = snapshot({ stateRoomBytes: 0, quorum: reply({ ...quorum, problems: [problem] }, 0) });
+    const own = snapshot({ stateFreeBytes: 0, quorum: reply({ ...quorum, problems: [problem] }, 0) });
     expect(statusOf(own).degraded).toEqual([problem]);
-    expect(statusOf(snapshot({ stateRoomBytes: null })).degraded).toEqual([]);
-    expect(statusOf(snapshot({ stateRoomBytes: 0 })).degraded).toMatchObject([
+    expect(statusOf(snapshot({ stateFreeBytes: null })).degraded).toEqual([]);
+    expect(statusOf(snapshot({ stateFreeBytes: 0 })).degraded).toMatchObject([
       { code: "DISK_FULL", message: expect.stringContaining("cannot vote") },
     ]);
   });

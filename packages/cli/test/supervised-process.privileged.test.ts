@@ -174,9 +174,9 @@ describe("supervised process", () => {
     writeFileSync(
       script,
       `import { appendFileSync, existsSync, rmSync, writeFileSync } from "node:fs";
-       import { waitForTurn } from ${runtime};
+       import { waitForTakeover } from ${runtime};
        ${rest}
-       await waitForTurn(() => Promise.resolve());
+       await waitForTakeover(() => Promise.resolve());
        const held = ${JSON.stringify(join(directory, "held"))};
        console.log(process.pid, existsSync(held) ? "beside another" : "alone");
        writeFileSync(held, "");

@@ -1,4 +1,4 @@
-import { accountOf, accountText, advise, beganMs, hostsBehind, toldByAll } from "@quorate/answers";
+import { accountOf, accountText, advise, beganMs, hostsInvolved, withoutGuesses } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import {
   A,
@@ -12,13 +12,13 @@ import {
   S,
   Q,
   SLAVE,
-  type Told,
+  type JournalEntry,
   why,
   WON,
 } from "./why-story.ts";
 
 /** Node 4 takes over from node 2, which it no longer hears. */
-const TAKEN_OVER: Told[] = [
+const TAKEN_OVER: JournalEntry[] = [
   ...SLAVE,
   [60_600, M, "link-silent", "Node 2 on ring 0 was not heard for 600 ms.", link(2, 0)],
   [61_000, M, "silent", "Node 2 has been silent for 1000 ms.", peer(2, "failed", { silentMs: 1000 })],
@@ -30,15 +30,15 @@ const seen = () => {
   return explanation;
 };
 /** Builds the same decisions as node 2's own journal. */
-const ofNode2 = (entries: readonly Told[], boot?: string) =>
+const ofNode2 = (entries: readonly JournalEntry[], boot?: string) =>
   decisions(entries, boot).map((decision) => ({ ...decision, node: 2 }));
 
 describe("another host's account", () => {
   it("is requested from the host that the cause is about, and from none for a local cause", () => {
-    expect(hostsBehind(seen())).toEqual([2]);
+    expect(hostsInvolved(seen())).toEqual([2]);
     const own = why([...MASTER, [60_500, A, "CARRIER", "The link of vmbr0 is down."], ...LOST]);
     expect(own?.cause?.kind).toBe("no-carrier");
-    expect(own === null ? null : hostsBehind(own)).toEqual([]);
+    expect(own === null ? null : hostsInvolved(own)).toEqual([]);
   });
 
   it("distinguishes a cut cable from a dead host", () => {
@@ -49,7 +49,7 @@ describe("another host's account", () => {
       /^Node 2 itself says: At .* lost the mastership .*link of vmbr0 is down/,
     );
     expect(seen().sentence).toContain("both look alike");
-    expect(toldByAll(seen(), [account]).sentence).toMatch(
+    expect(withoutGuesses(seen(), [account]).sentence).toMatch(
       /because node 2 fell silent: last heard [\d:.]+ on ring 0\.$/,
     );
   });
@@ -65,8 +65,11 @@ describe("another host's account", () => {
   });
 
   it("finds a power loss, which is recorded only at the next boot, and not an earlier event", () => {
-    const before: Told[] = [...MASTER, [30_000, A, "TABLES_LOST", "The table ip quorate is missing."]];
-    const after: Told[] = [
+    const before: JournalEntry[] = [
+      ...MASTER,
+      [30_000, A, "TABLES_LOST", "The table ip quorate is missing."],
+    ];
+    const after: JournalEntry[] = [
       [
         95_000,
         "journal",
@@ -83,7 +86,7 @@ describe("another host's account", () => {
     expect(accountText(quiet)).toContain("noticed nothing");
     const away = { node: 2, sentence: null, cause: null, problem: "Nobody answers." };
     expect(accountText(away)).toContain("cannot be asked now: Nobody answers.");
-    expect(toldByAll(seen(), [away]).sentence).toContain("both look alike");
+    expect(withoutGuesses(seen(), [away]).sentence).toContain("both look alike");
   });
 
   it("is requested from a master that handed over", () => {
@@ -92,12 +95,12 @@ describe("another host's account", () => {
       [60_900, Q, "VOTED", "Node 2 released its term.", { facts: { releasedBy: 2 } }],
       ...WON,
     ]);
-    expect(handed === null ? null : hostsBehind(handed)).toEqual([2]);
+    expect(handed === null ? null : hostsInvolved(handed)).toEqual([2]);
   });
 });
 
 describe("a host that lost contact with all others", () => {
-  const LOST_ALL: Told[] = [
+  const LOST_ALL: JournalEntry[] = [
     ...MASTER,
     [60_990, M, "silent", "Node 2 has been silent for 1000 ms.", peer(2, "failed", { silentMs: 1000 })],
     [60_995, M, "silent", "Node 8 has been silent for 1000 ms.", peer(8, "failed", { silentMs: 1000 })],
@@ -117,11 +120,11 @@ describe("a host that lost contact with all others", () => {
 
   it("asks the others whether all lost contact, or whether they still heard it", () => {
     expect(own().cause?.kind).toBe("cut-off");
-    expect(hostsBehind(own())).toEqual([2, 8]);
-    const all = toldByAll(own(), [accountWith(2, "cut-off"), accountWith(8, "cut-off")]);
+    expect(hostsInvolved(own())).toEqual([2, 8]);
+    const all = withoutGuesses(own(), [accountWith(2, "cut-off"), accountWith(8, "cut-off")]);
     expect(all.sentence).toContain("no host heard any other");
     const some = [accountWith(2, "one-way"), accountWith(8, "peer-silent")];
-    expect(toldByAll(own(), some).sentence).toContain("its own network is cut off");
+    expect(withoutGuesses(own(), some).sentence).toContain("its own network is cut off");
     expect(advise(own(), some)).toContain("in both directions");
   });
 });

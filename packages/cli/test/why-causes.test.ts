@@ -1,8 +1,22 @@
 import { describe, expect, it } from "vitest";
-import { A, LOST, M, MASTER, Q, S, SLAVE, WON, link, peer, role, why, type Told } from "./why-story.ts";
+import {
+  A,
+  LOST,
+  M,
+  MASTER,
+  Q,
+  S,
+  SLAVE,
+  WON,
+  link,
+  peer,
+  role,
+  why,
+  type JournalEntry,
+} from "./why-story.ts";
 
 describe("quorate why names the cause", () => {
-  const cases: Array<[what: string, entries: Told[], kind: string, sentence: RegExp]> = [
+  const cases: Array<[what: string, entries: JournalEntry[], kind: string, sentence: RegExp]> = [
     [
       "the old master fell silent",
       [

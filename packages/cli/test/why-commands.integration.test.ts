@@ -2,7 +2,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseConfiguration } from "@quorate/answers";
 import { type EvaluatorState, JOURNAL_FILE, votersOf } from "@quorate/contracts";
-import { documentDigest } from "@quorate/corosync-conf";
+import { revisionDigest } from "@quorate/corosync-conf";
 import { initialState } from "@quorate/core-quorum";
 import { JournalStore } from "@quorate/journal-file";
 import { writeStateFileSync } from "@quorate/runtime";
@@ -20,7 +20,7 @@ describe("the commands, on a node that does not run", () => {
     const { config } = parseConfiguration(CLUSTER_CONF, "test.conf");
     mkdirSync(join(directory, "config"));
     writeFileSync(join(directory, "config", "running.conf"), CLUSTER_CONF);
-    const ref = { term: 0, version: 1, digest: documentDigest(CLUSTER_CONF) };
+    const ref = { term: 0, version: 1, digest: revisionDigest(CLUSTER_CONF) };
     const state: EvaluatorState = { ...initialState(config, ref, 4), voters: votersOf(config) };
     writeStateFileSync(join(directory, "evaluator.json"), state);
     where = ["--state-dir", directory, "--run-dir", join(directory, "none")];

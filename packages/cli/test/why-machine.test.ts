@@ -1,13 +1,13 @@
-import { chooseTelling, explain, type Journal } from "@quorate/answers";
+import { chooseIncidentView, explain, type Journal } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
-import { A, decisions, M, peer, rowsOf, type Told } from "./why-story.ts";
+import { A, decisions, M, peer, rowsOf, type JournalEntry } from "./why-story.ts";
 
-const journal = (node: number, entries: readonly Told[]): Journal => ({
+const journal = (node: number, entries: readonly JournalEntry[]): Journal => ({
   node,
   rows: rowsOf(decisions(entries).map((decision) => ({ ...decision, node }))),
 });
 const of = (vm: string, more: object = {}) => ({ facts: { vm, ...more } });
-const BEFORE: Told = [
+const BEFORE: JournalEntry = [
   10_000,
   A,
   "VM_REACHABLE",
@@ -16,7 +16,7 @@ const BEFORE: Told = [
 ];
 
 function why(own: Journal, ...others: Journal[]): string {
-  const chosen = chooseTelling(own, others, { kind: "vm", vm: "vm1" });
+  const chosen = chooseIncidentView(own, others, { kind: "vm", vm: "vm1" });
   if (chosen === null) return "nothing";
   return `${explain(chosen.rows, chosen.headline).sentence} ${chosen.since}`;
 }
@@ -53,14 +53,14 @@ describe("why a VM", () => {
   });
 
   it("was moved: a new master's wait for a report is the reason only while it lasts", () => {
-    const waits: Told = [
+    const waits: JournalEntry = [
       61_000,
       A,
       "VM_WAITS_FOR_ANSWER",
       "vm1 waits: node 2 has not reported yet.",
       of("vm1"),
     ];
-    const found: Told = [61_010, A, "VM_RECOGNISED", "vm1 belongs to node 2.", of("vm1")];
+    const found: JournalEntry = [61_010, A, "VM_RECOGNISED", "vm1 belongs to node 2.", of("vm1")];
     const master = journal(4, [
       waits,
       found,
@@ -76,14 +76,14 @@ describe("why a VM", () => {
   });
 
   it("is stalled: because the storage does not answer its host", () => {
-    const gone: Told = [
+    const gone: JournalEntry = [
       70_000,
       A,
       "STORAGE_GONE",
       "Storage s does not answer this host.",
       { facts: { storage: "s" } },
     ];
-    const back: Told = [
+    const back: JournalEntry = [
       80_000,
       A,
       "STORAGE_BACK",
@@ -97,14 +97,20 @@ describe("why a VM", () => {
     expect(why(journal(4, [gone]), journal(2, [BEFORE]))).toContain(
       "vm1 is connected to its network and storage",
     );
-    const other: Told = [70_000, A, "STORAGE_GONE", "Storage u is away.", { facts: { storage: "u" } }];
+    const other: JournalEntry = [
+      70_000,
+      A,
+      "STORAGE_GONE",
+      "Storage u is away.",
+      { facts: { storage: "u" } },
+    ];
     expect(why(journal(4, []), journal(2, [BEFORE, other]))).toContain(
       "vm1 is connected to its network and storage",
     );
   });
 
   it("runs elsewhere after a long wait: by what it waited for, unless something happened to it since", () => {
-    const entries: Told[] = [
+    const entries: JournalEntry[] = [
       BEFORE,
       [60_000, A, "VM_NEEDS_HUMAN", "vm1 waits: somebody has to confirm that node 2 is off.", of("vm1")],
       [900_000, A, "VM_PLACED", "vm1 is to run on node 8.", of("vm1", { node: 8 })],
@@ -112,12 +118,18 @@ describe("why a VM", () => {
     ];
     expect(why(journal(4, entries))).toMatch(/somebody has to confirm .* 843\.0 s later\.$/);
     // Two consecutive events are separate incidents.
-    const paused: Told = [903_500, A, "VM_PAUSED", "vm1 was paused by somebody.", of("vm1", { held: true })];
+    const paused: JournalEntry = [
+      903_500,
+      A,
+      "VM_PAUSED",
+      "vm1 was paused by somebody.",
+      of("vm1", { held: true }),
+    ];
     expect(why(journal(4, [...entries, paused]))).toMatch(/vm1 was paused by somebody\. $/);
-    const ended: Told = [904_000, A, "VM_ENDED", "vm1 was killed.", of("vm1")];
+    const ended: JournalEntry = [904_000, A, "VM_ENDED", "vm1 was killed.", of("vm1")];
     expect(why(journal(4, [...entries, ended]))).not.toContain("runs on");
-    const moving: Told = [910_000, A, "VM_MOVING", "vm1 is moved live.", of("vm1", { to: 2 })];
-    const broken: Told = [
+    const moving: JournalEntry = [910_000, A, "VM_MOVING", "vm1 is moved live.", of("vm1", { to: 2 })];
+    const broken: JournalEntry = [
       911_000,
       A,
       "VM_MOVE_FAILED",

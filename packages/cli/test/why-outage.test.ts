@@ -1,4 +1,4 @@
-import { awayText, whyFrom } from "@quorate/answers";
+import { outageText, whyFrom } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import { incidentsOf } from "../src/incident/incidents.ts";
 import {
@@ -13,7 +13,7 @@ import {
   role,
   rowsOf,
   S,
-  type Told,
+  type JournalEntry,
   WALL_MS,
 } from "./why-story.ts";
 
@@ -23,7 +23,7 @@ const VM = { facts: { vm: "web" } };
 const WAIT = { facts: { vm: "web", node: 4 } };
 
 /** Node 4, the master and web's host, is last heard at 60 s, and node 2 takes over. */
-const NEW_MASTER: Told[] = [
+const NEW_MASTER: JournalEntry[] = [
   [1000, Q, "MASTER_KNOWN", "Node 4 is master of term 1.", master(null, 4, 1)],
   [1100, Q, "SLAVE", "Node 4 is master.", role("suspended", "slave", 1)],
   [61_000, M, "silent", "Silent.", peer(4, "failed", { silentMs: 1000 })],
@@ -34,7 +34,7 @@ const NEW_MASTER: Told[] = [
   [61_200, A, "LEASE", "The gate is open.", OPENED],
 ];
 
-const CUT_OFF: Told[] = [
+const CUT_OFF: JournalEntry[] = [
   ...MASTER,
   ...LOST,
   [61_012, A, "VM_LEASE_LAPSED", "web: this host has lost its quorum.", VM],
@@ -44,17 +44,17 @@ const CUT_OFF: Told[] = [
   [64_000, A, "VM_REACHABLE", "web is connected.", VM],
 ];
 
-const REBOOTED: Told[] = [
+const REBOOTED: JournalEntry[] = [
   [90_000, S, "node_start", "Node 4 of C was started.", { event: "node.node_started", new: "running" }],
   [90_500, "journal", "HOST_WENT_DOWN", "This host went down without a clean shutdown."],
   [91_000, Q, "MASTER_KNOWN", "Node 2 is master of term 2.", master(null, 2, 2)],
 ];
 
-const newMaster = (later: Told[]) => ({
+const newMaster = (later: JournalEntry[]) => ({
   node: 2,
   rows: rowsOf(decisions([...NEW_MASTER, ...later]).map((decision) => ({ ...decision, node: 2 }))),
 });
-const STARTED: Told = [70_100, A, "VM_STARTED", "web is being started here.", VM];
+const STARTED: JournalEntry = [70_100, A, "VM_STARTED", "web is being started here.", VM];
 const blip = [newMaster([]), { node: 4, rows: rowsOf(decisions(CUT_OFF)) }] as const;
 const death = [
   newMaster([STARTED]),
@@ -96,26 +96,26 @@ it("quorate why NAME names the wait, and the lost host as its cause", async () =
       "VM_WAITS_FOR_HOST",
       "peer-silent",
     ]);
-    expect(awayText(away)).toContain("web resumed with its memory");
+    expect(outageText(away)).toContain("web resumed with its memory");
   }
 });
 
-const FOUND_OUT = (ms: number): Told[] => [
+const FOUND_OUT = (ms: number): JournalEntry[] => [
   [ms, Q, "VIEW_ADOPTED_OUT", "This node is not a member.", { event: "quorum.view_changed" }],
   [ms + 1000, Q, "SLAVE", "Node 2 is master.", role("suspended", "slave", 2)],
 ];
 
 describe.each([undefined, "node:4"])("quorate why %s, long after the removal", (about) => {
   it("explains the outage, and not the host's discovery of its removal", async () => {
-    const back: Told[] = [...FOUND_OUT(79_000), [80_500, A, "VM_REACHABLE", "web is connected.", VM]];
+    const back: JournalEntry[] = [...FOUND_OUT(79_000), [80_500, A, "VM_REACHABLE", "web is connected.", VM]];
     const rows = rowsOf(decisions([...CUT_OFF.slice(0, -1), ...back]));
     for (const { away } of await askedOnEach([newMaster([]), { node: 4, rows }], about))
       expect(away).toEqual([ADDRESS, { what: "vm", name: "web", ms: 20_500, resumed: true }]);
   });
 
   it("gives the times of a host that was cut off, switched off by its device, and started again", async () => {
-    const off: Told = [70_050, A, "HOST_OFF_PROVED", "Node 4 is off.", { facts: { node: 4 } }];
-    const cutOff: Told[] = [...CUT_OFF.slice(0, -1), [66_000, A, "STORAGE_GONE", "No answer."]];
+    const off: JournalEntry = [70_050, A, "HOST_OFF_PROVED", "Node 4 is off.", { facts: { node: 4 } }];
+    const cutOff: JournalEntry[] = [...CUT_OFF.slice(0, -1), [66_000, A, "STORAGE_GONE", "No answer."]];
     const boot = decisions([...REBOOTED, ...FOUND_OUT(91_000)], "fedcba9876543210");
     const journals = [newMaster([off, STARTED]), { node: 4, rows: rowsOf([...decisions(cutOff), ...boot]) }];
     for (const { away } of await askedOnEach(journals, about))
@@ -155,7 +155,7 @@ describe("quorate incident", () => {
   });
 
   it("does not attribute a VM's later start to a short outage that it survived", () => {
-    const later: Told = [110_000, A, "VM_STARTED", "web is being started here.", VM];
+    const later: JournalEntry = [110_000, A, "VM_STARTED", "web is being started here.", VM];
     expect(lossOf([newMaster([later]), blip[1]])?.away.at(-1)).toMatchObject({ ms: 4000, resumed: true });
   });
 });

@@ -1,4 +1,4 @@
-import { chooseTelling, type Journal, tellings } from "@quorate/answers";
+import { chooseIncidentView, type Journal, incidentViews } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import {
   A,
@@ -12,44 +12,44 @@ import {
   rowsOf,
   S,
   SLAVE,
-  type Told,
+  type JournalEntry,
   WALL_MS,
   WON,
 } from "./why-story.ts";
 
-const journal = (node: number, entries: readonly Told[], boot?: string): Journal => ({
+const journal = (node: number, entries: readonly JournalEntry[], boot?: string): Journal => ({
   node,
   rows: rowsOf(decisions(entries, boot).map((decision) => ({ ...decision, node }))),
 });
-const SILENT: Told = [
+const SILENT: JournalEntry = [
   61_000,
   M,
   "silent",
   "Node 2 has been silent for 1000 ms.",
   peer(2, "failed", { silentMs: 1000 }),
 ];
-const FLUSHED: Told = [90_000, A, "TABLES_LOST", "The table ip quorate is missing."];
+const FLUSHED: JournalEntry = [90_000, A, "TABLES_LOST", "The table ip quorate is missing."];
 
 describe("the journal that explains an incident", () => {
   it("is another host's if only that host noticed the latest incident", () => {
     const own = journal(4, [...SLAVE, SILENT, ...WON]);
     const other = journal(8, [...SLAVE, FLUSHED]);
-    expect(chooseTelling(own, [other], { kind: "last" })).toMatchObject({
+    expect(chooseIncidentView(own, [other], { kind: "last" })).toMatchObject({
       node: 8,
       headline: { code: "TABLES_LOST" },
     });
-    expect(chooseTelling(own, [journal(8, SLAVE)], { kind: "last" })).toMatchObject({
+    expect(chooseIncidentView(own, [journal(8, SLAVE)], { kind: "last" })).toMatchObject({
       node: 4,
       newMaster: null,
     });
     const then = { kind: "time", atMs: WALL_MS + 61_000 } as const;
-    expect(chooseTelling(own, [other], then)).toMatchObject({ node: 4 });
+    expect(chooseIncidentView(own, [other], then)).toMatchObject({ node: 4 });
   });
 
   it("is this host's if another one only saw it fall silent, and the new master is named", () => {
     const own = journal(2, [...MASTER, [60_500, A, "CARRIER", "The link of vmbr0 is down."], ...LOST]);
     const newMaster = journal(4, [...SLAVE, SILENT, ...WON]);
-    expect(chooseTelling(own, [newMaster], { kind: "last" })).toMatchObject({ node: 2, newMaster: 4 });
+    expect(chooseIncidentView(own, [newMaster], { kind: "last" })).toMatchObject({ node: 2, newMaster: 4 });
   });
 
   it("is not that of a host that has returned, if another host saw it fail", () => {
@@ -68,7 +68,7 @@ describe("the journal that explains an incident", () => {
       ],
       "1111111111111111",
     );
-    expect(chooseTelling(own, [back], { kind: "last" })).toMatchObject({
+    expect(chooseIncidentView(own, [back], { kind: "last" })).toMatchObject({
       node: 4,
       headline: { code: "MASTER" },
     });
@@ -77,14 +77,14 @@ describe("the journal that explains an incident", () => {
   it("lists what several hosts saw once, and each later incident separately", () => {
     const own = journal(4, [...SLAVE, SILENT, ...WON]);
     const other = journal(8, [...SLAVE, SILENT, FLUSHED, [99_000, A, "TABLES_LOST", "Again."]]);
-    const codes = tellings(own, [other], 55).map(({ headline }) => headline.code);
+    const codes = incidentViews(own, [other], 55).map(({ headline }) => headline.code);
     expect(codes).toEqual(["MASTER_KNOWN", "MASTER", "TABLES_LOST", "TABLES_LOST"]);
   });
 
   it("can be another host's even if its rows begin in the middle of a boot", () => {
     const newMaster = journal(4, [SILENT, ...WON]);
     const own = journal(8, SLAVE);
-    expect(chooseTelling(own, [newMaster], { kind: "last" })).toMatchObject({
+    expect(chooseIncidentView(own, [newMaster], { kind: "last" })).toMatchObject({
       node: 4,
       headline: { code: "MASTER" },
     });
@@ -97,6 +97,6 @@ describe("the journal that explains an incident", () => {
       [[99_000, "quorum-evaluator", "MASTER_KNOWN", "Node 4 is master of term 2.", master(null, 4, 2)]],
       "1111111111111111",
     );
-    expect(chooseTelling(own, [back], { kind: "term", term: 2 })).toMatchObject({ node: 4 });
+    expect(chooseIncidentView(own, [back], { kind: "term", term: 2 })).toMatchObject({ node: 4 });
   });
 });

@@ -1,4 +1,4 @@
-import { choose, explain, parseConfiguration, parseMoment, parseTarget } from "@quorate/answers";
+import { chooseHeadline, explain, parseConfiguration, parseMoment, parseTarget } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import { CLUSTER_CONF } from "./fixture.ts";
 import {
@@ -17,7 +17,7 @@ import {
   role,
   rowsOf,
   why,
-  type Told,
+  type JournalEntry,
 } from "./why-story.ts";
 
 describe("quorate why", () => {
@@ -38,7 +38,7 @@ describe("quorate why", () => {
       "1111111111111111",
     );
     const rows = rowsOf([...before, ...after]);
-    const decision = choose(rows, { kind: "last" });
+    const decision = chooseHeadline(rows, { kind: "last" });
     const explanation = decision === null ? null : explain(rows, decision);
     expect(explanation?.sentence).toMatch(
       /node 4 had started and found node 2 master of term 2; before that, node 4 went down without a clean shutdown/,
@@ -47,7 +47,7 @@ describe("quorate why", () => {
   });
 
   it("what a node learns on its return does not hide why it was away", () => {
-    const entries: Told[] = [
+    const entries: JournalEntry[] = [
       ...MASTER,
       [60_500, A, "CARRIER", "The link of vmbr0 is down."],
       ...LOST,
@@ -91,34 +91,34 @@ describe("quorate why", () => {
   });
 
   it("a restarted evaluator that finds its master again reports what killed it, and not that master", () => {
-    const killed = (atMs: number, name: string): Told => [
+    const killed = (atMs: number, name: string): JournalEntry => [
       atMs,
       S,
       "process_exit",
       `${name} (pid 7) ended: killed by SIGKILL.`,
       { facts: { process: name, how: "killed by SIGKILL" } },
     ];
-    const back: Told[] = [
+    const back: JournalEntry[] = [
       [61_300, M, "answer-missing", "Node 2 is heard.", peer(2, "suspect")],
       [61_400, Q, "MASTER_KNOWN", "Node 2 is master of term 1.", master(null, 2, 1)],
     ];
     const both = [killed(60_990, "membership"), killed(61_000, "quorum-evaluator")];
     const found = why([...SLAVE, ...both, ...back]);
     expect([found?.decision.code, found?.cause?.kind]).toEqual(["process_exit", "process-killed"]);
-    const later: Told = [61_400, Q, "MASTER_KNOWN", "Node 2 is master of term 3.", master(2, 2, 3)];
+    const later: JournalEntry = [61_400, Q, "MASTER_KNOWN", "Node 2 is master of term 3.", master(2, 2, 3)];
     const elected = why([...SLAVE, ...both, later]);
     expect(elected?.sentence).toMatch(/node 2 became master again, of term 3, after membership and/);
   });
 
   it("a brief stall ranks below a killed process", () => {
-    const stalled = (lateMs: number): Told => [
+    const stalled = (lateMs: number): JournalEntry => [
       60_000,
       Q,
       "PROCESS_FROZEN",
       "This process did not run for a while.",
       { facts: { lateMs } },
     ];
-    const exit: Told = [
+    const exit: JournalEntry = [
       62_000,
       S,
       "process_exit",
@@ -131,7 +131,7 @@ describe("quorate why", () => {
   });
 
   it("a master that is re-elected soon after its start reports why it was suspended in between", () => {
-    const again: Told[] = [
+    const again: JournalEntry[] = [
       [10_900, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000 })],
       [10_910, M, "silent", "Silent.", peer(8, "failed", { silentMs: 1000 })],
       [11_000, Q, "NO_LEASE", "No lease.", role("master", "suspended", 1)],
@@ -143,15 +143,21 @@ describe("quorate why", () => {
   });
 
   it("a kill is the cause of a restart, whatever else was wrong just before", () => {
-    const missing: Told = [60_000, M, "ADDRESS_MISSING", "No address fits ring 0.", peer(8, "failed")];
-    const restarted: Told = [
+    const missing: JournalEntry = [
+      60_000,
+      M,
+      "ADDRESS_MISSING",
+      "No address fits ring 0.",
+      peer(8, "failed"),
+    ];
+    const restarted: JournalEntry = [
       62_010,
       S,
       "process_ended",
       "membership (pid 7) had ended (killed by SIGKILL) and was started again (pid 9).",
       { event: "node.process_restarted", old: 7, new: 9, facts: { process: "membership" } },
     ];
-    const exit: Told = [
+    const exit: JournalEntry = [
       62_000,
       S,
       "process_exit",
@@ -162,7 +168,7 @@ describe("quorate why", () => {
   });
 
   it("a failure right after an election is a separate incident, but a repeated failure is not", () => {
-    const killed = (atMs: number, name: string): Told => [
+    const killed = (atMs: number, name: string): JournalEntry => [
       atMs,
       S,
       "process_exit",
@@ -175,7 +181,7 @@ describe("quorate why", () => {
   });
 
   it("explains a node, a term or a time, and returns null for unknown ones", () => {
-    const entries: Told[] = [
+    const entries: JournalEntry[] = [
       ...SLAVE,
       [60_950, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000 })],
       ...WON,
@@ -194,7 +200,7 @@ describe("quorate why", () => {
   });
 
   it("finds a clock step by time, whatever the clock showed meanwhile", () => {
-    const stepped = (atMs: number, way: string, stampedMs: number): Told => [
+    const stepped = (atMs: number, way: string, stampedMs: number): JournalEntry => [
       atMs,
       "journal",
       "CLOCK_STEPPED",
@@ -219,20 +225,20 @@ it.each([
   [8, false],
 ])("a requested handover to node 2 explains why node %s is master: %s", (leader, isWhy) => {
   const order = { facts: { node: 2, term: 1 } };
-  const entries: Told[] = [
+  const entries: JournalEntry[] = [
     ...MASTER,
     [60_000, Q, "MOVE_ORDERED", "An operator ordered that node 2 becomes master.", order],
     [60_500, Q, "MASTER_KNOWN", `Node ${leader} is master of term 2.`, master(4, leader, 2)],
   ];
   const rows = rowsOf(decisions(entries));
-  const decision = choose(rows, { kind: "term", term: 2 });
+  const decision = chooseHeadline(rows, { kind: "term", term: 2 });
   const sentence = decision === null ? "" : explain(rows, decision).sentence;
   expect(sentence).toContain(`node ${leader} became master of term 2`);
   expect(sentence.includes("an operator ordered")).toBe(isWhy);
 });
 
 describe("why a VM is where it is", () => {
-  const entries: Told[] = [
+  const entries: JournalEntry[] = [
     ...MASTER,
     [10_000, A, "VM_PLACED", "web is given to node 2: …", { facts: { vm: "web", node: 2 } }],
     [11_000, A, "VM_PLACED", "db is given to node 8: …", { facts: { vm: "db", node: 8 } }],
@@ -242,7 +248,7 @@ describe("why a VM is where it is", () => {
   ];
   const rows = rowsOf(decisions(entries));
   const explained = (vm: string) => {
-    const decision = choose(rows, { kind: "vm", vm });
+    const decision = chooseHeadline(rows, { kind: "vm", vm });
     return decision === null ? null : explain(rows, decision);
   };
 

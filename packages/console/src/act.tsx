@@ -8,7 +8,7 @@ import { machines } from "./feed.ts";
 import { useLostFocus } from "./focus.ts";
 import { LoginForm } from "./login.tsx";
 import { Mark } from "./mark.tsx";
-import { carryOut, runningAction } from "./order.ts";
+import { runAction, runningAction } from "./order.ts";
 import { at, go } from "./route.ts";
 import { session } from "./session.ts";
 
@@ -98,7 +98,7 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
       class="proposal"
       onSubmit={(event) => {
         event.preventDefault();
-        if (canSubmit) void carryOut(request);
+        if (canSubmit) void runAction(request);
       }}
     >
       {fields.map((field) => (

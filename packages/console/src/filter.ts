@@ -10,7 +10,7 @@ export const KINDS = [
   { kind: "others", title: "processes and people" },
 ] as const;
 
-export interface Wish {
+export interface TimelineFilter {
   /** A VM's name matches only the rows about that VM. Any other text matches the rows that contain it. */
   search: string;
   isVm: boolean;
@@ -19,7 +19,7 @@ export interface Wish {
   weight: string;
 }
 
-export function isWanted(row: JournalRow, { search, isVm, host, kind, weight }: Wish): boolean {
+export function isWanted(row: JournalRow, { search, isVm, host, kind, weight }: TimelineFilter): boolean {
   return (
     (host === "" || String(row.node) === host) &&
     (weight === "" || row.weight === weight) &&

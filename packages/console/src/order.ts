@@ -4,15 +4,15 @@ import { type Failure, failureOf } from "./answer.ts";
 import { lastStatus } from "./feed.ts";
 import { session } from "./session.ts";
 
-export interface Order {
+export interface RunningAction {
   output: string;
   /** Whether the command succeeded, or null while it is running. */
   hasSucceeded: boolean | null;
 }
 
-export const runningAction = signal<Order | null>(null);
+export const runningAction = signal<RunningAction | null>(null);
 
-export async function carryOut(action: Record<string, string>): Promise<void> {
+export async function runAction(action: Record<string, string>): Promise<void> {
   runningAction.value = { output: "", hasSucceeded: null };
   const append = (text: string, hasSucceeded: boolean | null) => {
     runningAction.value = { output: (runningAction.value?.output ?? "") + text, hasSucceeded };

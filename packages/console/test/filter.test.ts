@@ -1,9 +1,9 @@
 import type { JournalRow } from "@quorate/journal-file";
 import { decisionOf } from "@quorate/journal-file/test/decision";
 import { expect, it } from "vitest";
-import { isWanted, type Wish } from "../src/filter.ts";
+import { isWanted, type TimelineFilter } from "../src/filter.ts";
 
-const ALL: Wish = { search: "", isVm: false, host: "", kind: "", weight: "" };
+const ALL: TimelineFilter = { search: "", isVm: false, host: "", kind: "", weight: "" };
 
 const rows = [
   { node: 2, service: "failover-actuator", message: "vm1 is being started here.", facts: { vm: "vm1" } },
@@ -16,7 +16,7 @@ const rows = [
   return { ...decision, id: index, weight: index === 0 ? "notable" : "important" };
 });
 
-it.each<[string, Partial<Wish>, number[]]>([
+it.each<[string, Partial<TimelineFilter>, number[]]>([
   ["nothing left out", {}, [0, 1, 2, 3, 4]],
   ["a VM by its name, not those whose names begin alike", { search: "vm1", isVm: true }, [0, 4]],
   ["words, whatever their case", { search: "GATE" }, [2]],

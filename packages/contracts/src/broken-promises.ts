@@ -6,7 +6,7 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
  * Lists, by path, the parts of `old` that `now` lacks. Every key and element must still be there with the same value,
  * or with the same type if the key is in `varying`. Additions are ignored.
  */
-export function brokenPromises(
+export function breakingChanges(
   old: Json,
   now: Json | undefined,
   varying: ReadonlySet<string> = new Set(),
@@ -18,7 +18,7 @@ export function brokenPromises(
     return old.flatMap((element, index) => {
       // Lists may grow and change their order, so each element is compared with its best match.
       const candidates = now.map((candidate) =>
-        brokenPromises(element, candidate, varying, `${at}[${index}]`),
+        breakingChanges(element, candidate, varying, `${at}[${index}]`),
       );
       return candidates.sort((one, other) => one.length - other.length)[0] ?? [`${at}[${index}] is gone`];
     });
@@ -29,7 +29,7 @@ export function brokenPromises(
       const path = at === "" ? key : `${at}.${key}`;
       return varying.has(key)
         ? typeChanges(value, now[key], path)
-        : brokenPromises(value, now[key], varying, path);
+        : breakingChanges(value, now[key], varying, path);
     });
   }
   return old === now ? [] : [`${at} was ${JSON.stringify(old)} and is ${JSON.stringify(now)}`];

@@ -236,9 +236,12 @@ export const ClusterConfigSchema = z.object({
 export type ClusterConfig = z.infer<typeof ClusterConfigSchema>;
 
 /** A sender of heartbeats, either a host or the witness, and the keys that authenticate it. */
-export type Speaker = Pick<NodeConfig, "id" | "keys">;
+export type HeartbeatSender = Pick<NodeConfig, "id" | "keys">;
 
-export function speakersOf({ nodes, witness }: Pick<ClusterConfig, "nodes" | "witness">): Speaker[] {
+export function heartbeatSendersOf({
+  nodes,
+  witness,
+}: Pick<ClusterConfig, "nodes" | "witness">): HeartbeatSender[] {
   return witness === undefined ? [...nodes] : [...nodes, { id: witness.id, keys: [witness.key] }];
 }
 

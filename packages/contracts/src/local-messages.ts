@@ -112,7 +112,7 @@ export type Network = z.infer<typeof NetworkSchema>;
  * Returns the largest partition of the network if it is certainly larger than that of `node`, or else null. A tie does
  * not count, and nodes whose partition is unknown are counted on the side of `node`.
  */
-export function betterPlaced({ sides, unknown }: Network, node: NodeId): readonly NodeId[] | null {
+export function largerPartition({ sides, unknown }: Network, node: NodeId): readonly NodeId[] | null {
   const own = sides.find((side) => side.includes(node));
   const [others] = sides;
   if (own === undefined || others === undefined) return null;
@@ -309,4 +309,4 @@ export type QuorumMessage = z.infer<typeof QuorumMessageSchema>;
  * A supervisor sends this to all others five times a second while it waits for a rolling restart (`renews` is false) or
  * performs one (true).
  */
-export const RenewalMessageSchema = z.object({ node: NodeIdSchema, renews: z.boolean() });
+export const RollingRestartMessageSchema = z.object({ node: NodeIdSchema, renews: z.boolean() });

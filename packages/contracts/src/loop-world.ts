@@ -4,7 +4,7 @@ import type { Reason } from "./local-messages.ts";
  * The dependencies of every service's loop. The service supplies real ones. The simulator supplies ones that can inject
  * a fault between any two calls. See docs/adr/0035.
  */
-export interface LoopWorld {
+export interface LoopDeps {
   /** CLOCK_MONOTONIC, in microseconds. */
   nowUs(): number;
   /** Calls `wake` once, after at least `delayUs`. Each call replaces the previous timer. */
@@ -14,7 +14,7 @@ export interface LoopWorld {
 /**
  * The dependencies of a loop that handles leases, which are void if time passed that the monotonic clock did not count.
  */
-export interface LeaseWorld extends LoopWorld {
+export interface LeaseLoopDeps extends LoopDeps {
   /** Returns how long the kernel was suspended since the last call, or 0 if it was not. */
   suspendedUs(): number;
 }
@@ -23,7 +23,7 @@ export interface LeaseWorld extends LoopWorld {
  * The result of every core's `step(state, input, nowUs)`. A step never modifies its arguments, so the caller continues
  * with the returned state.
  */
-export interface Stepped<State, Effect> {
+export interface StepResult<State, Effect> {
   readonly state: State;
   /** What the shell must do, in this order. */
   readonly effects: readonly Effect[];
@@ -34,7 +34,7 @@ export interface Stepped<State, Effect> {
 }
 
 /** The arguments of a step, other than the state. */
-export interface Given<Input> {
+export interface StepArguments<Input> {
   readonly input: Input;
   readonly nowUs: number;
 }

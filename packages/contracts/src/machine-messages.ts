@@ -58,7 +58,7 @@ export const RELOCATE_AFTER_MAXIMUM_MS = 86_400_000;
  * so no gate can tell them from others. Like the other entries it is plain text, so a version that does not know it
  * still shows it.
  */
-export const OUTSIDE_PROCESS = "a process that libvirt started by itself";
+export const UNGATED_PROCESS_NOTE = "a process that libvirt started by itself";
 
 /** One VM in its owner's inventory. Only the owner writes the record. */
 export const VmRecordSchema = z.object({
@@ -172,7 +172,7 @@ export const VmInventoryFileSchema = z.object({
 });
 export type VmInventory = z.infer<typeof VmInventoryFileSchema>;
 /** The file `life.state`, which counts the incarnations of the failover-actuator. */
-export const VmLifeFileSchema = z.object({
+export const VmIncarnationFileSchema = z.object({
   incarnation: z.int().min(0),
   /** The host's newest placement under a version that did not save firmware state. Such a version drops this field. */
   firmwareUnsavedUntil: PlacementNameSchema.optional(),

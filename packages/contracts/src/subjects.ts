@@ -80,7 +80,7 @@ export function vmSubject(clusterName: string, node: NodeId | "*", topic: VmTopi
 }
 
 /** The subject on which supervisors coordinate rolling restarts, so that only one node restarts at a time. */
-export function renewalSubject(clusterName: string, node: NodeId | "*"): string {
+export function rollingRestartSubject(clusterName: string, node: NodeId | "*"): string {
   return `${nodePrefix(clusterName, node)}.renewal`;
 }
 

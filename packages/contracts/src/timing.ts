@@ -22,7 +22,7 @@ export function heartbeatUsOf(tokenUs: number): number {
 }
 
 /** The heartbeat interval while all nodes hear each other and nothing is in progress: T/4. See docs/adr/0022. */
-export function calmUsOf(tokenUs: number): number {
+export function idleHeartbeatUsOf(tokenUs: number): number {
   return Math.round(tokenUs / 4);
 }
 

@@ -20,8 +20,8 @@ export const HostOfferSchema = z.object({
 export type HostOffer = z.infer<typeof HostOfferSchema>;
 
 /** Something that a VM needs, and the hosts that lack it. */
-export const HostLackSchema = z.object({ ...UNMET_REQUIREMENT_FIELDS, nodes: z.array(NodeIdSchema) });
-export type HostLack = z.infer<typeof HostLackSchema>;
+export const UnmetRequirementSchema = z.object({ ...UNMET_REQUIREMENT_FIELDS, nodes: z.array(NodeIdSchema) });
+export type UnmetRequirement = z.infer<typeof UnmetRequirementSchema>;
 
 /** Which hosts could start which VMs. It is grouped, because thousands of VMs may need the same bridge. */
 export const OfferSummarySchema = z.object({
@@ -30,7 +30,7 @@ export const OfferSummarySchema = z.object({
    * VM.
    */
   hosts: z.array(NodeIdSchema),
-  lacking: z.array(HostLackSchema.extend({ vms: z.array(z.string()) })),
+  lacking: z.array(UnmetRequirementSchema.extend({ vms: z.array(z.string()) })),
   /** Hosts of an older version, and those that have not checked yet or cannot. */
   unchecked: z.array(z.object({ nodes: z.array(NodeIdSchema), vms: z.array(z.string()) })),
 });

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { brokenPromises, ERROR_TABLE, EXIT_CODES } from "../src/index.ts";
+import { breakingChanges, ERROR_TABLE, EXIT_CODES } from "../src/index.ts";
 
 const readJson = (file: string) => JSON.parse(readFileSync(join(import.meta.dirname, file), "utf8"));
 const surface = (release: string, name: string) => readJson(`released/${release}/surface/${name}`);
@@ -11,23 +11,23 @@ const SENTENCES = new Set(["description", "title", "summary"]);
 it.each(["998cd12", "7f31c106"])("every exit code of %s is there, and every error has its own", (release) => {
   const errors = Object.fromEntries(Object.entries(ERROR_TABLE).map(([code, { exit }]) => [code, exit]));
   const now = { exitCodes: EXIT_CODES, errors };
-  expect(brokenPromises(surface(release, "exit-codes.json"), now)).toEqual([]);
+  expect(breakingChanges(surface(release, "exit-codes.json"), now)).toEqual([]);
 });
 
 it("every event can be read by the schema of 998cd12", () => {
   const released = surface("998cd12", "events.schema.json");
   // CloudEvents has no larger integers, so since that release the few nodes with a higher id are named by a string.
   released.properties.nodeid = { anyOf: [{ type: "integer", minimum: 1, maximum: 2_147_483_647 }] };
-  expect(brokenPromises(released, schema("events.json"), SENTENCES)).toEqual([]);
+  expect(breakingChanges(released, schema("events.json"), SENTENCES)).toEqual([]);
 });
 
 it.each(["events.json", "asyncapi.json"])("every event can be read by %s of 7f31c106", (name) => {
-  expect(brokenPromises(surface("7f31c106", name), schema(name), SENTENCES)).toEqual([]);
+  expect(breakingChanges(surface("7f31c106", name), schema(name), SENTENCES)).toEqual([]);
 });
 
 describe("the compatibility check", () => {
   const old = { id: 4, state: "joined", sinceMs: 12, note: null, peers: [{ id: 2 }, { id: 8 }] };
-  const changesWith = (now: object) => brokenPromises(old, { ...old, ...now }, new Set(["sinceMs", "note"]));
+  const changesWith = (now: object) => breakingChanges(old, { ...old, ...now }, new Set(["sinceMs", "note"]));
 
   it("reports a changed value or type, and a missing key or element", () => {
     expect(changesWith({ state: "alive" })).toEqual(['state was "joined" and is "alive"']);

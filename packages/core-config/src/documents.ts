@@ -1,7 +1,7 @@
 import type { ClusterConfig, ConfigRef, NodeId, Reason } from "@quorate/contracts";
 
 /** The result of parsing a revision: the configuration, or why it is unusable (`file:line:column: problem; remedy`). */
-export type DocumentVerdict = { ok: true; config: ClusterConfig } | { ok: false; reason: Reason };
+export type RevisionVerdict = { ok: true; config: ClusterConfig } | { ok: false; reason: Reason };
 
 export type EditedText = { ok: true; text: string } | { ok: false; reason: Reason };
 
@@ -9,18 +9,18 @@ export type EditedText = { ok: true; text: string } | { ok: false; reason: Reaso
  * The parser and the hash function, which are injected because this core imports neither. They have no side effects.
  * Parsing may depend on the host's table of names, which is why `RecordedTools` records the results.
  */
-export interface DocumentTools {
+export interface RevisionTools {
   /** The SHA-256 of the text's bytes, in hex. */
   digest(text: string): string;
   /** `fileName` is used only in error messages. */
-  read(text: string, fileName: string): DocumentVerdict;
+  read(text: string, fileName: string): RevisionVerdict;
   withVersion(text: string, version: number): EditedText;
   /** Edits the text so that `node` ranks first by priority and id. Returns the same text if it does already. */
   swapPrioWithHighest(text: string, node: NodeId): EditedText;
 }
 
 /** One config revision as it is stored on disk. */
-export interface StoredDocument {
+export interface StoredRevision {
   readonly ref: ConfigRef;
   readonly text: string;
   /**

@@ -1,24 +1,24 @@
 import { compareConfigRefs, type ConfigRef, type QuorumMessage, type Reason } from "@quorate/contracts";
-import type { DocumentTools, StoredDocument } from "./documents.ts";
+import type { RevisionTools, StoredRevision } from "./documents.ts";
 import type { ProposalResult, ConfigStoreEffect, ConfigStoreEvent, ConfigStoreState } from "./state.ts";
 
 /** The context of one step: the next state, and the effects collected so far. */
-export interface Draft {
+export interface StepContext {
   state: ConfigStoreState;
   readonly effects: ConfigStoreEffect[];
   readonly nowUs: number;
-  readonly tools: DocumentTools;
+  readonly tools: RevisionTools;
 }
 
-export function change(context: Draft, part: Partial<ConfigStoreState>): void {
+export function change(context: StepContext, part: Partial<ConfigStoreState>): void {
   context.state = { ...context.state, ...part };
 }
 
-export function tell(context: Draft, event: ConfigStoreEvent, reason: Reason): void {
+export function emitEvent(context: StepContext, event: ConfigStoreEvent, reason: Reason): void {
   context.effects.push({ kind: "event", event, reason });
 }
 
-export function answer(context: Draft, id: number, result: ProposalResult): void {
+export function answer(context: StepContext, id: number, result: ProposalResult): void {
   context.effects.push({ kind: "answer", id, result });
 }
 
@@ -42,25 +42,25 @@ export function isBehindEvaluator(state: ConfigStoreState, quorum: QuorumMessage
   return compareConfigRefs(quorum.stored, state.stored.ref) > 0;
 }
 
-export function startPersist(context: Draft, revision: StoredDocument): void {
+export function startPersist(context: StepContext, revision: StoredRevision): void {
   change(context, { persisting: revision, persistingMayExist: false });
   context.effects.push({ kind: "persist", revision });
 }
 
 /** Retries the write of a revision that may already be on disk. */
-export function persistAgain(context: Draft, revision: StoredDocument): void {
+export function persistAgain(context: StepContext, revision: StoredRevision): void {
   change(context, { persisting: revision, persistingMayExist: true, persistAgain: null });
   context.effects.push({ kind: "persist", revision });
 }
 
 /** Whether a new revision may be written now. Only one write runs at a time, and a failure is followed by a pause. */
-export function canPersist(context: Draft): boolean {
+export function canPersist(context: StepContext): boolean {
   const { persisting, persistAgain, persistNotBeforeUs } = context.state;
   return persisting === null && persistAgain === null && context.nowUs >= persistNotBeforeUs;
 }
 
 export function refuse(
-  context: Draft,
+  context: StepContext,
   ref: ConfigRef,
   from: number | null,
   reason: Reason,
@@ -69,7 +69,7 @@ export function refuse(
   const known = context.state.refused;
   const isNews = known === null || known.reason.code !== reason.code || known.ref.digest !== ref.digest;
   change(context, { refused: { ref, reason, untilUs: context.nowUs + forUs } });
-  if (isNews) tell(context, { type: "rejected", ref, from }, reason);
+  if (isNews) emitEvent(context, { type: "rejected", ref, from }, reason);
 }
 
 export function refFacts(ref: ConfigRef): { term: number; version: number; digest: string } {

@@ -10,7 +10,7 @@ import {
   canPersist,
   change,
   committedRef,
-  type Draft,
+  type StepContext,
   freshQuorum,
   isBehindEvaluator,
   refFacts,
@@ -29,7 +29,7 @@ import {
 } from "./state.ts";
 
 /** The newest revision that the master is known to have under the current term. */
-function wantedFromLeader(context: Draft, quorum: QuorumMessage): ConfigRef | null {
+function wantedFromLeader(context: StepContext, quorum: QuorumMessage): ConfigRef | null {
   const hint = context.state.hints.find((candidate) => candidate.node === quorum.leader)?.ref ?? null;
   const committed = committedRef(quorum);
   // A revision stamped with an older term is ignored. The master is about to restamp it, and only the new stamp counts.
@@ -41,7 +41,7 @@ function wantedFromLeader(context: Draft, quorum: QuorumMessage): ConfigRef | nu
 }
 
 function startFetch(
-  context: Draft,
+  context: StepContext,
   from: number,
   term: number,
   ref: ConfigRef,
@@ -55,7 +55,7 @@ function startFetch(
   context.effects.push({ kind: "fetch", attempt, from, term, ref });
 }
 
-function mayFetch(context: Draft, ref: ConfigRef): boolean {
+function mayFetch(context: StepContext, ref: ConfigRef): boolean {
   const { state, nowUs } = context;
   if (state.fetching !== null && nowUs - state.fetching.sinceUs <= FETCH_LIMIT_US) return false;
   if (nowUs < state.fetchNotBeforeUs) return false;
@@ -64,7 +64,7 @@ function mayFetch(context: Draft, ref: ConfigRef): boolean {
 }
 
 /** Brings this node up to the master's revision, by fetching it or by restamping the same content. */
-export function follow(context: Draft, quorum: QuorumMessage): void {
+export function follow(context: StepContext, quorum: QuorumMessage): void {
   if (!canPersist(context)) return;
   const { leader } = quorum;
   if (leader === null) return followAnyPeer(context, quorum);
@@ -101,7 +101,7 @@ export function follow(context: Draft, quorum: QuorumMessage): void {
  * accepted. The revision takes effect at once, as every revision does before it is committed. The evaluator accepts it
  * only when the master turns out to have it.
  */
-function followAnyPeer(context: Draft, quorum: QuorumMessage): void {
+function followAnyPeer(context: StepContext, quorum: QuorumMessage): void {
   const { state, nowUs } = context;
   const waitUs = Math.max(LEADERLESS_LEAST_US, LEADERLESS_TOKENS * state.config.tokenMs * 1000);
   if (state.leaderlessSinceUs === null || nowUs - state.leaderlessSinceUs < waitUs) return;
@@ -116,7 +116,7 @@ function followAnyPeer(context: Draft, quorum: QuorumMessage): void {
 }
 
 /** Whether the master's revision is at least as new as the one that the evaluator has reported as stored. */
-export function canCatchUp(context: Draft, quorum: QuorumMessage): boolean {
+export function canCatchUp(context: StepContext, quorum: QuorumMessage): boolean {
   if (quorum.leader === null || quorum.leader === context.state.self) return false;
   const wanted = wantedFromLeader(context, quorum);
   return wanted !== null && compareConfigRefs(wanted, quorum.stored) >= 0;
@@ -127,7 +127,7 @@ export function canCatchUp(context: Draft, quorum: QuorumMessage): boolean {
  * restored backup. Any peer with that content will do as a source, because the evaluator's digest verifies it. Until
  * then this node creates no revision, even as master.
  */
-export function repair(context: Draft, quorum: QuorumMessage): void {
+export function repair(context: StepContext, quorum: QuorumMessage): void {
   if (!canPersist(context)) return;
   const { stored } = context.state;
   if (sameContent(stored.ref, quorum.stored)) {
@@ -153,7 +153,7 @@ function forked(ours: ConfigRef, theirs: ConfigRef): Reason {
   };
 }
 
-function failed(context: Draft): void {
+function failed(context: StepContext): void {
   const fetchFailures = context.state.fetchFailures + 1;
   change(context, {
     fetching: null,
@@ -163,7 +163,7 @@ function failed(context: Draft): void {
 }
 
 export function onFetchFailed(
-  context: Draft,
+  context: StepContext,
   input: Extract<ConfigStoreInput, { kind: "fetch-failed" }>,
 ): void {
   if (context.state.fetching?.attempt === input.attempt) failed(context);
@@ -171,7 +171,7 @@ export function onFetchFailed(
 
 /** Why a fetched revision is refused. Null when it is acceptable. */
 function objectionToFetched(
-  context: Draft,
+  context: StepContext,
   fetching: Fetching,
   ref: ConfigRef,
   text: string,
@@ -211,7 +211,7 @@ function objectionToFetched(
  */
 function objectionToMissingFrom(
   config: ClusterConfig,
-  { state }: Draft,
+  { state }: StepContext,
   { from, leaderless }: Fetching,
   ref: ConfigRef,
 ): string | null {
@@ -226,7 +226,7 @@ function objectionToMissingFrom(
 
 /** Whether a fetch still applies. An answer to a request under one mastership must not be accepted under the next. */
 function isStillWanted(
-  context: Draft,
+  context: StepContext,
   quorum: QuorumMessage,
   { from, term, repairing, leaderless }: Fetching,
   ref: ConfigRef,
@@ -249,7 +249,7 @@ function reasonToTake({ from, leaderless }: Fetching, ref: ConfigRef): Reason {
       };
 }
 
-export function onFetched(context: Draft, input: Extract<ConfigStoreInput, { kind: "fetched" }>): void {
+export function onFetched(context: StepContext, input: Extract<ConfigStoreInput, { kind: "fetched" }>): void {
   const { fetching, stored } = context.state;
   if (fetching === null || fetching.attempt !== input.attempt) return;
   const quorum = freshQuorum(context.state, context.nowUs);

@@ -1,10 +1,10 @@
 export { type Objection, objectionToChange } from "./change-rules.ts";
 export {
-  type DocumentTools,
-  type DocumentVerdict,
+  type RevisionTools,
+  type RevisionVerdict,
   type EditedText,
   formatRef,
-  type StoredDocument,
+  type StoredRevision,
   sameContent,
   sameRef,
 } from "./documents.ts";
@@ -12,7 +12,7 @@ export {
   type FetchResult,
   type ProposalRequest,
   ConfigStoreLoop,
-  type ConfigStoreWorld,
+  type ConfigStoreDeps,
   type WriteResult,
   type ConfigStoreGiven,
 } from "./loop.ts";

@@ -1,16 +1,16 @@
 import { compareConfigRefs, type ConfigRef, type QuorumMessage } from "@quorate/contracts";
 import { objectionToChange } from "./change-rules.ts";
-import { formatRef, type StoredDocument, sameContent, sameRef } from "./documents.ts";
+import { formatRef, type StoredRevision, sameContent, sameRef } from "./documents.ts";
 import {
   answer,
   canPersist,
   change,
   committedRef,
-  type Draft,
+  type StepContext,
   refFacts,
   refuse,
   startPersist,
-  tell,
+  emitEvent,
 } from "./draft.ts";
 import { type Proposal, type ProposalResult, READMISSION_PAUSE_US, REFUSED_FOR_US } from "./state.ts";
 
@@ -24,7 +24,7 @@ function failure(code: Failed["code"], message: string, hint: string): Failed {
  * Stamps this node's newest revision with its own term. The election ensured that it is at least as new as those of a
  * quorum. No change may follow until it is committed, because a commit counts voter states of one term only.
  */
-function restamp(context: Draft, quorum: QuorumMessage): void {
+function restamp(context: StepContext, quorum: QuorumMessage): void {
   const { stored, self, mastershipIsNew } = context.state;
   const ref: ConfigRef = { ...stored.ref, term: quorum.term };
   // A master that only raises its term has won no new mastership, so priorities that an operator has set since must
@@ -47,8 +47,8 @@ function restamp(context: Draft, quorum: QuorumMessage): void {
 /**
  * Proposes the next version. It is stored here first, then fetched by the others, and committed once a quorum has it.
  */
-function proposeRevision(context: Draft, revision: StoredDocument): void {
-  tell(context, { type: "proposed", old: context.state.stored.ref, new: revision.ref }, revision.reason);
+function proposeRevision(context: StepContext, revision: StoredRevision): void {
+  emitEvent(context, { type: "proposed", old: context.state.stored.ref, new: revision.ref }, revision.reason);
   startPersist(context, revision);
 }
 
@@ -56,7 +56,7 @@ function proposeRevision(context: Draft, revision: StoredDocument): void {
  * Makes the mastership sticky: a master that won while another node ranked higher takes the highest priority itself.
  * Returns whether it proposed a revision.
  */
-function takeHighestPriority(context: Draft, quorum: QuorumMessage): boolean {
+function takeHighestPriority(context: StepContext, quorum: QuorumMessage): boolean {
   const { stored, self } = context.state;
   const settled = () => {
     change(context, { stored: { ...stored, stickinessDue: false } });
@@ -96,7 +96,7 @@ function takeHighestPriority(context: Draft, quorum: QuorumMessage): boolean {
  * newer than the first one that it saw is committed. The pauses grow, so that a node that never recovers does not fill
  * the history.
  */
-function readmit(context: Draft, quorum: QuorumMessage): boolean {
+function readmit(context: StepContext, quorum: QuorumMessage): boolean {
   const { stored, readmissions } = context.state;
   if (quorum.readmit.length === 0) {
     if (readmissions.inARow > 0) change(context, { readmissions: { inARow: 0, notBeforeUs: context.nowUs } });
@@ -126,7 +126,7 @@ function readmit(context: Draft, quorum: QuorumMessage): boolean {
 }
 
 /** Makes a revision from the oldest waiting proposal, or answers why it cannot. */
-function takeProposal(context: Draft, quorum: QuorumMessage, proposal: Proposal): void {
+function takeProposal(context: StepContext, quorum: QuorumMessage, proposal: Proposal): void {
   const { stored, config } = context.state;
   change(context, { proposals: context.state.proposals.slice(1) });
   const reply = (result: ProposalResult) => answer(context, proposal.id, result);
@@ -177,7 +177,7 @@ function takeProposal(context: Draft, quorum: QuorumMessage, proposal: Proposal)
 /**
  * Takes the master's next action: restamp, wait for the commit, take the highest priority, then one change at a time.
  */
-export function lead(context: Draft, quorum: QuorumMessage): void {
+export function lead(context: StepContext, quorum: QuorumMessage): void {
   if (!canPersist(context)) return;
   const { stored } = context.state;
   // A later master's revision is stored, so this mastership is over, although the evaluator has not reported that yet.

@@ -3,15 +3,15 @@ import {
   type ClusterConfig,
   compareConfigRefs,
   type ConfigRef,
-  type Given,
-  type LoopWorld,
+  type StepArguments,
+  type LoopDeps,
   type NodeId,
   type PeersMessage,
   type QuorumMessage,
   type Reason,
   type StepRecorder,
 } from "@quorate/contracts";
-import type { DocumentTools, StoredDocument } from "./documents.ts";
+import type { RevisionTools, StoredRevision } from "./documents.ts";
 import { configStoreProblems } from "./problems.ts";
 import { RecordedTools, type ToolAnswer } from "./recorded-tools.ts";
 import {
@@ -44,17 +44,17 @@ export interface ProposalRequest {
 }
 
 /** The input of a step together with the results of its tool calls, which a replay needs. */
-export interface ConfigStoreGiven extends Given<ConfigStoreInput> {
+export interface ConfigStoreGiven extends StepArguments<ConfigStoreInput> {
   readonly answers: readonly ToolAnswer[];
 }
 
-export interface ConfigStoreWorld extends LoopWorld {
+export interface ConfigStoreDeps extends LoopDeps {
   readonly recorder: StepRecorder<ConfigStoreState, ConfigStoreGiven>;
-  readonly tools: DocumentTools;
+  readonly tools: RevisionTools;
   /** Makes the revision durable in the background, without blocking the loop. */
-  write(revision: StoredDocument, answer: (result: WriteResult) => void): void;
+  write(revision: StoredRevision, answer: (result: WriteResult) => void): void;
   /** Publishes the stored revision to the node's other services. */
-  announce(revision: StoredDocument): void;
+  announce(revision: StoredRevision): void;
   /** Fetches the revision from another node, and calls back within the time limit. */
   fetch(
     effect: Extract<ConfigStoreEffect, { kind: "fetch" }>,
@@ -68,7 +68,7 @@ export interface ConfigStoreWorld extends LoopWorld {
     limitMs: number,
     answer: (result: ProposalResult) => void,
   ): void;
-  tell(event: ConfigStoreEvent, reason: Reason, revision: StoredDocument): void;
+  publishEvent(event: ConfigStoreEvent, reason: Reason, revision: StoredRevision): void;
   /** Called after each batch of steps. */
   stepped(): void;
 }
@@ -79,16 +79,16 @@ const FORWARD_LIMIT_MS = 6500;
 
 /** Drives the config store's core, and carries out its effects on the disk and the bus. */
 export class ConfigStoreLoop {
-  readonly #deps: ConfigStoreWorld;
+  readonly #deps: ConfigStoreDeps;
   readonly #tools: RecordedTools;
   readonly #waiting = new Map<number, (result: ProposalResult) => void>();
   #state: ConfigStoreState;
   #nextProposal = 1;
-  readonly #queue: Given<ConfigStoreInput>[] = [];
+  readonly #queue: StepArguments<ConfigStoreInput>[] = [];
   #isStepping = false;
   readonly #tick = () => this.#input({ kind: "tick" });
 
-  constructor(self: NodeId, revision: StoredDocument, config: ClusterConfig, deps: ConfigStoreWorld) {
+  constructor(self: NodeId, revision: StoredRevision, config: ClusterConfig, deps: ConfigStoreDeps) {
     this.#deps = deps;
     this.#tools = new RecordedTools(deps.tools);
     this.#state = createConfigStore(self, revision, config);
@@ -189,7 +189,7 @@ export class ConfigStoreLoop {
       case "answer":
         return this.#answer(effect.id, effect.result);
       case "event":
-        return deps.tell(effect.event, effect.reason, this.#state.stored);
+        return deps.publishEvent(effect.event, effect.reason, this.#state.stored);
       default:
         assertNever(effect);
     }

@@ -1,5 +1,5 @@
 import type { ConfigRef, Reason } from "@quorate/contracts";
-import type { DocumentTools } from "./documents.ts";
+import type { RevisionTools } from "./documents.ts";
 
 export type OperatorFileContent =
   | { readonly kind: "missing" }
@@ -32,7 +32,7 @@ export interface OperatorFileQuestion {
  */
 export function evaluateOperatorFile(
   question: OperatorFileQuestion,
-  tools: DocumentTools,
+  tools: RevisionTools,
 ): OperatorFileVerdict {
   const { fileName, content, ref, text, isCommitted } = question;
   if (content.kind === "missing") return { write: isCommitted, note: null };

@@ -1,6 +1,6 @@
 import type { ConfigRef, QuorumMessage } from "@quorate/contracts";
 import { formatRef, sameContent, sameRef } from "./documents.ts";
-import { answer, change, committedRef, type Draft, freshQuorum } from "./draft.ts";
+import { answer, change, committedRef, type StepContext, freshQuorum } from "./draft.ts";
 import {
   type Proposal,
   PROPOSAL_LIMIT_US,
@@ -14,7 +14,7 @@ export function isMaster(quorum: QuorumMessage | null, self: number): boolean {
 }
 
 /** The refusal for a proposal that this node can neither decide nor forward. */
-function notHere(context: Draft, quorum: QuorumMessage | null): ProposalResult {
+function notHere(context: StepContext, quorum: QuorumMessage | null): ProposalResult {
   if (quorum === null || quorum.quorate === "no") {
     return {
       ok: false,
@@ -36,7 +36,7 @@ function notHere(context: Draft, quorum: QuorumMessage | null): ProposalResult {
   };
 }
 
-export function onPropose(context: Draft, input: Extract<ConfigStoreInput, { kind: "propose" }>): void {
+export function onPropose(context: StepContext, input: Extract<ConfigStoreInput, { kind: "propose" }>): void {
   const quorum = freshQuorum(context.state, context.nowUs);
   const proposal: Proposal = {
     id: input.id,
@@ -82,7 +82,7 @@ function unknownOutcome(ref: ConfigRef): ProposalResult {
 }
 
 /** Fails and forgets the proposal in flight when its revision certainly never reached the disk. */
-export function dropUnstored(context: Draft, ref: ConfigRef, message: string): void {
+export function dropUnstored(context: StepContext, ref: ConfigRef, message: string): void {
   const { inFlight } = context.state;
   // Refs must match exactly. If only a later restamp failed, the proposal's own revision is stored.
   if (inFlight === null || !sameRef(inFlight.ref, ref)) return;
@@ -96,7 +96,7 @@ export function dropUnstored(context: Draft, ref: ConfigRef, message: string): v
 }
 
 /** Answers every proposal whose outcome is known: committed, superseded, timed out, or waiting on a former master. */
-export function settleProposals(context: Draft): void {
+export function settleProposals(context: StepContext): void {
   const { state, nowUs } = context;
   const quorum = freshQuorum(state, nowUs);
   const committed = quorum === null ? null : committedRef(quorum);

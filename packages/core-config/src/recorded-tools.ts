@@ -1,17 +1,17 @@
-import type { DocumentTools } from "./documents.ts";
+import type { RevisionTools } from "./documents.ts";
 
 /** One call that a step made to its tools, and the result. */
-export type ToolAnswer = readonly [question: keyof DocumentTools, answer: unknown];
+export type ToolAnswer = readonly [question: keyof RevisionTools, answer: unknown];
 
 /**
  * Tools that record their results. The results depend on this host's table of names, so they are part of a step's
  * input. With them the step can be replayed on another host.
  */
-export class RecordedTools implements DocumentTools {
-  readonly #tools: DocumentTools;
+export class RecordedTools implements RevisionTools {
+  readonly #tools: RevisionTools;
   #answers: ToolAnswer[] = [];
 
-  constructor(tools: DocumentTools) {
+  constructor(tools: RevisionTools) {
     this.#tools = tools;
   }
 
@@ -25,28 +25,28 @@ export class RecordedTools implements DocumentTools {
     return this.#note("digest", this.#tools.digest(text));
   }
 
-  read(text: string, fileName: string): ReturnType<DocumentTools["read"]> {
+  read(text: string, fileName: string): ReturnType<RevisionTools["read"]> {
     return this.#note("read", this.#tools.read(text, fileName));
   }
 
-  withVersion(text: string, version: number): ReturnType<DocumentTools["withVersion"]> {
+  withVersion(text: string, version: number): ReturnType<RevisionTools["withVersion"]> {
     return this.#note("withVersion", this.#tools.withVersion(text, version));
   }
 
-  swapPrioWithHighest(text: string, node: number): ReturnType<DocumentTools["swapPrioWithHighest"]> {
+  swapPrioWithHighest(text: string, node: number): ReturnType<RevisionTools["swapPrioWithHighest"]> {
     return this.#note("swapPrioWithHighest", this.#tools.swapPrioWithHighest(text, node));
   }
 
-  #note<Answer>(question: keyof DocumentTools, answer: Answer): Answer {
+  #note<Answer>(question: keyof RevisionTools, answer: Answer): Answer {
     this.#answers.push([question, answer]);
     return answer;
   }
 }
 
 /** Tools that return the recorded results in order. They throw when a call does not match the recording. */
-export function replayTools(answers: readonly ToolAnswer[]): DocumentTools {
+export function replayTools(answers: readonly ToolAnswer[]): RevisionTools {
   let next = 0;
-  const answer = (question: keyof DocumentTools) => {
+  const answer = (question: keyof RevisionTools) => {
     const noted = answers[next];
     next += 1;
     if (noted?.[0] === question) return noted[1];
@@ -56,9 +56,9 @@ export function replayTools(answers: readonly ToolAnswer[]): DocumentTools {
   };
   return {
     digest: () => answer("digest") as string,
-    read: () => answer("read") as ReturnType<DocumentTools["read"]>,
-    withVersion: () => answer("withVersion") as ReturnType<DocumentTools["withVersion"]>,
+    read: () => answer("read") as ReturnType<RevisionTools["read"]>,
+    withVersion: () => answer("withVersion") as ReturnType<RevisionTools["withVersion"]>,
     swapPrioWithHighest: () =>
-      answer("swapPrioWithHighest") as ReturnType<DocumentTools["swapPrioWithHighest"]>,
+      answer("swapPrioWithHighest") as ReturnType<RevisionTools["swapPrioWithHighest"]>,
   };
 }

@@ -7,7 +7,7 @@ import type {
   QuorumMessage,
   Reason,
 } from "@quorate/contracts";
-import type { StoredDocument } from "./documents.ts";
+import type { StoredRevision } from "./documents.ts";
 
 /** The revision that a peer's heartbeats report as stored. */
 export interface Hint {
@@ -50,7 +50,7 @@ export interface Fetching {
 export interface ConfigStoreState {
   readonly self: NodeId;
   /** The newest revision that is durable on this node. */
-  readonly stored: StoredDocument;
+  readonly stored: StoredRevision;
   readonly config: ClusterConfig;
   /** The newest status from this node's evaluator. Read it through `freshQuorum`, which discards an old one. */
   readonly quorum: QuorumMessage | null;
@@ -65,11 +65,11 @@ export interface ConfigStoreState {
   readonly mastershipIsNew: boolean;
   /** A new master does not restamp its revision before this instant. */
   readonly stampNotBeforeUs: number;
-  readonly persisting: StoredDocument | null;
+  readonly persisting: StoredRevision | null;
   /** An earlier attempt to write `persisting` may have left it on disk. */
   readonly persistingMayExist: boolean;
   /** A revision whose write may or may not have succeeded. No other content may take its (term, version). */
-  readonly persistAgain: StoredDocument | null;
+  readonly persistAgain: StoredRevision | null;
   readonly persistNotBeforeUs: number;
   readonly storeProblem: Reason | null;
   readonly fetching: Fetching | null;
@@ -129,9 +129,9 @@ export type ConfigStoreEffect =
   /**
    * The shell makes the revision durable and then reports `persisted`. Until then it must not be announced or served.
    */
-  | { readonly kind: "persist"; readonly revision: StoredDocument }
+  | { readonly kind: "persist"; readonly revision: StoredRevision }
   /** The shell publishes `local.stored` and `local.config`. */
-  | { readonly kind: "announce"; readonly revision: StoredDocument }
+  | { readonly kind: "announce"; readonly revision: StoredRevision }
   | {
       readonly kind: "fetch";
       readonly attempt: number;
@@ -181,7 +181,7 @@ export function fetchRetryUs(failures: number): number {
 
 export function createConfigStore(
   self: NodeId,
-  stored: StoredDocument,
+  stored: StoredRevision,
   config: ClusterConfig,
 ): ConfigStoreState {
   return {

@@ -3,18 +3,18 @@ import {
   compareConfigRefs,
   type PeersMessage,
   type QuorumMessage,
-  type Stepped,
+  type StepResult,
 } from "@quorate/contracts";
-import { type DocumentTools, formatRef, sameContent, sameRef } from "./documents.ts";
+import { type RevisionTools, formatRef, sameContent, sameRef } from "./documents.ts";
 import {
   change,
   committedRef,
-  type Draft,
+  type StepContext,
   freshQuorum,
   isBehindEvaluator,
   refFacts,
   persistAgain,
-  tell,
+  emitEvent,
 } from "./draft.ts";
 import { canCatchUp, follow, onFetched, onFetchFailed, repair } from "./following.ts";
 import { lead } from "./leading.ts";
@@ -37,7 +37,7 @@ const STAMP_WAIT_US_PER_TOKEN_MS = 333;
 /** A fifth of a token, within which a running evaluator has received an announcement. */
 const HEARD_WITHIN_US_PER_TOKEN_MS = 200;
 
-function onQuorum(context: Draft, message: QuorumMessage): void {
+function onQuorum(context: StepContext, message: QuorumMessage): void {
   const before = context.state.quorum;
   // Both stamps come from this host's clock, so an older one is a reordered message.
   if (before !== null && message.stampUs < before.stampUs) return;
@@ -61,7 +61,7 @@ function onQuorum(context: Draft, message: QuorumMessage): void {
  * Repeats an announcement that the evaluator missed, as after a restart. Its vote does not count for the revision until
  * it knows of it.
  */
-function announceMissed(context: Draft): void {
+function announceMissed(context: StepContext): void {
   const { quorum, stored, announcedAtUs, config } = context.state;
   if (quorum === null || quorum.term !== stored.ref.term) return;
   const isOlder = compareConfigRefs(quorum.stored, stored.ref) < 0;
@@ -69,19 +69,19 @@ function announceMissed(context: Draft): void {
     announce(context);
 }
 
-function onPeers(context: Draft, message: PeersMessage): void {
+function onPeers(context: StepContext, message: PeersMessage): void {
   const hints: Hint[] = [];
   for (const peer of message.peers)
     if (peer.config !== null) hints.push({ node: peer.node, ref: peer.config });
   change(context, { hints: hints.sort((left, right) => left.node - right.node) });
 }
 
-function announce(context: Draft): void {
+function announce(context: StepContext): void {
   change(context, { announcedAtUs: context.nowUs });
   context.effects.push({ kind: "announce", revision: context.state.stored });
 }
 
-function onPersisted(context: Draft, input: Extract<ConfigStoreInput, { kind: "persisted" }>): void {
+function onPersisted(context: StepContext, input: Extract<ConfigStoreInput, { kind: "persisted" }>): void {
   const { persisting, stored, storeProblem } = context.state;
   if (persisting === null || !sameRef(persisting.ref, input.ref)) return;
   const verdict = context.tools.read(persisting.text, `version ${persisting.ref.version}`);
@@ -93,18 +93,25 @@ function onPersisted(context: Draft, input: Extract<ConfigStoreInput, { kind: "p
     ...(verdict.ok ? { config: verdict.config } : {}),
   });
   announce(context);
-  tell(
+  emitEvent(
     context,
     { type: "stored", old: stored.ref, new: persisting.ref, from: persisting.from },
     persisting.reason,
   );
   if (storeProblem !== null) {
     const message = "The disk of the state folder accepts the configuration again.";
-    tell(context, { type: "store-recovered", ref: persisting.ref }, { code: "STORE_RECOVERED", message });
+    emitEvent(
+      context,
+      { type: "store-recovered", ref: persisting.ref },
+      { code: "STORE_RECOVERED", message },
+    );
   }
 }
 
-function onPersistFailed(context: Draft, input: Extract<ConfigStoreInput, { kind: "persist-failed" }>): void {
+function onPersistFailed(
+  context: StepContext,
+  input: Extract<ConfigStoreInput, { kind: "persist-failed" }>,
+): void {
   const { persisting, persistingMayExist, storeProblem } = context.state;
   if (persisting === null || !sameRef(persisting.ref, input.ref)) return;
   const isAbsent = input.surelyAbsent && !persistingMayExist;
@@ -116,11 +123,11 @@ function onPersistFailed(context: Draft, input: Extract<ConfigStoreInput, { kind
     persistNotBeforeUs: context.nowUs + PERSIST_RETRY_US,
     storeProblem: input.reason,
   });
-  if (storeProblem === null) tell(context, { type: "store-failed", ref: input.ref }, input.reason);
+  if (storeProblem === null) emitEvent(context, { type: "store-failed", ref: input.ref }, input.reason);
   if (isAbsent) dropUnstored(context, input.ref, input.reason.message);
 }
 
-function emitCommitted(context: Draft, quorum: QuorumMessage): void {
+function emitCommitted(context: StepContext, quorum: QuorumMessage): void {
   const committed = committedRef(quorum);
   const { lastCommitted } = context.state;
   if (committed === null || (lastCommitted !== null && compareConfigRefs(committed, lastCommitted) <= 0))
@@ -129,7 +136,7 @@ function emitCommitted(context: Draft, quorum: QuorumMessage): void {
   // A new master's stamp on the same content is reported as stored, but not as another commit.
   if (lastCommitted !== null && sameContent(committed, lastCommitted)) return;
   const message = `A quorum has stored the configuration: ${formatRef(committed)}.`;
-  tell(
+  emitEvent(
     context,
     { type: "committed", old: lastCommitted, new: committed },
     { code: "COMMITTED", message, facts: refFacts(committed) },
@@ -137,7 +144,7 @@ function emitCommitted(context: Draft, quorum: QuorumMessage): void {
 }
 
 /** Compares the desired state with the actual one and takes the next action. Every step ends with this. */
-function converge(context: Draft): void {
+function converge(context: StepContext): void {
   const { state, nowUs } = context;
   if (nowUs - state.announcedAtUs >= ANNOUNCE_EVERY_US) announce(context);
   settleProposals(context);
@@ -174,9 +181,9 @@ export function stepConfigStore(
   state: ConfigStoreState,
   input: ConfigStoreInput,
   nowUs: number,
-  tools: DocumentTools,
-): Stepped<ConfigStoreState, ConfigStoreEffect> {
-  const context: Draft = { state, effects: [], nowUs, tools };
+  tools: RevisionTools,
+): StepResult<ConfigStoreState, ConfigStoreEffect> {
+  const context: StepContext = { state, effects: [], nowUs, tools };
   switch (input.kind) {
     case "tick":
       break;

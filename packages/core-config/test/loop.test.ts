@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from "vitest";
-import { ConfigStoreLoop, type ConfigStoreWorld, type WriteResult } from "../src/index.ts";
+import { ConfigStoreLoop, type ConfigStoreDeps, type WriteResult } from "../src/index.ts";
 import { configFrom, configText, modelTools, quorumMessage, storedRevision } from "./model-document.ts";
 
 const text = configText(1, [{ id: 1, prio: 100 }]);
@@ -8,7 +8,7 @@ let waitUs = 0;
 let calls: string[];
 let write: (answer: (result: WriteResult) => void) => void;
 
-const world: ConfigStoreWorld = {
+const world: ConfigStoreDeps = {
   recorder: { run: (_state, _input, step) => step() },
   tools: modelTools,
   nowUs: () => nowUs,
@@ -22,7 +22,7 @@ const world: ConfigStoreWorld = {
   announce: () => calls.push("announce"),
   fetch: () => undefined,
   forward: () => undefined,
-  tell: () => undefined,
+  publishEvent: () => undefined,
   stepped: () => undefined,
 };
 

@@ -10,7 +10,7 @@ import {
   type ConfigStoreEffect,
   type ConfigStoreInput,
   type ConfigStoreState,
-  type StoredDocument,
+  type StoredRevision,
   sameRef,
   stepConfigStore,
 } from "../src/index.ts";
@@ -28,10 +28,10 @@ interface Evaluator {
 
 interface Node {
   readonly id: NodeId;
-  disk: StoredDocument;
+  disk: StoredRevision;
   store: ConfigStoreState;
   evaluator: Evaluator;
-  pendingPersist: StoredDocument | null;
+  pendingPersist: StoredRevision | null;
   /** Counts the distributor's crashes, so that messages in transit to an earlier process are dropped. */
   process: number;
 }
@@ -260,7 +260,7 @@ export class ModelCluster {
   }
 
   /** The evaluator persists the revision that its distributor announces, if it came from the master that it follows. */
-  #takeStored(node: Node, revision: StoredDocument): void {
+  #takeStored(node: Node, revision: StoredRevision): void {
     const { evaluator } = node;
     const { ref, from } = revision;
     if (ref.term !== evaluator.term || from !== evaluator.follows) return;
@@ -380,7 +380,7 @@ export class ModelCluster {
   }
 
   /** Writes a revision, and checks that no disk ever holds other content for its (term, version). */
-  #write(node: Node, revision: StoredDocument): void {
+  #write(node: Node, revision: StoredRevision): void {
     const { ref } = revision;
     const place = `${ref.term}/${ref.version}`;
     const known = this.#contents.get(place);
@@ -389,7 +389,7 @@ export class ModelCluster {
     node.disk = revision;
   }
 
-  #recordMade(node: Node, revision: StoredDocument): void {
+  #recordMade(node: Node, revision: StoredRevision): void {
     const { ref } = revision;
     if (revision.from !== node.id || ref.digest === node.store.stored.ref.digest) return;
     const parents = this.#parents.get(ref.digest) ?? new Set<string>();

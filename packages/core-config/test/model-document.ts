@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { type ClusterConfig, type ConfigRef, type QuorumMessage, quorumOf } from "@quorate/contracts";
-import type { DocumentTools, StoredDocument } from "../src/index.ts";
+import type { RevisionTools, StoredRevision } from "../src/index.ts";
 
 /** A configuration in a minimal test grammar: `cluster NAME`, `version N`, `note TEXT`, `node ID PRIO VOTES`. */
 export function configText(
@@ -59,7 +59,7 @@ function parse(text: string): ClusterConfig | null {
   return configOf({ clusterName, configVersion, nodes });
 }
 
-export const modelTools: DocumentTools = {
+export const modelTools: RevisionTools = {
   digest: digestOf,
   read: (text, fileName) => {
     const config = parse(text);
@@ -96,8 +96,8 @@ export function configFrom(text: string): ClusterConfig {
 export function storedRevision(
   term: number,
   text: string,
-  part: Partial<StoredDocument> = {},
-): StoredDocument {
+  part: Partial<StoredRevision> = {},
+): StoredRevision {
   return {
     ref: refOf(term, text),
     text,

@@ -1,5 +1,5 @@
 import type { Timing } from "./config.ts";
-import type { AddressFacts, Turn } from "./state.ts";
+import type { AddressFacts, FailoverContext } from "./state.ts";
 
 /**
  * Returns when announcement number `next` is due, counted from the start of the series. A quick burst comes first;
@@ -11,12 +11,12 @@ export function announceAfterUs({ announceAtUs, announceAgainUs }: Timing, next:
 }
 
 /** Whether the initial burst of announcements is over and the periodic ones have begun. */
-export function isRepeating({ timing }: Turn, facts: AddressFacts | undefined): boolean {
+export function isRepeating({ timing }: FailoverContext, facts: AddressFacts | undefined): boolean {
   return (facts?.announce?.next ?? 0) > timing.announceAtUs.length;
 }
 
 /** Makes the next periodic announcement due now. It has no effect during the initial burst. */
-export function announceNow({ timing, nowUs }: Turn, facts: AddressFacts): void {
+export function announceNow({ timing, nowUs }: FailoverContext, facts: AddressFacts): void {
   const { announce } = facts;
   if (announce === null || announce.next < timing.announceAtUs.length) return;
   announce.fromUs = Math.min(announce.fromUs, nowUs - announceAfterUs(timing, announce.next));

@@ -1,9 +1,9 @@
 import { assertNever } from "@quorate/contracts";
-import { pushReason, type Turn, tell, type FailoverOperation } from "./state.ts";
+import { pushReason, type FailoverContext, emitEvent, type FailoverOperation } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
 import { clearFailure, count, noteFailure } from "./turn.ts";
 
-export function applyLoaded(context: Turn, loadedFor: string): void {
+export function applyLoaded(context: FailoverContext, loadedFor: string): void {
   const { gate } = context.state;
   clearFailure(context.state, "gate-shut", "shut-gate");
   const lost = gate.tables === "missing";
@@ -22,12 +22,13 @@ export function applyLoaded(context: Turn, loadedFor: string): void {
     ? "The packet filter rules of the gate had been removed. They are loaded again, and the gate is closed."
     : "The packet filter rules of the gate are loaded.";
   const code = lost ? "REPAIRED" : "LOADED";
-  if (lost) tell(context, { name: "repaired", old: "missing", new: "loaded", reason: { code, message } });
+  if (lost)
+    emitEvent(context, { name: "repaired", old: "missing", new: "loaded", reason: { code, message } });
   else pushReason(context, { code, message });
 }
 
 export function applyRenewal(
-  context: Turn,
+  context: FailoverContext,
   key: string,
   operation: FailoverOperation,
   outcome: StepOutcome & { kind: "renewed" | "refused" },
@@ -54,7 +55,7 @@ export function applyRenewal(
       if (facts === undefined || (wasOpen && before.includes(address))) continue;
       facts.announce = { fromUs: nowUs, next: 0 };
       const leaseMs = Math.round((outcome.leaseEndUs - nowUs) / 1000);
-      tell(context, {
+      emitEvent(context, {
         name: "gate_opened",
         old: "shut",
         new: "open",
@@ -94,7 +95,7 @@ export function applyRenewal(
 }
 
 export function applyClose(
-  context: Turn,
+  context: FailoverContext,
   key: string,
   outcome: StepOutcome & { kind: "shut-confirmed" | "shut-unconfirmed" },
 ): void {
@@ -114,11 +115,11 @@ export function applyClose(
   gate.readBackFor = state.closed;
   if (was === "open") {
     const reason = { code: "SHUT", message: "The gate was closed, and the kernel confirmed it." };
-    tell(context, { name: "gate_shut", old: was, new: "shut", reason });
+    emitEvent(context, { name: "gate_shut", old: was, new: "shut", reason });
   }
 }
 
-function noteTablesLost(context: Turn, differences: string[]): void {
+function noteTablesLost(context: FailoverContext, differences: string[]): void {
   const { gate } = context.state;
   if (gate.tables === "missing") return;
   Object.assign(gate, { tables: "missing", open: "unknown", openUntilUs: 0, openAddresses: [] });
@@ -133,7 +134,7 @@ function noteTablesLost(context: Turn, differences: string[]): void {
   pushReason(context, reason);
 }
 
-export function applyGateSeen(context: Turn, outcome: StepOutcome & { kind: "gate-seen" }): void {
+export function applyGateSeen(context: FailoverContext, outcome: StepOutcome & { kind: "gate-seen" }): void {
   const { gate } = context.state;
   gate.inspectedAtUs = context.nowUs;
   gate.suspect = false;

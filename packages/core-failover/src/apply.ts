@@ -7,13 +7,13 @@ import {
   type AddressFacts,
   type FailoverState,
   ipsKey,
-  type Turn,
-  tell,
+  type FailoverContext,
+  emitEvent,
   type FailoverOperation,
 } from "./state.ts";
 import type { Carrier, FileName, FileState, StepError, StepOutcome } from "./step.ts";
 import type { Verdict } from "./grant.ts";
-import { clearFailure, count, noteFailure, troubleOf, completeOperation } from "./turn.ts";
+import { clearFailure, count, noteFailure, failureOf, completeOperation } from "./turn.ts";
 
 type Outcome<Kind> = StepOutcome & { kind: Kind };
 
@@ -23,7 +23,12 @@ const FILE_NAMES: Readonly<Record<FileName, string>> = {
 };
 
 /** Applies the outcome of one step. The outcome of a step that is no longer in flight is ignored. */
-export function takeOutcome(context: Turn, id: number, outcome: StepOutcome, verdict: Verdict): void {
+export function takeOutcome(
+  context: FailoverContext,
+  id: number,
+  outcome: StepOutcome,
+  verdict: Verdict,
+): void {
   const { state } = context;
   const completed = completeOperation(state, id);
   if (completed === null) return;
@@ -74,7 +79,12 @@ export function takeOutcome(context: Turn, id: number, outcome: StepOutcome, ver
 /** The gate's tables are reloaded after this many consecutive failed inspections. */
 const FAILED_INSPECTIONS_LIMIT = 3;
 
-function applyFailure(context: Turn, key: string, operation: FailoverOperation, error: StepError): void {
+function applyFailure(
+  context: FailoverContext,
+  key: string,
+  operation: FailoverOperation,
+  error: StepError,
+): void {
   const { state } = context;
   const { step } = operation;
   noteFailure(context, key, step.kind, error);
@@ -82,7 +92,7 @@ function applyFailure(context: Turn, key: string, operation: FailoverOperation, 
     case "load-gate":
     case "inspect-gate": {
       // One inspection may fail on a busy host. That does not invalidate the previous result.
-      const failures = troubleOf(state, key, step.kind)?.failures ?? 0;
+      const failures = failureOf(state, key, step.kind)?.failures ?? 0;
       const isDoubted = step.kind === "load-gate" || failures >= FAILED_INSPECTIONS_LIMIT;
       if (isDoubted && state.gate.tables === "intact") state.gate.tables = "unknown";
       break;
@@ -144,7 +154,7 @@ function setSeen(facts: AddressFacts, seen: AddressFacts["seen"], devices: strin
 /**
  * `release` is the reason why this node does not act as master. It is null on a master and while the role is unknown.
  */
-function applyDone(context: Turn, operation: FailoverOperation, release: Reason | null): void {
+function applyDone(context: FailoverContext, operation: FailoverOperation, release: Reason | null): void {
   const { state, nowUs } = context;
   const { step } = operation;
   switch (step.kind) {
@@ -169,8 +179,8 @@ function applyDone(context: Turn, operation: FailoverOperation, release: Reason 
         : `${step.ip.address} was put on ${step.ip.device}.`;
       const { address, device } = step.ip;
       const reason = { code: again ? "REPAIRED" : "MASTER", message, facts: { address, device } };
-      if (again) tell(context, { name: "repaired", old: "removed", new: address, reason });
-      tell(context, { name: "address_added", old: null, new: address, reason });
+      if (again) emitEvent(context, { name: "repaired", old: "removed", new: address, reason });
+      emitEvent(context, { name: "address_added", old: null, new: address, reason });
       return;
     }
     case "remove-address": {
@@ -182,7 +192,7 @@ function applyDone(context: Turn, operation: FailoverOperation, release: Reason 
       const message = `${address} must be removed from this host and set again.`;
       const why: Reason = release ?? { code: "NOT_WANTED", message };
       const reason = { ...why, facts: { ...why.facts, address, device } };
-      tell(context, { name: "address_removed", old: address, new: null, reason });
+      emitEvent(context, { name: "address_removed", old: address, new: null, reason });
       return;
     }
     case "announce": {
@@ -192,7 +202,7 @@ function applyDone(context: Turn, operation: FailoverOperation, release: Reason 
       const { address, device } = step.ip;
       const message = `${address} was announced on ${device}.`;
       const reason = { code: "ANNOUNCED", message, facts: { address, device } };
-      tell(context, { name: "address_announced", old: null, new: address, reason });
+      emitEvent(context, { name: "address_announced", old: null, new: address, reason });
       return;
     }
     case "watch-claims":
@@ -206,7 +216,7 @@ function applyDone(context: Turn, operation: FailoverOperation, release: Reason 
       if (!facts.lost) return;
       facts.lost = false;
       const message = `The ${FILE_NAMES[step.file]} had been removed and was written again.`;
-      tell(context, {
+      emitEvent(context, {
         name: "repaired",
         old: "removed",
         new: step.file,
@@ -229,7 +239,7 @@ function applyDone(context: Turn, operation: FailoverOperation, release: Reason 
       if (state.holding !== null) state.holding.relocated = true;
       const message = "This node took over the role of master from another node.";
       const reason = { code: "MOVED", message, facts: { term: step.term } };
-      tell(context, { name: "relocated", old: null, new: "moved here", reason });
+      emitEvent(context, { name: "relocated", old: null, new: "moved here", reason });
       return;
     }
     case "start-service": {
@@ -239,8 +249,8 @@ function applyDone(context: Turn, operation: FailoverOperation, release: Reason 
       const again = service.streak > 0;
       const message = again ? "The managed service was started again." : "The managed service was started.";
       const reason = { code: again ? "REPAIRED" : "MASTER", message };
-      if (again) tell(context, { name: "repaired", old: "ended", new: "managed service", reason });
-      tell(context, { name: "service_started", old: "stopped", new: "starting", reason });
+      if (again) emitEvent(context, { name: "repaired", old: "ended", new: "managed service", reason });
+      emitEvent(context, { name: "service_started", old: "stopped", new: "starting", reason });
       return;
     }
     case "stop-service": {
@@ -254,7 +264,7 @@ function applyDone(context: Turn, operation: FailoverOperation, release: Reason 
       }
       const message = "The managed service was stopped and will be started again.";
       const reason = release ?? { code: "RESTART", message };
-      tell(context, { name: "service_stopped", old: "stopping", new: "stopped", reason });
+      emitEvent(context, { name: "service_stopped", old: "stopping", new: "stopped", reason });
       return;
     }
     case "cut-power":
@@ -281,7 +291,12 @@ function applyDone(context: Turn, operation: FailoverOperation, release: Reason 
   }
 }
 
-function applyAddressSeen(context: Turn, ip: ClusterIp, outcome: Outcome<"address-seen">, isHeld: boolean) {
+function applyAddressSeen(
+  context: FailoverContext,
+  ip: ClusterIp,
+  outcome: Outcome<"address-seen">,
+  isHeld: boolean,
+) {
   const facts = context.state.addresses[ip.address];
   if (facts === undefined) return;
   facts.inspectedAtUs = context.nowUs;
@@ -305,7 +320,11 @@ function isOfCandidacy({ claim }: FailoverState, operation: FailoverOperation): 
   return claim !== null && operation.startedAtUs >= claim.sinceUs;
 }
 
-function applyProbed(context: Turn, operation: FailoverOperation, outcome: Outcome<"probed">): void {
+function applyProbed(
+  context: FailoverContext,
+  operation: FailoverOperation,
+  outcome: Outcome<"probed">,
+): void {
   if (operation.step.kind !== "probe-address") return;
   const { address } = operation.step.ip;
   const facts = context.state.addresses[address];
@@ -325,12 +344,17 @@ function applyProbed(context: Turn, operation: FailoverOperation, outcome: Outco
   facts.foreign = { mac: outcome.foreignMac, atUs: context.nowUs, onProbe: true };
 }
 
-export function emitForeignClaim(context: Turn, address: string, mac: string, message: string): void {
+export function emitForeignClaim(
+  context: FailoverContext,
+  address: string,
+  mac: string,
+  message: string,
+): void {
   const reason = { code: "ADDRESS_IN_USE", message, facts: { address, mac } };
-  tell(context, { name: "foreign_claim_seen", old: null, new: mac, reason });
+  emitEvent(context, { name: "foreign_claim_seen", old: null, new: mac, reason });
 }
 
-function applyCarrierSeen(context: Turn, device: string, carrier: Carrier): void {
+function applyCarrierSeen(context: FailoverContext, device: string, carrier: Carrier): void {
   const { state, nowUs } = context;
   const facts = state.carriers[device];
   if (facts === undefined) return;
@@ -357,7 +381,7 @@ function applyCarrierSeen(context: Turn, device: string, carrier: Carrier): void
   }
 }
 
-function applyFileSeen(context: Turn, file: FileName, seen: FileState, isHeld: boolean): void {
+function applyFileSeen(context: FailoverContext, file: FileName, seen: FileState, isHeld: boolean): void {
   const facts = context.state.files[file];
   facts.inspectedAtUs = context.nowUs;
   const was = facts.seen;
@@ -368,7 +392,7 @@ function applyFileSeen(context: Turn, file: FileName, seen: FileState, isHeld: b
   }
 }
 
-function applyServiceSeen(context: Turn, outcome: Outcome<"service-seen">): void {
+function applyServiceSeen(context: FailoverContext, outcome: Outcome<"service-seen">): void {
   const { service } = context.state;
   service.inspectedAtUs = context.nowUs;
   service.seen = outcome.state;

@@ -3,11 +3,11 @@ import {
   type GrantMessage,
   type Reason,
   type ReportMessage,
-  type Stepped,
+  type StepResult,
 } from "@quorate/contracts";
 import { takeOutcome, emitForeignClaim } from "./apply.ts";
 import { CLAIM_MEMORY_US, type FailoverConfig } from "./config.ts";
-import { capLease, isUneventful, judge, takeGrant, type Verdict } from "./grant.ts";
+import { capLease, isUneventful, evaluateGrant, takeGrant, type Verdict } from "./grant.ts";
 import { planAddresses } from "./plan-address.ts";
 import { isServiceGone, planFiles } from "./plan-files.ts";
 import { gateNow, isOpenFor, planGate } from "./plan-gate.ts";
@@ -22,8 +22,8 @@ import {
   type FailoverEffect,
   type FailoverState,
   isConfigured,
-  tell,
-  Turn,
+  emitEvent,
+  FailoverContext,
 } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
 import { count, isEmpty, sortedValues, wakeAt } from "./turn.ts";
@@ -54,15 +54,15 @@ export function step(
   before: FailoverState,
   input: FailoverInput,
   nowUs: number,
-): Stepped<FailoverState, FailoverEffect> {
+): StepResult<FailoverState, FailoverEffect> {
   if (input.kind === "grant" && before.last !== null && isUneventful(before, input.grant, nowUs)) {
     const grant = capLease(input.grant, before.config.tokenUs);
     const { wakeAtUs } = before.last;
     return { state: { ...before, grant, refusedGrant: null }, effects: [], reasons: [], wakeAtUs };
   }
-  const context = new Turn(copyState(before), nowUs);
+  const context = new FailoverContext(copyState(before), nowUs);
   take(context, input);
-  const verdict = judge(context.state, nowUs);
+  const verdict = evaluateGrant(context.state, nowUs);
   noteRole(context, verdict);
   planFiles(context, verdict);
   planAddresses(context, verdict);
@@ -87,13 +87,13 @@ export function isTakenDown(state: FailoverState, nowUs: number): boolean {
   const isOfMastership = (key: string) => !key.startsWith("carrier:") && !key.startsWith("power:");
   if (Object.keys(state.operations).some(isOfMastership)) return false;
   if (gateNow(state, nowUs) !== "shut" || !areAddressesGone(state)) return false;
-  const verdict = judge(state, nowUs);
+  const verdict = evaluateGrant(state, nowUs);
   if (verdict.kind !== "release") return false;
   const files = [state.files.lock, state.files.marker];
   return !verdict.armed || (isServiceGone(state) && files.every(({ seen }) => seen?.kind === "absent"));
 }
 
-function take(context: Turn, input: FailoverInput): void {
+function take(context: FailoverContext, input: FailoverInput): void {
   const { state, nowUs } = context;
   switch (input.kind) {
     case "tick":
@@ -101,7 +101,7 @@ function take(context: Turn, input: FailoverInput): void {
     case "grant":
       return takeGrant(context, input.grant);
     case "done":
-      return takeOutcome(context, input.id, input.outcome, judge(state, nowUs));
+      return takeOutcome(context, input.id, input.outcome, evaluateGrant(state, nowUs));
     case "changed":
       return takeChange(context, input);
     case "foreign-claim":
@@ -127,7 +127,7 @@ function take(context: Turn, input: FailoverInput): void {
   }
 }
 
-function takeChange(context: Turn, input: FailoverInput & { kind: "changed" }): void {
+function takeChange(context: FailoverContext, input: FailoverInput & { kind: "changed" }): void {
   const { state } = context;
   switch (input.what) {
     case "address": {
@@ -163,7 +163,7 @@ function takeChange(context: Turn, input: FailoverInput & { kind: "changed" }): 
  * nothing is announced, but the claim is remembered: if the address is then removed from the interface, it is probed
  * for before it is added again.
  */
-function takeForeignClaim(context: Turn, address: string, mac: string): void {
+function takeForeignClaim(context: FailoverContext, address: string, mac: string): void {
   const { state, nowUs, timing } = context;
   const facts = state.addresses[address];
   if (facts === undefined || !isConfigured(state, address)) return;
@@ -185,7 +185,7 @@ function takeForeignClaim(context: Turn, address: string, mac: string): void {
 /**
  * Tracks `state.claim`. A candidate that wins keeps the probe results of its candidacy; a new candidacy discards them.
  */
-function trackCandidacy({ state, nowUs }: Turn, verdict: Verdict): void {
+function trackCandidacy({ state, nowUs }: FailoverContext, verdict: Verdict): void {
   const term = state.grant?.term ?? 0;
   if (verdict.kind !== "hold" && !(verdict.kind === "release" && verdict.standing)) state.claim = null;
   else if (state.claim === null || (state.holding === null && state.claim.term !== term)) {
@@ -197,7 +197,7 @@ function trackCandidacy({ state, nowUs }: Turn, verdict: Verdict): void {
   }
 }
 
-function noteRole(context: Turn, verdict: Verdict): void {
+function noteRole(context: FailoverContext, verdict: Verdict): void {
   const { state } = context;
   const { holding } = state;
   trackCandidacy(context, verdict);
@@ -222,25 +222,30 @@ function noteRole(context: Turn, verdict: Verdict): void {
 }
 
 /** Emits an event for each change of eligibility or problems since the last report. */
-function noteReported(context: Turn, report: ReportMessage): void {
+function noteReported(context: FailoverContext, report: ReportMessage): void {
   const { reported } = context.state;
   const { ok, code, message } = report.able;
   if (reported.able !== ok && code !== "STARTING") {
     const old = reported.able === null ? null : reported.able ? "able" : "unable";
     reported.able = ok;
-    tell(context, { name: "ability_changed", old, new: ok ? "able" : "unable", reason: { code, message } });
+    emitEvent(context, {
+      name: "ability_changed",
+      old,
+      new: ok ? "able" : "unable",
+      reason: { code, message },
+    });
   }
   if (report.problems.length === 0 && isEmpty(reported.problems)) return;
   const found: Record<string, Reason> = {};
   for (const problem of report.problems) found[problem.code] ??= problem;
   for (const reason of sortedValues(found)) {
     if (reported.problems[reason.code] === undefined)
-      tell(context, { name: "problem_found", old: null, new: reason.code, reason });
+      emitEvent(context, { name: "problem_found", old: null, new: reason.code, reason });
   }
   for (const reason of sortedValues(reported.problems)) {
     if (found[reason.code] !== undefined) continue;
     const over = { ...reason, message: `No longer a problem: ${reason.message}` };
-    tell(context, { name: "problem_gone", old: reason.code, new: null, reason: over });
+    emitEvent(context, { name: "problem_gone", old: reason.code, new: null, reason: over });
   }
   reported.problems = found;
 }

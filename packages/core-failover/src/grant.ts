@@ -2,7 +2,7 @@ import { compareViews, type GrantMessage, type Reason } from "@quorate/contracts
 import { announceNow } from "./announcing.ts";
 import { renewalOf, timingOf } from "./config.ts";
 import { compareGrantNames } from "./step.ts";
-import type { FailoverState, Turn } from "./state.ts";
+import type { FailoverState, FailoverContext } from "./state.ts";
 import { count } from "./turn.ts";
 
 /**
@@ -59,7 +59,7 @@ export function capLease(grant: GrantMessage, tokenUs: number): GrantMessage {
   return grant.masterLeaseEndUs <= longestUs ? grant : { ...grant, masterLeaseEndUs: longestUs };
 }
 
-export function judge(state: FailoverState, nowUs: number): Verdict {
+export function evaluateGrant(state: FailoverState, nowUs: number): Verdict {
   const { grant, config } = state;
   const armed = !(grant ?? config).disarmed;
   const release = (code: string, message: string, standing = false): Verdict => {
@@ -97,7 +97,7 @@ export function judge(state: FailoverState, nowUs: number): Verdict {
 }
 
 /** Accepts a grant from the bus, or drops it if it is too old, replayed, or of an earlier (term, generation). */
-export function takeGrant(context: Turn, grant: GrantMessage): void {
+export function takeGrant(context: FailoverContext, grant: GrantMessage): void {
   const { state, nowUs, timing } = context;
   if (nowUs - grant.stampUs > timing.messageAgeLimitUs || grant.stampUs <= state.voidUntilUs) {
     return count(context, "grants_dropped_old");

@@ -1,7 +1,7 @@
 export { type FailoverConfig, failoverConfigOf } from "./config.ts";
 export { type FailoverInput, isTakenDown, step } from "./failover.ts";
-export { judge } from "./grant.ts";
-export { FailoverLoop, type FailoverWorld } from "./loop.ts";
+export { evaluateGrant } from "./grant.ts";
+export { FailoverLoop, type FailoverDeps } from "./loop.ts";
 export { warmUpTakeOvers } from "./rehearsal.ts";
 export { warmUpRestart } from "./vm/rehearsal.ts";
 export { createFailoverState, type FailoverEvent, type FailoverState } from "./state.ts";
@@ -34,7 +34,7 @@ export { planWithout } from "./vm/plan-without.ts";
 export {
   VmsLoop,
   type VmsSettings,
-  type VmsWorld,
+  type VmsDeps,
 } from "./vm/loop.ts";
 export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./vm/planner.ts";
 export { vmsWithoutOtherHost } from "./vm/other-hosts.ts";
@@ -45,9 +45,9 @@ export { whyNotOff } from "./vm/power-off.ts";
 export {
   createStorageWatch,
   stepStorageWatch,
-  STORAGE_LOOK_LIMIT_US,
+  STORAGE_PROBE_TIMEOUT_US,
   storagesGone,
-  type StorageLook,
+  type StorageProbeResult,
   type StorageWatchInput,
   type StorageWatchState,
 } from "./vm/storage-watch.ts";

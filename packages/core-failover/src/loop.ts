@@ -1,7 +1,7 @@
 import {
-  type Given,
+  type StepArguments,
   isSameJson,
-  type LeaseWorld,
+  type LeaseLoopDeps,
   type Reason,
   type ReportMessage,
   type StepRecorder,
@@ -11,13 +11,13 @@ import { repeatReportUs } from "./report.ts";
 import type { FailoverEvent, FailoverState } from "./state.ts";
 import type { Step, StepOutcome } from "./step.ts";
 
-export interface FailoverWorld extends LeaseWorld {
-  readonly recorder: StepRecorder<FailoverState, Given<FailoverInput>>;
+export interface FailoverDeps extends LeaseLoopDeps {
+  readonly recorder: StepRecorder<FailoverState, StepArguments<FailoverInput>>;
   /** Starts a step, and calls `answer` with its outcome or its failure. */
   begin(step: Step, answer: (outcome: StepOutcome) => void): void;
   publish(report: ReportMessage): void;
   /** Logs and publishes reasons and events for operators. */
-  tell(reasons: readonly Reason[], events: readonly FailoverEvent[]): void;
+  notify(reasons: readonly Reason[], events: readonly FailoverEvent[]): void;
 }
 
 /** Reading the second clock is expensive, so the check for a suspend runs at most this often. */
@@ -28,7 +28,7 @@ const SUSPENDED_CHECK_US = 20_000;
  * inputs.
  */
 export class FailoverLoop {
-  readonly #deps: FailoverWorld;
+  readonly #deps: FailoverDeps;
   #state: FailoverState;
   #report: ReportMessage | null = null;
   /** The last published report. Null forces the next one to be published. */
@@ -38,7 +38,7 @@ export class FailoverLoop {
   #isStopped = false;
   readonly #tick = () => this.input({ kind: "tick" });
 
-  constructor(state: FailoverState, deps: FailoverWorld) {
+  constructor(state: FailoverState, deps: FailoverDeps) {
     this.#state = state;
     this.#deps = deps;
   }
@@ -86,7 +86,7 @@ export class FailoverLoop {
       else this.#deps.begin(effect.step, (outcome) => this.input({ kind: "done", id: effect.id, outcome }));
     }
     this.#publish(isSame, nowUs);
-    if (result.reasons.length + events.length > 0) this.#deps.tell(result.reasons, events);
+    if (result.reasons.length + events.length > 0) this.#deps.notify(result.reasons, events);
     const repeatAtUs = this.#reportedAtUs + repeatReportUs(this.#state.config.tokenUs).timerUs;
     this.#deps.wakeAfter(Math.min(result.wakeAtUs, repeatAtUs) - nowUs, this.#tick);
   }

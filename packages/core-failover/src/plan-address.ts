@@ -8,11 +8,11 @@ import {
   isConfigured,
   isPollDue,
   sortedAddresses,
-  type Turn,
+  type FailoverContext,
 } from "./state.ts";
 import { clearFailure, hasFailed, orderStep, sortedKeys, waitsUntil, wakeAt } from "./turn.ts";
 
-export function planAddresses(context: Turn, verdict: Verdict): void {
+export function planAddresses(context: FailoverContext, verdict: Verdict): void {
   planCarriers(context, verdict);
   planWatch(context, verdict);
   for (const facts of sortedAddresses(context.state)) {
@@ -38,16 +38,16 @@ export function planAddresses(context: Turn, verdict: Verdict): void {
   }
 }
 
-function inspect(context: Turn, facts: AddressFacts): void {
+function inspect(context: FailoverContext, facts: AddressFacts): void {
   if (orderStep(context, addressKey(facts.ip.address), { kind: "inspect-address", ip: facts.ip }))
     facts.stale = false;
 }
 
-function remove(context: Turn, facts: AddressFacts): void {
+function remove(context: FailoverContext, facts: AddressFacts): void {
   orderStep(context, addressKey(facts.ip.address), { kind: "remove-address", ip: facts.ip });
 }
 
-function planCarriers(context: Turn, verdict: Verdict): void {
+function planCarriers(context: FailoverContext, verdict: Verdict): void {
   const { state, timing } = context;
   const used = sortedAddresses(state).map(({ ip }) => ip.device);
   for (const device of sortedKeys(state.carriers)) {
@@ -65,14 +65,14 @@ function planCarriers(context: Turn, verdict: Verdict): void {
 }
 
 /** Listens for other computers' claims to the addresses, but only while this node is master. */
-function planWatch(context: Turn, verdict: Verdict): void {
+function planWatch(context: FailoverContext, verdict: Verdict): void {
   const { state } = context;
   if (verdict.kind === "pending") return;
   const ips = verdict.kind === "hold" ? state.config.clusterIps : [];
   if (state.watching !== ipsKey(ips)) orderStep(context, "watch", { kind: "watch-claims", ips: [...ips] });
 }
 
-function planHeld(context: Turn, facts: AddressFacts, verdict: Verdict & { kind: "hold" }): void {
+function planHeld(context: FailoverContext, facts: AddressFacts, verdict: Verdict & { kind: "hold" }): void {
   const { state, nowUs, timing } = context;
   const { ip } = facts;
   clearFailure(state, addressKey(ip.address), "remove-address");
@@ -117,7 +117,7 @@ function planHeld(context: Turn, facts: AddressFacts, verdict: Verdict & { kind:
   }
 }
 
-function planLifetime(context: Turn, { ip, validUntilUs }: AddressFacts): void {
+function planLifetime(context: FailoverContext, { ip, validUntilUs }: AddressFacts): void {
   const { timing } = context;
   const refreshAtUs = validUntilUs === null ? 0 : validUntilUs - timing.refreshBelowUs;
   if (refreshAtUs > context.nowUs) return wakeAt(context, refreshAtUs);
@@ -128,7 +128,7 @@ function planLifetime(context: Turn, { ip, validUntilUs }: AddressFacts): void {
   });
 }
 
-function planAnnounce(context: Turn, facts: AddressFacts): void {
+function planAnnounce(context: FailoverContext, facts: AddressFacts): void {
   const { state, nowUs, timing } = context;
   if (!isOpenFor(state, facts.ip.address, nowUs)) return;
   // An earlier incarnation may have opened the gate and died before it announced the address.
@@ -139,7 +139,7 @@ function planAnnounce(context: Turn, facts: AddressFacts): void {
     facts.announce.next += 1;
 }
 
-function planProbe(context: Turn, { ip, seen, probedAtUs, foreign }: AddressFacts): void {
+function planProbe(context: FailoverContext, { ip, seen, probedAtUs, foreign }: AddressFacts): void {
   const { state, timing } = context;
   if (state.carriers[ip.device]?.seen === "missing") return;
   // The probe waits for the first inspections, because an earlier incarnation may have left the address in service.
@@ -153,7 +153,7 @@ function planProbe(context: Turn, { ip, seen, probedAtUs, foreign }: AddressFact
  * The lock file is written before the address is added. If that fails, the failure is reported and the address is added
  * anyway.
  */
-function isLockSettled(context: Turn, verdict: Verdict & { kind: "hold" }): boolean {
+function isLockSettled(context: FailoverContext, verdict: Verdict & { kind: "hold" }): boolean {
   if (!verdict.armed) return true;
   const { state } = context;
   const { seen } = state.files.lock;
@@ -162,7 +162,7 @@ function isLockSettled(context: Turn, verdict: Verdict & { kind: "hold" }): bool
   return hasFailed(state, "lock", "write-file") || hasFailed(state, "lock", "inspect-file");
 }
 
-function forget(context: Turn, facts: AddressFacts): void {
+function forget(context: FailoverContext, facts: AddressFacts): void {
   facts.taken = false;
   facts.lost = false;
   facts.announce = null;
@@ -174,25 +174,25 @@ function forget(context: Turn, facts: AddressFacts): void {
 }
 
 /** Probes during the election. The probe takes about as long as the votes, so it adds no delay to the takeover. */
-function planCandidacy(context: Turn, facts: AddressFacts): void {
+function planCandidacy(context: FailoverContext, facts: AddressFacts): void {
   if (facts.probedAtUs === null) planProbe(context, facts);
 }
 
 /** The gate comes first: an address is removed only after the gate is closed or closing it has failed. */
-function planReleased(context: Turn, facts: AddressFacts): void {
+function planReleased(context: FailoverContext, facts: AddressFacts): void {
   forget(context, facts);
   if (facts.seen !== "present" && facts.seen !== "wrong") return dropIfForgotten(context, facts);
   if (mayTakeDown(context.state, context.nowUs)) remove(context, facts);
 }
 
 /** Removes an address that is no longer configured while others still are. The next renewal closes its gate first. */
-function planGone(context: Turn, facts: AddressFacts): void {
+function planGone(context: FailoverContext, facts: AddressFacts): void {
   forget(context, facts);
   if (facts.seen === "absent") return dropIfForgotten(context, facts);
   if (!context.state.gate.openAddresses.includes(facts.ip.address)) remove(context, facts);
 }
 
-function dropIfForgotten(context: Turn, facts: AddressFacts): void {
+function dropIfForgotten(context: FailoverContext, facts: AddressFacts): void {
   const { state } = context;
   const { address } = facts.ip;
   if (facts.seen !== "absent" || isConfigured(state, address)) return;

@@ -1,7 +1,7 @@
 import type { ClusterIp } from "@quorate/contracts";
 import type { Verdict } from "./grant.ts";
 import { isOpenFor } from "./plan-gate.ts";
-import { areAddressesGone, type FailoverState, isPollDue, type Turn } from "./state.ts";
+import { areAddressesGone, type FailoverState, isPollDue, type FailoverContext } from "./state.ts";
 import type { FileName, FileState } from "./step.ts";
 import { clearFailure, hasFailed, orderStep } from "./turn.ts";
 
@@ -18,7 +18,7 @@ export function isServiceGone(state: FailoverState): boolean {
   return state.config.service === null || seen === "stopped" || (seen === "failed" && cleanedUp);
 }
 
-export function planFiles(context: Turn, verdict: Verdict): void {
+export function planFiles(context: FailoverContext, verdict: Verdict): void {
   for (const file of ["lock", "marker"] as const) {
     if (isPollDue(context, context.state.files[file].inspectedAtUs, context.timing.inspectFileUs)) {
       orderStep(context, file, { kind: "inspect-file", file });
@@ -41,13 +41,13 @@ export function planFiles(context: Turn, verdict: Verdict): void {
   }
 }
 
-function planRemoval(context: Turn, file: FileName): void {
+function planRemoval(context: FailoverContext, file: FileName): void {
   clearFailure(context.state, file, "write-file");
   const { seen } = context.state.files[file];
   if (seen !== null && seen.kind !== "absent") orderStep(context, file, { kind: "remove-file", file });
 }
 
-function planLock(context: Turn, term: number): void {
+function planLock(context: FailoverContext, term: number): void {
   const { seen } = context.state.files.lock;
   const node = context.state.config.nodeId;
   // A foreign lock file, such as the managed service's own, counts as held and is left alone.
@@ -61,7 +61,7 @@ function isMarkerMissing(seen: FileState, term: number): boolean {
   return seen.kind === "absent" || (seen.kind === "ours" && seen.term < term);
 }
 
-function planRelocation(context: Turn, term: number): void {
+function planRelocation(context: FailoverContext, term: number): void {
   const { state, nowUs } = context;
   const { holding } = state;
   if (holding === null || !isServing(state, nowUs)) return;

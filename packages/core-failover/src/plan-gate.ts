@@ -9,12 +9,12 @@ import {
   isConfigured,
   isPollDue,
   sortedAddresses,
-  type Turn,
+  type FailoverContext,
   pushReason,
-  tell,
+  emitEvent,
 } from "./state.ts";
 import { compareGrantNames } from "./step.ts";
-import { clearFailure, isEmpty, orderStep, troubleOf, wakeAt } from "./turn.ts";
+import { clearFailure, isEmpty, orderStep, failureOf, wakeAt } from "./turn.ts";
 
 /** Returns the gate's state at `nowUs`. An opening whose end has passed has been closed by the kernel. */
 export function gateNow(state: FailoverState, nowUs: number): "unknown" | "shut" | "open" {
@@ -37,7 +37,7 @@ export function isOpenFor(state: FailoverState, address: string, nowUs: number):
  * Whether the tables are not intact and loading them has failed, so that no gate guards an address on the interface.
  */
 export function isUnguarded(state: FailoverState): boolean {
-  return state.gate.tables !== "intact" && troubleOf(state, "gate", "load-gate") !== undefined;
+  return state.gate.tables !== "intact" && failureOf(state, "gate", "load-gate") !== undefined;
 }
 
 /** Whether the address and the service may be taken down: the gate is closed, or loading or closing it has failed. */
@@ -45,11 +45,11 @@ export function mayTakeDown(state: FailoverState, nowUs: number): boolean {
   return (
     gateNow(state, nowUs) === "shut" ||
     isUnguarded(state) ||
-    troubleOf(state, "gate-shut", "shut-gate") !== undefined
+    failureOf(state, "gate-shut", "shut-gate") !== undefined
   );
 }
 
-export function planGate(context: Turn, verdict: Verdict): void {
+export function planGate(context: FailoverContext, verdict: Verdict): void {
   const { state, timing } = context;
   const { gate } = state;
   noteLapse(context, verdict);
@@ -96,7 +96,7 @@ export function planGate(context: Turn, verdict: Verdict): void {
   if (gate.open === "open") wakeAt(context, gate.openUntilUs + 1);
 }
 
-function noteLapse(context: Turn, verdict: Verdict): void {
+function noteLapse(context: FailoverContext, verdict: Verdict): void {
   const { gate } = context.state;
   if (gate.open !== "open" || context.nowUs <= gate.openUntilUs || gate.tables !== "intact") return;
   gate.open = "shut";
@@ -105,10 +105,15 @@ function noteLapse(context: Turn, verdict: Verdict): void {
     verdict.kind === "release"
       ? "The lease expired, and the kernel closed the gate automatically."
       : "The gate was not renewed in time, and the kernel closed it automatically.";
-  tell(context, { name: "gate_shut", old: "open", new: "shut", reason: { code: "LEASE_LAPSED", message } });
+  emitEvent(context, {
+    name: "gate_shut",
+    old: "open",
+    new: "shut",
+    reason: { code: "LEASE_LAPSED", message },
+  });
 }
 
-function planPersistClosed(context: Turn): void {
+function planPersistClosed(context: FailoverContext): void {
   const { closed, closedPersisted } = context.state;
   if (closed !== null && compareGrantNames(closedPersisted, closed) < 0) {
     orderStep(context, "closed", { kind: "persist-closed", closed });
@@ -116,7 +121,7 @@ function planPersistClosed(context: Turn): void {
 }
 
 /** A close is confirmed once it is persisted and the gate has since been read back from the kernel as closed. */
-function confirmClose(context: Turn): void {
+function confirmClose(context: FailoverContext): void {
   const { state } = context;
   const { closed, closedPersisted, gate, shutConfirmed: closeConfirmed } = state;
   if (closed === null || compareGrantNames(closeConfirmed, closed) >= 0) return;
@@ -130,7 +135,7 @@ function confirmClose(context: Turn): void {
   });
 }
 
-function planClose(context: Turn): void {
+function planClose(context: FailoverContext): void {
   const { state, nowUs } = context;
   const confirmWanted = state.closed !== null && compareGrantNames(state.gate.readBackFor, state.closed) < 0;
   if (gateNow(state, nowUs) === "shut" && !confirmWanted) return;
@@ -143,7 +148,7 @@ function planClose(context: Turn): void {
  * Creates a permit during the election, which takes about as long as a permit lives. If it expires, the renewal creates
  * another.
  */
-function planPrepared(context: Turn): void {
+function planPrepared(context: FailoverContext): void {
   const { state, nowUs, timing } = context;
   const { claim, operations } = state;
   if (claim === null || claim.prepared || operations["gate-shut"] !== undefined) return;
@@ -151,7 +156,7 @@ function planPrepared(context: Turn): void {
   claim.prepared = orderStep(context, "gate", { kind: "prepare-gate", permitUs: timing.permitUs });
 }
 
-function planRenew(context: Turn, leaseEndUs: number): void {
+function planRenew(context: FailoverContext, leaseEndUs: number): void {
   const { state, nowUs, timing } = context;
   const { gate } = state;
   // A close in flight must finish first, or it could close what this renewal opens.
@@ -172,7 +177,7 @@ function planRenew(context: Turn, leaseEndUs: number): void {
     if (leftOpen) planClose(context);
     return;
   }
-  const renewal = renewalOf(timing, leaseEndUs - nowUs, troubleOf(state, "gate", "renew-gate")?.failures);
+  const renewal = renewalOf(timing, leaseEndUs - nowUs, failureOf(state, "gate", "renew-gate")?.failures);
   // A shorter lease cannot open the gate, because the permit and the kernel's ticks use it up.
   if (leaseEndUs - nowUs <= renewal.minimumUs) return;
   const gainUs = leaseEndUs - gate.openUntilUs;
@@ -197,7 +202,7 @@ function isBeingPutOn(state: FailoverState, { ip, seen, foreign }: AddressFacts)
   return (
     seen === "absent" &&
     foreign === null &&
-    troubleOf(state, addressKey(ip.address), "add-address") === undefined
+    failureOf(state, addressKey(ip.address), "add-address") === undefined
   );
 }
 

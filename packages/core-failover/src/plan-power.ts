@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import type { FailoverState, Turn } from "./state.ts";
+import type { FailoverState, FailoverContext } from "./state.ts";
 import { orderStep, wakeAt } from "./turn.ts";
 import { SECOND_US } from "./config.ts";
 
@@ -12,7 +12,7 @@ const POLL_EVERY_US = 300 * SECOND_US;
 const POLL_RETRY_US = 30 * SECOND_US;
 
 /** Polls or cuts the other host's power for as long as the quorum-evaluator asks for proof that it is off. */
-export function planPower(context: Turn): void {
+export function planPower(context: FailoverContext): void {
   const { state, nowUs } = context;
   const wanted = wantedProof(state, nowUs);
   const { power } = state;
@@ -30,7 +30,7 @@ export function planPower(context: Turn): void {
   else ask(context, node, ASK_AGAIN_US);
 }
 
-function ask(context: Turn, node: NodeId, periodUs: number): void {
+function ask(context: FailoverContext, node: NodeId, periodUs: number): void {
   const { askedAtUs } = context.state.power;
   if (askedAtUs !== null && context.nowUs < askedAtUs + periodUs)
     return wakeAt(context, askedAtUs + periodUs);

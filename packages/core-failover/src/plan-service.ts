@@ -9,7 +9,13 @@ import {
 import type { Verdict } from "./grant.ts";
 import { isServing, isRelocationSettled } from "./plan-files.ts";
 import { mayTakeDown } from "./plan-gate.ts";
-import { type FailoverState, type ServiceFacts, isPollDue, type Turn, tell } from "./state.ts";
+import {
+  type FailoverState,
+  type ServiceFacts,
+  isPollDue,
+  type FailoverContext,
+  emitEvent,
+} from "./state.ts";
 import { clearFailure, orderStep, wakeAt } from "./turn.ts";
 
 function isLeft(service: ServiceFacts): boolean {
@@ -23,7 +29,7 @@ function forgetStart(service: ServiceFacts): void {
   service.lastReadyAtUs = null;
 }
 
-export function planService(context: Turn, verdict: Verdict): void {
+export function planService(context: FailoverContext, verdict: Verdict): void {
   const { state } = context;
   const { service, config } = state;
   if (config.service === null) return;
@@ -51,7 +57,7 @@ export function planService(context: Turn, verdict: Verdict): void {
   }
 }
 
-function planWanted(context: Turn, term: number): void {
+function planWanted(context: FailoverContext, term: number): void {
   const { state, nowUs } = context;
   const { service } = state;
   // A service that is being stopped must end before it can be started again.
@@ -78,7 +84,7 @@ const readinessTargets = memoized(({ clusterIps, ports }: FailoverState["config"
   return addresses.flatMap((address) => ports.map((port) => ({ address, port })));
 });
 
-function planReadiness(context: Turn): void {
+function planReadiness(context: FailoverContext): void {
   const { state, nowUs, timing } = context;
   const { service } = state;
   const targets = readinessTargets(state.config);
@@ -93,7 +99,7 @@ function planReadiness(context: Turn): void {
 }
 
 /** Restarts a running service that has not answered for too long since its start or its last answer. */
-function planHung(context: Turn): void {
+function planHung(context: FailoverContext): void {
   const { state, nowUs } = context;
   const { service, config } = state;
   if (service.ready || service.startedAtUs === null || config.service === null) return;
@@ -119,11 +125,11 @@ function planHung(context: Turn): void {
 }
 
 /** A slow start is not a failure. It continues here unless another node can take over as master. */
-function noteSlowStart(context: Turn, limitUs: number): void {
+function noteSlowStart(context: FailoverContext, limitUs: number): void {
   context.state.service.slow = true;
   const message = `The managed service has not answered within ${seconds(limitUs)} of its start (start_timeout). It goes on starting.`;
   const reason = { code: "SERVICE_SLOW", message, facts: { remedy: SLOW_START_REMEDY } };
-  tell(context, { name: "service_failed", old: "starting", new: "starting", reason });
+  emitEvent(context, { name: "service_failed", old: "starting", new: "starting", reason });
 }
 
 export const SLOW_START_REMEDY =
@@ -133,7 +139,7 @@ function seconds(us: number): string {
   return `${us / 1_000_000} s`;
 }
 
-export function noteReadiness(context: Turn, ready: boolean, message: string): void {
+export function noteReadiness(context: FailoverContext, ready: boolean, message: string): void {
   const { service } = context.state;
   service.checkedAtUs = context.nowUs;
   if (ready) Object.assign(service, { lastReadyAtUs: context.nowUs, slow: false });
@@ -142,14 +148,14 @@ export function noteReadiness(context: Turn, ready: boolean, message: string): v
   service.ready = ready;
   if (ready) {
     const reason = { code: "READY", message: "The managed service answers on all its ports." };
-    tell(context, { name: "service_ready", old: "starting", new: "ready", reason });
+    emitEvent(context, { name: "service_ready", old: "starting", new: "ready", reason });
     return;
   }
   const reason = { code: "NOT_READY", message: `The managed service stopped answering: ${message}` };
-  tell(context, { name: "service_failed", old: "ready", new: "failing", reason });
+  emitEvent(context, { name: "service_failed", old: "ready", new: "failing", reason });
 }
 
-export function noteServiceFailure(context: Turn, what: string, hopeless: boolean): void {
+export function noteServiceFailure(context: FailoverContext, what: string, hopeless: boolean): void {
   const { nowUs } = context;
   const { service } = context.state;
   service.failures = [...service.failures, nowUs].slice(-20);
@@ -167,15 +173,20 @@ export function noteServiceFailure(context: Turn, what: string, hopeless: boolea
       nextStartInMs: (service.restartAtUs - nowUs) / 1000,
     },
   };
-  tell(context, { name: "service_failed", old: wasReady ? "ready" : "starting", new: "failing", reason });
+  emitEvent(context, {
+    name: "service_failed",
+    old: wasReady ? "ready" : "starting",
+    new: "failing",
+    reason,
+  });
 }
 
-function recentFailures(context: Turn): number {
+function recentFailures(context: FailoverContext): number {
   const fromUs = context.nowUs - SERVICE_FAILURES_WINDOW_US;
   return context.state.service.failures.filter((atUs) => atUs > fromUs).length;
 }
 
-function forgetOldFailures(context: Turn, verdict: Verdict): void {
+function forgetOldFailures(context: FailoverContext, verdict: Verdict): void {
   const { service } = context.state;
   const fromUs = context.nowUs - SERVICE_FAILURES_WINDOW_US;
   service.failures = service.failures.filter((atUs) => atUs > fromUs);

@@ -1,5 +1,5 @@
 import type { ClusterIp } from "@quorate/contracts";
-import type { FailoverState, Turn } from "./state.ts";
+import type { FailoverState, FailoverContext } from "./state.ts";
 import { hasFailed, orderStep, sortedKeys, wakeAt } from "./turn.ts";
 
 /** A ping target that has been silent for this many tokens counts as unreachable. */
@@ -12,7 +12,7 @@ function stepKey(key: string): string {
   return `witness:${key}`;
 }
 
-export function planPingTargets(context: Turn): void {
+export function planPingTargets(context: FailoverContext): void {
   const { state, nowUs, timing } = context;
   // A router may be slow to answer. The long timeout delays nothing else.
   const answerUs = Math.round(timing.tokenUs / 10);
@@ -28,7 +28,7 @@ export function planPingTargets(context: Turn): void {
   }
 }
 
-export function applyPingAnswer(context: Turn, ip: ClusterIp, isThere: boolean): void {
+export function applyPingAnswer(context: FailoverContext, ip: ClusterIp, isThere: boolean): void {
   const facts = context.state.pingTargets[`${ip.address}@${ip.device}`];
   if (facts !== undefined && isThere) facts.heardAtUs = context.nowUs;
 }

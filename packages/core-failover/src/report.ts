@@ -6,7 +6,7 @@ import { SLOW_START_REMEDY } from "./plan-service.ts";
 import { silentPingTarget } from "./plan-witness.ts";
 import { compareGrantNames } from "./step.ts";
 import { areAddressesGone, type FailoverState, guardedIps, sortedAddresses } from "./state.ts";
-import { hasFailed, sortedValues, troubleOf } from "./turn.ts";
+import { hasFailed, sortedValues, failureOf } from "./turn.ts";
 
 type Eligibility = ReportMessage["able"];
 type Guarantees = ReportMessage["guarantees"];
@@ -52,7 +52,7 @@ const ELIGIBLE: Eligibility = { ok: true, code: "OK", message: "This node could 
 
 function eligibilityOf(state: FailoverState, verdict: Verdict, nowUs: number): Eligibility {
   const no = (code: string, message: string): Eligibility => ({ ok: false, code, message });
-  const load = troubleOf(state, "gate", "load-gate");
+  const load = failureOf(state, "gate", "load-gate");
   if (load !== undefined && state.gate.tables !== "intact") return no(load.error.code, load.error.message);
   if (state.gate.loadedFor === "" && guardedIps(state).length > 0) {
     return no("STARTING", "The packet filter rules of the gate have not been checked yet.");
@@ -72,7 +72,7 @@ function eligibilityOf(state: FailoverState, verdict: Verdict, nowUs: number): E
     if (facts.foreign?.onProbe === true && nowUs - facts.foreign.atUs < CLAIM_MEMORY_US) {
       return no("ADDRESS_IN_USE", `${facts.foreign.mac} answers for ${address}.`);
     }
-    const add = troubleOf(state, `address:${address}`, "add-address");
+    const add = failureOf(state, `address:${address}`, "add-address");
     if (add !== undefined && add.failures >= 3) return no(add.error.code, add.error.message);
   }
   const silent = silentPingTarget(state, nowUs);
@@ -184,7 +184,7 @@ function problemsOf(
     const remedy = "Look at the service's own log. It is started again automatically, with growing pauses.";
     add("SERVICE_FAILED", `The managed service does not work on this node: ${state.service.message}`, remedy);
   }
-  for (const { error } of sortedValues(state.troubles)) {
+  for (const { error } of sortedValues(state.failedSteps)) {
     const { code, message, hint } = error;
     if (!problems.some((known) => known.code === code && known.message === message)) add(code, message, hint);
   }

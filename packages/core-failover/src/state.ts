@@ -296,7 +296,7 @@ export type FailoverOperation = Operation<Step>;
 
 export type FailoverEffect = OrderedStep<Step> | { kind: "event"; event: FailoverEvent };
 
-export class Turn extends StepContext<FailoverState, FailoverEffect> {
+export class FailoverContext extends StepContext<FailoverState, FailoverEffect> {
   /** The earliest time at which periodic work may piggyback on a call that happens anyway. */
   piggybackAtUs = Number.MAX_SAFE_INTEGER;
 }
@@ -322,16 +322,16 @@ export function copyState(state: FailoverState): FailoverState {
     power: { ...state.power },
     reported: { ...state.reported },
     operations: copyEach(state.operations),
-    troubles: { ...state.troubles },
+    failedSteps: { ...state.failedSteps },
   };
 }
 
-export function tell(context: Turn, event: FailoverEvent): void {
+export function emitEvent(context: FailoverContext, event: FailoverEvent): void {
   context.effects.push({ kind: "event", event });
 }
 
 /** Like `recordReason`, for a reason that is already built. */
-export function pushReason(context: Turn, reason: Reason): void {
+export function pushReason(context: FailoverContext, reason: Reason): void {
   context.reasons.push(reason);
 }
 
@@ -339,7 +339,7 @@ export function pushReason(context: Turn, reason: Reason): void {
  * Whether a poll that was last made at `atUs` is due again; if not, schedules a wake-up for it. A poll may run up to
  * T/2 early, so that it coincides with a grant: wake-ups are most of the cost of an idle process.
  */
-export function isPollDue(context: Turn, atUs: number | null, periodUs: number): boolean {
+export function isPollDue(context: FailoverContext, atUs: number | null, periodUs: number): boolean {
   const earlyUs = Math.min(context.timing.tokenUs / 2, periodUs / 4);
   if (atUs === null || atUs + periodUs - earlyUs <= context.nowUs) return true;
   wakeAt(context, atUs + periodUs);

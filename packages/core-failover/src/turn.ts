@@ -1,4 +1,4 @@
-import { issuedBy, type Issuer, type Reason, type Stepped } from "@quorate/contracts";
+import { issuedBy, type Issuer, type Reason, type StepResult } from "@quorate/contracts";
 import { backOffUs, type Timing, timingOf } from "./config.ts";
 import type { StepError } from "./step.ts";
 
@@ -25,7 +25,7 @@ export class StepContext<State extends { config: { tokenUs: number } }, Effect> 
     this.reasons.push(issuedBy(facts === undefined ? { code, message } : { code, message, facts }, by));
   }
 
-  result(): Stepped<State, Effect> {
+  result(): StepResult<State, Effect> {
     return { state: this.state, effects: this.effects, reasons: this.reasons, wakeAtUs: this.wakeAtUs };
   }
 }
@@ -61,7 +61,7 @@ export interface StepLedger<Step> {
   /** The operations in flight, by key. */
   operations: Record<string, Operation<Step>>;
   /** The steps whose last attempt failed, by `key/kind`. */
-  troubles: Record<string, StepFailure>;
+  failedSteps: Record<string, StepFailure>;
   /** This object is replaced and never modified, so copies of the state can share it. */
   counters: Record<string, number>;
 }
@@ -75,7 +75,7 @@ interface OrderingContext<Step>
 type Named = { kind: string };
 
 export function emptyStepLedger<Step>(): StepLedger<Step> {
-  return { nextStepId: 1, operations: {}, troubles: {}, counters: {} };
+  return { nextStepId: 1, operations: {}, failedSteps: {}, counters: {} };
 }
 
 export function copyEach<Value extends object>(record: Record<string, Value>): Record<string, Value> {
@@ -111,7 +111,7 @@ export function orderStep<Step extends Named>(
 ): boolean {
   const { state, nowUs } = context;
   if (state.operations[key] !== undefined) return false;
-  const failure = troubleOf(state, key, step.kind);
+  const failure = failureOf(state, key, step.kind);
   if (failure !== undefined && waitsUntil(context, failure.retryAtUs)) return false;
   const id = state.nextStepId;
   state.nextStepId += 1;
@@ -147,32 +147,32 @@ export function noteFailure<Step extends Named>(
   error: StepError,
 ): void {
   const { state, timing, nowUs } = context;
-  const failures = (troubleOf(state, key, kind)?.failures ?? 0) + 1;
+  const failures = (failureOf(state, key, kind)?.failures ?? 0) + 1;
   const waitUs = backOffUs(timing.retryFirstUs, timing.retryMostUs, failures - 1);
-  state.troubles[`${key}/${kind}`] = { failures, retryAtUs: nowUs + waitUs, error };
+  state.failedSteps[`${key}/${kind}`] = { failures, retryAtUs: nowUs + waitUs, error };
   if (failures === 1)
     context.recordReason(error.code, error.message, { step: kind, subject: key, remedy: error.hint });
 }
 
-export function troubleOf<Step extends Named>(
-  { troubles }: StepLedger<Step>,
+export function failureOf<Step extends Named>(
+  { failedSteps }: StepLedger<Step>,
   key: string,
   kind: Step["kind"],
 ): StepFailure | undefined {
-  return isEmpty(troubles) ? undefined : troubles[`${key}/${kind}`];
+  return isEmpty(failedSteps) ? undefined : failedSteps[`${key}/${kind}`];
 }
 
 /** Whether the last attempt at this step failed. */
 export function hasFailed<Step extends Named>(ledger: StepLedger<Step>, key: string, kind: Step["kind"]) {
-  return troubleOf(ledger, key, kind) !== undefined;
+  return failureOf(ledger, key, kind) !== undefined;
 }
 
 export function clearFailure<Step extends Named>(
-  { troubles }: StepLedger<Step>,
+  { failedSteps }: StepLedger<Step>,
   key: string,
   kind: Step["kind"],
 ): void {
-  if (!isEmpty(troubles)) delete troubles[`${key}/${kind}`];
+  if (!isEmpty(failedSteps)) delete failedSteps[`${key}/${kind}`];
 }
 
 /**

@@ -1,12 +1,6 @@
 import type { VmsConfig } from "@quorate/contracts";
 import { beforeEach, expect, it } from "vitest";
-import {
-  createFailoverState,
-  FailoverLoop,
-  type FailoverWorld,
-  VmsLoop,
-  type VmsWorld,
-} from "../src/index.ts";
+import { createFailoverState, FailoverLoop, type FailoverDeps, VmsLoop, type VmsDeps } from "../src/index.ts";
 import { CONFIG } from "./world.ts";
 
 let nowUs: number;
@@ -30,13 +24,13 @@ const clocks = {
 };
 
 function failoverLoop(): FailoverLoop {
-  const deps: FailoverWorld = {
+  const deps: FailoverDeps = {
     ...clocks,
     recorder,
     wakeAfter: () => undefined,
     begin: () => undefined,
     publish: () => undefined,
-    tell: () => undefined,
+    notify: () => undefined,
   };
   return new FailoverLoop(createFailoverState(CONFIG, nowUs, null), deps);
 }
@@ -58,16 +52,16 @@ const vmsConfig: VmsConfig = {
 };
 
 function vmsLoop(): VmsLoop {
-  const deps: VmsWorld = {
+  const deps: VmsDeps = {
     ...clocks,
     recorders: { host: recorder, master: recorder },
     wakeAfter: () => undefined,
     begin: () => undefined,
     publishReport: () => undefined,
-    publishStatement: () => undefined,
+    publishAssignment: () => undefined,
     loadReplica: () => undefined,
     switchOff: () => undefined,
-    tell: () => undefined,
+    notify: () => undefined,
     reportChanged: () => undefined,
   };
   const settings = {

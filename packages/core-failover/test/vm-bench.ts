@@ -108,7 +108,7 @@ export class HostBench {
     const { incarnation } = this.state;
     this.input({
       kind: "statement",
-      statement: {
+      assignment: {
         term: this.term,
         view,
         number: this.number,

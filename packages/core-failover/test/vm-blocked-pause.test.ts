@@ -43,7 +43,7 @@ it("the same holds after the pause has timed out, and no problem is left", () =>
   readmit(bench);
   expect(bench.kinds()).toContain("resume-copy");
   bench.run(35_000_000);
-  expect(bench.state.troubles).toEqual({});
+  expect(bench.state.failedSteps).toEqual({});
 });
 
 it("such a host is not readmitted while it has a VM that was given to another", () => {

@@ -79,14 +79,14 @@ export class MasterBench {
       if (effect.kind === "power-off") this.asked.push({ node: effect.node, attempt: effect.attempt });
       if (effect.kind === "power-status")
         this.askedForStatus.push({ node: effect.node, attempt: effect.attempt });
-      if (effect.kind === "statement") this.assignments.set(effect.statement.to, effect.statement);
+      if (effect.kind === "statement") this.assignments.set(effect.assignment.to, effect.assignment);
     }
   }
 
   sendQuorumStatus(): void {
     this.input({
       kind: "judgement",
-      judgement: {
+      quorumStatus: {
         stampUs: this.nowUs,
         term: this.term,
         master: true,

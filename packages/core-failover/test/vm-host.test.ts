@@ -35,11 +35,11 @@ describe("a VM host", () => {
     const bench = running();
     bench.failing.add("renew-gates");
     bench.run(300_000);
-    expect(Object.keys(bench.state.troubles)).toContain("gates/renew-gates");
+    expect(Object.keys(bench.state.failedSteps)).toContain("gates/renew-gates");
     bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(2_000_000);
     expect(bench.copies).toEqual([]);
-    expect(bench.state.troubles).toEqual({});
+    expect(bench.state.failedSteps).toEqual({});
   });
 
   it("retains a change of desired state that was made after the master read its record", () => {

@@ -349,7 +349,7 @@ describe("the departure of a host", () => {
       view: { term: 1, number: 1 },
       members: [1, ...Object.keys(others).map(Number)],
     };
-    const relocator = { ...createRelocatorState(relocatorConfig(1, 0)), reports, judgement: quorumStatus };
+    const relocator = { ...createRelocatorState(relocatorConfig(1, 0)), reports, quorumStatus };
     return departureOf(bench.state, relocator, votes, bench.nowUs);
   };
 

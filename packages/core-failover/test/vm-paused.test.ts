@@ -108,7 +108,7 @@ describe("a guest that was paused because the lease lapsed", () => {
       bench.run(500_000);
       bench.assign([run()]);
       bench.run(1_000_000);
-      expect(bench.state.vms["a"]?.copy?.state).toBe("running");
+      expect(bench.state.vms["a"]?.instance?.state).toBe("running");
       expect(nextIncarnation(bench.state.vms["a"]?.saved).kinds()).toContain("resume-copy");
       bench.held.clear();
       bench.run(1_000_000);

@@ -140,7 +140,7 @@ describe("the host", () => {
     bench.input({ kind: "leave", leftUs: 600_000_000, keepsLocal: true });
     bench.assign(orders(true), { clears: true });
     bench.run(500_000);
-    expect(bench.state.vms["b"]?.copy?.state).toBe("running");
+    expect(bench.state.vms["b"]?.instance?.state).toBe("running");
     expect(saved(bench)).not.toHaveProperty("returns");
   });
 

@@ -3,7 +3,7 @@ import {
   createStorageWatch,
   stepStorageWatch,
   storagesGone,
-  type StorageLook,
+  type StorageProbeResult,
   type StorageWatchInput,
 } from "../src/index.ts";
 
@@ -18,7 +18,7 @@ class HostBench {
   codes: string[] = [];
   probes: { name: string; atUs: number }[] = [];
   wakeAtUs = 0;
-  readonly results = new Map<string, StorageLook>();
+  readonly results = new Map<string, StorageProbeResult>();
   #due: { name: string; atUs: number }[] = [];
 
   input(input: StorageWatchInput): void {
@@ -58,8 +58,8 @@ class HostBench {
   }
 }
 
-const REFUSED: StorageLook = { kind: "refused", message: "Connection refused" };
-const SILENT: StorageLook = { kind: "silent", message: "no answer within 1200 ms" };
+const REFUSED: StorageProbeResult = { kind: "refused", message: "Connection refused" };
+const SILENT: StorageProbeResult = { kind: "silent", message: "no answer within 1200 ms" };
 
 describe("a host that probes its storages", () => {
   it("finds one gone after a few failures in a row, and back with one answer", () => {
@@ -71,12 +71,12 @@ describe("a host that probes its storages", () => {
     bench.run(3_000_000);
     expect(bench.gone).toEqual([SAN]);
     expect(bench.codes).toEqual(["STORAGE_GONE"]);
-    expect(bench.state.storages[SAN]?.trouble?.message).toContain("Connection refused");
+    expect(bench.state.storages[SAN]?.problem?.message).toContain("Connection refused");
     bench.results.delete(SAN);
     bench.run(5_100_000);
     expect(bench.gone).toEqual([]);
     expect(bench.codes).toEqual(["STORAGE_GONE", "STORAGE_BACK"]);
-    expect(bench.state.storages[SAN]?.trouble).toBeNull();
+    expect(bench.state.storages[SAN]?.problem).toBeNull();
   });
 
   it("detects a silent one within seven seconds", () => {
@@ -118,7 +118,7 @@ describe("a host that probes its storages", () => {
     bench.run(60_000_000);
     expect(bench.gone).toEqual([]);
     expect(bench.codes).toEqual(["TOOL_MISSING"]);
-    expect(bench.state.storages[SAN]?.trouble?.code).toBe("TOOL_MISSING");
+    expect(bench.state.storages[SAN]?.problem?.code).toBe("TOOL_MISSING");
   });
 
   it("retains its last result when it can no longer probe", () => {

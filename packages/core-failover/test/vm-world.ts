@@ -325,10 +325,10 @@ export class VmWorld {
       for (const effect of result.effects) {
         switch (effect.kind) {
           case "statement": {
-            const { statement: assignment } = effect;
+            const { assignment } = effect;
             this.counts.assigned += 1;
             this.#send(host.node, assignment.to, () =>
-              this.#vm(this.host(assignment.to), { kind: "statement", statement: assignment }),
+              this.#vm(this.host(assignment.to), { kind: "statement", assignment }),
             );
             break;
           }
@@ -420,7 +420,7 @@ export class VmWorld {
         if (host.incarnation !== incarnation) return;
         if (this.ungated.size > 0) this.#relocate(host, { kind: "heard", hosts: heard });
         this.#vm(host, { kind: "grant", grant });
-        this.#relocate(host, { kind: "judgement", judgement: quorumStatus });
+        this.#relocate(host, { kind: "judgement", quorumStatus });
       });
     }
   }

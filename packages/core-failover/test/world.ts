@@ -329,7 +329,7 @@ export class World {
         const excused =
           this.broken.has("shut-gate") ||
           // If closing the gate has already failed during this release, the address is removed anyway.
-          this.state.troubles["gate-shut/shut-gate"] !== undefined ||
+          this.state.failedSteps["gate-shut/shut-gate"] !== undefined ||
           this.broken.has("load-gate") ||
           !this.tables ||
           this.foreign;

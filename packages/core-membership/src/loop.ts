@@ -1,10 +1,10 @@
 import {
   assertNever,
-  type Given,
-  type LoopWorld,
+  type StepArguments,
+  type LoopDeps,
   type Reason,
   type StepRecorder,
-  type Stepped,
+  type StepResult,
 } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
 import type { Envelope, Heartbeat } from "./heartbeat.ts";
@@ -15,8 +15,8 @@ import { type MembershipInput, type StartOptions, startMembership, stepMembershi
 /** The effects that do not concern heartbeats: bus messages, events, and resetting the TCP routes of the bus. */
 export type MembershipNotice = Exclude<MembershipEffect, { kind: "persist" | "send" | "probe" }>;
 
-export interface MembershipDeps extends LoopWorld {
-  readonly recorder: StepRecorder<MembershipState, Given<MembershipInput>>;
+export interface MembershipDeps extends LoopDeps {
+  readonly recorder: StepRecorder<MembershipState, StepArguments<MembershipInput>>;
   /**
    * Calls back with an instant once every datagram that had arrived by then has been delivered. Timers fire before
    * sockets are read, so after a pause of this process a plain timer tick would find every peer silent.
@@ -33,7 +33,7 @@ export interface MembershipDeps extends LoopWorld {
   /** Seals one probe for the network of this interface, and sends it to these addresses on it. */
   probe(device: string, addresses: readonly string[]): void;
   perform(notice: MembershipNotice): void;
-  tell(reason: Reason): void;
+  logDecision(reason: Reason): void;
 }
 
 /** Ticks between two attempts to persist an incarnation that the disk refused. */
@@ -42,7 +42,7 @@ const RETRY_TICKS = 50;
 /** Drives the membership core. Every input is one step, whose effects are carried out in order. */
 export class MembershipLoop {
   readonly #deps: MembershipDeps;
-  readonly #begin: Stepped<MembershipState, MembershipEffect>;
+  readonly #begin: StepResult<MembershipState, MembershipEffect>;
   #state: MembershipState;
   #wakeAtUs: number;
   #ticks = 0;
@@ -127,7 +127,7 @@ export class MembershipLoop {
     );
     this.#state = state;
     this.#wakeAtUs = wakeAtUs;
-    for (const reason of reasons) this.#deps.tell(reason);
+    for (const reason of reasons) this.#deps.logDecision(reason);
     this.#perform(effects);
   }
 

@@ -2,7 +2,7 @@ import { isSameJson, type Peer, type PeersMessage } from "@quorate/contracts";
 import { evaluateLink } from "./judge.ts";
 import { lossPercent } from "./replay-window.ts";
 import type { MembershipState, PeerRecord } from "./state.ts";
-import type { Turn } from "./turn.ts";
+import type { StepContext } from "./turn.ts";
 
 function peerOf(state: MembershipState, peer: PeerRecord, nowUs: number): Peer {
   return {
@@ -60,7 +60,7 @@ export function hasChanged(state: MembershipState, peer: PeerRecord, nowUs: numb
 }
 
 /** Publishes the full membership status to the node's other services. */
-export function publish({ state, nowUs, effects }: Turn): void {
+export function publish({ state, nowUs, effects }: StepContext): void {
   const peers = state.peers.map((peer) => ({ ...peer, published: peerOf(state, peer, nowUs) }));
   state.peers = peers;
   state.lastPublishedUs = nowUs;

@@ -2,7 +2,7 @@ import { memoized, type Network, type NodeId, type Reason } from "@quorate/contr
 import type { Observation, Observed } from "./heartbeat.ts";
 import { silenceSince } from "./judge.ts";
 import type { Instant, MembershipState, PeerRecord, PendingPartition } from "./state.ts";
-import type { Turn } from "./turn.ts";
+import type { StepContext } from "./turn.ts";
 
 /**
  * Tracks which hosts reach each other on each network. Every heartbeat reports which hosts its sender hears, on each
@@ -14,7 +14,7 @@ import type { Turn } from "./turn.ts";
  * Re-evaluates every network. A healed partition counts at once. A new one must last for a while first, because hosts
  * notice a dead switch one after the other, and the last to notice is no better placed.
  */
-export function evaluateNetworks({ state, nowUs, effects, reasons }: Turn): void {
+export function evaluateNetworks({ state, nowUs, effects, reasons }: StepContext): void {
   const pendingPartitions: PendingPartition[] = [];
   const networks = state.config.networks.map((network): Network => {
     const { device } = network;

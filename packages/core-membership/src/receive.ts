@@ -7,7 +7,7 @@ import { sameMethods } from "./probes.ts";
 import { accept, EMPTY_WINDOW, isFresh } from "./replay-window.ts";
 import { answerAtOnce, isNewerVoterState } from "./send.ts";
 import type { CounterName, Instant, LinkState, MembershipState, PeerRecord } from "./state.ts";
-import { replacePeer, type Turn } from "./turn.ts";
+import { replacePeer, type StepContext } from "./turn.ts";
 
 /**
  * Handles incoming heartbeats: which may be decrypted, what they show about links and incarnations, and which voter
@@ -39,7 +39,7 @@ export function evaluateEnvelope(state: MembershipState, envelope: Envelope): Co
 
 /** Handles a decrypted and authenticated heartbeat. The caller must re-evaluate the peer afterwards. */
 export function onDatagram(
-  context: Turn,
+  context: StepContext,
   receivedAtUs: number,
   envelope: Envelope,
   heartbeat: Heartbeat,
@@ -188,7 +188,7 @@ function later(known: Instant | null, atUs: number, blindUs: number): Instant {
 
 /** The voter state to pass on, if it is new. One that arrives on two rings or as a duplicate is passed on once. */
 function newVoterStateOf(
-  { state }: Turn,
+  { state }: StepContext,
   peer: PeerRecord,
   { ballot: voterState, bootId }: Heartbeat,
 ): CarriedVoterState | null {
@@ -211,7 +211,7 @@ const RAISES_MAX = 3;
  * the clock was set back, and the peers then refuse this node as stale. The number can be trusted, because it came in a
  * fresh, authenticated heartbeat.
  */
-function raiseIncarnationAbove(context: Turn, known: number, reporter: NodeId): void {
+function raiseIncarnationAbove(context: StepContext, known: number, reporter: NodeId): void {
   const { state, nowUs } = context;
   const raises = state.raises.filter((atUs) => nowUs - atUs <= state.config.timing.memoryUs);
   const lifted = raisedIncarnation(known, nowUs);
@@ -228,7 +228,7 @@ function raiseIncarnationAbove(context: Turn, known: number, reporter: NodeId): 
   answerAtOnce(context);
 }
 
-function noteDuplicateNode({ state, reasons }: Turn, reporter: NodeId, known: number): void {
+function noteDuplicateNode({ state, reasons }: StepContext, reporter: NodeId, known: number): void {
   if (state.identityProblem !== null) return;
   state.identityProblem = {
     code: "duplicate-node-id",

@@ -3,7 +3,7 @@ import type { Hears, Heartbeat } from "./heartbeat.ts";
 import { observationsOf, probesDue } from "./probes.ts";
 import type { MembershipState } from "./state.ts";
 import { SEND_BURST } from "./timing.ts";
-import type { Turn } from "./turn.ts";
+import type { StepContext } from "./turn.ts";
 import { noteForWitness } from "./witness.ts";
 
 /** Whether `name` was built after `than`. A voter state from a different boot always counts as newer. */
@@ -49,7 +49,11 @@ function compose(
 }
 
 /** Sends a heartbeat even if the budget is used up. Callers check the budget where it applies. */
-function send({ state, nowUs, effects }: Turn, voterState: CarriedVoterState | null, goodbye = false): void {
+function send(
+  { state, nowUs, effects }: StepContext,
+  voterState: CarriedVoterState | null,
+  goodbye = false,
+): void {
   effects.push({ kind: "send", heartbeat: compose(state, nowUs, voterState, goodbye) });
   state.counters.heartbeats_sent += 1;
   state.lastSentUs = nowUs;
@@ -64,7 +68,7 @@ function send({ state, nowUs, effects }: Turn, voterState: CarriedVoterState | n
   }
 }
 
-function refill({ state, nowUs }: Turn): void {
+function refill({ state, nowUs }: StepContext): void {
   const { refillUs } = state.config.timing;
   const earned = Math.floor((nowUs - state.budget.filledAtUs) / refillUs);
   if (earned <= 0) return;
@@ -77,13 +81,13 @@ function refill({ state, nowUs }: Turn): void {
  * Sends an extra heartbeat without a voter state, so that the peers learn of a new incarnation, theirs or this node's,
  * at once.
  */
-export function answerAtOnce(context: Turn): void {
+export function answerAtOnce(context: StepContext): void {
   refill(context);
   if (context.state.budget.tokens > 0 && !context.state.leaving) send(context, null);
 }
 
 /** Handles a voter state from the local evaluator. It is sent at once if the budget allows, and never twice. */
-export function onVoterState(context: Turn, stampUs: number, voterState: CarriedVoterState): void {
+export function onVoterState(context: StepContext, stampUs: number, voterState: CarriedVoterState): void {
   const { state, nowUs } = context;
   const { counters } = state;
   if (voterState.node !== state.self || voterState.name.bootId !== state.bootId)
@@ -93,7 +97,7 @@ export function onVoterState(context: Turn, stampUs: number, voterState: Carried
   else if (!state.leaving) takeVoterState(context, stampUs, voterState);
 }
 
-function takeVoterState(context: Turn, stampUs: number, voterState: CarriedVoterState): void {
+function takeVoterState(context: StepContext, stampUs: number, voterState: CarriedVoterState): void {
   const { state, nowUs } = context;
   state.newestOwnVoterState = voterState.name;
   state.storedConfig = voterState.stored;
@@ -109,7 +113,7 @@ function takeVoterState(context: Turn, stampUs: number, voterState: CarriedVoter
  * Sends what is due at a tick. Normally the evaluator's voter states trigger the heartbeats, every T/4 or T/10, so that
  * each carries a fresh one. Only when they stop does this node send heartbeats by its own clock, without a voter state.
  */
-export function sendByClock(context: Turn): void {
+export function sendByClock(context: StepContext): void {
   const { state, nowUs } = context;
   if (state.leaving) return;
   refill(context);
@@ -139,7 +143,7 @@ export function sendDueUs(state: MembershipState): number {
  * none, and is over before the peers time out. Each call sends one goodbye, and the shell calls several times because
  * datagrams can be lost.
  */
-export function onLeave(context: Turn): void {
+export function onLeave(context: StepContext): void {
   const { state, nowUs, reasons } = context;
   const alone =
     state.lastVoterStateUs === null || nowUs - state.lastVoterStateUs > state.config.timing.tokenUs;

@@ -1,4 +1,4 @@
-import type { CarriedVoterState, NodeId, Reason, Stepped } from "@quorate/contracts";
+import type { CarriedVoterState, NodeId, Reason, StepResult } from "@quorate/contracts";
 import { assertNever, compareConfigRefs } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
 import type { Envelope, Heartbeat, Observed, WitnessNote } from "./heartbeat.ts";
@@ -13,7 +13,7 @@ import { EMPTY_WINDOW } from "./replay-window.ts";
 import { onVoterState, onLeave, sendByClock } from "./send.ts";
 import { type MembershipState, noCounters, type PeerRecord } from "./state.ts";
 import { SEND_BURST } from "./timing.ts";
-import { beginStep, type MembershipEffect, replacePeer, type Turn } from "./turn.ts";
+import { beginStep, type MembershipEffect, replacePeer, type StepContext } from "./turn.ts";
 
 export type MembershipInput =
   /**
@@ -58,7 +58,7 @@ export interface StartOptions {
 }
 
 /** Creates the state of a new process, with the effects that persist its incarnation and send a first heartbeat. */
-export function startMembership(options: StartOptions): Stepped<MembershipState, MembershipEffect> {
+export function startMembership(options: StartOptions): StepResult<MembershipState, MembershipEffect> {
   const { self, bootId, incarnation, config, nowUs } = options;
   const empty: MembershipState = {
     self,
@@ -101,20 +101,25 @@ export function stepMembership(
   state: MembershipState,
   input: MembershipInput,
   nowUs: number,
-): Stepped<MembershipState, MembershipEffect> {
+): StepResult<MembershipState, MembershipEffect> {
   const context = beginStep(state, nowUs);
   take(context, input);
   return stepped(context);
 }
 
-function stepped({ state, nowUs, effects, reasons }: Turn): Stepped<MembershipState, MembershipEffect> {
+function stepped({
+  state,
+  nowUs,
+  effects,
+  reasons,
+}: StepContext): StepResult<MembershipState, MembershipEffect> {
   const { health, waitingVoterState, config } = state;
   // A voter state that waits for the send budget may have arrived after the next tick was scheduled.
   const wakeAtUs = waitingVoterState === null ? health.nextTickUs : nowUs + config.timing.refillUs;
   return { state, effects, reasons, wakeAtUs };
 }
 
-function take(context: Turn, input: MembershipInput): void {
+function take(context: StepContext, input: MembershipInput): void {
   const { state, nowUs } = context;
   switch (input.kind) {
     case "tick":
@@ -154,12 +159,12 @@ function take(context: Turn, input: MembershipInput): void {
 }
 
 /** A heartbeat postpones timeouts, so the next tick is postponed with them to avoid waking an idle process. */
-function postponeTick({ state }: Turn): void {
+function postponeTick({ state }: StepContext): void {
   const laterUs = nextTickUs(state, state.health.lastTickUs);
   if (laterUs > state.health.nextTickUs) state.health = { ...state.health, nextTickUs: laterUs };
 }
 
-function onTick(context: Turn): void {
+function onTick(context: StepContext): void {
   const { state, nowUs } = context;
   const { health, lateUs } = tickHealth(state.health, nowUs, state.config.timing);
   state.health = health;
@@ -184,14 +189,14 @@ function onTick(context: Turn): void {
 /**
  * Clears the duplicate-id problem 60 T after the incarnation was last raised, when the other host is presumably gone.
  */
-function forgetOld({ state, nowUs }: Turn): void {
+function forgetOld({ state, nowUs }: StepContext): void {
   const newest = state.raises.at(-1);
   if (newest === undefined || nowUs - newest <= state.config.timing.memoryUs) return;
   state.raises = [];
   state.identityProblem = null;
 }
 
-function onRefused({ state, nowUs }: Turn, node: NodeId, code: string): void {
+function onRefused({ state, nowUs }: StepContext, node: NodeId, code: string): void {
   const peer = state.peers.find((candidate) => candidate.node === node);
   if (peer !== undefined) replacePeer(state, { ...peer, refused: { code, atUs: nowUs } });
 }
@@ -199,7 +204,7 @@ function onRefused({ state, nowUs }: Turn, node: NodeId, code: string): void {
 /**
  * Applies a configuration. Remaining peers keep their state, and a ring that is new for a peer starts as never heard.
  */
-function onConfigured(context: Turn, config: MembershipConfig): void {
+function onConfigured(context: StepContext, config: MembershipConfig): void {
   const { state, nowUs } = context;
   state.peers = config.peers.map(({ node, rings }): PeerRecord => {
     const known = state.peers.find((peer) => peer.node === node) ?? newPeerRecord(state, node, nowUs);
@@ -255,20 +260,20 @@ function newPeerRecord(state: MembershipState, node: NodeId, nowUs: number): Pee
   };
 }
 
-function evaluateAll(context: Turn): void {
+function evaluateAll(context: StepContext): void {
   evaluateEach(context);
   evaluateNetworks(context);
   publishChanges(context);
 }
 
-function evaluateEach(context: Turn): void {
+function evaluateEach(context: StepContext): void {
   for (const { node } of context.state.peers) evaluateOne(context, node);
 }
 
 /** How many losses are remembered per peer, which is enough to distinguish flapping from a single outage. */
 const LOSSES_MAX = 16;
 
-function evaluateOne(context: Turn, node: NodeId): void {
+function evaluateOne(context: StepContext, node: NodeId): void {
   const { state, nowUs } = context;
   const peer = state.peers.find((candidate) => candidate.node === node);
   if (peer === undefined || isJoinedAsBefore(state, peer, nowUs)) return;
@@ -276,7 +281,7 @@ function evaluateOne(context: Turn, node: NodeId): void {
   if (evaluated !== peer) replacePeer(state, evaluated);
 }
 
-function evaluateLinks({ state, nowUs, effects }: Turn, peer: PeerRecord): PeerRecord {
+function evaluateLinks({ state, nowUs, effects }: StepContext, peer: PeerRecord): PeerRecord {
   const links = peer.links.map((link) => {
     const verdict = evaluateLink(state, link, nowUs);
     const up = verdict.hears && verdict.heard;
@@ -309,7 +314,7 @@ function linkReason(peer: PeerRecord, { ring, hears, heard, isOneWay }: LinkVerd
   return say("link-silent", `Node ${node} is not heard on ring ${ring}.`);
 }
 
-function evaluateState({ state, nowUs, effects, reasons }: Turn, peer: PeerRecord): PeerRecord {
+function evaluateState({ state, nowUs, effects, reasons }: StepContext, peer: PeerRecord): PeerRecord {
   const { node } = peer;
   const verdict = evaluatePeer(state, peer, nowUs);
   if (verdict.state === peer.state)
@@ -337,7 +342,7 @@ function evaluateState({ state, nowUs, effects, reasons }: Turn, peer: PeerRecor
 }
 
 /** Publishes the membership status at once when it has changed, and otherwise every T. */
-function publishChanges(context: Turn, only?: NodeId): void {
+function publishChanges(context: StepContext, only?: NodeId): void {
   const { state, nowUs, effects } = context;
   const due = nowUs - state.lastPublishedUs >= state.config.timing.publishUs;
   const shouldPublish =

@@ -1,4 +1,4 @@
-import { calmUsOf, heartbeatUsOf, staleUsOf } from "@quorate/contracts";
+import { idleHeartbeatUsOf, heartbeatUsOf, staleUsOf } from "@quorate/contracts";
 
 /** The durations of failure detection in microseconds, all derived from the token. */
 export interface Timing {
@@ -43,7 +43,7 @@ export function timingOf(tokenMs: number): Timing {
   return {
     tokenUs,
     heartbeatUs: heartbeatUsOf(tokenUs),
-    calmUs: calmUsOf(tokenUs),
+    calmUs: idleHeartbeatUsOf(tokenUs),
     tickUs: Math.round(tokenUs / 20),
     idleTickUs: Math.round(tokenUs * 0.3),
     suspectUs: Math.round(tokenUs * 0.6),

@@ -47,14 +47,14 @@ export type Draft = { -readonly [Key in keyof MembershipState]: MembershipState[
 };
 
 /** The context of one step: the next state, and the effects and reasons collected so far. */
-export interface Turn {
+export interface StepContext {
   readonly state: Draft;
   readonly nowUs: number;
   readonly effects: MembershipEffect[];
   readonly reasons: Reason[];
 }
 
-export function beginStep(before: MembershipState, nowUs: number): Turn {
+export function beginStep(before: MembershipState, nowUs: number): StepContext {
   return { state: { ...before, counters: { ...before.counters } }, nowUs, effects: [], reasons: [] };
 }
 

@@ -39,7 +39,7 @@ class Member {
       },
       probe: () => undefined,
       perform: () => undefined,
-      tell: () => undefined,
+      logDecision: () => undefined,
     };
     const start = { self: node, bootId: bootOf(node), incarnation: 1, config: configOf(node, [1, 2]), nowUs };
     this.loop = new MembershipLoop(start, deps);

@@ -38,8 +38,8 @@ export function mayVote(state: QuorumState, nowUs: number): boolean {
 
 /** Whether this node is eligible to be master, as it reports in its voter state. */
 export function ownEligibility(state: QuorumState, nowUs: number): VoterState["able"] {
-  const { report, trouble } = state;
-  if (trouble !== null) return { ok: false, code: trouble.code, message: trouble.message };
+  const { report, hostProblem } = state;
+  if (hostProblem !== null) return { ok: false, code: hostProblem.code, message: hostProblem.message };
   if (report === null)
     return { ok: false, code: "NO_ACTUATOR", message: "The failover-actuator has not reported yet." };
   if (nowUs - report.stampUs > promiseTiming(state).tokenUs) {

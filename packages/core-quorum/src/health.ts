@@ -1,19 +1,19 @@
 import { compareConfigRefs, type EvaluatorState, type Reason } from "@quorate/contracts";
-import type { HostTrouble, QuorumState } from "./state.ts";
+import type { HostProblem, QuorumState } from "./state.ts";
 
 /**
  * Whether this node may make commitments that must survive a reboot. When it may not, it can still do what a reboot
  * ends anyway: follow a master that others have elected, and give up its own mastership (docs/adr/0038).
  */
-export function mayPromise({ trouble }: QuorumState): boolean {
-  return trouble?.refusesWrites !== true;
+export function mayPromise({ hostProblem }: QuorumState): boolean {
+  return hostProblem?.refusesWrites !== true;
 }
 
 /** The code of a host that the operator has drained. It is able to serve, but becomes master only as a last resort. */
 export const DRAINED = "NODE_DRAINED";
 
 /** The reason to record when the host's problem changes. Null when its code is the same. */
-export function changeOfHealth(before: HostTrouble | null, after: HostTrouble | null): Reason | null {
+export function changeOfHealth(before: HostProblem | null, after: HostProblem | null): Reason | null {
   if (after?.code === before?.code) return null;
   if (after !== null) return { code: after.code, message: after.message };
   if (before?.code === DRAINED)

@@ -1,12 +1,12 @@
 export { type BootState, withBootState } from "./health.ts";
 export { isSilenceProved, needsInboxBarrier } from "./inbox.ts";
-export { QuorumLoop, type QuorumWorld } from "./loop.ts";
+export { QuorumLoop, type QuorumDeps } from "./loop.ts";
 export { buildQuorumMessage, roleOf } from "./outgoing.ts";
 export { compareRank, countVotes, isQuorum, quorumValue, sameElectorate } from "./quorum.ts";
 export { warmUpHandOvers } from "./rehearsal.ts";
 export {
   amnesicState,
-  type HostTrouble,
+  type HostProblem,
   initialState,
   type QuorumEffect,
   type QuorumInput,

@@ -3,9 +3,9 @@ import {
   type CarriedVoterState,
   type ClusterConfig,
   type EvaluatorState,
-  type Given,
+  type StepArguments,
   type HeardMessage,
-  type LeaseWorld,
+  type LeaseLoopDeps,
   type PeersMessage,
   type QuorumMessage,
   type Reason,
@@ -17,11 +17,11 @@ import {
 import { type BootState, bootStateOf, DRAINED } from "./health.ts";
 import { isSilenceProved, needsInboxBarrier } from "./inbox.ts";
 import { buildQuorumMessage } from "./outgoing.ts";
-import type { HostTrouble, QuorumEffect, QuorumInput, QuorumLoopInput, QuorumState } from "./state.ts";
+import type { HostProblem, QuorumEffect, QuorumInput, QuorumLoopInput, QuorumState } from "./state.ts";
 import { stepQuorum } from "./step.ts";
 
-export interface QuorumWorld extends LeaseWorld {
-  readonly recorder: StepRecorder<QuorumState, Given<QuorumInput>>;
+export interface QuorumDeps extends LeaseLoopDeps {
+  readonly recorder: StepRecorder<QuorumState, StepArguments<QuorumInput>>;
   /** Whether an ISO 8601 instant is in the future by the host's wall clock. */
   isAhead(instant: string): boolean;
   /** Stores the state, which must be durable on return. Throws when the disk refuses the write. */
@@ -30,13 +30,13 @@ export interface QuorumWorld extends LeaseWorld {
    * Stores the boot state, which must survive this process but not a reboot. Null removes it, once the disk is up to
    * date again. Throws when this write is refused too.
    */
-  keepForBoot(state: BootState | null): void;
+  persistForBoot(state: BootState | null): void;
   /** Reports that the state cannot be stored anywhere, so that nothing is sent. Null reports a successful write. */
-  diskTrouble(error: Error | null): void;
+  onDiskError(error: Error | null): void;
   send(effect: Extract<QuorumEffect, { kind: "ballot" | "grant" }>): void;
   publish(message: QuorumMessage): void;
   /** Reports the status and the reasons behind it to logs, events and the journal. */
-  tell(message: QuorumMessage, reasons: readonly Reason[]): void;
+  logDecision(message: QuorumMessage, reasons: readonly Reason[]): void;
   /** Runs `work` as soon as the messages already sent have left. */
   soon(work: () => void): void;
   /** Runs `work` within 200 ms, after any work that was deferred earlier. */
@@ -51,7 +51,7 @@ export interface QuorumWorld extends LeaseWorld {
    * Parses a revision. Null when it does not match its digest or is invalid. It is called repeatedly for the same
    * revision.
    */
-  readDocument(message: StoredMessage): ClusterConfig | null;
+  readRevision(message: StoredMessage): ClusterConfig | null;
 }
 
 const DISK_RETRY_US = 100_000;
@@ -68,7 +68,7 @@ const SUSPENDED_CHECK_US = 50_000;
  * that cannot be stored, nothing is sent, and the leases expire.
  */
 export class QuorumLoop {
-  readonly #deps: QuorumWorld;
+  readonly #deps: QuorumDeps;
   #state: QuorumState;
   #config: ClusterConfig;
   #unsaved: EvaluatorState | null = null;
@@ -82,7 +82,7 @@ export class QuorumLoop {
   #message: QuorumMessage | null = null;
   readonly #tick = () => void this.step({ kind: "tick" });
 
-  constructor(state: QuorumState, config: ClusterConfig, deps: QuorumWorld) {
+  constructor(state: QuorumState, config: ClusterConfig, deps: QuorumDeps) {
     this.#state = state;
     this.#config = config;
     this.#deps = deps;
@@ -132,22 +132,22 @@ export class QuorumLoop {
   }
 
   stored(message: StoredMessage): void {
-    const config = this.#deps.readDocument(message);
+    const config = this.#deps.readRevision(message);
     if (config === null) return;
     this.#config = config;
     this.step({ kind: "stored", ref: message.ref, from: message.from, config });
     this.#checkDisarmed();
-    const { trouble } = this.#state;
-    if (trouble === null || trouble.code === DRAINED) this.health(null);
+    const { hostProblem } = this.#state;
+    if (hostProblem === null || hostProblem.code === DRAINED) this.health(null);
   }
 
   /** Takes the result of a health check of this host. Null means healthy. */
-  health(found: HostTrouble | null): void {
-    const trouble = found ?? this.#drained();
-    const refused = this.#state.trouble?.refusesWrites === true;
-    const isSame = trouble?.code === this.#state.trouble?.code;
-    if (isSame || (refused && trouble?.refusesWrites !== true && !this.#catchUp())) return;
-    this.step({ kind: "health", trouble });
+  health(found: HostProblem | null): void {
+    const hostProblem = found ?? this.#drained();
+    const refused = this.#state.hostProblem?.refusesWrites === true;
+    const isSame = hostProblem?.code === this.#state.hostProblem?.code;
+    if (isSame || (refused && hostProblem?.refusesWrites !== true && !this.#catchUp())) return;
+    this.step({ kind: "health", hostProblem });
   }
 
   /** Runs one step. Returns why an operator's command was refused, or null. */
@@ -167,7 +167,7 @@ export class QuorumLoop {
   }
 
   /** A drained host is about to be switched off, so making it master would cost another handover. */
-  #drained(): HostTrouble | null {
+  #drained(): HostProblem | null {
     const { node } = this.#state.durable;
     const until = this.#config.nodes.find(({ id }) => id === node)?.maintenanceUntil;
     if (until === undefined || !this.#deps.isAhead(until)) return null;
@@ -197,13 +197,13 @@ export class QuorumLoop {
     if (persist !== undefined) this.#unsaved = persist.state;
     const refusal = this.#save();
     if (refusal === null) this.#emit(result.effects);
-    else if (this.#saved !== null && this.#state.trouble?.refusesWrites !== true) {
+    else if (this.#saved !== null && this.#state.hostProblem?.refusesWrites !== true) {
       this.#unsaved = null;
       this.#pendingReasons.length = pendingCount;
-      const trouble = { code: "DISK_REFUSED", message: refusal.message, refusesWrites: true };
-      this.#decide({ kind: "health", trouble, saved: this.#saved });
+      const hostProblem = { code: "DISK_REFUSED", message: refusal.message, refusesWrites: true };
+      this.#decide({ kind: "health", hostProblem, saved: this.#saved });
       return refused;
-    } else this.#deps.diskTrouble(refusal);
+    } else this.#deps.onDiskError(refusal);
     const waitUs = result.wakeAtUs - nowUs;
     this.#deps.wakeAfter(this.#unsaved === null ? waitUs : Math.min(waitUs, DISK_RETRY_US), this.#tick);
     return refused;
@@ -231,16 +231,16 @@ export class QuorumLoop {
     const state = this.#unsaved;
     if (state === null) return null;
     // A failing disk is bypassed, because it may take seconds to refuse a write.
-    const isForBoot = this.#saved !== null && this.#state.trouble?.refusesWrites === true;
+    const isForBoot = this.#saved !== null && this.#state.hostProblem?.refusesWrites === true;
     try {
-      if (isForBoot) this.#deps.keepForBoot(bootStateOf(state));
+      if (isForBoot) this.#deps.persistForBoot(bootStateOf(state));
       else this.#deps.persist(state);
     } catch (error) {
       return error as Error;
     }
     this.#unsaved = null;
     this.#saved = state;
-    this.#deps.diskTrouble(null);
+    this.#deps.onDiskError(null);
     return null;
   }
 
@@ -250,13 +250,13 @@ export class QuorumLoop {
     if (state === null) return true;
     try {
       this.#deps.persist(state);
-      this.#deps.keepForBoot(null);
+      this.#deps.persistForBoot(null);
     } catch {
       return false;
     }
     this.#unsaved = null;
     this.#saved = state;
-    this.#deps.diskTrouble(null);
+    this.#deps.onDiskError(null);
     return true;
   }
 
@@ -278,7 +278,7 @@ export class QuorumLoop {
         if (this.#message === message) deps.publish(message);
       });
     } else if (isNew) deps.soon(() => deps.publish(message));
-    if (isNew || reasons.length > 0) deps.tell(message, reasons);
+    if (isNew || reasons.length > 0) deps.logDecision(message, reasons);
   }
 }
 

@@ -279,7 +279,7 @@ export function considerHandOver(state: QuorumState, nowUs: number, drainedUs: n
   }
   state.eligibleSinceUs = null;
   if (eligibility.code === "NO_ACTUATOR" && !isActuatorSilent(state, drainedUs)) return null;
-  if (state.trouble !== null && nowUs - state.hostProblemSinceUs < SHARED_PROBLEM_WAIT_US) return null;
+  if (state.hostProblem !== null && nowUs - state.hostProblemSinceUs < SHARED_PROBLEM_WAIT_US) return null;
   if (eligibility.code === "SERVICE_SLOW" && isSlowStartTolerated(state, nowUs)) return null;
   // A broken service is probably broken elsewhere too, but a missing carrier or actuator is this node's own fault.
   const again = !isSharedFault(eligibility.code) && nowUs - state.wonAtUs >= TRY_AGAIN_US;

@@ -1,4 +1,4 @@
-import { type VoterState, calmUsOf, type Reason } from "@quorate/contracts";
+import { type VoterState, idleHeartbeatUsOf, type Reason } from "@quorate/contracts";
 import { leaseTiming, listedNodes, promiseTiming, type QuorumState } from "./state.ts";
 import { type Timing, timingOf } from "./timing.ts";
 
@@ -19,7 +19,7 @@ export function paceUs(state: QuorumState, nowUs: number): number {
   if (isUrgent(state, nowUs)) return heartbeatUs / URGENT_PARTS;
   if (isPeerOverdue(state, nowUs)) state.fastPaceUntilUs = nowUs + FAST_PACE_TOKENS * tokenUs;
   const calm = nowUs >= state.fastPaceUntilUs && isSettled(state, nowUs);
-  return calm ? calmUsOf(tokenUs) : heartbeatUs;
+  return calm ? idleHeartbeatUsOf(tokenUs) : heartbeatUs;
 }
 
 /**

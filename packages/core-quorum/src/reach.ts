@@ -1,4 +1,4 @@
-import { type VoterState, betterPlaced, type Network, type NodeId } from "@quorate/contracts";
+import { type VoterState, largerPartition, type Network, type NodeId } from "@quorate/contracts";
 import type { QuorumState } from "./state.ts";
 
 /** A network of a cluster address on which other hosts are better placed than this one, and those hosts. */
@@ -10,7 +10,7 @@ export type Apart = { network: Network; others: readonly NodeId[] };
  */
 export function apartFrom({ networks, durable }: QuorumState): Apart | null {
   for (const network of networks) {
-    const others = network.addresses.length === 0 ? null : betterPlaced(network, durable.node);
+    const others = network.addresses.length === 0 ? null : largerPartition(network, durable.node);
     if (others !== null) return { network, others };
   }
   return null;

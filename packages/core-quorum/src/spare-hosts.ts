@@ -16,11 +16,11 @@ type Unhealthy = NonNullable<QuorumMessage["unwell"]>[number];
  * On the master, the unhealthy members, for VM placement. A host's last voter state counts however old it is, because a
  * host that is short of CPU is often late.
  */
-export function unhealthyHosts({ durable, peers, trouble, wonTerm }: QuorumState): Unhealthy[] {
+export function unhealthyHosts({ durable, peers, hostProblem, wonTerm }: QuorumState): Unhealthy[] {
   const unhealthy: Unhealthy[] = [];
   if (wonTerm !== durable.term) return unhealthy;
   for (const { node } of durable.view.members) {
-    const code = (node === durable.node ? trouble : peers.get(node)?.ballot.able)?.code ?? "";
+    const code = (node === durable.node ? hostProblem : peers.get(node)?.ballot.able)?.code ?? "";
     if (UNHEALTHY.includes(code)) unhealthy.push({ node, writes: !WITHOUT_A_DISK.includes(code) });
   }
   return unhealthy;

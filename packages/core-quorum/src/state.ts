@@ -20,7 +20,7 @@ import { electorateNodes, type Electorates, withoutOther } from "./quorum.ts";
 import { type Timing, timingOf } from "./timing.ts";
 
 /** A problem of this host that makes it ineligible: its disk, memory or CPU, or a drain. */
-export type HostTrouble = Reason & {
+export type HostProblem = Reason & {
   /** The disk takes no writes, so this node gives no new vote, adopts no view and accepts no config revision. */
   readonly refusesWrites: boolean;
 };
@@ -144,7 +144,7 @@ export type QuorumState = {
   /** The state that this process started from was written during this boot. */
   readonly isBootKnown: boolean;
   /** The current problem of this host, and since when it has continuously had one. */
-  trouble: HostTrouble | null;
+  hostProblem: HostProblem | null;
   hostProblemSinceUs: number;
   lastNameUs: number;
   /** When this process last sent a voter state, and when the next is due if nothing changes. */
@@ -209,7 +209,7 @@ export type QuorumLoopInput =
   | { kind: "move"; target: NodeId; by?: Issuer | undefined }
   | { kind: "drain" }
   /** The health of this host. If the previous step could not be persisted, `saved` is the last state that was. */
-  | { kind: "health"; trouble: HostTrouble | null; saved?: EvaluatorState }
+  | { kind: "health"; hostProblem: HostProblem | null; saved?: EvaluatorState }
   /** CLOCK_BOOTTIME jumped against CLOCK_MONOTONIC: the host was suspended, and leases may have lapsed unnoticed. */
   | { kind: "suspended-host"; jumpUs: number };
 
@@ -333,7 +333,7 @@ export function startQuorum(
     forkedWith: null,
     unsaved: true,
     isBootKnown: !newBoot,
-    trouble: null,
+    hostProblem: null,
     hostProblemSinceUs: start.nowUs,
     lastNameUs: 0,
     lastVoterStateUs: 0,

@@ -5,7 +5,7 @@ import {
   type GrantMessage,
   type Reason,
   type ReportMessage,
-  type Stepped,
+  type StepResult,
 } from "@quorate/contracts";
 import { considerReadmission } from "./amnesia.ts";
 import {
@@ -76,7 +76,7 @@ export function stepQuorum(
   before: QuorumState,
   input: QuorumInput,
   nowUs: number,
-): Stepped<QuorumState, QuorumEffect> {
+): StepResult<QuorumState, QuorumEffect> {
   const state = { ...before };
   const durableBefore = state.durable;
   const reasons: Reason[] = [];
@@ -126,9 +126,9 @@ export function stepQuorum(
       refusal = orderHandover(state, input, nowUs);
       break;
     case "health":
-      note(reasons, changeOfHealth(state.trouble, input.trouble));
-      if (state.trouble === null) state.hostProblemSinceUs = nowUs;
-      state.trouble = input.trouble;
+      note(reasons, changeOfHealth(state.hostProblem, input.hostProblem));
+      if (state.hostProblem === null) state.hostProblemSinceUs = nowUs;
+      state.hostProblem = input.hostProblem;
       if (input.saved !== undefined) rollBack(state, input.saved);
       break;
     case "drain":

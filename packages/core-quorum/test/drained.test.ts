@@ -6,8 +6,8 @@ import { TestCluster } from "./test-cluster.ts";
 describe("a drained host", () => {
   let cluster: TestCluster;
   const drain = (node: number) => {
-    const trouble = { code: "NODE_DRAINED", message: `Node ${node} is drained.`, refusesWrites: false };
-    cluster.give(node, { kind: "health", trouble });
+    const hostProblem = { code: "NODE_DRAINED", message: `Node ${node} is drained.`, refusesWrites: false };
+    cluster.give(node, { kind: "health", hostProblem });
   };
   beforeEach(() => {
     cluster = new TestCluster([
@@ -36,7 +36,7 @@ describe("a drained host", () => {
     cluster.runUntil(() => cluster.masters()[0] === 2, 5000);
     const { problems } = buildQuorumMessage(cluster.core(8), cluster.nowUs);
     expect(problems.map(({ code }) => code)).not.toContain("MASTER_UNABLE");
-    cluster.give(8, { kind: "health", trouble: null });
+    cluster.give(8, { kind: "health", hostProblem: null });
     cluster.runUntil(() => cluster.masters()[0] === 8, 10_000);
     cluster.run(10_000);
     expect(cluster.masters()).toEqual([8]);

@@ -1,6 +1,6 @@
 import type { ClusterConfig, PeersMessage, QuorumMessage } from "@quorate/contracts";
 import { beforeEach, expect, it } from "vitest";
-import { initialState, QuorumLoop, type QuorumWorld, startQuorum } from "../src/index.ts";
+import { initialState, QuorumLoop, type QuorumDeps, startQuorum } from "../src/index.ts";
 import { makeConfig, refOf } from "./test-cluster.ts";
 
 /** A cluster of one node on a clock that the test controls. It elects itself a token after its start. */
@@ -18,7 +18,7 @@ let published: QuorumMessage[];
 let deferred: (() => void)[];
 let wake: () => void;
 
-const deps: QuorumWorld = {
+const deps: QuorumDeps = {
   recorder: {
     run: (_state, _input, step) => {
       const result = step();
@@ -37,19 +37,19 @@ const deps: QuorumWorld = {
     calls.push("persist");
     if (isDiskFull) throw new Error("No space is left.");
   },
-  keepForBoot: () => {
+  persistForBoot: () => {
     calls.push("keep");
     if (isAllFull) throw new Error("No space is left.");
   },
-  diskTrouble: () => undefined,
+  onDiskError: () => undefined,
   send: ({ kind }) => calls.push(kind),
   publish: (message) => published.push(message),
-  tell: () => calls.push("tell"),
+  logDecision: () => calls.push("tell"),
   soon: (work) => work(),
   later: (work) => deferred.push(work),
   barrier: () => undefined,
   readVoterState: () => null,
-  readDocument: () => currentConfig,
+  readRevision: () => currentConfig,
 };
 
 function start(): QuorumLoop {
@@ -183,10 +183,10 @@ it("ends a drain by the wall clock, and reports any other host problem in prefer
   if (node === undefined) throw new Error("no node");
   currentConfig = { ...config, nodes: [{ ...node, maintenanceUntil: "2026-01-01T01:00:00Z" }] };
   loop.stored({ stampUs: nowUs, ref: refOf(currentConfig, 0), from: null, text: "" });
-  expect(loop.snapshot.trouble?.code).toBe("NODE_DRAINED");
-  const codeAfter = (trouble: Parameters<typeof loop.health>[0]) => {
-    loop.health(trouble);
-    return loop.snapshot.trouble?.code;
+  expect(loop.snapshot.hostProblem?.code).toBe("NODE_DRAINED");
+  const codeAfter = (hostProblem: Parameters<typeof loop.health>[0]) => {
+    loop.health(hostProblem);
+    return loop.snapshot.hostProblem?.code;
   };
   expect(codeAfter(null)).toBe("NODE_DRAINED");
   expect(codeAfter({ code: "MEMORY_LOW", message: "", refusesWrites: false })).toBe("MEMORY_LOW");

@@ -4,9 +4,9 @@ import {
   type ClusterConfig,
   compareConfigRefs,
   type EvaluatorState,
-  type Given,
+  type StepArguments,
   type GrantMessage,
-  type LeaseWorld,
+  type LeaseLoopDeps,
   type NodeId,
   type Reason,
   type ReportMessage,
@@ -24,9 +24,9 @@ import {
 import { type QuorumInput, QuorumLoop, type QuorumState, startQuorum } from "@quorate/core-quorum";
 import { SharedWake } from "./shared-wake.ts";
 
-export interface WitnessDeps extends LeaseWorld {
-  readonly membershipRecorder: StepRecorder<MembershipState, Given<MembershipInput>>;
-  readonly quorumRecorder: StepRecorder<QuorumState, Given<QuorumInput>>;
+export interface WitnessDeps extends LeaseLoopDeps {
+  readonly membershipRecorder: StepRecorder<MembershipState, StepArguments<MembershipInput>>;
+  readonly quorumRecorder: StepRecorder<QuorumState, StepArguments<QuorumInput>>;
   /** See `whenRead` of the membership loop's dependencies. */
   whenRead(answer: (untilUs: number) => void): void;
   persistIncarnation(incarnation: number): void;
@@ -35,14 +35,14 @@ export interface WitnessDeps extends LeaseWorld {
   /** Stores the state, which must be durable on return. Throws when the disk refuses the write. */
   persist(state: EvaluatorState): void;
   /** Stores the excerpt of the configuration, with the same guarantees as `persist`. */
-  keep(note: WitnessNote): void;
+  persistNote(note: WitnessNote): void;
   /** Parses the excerpt. Null when it is invalid. */
   readNote(note: WitnessNote): ClusterConfig | null;
   carryVoterState(voterState: VoterState): CarriedVoterState;
   readVoterState(carried: CarriedVoterState): VoterState | null;
   /** Reports that a write has failed. Null reports a successful write of the state. */
-  diskTrouble(error: Error | null): void;
-  tell(reasons: readonly Reason[]): void;
+  onDiskError(error: Error | null): void;
+  logDecision(reasons: readonly Reason[]): void;
 }
 
 export interface WitnessStart {
@@ -101,7 +101,7 @@ export class WitnessLoop {
           if (notice.kind === "publish-heard") this.#serially(() => this.#quorum.heard(notice.message));
           else if (notice.kind === "publish-peers") this.#serially(() => this.#quorum.peers(notice.message));
         },
-        tell: (reason) => deps.tell([reason]),
+        logDecision: (reason) => deps.logDecision([reason]),
       },
     );
     this.#quorum = new QuorumLoop(startQuorum(durable, { nowUs: nowUs(), bootId, seed }), config, {
@@ -112,10 +112,10 @@ export class WitnessLoop {
       isAhead: () => false,
       persist: (state) => deps.persist(state),
       // Every start of a witness counts as a new boot, so a boot state would never be read back.
-      keepForBoot: (state) => {
+      persistForBoot: (state) => {
         if (state !== null) throw new Error("the disk refuses the state");
       },
-      diskTrouble: (error) => deps.diskTrouble(error),
+      onDiskError: (error) => deps.onDiskError(error),
       send: (effect) => {
         if (effect.kind === "grant") this.#serially(() => this.#quorum.report(this.#reportOn(effect.grant)));
         else {
@@ -126,12 +126,12 @@ export class WitnessLoop {
         }
       },
       publish: () => {},
-      tell: (_message, reasons) => deps.tell(reasons),
+      logDecision: (_message, reasons) => deps.logDecision(reasons),
       soon: (work) => this.#serially(work),
       later: (work) => this.#serially(work),
       barrier: (answer) => this.#serially(() => answer(true)),
       readVoterState: (carried) => deps.readVoterState(carried),
-      readDocument: ({ ref, text }) => deps.readNote({ ref, text }),
+      readRevision: ({ ref, text }) => deps.readNote({ ref, text }),
     });
   }
 
@@ -168,7 +168,7 @@ export class WitnessLoop {
     } finally {
       this.#isWorking = false;
     }
-    if (this.#quorum.snapshot.trouble !== null) this.#watchDisk();
+    if (this.#quorum.snapshot.hostProblem !== null) this.#watchDisk();
   }
 
   #watchDisk(): void {
@@ -204,9 +204,9 @@ export class WitnessLoop {
     const config = this.#deps.readNote(note);
     if (config?.witness?.id !== this.#self) return;
     try {
-      this.#deps.keep(note);
+      this.#deps.persistNote(note);
     } catch (error) {
-      this.#deps.diskTrouble(error as Error);
+      this.#deps.onDiskError(error as Error);
       return;
     }
     this.#membership.configure(membershipConfigOf(config, this.#self));

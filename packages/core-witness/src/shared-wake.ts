@@ -1,4 +1,4 @@
-import type { LoopWorld } from "@quorate/contracts";
+import type { LoopDeps } from "@quorate/contracts";
 
 interface Due {
   readonly atUs: number;
@@ -7,10 +7,10 @@ interface Due {
 
 /** Shares one timer among several loops. */
 export class SharedWake {
-  readonly #deps: LoopWorld;
+  readonly #deps: LoopDeps;
   readonly #due = new Map<string, Due>();
 
-  constructor(deps: LoopWorld) {
+  constructor(deps: LoopDeps) {
     this.#deps = deps;
   }
 

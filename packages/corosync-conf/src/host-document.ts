@@ -12,7 +12,7 @@ import { encodeText } from "./text-encoding.ts";
 export const HOSTS_FILE = "/etc/hosts";
 
 /** Returns the hex SHA-256 of the file's bytes, which identifies a config revision across the cluster. */
-export function documentDigest(text: string): string {
+export function revisionDigest(text: string): string {
   return createHash("sha256").update(encodeText(text)).digest("hex");
 }
 
@@ -35,12 +35,12 @@ export function hostConfig(text: string, fileName: string, hostsFile = HOSTS_FIL
  * Parses a config revision that another service sent. Returns null if it does not match the digest in `ref`, or is
  * invalid.
  */
-export function readSentDocument(
+export function readSentRevision(
   sent: { readonly ref: { readonly digest: string }; readonly text: string },
   fileName: string,
   hostsFile = HOSTS_FILE,
 ): ReadConfig | null {
-  if (documentDigest(sent.text) !== sent.ref.digest) return null;
+  if (revisionDigest(sent.text) !== sent.ref.digest) return null;
   const read = readHostConfig(sent.text, fileName, hostsFile);
   return read.ok ? read : null;
 }

@@ -17,11 +17,11 @@ export {
 export { withMissingSettings } from "./edit-restore.ts";
 export { setWitness, witnessText } from "./edit-witness.ts";
 export {
-  documentDigest,
+  revisionDigest,
   HOSTS_FILE,
   hostConfig,
   readHostConfig,
-  readSentDocument,
+  readSentRevision,
 } from "./host-document.ts";
 export { hostsResolver } from "./hosts-file.ts";
 export type { ReadConfig, ReadOptions, ReadResult, RefusedConfig } from "./meaning.ts";

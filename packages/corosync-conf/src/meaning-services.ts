@@ -197,14 +197,17 @@ export function readManagedService(root: ConfSection, findings: Findings): Manag
   return { kind: "none" };
 }
 
-export type Places = Pick<ClusterConfig, "routePort" | "lockFile" | "relocatedMarker" | "disarmedUntil">;
+export type MiscSettings = Pick<
+  ClusterConfig,
+  "routePort" | "lockFile" | "relocatedMarker" | "disarmedUntil"
+>;
 
 /** Reads the small sections `bus`, `paths` and `automation`. */
 export function readMiscSettings(
   root: ConfSection,
   ihttpdPorts: readonly number[],
   findings: Findings,
-): Places {
+): MiscSettings {
   const bus = typedOf(root, "bus", findings);
   const paths = typedOf(root, "paths", findings);
   const automation = typedOf(root, "automation", findings);

@@ -14,7 +14,7 @@ export interface TypedKey {
 }
 
 /** A value from the file, or the default from the reference table. */
-export interface Given<T> {
+export interface Setting<T> {
   readonly value: T;
   /** The value's position, or undefined for a default. */
   readonly position: Position | undefined;
@@ -82,41 +82,41 @@ export class TypedSection {
     return found === undefined ? this.position : valuePosition(found.entry);
   }
 
-  integer(key: string): Given<number> | undefined {
+  integer(key: string): Setting<number> | undefined {
     const given = this.#given(key);
     return typeof given?.value === "number" ? { value: given.value, position: given.position } : undefined;
   }
 
-  boolean(key: string): Given<boolean> | undefined {
+  boolean(key: string): Setting<boolean> | undefined {
     const given = this.#given(key);
     return typeof given?.value === "boolean" ? { value: given.value, position: given.position } : undefined;
   }
 
-  string(key: string): Given<string> | undefined {
+  string(key: string): Setting<string> | undefined {
     const given = this.#given(key);
     return typeof given?.value === "string" ? { value: given.value, position: given.position } : undefined;
   }
 
   /** Reads a key that has a default in the reference table, so the result is never undefined. */
-  integerOrDefault(key: string): Given<number> {
+  integerOrDefault(key: string): Setting<number> {
     const given = this.integer(key);
     invariant(given !== undefined, `${this.path}.${key} has no default of that type`);
     return given;
   }
 
-  booleanOrDefault(key: string): Given<boolean> {
+  booleanOrDefault(key: string): Setting<boolean> {
     const given = this.boolean(key);
     invariant(given !== undefined, `${this.path}.${key} has no default of that type`);
     return given;
   }
 
-  stringOrDefault(key: string): Given<string> {
+  stringOrDefault(key: string): Setting<string> {
     const given = this.string(key);
     invariant(given !== undefined, `${this.path}.${key} has no default of that type`);
     return given;
   }
 
-  #given(key: string): Given<TypedValue> | undefined {
+  #given(key: string): Setting<TypedValue> | undefined {
     const found = this.get(key);
     if (found !== undefined) return { value: found.value, position: valuePosition(found.entry) };
     const row = referenceFor(this.path, key);

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { documentDigest, hostConfig, readHostConfig, readSentDocument } from "../src/index.ts";
+import { revisionDigest, hostConfig, readHostConfig, readSentRevision } from "../src/index.ts";
 import { corpus } from "./corpus.ts";
 
 let directory = "";
@@ -26,19 +26,19 @@ function file(name: string): { text: string; bytes: Uint8Array } {
 describe("a config revision on a host", () => {
   it.each(corpus())("$name has the digest of its bytes, over JSON too", ({ bytes, text }) => {
     const digest = createHash("sha256").update(bytes).digest("hex");
-    expect(documentDigest(text)).toBe(digest);
+    expect(revisionDigest(text)).toBe(digest);
     const sent = JSON.parse(JSON.stringify({ ref: { digest }, text })) as {
       ref: { digest: string };
       text: string;
     };
-    expect(documentDigest(sent.text)).toBe(digest);
+    expect(revisionDigest(sent.text)).toBe(digest);
   });
 
   it("in a legacy code page is accepted as it was sent", () => {
     const { text } = file("old-code-page.conf");
-    const ref = { digest: documentDigest(text) };
-    expect(readSentDocument({ ref, text }, "f", hosts)?.config.clusterName).toBeTypeOf("string");
-    expect(readSentDocument({ ref, text: `${text}\n` }, "f", hosts)).toBe(null);
+    const ref = { digest: revisionDigest(text) };
+    expect(readSentRevision({ ref, text }, "f", hosts)?.config.clusterName).toBeTypeOf("string");
+    expect(readSentRevision({ ref, text: `${text}\n` }, "f", hosts)).toBe(null);
   });
 
   it("with host names needs the local hosts file, and reports when that is missing", () => {
@@ -48,7 +48,7 @@ describe("a config revision on a host", () => {
       "10.40.0.2",
       "10.40.0.3",
     ]);
-    expect(readSentDocument({ ref: { digest: documentDigest(text) }, text }, "f", hosts)).not.toBe(null);
+    expect(readSentRevision({ ref: { digest: revisionDigest(text) }, text }, "f", hosts)).not.toBe(null);
     expect(readHostConfig(text, "f", join(directory, "none")).ok).toBe(false);
     expect(() => hostConfig(text, "f", join(directory, "none"))).toThrow(/node1.*\/etc\/hosts/);
   });

@@ -59,7 +59,7 @@ try {
     }),
   );
   await measure("inspect", () => gate.inspect());
-  await measure("shut, read back", () => gate.shut());
+  await measure("shut, read back", () => gate.closeGate());
   await measure("refresh the address", () => address.refresh(ip, 30));
   await measure("inspect the address", () => address.inspect(ip));
   print(`load average ${readFileSync("/proc/loadavg", "utf8").split(" ").slice(0, 3).join(" ")}`);

@@ -40,11 +40,11 @@ export { createRealStorageProbe } from "./storage-probe/real-storage-probe.ts";
 export { isWithin } from "./tools/subnets.ts";
 
 // VM definitions: parsing, preparing them for any host, and comparing them with the running VM.
-export { isOfThisHost, prepareDefinition, readDefinition } from "./hypervisor/definition.ts";
+export { isHostLocalDisk, prepareDefinition, readDefinition } from "./hypervisor/definition.ts";
 export { completeDefinition, needsConfinement } from "./hypervisor/complete-definition.ts";
 export { couldBePortal, hasUnnamedServers, usesIscsi } from "./hypervisor/iscsi-portals.ts";
 export { ownUserWarnings } from "./hypervisor/own-user-warnings.ts";
-export { givenDevices } from "./hypervisor/given-devices.ts";
+export { hotpluggedDevices } from "./hypervisor/given-devices.ts";
 export { liveObstacles, needsSameProcessor } from "./hypervisor/live-obstacles.ts";
 export { vmNumber, vmUser, tapName } from "./hypervisor/machine-number.ts";
 export { hostProcessor } from "./hypervisor/processor.ts";

@@ -136,12 +136,12 @@ describe("the gate on this kernel", () => {
   ])("detects tampering (%s), and load repairs it with the gate closed", async (tampering) => {
     await renewFor(gate, 30_000_000);
     expect((await gate.inspect()).intact).toBe(true);
-    await gate.shut();
+    await gate.closeGate();
     cable.inHost("nft", tampering);
     const seen = await gate.inspect();
     expect(seen.intact).toBe(false);
     expect(seen.differences.length).toBeGreaterThan(0);
-    expect((await gate.shut()).outcome).toBe(tampering.includes("lease") ? "confirmed" : "unconfirmed");
+    expect((await gate.closeGate()).outcome).toBe(tampering.includes("lease") ? "confirmed" : "unconfirmed");
     await gate.load([VIP]);
     expect(await gate.inspect()).toMatchObject({
       intact: true,

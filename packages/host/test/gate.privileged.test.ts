@@ -106,7 +106,7 @@ describe.each([
     expect(await renewFor(gate, 8_000_000)).toMatchObject({ outcome: "open" });
     await world.pass(1_000_000);
     expect(world.answers("10.9.0.100")).toBe(true);
-    await gate.shut();
+    await gate.closeGate();
     expect(await renewFor(gate, 10_000_000)).toMatchObject({ outcome: "open" });
     expect(world.answers("10.9.0.100")).toBe(true);
   });
@@ -131,9 +131,9 @@ describe.each([
     const gate = world.gate();
     await gate.load(VIPS);
     await renewFor(gate, 10_000_000);
-    expect(await gate.shut()).toEqual({ outcome: "confirmed" });
+    expect(await gate.closeGate()).toEqual({ outcome: "confirmed" });
     expect(world.answers("10.9.0.100")).toBe(false);
-    expect(await gate.shut()).toEqual({ outcome: "confirmed" });
+    expect(await gate.closeGate()).toEqual({ outcome: "confirmed" });
   });
 
   test("a freeze longer than the permit, just before the commit, is refused and leaves the gate closed", async () => {
@@ -194,7 +194,7 @@ describe.each([
     let closing: Promise<unknown> | undefined;
     const gate = world.gate({
       beforeCommit: () => {
-        closing = gate.shut();
+        closing = gate.closeGate();
       },
     });
     await gate.load(VIPS);
@@ -237,7 +237,7 @@ describe.each([
     world.flushRuleset();
     expect((await gate.inspect()).intact).toBe(false);
     expect(await renewFor(gate, 10_000_000)).toMatchObject({ outcome: "refused", refusal: "not-loaded" });
-    expect(await gate.shut()).toMatchObject({ outcome: "unconfirmed" });
+    expect(await gate.closeGate()).toMatchObject({ outcome: "unconfirmed" });
     await gate.load(VIPS);
     expect((await gate.inspect()).intact).toBe(true);
     expect(world.answers("10.9.0.100")).toBe(false);
@@ -330,7 +330,7 @@ test("a prepared gate opens in one transaction, unless it was closed or the perm
   nowUs += PERMIT_US / 2;
   expect(await open()).toBe(1);
   await gate.prepare(PERMIT_US);
-  await gate.shut();
+  await gate.closeGate();
   expect(await open()).toBe(2);
   await gate.prepare(PERMIT_US);
   nowUs += PERMIT_US + 50_000;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { givenDevices, prepareDefinition, runningDisks, readDefinition } from "../src/index.ts";
+import { hotpluggedDevices, prepareDefinition, runningDisks, readDefinition } from "../src/index.ts";
 import { definitionOf } from "./hypervisor-suite.ts";
 
 const nic = (attributes: string, target: string, rest = "") =>
@@ -7,17 +7,17 @@ const nic = (attributes: string, target: string, rest = "") =>
 const disk = `<disk type='network' device='disk'><source protocol='nbd' name='b' index='3'><host name='10.0.0.1' port='10809'/>
 </source><target dev='vdb'/><alias name='virtio-disk1'/></disk>`;
 const given = (xml: string, devices: string) =>
-  givenDevices(prepareDefinition(xml, { number: 7 }).replace("</devices>", `${devices}</devices>`), xml);
+  hotpluggedDevices(prepareDefinition(xml, { number: 7 }).replace("</devices>", `${devices}</devices>`), xml);
 
 it("reports hot-plugged devices, and whether they bypass the gates", () => {
   const plain = definitionOf("a", 1);
-  expect(given(plain, "")).toEqual({ names: [], passesBy: false });
-  expect(given(plain, disk)).toEqual({ names: ["disk vdb (nbd:b)"], passesBy: false });
+  expect(given(plain, "")).toEqual({ names: [], bypassesGates: false });
+  expect(given(plain, disk)).toEqual({ names: ["disk vdb (nbd:b)"], bypassesGates: false });
   expect(given(plain, nic("bridge", "vnet0"))).toEqual({
     names: ["interface vnet0 (52:54:00:a1:3d:f9)"],
-    passesBy: true,
+    bypassesGates: true,
   });
-  expect(given(plain, "<hostdev mode='subsystem' type='usb'/>")).toMatchObject({ passesBy: true });
+  expect(given(plain, "<hostdev mode='subsystem' type='usb'/>")).toMatchObject({ bypassesGates: true });
 });
 
 it("devices in the definition are not reported as hot-plugged, whatever libvirt names them", () => {
@@ -26,8 +26,8 @@ it("devices in the definition are not reported as hot-plugged, whatever libvirt 
     "",
   );
   const xml = definitionOf("a", 1, own);
-  expect(given(xml, "")).toEqual({ names: [], passesBy: false });
-  expect(given(xml, nic("direct", "macvtap1"))).toMatchObject({ passesBy: true });
+  expect(given(xml, "")).toEqual({ names: [], bypassesGates: false });
+  expect(given(xml, nic("direct", "macvtap1"))).toMatchObject({ bypassesGates: true });
 });
 
 it("a NIC on a libvirt network is not mistaken for a hot-plugged one", () => {
@@ -37,9 +37,9 @@ it("a NIC on a libvirt network is not mistaken for a hot-plugged one", () => {
     "</devices>",
     `${nic("bridge", "vnet0", source)}</devices>`,
   );
-  expect(givenDevices(live, xml)).toEqual({ names: [], passesBy: false });
+  expect(hotpluggedDevices(live, xml)).toEqual({ names: [], bypassesGates: false });
   // Adding the NIC to the definition afterwards does not gate the tap that is already running.
-  expect(givenDevices(live, xml, definitionOf("a", 1))).toMatchObject({ passesBy: true });
+  expect(hotpluggedDevices(live, xml, definitionOf("a", 1))).toMatchObject({ bypassesGates: true });
 });
 
 it("the storage of a hot-plugged disk is known to the gates", () => {
@@ -59,17 +59,17 @@ it("memory and CPUs that were added to a running VM are named, and its size is t
       .replace("</devices>", `${devices}</devices>`);
   const running = prepareDefinition(sized(288, "<vcpu>4", dimm("unit='KiB'>262144")), { number: 7 });
   const size = { memoryMib: 288, vcpus: 4 };
-  expect(givenDevices(running, sized(32, "<vcpu current='1'>4"))).toEqual({
+  expect(hotpluggedDevices(running, sized(32, "<vcpu current='1'>4"))).toEqual({
     names: ["memory (256 MiB)", "a set of 3 CPUs"],
-    passesBy: false,
+    bypassesGates: false,
     size,
   });
-  expect(givenDevices(running, sized(288, "<vcpu>4", dimm("unit='MiB'>256")))).toEqual({
+  expect(hotpluggedDevices(running, sized(288, "<vcpu>4", dimm("unit='MiB'>256")))).toEqual({
     names: [],
-    passesBy: false,
+    bypassesGates: false,
   });
   // It was defined with fewer CPUs while it runs.
-  expect(givenDevices(running, sized(288, "<vcpu>2", dimm("unit='MiB'>256")))).toMatchObject({
+  expect(hotpluggedDevices(running, sized(288, "<vcpu>2", dimm("unit='MiB'>256")))).toMatchObject({
     names: [],
     size,
   });

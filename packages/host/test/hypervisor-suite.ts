@@ -179,14 +179,14 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
       const [live] = await hypervisor.live(["nobody", "a"]);
       return live?.name === "a" ? live.xml.split("<interface ").length - 1 : null;
     };
-    const mark = await hypervisor.liveMark("a");
+    const mark = await hypervisor.liveStamp("a");
     expect([await interfaces(), mark === null]).toEqual([1, false]);
-    expect(await hypervisor.liveMark("a")).toBe(mark);
+    expect(await hypervisor.liveStamp("a")).toBe(mark);
     await world().plug("a");
-    expect(await hypervisor.liveMark("a")).not.toBe(mark);
+    expect(await hypervisor.liveStamp("a")).not.toBe(mark);
     expect(await interfaces()).toBe(2);
     await hypervisor.destroy("a");
-    expect([await interfaces(), await hypervisor.liveMark("a")]).toEqual([null, null]);
+    expect([await interfaces(), await hypervisor.liveStamp("a")]).toEqual([null, null]);
   });
 
   it("reattaches a VM to a recreated bridge, and otherwise changes nothing", async () => {
@@ -212,9 +212,9 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     await hypervisor.setAutostart("kept", false);
     expect((await find())?.autostart).toBe(false);
     expect(await hypervisor.autostarting()).toEqual([]);
-    await hypervisor.renameKept(uuidOf(7), "kept");
+    await hypervisor.renamePersistent(uuidOf(7), "kept");
     for (const name of ["new name", "new name", "kept"]) {
-      await hypervisor.renameKept(uuidOf(9), name);
+      await hypervisor.renamePersistent(uuidOf(9), name);
       expect((await hypervisor.definitions()).map((each) => each.name)).toEqual([name]);
     }
   });

@@ -38,7 +38,7 @@ describe("the fake hypervisor", () => {
     world = {
       hypervisor: createFakeHypervisor(vms),
       another: () => createFakeHypervisor(vms),
-      definePersistent: async (name, xml) => void vms.kept.set(name, { xml, autostart: true }),
+      definePersistent: async (name, xml) => void vms.persistentDomains.set(name, { xml, autostart: true }),
       plug: async (name) => {
         const guest = vms.guests.get(name);
         if (guest !== undefined)

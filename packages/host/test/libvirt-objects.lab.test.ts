@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import {
   createRealHypervisor,
   followDisks,
-  givenDevices,
+  hotpluggedDevices,
   type Hypervisor,
   liveObstacles,
   vmNumber,
@@ -105,7 +105,7 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
       expect(await shell(1, "ip -o link show master br7")).toContain(` ${tapName(number, 0)}: `);
       const live = await liveOn(target);
       expect(live).toContain("portgroup='web'");
-      expect(givenDevices(live, stored)).toEqual({ names: [], passesBy: false });
+      expect(hotpluggedDevices(live, stored)).toEqual({ names: [], bypassesGates: false });
       expect(followDisks(stored, live, stored)).toBeNull();
     };
     await target.receive();

@@ -41,7 +41,7 @@ describe.each([
       expect(await connecting()).toEqual([false, true, true]);
       await open(world, gate);
       expect(await connecting()).toEqual([true, true, true]);
-      expect(await gate.shut(["alpha"])).toEqual({ outcome: "confirmed" });
+      expect(await gate.closeGate(["alpha"])).toEqual({ outcome: "confirmed" });
       expect(await connecting()).toEqual([false, true, true]);
     });
 
@@ -53,7 +53,7 @@ describe.each([
       await open(world, gate);
       const wire = await world.wire(ALPHA, server);
       await wire.writeMuch();
-      if (isClosed) await gate.shut(["alpha"]);
+      if (isClosed) await gate.closeGate(["alpha"]);
       const arrived = wire.arrived();
       await wire.killProcess();
       await open(world, gate);
@@ -71,10 +71,10 @@ describe.each([
       const next = world.gate();
       await next.load([LEASED], [], networks);
       expect(await next.inspect()).toMatchObject({ intact: true, open: [{ vm: "alpha" }] });
-      expect([...(await next.unheldPeers())]).toEqual([["alpha", [server]]]);
+      expect([...(await next.ungatedPeers())]).toEqual([["alpha", [server]]]);
       await next.load([LEASED], [server], networks);
-      expect([...(await next.unheldPeers())]).toEqual([]);
-      await next.shut();
+      expect([...(await next.ungatedPeers())]).toEqual([]);
+      await next.closeGate();
       await next.resetStorage("alpha");
       await wire.killProcess();
     }
@@ -134,7 +134,7 @@ describe("the gate on this kernel", () => {
     const log = scratchFile();
     const next = gateBehind(`exec > >(tee -a ${log})`);
     expect(await next.load([LEASED], [])).toMatchObject([{ vm: "alpha", storage: true }]);
-    expect(await next.shut(["alpha"])).toEqual({ outcome: "confirmed" });
+    expect(await next.closeGate(["alpha"])).toEqual({ outcome: "confirmed" });
     nft("flush chain inet quorate_machines orphan");
     expect((await next.inspect()).intact).toBe(false);
     expect(readFileSync(log, "utf8")).toContain("set flow4");
@@ -149,7 +149,7 @@ describe("the gate on this kernel", () => {
     const load = (first = LEASED) => next.load([first, BETA], STORAGE);
     await expect(load()).rejects.toMatchObject({ code: "TOOL_FAILED" });
     expect(await open(world, next)).toMatchObject({ outcome: "open" });
-    await next.shut(["alpha"]);
+    await next.closeGate(["alpha"]);
     expect((await next.inspect()).open).toEqual([]);
 
     // The VM was never loaded under this other number.
@@ -176,7 +176,7 @@ describe("the gate on this kernel", () => {
       const openings = ["alpha", "good"].map((vm) => ({ vm, network: true, storage: true }));
       const lease = { leaseEndUs: world.nowUs() + 60_000_000, permitUs: 2_000_000 };
       expect(await next.renew({ open: openings, ...lease })).toMatchObject({ outcome: "open" });
-      expect(await next.shut(["alpha"])).toEqual({ outcome: "confirmed" });
+      expect(await next.closeGate(["alpha"])).toEqual({ outcome: "confirmed" });
       return [...unhooked.keys()];
     };
     expect(await unhookedWhenRefusing("netdev")).toEqual(["good", "bad"]);
@@ -238,7 +238,7 @@ describe("the gate on this kernel", () => {
     await world
       .startProcess([...inPeer(), "bash", "--norc", "-c", `${viewer} && exec cat`])
       .waitForLine("hello");
-    expect([...(await gate.unheldPeers())]).toEqual([]);
+    expect([...(await gate.ungatedPeers())]).toEqual([]);
   });
 
   test("notices a changed set or chain, and repairs it", async () => {
@@ -285,9 +285,9 @@ describe("the gate on this kernel", () => {
         ]);
         qemu.sendCommand("write -P 1 0 512");
         await vi.waitFor(() => expect(readFileSync(disk)[0]).toBe(1), WAIT);
-        expect([...(await gate.unheldPeers())]).toEqual([["alpha", [{ address: "10.9.0.3", port: 3260 }]]]);
+        expect([...(await gate.ungatedPeers())]).toEqual([["alpha", [{ address: "10.9.0.3", port: 3260 }]]]);
 
-        await gate.shut();
+        await gate.closeGate();
         qemu.sendCommand("write -P 2 0 512");
         const isConnected = () => world.cable.inHost("ss", "-Htn", "state", "established") !== "";
         await vi.waitFor(() => expect(!isConnected() || readFileSync(disk)[0] === 2).toBe(true), WAIT);

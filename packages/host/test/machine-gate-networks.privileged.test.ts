@@ -91,7 +91,7 @@ describe.each([
     await open();
     const wire = await world.wire(ALPHA, WITHIN);
     await wire.writeMuch();
-    await gate.shut(["alpha"]);
+    await gate.closeGate(["alpha"]);
     const arrived = wire.arrived();
     if (killed) await wire.killProcess();
     else wire.freezeProcess();

@@ -119,8 +119,8 @@ describe("the VM gate on this kernel", () => {
       const opening = { open: [{ vm: "alpha", network: true, storage: true }], leaseEndUs };
       expect(await successor.renew({ ...opening, permitUs: PERMIT_US })).toMatchObject({ outcome: "open" });
       expect(await reachBoth()).toEqual([true, false]);
-      expect(await successor.shut(["alpha"])).toMatchObject({ outcome: "confirmed" });
-      expect(await successor.shut()).toMatchObject({ outcome: "confirmed" });
+      expect(await successor.closeGate(["alpha"])).toMatchObject({ outcome: "confirmed" });
+      expect(await successor.closeGate()).toMatchObject({ outcome: "confirmed" });
       expect(await reachBoth()).toEqual([true, false]);
       guest.sendCommand("write 1000");
       server.sendCommand("read");
@@ -129,9 +129,9 @@ describe("the VM gate on this kernel", () => {
       await successor.load([ALPHA], STORAGE);
       expect(await reachBoth()).toEqual([true, false]);
       await guest.kill();
-      expect(successor.hasOutsiders).toBe(true);
+      expect(successor.hasUnmanagedVms).toBe(true);
       await successor.load([ALPHA], STORAGE);
-      expect([successor.hasOutsiders, ...(await reachBoth())]).toEqual([false, false, false]);
+      expect([successor.hasUnmanagedVms, ...(await reachBoth())]).toEqual([false, false, false]);
     } finally {
       await backup.kill();
       await successor.close();

@@ -52,7 +52,7 @@ export async function resetRound(world: RealVmWorld): Promise<number> {
   const wire = await world.wire(ALPHA, STORAGE4);
   await wire.writeMuch();
   wire.freezeProcess();
-  await gate.shut();
+  await gate.closeGate();
   const startedUs = monotonicNowUs();
   await gate.resetStorage(ALPHA.vm);
   return monotonicNowUs() - startedUs;

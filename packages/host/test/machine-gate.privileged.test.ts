@@ -120,12 +120,12 @@ describe.each([
     await withStorageListening();
     const gate = await loaded();
     await renewFor(gate, 60_000_000);
-    expect(await gate.shut(["beta", "never heard of"])).toEqual({ outcome: "confirmed" });
+    expect(await gate.closeGate(["beta", "never heard of"])).toEqual({ outcome: "confirmed" });
     expect(await passing()).toEqual(ALPHA_ALL);
-    expect(await gate.shut(["beta"])).toEqual({ outcome: "confirmed" });
-    expect(await gate.shut([])).toEqual({ outcome: "confirmed" });
+    expect(await gate.closeGate(["beta"])).toEqual({ outcome: "confirmed" });
+    expect(await gate.closeGate([])).toEqual({ outcome: "confirmed" });
     expect((await gate.inspect()).open).toHaveLength(1);
-    expect(await gate.shut()).toEqual({ outcome: "confirmed" });
+    expect(await gate.closeGate()).toEqual({ outcome: "confirmed" });
     expect(await passing()).toEqual([]);
   });
 
@@ -148,7 +148,7 @@ describe.each([
     let closing: Promise<unknown> | undefined;
     const gate = await loaded({
       beforeCommit: () => {
-        closing = gate.shut(["beta"]);
+        closing = gate.closeGate(["beta"]);
       },
     });
     expect(await renewFor(gate, 10_000_000)).toMatchObject({ outcome: "refused", refusal: "overtaken" });
@@ -174,8 +174,8 @@ describe.each([
     expect(await passing()).toEqual([...ALPHA_ALL, "unknown", "unknown-host", "unknown-storage"]);
     await gate.load(VMS, STORAGE.slice(0, 1));
     expect(await passing()).toContain("unknown");
-    expect((await gate.shut(["alpha"])).outcome).toBe("confirmed");
-    expect((await gate.shut()).outcome).toBe("confirmed");
+    expect((await gate.closeGate(["alpha"])).outcome).toBe("confirmed");
+    expect((await gate.closeGate()).outcome).toBe("confirmed");
     expect(await world.guestReaches(UNKNOWN, 0)).toBe(false);
   });
 
@@ -200,7 +200,7 @@ describe.each([
     world.flushRuleset();
     expect((await gate.inspect()).intact).toBe(false);
     expect(await renewFor(gate, 10_000_000)).toMatchObject({ outcome: "refused", refusal: "not-loaded" });
-    expect(await gate.shut()).toMatchObject({ outcome: "unconfirmed" });
+    expect(await gate.closeGate()).toMatchObject({ outcome: "unconfirmed" });
     await expect(gate.resetStorage("alpha")).rejects.toMatchObject({ code: "GATE_OPEN" });
     await gate.load(VMS, STORAGE);
     expect(await gate.inspect()).toMatchObject({ intact: true, open: [] });
@@ -227,14 +227,14 @@ describe.each([
       const wire = await world.wire(ALPHA, storage);
       await wire.writeMuch();
       await expect(gate.resetStorage("alpha")).rejects.toMatchObject({ code: "GATE_OPEN" });
-      await gate.shut(["alpha"]);
+      await gate.closeGate(["alpha"]);
       const arrived = wire.arrived();
       if (killed) await wire.killProcess();
       else wire.freezeProcess();
       if (reset) await gate.resetStorage("alpha");
       expect(await renewFor(gate, 60_000_000, open)).toMatchObject({ outcome: "open" });
       expect(await wire.arrivedAtTheEnd()).toBeLessThanOrEqual(arrived);
-      await gate.shut();
+      await gate.closeGate();
       await gate.resetStorage("alpha");
     }
   });
@@ -245,7 +245,7 @@ describe.each([
     await renewFor(gate, 60_000_000, open);
     const wire = await world.wire(ALPHA, STORAGE6);
     await wire.writeMuch();
-    await gate.shut();
+    await gate.closeGate();
     const arrived = wire.arrived();
     await renewFor(gate, 60_000_000, open);
     wire.endProcess();

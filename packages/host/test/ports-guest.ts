@@ -99,7 +99,7 @@ deepEqual(passes(), CLOSED);
 await open(300_000_000);
 await load();
 deepEqual(passes(), OPEN);
-equal((await gate.shut(["a"])).outcome, "confirmed");
+equal((await gate.closeGate(["a"])).outcome, "confirmed");
 deepEqual(passes(), CLOSED);
 see("no frame in either direction unless its gate is open");
 

@@ -21,7 +21,7 @@ function probeSuite(world: () => ProbeWorld): void {
   it("distinguishes storage that answers, refuses or is silent, in concurrent probes", async () => {
     const { probe, refusing, silent } = world();
     // The timeout is long, so that a busy computer does not make an answer look like silence.
-    const results = [STORAGE4, STORAGE6, refusing, silent].map((each) => probe.look(each, 10 * TIMEOUT_MS));
+    const results = [STORAGE4, STORAGE6, refusing, silent].map((each) => probe.check(each, 10 * TIMEOUT_MS));
     expect((await Promise.all(results)).map(({ kind }) => kind)).toEqual([
       "answers",
       "answers",
@@ -32,7 +32,7 @@ function probeSuite(world: () => ProbeWorld): void {
 
   it("reports how long it waited for silent storage", async () => {
     const { probe, silent } = world();
-    expect(await probe.look(silent, TIMEOUT_MS)).toMatchObject({
+    expect(await probe.check(silent, TIMEOUT_MS)).toMatchObject({
       message: expect.stringMatching(/300 ms|host/),
     });
   });
@@ -85,8 +85,8 @@ describe("the probe on this kernel", () => {
     probeSuite(open);
 
     it("sends only SYN and RST, and leaves no connection at either end", async () => {
-      expect(await probe.look(STORAGE4, TIMEOUT_MS)).toEqual({ kind: "answers" });
-      expect(await probe.look(STORAGE6, TIMEOUT_MS)).toEqual({ kind: "answers" });
+      expect(await probe.check(STORAGE4, TIMEOUT_MS)).toEqual({ kind: "answers" });
+      expect(await probe.check(STORAGE6, TIMEOUT_MS)).toEqual({ kind: "answers" });
       const seen = world.cable.inPeer("nft", "list", "table", "inet", "seen");
       expect(seen.match(/counter packets 0 /g)).toHaveLength(2);
       const left = ["-Htn", "state", "connected"];
@@ -106,17 +106,17 @@ describe("the probe on this kernel", () => {
   });
 
   it("recovers after its process was killed", async () => {
-    expect(await probe.look(STORAGE4, TIMEOUT_MS)).toEqual({ kind: "answers" });
-    const look = probe.look(SILENT, 5_000);
+    expect(await probe.check(STORAGE4, TIMEOUT_MS)).toEqual({ kind: "answers" });
+    const check = probe.check(SILENT, 5_000);
     await probe.close();
-    await expect(look).rejects.toMatchObject({ code: "TOOL_FAILED" });
-    expect(await probe.look(STORAGE4, TIMEOUT_MS)).toEqual({ kind: "answers" });
+    await expect(check).rejects.toMatchObject({ code: "TOOL_FAILED" });
+    expect(await probe.check(STORAGE4, TIMEOUT_MS)).toEqual({ kind: "answers" });
   });
 
   it("fails instead of probing as another user when it cannot switch to its own", async () => {
     const commandPrefix = ["setpriv", "--reuid=65534", "--clear-groups", "--no-new-privs", "--inh-caps=-all"];
     const powerless = createRealStorageProbe({ nowUs: monotonicNowUs, commandPrefix });
-    await expect(powerless.look(STORAGE4, TIMEOUT_MS)).rejects.toMatchObject({ code: "NOT_ROOT" });
+    await expect(powerless.check(STORAGE4, TIMEOUT_MS)).rejects.toMatchObject({ code: "NOT_ROOT" });
     await powerless.close();
   });
 });

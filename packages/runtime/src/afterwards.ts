@@ -27,18 +27,18 @@ export function reportTime(): Instant {
  * during which the cluster address is down. So the queue waits until nothing has been added for 40 ms, but at most 200
  * ms. It then runs the work in order, with the original timestamps.
  */
-export class Afterwards {
-  static readonly #all = new Set<Afterwards>();
+export class ReportQueue {
+  static readonly #all = new Set<ReportQueue>();
   readonly #queue: Array<{ work: () => void; at: Instant }> = [];
   #timer: NodeJS.Timeout | undefined;
 
   constructor() {
-    Afterwards.#all.add(this);
+    ReportQueue.#all.add(this);
   }
 
   /** Flushes every queue of this process, so that its last decisions are reported before it exits. */
   static flushAll(): void {
-    for (const queue of Afterwards.#all) queue.flush();
+    for (const queue of ReportQueue.#all) queue.flush();
   }
 
   add(work: () => void): void {

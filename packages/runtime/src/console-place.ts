@@ -17,7 +17,7 @@ const ConsoleEndpointsSchema = z.object({
 type ConsoleEndpoints = z.infer<typeof ConsoleEndpointsSchema>;
 
 /** Writes the file unless it is already current, so repeated calls are harmless. Throws QuorateError DISK_FULL. */
-export function writeConsolePlace(runDir: string, { console, clusterIps }: ClusterConfig): void {
+export function writeConsoleEndpoints(runDir: string, { console, clusterIps }: ClusterConfig): void {
   const endpoints: ConsoleEndpoints = {
     port: console?.port ?? 0,
     addresses: clusterIps.map(({ address }) => address),
@@ -26,7 +26,7 @@ export function writeConsolePlace(runDir: string, { console, clusterIps }: Clust
 }
 
 /** Returns port 0 and no addresses if the file is missing or invalid. */
-export function readConsolePlace(runDir: string): ConsoleEndpoints {
+export function readConsoleEndpoints(runDir: string): ConsoleEndpoints {
   try {
     return readRunFile(join(runDir, FILE), ConsoleEndpointsSchema);
   } catch {

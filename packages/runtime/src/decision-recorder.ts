@@ -16,7 +16,7 @@ import { identifyProcess } from "./pid-file.ts";
 /**
  * How many decisions a process buffers while the journal is down. That lasts an hour under faults, and days otherwise.
  */
-export const REMEMBERED_DECISIONS = 1024;
+export const DECISION_BUFFER_SIZE = 1024;
 const RETRY_FIRST_MS = 200;
 const RETRY_LIMIT_MS = 5000;
 /** If the journal leaves this much unread, further decisions stay in the ring buffer until the socket drains. */
@@ -71,7 +71,7 @@ export class DecisionRecorder {
   }
 
   /** Updates the context that is attached to every later decision. */
-  know(context: DecisionContext): void {
+  setContext(context: DecisionContext): void {
     this.#context = { ...this.#context, ...context };
   }
 
@@ -105,7 +105,7 @@ export class DecisionRecorder {
       view: this.#context.view ?? null,
       config: this.#context.config ?? null,
     });
-    if (this.#ring.length > REMEMBERED_DECISIONS) this.#ring.shift();
+    if (this.#ring.length > DECISION_BUFFER_SIZE) this.#ring.shift();
     if (this.#isFlushDue || this.#isClosed) return;
     this.#isFlushDue = true;
     setImmediate(() => {

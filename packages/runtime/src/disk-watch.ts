@@ -1,7 +1,7 @@
 import { constants, writeFile } from "node:fs";
 import { join } from "node:path";
 import { writeFailure } from "./durable-file.ts";
-import { LITTLE_ROOM_BYTES, roomInBytes } from "./room.ts";
+import { LOW_SPACE_BYTES, freeSpaceBytes } from "./room.ts";
 
 const PROBE_INTERVAL_MS = 1000;
 /** The interval while the disk is unhealthy. It is shorter, so that a recovery is noticed soon. */
@@ -12,7 +12,7 @@ const BLOCK = Buffer.alloc(512, "quorate tries its disk\n");
 /** O_DSYNC makes the write itself flush. A separate fsync would wake a worker thread, and then this one, once more. */
 const OVERWRITE_FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_DSYNC;
 
-export type DiskAnswer =
+export type DiskProbeResult =
   | { kind: "well" }
   | { kind: "full"; roomBytes: number }
   | { kind: "slow"; forMs: number }
@@ -26,7 +26,7 @@ export class DiskWatch {
   readonly #directory: string;
   readonly #path: string;
   readonly #slowMs: () => number;
-  readonly #onResult: (result: DiskAnswer) => void;
+  readonly #onResult: (result: DiskProbeResult) => void;
   #timer: NodeJS.Timeout | undefined;
   #probeStartedAtMs: number | null = null;
   #tickDueMs = Number.POSITIVE_INFINITY;
@@ -36,7 +36,7 @@ export class DiskWatch {
   #stopped = false;
 
   /** `onResult` receives every bad result, and good results once the disk counts as healthy. */
-  constructor(directory: string, slowMs: () => number, onResult: (result: DiskAnswer) => void) {
+  constructor(directory: string, slowMs: () => number, onResult: (result: DiskProbeResult) => void) {
     this.#directory = directory;
     this.#path = join(directory, "disk-watch");
     this.#slowMs = slowMs;
@@ -79,10 +79,10 @@ export class DiskWatch {
     this.#probeStartedAtMs = null;
     if (this.#stopped) return;
     const forMs = this.#probeDurationMs(startedAtMs);
-    const roomBytes = roomInBytes(this.#directory) ?? LITTLE_ROOM_BYTES;
+    const roomBytes = freeSpaceBytes(this.#directory) ?? LOW_SPACE_BYTES;
     if (error !== null) this.#evaluate({ kind: "refused", error });
     else if (forMs > this.#slowMs()) this.#evaluate({ kind: "slow", forMs });
-    else if (roomBytes < LITTLE_ROOM_BYTES) this.#evaluate({ kind: "full", roomBytes });
+    else if (roomBytes < LOW_SPACE_BYTES) this.#evaluate({ kind: "full", roomBytes });
     else this.#evaluate({ kind: "well" });
   }
 
@@ -99,7 +99,7 @@ export class DiskWatch {
   }
 
   /** One good probe proves nothing, because disks often fail intermittently. */
-  #evaluate(result: DiskAnswer): void {
+  #evaluate(result: DiskProbeResult): void {
     this.#goodProbes = result.kind === "well" ? this.#goodProbes + 1 : 0;
     if (result.kind !== "well" || this.#goodProbes >= GOOD_PROBES_TO_RECOVER) this.#onResult(result);
   }

@@ -6,12 +6,12 @@ import { z } from "zod";
 import { readStateFile } from "./state-file.ts";
 
 /** One file of `config/history` in the state directory: a config revision with this node's metadata about it. */
-const DocumentEntrySchema = ConfigHistoryEntrySchema.extend({ stickinessDue: z.boolean(), text: z.string() });
-export type DocumentEntry = z.output<typeof DocumentEntrySchema>;
+const RevisionEntrySchema = ConfigHistoryEntrySchema.extend({ stickinessDue: z.boolean(), text: z.string() });
+export type RevisionEntry = z.output<typeof RevisionEntrySchema>;
 
 const ENTRY_NAME = /^\d{12,}-\d{12,}\.json$/;
 
-export function documentEntryName(ref: ConfigRef): string {
+export function revisionEntryName(ref: ConfigRef): string {
   return `${String(ref.term).padStart(12, "0")}-${String(ref.version).padStart(12, "0")}.json`;
 }
 
@@ -20,24 +20,24 @@ export function documentEntryName(ref: ConfigRef): string {
  * may be large. `encodeText` comes from corosync-conf. An unreadable entry is passed to `refuse`, and an error from
  * reading the directory is thrown.
  */
-export function* readDocumentHistory(
+export function* readRevisionHistory(
   stateDir: string,
   encodeText: (text: string) => Uint8Array,
   refuse: (path: string, error: QuorateError) => void,
-): Generator<DocumentEntry> {
+): Generator<RevisionEntry> {
   const directory = join(stateDir, "config", "history");
   for (const name of readdirSync(directory).sort()) {
     if (!ENTRY_NAME.test(name)) continue;
     const path = join(directory, name);
-    let entry: DocumentEntry | null;
+    let entry: RevisionEntry | null;
     try {
-      entry = readStateFile(path, DocumentEntrySchema);
+      entry = readStateFile(path, RevisionEntrySchema);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       refuse(path, error);
       continue;
     }
-    if (entry === null || documentEntryName(entry.ref) !== name) continue;
+    if (entry === null || revisionEntryName(entry.ref) !== name) continue;
     const digest = createHash("sha256").update(encodeText(entry.text)).digest("hex");
     if (digest === entry.ref.digest) yield entry;
   }

@@ -7,7 +7,7 @@ import { QuorateError } from "@quorate/contracts";
  * lock is an abstract socket named after the directory's inode, so the kernel releases it however the process ends. It
  * does not work across network namespaces, or between hosts that share a disk. Throws QuorateError ALREADY_RUNNING.
  */
-export async function holdDirectory(path: string): Promise<{ release(): void }> {
+export async function lockDirectory(path: string): Promise<{ release(): void }> {
   const { dev, ino } = statSync(path);
   const server = createServer();
   await new Promise<void>((resolve, reject) => {

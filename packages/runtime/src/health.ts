@@ -56,7 +56,7 @@ function socketPath(runDir: string, service: ServiceName): string {
 /**
  * Sends the service's health to each client that connects, then closes the connection. It replaces a stale socket file.
  */
-export async function tellHealth(
+export async function serveHealth(
   { service, runDir, logger }: Pick<ServiceContext, "service" | "runDir" | "logger">,
   source: HealthSource,
 ): Promise<{ close(): void }> {
@@ -86,7 +86,7 @@ export async function tellHealth(
 }
 
 /** Throws QuorateError REQUEST_TIMEOUT if the service is not running, hangs or sends an invalid answer. */
-export async function askHealth(runDir: string, service: ServiceName): Promise<Health> {
+export async function queryHealth(runDir: string, service: ServiceName): Promise<Health> {
   const text = await new Promise<string>((resolve, reject) => {
     const socket = connect(socketPath(runDir, service));
     const fail = (why: string) => {

@@ -14,7 +14,7 @@ import {
 } from "node:crypto";
 import { mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { COMMON_KEY, type NodeId, QuorateError, type Speaker } from "@quorate/contracts";
+import { COMMON_KEY, type NodeId, QuorateError, type HeartbeatSender } from "@quorate/contracts";
 import { writeFileDurablySync } from "./durable-file.ts";
 
 const CURVE = "prime256v1";
@@ -116,7 +116,7 @@ export function sharedSecret(own: HostKey, other: string): Buffer | null {
 }
 
 /** Returns a short digest of the node list's keys. It is equal on all nodes that know the same keys for every node. */
-export function keyTableName(nodes: readonly Speaker[]): string {
+export function keyTableDigest(nodes: readonly HeartbeatSender[]): string {
   const listed = nodes.map(({ id, keys = [COMMON_KEY] }): [NodeId, string[]] => [id, keys]);
   const text = JSON.stringify(listed.sort(([left], [right]) => left - right));
   return createHash("sha256").update(text).digest("hex").slice(0, 8);

@@ -15,8 +15,8 @@ export { LoopClock } from "./loop-clock.ts";
 export { BoottimeJumpDetector, bootId, monotonicUs } from "./clock.ts";
 export { StallWatch } from "./stall-watch.ts";
 export { warmUpWhenSettled } from "./rehearse.ts";
-export { Afterwards } from "./afterwards.ts";
-export { SUCCESSOR_VARIABLE, SUCCESSOR_WAITS, type SuccessorTurn } from "./successor.ts";
+export { ReportQueue } from "./afterwards.ts";
+export { SUCCESSOR_VARIABLE, SUCCESSOR_READY, type TakeoverMessage } from "./successor.ts";
 export { QUORATE_VERSION } from "./version.ts";
 
 // The bus: the connection to the local nats-server, its credentials, and events.
@@ -33,13 +33,13 @@ export { KEY_FILES } from "./key-files.ts";
 export {
   type HostKey,
   isHostKey,
-  keyTableName,
+  keyTableDigest,
   makeHostKey,
   readHostKeys,
   sharedSecret,
   usableHostKeys,
 } from "./host-key.ts";
-export { certificateEnd } from "./message-identity.ts";
+export { certificateExpiry } from "./message-identity.ts";
 
 // State that outlives a process, on disk or in the run directory.
 export {
@@ -47,16 +47,16 @@ export {
   readStateFile,
   refusedStateFiles,
   setAside,
-  takeStateFile,
+  loadStateFile,
   writeStateFile,
   writeStateFileSync,
 } from "./state-file.ts";
-export { StateInSlots } from "./state-slots.ts";
+export { TwoSlotStateFile } from "./state-slots.ts";
 export { sweepTemporaries, writeFileDurably, writeFileDurablySync } from "./durable-file.ts";
-export { type DocumentEntry, documentEntryName, readDocumentHistory } from "./document-history.ts";
-export { type DocumentPaths, type RunningDocument, readRunningDocument } from "./running-document.ts";
+export { type RevisionEntry, revisionEntryName, readRevisionHistory } from "./document-history.ts";
+export { type RevisionPaths, type RunningRevision, readRunningRevision } from "./running-document.ts";
 export { readRunFile, writeRunFileSync } from "./run-file.ts";
-export { readConsolePlace, writeConsolePlace } from "./console-place.ts";
+export { readConsoleEndpoints, writeConsoleEndpoints } from "./console-place.ts";
 export {
   identifyProcess,
   isAlive,
@@ -66,27 +66,27 @@ export {
   readPidFile,
   writePidFile,
 } from "./pid-file.ts";
-export { holdDirectory } from "./folder-lock.ts";
-export { type DiskAnswer, DiskWatch } from "./disk-watch.ts";
-export { LITTLE_ROOM_BYTES, roomInBytes } from "./room.ts";
+export { lockDirectory } from "./folder-lock.ts";
+export { type DiskProbeResult, DiskWatch } from "./disk-watch.ts";
+export { LOW_SPACE_BYTES, freeSpaceBytes } from "./room.ts";
 
 // Logs, metrics, health and the journal.
 export { createLogger, type Logger } from "./logger.ts";
 export { Metrics } from "./metrics.ts";
 export {
-  askHealth,
+  queryHealth,
   type Health,
   type HealthAnswer,
   healthOf,
   type HealthSource,
-  tellHealth,
+  serveHealth,
 } from "./health.ts";
-export { DecisionRecorder, REMEMBERED_DECISIONS, recordBus } from "./decision-recorder.ts";
+export { DecisionRecorder, DECISION_BUFFER_SIZE, recordBus } from "./decision-recorder.ts";
 
 // Recordings of the cores' inputs and results, for replay.
 export { InputRecorder, programDigest } from "./input-recorder.ts";
 export {
-  MACHINE_CORES,
+  VM_CORES,
   type VmCore,
   RECORDED_SERVICES,
   type RecordedService,
@@ -100,4 +100,4 @@ export { decodeTagged, encodeTagged } from "./tagged-json.ts";
 export { allAddresses, allAddressesSync, type HostAddress } from "./host-addresses.ts";
 
 // Identifying the person behind a process or a signal.
-export { issuerBehind, issuerGiven, personBehind, processFacts } from "./people.ts";
+export { issuerOfProcess, issuerFromEnvironment, responsibleUser, processFacts } from "./people.ts";

@@ -1,10 +1,10 @@
 import { flushCompileCache } from "node:module";
 import { QuorateError, type ServiceName } from "@quorate/contracts";
-import { Afterwards } from "./afterwards.ts";
+import { ReportQueue } from "./afterwards.ts";
 import { saveCrashRecording } from "./crash-recording.ts";
 import { LOCAL_SCHEMAS } from "./local-topics.ts";
 import { loadServiceContext, readNodeFile, type ServiceContext } from "./service-context.ts";
-import { waitForTurn } from "./successor.ts";
+import { waitForTakeover } from "./successor.ts";
 
 /** Lets a service register its shutdown hooks, which run in reverse order of registration. */
 export interface Lifecycle {
@@ -112,7 +112,7 @@ export async function runService<Ready = never>(
   });
 
   try {
-    const ready = await waitForTurn(() => warmUpStart(service, options));
+    const ready = await waitForTakeover(() => warmUpStart(service, options));
     context = loadServiceContext(service);
     context.logger.info({ pid: process.pid, bootId: context.bootId }, "started");
     const lifecycle: Lifecycle = {
@@ -147,7 +147,7 @@ async function warmUpStart<Ready>(
 
 function flushReports(): void {
   try {
-    Afterwards.flushAll();
+    ReportQueue.flushAll();
   } catch {
     // A failure here must not hide the error that is ending the process.
   }

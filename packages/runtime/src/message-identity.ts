@@ -78,7 +78,7 @@ export function messageIdentity(
 }
 
 /** Returns when the certificate for this host's own key expires, or null if it has not created one. */
-export function certificateEnd(runDir: string): string | null {
+export function certificateExpiry(runDir: string): string | null {
   const until = /^# \S+ (\d+)$/m.exec(readText(join(runDir, IDENTITY)))?.[1];
   return until === undefined ? null : new Date(Number(until) * 1000).toISOString();
 }

@@ -46,7 +46,7 @@ export function processFacts(pid: number | "self"): ProcessFacts | null {
   };
 }
 
-export function personBehind({
+export function responsibleUser({
   environment,
   login,
   account,
@@ -57,7 +57,7 @@ export function personBehind({
 }
 
 /** Returns the issuer that the environment names, or null if it names no valid one. */
-export function issuerGiven(environment: ProcessFacts["environment"]): Issuer | null {
+export function issuerFromEnvironment(environment: ProcessFacts["environment"]): Issuer | null {
   try {
     return IssuerSchema.parse(JSON.parse(environment[ISSUER_VARIABLE] ?? ""));
   } catch {
@@ -69,7 +69,7 @@ export function issuerGiven(environment: ProcessFacts["environment"]): Issuer | 
  * Finds who caused a process to run, and by which command: the one that was typed, or the one with which a service
  * started. Returns null if the process is gone.
  */
-export function issuerBehind(
+export function issuerOfProcess(
   pid: number,
   host: string,
   readProcess: ProcessReader = processFacts,
@@ -79,12 +79,12 @@ export function issuerBehind(
   let command = commandOf(first);
   let next: ProcessFacts | null = first;
   for (let count = 0; next !== null && count < ANCESTORS_MAX; count += 1) {
-    const given = issuerGiven(next.environment);
+    const given = issuerFromEnvironment(next.environment);
     if (given !== null) return given;
     if (!SHELLS.test(programOf(next.arguments).name)) command = commandOf(next);
     next = next.parent > 1 ? readProcess(next.parent) : null;
   }
-  return issuerOf({ user: personBehind(first), host, command });
+  return issuerOf({ user: responsibleUser(first), host, command });
 }
 
 function commandOf({ arguments: argv }: ProcessFacts): string {

@@ -6,7 +6,7 @@ import { z } from "zod";
 import { readStateFile } from "./state-file.ts";
 
 /** The locations from which the running config revision can be read. */
-export interface DocumentPaths {
+export interface RevisionPaths {
   stateDir: string;
   /** The operator's file, which is the last resort. */
   configFile: string;
@@ -24,9 +24,9 @@ export interface DocumentPaths {
  */
 type RevisionSource = "running.json" | "history" | "evaluator" | "placed by hand" | "operator's file";
 
-export interface RunningDocument {
+export interface RunningRevision {
   bytes: Uint8Array;
-  witness: RevisionSource;
+  source: RevisionSource;
   /** The revision's identity, or null if only the `config_version` in its text is known. */
   ref: ConfigRef | null;
   /** Why a preferred source was rejected, or null if none was. */
@@ -80,16 +80,16 @@ function entryNames(directory: string): string[] {
  * the revision from them before that counts as stored.
  * Throws QuorateError STATE_MISSING or STATE_CORRUPT if there is nothing to start from.
  */
-export function readRunningDocument(paths: DocumentPaths): RunningDocument {
+export function readRunningRevision(paths: RevisionPaths): RunningRevision {
   const directory = join(paths.stateDir, "config");
   const conf = join(directory, "running.conf");
   let refused: QuorateError | null = null;
   const note = (error: QuorateError) => {
     refused ??= error;
   };
-  const found = (bytes: Uint8Array, source: RevisionSource, ref: ConfigRef | null): RunningDocument => ({
+  const found = (bytes: Uint8Array, source: RevisionSource, ref: ConfigRef | null): RunningRevision => ({
     bytes,
-    witness: source,
+    source,
     ref,
     refused,
   });

@@ -11,8 +11,8 @@ export const RECORDED_SERVICES = [
 export type RecordedService = (typeof RECORDED_SERVICES)[number];
 
 /** The failover-actuator's cores for VMs. It has another core for the cluster address. */
-export const MACHINE_CORES = ["vm-host", "vm-master", "vm-storage"] as const;
-export type VmCore = (typeof MACHINE_CORES)[number];
+export const VM_CORES = ["vm-host", "vm-master", "vm-storage"] as const;
+export type VmCore = (typeof VM_CORES)[number];
 
 /** This is far below the bus's limit for one message. */
 const PART_BYTES = 512 * 1024;

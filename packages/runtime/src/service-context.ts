@@ -6,7 +6,7 @@ import { bootId } from "./clock.ts";
 import { DecisionRecorder } from "./decision-recorder.ts";
 import { createLogger, LOG_LEVELS, type Logger } from "./logger.ts";
 import { readRunFile } from "./run-file.ts";
-import { readRunningDocument } from "./running-document.ts";
+import { readRunningRevision } from "./running-document.ts";
 import { type BusCredentials, readBusCredentials } from "./bus-credentials.ts";
 
 /** The content of `<run-dir>/node.json`, in which `quorate node run` records how this node was started. */
@@ -67,8 +67,9 @@ export function readRunningConf(
   encodeText: (text: string) => Uint8Array,
 ): Uint8Array {
   const { stateDir, configFile, logger } = context;
-  const { bytes, witness, refused } = readRunningDocument({ stateDir, configFile, encodeText });
-  if (refused !== null) logger.warn({ code: refused.code, hint: refused.hint, witness }, refused.message);
+  const { bytes, source, refused } = readRunningRevision({ stateDir, configFile, encodeText });
+  if (refused !== null)
+    logger.warn({ code: refused.code, hint: refused.hint, witness: source }, refused.message);
   return bytes;
 }
 

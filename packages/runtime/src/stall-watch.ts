@@ -40,13 +40,13 @@ export class StallWatch {
    * Call this when a timer fires, with the instant at which it was due. Unless it is late, it reads /proc only once a
    * second.
    */
-  woke(dueUs: number): void {
+  onTimerFired(dueUs: number): void {
     this.stalled(monotonicUs() - dueUs);
   }
 
   /** Handles a delay that the caller has measured itself. */
   stalled(lateUs: number): void {
-    if (lateUs < WAIT_US) return this.breathe();
+    if (lateUs < WAIT_US) return this.refreshBaseline();
     const before = this.#baseline;
     const now = read();
     this.#baseline = now;
@@ -70,7 +70,7 @@ export class StallWatch {
   }
 
   /** Refreshes the baseline. A caller without a regular timer should call this about once a second. */
-  breathe(): void {
+  refreshBaseline(): void {
     if (monotonicUs() - (this.#baseline?.atUs ?? 0) >= READING_EVERY_US) this.#baseline = read();
   }
 }

@@ -132,7 +132,7 @@ interface LoadedState<State> {
  * status` reports it and later starts do not trip over it. Temporary files of killed writers are removed. It never
  * throws because of what is on disk.
  */
-export function takeStateFile<Schema extends z.ZodType>(
+export function loadStateFile<Schema extends z.ZodType>(
   path: string,
   schema: Schema,
 ): LoadedState<z.output<Schema>> {

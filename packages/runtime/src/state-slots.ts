@@ -75,7 +75,7 @@ function escaped(character: string): string {
  * one write and one flush. Creating and renaming a file takes three times that, and waits for kernel workers that do
  * not have this process's priority (docs/adr/0028). `readStateFile` reads the file. Only one process may write it.
  */
-export class StateInSlots {
+export class TwoSlotStateFile {
   readonly #path: string;
   #number = 0;
   #slotBytes = 0;

@@ -4,10 +4,10 @@ import { isGone, type ProcessIdentity } from "./pid-file.ts";
 export const SUCCESSOR_VARIABLE = "QUORATE_SUCCESSOR";
 
 /** The IPC message by which a successor reports that it has loaded its program and is ready to take over. */
-export const SUCCESSOR_WAITS = "waiting";
+export const SUCCESSOR_READY = "waiting";
 
 /** The IPC message by which the supervisor tells a successor to take over from the process `after`. */
-export interface SuccessorTurn {
+export interface TakeoverMessage {
   after: ProcessIdentity;
 }
 
@@ -17,14 +17,14 @@ export interface SuccessorTurn {
  * already done. Until this returns, it may read and run read-only tools, but must not write, lock or open anything. It
  * exits if its supervisor does, because nothing could then tell it to take over.
  */
-export async function waitForTurn<Ready>(warmUp: () => Promise<Ready>): Promise<Ready | undefined> {
+export async function waitForTakeover<Ready>(warmUp: () => Promise<Ready>): Promise<Ready | undefined> {
   if (process.env[SUCCESSOR_VARIABLE] === undefined || process.send === undefined) return undefined;
   delete process.env[SUCCESSOR_VARIABLE];
   const abandoned = () => process.exit(0);
   process.once("disconnect", abandoned);
-  const takeover = new Promise<SuccessorTurn>((resolve) => process.once("message", resolve));
+  const takeover = new Promise<TakeoverMessage>((resolve) => process.once("message", resolve));
   const ready = await warmUp();
-  process.send?.(SUCCESSOR_WAITS);
+  process.send?.(SUCCESSOR_READY);
   const { after } = await takeover;
   process.off("disconnect", abandoned);
   process.disconnect?.();

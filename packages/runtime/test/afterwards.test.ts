@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { reportTime } from "../src/afterwards.ts";
-import { Afterwards } from "../src/index.ts";
+import { ReportQueue } from "../src/index.ts";
 
 afterEach(() => {
   vi.useRealTimers();
@@ -9,7 +9,7 @@ afterEach(() => {
 describe("ReportQueue", () => {
   it("runs work only after the current event loop iteration and its microtasks", async () => {
     const done: string[] = [];
-    const queue = new Afterwards();
+    const queue = new ReportQueue();
     const all = new Promise<void>((resolve) => {
       queue.add(() => done.push("first"));
       queue.add(() => {
@@ -25,7 +25,7 @@ describe("ReportQueue", () => {
 
   it("runs quiet work at the end of the iteration, unless other work is queued", async () => {
     const done: string[] = [];
-    const queue = new Afterwards();
+    const queue = new ReportQueue();
     const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     queue.addQuiet(() => done.push("alone"));
@@ -44,7 +44,7 @@ describe("ReportQueue", () => {
   it("waits while more work arrives, up to a limit, and keeps the original timestamps", () => {
     vi.useFakeTimers({ now: 10_000 });
     const dates: number[] = [];
-    const queue = new Afterwards();
+    const queue = new ReportQueue();
     for (let added = 0; added < 8; added++) {
       queue.add(() => dates.push(reportTime().wallMs - 10_000));
       expect(dates).toEqual([]);
@@ -61,7 +61,7 @@ describe("ReportQueue", () => {
 
   it("runs queued work exactly once when it is flushed", async () => {
     const done: string[] = [];
-    const queue = new Afterwards();
+    const queue = new ReportQueue();
     queue.add(() => done.push("told"));
     queue.flush();
     expect(done).toEqual(["told"]);
@@ -71,14 +71,14 @@ describe("ReportQueue", () => {
 
   it("keeps the remaining work when an item throws, and flushAll flushes every queue", () => {
     const done: string[] = [];
-    const [first, second] = [new Afterwards(), new Afterwards()];
+    const [first, second] = [new ReportQueue(), new ReportQueue()];
     first.add(() => {
       throw new Error("broken");
     });
     first.add(() => done.push("the rest"));
     second.add(() => done.push("another"));
     expect(() => first.flush()).toThrow("broken");
-    Afterwards.flushAll();
+    ReportQueue.flushAll();
     expect(done).toEqual(["the rest", "another"]);
   });
 });

@@ -2,7 +2,7 @@ import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { type DiskAnswer, DiskWatch } from "../src/index.ts";
+import { type DiskProbeResult, DiskWatch } from "../src/index.ts";
 import { temporaryDirectory } from "./nats-fixture.ts";
 
 let parent: string;
@@ -19,7 +19,7 @@ afterEach(() => {
 
 it("reports refused writes at once, and reports the recovery", async () => {
   const directory = join(parent, "state");
-  const reported: DiskAnswer["kind"][] = [];
+  const reported: DiskProbeResult["kind"][] = [];
   watch = new DiskWatch(
     directory,
     () => 60_000,
@@ -32,7 +32,7 @@ it("reports refused writes at once, and reports the recovery", async () => {
 });
 
 it("reports a disk as slow if a write exceeds the limit", async () => {
-  const reported: DiskAnswer["kind"][] = [];
+  const reported: DiskProbeResult["kind"][] = [];
   watch = new DiskWatch(
     parent,
     () => 0,
@@ -42,7 +42,7 @@ it("reports a disk as slow if a write exceeds the limit", async () => {
 });
 
 it("does not blame the disk for a stall of the process itself", async () => {
-  const reported: DiskAnswer["kind"][] = [];
+  const reported: DiskProbeResult["kind"][] = [];
   watch = new DiskWatch(
     parent,
     () => 1500,

@@ -24,8 +24,8 @@ import {
   readPidFile,
   readStateFile,
   refusedStateFiles,
-  StateInSlots,
-  takeStateFile,
+  TwoSlotStateFile,
+  loadStateFile,
   writeFileDurably,
   writeFileDurablySync,
   writeStateFile,
@@ -105,15 +105,15 @@ describe("state files", () => {
     writeFileSync(path, "quorate-state 1 sha");
     writeFileSync(join(directory, `.state.json.${2 ** 22 + 1}.1.tmp`), "left by a writer that was killed");
     writeFileSync(join(directory, `.state.json.${process.pid}.1.tmp`), "of a writer that lives");
-    expect(takeStateFile(path, StateSchema)).toMatchObject({
+    expect(loadStateFile(path, StateSchema)).toMatchObject({
       state: null,
       refused: { code: "STATE_TORN", message: expect.stringContaining(`${path}.refused`) },
     });
-    expect(takeStateFile(path, StateSchema)).toEqual({ state: null, refused: null });
+    expect(loadStateFile(path, StateSchema)).toEqual({ state: null, refused: null });
     expect(readdirSync(directory).sort()).toEqual([`.state.json.${process.pid}.1.tmp`, "state.json.refused"]);
     expect(refusedStateFiles(directory)).toMatchObject([{ path: `${path}.refused`, code: "STATE_TORN" }]);
     writeStateFileSync(path, { term: 1, note: "" });
-    expect(takeStateFile(path, StateSchema).state).toEqual({ term: 1, note: "" });
+    expect(loadStateFile(path, StateSchema).state).toEqual({ term: 1, note: "" });
     expect(refusedStateFiles(join(directory, "none"))).toEqual([]);
   });
 
@@ -151,7 +151,7 @@ describe("a state file with two slots", () => {
   it("returns the last write: the first, later and larger ones, after the other format, and after the file was removed", () => {
     const path = join(directory, "state.json");
     writeStateFileSync(path, { term: 1, note: "" });
-    const file = new StateInSlots(path);
+    const file = new TwoSlotStateFile(path);
     for (const state of [
       { term: 2, note: "äöü\n\u2028 " },
       { term: 3, note: "" },
@@ -164,26 +164,26 @@ describe("a state file with two slots", () => {
     expect(statSync(path)).toMatchObject({ size: 6 * 4096, mode: 0o100600 });
     rmSync(path);
     file.write(long);
-    expect(takeStateFile(path, StateSchema)).toEqual({ state: long, refused: null });
-    new StateInSlots(path).write({ term: 5, note: "of the next process" });
+    expect(loadStateFile(path, StateSchema)).toEqual({ state: long, refused: null });
+    new TwoSlotStateFile(path).write({ term: 5, note: "of the next process" });
     expect(readStateFile(path, StateSchema)?.term).toBe(5);
     expect(readdirSync(directory)).toEqual(["state.json"]);
   });
 
   it("is overwritten in place", () => {
     const path = join(directory, "state.json");
-    const file = new StateInSlots(path);
+    const file = new TwoSlotStateFile(path);
     file.write({ term: 1, note: "" });
     const { ino } = statSync(path);
     file.write({ term: 2, note: "" });
     expect(statSync(path).ino).toBe(ino);
     mkdirSync(join(directory, "target"));
-    expect(() => new StateInSlots(join(directory, "target")).write({})).toThrow(/Cannot write/);
+    expect(() => new TwoSlotStateFile(join(directory, "target")).write({})).toThrow(/Cannot write/);
   });
 
   it("returns the old state after an interrupted write, whichever sectors reached the disk", () => {
     const path = join(directory, "state.json");
-    const file = new StateInSlots(path);
+    const file = new TwoSlotStateFile(path);
     const old = { term: 1, note: "the old one".padEnd(2_000, ".") };
     const next = { term: 2, note: "the new one".padEnd(3_000, ".") };
     file.write({ term: 0, note: "" });
@@ -206,7 +206,7 @@ describe("a state file with two slots", () => {
 
   it("is rejected after any truncation or any wrong byte", { timeout: 240_000 }, () => {
     const path = join(directory, "state.json");
-    new StateInSlots(path).write(long);
+    new TwoSlotStateFile(path).write(long);
     const good = readFileSync(path);
     const lengths: number[] = [];
     for (let length = 0; length < good.length; length += length % 512 === 511 ? 1 : 73) lengths.push(length);
@@ -230,7 +230,7 @@ describe("a state file with two slots", () => {
 
   it("is recreated after a failed write, which leaves its slot in an unknown state", () => {
     const path = join(directory, "state.json");
-    const file = new StateInSlots(path);
+    const file = new TwoSlotStateFile(path);
     file.write({ term: 1, note: "" });
     const elsewhere = join(directory, "elsewhere");
     renameSync(path, elsewhere);

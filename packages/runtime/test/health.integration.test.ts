@@ -3,13 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
-  askHealth,
+  queryHealth,
   BoottimeJumpDetector,
   bootId,
   createLogger,
   Metrics,
   monotonicUs,
-  tellHealth,
+  serveHealth,
 } from "../src/index.ts";
 import { RateLimit } from "../src/logger.ts";
 
@@ -26,20 +26,20 @@ describe("a service's health", () => {
     const metrics = new Metrics("membership", 2);
     let ok = false;
     const readiness = () => ({ ok, message: "the bus is away" });
-    const killed = await tellHealth(context, { metrics, readiness: () => ({ ok: true, message: "" }) });
-    const successor = await tellHealth(context, { metrics, readiness });
-    expect(await askHealth(runDir, "membership")).toMatchObject({
+    const killed = await serveHealth(context, { metrics, readiness: () => ({ ok: true, message: "" }) });
+    const successor = await serveHealth(context, { metrics, readiness });
+    expect(await queryHealth(runDir, "membership")).toMatchObject({
       readiness: { ok: false, message: "the bus is away" },
       runtime: process.version,
       metrics: expect.stringContaining("process_resident_memory_bytes"),
     });
     ok = true;
-    expect((await askHealth(runDir, "membership")).readiness.ok).toBe(true);
+    expect((await queryHealth(runDir, "membership")).readiness.ok).toBe(true);
     for (const server of [killed, successor]) server.close();
   });
 
   it("is reported as not running if nothing listens", async () => {
-    await expect(askHealth(runDir, "journal")).rejects.toThrow("journal: it does not run.");
+    await expect(queryHealth(runDir, "journal")).rejects.toThrow("journal: it does not run.");
   });
 });
 

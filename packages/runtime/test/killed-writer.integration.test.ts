@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { z } from "zod";
-import { readStateFile, takeStateFile, writeStateFileSync } from "../src/index.ts";
+import { readStateFile, loadStateFile, writeStateFileSync } from "../src/index.ts";
 import { temporaryDirectory } from "./nats-fixture.ts";
 
 const StateSchema = z.object({ term: z.int(), note: z.string() });
@@ -48,7 +48,7 @@ it.each([
     for (const step of kind === "slots" ? steps : ["half", ...steps]) {
       writeStateFileSync(path, OLD);
       expect(write(kind, step).signal).toBe("SIGKILL");
-      const { state, refused } = takeStateFile(path, StateSchema);
+      const { state, refused } = loadStateFile(path, StateSchema);
       expect(refused).toBeNull();
       expect([OLD, NEW]).toContainEqual(state);
       left.push(state?.term ?? 0);

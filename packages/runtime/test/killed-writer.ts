@@ -60,8 +60,8 @@ for (const name of ["open", "rename"]) watched(promises, name);
 syncBuiltinESMExports();
 
 const { writeStateFile, writeStateFileSync } = await import("../src/state-file.ts");
-const { StateInSlots } = await import("../src/state-slots.ts");
-const slots = new StateInSlots(path);
+const { TwoSlotStateFile: TwoSlotStateFile } = await import("../src/state-slots.ts");
+const slots = new TwoSlotStateFile(path);
 if (kind === "slots") slots.write({ term: 1, note: "the old one" });
 armed = true;
 if (kind === "slots") slots.write({ term: 2, note: content });

@@ -12,7 +12,7 @@ it("reports an overdue timer once when it is replaced before it fires", async ()
   clock.wakeAfter(1000, () => {});
   // This blocks the thread to simulate a stall.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
-  await new Promise<void>((woke) => clock.wakeAfter(1000, woke));
+  await new Promise<void>((onTimerFired) => clock.wakeAfter(1000, onTimerFired));
   clock.wakeAfter(1000, () => {});
   clock.stop();
   expect(reported).toHaveLength(2);

@@ -1,6 +1,6 @@
 import { issuerOf } from "@quorate/contracts";
 import { expect, it } from "vitest";
-import { issuerBehind, type ProcessFacts, processFacts } from "../src/people.ts";
+import { issuerOfProcess, type ProcessFacts, processFacts } from "../src/people.ts";
 
 const NOBODY = { login: null, account: "root", environment: {} };
 
@@ -16,7 +16,7 @@ const SHELL = [{ arguments: ["sudo", "-i"] }, { arguments: ["-bash"] }, { argume
 
 it("names the logged-in user and the typed command", () => {
   const typed = chain({ arguments: ["/usr/bin/systemctl", "stop", "quorate"], login: "anna" }, ...SHELL);
-  expect(issuerBehind(10, "alpha", typed)).toEqual({
+  expect(issuerOfProcess(10, "alpha", typed)).toEqual({
     user: "anna",
     host: "alpha",
     command: "systemctl stop quorate",
@@ -27,23 +27,23 @@ it("names the command that started a package installation, and omits the argumen
   const postinst = { arguments: ["/bin/sh", "/var/lib/dpkg/info/quorate.postinst", "configure"] };
   const restart = { arguments: ["systemctl", "restart", "quorate"] };
   const upgrade = { arguments: ["/usr/bin/python3", "/usr/bin/unattended-upgrade", "--download-only"] };
-  expect(issuerBehind(10, "a", chain(restart, postinst, { arguments: ["dpkg"] }, upgrade))).toMatchObject({
+  expect(issuerOfProcess(10, "a", chain(restart, postinst, { arguments: ["dpkg"] }, upgrade))).toMatchObject({
     user: "root",
     command: "unattended-upgrade --download-only",
   });
   const tool = { arguments: ["/opt/deploy", "--password", "secret"] };
-  expect(issuerBehind(10, "a", chain(restart, tool, ...SHELL))?.command).toBe("deploy");
+  expect(issuerOfProcess(10, "a", chain(restart, tool, ...SHELL))?.command).toBe("deploy");
 });
 
 it("uses the issuer from an ancestor's environment", () => {
   const given = issuerOf({ user: "bob", host: "beta", command: "quorate upgrade new.deb" });
   const environment = { QUORATE_ISSUER: JSON.stringify(given) };
   const restart = { arguments: ["systemctl", "restart", "quorate"], login: "root" };
-  expect(issuerBehind(10, "a", chain(restart, { arguments: ["apt-get"], environment }))).toEqual(given);
+  expect(issuerOfProcess(10, "a", chain(restart, { arguments: ["apt-get"], environment }))).toEqual(given);
 });
 
 it("returns null for a process that is gone", () => {
-  expect(issuerBehind(10, "a", () => null)).toBeNull();
+  expect(issuerOfProcess(10, "a", () => null)).toBeNull();
   expect(processFacts(2 ** 30)).toBeNull();
   expect(processFacts("self")).toMatchObject({
     parent: process.ppid,

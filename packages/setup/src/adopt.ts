@@ -2,10 +2,10 @@
  * Builds a cluster from an existing configuration file. Its text is preserved, and the user's options are added to it.
  */
 import { type ConfPath, setValue } from "@quorate/corosync-conf";
-import { interfaceWith, placeOf } from "./network.ts";
-import type { Cluster, Finding, GivenFile, Hosts, Wish } from "./wish.ts";
+import { interfaceWith, attachmentOf } from "./network.ts";
+import type { Cluster, Finding, GivenFile, Hosts, ClusterSpec } from "./wish.ts";
 
-export function adoptFile(file: GivenFile, spec: Wish, hosts: Hosts): Cluster | Finding[] {
+export function adoptFile(file: GivenFile, spec: ClusterSpec, hosts: Hosts): Cluster | Finding[] {
   const { config, name } = file;
   const findings: Finding[] = [];
   const refuse = (host: string | null, what: string, remedy: string) =>
@@ -43,7 +43,7 @@ export function adoptFile(file: GivenFile, spec: Wish, hosts: Hosts): Cluster | 
   };
   let { clusterIps } = config;
   const facts = hosts.get(members[0]?.host ?? "");
-  const attachment = facts === undefined ? null : placeOf(facts, spec.address);
+  const attachment = facts === undefined ? null : attachmentOf(facts, spec.address);
   if (known.length === 0 && attachment !== null) {
     const prefixLength = spec.prefixLength ?? attachment.prefixLength;
     set(["cluster_ip", "address"], spec.address);

@@ -53,7 +53,7 @@ printf "late %.1f\n", $late;
 printf "peer %s %d %.1f\n", $_, $peer{$_}{connects}, $peer{$_}{worst} for @peers;
 `;
 
-export function callScript(
+export function connectProbeScript(
   mark: string,
   own: { address: string; port: number },
   peers: readonly string[],
@@ -65,14 +65,14 @@ export function callScript(
 }
 
 /** One host's results. Times are the worst of all attempts, in milliseconds. */
-export interface Calls {
+export interface ConnectProbe {
   /** The scheduling delay of the probe process itself. */
   lateMs: number;
   peers: { address: string; connects: boolean; worstMs: number }[];
 }
 
 /** Parses the probe's output. Returns null if the probe did not finish. */
-export function readCalls(output: string, mark: string): Calls | null {
+export function readConnectProbe(output: string, mark: string): ConnectProbe | null {
   const text = output.split(`\n${mark}\n`)[1] ?? "";
   const late = /^late ([\d.]+)$/m.exec(text)?.[1];
   if (late === undefined) return null;

@@ -5,7 +5,7 @@ import { findingsOf } from "./findings.ts";
 import { addressesFor, hostAt, nodeAt, type RunningCluster } from "./members.ts";
 import { portsOf } from "./ports.ts";
 import { unprotectedFindings } from "./unprotected.ts";
-import type { Finding, Hosts, Wish } from "./wish.ts";
+import type { Finding, Hosts, ClusterSpec } from "./wish.ts";
 import type { HostFacts } from "./facts.ts";
 
 export interface JoiningHost {
@@ -50,7 +50,7 @@ export function joinFindings(
       ),
     ];
   }
-  const spec: Wish = {
+  const spec: ClusterSpec = {
     hosts: [...members.keys(), host].map((name) => ({ name, isVoter: name === host && isVoter })),
     address: config.clusterIps[0]?.address ?? config.nodes[0]?.addresses[0] ?? "",
     prefixLength: null,

@@ -1,9 +1,9 @@
 /** Implements `quorate check`: finds what would go wrong at a running cluster's next failover, or needs attention. */
 import { haveOwnKeys, votersOf } from "@quorate/contracts";
-import type { Calls } from "./call-probe.ts";
+import type { ConnectProbe } from "./call-probe.ts";
 import { findCertificates, findConsoleCertificates } from "./check-certificates.ts";
 import { type AddFinding, findHost, type InspectedHost } from "./check-host.ts";
-import { bearableToken, slackMs } from "./links.ts";
+import { suggestedToken, slackMs } from "./links.ts";
 import type { VmPlan } from "./machine-plan.ts";
 import { hasLostKey, type Member, type RunningCluster } from "./members.ts";
 import type { Finding } from "./wish.ts";
@@ -13,7 +13,7 @@ export interface Checked {
   /** All nodes in the node list. */
   members: readonly Member[];
   /** The results of the connection probe, by host. */
-  calls: ReadonlyMap<string, Calls>;
+  calls: ReadonlyMap<string, ConnectProbe>;
   plans: readonly VmPlan[];
   unanswered?: readonly Unanswered[];
 }
@@ -136,7 +136,7 @@ function findCalls(
       fault("HOST_UNREACHABLE", host, `cannot connect to ${from} on TCP ${routePort}`, remedy);
     }
   }
-  const { tokenMs: suggested, worstMs } = bearableToken([...calls.values()].map((probe) => ({ probe })));
+  const { tokenMs: suggested, worstMs } = suggestedToken([...calls.values()].map((probe) => ({ probe })));
   if (worstMs * 2 <= slackMs(tokenMs)) return;
   const remedy = `Check whether a host is overloaded. If that is normal, set token: ${suggested} (quorate config show, quorate config apply).`;
   const what = `The token of ${tokenMs} ms is too short for these hosts: there were delays of ${worstMs} ms, and it allows ${Math.floor(slackMs(tokenMs))} ms.`;

@@ -13,20 +13,20 @@ import {
 import { adoptFile } from "./adopt.ts";
 import type { HostFacts } from "./facts.ts";
 import { findingsOf } from "./findings.ts";
-import { placeOf } from "./network.ts";
+import { attachmentOf } from "./network.ts";
 import { hasLibvirt, withVmsSection } from "./vm-management.ts";
-import type { Cluster, Finding, Hosts, Wish } from "./wish.ts";
+import type { Cluster, Finding, Hosts, ClusterSpec } from "./wish.ts";
 
 const TOKEN_MS = 1000;
 const FILE = "cluster.conf";
 
-export interface Judgement {
+export interface SpecEvaluation {
   /** Null if there is a fatal finding. */
   cluster: Cluster | null;
   findings: Finding[];
 }
 
-export function judge(spec: Wish, hosts: Hosts): Judgement {
+export function evaluateSpec(spec: ClusterSpec, hosts: Hosts): SpecEvaluation {
   const findings = findingsOf(spec, hosts);
   if (findings.some(({ isFatal }) => isFatal)) return { cluster: null, findings };
   const used = spec.hosts.find(({ name }) => hosts.get(name)?.memory.kind === "used");
@@ -61,10 +61,10 @@ function withOwnKeys(cluster: Cluster, hosts: Hosts): Cluster {
   return { ...cluster, document, config: configOf(document) };
 }
 
-function newCluster(spec: Wish, hosts: Hosts): Cluster {
+function newCluster(spec: ClusterSpec, hosts: Hosts): Cluster {
   const members = spec.hosts.map(({ name, isVoter }, index) => {
     const facts = hosts.get(name);
-    const attachment = facts === undefined ? null : placeOf(facts, spec.address);
+    const attachment = facts === undefined ? null : attachmentOf(facts, spec.address);
     return {
       host: name,
       isVoter,
@@ -134,7 +134,7 @@ function configOf(document: string): ClusterConfig {
  * Reads the cluster from the running configuration of the host `first`. Returns a finding if the hosts or the spec do
  * not match it.
  */
-function begunCluster(spec: Wish, hosts: Hosts, first: string): { cluster: Cluster } | Finding {
+function begunCluster(spec: ClusterSpec, hosts: Hosts, first: string): { cluster: Cluster } | Finding {
   const known = hosts.get(first);
   const document = known?.memory.document ?? null;
   const read = document === null ? null : readClusterConfig(document, FILE);

@@ -1,8 +1,8 @@
 /** The preflight checks, which find problems before anything on the hosts is changed. */
 import type { ErrorCode } from "@quorate/contracts";
 import type { HostFacts } from "./facts.ts";
-import { interfaceWith, placeOf } from "./network.ts";
-import type { Finding, Hosts, Wish } from "./wish.ts";
+import { interfaceWith, attachmentOf } from "./network.ts";
+import type { Finding, Hosts, ClusterSpec } from "./wish.ts";
 
 const DEBIAN_MINIMUM = 12;
 const INSTALLED_KB = 300 * 1024;
@@ -18,7 +18,7 @@ interface Member {
 
 type AddFinding = (code: ErrorCode, host: string | null, what: string, remedy: string) => void;
 
-export function findingsOf(spec: Wish, hosts: Hosts): Finding[] {
+export function findingsOf(spec: ClusterSpec, hosts: Hosts): Finding[] {
   const findings: Finding[] = [];
   const fatal: AddFinding = (code, host, what, remedy) =>
     findings.push({ code, host, what, remedy, isFatal: true });
@@ -68,7 +68,7 @@ function megabytes(kb: number): string {
 }
 
 /** Finds ports that are in use, and programs that would conflict with Quorate. */
-function findTaken(spec: Wish, { name, facts }: Member, fatal: AddFinding, note: AddFinding): void {
+function findTaken(spec: ClusterSpec, { name, facts }: Member, fatal: AddFinding, note: AddFinding): void {
   const isRunning = (unit: string) => facts.units[unit]?.isActive === true;
   if (isRunning("corosync")) {
     const remedy =
@@ -105,9 +105,14 @@ function findTwice(members: readonly Member[], fatal: AddFinding, note: AddFindi
   }
 }
 
-function findNetwork(spec: Wish, members: readonly Member[], fatal: AddFinding, note: AddFinding): void {
+function findNetwork(
+  spec: ClusterSpec,
+  members: readonly Member[],
+  fatal: AddFinding,
+  note: AddFinding,
+): void {
   const attachments = members.flatMap(({ name, isVoter, facts }) => {
-    const attachment = placeOf(facts, spec.address);
+    const attachment = attachmentOf(facts, spec.address);
     if (attachment !== null) return [{ name, isVoter, ...attachment }];
     const own = facts.interfaces.flatMap((each) =>
       each.addresses.map(({ address, prefixLength }) => `${address}/${prefixLength} on ${each.name}`),
@@ -136,7 +141,7 @@ function findNetwork(spec: Wish, members: readonly Member[], fatal: AddFinding, 
  * Checks that the cluster address is free. This only applies before the first start, after which the cluster itself
  * holds it.
  */
-function findClaim(spec: Wish, members: readonly Member[], fatal: AddFinding): void {
+function findClaim(spec: ClusterSpec, members: readonly Member[], fatal: AddFinding): void {
   for (const { name, facts } of members) {
     const own = interfaceWith(facts, spec.address);
     if (own === undefined) continue;

@@ -48,7 +48,7 @@ interface Lateness {
 /**
  * Returns the shortest token whose slack is at least ten times the worst measured delay, or else the longest on offer.
  */
-export function bearableToken(probed: readonly Lateness[]): { tokenMs: number; worstMs: number } {
+export function suggestedToken(probed: readonly Lateness[]): { tokenMs: number; worstMs: number } {
   const worstMs = Math.max(
     0,
     ...probed.flatMap(({ probe }) => [probe.lateMs, ...probe.peers.map((peer) => peer.worstMs)]),

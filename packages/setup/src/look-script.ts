@@ -82,7 +82,7 @@ part clock; date +%s%3N
 part end
 `;
 
-export interface LookOptions {
+export interface InspectionOptions {
   /** The cluster address, or null to skip the check of who holds it. */
   address: string | null;
   /** The unit that the master is to run. */
@@ -91,7 +91,7 @@ export interface LookOptions {
   isQuick?: boolean;
 }
 
-export function lookScript(mark: string, { address, service, isQuick }: LookOptions): string {
+export function inspectionScript(mark: string, { address, service, isQuick }: InspectionOptions): string {
   const units = [...UNITS, ...LIBVIRT_UNITS, ...(service === null ? [] : [service])].join(" ");
   const asks = isQuick === true ? "" : "yes";
   const variables = shellVariables({ mark, address: address ?? "", units, asks });

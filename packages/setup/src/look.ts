@@ -48,7 +48,7 @@ const StatusSchema = z.object({
  * `nowMs` is the local time at which the output arrived. Returns null if the output is truncated or not from the
  * script.
  */
-export function readLook(output: string, mark: string, nowMs: number): HostFacts | null {
+export function readInspection(output: string, mark: string, nowMs: number): HostFacts | null {
   const parts = new Map<string, string>();
   for (const piece of output.split(`\n${mark} `).slice(1)) {
     const [name = "", ...lines] = piece.split("\n");

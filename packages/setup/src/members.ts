@@ -7,7 +7,7 @@ import {
   readClusterConfig,
 } from "@quorate/corosync-conf";
 import type { HostFacts } from "./facts.ts";
-import { placeOf } from "./network.ts";
+import { attachmentOf } from "./network.ts";
 import type { Finding, Hosts } from "./wish.ts";
 
 export interface RunningCluster {
@@ -109,7 +109,7 @@ export function nodeAt({ config }: RunningCluster, facts: HostFacts): NodeConfig
 /** Returns the host's address on each ring: the one in the same network as the other nodes. */
 export function addressesFor({ config }: RunningCluster, facts: HostFacts): string[] {
   const [first] = config.nodes;
-  return (first?.addresses ?? []).flatMap((address) => placeOf(facts, address)?.address ?? []);
+  return (first?.addresses ?? []).flatMap((address) => attachmentOf(facts, address)?.address ?? []);
 }
 
 /** Like `hostOf`, but falls back to the address, which also finds a host that has lost its state. */

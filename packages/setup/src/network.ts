@@ -10,7 +10,7 @@ export interface NetworkAttachment {
 }
 
 /** Returns the host's first interface in that network. The cluster address itself does not count as the host's own. */
-export function placeOf(host: HostFacts, clusterAddress: string): NetworkAttachment | null {
+export function attachmentOf(host: HostFacts, clusterAddress: string): NetworkAttachment | null {
   for (const { name, mtu, addresses } of host.interfaces) {
     const own = addresses.find(
       ({ address, prefixLength }) =>

@@ -6,8 +6,8 @@
  * host that is not ready. A leaving host is stopped and loses its keys before it is removed from the list, because
  * until then it can be found again.
  */
-import { haveOwnKeys, type NodeConfig, type NodeId, speakersOf } from "@quorate/contracts";
-import { documentDigest, readClusterConfig } from "@quorate/corosync-conf";
+import { haveOwnKeys, type NodeConfig, type NodeId, heartbeatSendersOf } from "@quorate/contracts";
+import { revisionDigest, readClusterConfig } from "@quorate/corosync-conf";
 import { type Actor, chooseActor, noMaster } from "./actor.ts";
 import { joinFindings, type Joining, type JoiningHost, leaveFindings } from "./change-findings.ts";
 import {
@@ -114,7 +114,7 @@ function stepsToJoin(
   const { name: host, facts } = joining;
   const { memory, nodeEnv, keys, clusterMark, units } = facts;
   const install: ChangeStep[] = facts.version === null ? [{ kind: "install", host }] : [];
-  const base = documentDigest(cluster.document.text);
+  const base = revisionDigest(cluster.document.text);
   const hasKeys = keys !== null && keys === cluster.keys;
   const isFreshAs = (node: NodeId) =>
     hasKeys && memory.kind === "fresh" && memory.node === node && nodeEnv === node;
@@ -122,7 +122,7 @@ function stepsToJoin(
     const { nodes } = cluster.config;
     // The id of a former node is never reused, because its disk may turn up again.
     const known = [...members.values()].flatMap(({ nodeIds }) => nodeIds);
-    const node = Math.max(...speakersOf(cluster.config).map(({ id }) => id), ...known) + 1;
+    const node = Math.max(...heartbeatSendersOf(cluster.config).map(({ id }) => id), ...known) + 1;
     const key = haveOwnKeys(nodes) ? (newestKey({ id: node }, facts) ?? null) : null;
     const newNode = {
       id: node,
@@ -167,7 +167,7 @@ function stepsToJoin(
 }
 
 function voteFor(cluster: RunningCluster, host: string, node: NodeId): ChangeStep {
-  const base = documentDigest(cluster.document.text);
+  const base = revisionDigest(cluster.document.text);
   return { kind: "vote", host, node, base, document: withVote(cluster, node) };
 }
 
@@ -219,7 +219,7 @@ function stepsToLeave(
   const unit = facts?.units["quorate"];
   const isStopped = unit?.isActive !== true && unit?.isEnabled !== true;
   const isCleared = facts?.memory.kind === "none" && facts.keys === null;
-  const base = documentDigest(cluster.document.text);
+  const base = revisionDigest(cluster.document.text);
   return [
     ...(host === null || isStopped ? [] : [{ kind: "stop", host, node } as const]),
     ...(host === null || isCleared ? [] : [{ kind: "clear", host, node } as const]),

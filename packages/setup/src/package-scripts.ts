@@ -50,7 +50,7 @@ const DIRECTORY = `mkdir -p ${PACKAGE_CACHE_DIR} && cd ${PACKAGE_CACHE_DIR} || f
 `;
 
 /** Reads the package from standard input and stores it on the host without installing it. */
-export const BRING_SCRIPT = `${SHELL_START}${LOCK}${DIRECTORY}
+export const UPLOAD_PACKAGE_SCRIPT = `${SHELL_START}${LOCK}${DIRECTORY}
 cat > next.new || fail "cannot write below /var/cache"
 dpkg-deb --info next.new > /dev/null || fail "the package arrived damaged; the connection may have broken"
 # Or a power cut leaves its name and half of it.
@@ -62,7 +62,7 @@ mv -f next.new next.deb
  * Rebuilds a package from the installed files, so that a rollback does not need the original one. Missing files are
  * skipped, because documentation may have been excluded at installation.
  */
-export const KEEP_SCRIPT = `${SHELL_START}${LOCK}${DIRECTORY}
+export const SAVE_PACKAGE_SCRIPT = `${SHELL_START}${LOCK}${DIRECTORY}
 rm -rf tree && mkdir -p tree/DEBIAN || fail "cannot write below /var/cache"
 trap 'rm -rf tree before.new listed files folders' EXIT
 tree=$PWD/tree
@@ -88,7 +88,7 @@ mv -f before.new before.deb
 `;
 
 /** Installs a stored package. The script survives a broken connection, and a repeated command waits for its lock. */
-export function installKeptScript(from: "before" | "next", version: string): string {
+export function installStoredScript(from: "before" | "next", version: string): string {
   return `${SHELL_START}${LOCK}${DIRECTORY}${shellVariables({ from, version })}${APT}
 trap '' HUP PIPE
 trap 'rm -f "$log"' EXIT
@@ -128,7 +128,7 @@ for name in corolistener corosync-quorumtool; do ln -sfn quorate "/usr/local/bin
  * Waits on the host until the rolling restart has finished or failed, for at most a minute. A version that does not
  * signal the end gets one extra second, because it has only just started its last process.
  */
-export const UNTIL_RENEWED_SCRIPT = `${SHELL_START}${OLD_PROGRAMS}
+export const AWAIT_ROLLING_RESTART_SCRIPT = `${SHELL_START}${OLD_PROGRAMS}
 tries=0 says=
 while [ "$tries" -lt 300 ] && [ ! -e /run/quorate/renewal.json ]; do
   if [ -e ${ROLLING_RESTART_MARK} ]; then says=yes

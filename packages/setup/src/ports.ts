@@ -6,9 +6,9 @@ export interface ClusterPorts {
   routes: number;
 }
 
-export const USUAL_PORTS: ClusterPorts = { heartbeats: 5405, routes: 5407 };
+export const DEFAULT_CLUSTER_PORTS: ClusterPorts = { heartbeats: 5405, routes: 5407 };
 
 /** Returns the ports of the first ring. A running node reports problems on the other rings itself. */
 export function portsOf({ rings, routePort }: ClusterConfig): ClusterPorts {
-  return { heartbeats: rings[0]?.mcastport ?? USUAL_PORTS.heartbeats, routes: routePort };
+  return { heartbeats: rings[0]?.mcastport ?? DEFAULT_CLUSTER_PORTS.heartbeats, routes: routePort };
 }

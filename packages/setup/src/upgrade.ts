@@ -178,7 +178,7 @@ function reportedText({ message }: { message: string }): string {
 }
 
 /** The cluster's state when the command started. An upgrade must not make it worse. */
-export interface WellBefore {
+export interface HealthBaseline {
   /** The host of each running VM, by VM name. */
   machines: ReadonlyMap<string, string>;
   /** The codes of the existing problems, by host. */
@@ -187,7 +187,7 @@ export interface WellBefore {
   holdsAddress: boolean;
 }
 
-export function wellBefore(members: readonly Member[]): WellBefore {
+export function healthBaseline(members: readonly Member[]): HealthBaseline {
   const upgradeHosts = upgradeHostsOf(members);
   return {
     machines: new Map(
@@ -206,8 +206,8 @@ export function wellBefore(members: readonly Member[]): WellBefore {
 }
 
 /** Returns the first thing that is worse than in the baseline, or wrong with a host that has the new version. */
-export function worseThan(
-  before: WellBefore,
+export function findRegression(
+  before: HealthBaseline,
   members: readonly Member[],
   version: string,
 ): { host: string; what: string } | null {

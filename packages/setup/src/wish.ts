@@ -4,7 +4,7 @@ import type { HostFacts } from "./facts.ts";
 import type { ClusterPorts } from "./ports.ts";
 
 /** The cluster that the user asked for. */
-export interface Wish {
+export interface ClusterSpec {
   /** The hosts in command-line order, which determines their node ids. */
   hosts: readonly HostSpec[];
   address: string;

@@ -3,12 +3,12 @@ import { createServer } from "node:net";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
 import {
-  callScript,
+  connectProbeScript,
   checkCluster,
   clusterOf,
   hostOf,
   type Member,
-  readCalls,
+  readConnectProbe,
   readVmPlan,
 } from "../src/index.ts";
 import type { HostFacts } from "../src/facts.ts";
@@ -180,14 +180,14 @@ describe("the connection probe between running hosts", () => {
         resolve(typeof address === "object" ? (address?.port ?? 0) : 0);
       });
     });
-    const script = callScript("mark", { address: "127.0.83.2", port }, ["127.0.83.1", "127.0.83.3"], {
+    const script = connectProbeScript("mark", { address: "127.0.83.2", port }, ["127.0.83.1", "127.0.83.3"], {
       leastMs: 100,
       mostMs: 600,
       everyMs: 100,
     });
     const { stdout } = await promisify(execFile)("sh", ["-c", script]);
     server.close();
-    expect(readCalls(stdout, "mark")?.peers).toMatchObject([
+    expect(readConnectProbe(stdout, "mark")?.peers).toMatchObject([
       { address: "127.0.83.1", connects: true },
       { address: "127.0.83.3", connects: false },
     ]);

@@ -1,17 +1,17 @@
 import { readClusterConfig } from "@quorate/corosync-conf";
 import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/facts.ts";
-import { isBeingStarted, judge, type Wish } from "../src/index.ts";
+import { isBeingStarted, evaluateSpec, type ClusterSpec } from "../src/index.ts";
 import { ADDRESS, stockHosts, SPEC } from "./hosts.ts";
 
 const RUNS = { isThere: true, isActive: true, isEnabled: true };
 
 /** Returns the findings after one change to the hosts or the spec. */
-function found(change: (hosts: Map<string, HostFacts>, b: HostFacts) => void, spec: Wish = SPEC) {
+function found(change: (hosts: Map<string, HostFacts>, b: HostFacts) => void, spec: ClusterSpec = SPEC) {
   const hosts = stockHosts();
   const b = hosts.get("b") as HostFacts;
   change(hosts, b);
-  const { cluster, findings } = judge(spec, hosts);
+  const { cluster, findings } = evaluateSpec(spec, hosts);
   return { isRefused: cluster === null, reported: findings.map(({ host, what }) => `${host}: ${what}`) };
 }
 
@@ -66,7 +66,7 @@ describe("the preflight checks", () => {
     expect(isBeingStarted(hosts)).toBe(false);
     b.claim = "02:00:00:00:00:01";
     expect(isBeingStarted(hosts)).toBe(true);
-    expect(judge(SPEC, hosts).findings).toEqual([]);
+    expect(evaluateSpec(SPEC, hosts).findings).toEqual([]);
     b.claim = "02:aa";
     expect(isBeingStarted(hosts)).toBe(false);
   });
@@ -80,7 +80,7 @@ describe("the preflight checks", () => {
       ],
     });
     const hosts = stockHosts();
-    const voter = judge({ ...SPEC, hosts: [...two.hosts, { name: "c", isVoter: true }] }, hosts);
+    const voter = evaluateSpec({ ...SPEC, hosts: [...two.hosts, { name: "c", isVoter: true }] }, hosts);
     expect(voter.cluster?.config.nodes.map(({ prio }) => prio)).toEqual([100, 99, 0]);
   });
 
@@ -90,7 +90,7 @@ describe("the preflight checks", () => {
     const read = readClusterConfig(text, "corosync.conf");
     if (!read.ok) throw new Error("the file is good");
     const file = { name: "corosync.conf", document: read.document, config: read.config };
-    const { cluster } = judge({ ...SPEC, file }, stockHosts());
+    const { cluster } = evaluateSpec({ ...SPEC, file }, stockHosts());
     expect(cluster?.members.map(({ host, node }) => [host, node])).toEqual([
       ["a", 4],
       ["b", 2],

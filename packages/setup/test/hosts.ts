@@ -1,15 +1,15 @@
 import type { HostFacts } from "../src/facts.ts";
-import { judge, USUAL_PORTS, type Wish } from "../src/index.ts";
+import { evaluateSpec, DEFAULT_CLUSTER_PORTS, type ClusterSpec } from "../src/index.ts";
 
 export const ADDRESS = "10.0.0.50";
 
-export const SPEC: Wish = {
+export const SPEC: ClusterSpec = {
   hosts: ["a", "b", "c"].map((name) => ({ name, isVoter: false })),
   address: ADDRESS,
   prefixLength: null,
   service: "vmmgr.service",
   ports: [1500],
-  clusterPorts: USUAL_PORTS,
+  clusterPorts: DEFAULT_CLUSTER_PORTS,
   clusterName: "quorate",
   tokenMs: null,
   file: null,
@@ -76,7 +76,7 @@ export function runningHosts(names: readonly string[] = ["a", "b", "c"]): Map<st
   const hosts = [...stockHosts(names)].map(([name, facts], index): [string, HostFacts] => {
     return [name, { ...facts, hostKeys: [{ node: index + 1, key: keyOf(name) }] }];
   });
-  const { cluster } = judge(spec, new Map(hosts));
+  const { cluster } = evaluateSpec(spec, new Map(hosts));
   if (cluster === null) throw new Error("nothing stands against it");
   const members = cluster.members.map(({ node }) => node);
   return new Map(

@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
 import {
-  bearableToken,
+  suggestedToken,
   linkFindings,
   newcomerScript,
   nodeScript,
@@ -12,7 +12,7 @@ import {
   readNewcomer,
   readNode,
   readProbe,
-  USUAL_PORTS,
+  DEFAULT_CLUSTER_PORTS,
 } from "../src/index.ts";
 
 const HOSTS = ["127.0.81.1", "127.0.81.2", "127.0.81.3"];
@@ -36,7 +36,12 @@ function probed(change: (peer: Probed["probe"]["peers"][number]) => void, worstM
 describe("the hosts' probes of each other", () => {
   const probe = async (own: string, peers: readonly string[], mostMs: number) => {
     const limits = { leastMs: 300, lingerMs: 700, mostMs };
-    const script = probeScript("mark", { mtu: 1500, address: own, ports: USUAL_PORTS }, peers, limits);
+    const script = probeScript(
+      "mark",
+      { mtu: 1500, address: own, ports: DEFAULT_CLUSTER_PORTS },
+      peers,
+      limits,
+    );
     return readProbe((await promisify(execFile)("sh", ["-c", script])).stdout, "mark")?.peers;
   };
   const seen = (address: string, isThere: boolean) =>
@@ -83,7 +88,9 @@ describe("the hosts' probes of each other", () => {
     ["cannot connect to h1 on TCP 5407", (peer) => (peer.connects = false)],
     ["receives only small frames from h1, no full-sized ones", (peer) => (peer.isHeardFull = false)],
   ])("are reported by direction: h2 %s", (what, change) => {
-    expect(linkFindings(probed(change), USUAL_PORTS)).toMatchObject([{ host: "h2", what, isFatal: true }]);
+    expect(linkFindings(probed(change), DEFAULT_CLUSTER_PORTS)).toMatchObject([
+      { host: "h2", what, isFatal: true },
+    ]);
   });
 
   it.each([
@@ -92,6 +99,6 @@ describe("the hosts' probes of each other", () => {
     [60, 3000],
     [5000, 3000],
   ])("with %d ms of delay propose a token of %d ms", (worstMs, tokenMs) => {
-    expect(bearableToken(probed(() => undefined, worstMs))).toEqual({ tokenMs, worstMs });
+    expect(suggestedToken(probed(() => undefined, worstMs))).toEqual({ tokenMs, worstMs });
   });
 });

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/facts.ts";
-import { type Cluster, judge, type Step, stepsLeft } from "../src/index.ts";
+import { type Cluster, evaluateSpec, type Step, stepsLeft } from "../src/index.ts";
 import { keyOf, stockHosts, SPEC } from "./hosts.ts";
 
 /** Splits a step into its atomic actions on a host. It may be interrupted between any two. */
@@ -43,7 +43,7 @@ describe("the steps to a cluster", () => {
         const hosts = stockHosts();
         const whole = [8, 8, 8];
         for (const [index, reach] of [...rounds, whole, whole, whole, whole, whole].entries()) {
-          const { cluster, findings } = judge(SPEC, hosts);
+          const { cluster, findings } = evaluateSpec(SPEC, hosts);
           if (cluster === null) throw new Error(JSON.stringify(findings));
           const [steps = []] = stepsLeft(cluster, hosts);
           for (const [at, step] of steps.entries()) {
@@ -62,7 +62,7 @@ describe("the steps to a cluster", () => {
             );
           }
         }
-        const { cluster } = judge(SPEC, hosts);
+        const { cluster } = evaluateSpec(SPEC, hosts);
         expect(cluster?.hasBegun).toBe(true);
         expect(cluster === null ? null : stepsLeft(cluster, hosts)).toEqual([]);
         expect(cluster?.config.nodes.map(({ keys }) => keys)).toEqual(
@@ -77,7 +77,7 @@ describe("the steps to a cluster", () => {
   it("are none for a host that has lost its state, because it is not a new host", () => {
     const hosts = stockHosts();
     for (let part = 0; part < 4; part += 1) {
-      const { cluster } = judge(SPEC, hosts);
+      const { cluster } = evaluateSpec(SPEC, hosts);
       if (cluster === null) throw new Error("nothing stands against it");
       for (const step of stepsLeft(cluster, hosts)[0] ?? []) {
         const facts = actsOf(step, cluster, "keys").reduce(
@@ -89,7 +89,7 @@ describe("the steps to a cluster", () => {
     }
     const lost = stockHosts().get("b") as HostFacts;
     hosts.set("b", { ...lost, version: "0.1.0" });
-    const { cluster, findings } = judge(SPEC, hosts);
+    const { cluster, findings } = evaluateSpec(SPEC, hosts);
     expect(cluster).toBeNull();
     expect(findings.find(({ isFatal }) => isFatal)).toMatchObject({
       host: "b",

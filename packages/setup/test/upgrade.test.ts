@@ -8,8 +8,8 @@ import {
   type Upgrade,
   type UpgradeStep,
   versionBefore,
-  wellBefore,
-  worseThan,
+  healthBaseline,
+  findRegression,
 } from "../src/index.ts";
 import type { HostFacts } from "../src/facts.ts";
 import { runningHosts, withUnprotected } from "./hosts.ts";
@@ -158,9 +158,9 @@ describe("an upgrade of all hosts", () => {
   });
 
   it("names the host that is worse than before", () => {
-    const before = wellBefore(membersOf((host) => ({ machines: host === "b" ? ["web"] : [] })));
+    const before = healthBaseline(membersOf((host) => ({ machines: host === "b" ? ["web"] : [] })));
     const after = (change: (host: string, facts: HostFacts) => Partial<HostFacts>) =>
-      worseThan(
+      findRegression(
         before,
         membersOf((host, facts) => ({ machines: host === "c" ? ["web"] : [], ...change(host, facts) })),
         "0.1.0",

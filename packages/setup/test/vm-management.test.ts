@@ -1,7 +1,7 @@
 import { readClusterConfig } from "@quorate/corosync-conf";
 import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/facts.ts";
-import { judge, sshNamesOf } from "../src/index.ts";
+import { evaluateSpec, sshNamesOf } from "../src/index.ts";
 import { readSshNames } from "../src/ssh-names.ts";
 import { runningHosts, stockHost, stockHosts, SPEC } from "./hosts.ts";
 
@@ -13,25 +13,25 @@ const oneWithLibvirt = stockHosts().set("b", withLibvirt(stockHost(2)));
 
 describe("VM management after `up`", () => {
   it("is on if any host has libvirt, and off otherwise", () => {
-    expect(judge(SPEC, oneWithLibvirt).cluster?.config.machines).toBeDefined();
-    expect(judge(SPEC, stockHosts()).cluster?.config).not.toHaveProperty("machines");
+    expect(evaluateSpec(SPEC, oneWithLibvirt).cluster?.config.machines).toBeDefined();
+    expect(evaluateSpec(SPEC, stockHosts()).cluster?.config).not.toHaveProperty("machines");
   });
 
   it.each(["", "machines { }\n"])("gives a file that ends with %j the section once", (end) => {
     const read = readClusterConfig(
-      `${judge(SPEC, stockHosts()).cluster?.document}${end}`.trimEnd(),
+      `${evaluateSpec(SPEC, stockHosts()).cluster?.document}${end}`.trimEnd(),
       "given.conf",
     );
     if (!read.ok) throw new Error("the file is refused");
     const file = { name: "given.conf", document: read.document, config: read.config };
     expect(
-      judge({ ...SPEC, file }, oneWithLibvirt).cluster?.document.match(/^machines \{\n\}$/gm),
+      evaluateSpec({ ...SPEC, file }, oneWithLibvirt).cluster?.document.match(/^machines \{\n\}$/gm),
     ).toHaveLength(1);
   });
 
   it("stays off in a cluster that exists", () => {
     const hosts = new Map([...runningHosts()].map(([name, facts]) => [name, withLibvirt(facts)]));
-    expect(judge(SPEC, hosts).cluster?.config).not.toHaveProperty("machines");
+    expect(evaluateSpec(SPEC, hosts).cluster?.config).not.toHaveProperty("machines");
   });
 });
 

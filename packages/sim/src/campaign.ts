@@ -13,7 +13,7 @@ export type CampaignOptions = Omit<RunOptions, "seed" | "schedule" | "trace" | "
   /** Called after each seed, in order of completion. */
   onResult?: (result: RunResult) => void;
   /** No further seed is started once this returns true. */
-  enough?: () => boolean;
+  shouldStop?: () => boolean;
 };
 
 /** Totals over many seeds, plus the full result of each run that failed. */
@@ -38,7 +38,14 @@ export type Campaign = {
 
 /** Runs seeds `from` to `from + seeds - 1` on worker threads. An error in a worker is rethrown. */
 export async function runCampaign(options: CampaignOptions): Promise<Campaign> {
-  const { seeds, from, workers = availableParallelism(), onResult, enough = () => false, ...run } = options;
+  const {
+    seeds,
+    from,
+    workers = availableParallelism(),
+    onResult,
+    shouldStop = () => false,
+    ...run
+  } = options;
   const startedMs = performance.now();
   const campaign: Campaign = {
     seeds: 0,
@@ -59,7 +66,7 @@ export async function runCampaign(options: CampaignOptions): Promise<Campaign> {
     onResult?.(result);
   };
   let next = from;
-  const nextSeed = () => (next < from + seeds && !enough() ? next++ : null);
+  const nextSeed = () => (next < from + seeds && !shouldStop() ? next++ : null);
   if (workers === 1 || seeds === 1) {
     for (let seed = nextSeed(); seed !== null; seed = nextSeed()) collect(await runSeed({ ...run, seed }));
   } else {
@@ -105,7 +112,7 @@ function runWorker(
 /**
  * The body of a worker thread: it runs each seed that it receives and posts the result back, until it is terminated.
  */
-export function answerSeeds(): void {
+export function serveSeeds(): void {
   const port = parentPort;
   port?.on("message", (options: RunOptions) => {
     runSeed(options).then(

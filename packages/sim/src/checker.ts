@@ -14,7 +14,7 @@ import {
   type View,
   type Voters,
 } from "@quorate/contracts";
-import type { StoredDocument } from "@quorate/core-config";
+import type { StoredRevision } from "@quorate/core-config";
 import { compareGrantNames } from "@quorate/core-failover";
 import type { Host } from "./host.ts";
 import type { Invariant, Violation } from "./options.ts";
@@ -332,7 +332,7 @@ export class Checker {
   }
 
   /** Checks INV-5: each pair of term and version has exactly one content. */
-  noteRevision(host: Host, { ref }: StoredDocument): void {
+  noteRevision(host: Host, { ref }: StoredRevision): void {
     this.recordUnique(
       this.revisionDigests,
       `${ref.term}/${ref.version}`,

@@ -1,6 +1,6 @@
 import type { EvaluatorState, NodeId } from "@quorate/contracts";
 import type { FileName, FileState, GrantName, VmInventory, VmRecord } from "@quorate/core-failover";
-import type { StoredDocument } from "@quorate/core-config";
+import type { StoredRevision } from "@quorate/core-config";
 import type { BootState } from "@quorate/core-quorum";
 import type { Random } from "./random.ts";
 
@@ -12,7 +12,7 @@ export class Disk {
   /** Null if the file is missing or corrupt. The evaluator then starts as amnesic. */
   evaluator: EvaluatorState | null;
   incarnation: number | null = null;
-  revision: StoredDocument;
+  revision: StoredRevision;
   /**
    * This host's VM records, its replicas of the other hosts' records, and the incarnation of the actuator that stores
    * them.
@@ -25,7 +25,7 @@ export class Disk {
   slowUpToUs = 0;
   private readonly random: Random;
 
-  constructor(random: Random, evaluator: EvaluatorState, revision: StoredDocument) {
+  constructor(random: Random, evaluator: EvaluatorState, revision: StoredRevision) {
     this.random = random;
     this.evaluator = evaluator;
     this.revision = revision;

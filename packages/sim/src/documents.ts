@@ -7,7 +7,7 @@ import {
   type NodeId,
   quorumOf,
 } from "@quorate/contracts";
-import type { DocumentTools, StoredDocument } from "@quorate/core-config";
+import type { RevisionTools, StoredRevision } from "@quorate/core-config";
 import type { ClusterSetup } from "./options.ts";
 
 /** The cluster address of every simulated cluster, and its network device. */
@@ -149,7 +149,7 @@ export function withDisarmed(text: string, until: string | null): string {
   return [...otherLines, ...(until === null ? [] : [`disarmed ${until}`]), ""].join("\n");
 }
 
-export const documentTools: DocumentTools = {
+export const documentTools: RevisionTools = {
   digest: digestOf,
   read: (text) => ({ ok: true, config: configOf(text) }),
   withVersion: (text, version) => ({ ok: true, text: text.replace(/^version .*$/m, `version ${version}`) }),
@@ -171,13 +171,13 @@ export function refOf(term: number, text: string): ConfigRef {
 }
 
 /** The config revision that `quorate init` writes. */
-export function firstRevision(text: string): StoredDocument {
+export function firstRevision(text: string): StoredRevision {
   const reason = { code: "INIT", message: "Written by `quorate init`." };
   return { ref: refOf(0, text), text, from: null, reason, stickinessDue: false };
 }
 
 /** The newest revision on the disks of these hosts. `hosts` must not be empty. */
-export function newestRevision(hosts: readonly { disk: { revision: StoredDocument } }[]): StoredDocument {
+export function newestRevision(hosts: readonly { disk: { revision: StoredRevision } }[]): StoredRevision {
   return hosts
     .map((host) => host.disk.revision)
     .reduce((newest, revision) => (compareConfigRefs(revision.ref, newest.ref) > 0 ? revision : newest));

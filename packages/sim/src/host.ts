@@ -1,5 +1,5 @@
 import type { EvaluatorState, NodeId, Reason } from "@quorate/contracts";
-import type { StoredDocument } from "@quorate/core-config";
+import type { StoredRevision } from "@quorate/core-config";
 import { initialState, withBootState } from "@quorate/core-quorum";
 import { HostClock } from "./clock.ts";
 import { Disk, RunDirectory } from "./disk.ts";
@@ -93,7 +93,7 @@ export abstract class Host {
   busSlowUpToUs = 0;
   private readonly streams = new Map<string, Random>();
 
-  constructor(world: HostWorld, id: NodeId, revision: StoredDocument) {
+  constructor(world: HostWorld, id: NodeId, revision: StoredRevision) {
     this.id = id;
     this.world = world;
     this.firstText = revision.text;

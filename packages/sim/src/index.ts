@@ -1,10 +1,10 @@
-export { answerSeeds, type Campaign, type CampaignOptions, runCampaign } from "./campaign.ts";
+export { serveSeeds, type Campaign, type CampaignOptions, runCampaign } from "./campaign.ts";
 export { GENERATORS, generatorNamed } from "./generators/index.ts";
 export type { Generator, GeneratorInput } from "./generators/generator.ts";
 export {
   type ClusterSetup,
   type Invariant,
-  MOST_NODES,
+  MAX_NODES,
   type RunOptions,
   type RunResult,
   type Violation,

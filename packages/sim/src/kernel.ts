@@ -187,7 +187,7 @@ export class SimulatedFilter implements KernelFilter {
     return this.ask("gate-commit", () => this.kernel.commit(...transaction));
   }
 
-  shut(): Promise<FilterAnswer> {
+  closeGate(): Promise<FilterAnswer> {
     return this.ask("gate-shut", () => this.kernel.closeGates());
   }
 

@@ -20,7 +20,7 @@ export type ClusterSetup = {
 };
 
 /** The cost of a run grows faster than the square of the number of nodes. */
-export const MOST_NODES = 64;
+export const MAX_NODES = 64;
 
 /** Returns the step recorder for one incarnation of a core. Each process chooses the name of its core. */
 export type RecorderOf = <State, Input>(core: string, node: NodeId) => StepRecorder<State, Input>;

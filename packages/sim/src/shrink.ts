@@ -6,7 +6,7 @@ export type ShrinkOptions = {
   /** The maximum number of runs. The default is 200. */
   runsMax?: number;
   /** Called before each run. If it returns true, shrinking stops with the best schedule so far. */
-  enough?: () => boolean;
+  shouldStop?: () => boolean;
 };
 
 /**
@@ -17,13 +17,13 @@ export type ShrinkOptions = {
 export async function shrink(
   options: RunOptions,
   failed: RunResult,
-  { runsMax = 200, enough = () => false }: ShrinkOptions = {},
+  { runsMax = 200, shouldStop = () => false }: ShrinkOptions = {},
 ): Promise<RunResult> {
   const [violation] = failed.violations;
   if (violation === undefined) throw new Error("nothing to shrink: no invariant was violated");
   let runs = 0;
   const attempt = async (schedule: Schedule): Promise<RunResult | null> => {
-    if (runs >= runsMax || enough()) return null;
+    if (runs >= runsMax || shouldStop()) return null;
     runs += 1;
     const result = await runSeed({ ...options, schedule, trace: false });
     return breaks(result, violation.invariant) ? result : null;

@@ -3,7 +3,7 @@ import {
   type Departure,
   VmsLoop,
   type VmsSettings,
-  type VmsWorld,
+  type VmsDeps,
   type PlacementName,
   type VmOutcome,
   type VmReport,
@@ -46,7 +46,7 @@ export class VmActor {
   constructor(
     actuator: Actuator,
     kernel: VmKernel,
-    loopWorld: Pick<VmsWorld, "nowUs" | "suspendedUs">,
+    loopWorld: Pick<VmsDeps, "nowUs" | "suspendedUs">,
     world: HypervisorWorld,
   ) {
     const { host } = actuator;
@@ -80,12 +80,12 @@ export class VmActor {
 
   onAssignment(assignment: VmAssignment): void {
     const before = this.loop.host.adopted;
-    this.loop.toHost({ kind: "statement", statement: assignment });
+    this.loop.toHost({ kind: "statement", assignment });
     this.noteAdopted();
     if (this.loop.host.adopted !== before) this.world.vmChecker?.noteAccepted(this.host, assignment);
   }
 
-  private vmsWorld(loopWorld: Pick<VmsWorld, "nowUs" | "suspendedUs">): VmsWorld {
+  private vmsWorld(loopWorld: Pick<VmsDeps, "nowUs" | "suspendedUs">): VmsDeps {
     const { host, actuator } = this;
     const { incarnation } = actuator;
     const wakes = { host: 0, master: 0 };
@@ -106,7 +106,7 @@ export class VmActor {
       begin: (step, answer) => this.begin(step, answer),
       publishReport: (report) =>
         actuator.performIfAlive(incarnation, "vm-report", () => this.broadcast(report)),
-      publishStatement: (assignment) => {
+      publishAssignment: (assignment) => {
         this.world.vmChecker?.noteAssignment(host, assignment);
         actuator.performIfAlive(incarnation, "vm-statement", () =>
           this.send(assignment.to, (actor) => actor.onAssignment(assignment)),
@@ -122,7 +122,7 @@ export class VmActor {
       },
       // The VM loop is simulated without power devices.
       switchOff: () => {},
-      tell: (reasons) => actuator.logReasons(reasons),
+      notify: (reasons) => actuator.logReasons(reasons),
       reportChanged: () => actuator.cleanChanged(),
     };
   }

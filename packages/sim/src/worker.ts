@@ -1,3 +1,3 @@
-import { answerSeeds } from "./campaign.ts";
+import { serveSeeds } from "./campaign.ts";
 
-answerSeeds();
+serveSeeds();

@@ -27,8 +27,8 @@ import {
   reloadNatsServer,
   type ServiceContext,
   serveRecording,
-  tellHealth,
-  writeConsolePlace,
+  serveHealth,
+  writeConsoleEndpoints,
 } from "@quorate/runtime";
 import { createRevisionTools } from "./document-tools.ts";
 import { RevisionStore } from "./document-store.ts";
@@ -112,7 +112,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     clock,
     recorder,
     onOutcome,
-    tell: (event, reason, stored) => events.publish(event, reason, stored),
+    publishEvent: (event, reason, stored) => events.publish(event, reason, stored),
     stepped: () => afterStep(),
   });
   const loop: ConfigStoreLoop = new ConfigStoreLoop(nodeId, revision, verdict.config, deps);
@@ -160,7 +160,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     isApplying = true;
     try {
       const ringTo = (node: NodeId) => rings.get(node)?.ring ?? 0;
-      writeConsolePlace(context.runDir, loop.state.config);
+      writeConsoleEndpoints(context.runDir, loop.state.config);
       const changed = await applyNatsServerConf(context, loop.state.config, ringTo, peerKeys);
       if (changed) logger.info("the routes of the local nats-server changed and were loaded");
       natsProblem = null;
@@ -234,7 +234,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   });
   loop.start();
 
-  const health = await tellHealth(context, {
+  const health = await serveHealth(context, {
     metrics,
     readiness: () => {
       const stored = loop.state.storeProblem;

@@ -9,15 +9,15 @@ import {
   QuorateError,
   ReasonSchema,
 } from "@quorate/contracts";
-import { type DocumentTools, type StoredDocument, sameContent, sameRef } from "@quorate/core-config";
-import { decodeText, documentDigest, encodeText } from "@quorate/corosync-conf";
+import { type RevisionTools, type StoredRevision, sameContent, sameRef } from "@quorate/core-config";
+import { decodeText, revisionDigest, encodeText } from "@quorate/corosync-conf";
 import {
-  type DocumentPaths,
-  documentEntryName,
+  type RevisionPaths,
+  revisionEntryName,
   type Logger,
-  type RunningDocument,
-  readDocumentHistory,
-  readRunningDocument,
+  type RunningRevision,
+  readRevisionHistory,
+  readRunningRevision,
   readStateFile,
   setAside,
   sweepTemporaries,
@@ -57,7 +57,7 @@ interface StorePaths {
  * newest entry, and are repaired when the store is opened.
  */
 export class RevisionStore {
-  readonly #where: Omit<DocumentPaths, "encodeText">;
+  readonly #where: Omit<RevisionPaths, "encodeText">;
   readonly #paths: StorePaths;
   readonly #logger: Logger;
   #isWriting = false;
@@ -66,7 +66,7 @@ export class RevisionStore {
   readonly #digests = new Set<string>();
 
   private constructor(
-    where: Omit<DocumentPaths, "encodeText">,
+    where: Omit<RevisionPaths, "encodeText">,
     paths: StorePaths,
     entries: HistoryEntry[],
     logger: Logger,
@@ -84,10 +84,10 @@ export class RevisionStore {
    * CONFIG_INVALID (the only revision has no recorded ref and is invalid).
    */
   static async open(
-    where: Omit<DocumentPaths, "encodeText">,
-    tools: Pick<DocumentTools, "read">,
+    where: Omit<RevisionPaths, "encodeText">,
+    tools: Pick<RevisionTools, "read">,
     logger: Logger,
-  ): Promise<{ store: RevisionStore; revision: StoredDocument }> {
+  ): Promise<{ store: RevisionStore; revision: StoredRevision }> {
     const directory = join(where.stateDir, "config");
     const paths: StorePaths = {
       runningConf: join(directory, "running.conf"),
@@ -95,17 +95,17 @@ export class RevisionStore {
       history: join(directory, "history"),
     };
     for (const one of [directory, paths.history]) sweepTemporaries(one);
-    const running = readRunningDocument({ ...where, encodeText });
+    const running = readRunningRevision({ ...where, encodeText });
     if (running.refused !== null) setRefusedAside(paths, running, logger);
     mkdirSync(paths.history, { recursive: true, mode: 0o700 });
     const { entries, newest } = readHistory(where.stateDir, logger);
     const store = new RevisionStore(where, paths, entries, logger);
     const revision = newerOf(newest, asRevision(running, paths, tools));
-    if (running.witness === "running.json" && newest !== null && running.ref !== null) {
+    if (running.source === "running.json" && newest !== null && running.ref !== null) {
       if (sameRef(newest.ref, running.ref)) return { store, revision: newest };
     }
     logger.info(
-      { ref: revision.ref, witness: running.witness },
+      { ref: revision.ref, witness: running.source },
       "running.conf and its history are written anew",
     );
     await store.#write(revision);
@@ -126,7 +126,7 @@ export class RevisionStore {
    * Rewrites the running revision if its files were changed or damaged, because starting services read them. Returns
    * whether it had to. Throws QuorateError DISK_FULL.
    */
-  async repair(revision: StoredDocument): Promise<boolean> {
+  async repair(revision: StoredRevision): Promise<boolean> {
     if (this.#isWriting || this.#isIntact(revision)) return false;
     this.#logger.error(
       { ref: revision.ref },
@@ -136,10 +136,10 @@ export class RevisionStore {
     return true;
   }
 
-  #isIntact(revision: StoredDocument): boolean {
+  #isIntact(revision: StoredRevision): boolean {
     try {
-      const { witness, ref, bytes } = readRunningDocument({ ...this.#where, encodeText });
-      if (witness !== "running.json" || ref === null) return false;
+      const { source, ref, bytes } = readRunningRevision({ ...this.#where, encodeText });
+      if (source !== "running.json" || ref === null) return false;
       return sameRef(ref, revision.ref) && decodeText(bytes) === revision.text;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
@@ -151,24 +151,24 @@ export class RevisionStore {
    * Stores a revision durably, and returns a failure instead of throwing it. `surelyAbsent` guarantees that no restart
    * will find the revision.
    */
-  async write(revision: StoredDocument): Promise<StoreResult> {
+  async write(revision: StoredRevision): Promise<StoreResult> {
     this.#isWriting = true;
     try {
       await this.#write(revision);
       return { ok: true };
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      const path = join(this.#paths.history, documentEntryName(revision.ref));
+      const path = join(this.#paths.history, revisionEntryName(revision.ref));
       return { ok: false, surelyAbsent: isSurelyAbsent(path), error };
     } finally {
       this.#isWriting = false;
     }
   }
 
-  async #write(revision: StoredDocument): Promise<void> {
+  async #write(revision: StoredRevision): Promise<void> {
     const { ref, from, reason, stickinessDue, text } = revision;
     const storedAt = new Date().toISOString();
-    const path = join(this.#paths.history, documentEntryName(ref));
+    const path = join(this.#paths.history, revisionEntryName(ref));
     await writeStateFile(path, { ref, storedAt, from, reason, stickinessDue, text });
     await writeFileDurably(this.#paths.runningConf, encodeText(text), { mode: 0o600 });
     await writeStateFile(this.#paths.runningJson, { ...ref, from, storedAt, reason, stickinessDue });
@@ -203,7 +203,7 @@ export class RevisionStore {
     this.#entries = retained;
     for (const entry of dropped) {
       try {
-        unlinkSync(join(this.#paths.history, documentEntryName(entry.ref)));
+        unlinkSync(join(this.#paths.history, revisionEntryName(entry.ref)));
       } catch (error) {
         this.#logger.warn({ error: String(error) }, "an old document could not be removed");
       }
@@ -223,11 +223,11 @@ function isSurelyAbsent(path: string): boolean {
 }
 
 /** Sets a rejected file aside for diagnosis, because it is about to be overwritten. */
-function setRefusedAside(paths: StorePaths, running: RunningDocument, logger: Logger): void {
-  const { refused, witness } = running;
+function setRefusedAside(paths: StorePaths, running: RunningRevision, logger: Logger): void {
+  const { refused, source } = running;
   if (refused === null) return;
-  logger.error({ code: refused.code, hint: refused.hint, witness }, refused.message);
-  if (witness === "running.json") return;
+  logger.error({ code: refused.code, hint: refused.hint, witness: source }, refused.message);
+  if (source === "running.json") return;
   try {
     if (readStateFile(paths.runningJson, RunningSchema) !== null) setAside(paths.runningConf, refused);
   } catch (error) {
@@ -238,16 +238,16 @@ function setRefusedAside(paths: StorePaths, running: RunningDocument, logger: Lo
 
 /** Builds the stored revision, with as much metadata as the source that vouches for it provides. */
 function asRevision(
-  running: RunningDocument,
+  running: RunningRevision,
   paths: StorePaths,
-  tools: Pick<DocumentTools, "read">,
-): StoredDocument {
+  tools: Pick<RevisionTools, "read">,
+): StoredRevision {
   const text = decodeText(running.bytes);
   const known = { text, from: null, stickinessDue: false };
-  switch (running.witness) {
+  switch (running.source) {
     case "running.json": {
       const json = readStateFile(paths.runningJson, RunningSchema);
-      if (json !== null && json.digest === documentDigest(text)) {
+      if (json !== null && json.digest === revisionDigest(text)) {
         const { term, version, digest, from, reason, stickinessDue } = json;
         return { ref: { term, version, digest }, text, from, reason, stickinessDue };
       }
@@ -259,11 +259,11 @@ function asRevision(
     case "placed by hand":
       break;
     default:
-      return assertNever(running.witness);
+      return assertNever(running.source);
   }
   const reason = {
     code: "RECOVERED",
-    message: `Recovered from the files that were left on the disk (${running.witness}).`,
+    message: `Recovered from the files that were left on the disk (${running.source}).`,
   };
   if (running.ref !== null) return { ...known, ref: running.ref, reason };
   // `running.conf` has no ref after an earlier version's `quorate init`, or after an operator replaced a lost disk.
@@ -276,12 +276,12 @@ function asRevision(
       "Copy config/running.conf of another node into the state folder, and nothing else.",
     );
   }
-  const ref = { term: 0, version: verdict.config.configVersion, digest: documentDigest(text) };
+  const ref = { term: 0, version: verdict.config.configVersion, digest: revisionDigest(text) };
   const init = { code: "INIT", message: "Written by `quorate init`." };
-  return { ...known, ref, reason: running.witness === "placed by hand" ? init : reason };
+  return { ...known, ref, reason: running.source === "placed by hand" ? init : reason };
 }
 
-function newerOf(entry: StoredDocument | null, running: StoredDocument): StoredDocument {
+function newerOf(entry: StoredRevision | null, running: StoredRevision): StoredRevision {
   return entry !== null && compareConfigRefs(entry.ref, running.ref) >= 0 ? entry : running;
 }
 
@@ -289,9 +289,9 @@ function newerOf(entry: StoredDocument | null, running: StoredDocument): StoredD
 function readHistory(
   stateDir: string,
   logger: Logger,
-): { entries: HistoryEntry[]; newest: StoredDocument | null } {
+): { entries: HistoryEntry[]; newest: StoredRevision | null } {
   const entries: HistoryEntry[] = [];
-  let newest: StoredDocument | null = null;
+  let newest: StoredRevision | null = null;
   const leaveOut = (path: string, error: QuorateError) => {
     const { code, hint, message } = setAside(path, error);
     logger.warn(
@@ -299,7 +299,7 @@ function readHistory(
       `An old version of the configuration cannot be used and is ignored: ${message}`,
     );
   };
-  for (const entry of readDocumentHistory(stateDir, encodeText, leaveOut)) {
+  for (const entry of readRevisionHistory(stateDir, encodeText, leaveOut)) {
     const { ref, storedAt, from, reason, stickinessDue, text } = entry;
     entries.push({ ref, storedAt, from, reason });
     if (newest === null || compareConfigRefs(ref, newest.ref) > 0) {

@@ -1,8 +1,8 @@
 import { type NodeId, QuorateError } from "@quorate/contracts";
-import type { DocumentTools, DocumentVerdict, EditedText } from "@quorate/core-config";
+import type { RevisionTools, RevisionVerdict, EditedText } from "@quorate/core-config";
 import {
   type ConfDocument,
-  documentDigest,
+  revisionDigest,
   HOSTS_FILE,
   parseDocument,
   printDocument,
@@ -30,10 +30,10 @@ function edited(text: string, edit: (document: ConfDocument) => ConfDocument): E
 }
 
 /** Gives the core its parser and editor. Names in `ring0_addr` are resolved through `hostsFile`, never through DNS. */
-export function createRevisionTools(hostsFile = HOSTS_FILE): DocumentTools {
-  const verdicts = new Map<string, DocumentVerdict>();
+export function createRevisionTools(hostsFile = HOSTS_FILE): RevisionTools {
+  const verdicts = new Map<string, RevisionVerdict>();
 
-  function read(text: string, fileName: string): DocumentVerdict {
+  function read(text: string, fileName: string): RevisionVerdict {
     const result = readHostConfig(text, fileName, hostsFile);
     if (result.ok) return { ok: true, config: result.config };
     const error = refusalError(result);
@@ -41,7 +41,7 @@ export function createRevisionTools(hostsFile = HOSTS_FILE): DocumentTools {
   }
 
   return {
-    digest: documentDigest,
+    digest: revisionDigest,
     read(text, fileName) {
       const key = `${fileName}\n${text}`;
       const known = verdicts.get(key);

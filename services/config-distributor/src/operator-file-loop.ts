@@ -1,6 +1,6 @@
 import { QuorateError, type Reason } from "@quorate/contracts";
 import {
-  type DocumentTools,
+  type RevisionTools,
   evaluateOperatorFile,
   type OperatorFileContent,
   type ConfigStoreState,
@@ -17,7 +17,7 @@ const WRITE_RETRY_US = 10_000_000;
 export interface OperatorFileLoopOptions {
   file: OperatorFile;
   store: RevisionStore;
-  tools: DocumentTools;
+  tools: RevisionTools;
   logger: Logger;
   state: () => ConfigStoreState;
   onNote: (note: Reason | null) => void;

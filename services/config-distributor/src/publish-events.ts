@@ -1,8 +1,8 @@
 import { assertNever, type ClusterConfig, type Reason } from "@quorate/contracts";
 import {
-  type DocumentTools,
+  type RevisionTools,
   type ConfigStoreEvent,
-  type StoredDocument,
+  type StoredRevision,
   sameContent,
 } from "@quorate/core-config";
 import type { EventPublisher } from "@quorate/runtime";
@@ -10,18 +10,18 @@ import type { EventPublisher } from "@quorate/runtime";
 /** Publishes the config store's events as the public events that `@quorate/contracts` defines. */
 export class ConfigStoreEvents {
   readonly #publisher: EventPublisher;
-  readonly #tools: DocumentTools;
+  readonly #tools: RevisionTools;
   readonly #self: number;
   #committedConfig: ClusterConfig | null = null;
   #fileNote = "";
 
-  constructor(publisher: EventPublisher, tools: DocumentTools, self: number) {
+  constructor(publisher: EventPublisher, tools: RevisionTools, self: number) {
     this.#publisher = publisher;
     this.#tools = tools;
     this.#self = self;
   }
 
-  publish(event: ConfigStoreEvent, reason: Reason, revision: StoredDocument): void {
+  publish(event: ConfigStoreEvent, reason: Reason, revision: StoredRevision): void {
     switch (event.type) {
       case "proposed":
         this.#publisher.publish("config", "config_proposed", {
@@ -106,7 +106,7 @@ export class ConfigStoreEvents {
    * Publishes the consequences of a committed change. Only the master that made it does so, so they appear once per
    * cluster.
    */
-  #committed(revision: StoredDocument, causeId: string): void {
+  #committed(revision: StoredRevision, causeId: string): void {
     const verdict = this.#tools.read(revision.text, "running.conf");
     if (!verdict.ok) return;
     const before = this.#committedConfig;

@@ -9,7 +9,7 @@ import {
   type ConfigStoreState,
   sameContent,
   sameRef,
-  type StoredDocument,
+  type StoredRevision,
 } from "@quorate/core-config";
 import type { Bus } from "@quorate/runtime";
 import type { Records } from "./records.ts";
@@ -66,7 +66,7 @@ export class RecordsAndConfig {
    * core does not fetch it. But the local text may come from a barrier that was never committed, and the master's from
    * a later barrier with other records. Throws QuorateError.
    */
-  async beforeStoring({ ref, from, reason }: StoredDocument): Promise<void> {
+  async beforeStoring({ ref, from, reason }: StoredRevision): Promise<void> {
     if (!this.#needsBarriers || this.#records.ref === null || reason.code !== "RESTAMPED") return;
     if (from === null || from === this.#bus.nodeId) return;
     if (this.#committed !== null && sameContent(this.#committed, ref)) return;

@@ -1,13 +1,13 @@
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type {
-  DocumentTools,
+  RevisionTools,
   FetchResult,
   ProposalRequest,
   ProposalResult,
   ConfigStoreGiven,
   ConfigStoreState,
-  ConfigStoreWorld,
-  StoredDocument,
+  ConfigStoreDeps,
+  StoredRevision,
   WriteResult,
 } from "@quorate/core-config";
 import { type Bus, type InputRecorder, type Logger, type LoopClock, monotonicUs } from "@quorate/runtime";
@@ -20,21 +20,22 @@ export interface ConfigStoreDepsOptions {
   bus: Bus;
   store: RevisionStore;
   withRecords: RecordsAndConfig;
-  tools: DocumentTools;
+  tools: RevisionTools;
   logger: Logger;
   clock: LoopClock;
   recorder: InputRecorder<ConfigStoreState, ConfigStoreGiven>;
-  tell: ConfigStoreWorld["tell"];
-  stepped: ConfigStoreWorld["stepped"];
+  publishEvent: ConfigStoreDeps["publishEvent"];
+  stepped: ConfigStoreDeps["stepped"];
   /** Counts a fetch, proposal or write by its outcome. */
   onOutcome: (what: "fetch" | "proposal" | "store", outcome: string) => void;
 }
 
 /** Implements the dependencies of the config store's loop with this node's disk and bus. */
-export function createConfigStoreDeps(options: ConfigStoreDepsOptions): ConfigStoreWorld {
-  const { bus, store, withRecords, tools, logger, clock, recorder, tell, stepped, onOutcome } = options;
+export function createConfigStoreDeps(options: ConfigStoreDepsOptions): ConfigStoreDeps {
+  const { bus, store, withRecords, tools, logger, clock, recorder, publishEvent, stepped, onOutcome } =
+    options;
 
-  async function write(revision: StoredDocument): Promise<WriteResult> {
+  async function write(revision: StoredRevision): Promise<WriteResult> {
     try {
       await withRecords.beforeStoring(revision);
     } catch (error) {
@@ -53,7 +54,7 @@ export function createConfigStoreDeps(options: ConfigStoreDepsOptions): ConfigSt
   }
 
   async function fetch(
-    effect: Parameters<ConfigStoreWorld["fetch"]>[0],
+    effect: Parameters<ConfigStoreDeps["fetch"]>[0],
     limitMs: number,
   ): Promise<FetchResult> {
     const { from, term, ref } = effect;
@@ -99,7 +100,7 @@ export function createConfigStoreDeps(options: ConfigStoreDepsOptions): ConfigSt
     },
     fetch: (effect, limitMs, answer) => void fetch(effect, limitMs).then(answer),
     forward: (to, request, limitMs, answer) => void forward(to, request, limitMs).then(answer),
-    tell,
+    publishEvent,
     stepped,
   };
 }

@@ -4,9 +4,9 @@
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { StoredDocument } from "@quorate/core-config";
-import { documentDigest, encodeText } from "@quorate/corosync-conf";
-import { createLogger, readRunningDocument, writeStateFileSync } from "@quorate/runtime";
+import type { StoredRevision } from "@quorate/core-config";
+import { revisionDigest, encodeText } from "@quorate/corosync-conf";
+import { createLogger, readRunningRevision, writeStateFileSync } from "@quorate/runtime";
 import { memoryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { RevisionStore } from "../src/document-store.ts";
@@ -32,8 +32,8 @@ nodelist {
 }
 `;
 const newText = ORIGINAL.replace("config_version: 1", "config_version: 2");
-const newest: StoredDocument = {
-  ref: { term: 3, version: 2, digest: documentDigest(newText) },
+const newest: StoredRevision = {
+  ref: { term: 3, version: 2, digest: revisionDigest(newText) },
   text: newText,
   from: 4,
   reason: { code: "TEST", message: "test" },
@@ -61,7 +61,7 @@ function open() {
 }
 
 function read() {
-  return readRunningDocument({ stateDir, configFile, encodeText });
+  return readRunningRevision({ stateDir, configFile, encodeText });
 }
 
 /** Creates the files that the distributor and the evaluator leave after a configuration change. */
@@ -73,7 +73,7 @@ async function written(): Promise<void> {
 
 /** Creates the files that `quorate init` leaves. */
 function initialised(): void {
-  const ref = { term: 0, version: 1, digest: documentDigest(ORIGINAL) };
+  const ref = { term: 0, version: 1, digest: revisionDigest(ORIGINAL) };
   writeStateFileSync(at("running.json"), ref);
   writeStateFileSync(join(stateDir, "evaluator.json"), { stored: ref });
 }
@@ -114,7 +114,7 @@ describe("one damaged file", { timeout: 180_000 }, () => {
         expect(revision).toEqual(newest);
         expect(store.history(1)[0]?.ref).toEqual(newest.ref);
         expect(readFileSync(at("running.conf"), "utf8")).toBe(newText);
-        expect(read()).toMatchObject({ witness: "running.json", refused: null });
+        expect(read()).toMatchObject({ source: "running.json", refused: null });
         rmSync(at(`${name}.refused`));
       }
     },
@@ -124,7 +124,7 @@ describe("one damaged file", { timeout: 180_000 }, () => {
     initialised();
     for (const bad of damages(readFileSync(at("running.json")))) {
       writeFileSync(at("running.json"), bad);
-      expect(read()).toMatchObject({ witness: "evaluator", ref: { term: 0, version: 1 } });
+      expect(read()).toMatchObject({ source: "evaluator", ref: { term: 0, version: 1 } });
     }
   });
 });
@@ -136,7 +136,7 @@ it("files that are damaged while the service runs are rewritten from memory", as
   for (const name of ["running.conf", "running.json"]) {
     writeFileSync(at(name), "torn");
     expect(await store.repair(revision)).toBe(true);
-    expect(read()).toMatchObject({ witness: "running.json", ref: newest.ref, refused: null });
+    expect(read()).toMatchObject({ source: "running.json", ref: newest.ref, refused: null });
   }
   rmSync(at("running.conf"));
   expect(await store.repair(revision)).toBe(true);
@@ -157,17 +157,17 @@ describe("when no stored file can verify the revision", { timeout: 180_000 }, ()
     });
     // The text that the distributor last wrote there matches the evaluator's ref, so nothing is lost.
     writeFileSync(configFile, newText);
-    expect(read()).toMatchObject({ witness: "operator's file", ref: newest.ref });
+    expect(read()).toMatchObject({ source: "operator's file", ref: newest.ref });
     // Any other text gets term 0, which is older than the evaluator's ref, so the config store catches up before it is
     // relied on.
     writeFileSync(configFile, ORIGINAL);
     const { revision } = await open();
     expect(revision).toMatchObject({ ref: { term: 0, version: 1 }, text: ORIGINAL });
-    expect(read()).toMatchObject({ witness: "running.json", ref: { term: 0 } });
+    expect(read()).toMatchObject({ source: "running.json", ref: { term: 0 } });
   });
 
   it("a running.conf without other files counts as placed by hand, and an empty directory is an error", async () => {
-    expect(read()).toMatchObject({ witness: "placed by hand", ref: null, refused: null });
+    expect(read()).toMatchObject({ source: "placed by hand", ref: null, refused: null });
     rmSync(at("running.conf"));
     writeFileSync(configFile, ORIGINAL);
     expect(() => read()).toThrow(expect.objectContaining({ code: "STATE_MISSING" }));

@@ -2,7 +2,7 @@ import { renameSync, readFileSync, statSync, unlinkSync, writeFileSync } from "n
 import { join } from "node:path";
 import type { ConfigRef } from "@quorate/contracts";
 import {
-  documentDigest,
+  revisionDigest,
   parseDocument,
   printDocument,
   readClusterConfig,
@@ -54,7 +54,7 @@ describe("a new master", () => {
     const ref = await cluster.converged(2);
     expect(ref.term).toBe(1);
     for (const node of cluster.nodes) {
-      await until("running.conf", () => documentDigest(node.running()) === ref.digest);
+      await until("running.conf", () => revisionDigest(node.running()) === ref.digest);
       expect(prioOf(node.running(), 2)).toBe(100);
       expect(prioOf(node.running(), 4)).toBe(99);
       // The operator's file is updated, and keeps its mode and comments.
@@ -264,13 +264,13 @@ describe("an invalid fetched revision", () => {
         ["FOREIGN_CLUSTER", good.replace(`cluster_name: ${CLUSTER}`, "cluster_name: Other")],
       ].map(([code = "", text = ""], index) => ({
         code,
-        ref: { term: 1, version: 3 + index, digest: documentDigest(text) },
+        ref: { term: 1, version: 3 + index, digest: revisionDigest(text) },
         text,
       })),
     ];
     let offered = bad[0];
     leader.bus.serve("config-distributor", "get", () => ({
-      ref: offered?.ref ?? { term: 1, version: 9, digest: documentDigest(good) },
+      ref: offered?.ref ?? { term: 1, version: 9, digest: revisionDigest(good) },
       text: offered?.text ?? good,
       reason: operator,
     }));
@@ -284,7 +284,7 @@ describe("an invalid fetched revision", () => {
     }
     expect((await node.status()).problems[0]?.code).toBe("FOREIGN_CLUSTER");
     const last = good.replace("config_version: 2", "config_version: 9");
-    offered = { code: "", ref: { term: 1, version: 9, digest: documentDigest(last) }, text: last };
+    offered = { code: "", ref: { term: 1, version: 9, digest: revisionDigest(last) }, text: last };
     leader.accepted = offered.ref;
     await until("the good one", () => node.running() === last);
     expect((await node.status()).problems).toEqual([]);

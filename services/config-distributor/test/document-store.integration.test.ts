@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { StoredDocument } from "@quorate/core-config";
-import { documentDigest } from "@quorate/corosync-conf";
+import type { StoredRevision } from "@quorate/core-config";
+import { revisionDigest } from "@quorate/corosync-conf";
 import { createLogger } from "@quorate/runtime";
 import { memoryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
@@ -33,13 +33,13 @@ function open() {
   return RevisionStore.open({ stateDir, configFile: join(stateDir, "cluster.conf") }, tools, logger);
 }
 
-function revision(term: number, version: number, note = ""): StoredDocument {
+function revision(term: number, version: number, note = ""): StoredRevision {
   const text = ORIGINAL.replace("config_version: 1", `config_version: ${version}`).replace(
     "original's",
     `x ${note}`,
   );
   return {
-    ref: { term, version, digest: documentDigest(text) },
+    ref: { term, version, digest: revisionDigest(text) },
     text,
     from: 4,
     reason: { code: "TEST", message: "test" },
@@ -52,7 +52,7 @@ describe("the revision store", () => {
     initialise();
     const opened = await open();
     expect(opened.revision).toMatchObject({
-      ref: { term: 0, version: 1, digest: documentDigest(ORIGINAL) },
+      ref: { term: 0, version: 1, digest: revisionDigest(ORIGINAL) },
       from: null,
     });
     expect(JSON.parse(readFileSync(join(config, "running.json"), "utf8").split("\n")[1] ?? "")).toMatchObject(
@@ -113,7 +113,7 @@ describe("the revision store", () => {
     await store.write({ ...opened, ref: { ...opened.ref, term: 1 } });
     expect(readFileSync(join(config, "running.conf"))).toEqual(bytes);
     // The text must survive being sent over the bus as JSON.
-    expect(documentDigest(JSON.parse(JSON.stringify(opened.text)) as string)).toBe(opened.ref.digest);
+    expect(revisionDigest(JSON.parse(JSON.stringify(opened.text)) as string)).toBe(opened.ref.digest);
     expect((await open()).revision.ref.term).toBe(1);
   });
 

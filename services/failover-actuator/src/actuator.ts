@@ -1,7 +1,7 @@
 import {
   assertNever,
   type ClusterConfig,
-  type Given,
+  type StepArguments,
   type NodeId,
   QuorateError,
   type Reason,
@@ -20,7 +20,7 @@ import {
   type Step,
 } from "@quorate/core-failover";
 import type { LinkEvent, PowerDevice } from "@quorate/host";
-import { Afterwards, InputRecorder, type Logger, LoopClock } from "@quorate/runtime";
+import { ReportQueue, InputRecorder, type Logger, LoopClock } from "@quorate/runtime";
 import { type Drivers, type ServiceDrivers, sameServiceDrivers, sameService } from "./drivers.ts";
 import { executeStep } from "./executor.ts";
 
@@ -38,7 +38,7 @@ export interface ActuatorOptions {
   /** Receives the reason for each decision of the core. */
   onReason?(reason: Reason): void;
   /** Called when the loop's timer fires, with the time at which it was due. */
-  woke?(dueUs: number): void;
+  onTimerFired?(dueUs: number): void;
   publishReport(report: ReportMessage): void;
   publishEvent(event: FailoverEvent): void;
 }
@@ -53,8 +53,8 @@ export class Actuator {
   readonly #listening: Array<() => void> = [];
   readonly #clock: LoopClock;
   /** The core's recent inputs and decisions, for `quorate record`. */
-  readonly recorder: InputRecorder<FailoverState, Given<FailoverInput>>;
-  readonly #afterwards = new Afterwards();
+  readonly recorder: InputRecorder<FailoverState, StepArguments<FailoverInput>>;
+  readonly #reports = new ReportQueue();
   readonly #inFlight = new Set<Promise<void>>();
   readonly #stopping = new AbortController();
 
@@ -76,7 +76,7 @@ export class Actuator {
         logger.error({ step: step.kind, stack }, "a step failed in a way that nobody expected");
       },
     };
-    this.#clock = new LoopClock(options.woke);
+    this.#clock = new LoopClock(options.onTimerFired);
     this.loop = new FailoverLoop(createFailoverState(this.#coreConfig(), options.nowUs(), options.closed), {
       recorder: this.recorder,
       nowUs: options.nowUs,
@@ -88,8 +88,8 @@ export class Actuator {
         void work.finally(() => this.#inFlight.delete(work));
       },
       publish: options.publishReport,
-      tell: (reasons, events) =>
-        this.#afterwards.add(() => {
+      notify: (reasons, events) =>
+        this.#reports.add(() => {
           for (const reason of reasons) {
             logger.info({ code: reason.code, ...reason.facts }, reason.message);
             options.onReason?.(reason);
@@ -146,7 +146,7 @@ export class Actuator {
     this.#clock.stop();
     this.#stopping.abort();
     await Promise.allSettled([...this.#inFlight]);
-    this.#afterwards.flush();
+    this.#reports.flush();
     const closing = [drivers.gate, drivers.address, drivers.announcer, drivers.linkMonitor];
     await Promise.allSettled([
       ...closing.map((driver) => driver.close()),

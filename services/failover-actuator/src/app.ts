@@ -14,7 +14,7 @@ import {
   type ServiceContext,
   serveRecording,
   StallWatch,
-  tellHealth,
+  serveHealth,
 } from "@quorate/runtime";
 import { Actuator } from "./actuator.ts";
 import { findClaimant, ownInterfaces } from "./claimant.ts";
@@ -80,7 +80,7 @@ export async function startFailoverActuator(
     persistClosed: (closed) => closedFile.write(closed),
     relocate: (term) => vmController.relocated(term),
     onReason: (reason) => decisions?.record({ reason }),
-    woke: (dueUs) => stalls.woke(dueUs),
+    onTimerFired: (dueUs) => stalls.onTimerFired(dueUs),
     publishReport: (report) => void bus.publishLocal("report", vmController.withVms(report)),
     publishEvent,
   });
@@ -167,7 +167,7 @@ export async function startFailoverActuator(
   // This spawns a process, so it must not run while a gate waits for its renewal. A failure is ignored here, because it
   // recurs and is reported when the address is needed.
   await Promise.allSettled(config.clusterIps.map((ip) => drivers.address.prepare(ip)));
-  const health = await tellHealth(context, {
+  const health = await serveHealth(context, {
     metrics,
     readiness: () => readiness(bus, actuator),
   });

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { ReportMessageSchema } from "@quorate/contracts";
 import type { GrantName } from "@quorate/core-failover";
-import { type Logger, takeStateFile, writeStateFileSync } from "@quorate/runtime";
+import { type Logger, loadStateFile, writeStateFileSync } from "@quorate/runtime";
 
 const ClosedSchema = ReportMessageSchema.shape.shutConfirmed.unwrap();
 
@@ -22,7 +22,7 @@ export class ClosedFile {
    * what it closed (or that lost its state and grants nothing). A close that was not carried out yet is sent again.
    */
   read(logger: Logger): GrantName | null {
-    const { state, refused } = takeStateFile(this.path, ClosedSchema);
+    const { state, refused } = loadStateFile(this.path, ClosedSchema);
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
     return state;
   }

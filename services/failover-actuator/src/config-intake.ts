@@ -1,5 +1,5 @@
 import type { ClusterConfig, ConfigMessage } from "@quorate/contracts";
-import { documentDigest, HOSTS_FILE, readSentDocument } from "@quorate/corosync-conf";
+import { revisionDigest, HOSTS_FILE, readSentRevision } from "@quorate/corosync-conf";
 import type { Logger } from "@quorate/runtime";
 
 export interface ConfigIntakeOptions {
@@ -22,7 +22,7 @@ export class ConfigIntake {
 
   constructor(options: ConfigIntakeOptions) {
     this.#options = options;
-    this.#digest = documentDigest(options.text);
+    this.#digest = revisionDigest(options.text);
   }
 
   /** Resolves when all revisions received so far have been applied. A revision that fails does not block later ones. */
@@ -30,7 +30,7 @@ export class ConfigIntake {
     if (message.ref.digest === this.#digest) return this.#last;
     const { fileName, hostsFile, logger, configure } = this.#options;
     const { version } = message.ref;
-    const read = readSentDocument(message, fileName, hostsFile ?? HOSTS_FILE);
+    const read = readSentRevision(message, fileName, hostsFile ?? HOSTS_FILE);
     if (read === null) {
       logger.error(
         { version },

@@ -58,10 +58,10 @@ async function act(step: Step, deps: ExecutorDeps): Promise<StepOutcome> {
       await gate.prepare(step.permitUs);
       return done;
     case "shut-gate": {
-      const shut = await gate.shut();
-      return shut.outcome === "confirmed"
+      const closing = await gate.closeGate();
+      return closing.outcome === "confirmed"
         ? { kind: "shut-confirmed" }
-        : { kind: "shut-unconfirmed", message: shut.message };
+        : { kind: "shut-unconfirmed", message: closing.message };
     }
     case "inspect-gate": {
       const seen = await gate.inspect();

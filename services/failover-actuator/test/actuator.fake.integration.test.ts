@@ -100,7 +100,7 @@ describe("the actuator on fakes", () => {
     host.tables.flushRuleset();
     await host.until(
       "the tables are back",
-      () => host.tables.held !== undefined && host.report?.gate === "open",
+      () => host.tables.gated !== undefined && host.report?.gate === "open",
     );
     host.kernel.deleteAddress(VIP);
     await host.until("the address is back", () => host.answers(VIP));

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ClusterConfig } from "@quorate/contracts";
-import { decodeText, documentDigest } from "@quorate/corosync-conf";
+import { decodeText, revisionDigest } from "@quorate/corosync-conf";
 import { createLogger } from "@quorate/runtime";
 import { expect, it } from "vitest";
 import { ConfigIntake } from "../src/config-intake.ts";
@@ -10,7 +10,7 @@ import { ConfigIntake } from "../src/config-intake.ts";
 const CORPUS = join(import.meta.dirname, "../../../packages/corosync-conf/test/corpus");
 const logger = createLogger({ service: "failover-actuator", node: 4, level: "silent" });
 
-function message(version: number, text: string, digest = documentDigest(text)) {
+function message(version: number, text: string, digest = revisionDigest(text)) {
   return { stampUs: 0, ref: { term: 1, version, digest }, text };
 }
 

@@ -32,7 +32,10 @@ async function hearNode2(host: VmHost, features: string[], records?: VmRecord[])
   if (own === undefined) throw new Error("no report");
   await host.controller.configure(configFor([2, 4]));
   host.publishQuorum({ members: [2, 4], leader: 2 });
-  await until("node 2 is a member", () => host.components.vmLoop.relocator.judgement?.members.length === 2);
+  await until(
+    "node 2 is a member",
+    () => host.components.vmLoop.relocator.quorumStatus?.members.length === 2,
+  );
   const report = { ...own, node: 2, features, ...(records && { records, copies: [] }) };
   host.bus.publish(vmSubject("VMmanager", 2, "report"), VmReportSchema, report);
   await until("node 2 is heard", () => host.components.inventory.reports.length === 2);

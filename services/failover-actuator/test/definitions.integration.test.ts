@@ -83,7 +83,7 @@ describe("a forgotten VM that is started by hand", () => {
     const uuid = uuidOf(1);
     host.libvirt.guests.set("vm1", { name: "vm1", uuid, xml: "", state: "running", answersShutdown: true });
     host.components.vmLoop.toHost({ kind: "changed" });
-    await until("it is seen", () => host.components.vmLoop.host.vms["vm1"]?.copy?.state === "running");
+    await until("it is seen", () => host.components.vmLoop.host.vms["vm1"]?.instance?.state === "running");
     await expect(host.define("vm1", 1)).rejects.toMatchObject({ code: "MACHINE_BUSY" });
     const { counter } = host.components.vmLoop.relocator.masterState ?? { counter: 0 };
     host.components.vmLoop.toMaster({ kind: "tick" });
@@ -116,10 +116,10 @@ describe("a host whose records are damaged", () => {
 describe("discovery", () => {
   it("lists libvirt's unmanaged domains with their parsed definitions", async () => {
     const host = await running();
-    const { kept } = host.libvirt;
-    kept.set("vm1", { xml: definitionOf("vm1", 1), autostart: false });
-    kept.set("old1", { xml: localDefinitionOf("old1", 7), autostart: true });
-    kept.set("odd", { xml: "<domain/>", autostart: false });
+    const { persistentDomains } = host.libvirt;
+    persistentDomains.set("vm1", { xml: definitionOf("vm1", 1), autostart: false });
+    persistentDomains.set("old1", { xml: localDefinitionOf("old1", 7), autostart: true });
+    persistentDomains.set("odd", { xml: "<domain/>", autostart: false });
     const { domains } = await host.bus.request("failover-actuator", "machine-discover", 4, {}, 2000);
     expect(domains.map(({ name }) => name)).toEqual(["odd", "old1"]);
     expect(domains[0]).toMatchObject({ meaning: null, problem: expect.stringContaining("odd:1:") });

@@ -21,17 +21,17 @@ describe("a version", () => {
 
 describe("a host's files", () => {
   const instance = (state: InstanceState, number = 5) => ({ state, placement: at(number), sinceUs: 0 });
-  const facts = { record: STOPPED, copy: null, claimed: null, stored: version(4), unsavedUntil: at(0) };
+  const facts = { record: STOPPED, instance: null, claimed: null, stored: version(4), unsavedUntil: at(0) };
 
   it.each([
-    ["of a running VM", { record: RUNNING, copy: instance("running") }, "running"],
-    ["during a start", { record: RUNNING, copy: instance("starting"), claimed: at(5) }, null],
+    ["of a running VM", { record: RUNNING, instance: instance("running") }, "running"],
+    ["during a start", { record: RUNNING, instance: instance("starting"), claimed: at(5) }, null],
     [
       "of a migration's target before it resumes",
-      { record: RUNNING, copy: instance("incoming-complete") },
+      { record: RUNNING, instance: instance("incoming-complete") },
       null,
     ],
-    ["while the VM migrates back", { copy: instance("incoming", 7), claimed: at(5) }, null],
+    ["while the VM migrates back", { instance: instance("incoming", 7), claimed: at(5) }, null],
     ["after a stop", { claimed: at(5) }, "stopped"],
     ["after a start that failed before they were installed", { claimed: at(3) }, null],
     ["of a VM that an older version has run", { unsavedUntil: at(5) }, "stopped"],

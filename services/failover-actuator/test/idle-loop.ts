@@ -18,10 +18,10 @@ export function idleLoop(records: readonly VmRecord[]): VmsLoop {
       wakeAfter: () => {},
       begin: () => {},
       publishReport: () => {},
-      publishStatement: () => {},
+      publishAssignment: () => {},
       loadReplica: () => {},
       switchOff: () => {},
-      tell: () => {},
+      notify: () => {},
       reportChanged: () => {},
     },
   );

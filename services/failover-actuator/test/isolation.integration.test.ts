@@ -25,10 +25,10 @@ async function hostWithBystander(): Promise<VmHost> {
 
 /** Resolves once the gate has been renewed beyond any lease that was granted before the call. */
 async function expectRenewed(host: VmHost): Promise<void> {
-  const keptUntilUs = () => host.components.vmLoop.host.vms["bystander"]?.keptUntilUs ?? 0;
-  await until("the gate is open", () => keptUntilUs() > 0);
-  const laterUs = keptUntilUs() + 2 * TOKEN_MS * 1000;
-  await until("the gate is renewed", () => keptUntilUs() > laterUs && host.isOpen(BYSTANDER));
+  const renewedUntilUs = () => host.components.vmLoop.host.vms["bystander"]?.renewedUntilUs ?? 0;
+  await until("the gate is open", () => renewedUntilUs() > 0);
+  const laterUs = renewedUntilUs() + 2 * TOKEN_MS * 1000;
+  await until("the gate is renewed", () => renewedUntilUs() > laterUs && host.isOpen(BYSTANDER));
 }
 
 const definitionsDirectory = (host: VmHost) => join(host.stateDir, "machines", "definitions");
@@ -66,11 +66,11 @@ describe("a refused definition", () => {
     ["the UUID of another VM", elsewhere("10.99.0.7").replace(uuidOf(1), uuidOf(BYSTANDER))],
   ])("changes nothing: %s", async (_, xml) => {
     const host = await hostWithBystander();
-    host.libvirt.kept.set("vm1", { xml, autostart: true });
+    host.libvirt.persistentDomains.set("vm1", { xml, autostart: true });
     const snapshot = () => ({
       files: readdirSync(definitionsDirectory(host)),
       storage: host.kernel.storage,
-      autostart: host.libvirt.kept.get("vm1")?.autostart,
+      autostart: host.libvirt.persistentDomains.get("vm1")?.autostart,
       vms: host.components.inventory.all().map(({ record }) => record.vm),
     });
     const before = snapshot();
@@ -78,7 +78,7 @@ describe("a refused definition", () => {
     await expectRenewed(host);
     expect(snapshot()).toEqual(before);
     await host.define("vm1", 1);
-    expect(host.libvirt.kept.get("vm1")?.autostart).toBe(false);
+    expect(host.libvirt.persistentDomains.get("vm1")?.autostart).toBe(false);
   });
 
   it("leaves nothing on the host that lost against a simultaneous definition", async () => {
@@ -88,12 +88,13 @@ describe("a refused definition", () => {
       hosts.every(({ components }) => components.inventory.reports.length === 2),
     );
     const xmlOf = (id: number) => definitionOf("vm1", id).replace("10.99.0.1", `10.99.1.${id}`);
-    for (const { libvirt, id } of hosts) libvirt.kept.set("vm1", { xml: xmlOf(id), autostart: true });
+    for (const { libvirt, id } of hosts)
+      libvirt.persistentDomains.set("vm1", { xml: xmlOf(id), autostart: true });
     const ends = await Promise.allSettled(hosts.map((host) => host.define("vm1", host.id, xmlOf(host.id))));
     const left = hosts.map((host) => ({
       files: readdirSync(definitionsDirectory(host)).length,
       isHeld: host.kernel.storage?.includes(`10.99.1.${host.id} . 10809`),
-      autostart: host.libvirt.kept.get("vm1")?.autostart,
+      autostart: host.libvirt.persistentDomains.get("vm1")?.autostart,
     }));
     expect(ends.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
     expect(left[ends.findIndex(({ status }) => status === "rejected")]).toEqual({
@@ -125,7 +126,7 @@ describe("the gate of a running VM is renewed", () => {
 
   it("when another VM cannot be added to the packet filter", async () => {
     const host = await hostWithBystander();
-    host.kernel.outsiders = () => {
+    host.kernel.unmanagedUsers = () => {
       throw new QuorateError("TOOL_FAILED", "ss timed out.", "Try again.");
     };
     await host.define("vm1", 1);
@@ -149,7 +150,7 @@ describe("the gate of a running VM is renewed", () => {
 describe("an unmanaged domain", () => {
   const start = (host: VmHost, name: string) =>
     createFakeHypervisor(host.libvirt).start(name, definitionOf(name, 1));
-  const stateOf = (host: VmHost) => host.components.vmLoop.host.vms["plain"]?.copy?.state;
+  const stateOf = (host: VmHost) => host.components.vmLoop.host.vms["plain"]?.instance?.state;
 
   it("degrades nothing when it ends, and can be defined at once", async () => {
     const host = await hostWithBystander();

@@ -98,9 +98,9 @@ describe("a managed VM", () => {
       const facts = host.components.vmLoop.host.vms["vm1"];
       return facts?.confirmed !== null && facts?.open.network === true;
     });
-    const keptUntilUs = () => host.components.vmLoop.host.vms["vm1"]?.keptUntilUs ?? 0;
-    const firstUs = keptUntilUs();
-    await until("it has renewed", () => keptUntilUs() > firstUs + TOKEN_MS * 1000);
+    const renewedUntilUs = () => host.components.vmLoop.host.vms["vm1"]?.renewedUntilUs ?? 0;
+    const firstUs = renewedUntilUs();
+    await until("it has renewed", () => renewedUntilUs() > firstUs + TOKEN_MS * 1000);
     clearInterval(watch);
     expect(states).toEqual([]);
     expect(closedTimes).toBe(0);
@@ -118,7 +118,7 @@ describe("a managed VM", () => {
     await until("it runs", () => host.isOpen(1));
     host.libvirt.isDown = true;
     host.libvirt.changed();
-    await until("it is said", () => Object.keys(host.components.vmLoop.host.troubles).length > 0);
+    await until("it is said", () => Object.keys(host.components.vmLoop.host.failedSteps).length > 0);
     const { problems, report } = await host.ask();
     expect(problems[0]).toMatchObject({ code: "HYPERVISOR_DOWN" });
     expect(report?.records.map(({ vm }) => vm)).toEqual(["vm1"]);
@@ -127,7 +127,7 @@ describe("a managed VM", () => {
     host.libvirt.isDown = false;
     await until(
       "nothing is wrong any more",
-      () => Object.keys(host.components.vmLoop.host.troubles).length === 0,
+      () => Object.keys(host.components.vmLoop.host.failedSteps).length === 0,
     );
     expect(host.state("vm1")).toBe("running");
   });
@@ -148,7 +148,7 @@ describe("a managed VM", () => {
     const host = await running();
     host.libvirt.isAbsent = true;
     await host.restart();
-    await until("it is said", () => Object.keys(host.components.vmLoop.host.troubles).length > 0);
+    await until("it is said", () => Object.keys(host.components.vmLoop.host.failedSteps).length > 0);
     expect(await host.ask()).toMatchObject({ problems: [{ code: "HYPERVISOR_DOWN" }], report: null });
   });
 
@@ -263,7 +263,7 @@ describe("an invalid definition or command", () => {
     host.libvirt.guests.set("vm1", { name: "vm1", uuid, xml: "", state: "running", answersShutdown: true });
     host.libvirt.changed();
     host.publishQuorum({});
-    await until("it was seen", () => host.components.vmLoop.host.vms["vm1"]?.copy !== undefined);
+    await until("it was seen", () => host.components.vmLoop.host.vms["vm1"]?.instance !== undefined);
     await until("it is told", () => host.logged.join("\n").includes("VM_FOREIGN"));
     await expect(host.define("vm1", 1)).rejects.toMatchObject({
       code: "MACHINE_BUSY",
@@ -423,7 +423,7 @@ describe("the state on disk", () => {
     await host.open();
     expect(host.passes(1)).toEqual(NONE);
     host.publishQuorum({ number: 2, members: [2], leader: 2, out: true });
-    await until("libvirt was asked", () => Object.keys(host.components.vmLoop.host.troubles).length > 0);
+    await until("libvirt was asked", () => Object.keys(host.components.vmLoop.host.failedSteps).length > 0);
     expect((await host.ask()).report).toBeNull();
     expect(host.reportUnder(1).cleanUnderTerm).toBeNull();
   });

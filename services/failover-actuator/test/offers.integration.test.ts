@@ -81,7 +81,7 @@ describe("the bridge of a libvirt network", () => {
     let verdict: Verdict = { has: true, bridge: "br7" };
     const none = async () => null;
     const resources: HostResources = {
-      ...{ network: none, pool: none, volumePath: none, mark: async () => "" },
+      ...{ network: none, pool: none, volumePath: none, changeStamp: async () => "" },
       check: async () => new Map([["key", verdict]]),
     };
     const own = new OwnOffer(resources);

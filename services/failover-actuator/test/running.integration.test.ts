@@ -95,8 +95,8 @@ describe("a running VM that was switched to a disk which cannot be gated", () =>
     await host.setDesired("vm1", "stopped");
     await until("it is down", () => host.state("vm1") === "none" && recordOf(host)?.released != null);
     await host.setDesired("vm1", "running");
-    const troubles = () => Object.values(host.components.vmLoop.host.troubles);
-    await until("it is refused", () => troubles().some(({ error }) => error.code === "DEFINITION_BROKEN"));
+    const failedSteps = () => Object.values(host.components.vmLoop.host.failedSteps);
+    await until("it is refused", () => failedSteps().some(({ error }) => error.code === "DEFINITION_BROKEN"));
     expect(host.state("vm1")).toBe("none");
     await host.define("vm1", 1);
     await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
@@ -250,7 +250,10 @@ describe("a guest that is paused for lack of a lease while records cannot be wri
     rmdirSync(file);
     renameSync(`${file}.kept`, file);
     await host.open();
-    await until("it was looked at", () => host.components.vmLoop.host.vms["vm1"]?.copy?.state === "paused");
+    await until(
+      "it was looked at",
+      () => host.components.vmLoop.host.vms["vm1"]?.instance?.state === "paused",
+    );
     expect(recordOf(host)?.suspended).toBe(false);
     expect(host.state("vm1")).toBe("paused");
     host.publishQuorum({ out: false });

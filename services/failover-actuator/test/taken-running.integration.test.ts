@@ -1,4 +1,4 @@
-import { OUTSIDE_PROCESS } from "@quorate/contracts";
+import { UNGATED_PROCESS_NOTE } from "@quorate/contracts";
 import { vmNumber, prepareDefinition } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
@@ -15,7 +15,7 @@ beforeEach(async () => {
   await site.start();
   host = await site.host(2, configFor([2], { machines: { ...VMS_CONFIG, storage: [] } }));
   host.publishQuorum({ leader: 2 });
-  host.kernel.strangers.add(LIBVIRTS);
+  host.kernel.libvirtUsers.add(LIBVIRTS);
   for (const index of [1, 2]) runByLibvirt(index);
 });
 afterEach(() => site.remove());
@@ -38,7 +38,7 @@ const passes = (user: number | null) => host.kernel.passesStorage(user, STORAGE)
 
 describe("a VM that was started through libvirt directly", () => {
   it("is adopted while running on request, and other unmanaged VMs keep access to the newly gated storage", async () => {
-    await until("it is seen", () => host.components.vmLoop.host.vms["vm1"]?.copy !== undefined);
+    await until("it is seen", () => host.components.vmLoop.host.vms["vm1"]?.instance !== undefined);
     await expect(take(1, false)).rejects.toMatchObject({
       code: "MACHINE_BUSY",
       hint: expect.stringContaining("quorate vm adopt vm1"),
@@ -47,7 +47,7 @@ describe("a VM that was started through libvirt directly", () => {
     host.libvirt.listeners.add(() => states.add(host.state("vm1")));
     await take(1, true);
     await until("a master has spoken of it", () => host.isOpen(1));
-    expect(record()?.started).toMatchObject({ gated: false, given: [OUTSIDE_PROCESS] });
+    expect(record()?.started).toMatchObject({ gated: false, given: [UNGATED_PROCESS_NOTE] });
     expect([passes(LIBVIRTS), passes(0), passes(null)]).toEqual([true, false, false]);
     expect([...states]).toEqual([]);
 

@@ -94,11 +94,11 @@ describe("a host's watchdog", () => {
   it("that cannot be disarmed when VM management is disabled is retried until it can", async () => {
     const host = await running();
     const { watchdog } = host;
-    watchdog.isStubborn = true;
+    watchdog.ignoresDisarm = true;
     const { machines: _, ...config } = CONFIG;
     await host.controller.configure(config);
     expect(watchdog.isArmed).toBe(true);
-    watchdog.isStubborn = false;
+    watchdog.ignoresDisarm = false;
     await until("it is disarmed", () => !watchdog.isArmed);
   });
 

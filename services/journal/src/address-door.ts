@@ -1,6 +1,6 @@
 import { Server } from "node:https";
 import { networkInterfaces } from "node:os";
-import { type Logger, readConsolePlace } from "@quorate/runtime";
+import { type Logger, readConsoleEndpoints } from "@quorate/runtime";
 import type { FastifyInstance } from "fastify";
 import { AddressCertificate, type KeyPair } from "./address-certificate.ts";
 import type { ConsoleLoader } from "./console-door.ts";
@@ -39,7 +39,7 @@ export class AddressListener {
   }
 
   async #reconcileOnce(): Promise<void> {
-    const { port, addresses } = readConsolePlace(this.#runDir);
+    const { port, addresses } = readConsoleEndpoints(this.#runDir);
     const localAddresses = port === 0 ? [] : Object.values(networkInterfaces()).flatMap((each) => each ?? []);
     const held = new Set(localAddresses.map(({ address }) => address));
     const wanted = new Set(addresses.filter((each) => held.has(each)).map((each) => `${each} ${port}`));

@@ -3,14 +3,14 @@ import { join } from "node:path";
 import { type Decision, JOURNAL_FILE, JOURNAL_SOCKET, type Reason } from "@quorate/contracts";
 import { JOURNAL_BOUNDS, JournalStore } from "@quorate/journal-file";
 import {
-  holdDirectory,
+  lockDirectory,
   identifyProcess,
   type Lifecycle,
   Metrics,
   monotonicUs,
   pidFilePath,
   readPidFile,
-  roomInBytes,
+  freeSpaceBytes,
   type ServiceContext,
 } from "@quorate/runtime";
 import type { FastifyInstance } from "fastify";
@@ -67,7 +67,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
   };
   // The journal locks the log directory, because the quorum-evaluator locks the state directory itself.
   mkdirSync(join(stateDir, "log"), { recursive: true });
-  await holdDirectory(join(stateDir, "log"));
+  await lockDirectory(join(stateDir, "log"));
   const store = firstOpen();
   const end = store === null ? null : previousEnd(store, bootId);
   if (end !== null) record(end);
@@ -123,7 +123,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
     const all = [
       clock.check(Date.now(), performance.now()),
       supervisor.check(readPidFile(pidFile)?.pid ?? null, !existsSync(pidFile)),
-      freeSpace.check(roomInBytes(stateDir)),
+      freeSpace.check(freeSpaceBytes(stateDir)),
     ];
     for (const finding of all) {
       if (finding !== null) record(finding);

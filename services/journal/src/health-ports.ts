@@ -1,5 +1,5 @@
 import { HEALTH_PORTS, QuorateError, SERVICES, type ServiceName } from "@quorate/contracts";
-import { askHealth, DEFAULT_HEALTH_BASE, healthOf, type HealthSource, type Logger } from "@quorate/runtime";
+import { queryHealth, DEFAULT_HEALTH_BASE, healthOf, type HealthSource, type Logger } from "@quorate/runtime";
 import type { FastifyInstance } from "fastify";
 import { type HealthServer, startHealthServer } from "./health-server.ts";
 
@@ -52,7 +52,7 @@ export class HealthPorts {
       if (failures > FAST_RETRIES && failures % FAST_RETRIES !== 0) continue;
       const port = healthBase === 0 ? 0 : HEALTH_PORTS[service] - DEFAULT_HEALTH_BASE + healthBase;
       const isOwn = service === "journal";
-      const health = () => (isOwn ? healthOf(own) : askHealth(runDir, service));
+      const health = () => (isOwn ? healthOf(own) : queryHealth(runDir, service));
       try {
         const server = await startHealthServer({ service, port, health, ...(isOwn ? { extend } : {}) });
         this.#servers.set(service, server);

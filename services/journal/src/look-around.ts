@@ -1,5 +1,5 @@
 import type { Reason } from "@quorate/contracts";
-import { LITTLE_ROOM_BYTES } from "@quorate/runtime";
+import { LOW_SPACE_BYTES } from "@quorate/runtime";
 
 /** A smaller difference is a clock being slewed, or this process running late between the two readings. */
 const STEP_LIMIT_MS = 500;
@@ -72,7 +72,7 @@ export class SupervisorWatch {
 }
 
 /** Recovery needs twice the threshold, so that a disk near the limit is reported once and not every two seconds. */
-const RECOVERED_BYTES = 2 * LITTLE_ROOM_BYTES;
+const RECOVERED_BYTES = 2 * LOW_SPACE_BYTES;
 
 /** Detects that the state directory's file system is nearly full, and that it has free space again. */
 export class FreeSpaceWatch {
@@ -86,7 +86,7 @@ export class FreeSpaceWatch {
   /** Returns a reason if that has changed since the last check, or else null. Unknown free space changes nothing. */
   check(roomBytes: number | null): Reason | null {
     if (roomBytes === null) return null;
-    if (!this.#isFull && roomBytes < LITTLE_ROOM_BYTES) {
+    if (!this.#isFull && roomBytes < LOW_SPACE_BYTES) {
       this.#isFull = true;
       return {
         code: "DISK_NEARLY_FULL",

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { brokenPromises } from "@quorate/contracts";
+import { breakingChanges } from "@quorate/contracts";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { describe, expect, it } from "vitest";
@@ -25,6 +25,6 @@ describe("the console's OpenAPI document", () => {
       text.replaceAll("[A-Za-z0-9_.+-]{0,62}$", "(?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$$"),
     );
     const now = JSON.parse(JSON.stringify(apiDocument()));
-    expect(brokenPromises(released, now, new Set(["description", "title", "summary"]))).toEqual([]);
+    expect(breakingChanges(released, now, new Set(["description", "title", "summary"]))).toEqual([]);
   });
 });

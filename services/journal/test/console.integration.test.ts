@@ -4,7 +4,7 @@ import { type IncomingMessage, request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Decision, JOURNAL_FILE, type Reason } from "@quorate/contracts";
-import { offerLogin } from "@quorate/answers";
+import { createLogin } from "@quorate/answers";
 import { JournalStore } from "@quorate/journal-file";
 import { healthOf, Metrics, writeRunFileSync } from "@quorate/runtime";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -204,7 +204,7 @@ describe("the console of a node whose other services are down", () => {
   it("accepts a login link once, runs the user's commands, and records who gave them", async () => {
     const order = { action: "node.drain", node: 8, for: "1h" };
     expect((await post("/api/v1/actions", order)).code).toBe(403);
-    const { secret } = offerLogin(join(directory, "run"), "anna");
+    const { secret } = createLogin(join(directory, "run"), "anna");
     const login = await post("/api/v1/session", { secret });
     expect([login.code, JSON.parse(login.text)]).toMatchObject([200, { by: "anna", role: "operator" }]);
     expect(login.headers["set-cookie"]?.[0]).toMatch(/^quorate-\w+=.*; HttpOnly; SameSite=Strict$/);
@@ -250,7 +250,7 @@ describe("the console of a node whose other services are down", () => {
   });
 
   it("passes a pasted definition to the command, and rejects an oversized one without running it", async () => {
-    const { secret } = offerLogin(join(directory, "run"), "anna");
+    const { secret } = createLogin(join(directory, "run"), "anna");
     const login = await post("/api/v1/session", { secret });
     const cookie = login.headers["set-cookie"]?.[0]?.split(";")[0] ?? "";
     const define = (xml: string) => post("/api/v1/actions", { action: "vm.define", xml }, { cookie });

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { JOURNAL_LINE_LIMIT_BYTES, JOURNAL_SOCKET } from "@quorate/contracts";
 import { JournalStore, readJournal } from "@quorate/journal-file";
-import { bootId, createLogger, DecisionRecorder, REMEMBERED_DECISIONS } from "@quorate/runtime";
+import { bootId, createLogger, DecisionRecorder, DECISION_BUFFER_SIZE } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { JournalSocket } from "../src/door.ts";
@@ -63,7 +63,7 @@ describe("sending decisions to the journal", () => {
   it("writes a decision, and merges a reason with its event", async () => {
     const { close } = await openJournal();
     const from = recorder();
-    from.know({ term: 3 });
+    from.setContext({ term: 3 });
     const reason = { code: "silent", message: "Node 2 is silent.", facts: { node: 2 } };
     from.record({ reason });
     from.record({
@@ -98,9 +98,9 @@ describe("sending decisions to the journal", () => {
 
   it("reports a gap for decisions that fell out of the buffer", async () => {
     const from = recorder();
-    for (let count = 1; count <= REMEMBERED_DECISIONS + 7; count++) record(from, `${count}`);
+    for (let count = 1; count <= DECISION_BUFFER_SIZE + 7; count++) record(from, `${count}`);
     const { close } = await openJournal();
-    await until("the journal has them", () => messages().length === REMEMBERED_DECISIONS);
+    await until("the journal has them", () => messages().length === DECISION_BUFFER_SIZE);
     expect(gaps).toEqual(["membership 1-7"]);
     await close();
   });

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { askHealth, createLogger, healthOf, Metrics, tellHealth } from "@quorate/runtime";
+import { queryHealth, createLogger, healthOf, Metrics, serveHealth } from "@quorate/runtime";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
 import { type HealthServer, startHealthServer } from "../src/health-server.ts";
 
@@ -17,7 +17,7 @@ const metrics = new Metrics("membership", 2);
 describe("a service's health port", () => {
   it("serves the four endpoints, with 503 and a reason if the service is not ready or not running", async () => {
     const service = "membership";
-    const server = await startHealthServer({ service, port: 0, health: () => askHealth(runDir, service) });
+    const server = await startHealthServer({ service, port: 0, health: () => queryHealth(runDir, service) });
     open.push(server);
     const get = async (path: string) => {
       const response = await fetch(`http://127.0.0.1:${server.port}${path}`);
@@ -26,7 +26,7 @@ describe("a service's health port", () => {
     for (const path of ["/livez", "/readyz", "/metrics", "/version"])
       expect(await get(path)).toEqual([503, '{"ok":false,"message":"membership: it does not run."}']);
     let ok = false;
-    const healthSocket = await tellHealth(
+    const healthSocket = await serveHealth(
       { service, runDir, logger: createLogger({ service, node: 2 }) },
       { metrics, readiness: () => ({ ok, message: ok ? "serving" : "the bus is away" }) },
     );

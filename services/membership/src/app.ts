@@ -4,7 +4,7 @@ import {
   type ConfigRef,
   type PeersMessage,
   QuorateError,
-  speakersOf,
+  heartbeatSendersOf,
 } from "@quorate/contracts";
 import {
   decodeText,
@@ -18,7 +18,7 @@ import type { MembershipNotice } from "@quorate/core-membership";
 import {
   breakRoute,
   Bus,
-  certificateEnd,
+  certificateExpiry,
   EventPublisher,
   type Lifecycle,
   makeHostKey,
@@ -29,7 +29,7 @@ import {
   type ServiceContext,
   serveRecording,
   StallWatch,
-  tellHealth,
+  serveHealth,
   usableHostKeys,
 } from "@quorate/runtime";
 import { MembershipEvents } from "./events.ts";
@@ -60,7 +60,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
     self: nodeId,
     common: readClusterKey(context.authkeyFile),
     own: usableHostKeys(keysDir, nodeId),
-    nodes: speakersOf(config),
+    nodes: heartbeatSendersOf(config),
   });
   const metrics = new Metrics("membership", nodeId);
   const bus = new Bus({
@@ -175,7 +175,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
       table: keys.note.table ?? "",
       agreeing: keys.agreeing,
       own: usableHostKeys(keysDir, nodeId).map(({ name, sinceMs }) => ({ name, sinceMs })),
-      until: certificateEnd(context.runDir),
+      until: certificateExpiry(context.runDir),
     },
   }));
   /** A key that was created earlier but is not in the node list is reused. */
@@ -191,7 +191,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   await loop.start();
 
   const housekeeping = setInterval(() => {
-    stalls.breathe();
+    stalls.refreshBaseline();
     if (keys.isLost) keys.useOwn(usableHostKeys(keysDir, nodeId));
     events.rejected(loop.refused, performance.now());
     events.timeoutMultiplier(loop.state.health.timeoutMultiplier);
@@ -199,7 +199,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   lifecycle.onStop("clock", () => clearInterval(housekeeping));
 
   exportMetrics(metrics, loop);
-  const health = await tellHealth(context, {
+  const health = await serveHealth(context, {
     metrics,
     readiness: () => readiness(bus, loop, keys),
   });

@@ -1,9 +1,9 @@
 import {
-  type Given,
+  type StepArguments,
   type ClusterConfig,
   type NodeId,
   type Reason,
-  speakersOf,
+  heartbeatSendersOf,
   WITNESS_RING,
 } from "@quorate/contracts";
 import {
@@ -48,7 +48,7 @@ export class Heartbeats {
   readonly #receiver: DatagramReceiver;
   readonly #clock = new LoopClock();
   /** The core's recent inputs and decisions. It contains no keys. */
-  readonly recorder: InputRecorder<MembershipState, Given<MembershipInput>>;
+  readonly recorder: InputRecorder<MembershipState, StepArguments<MembershipInput>>;
   #sealer: Sealer;
   #closed = false;
   #oversized = 0;
@@ -85,7 +85,7 @@ export class Heartbeats {
         },
         probe: (device, addresses) => this.#probe(device, addresses),
         perform: options.perform,
-        tell: (reason) => {
+        logDecision: (reason) => {
           logger.info({ code: reason.code, facts: reason.facts }, reason.message);
           options.onReason?.(reason);
         },
@@ -156,7 +156,7 @@ export class Heartbeats {
 
   /** Applies a new configuration of the same cluster, and the list of bridges that its VMs use. */
   configure(config: ClusterConfig, bridges: readonly string[]): void {
-    const speakers = speakersOf(config);
+    const speakers = heartbeatSendersOf(config);
     this.#options.keys.configure(speakers);
     this.#receiver.retain(new Set(speakers.map(({ id }) => id)));
     this.#witness.configure(config.witness);

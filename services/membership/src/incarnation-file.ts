@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { INCARNATION_MAX, nextIncarnation } from "@quorate/core-membership";
-import { type Logger, takeStateFile, writeStateFileSync } from "@quorate/runtime";
+import { type Logger, loadStateFile, writeStateFileSync } from "@quorate/runtime";
 import { z } from "zod";
 
 const IncarnationFileSchema = z.object({ incarnation: z.int().min(1).max(INCARNATION_MAX) });
@@ -58,7 +58,7 @@ export class IncarnationFile {
   }
 
   #read(): number | null {
-    const { state, refused } = takeStateFile(this.#path, IncarnationFileSchema);
+    const { state, refused } = loadStateFile(this.#path, IncarnationFileSchema);
     if (refused !== null) {
       const { code, hint, message } = refused;
       this.#logger.warn({ code, hint }, `${message} Its heartbeats are numbered by the clock instead.`);

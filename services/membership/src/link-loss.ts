@@ -1,4 +1,4 @@
-import { calmUsOf, type PeersMessage, type Reason } from "@quorate/contracts";
+import { idleHeartbeatUsOf, type PeersMessage, type Reason } from "@quorate/contracts";
 
 /** A link is reported as lossy from the first threshold, and as clean again below the second. */
 const LOSSY_PERCENT = 5;
@@ -16,7 +16,7 @@ export class LinkLoss {
   /** Takes each membership status, and returns a reason for every link whose loss has changed enough to report. */
   update(message: PeersMessage, tokenUs: number): Reason[] {
     const news: Reason[] = [];
-    const settledUs = COUNTED * calmUsOf(tokenUs);
+    const settledUs = COUNTED * idleHeartbeatUsOf(tokenUs);
     for (const { node, links } of message.peers) {
       for (const { ring, hears, lossPercent } of links) {
         const key = `${node} ${ring}`;

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { mkdtempSync, mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { speakersOf } from "@quorate/contracts";
+import { heartbeatSendersOf } from "@quorate/contracts";
 import { readClusterConfig } from "@quorate/corosync-conf";
 import { makeHostKey, writeStateFileSync } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
@@ -39,7 +39,7 @@ witness {\naddress: 127.0.0.1\nport: ${port}\nnodeid: ${WITNESS}\nhost_key: ${ke
   const read = readClusterConfig(text, name);
   if (!read.ok) throw new Error(read.diagnostics.map(({ what }) => what).join("\n"));
   const common = clusterKeyOf(randomBytes(128));
-  return new KeyTable({ self: HOST, common, own: [own], nodes: speakersOf(read.config) });
+  return new KeyTable({ self: HOST, common, own: [own], nodes: heartbeatSendersOf(read.config) });
 }
 
 beforeAll(async () => {

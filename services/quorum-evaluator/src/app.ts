@@ -2,14 +2,14 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import {
-  type Given,
+  type StepArguments,
   type ClusterConfig,
   QuorateError,
   type StoredMessage,
   carryVoterState,
   readVoterState,
 } from "@quorate/contracts";
-import { decodeText, encodeText, hostConfig, readSentDocument } from "@quorate/corosync-conf";
+import { decodeText, encodeText, hostConfig, readSentRevision } from "@quorate/corosync-conf";
 import {
   QuorumLoop,
   type QuorumInput,
@@ -19,12 +19,12 @@ import {
   timingOf,
 } from "@quorate/core-quorum";
 import {
-  Afterwards,
+  ReportQueue,
   BoottimeJumpDetector,
   DiskWatch,
   Bus,
   EventPublisher,
-  holdDirectory,
+  lockDirectory,
   InputRecorder,
   type Lifecycle,
   LoopClock,
@@ -36,18 +36,23 @@ import {
   type ServiceContext,
   serveRecording,
   StallWatch,
-  StateInSlots,
-  tellHealth,
+  TwoSlotStateFile,
+  serveHealth,
 } from "@quorate/runtime";
 import { CpuWaits } from "./cpu-waits.ts";
-import { EVALUATOR_STATE_FILE, keepForBoot, loadDurableState, withStoredBootState } from "./durable-state.ts";
+import {
+  EVALUATOR_STATE_FILE,
+  persistForBoot,
+  loadDurableState,
+  withStoredBootState,
+} from "./durable-state.ts";
 import { EventDiff } from "./event-diff.ts";
-import { diskReason, memoryProblem, statusReply, troubleOf } from "./host-trouble.ts";
+import { diskReason, memoryProblem, statusReply, diskProblem } from "./host-trouble.ts";
 
 /** Wires the quorum core to the bus and to the disk. */
 export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {
   const { nodeId, logger, stateDir, bootId, decisions } = context;
-  await holdDirectory(stateDir);
+  await lockDirectory(stateDir);
   const text = decodeText(readRunningConf(context, encodeText));
   const running = { config: hostConfig(text, context.runningConfFile), text };
   const { durable: onDisk, lost } = loadDurableState(stateDir, running, nodeId);
@@ -80,7 +85,7 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
     "Time to make a vote durable",
     [0.001, 0.002, 0.005, 0.01, 0.05, 0.2, 1],
   );
-  const stateFile = new StateInSlots(join(stateDir, EVALUATOR_STATE_FILE));
+  const stateFile = new TwoSlotStateFile(join(stateDir, EVALUATOR_STATE_FILE));
   const boottime = new BoottimeJumpDetector();
   const cpuWaits = new CpuWaits();
   const stalls = new StallWatch(
@@ -88,13 +93,13 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
     (forUs) => cpuWaits.note(forUs, monotonicUs()),
   );
   recordBus(bus, decisions);
-  const clock = new LoopClock((dueUs) => stalls.woke(dueUs));
-  const afterwards = new Afterwards();
-  const recorder = new InputRecorder<QuorumState, Given<QuorumInput>>({
+  const clock = new LoopClock((dueUs) => stalls.onTimerFired(dueUs));
+  const reports = new ReportQueue();
+  const recorder = new InputRecorder<QuorumState, StepArguments<QuorumInput>>({
     service: "quorum-evaluator",
     node: nodeId,
   });
-  const readDocument = revisionReader(context);
+  const readRevision = revisionReader(context);
   let diskError: Error | null = null;
   let unreadable = 0;
   const seed = createHash("sha256").update(`${nodeId} ${bootId} ${monotonicUs()}`).digest().readUInt32BE(0);
@@ -109,8 +114,8 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
       stateFile.write(state);
       persistSeconds.observe((performance.now() - fromMs) / 1000);
     },
-    keepForBoot: (state) => keepForBoot(context.runDir, state),
-    diskTrouble(error) {
+    persistForBoot: (state) => persistForBoot(context.runDir, state),
+    onDiskError(error) {
       if ((error === null) !== (diskError === null)) decisions?.record({ reason: diskReason(error) });
       if (error !== null && diskError === null)
         logger.error(
@@ -125,9 +130,9 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
       else bus.publishLocal("grant", effect.grant);
     },
     publish: (message) => bus.publishLocal("quorum", message),
-    tell(message, reasons) {
+    logDecision(message, reasons) {
       const work = () => {
-        decisions?.know({
+        decisions?.setContext({
           term: message.term,
           view: `${message.view.term}.${message.view.number}`,
           config: message.stored.version,
@@ -139,22 +144,22 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
         diff.publish(message, reasons);
       };
       // A call without reasons is usually the status that is repeated every token.
-      if (reasons.length === 0) afterwards.addQuiet(work);
-      else afterwards.add(work);
+      if (reasons.length === 0) reports.addQuiet(work);
+      else reports.add(work);
     },
     soon: setImmediate,
-    later: (work) => afterwards.add(work),
+    later: (work) => reports.add(work),
     barrier: (answer) => void bus.barrier().then(answer),
     readVoterState(carried) {
       const voterState = readVoterState(carried);
       if (voterState === null) unreadable += 1;
       return voterState;
     },
-    readDocument,
+    readRevision,
   });
   lifecycle.onStop("loop", () => {
     clock.stop();
-    afterwards.flush();
+    reports.flush();
   });
 
   bus.subscribeLocal("heard", (message) => loop.heard(message));
@@ -171,7 +176,7 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
     () => Math.max(1000, tokenMs()),
     (answer) =>
       loop.health(
-        troubleOf(answer, stateDir) ??
+        diskProblem(answer, stateDir) ??
           memoryProblem(readMemory()) ??
           cpuWaits.problem(monotonicUs(), tokenMs() * 1000),
       ),
@@ -199,7 +204,7 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
   metrics.gauge("quorate_is_quorate", "1 while a quorum confirms this node (it has a lease)", [], (gauge) =>
     gauge.set(loop.quorum?.quorate === "yes" ? 1 : 0),
   );
-  const health = await tellHealth(context, {
+  const health = await serveHealth(context, {
     metrics,
     readiness: () => {
       if (!bus.connected) return { ok: false, message: "the local bus is away" };
@@ -257,7 +262,7 @@ function revisionReader({
   return (message) => {
     const { digest, version } = message.ref;
     if (known?.digest === digest) return known.config;
-    const read = readSentDocument(message, runningConfFile);
+    const read = readSentRevision(message, runningConfFile);
     if (read === null)
       logger.error(
         { version },

@@ -1,5 +1,5 @@
 import type { ReportMessage } from "@quorate/contracts";
-import type { HostTrouble } from "@quorate/core-quorum";
+import type { HostProblem } from "@quorate/core-quorum";
 
 /**
  * The shortest wait that counts, in tokens. A wait is detected by a late timer, and may have begun up to a quarter of a
@@ -42,7 +42,7 @@ export class CpuWaits {
   }
 
   /** The `CPU_SHORT` problem, or null. It lasts for a minute after the last wait or lapse that exceeded a limit. */
-  problem(nowUs: number, tokenUs: number): HostTrouble | null {
+  problem(nowUs: number, tokenUs: number): HostProblem | null {
     this.#waits = this.#waits.filter(({ atUs }) => nowUs - atUs < HISTORY_US);
     const longerThan = (tokens: number) => this.#waits.filter(({ forUs }) => forUs >= tokens * tokenUs);
     for (const { tokens, times, withinUs } of TOO_OFTEN) {

@@ -8,8 +8,8 @@ import {
   type Reason,
 } from "@quorate/contracts";
 import { amnesicState, type BootState, withBootState } from "@quorate/core-quorum";
-import { documentDigest } from "@quorate/corosync-conf";
-import { setAside, takeStateFile, writeStateFileSync } from "@quorate/runtime";
+import { revisionDigest } from "@quorate/corosync-conf";
+import { setAside, loadStateFile, writeStateFileSync } from "@quorate/runtime";
 
 export const EVALUATOR_STATE_FILE = "evaluator.json";
 
@@ -30,7 +30,7 @@ const BootStateSchema = EvaluatorStateSchema.pick({
  * Stores the boot state for the next process while the disk refuses writes. Null removes it, once the disk is up to
  * date. Throws QuorateError DISK_FULL.
  */
-export function keepForBoot(runDir: string, state: BootState | null): void {
+export function persistForBoot(runDir: string, state: BootState | null): void {
   const path = join(runDir, BOOT_STATE_FILE);
   if (state === null) rmSync(path, { force: true });
   else writeStateFileSync(path, state);
@@ -38,7 +38,7 @@ export function keepForBoot(runDir: string, state: BootState | null): void {
 
 /** The state from disk, overlaid with any boot state that was stored while the disk refused writes. */
 export function withStoredBootState(durable: EvaluatorState, runDir: string, bootId: string): EvaluatorState {
-  const { state } = takeStateFile(join(runDir, BOOT_STATE_FILE), BootStateSchema);
+  const { state } = loadStateFile(join(runDir, BOOT_STATE_FILE), BootStateSchema);
   return withBootState(durable, state, bootId);
 }
 
@@ -52,7 +52,7 @@ export function loadDurableState(
   node: number,
 ): { durable: EvaluatorState; lost: Reason | null } {
   const path = join(stateDir, EVALUATOR_STATE_FILE);
-  let { state, refused } = takeStateFile(path, EvaluatorStateSchema);
+  let { state, refused } = loadStateFile(path, EvaluatorStateSchema);
   if (state !== null && state.node !== node) {
     const error = new QuorateError(
       "STATE_FOREIGN",
@@ -64,7 +64,7 @@ export function loadDurableState(
   }
   if (state !== null) return { durable: state, lost: null };
   const { config, text } = running;
-  const ref = { term: 0, version: config.configVersion, digest: documentDigest(text) };
+  const ref = { term: 0, version: config.configVersion, digest: revisionDigest(text) };
   const durable = amnesicState(config, ref, node);
   const noVote = "This node has no vote until a master that was elected without it takes it back.";
   if (refused === null) {

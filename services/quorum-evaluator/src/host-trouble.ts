@@ -1,12 +1,12 @@
 /** Describes problems of this host for the core, the journal and `quorate status`. It does no I/O. */
 import { QuorateError, type QuorumMessage, type Reason } from "@quorate/contracts";
-import type { HostTrouble } from "@quorate/core-quorum";
-import type { DiskAnswer } from "@quorate/runtime";
+import type { HostProblem } from "@quorate/core-quorum";
+import type { DiskProbeResult } from "@quorate/runtime";
 
 /** Converts the result of a disk check into a problem for the core. Null when the disk is healthy. */
-export function troubleOf(answer: DiskAnswer, directory: string): HostTrouble | null {
+export function diskProblem(answer: DiskProbeResult, directory: string): HostProblem | null {
   const remedy = `Look at the disk: findmnt -T ${directory}; df -h ${directory}; dmesg`;
-  const say = (code: string, message: string, refusesWrites: boolean): HostTrouble => ({
+  const say = (code: string, message: string, refusesWrites: boolean): HostProblem => ({
     code,
     message,
     refusesWrites,
@@ -39,7 +39,7 @@ const LITTLE_MEMORY_KB = 64 * 1024;
 const LITTLE_MEMORY_PART = 0.03;
 
 /** Checks the content of /proc/meminfo. Null when there is enough memory or the figures are missing. */
-export function memoryProblem(meminfo: string): HostTrouble | null {
+export function memoryProblem(meminfo: string): HostProblem | null {
   const read = (name: string) => Number(new RegExp(`^${name}: +(\\d+) kB$`, "m").exec(meminfo)?.[1]);
   const leftKb = read("MemAvailable");
   if (!(leftKb < Math.min(LITTLE_MEMORY_KB, read("MemTotal") * LITTLE_MEMORY_PART))) return null;

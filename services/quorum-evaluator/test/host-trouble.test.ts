@@ -5,9 +5,9 @@ import { join } from "node:path";
 import type { QuorumMessage } from "@quorate/contracts";
 import { hostConfig } from "@quorate/corosync-conf";
 import { initialState, QuorumLoop, startQuorum } from "@quorate/core-quorum";
-import { monotonicUs, StateInSlots } from "@quorate/runtime";
+import { monotonicUs, TwoSlotStateFile } from "@quorate/runtime";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { memoryProblem, statusReply, troubleOf } from "../src/host-trouble.ts";
+import { memoryProblem, statusReply, diskProblem } from "../src/host-trouble.ts";
 
 const text = `totem {
  config_version: 1
@@ -33,7 +33,7 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }));
 function loopOn(path: string): { loop: QuorumLoop; diskError: () => Error | null } {
   const ref = { term: 0, version: 1, digest: "ab".repeat(32) };
   const durable = initialState(config, ref, config.nodes[0]?.id ?? 0);
-  const file = new StateInSlots(path);
+  const file = new TwoSlotStateFile(path);
   let diskError: Error | null = null;
   const start = startQuorum(durable, { nowUs: 1, bootId: "00000000000000aa", seed: 1 });
   const loop = new QuorumLoop(start, config, {
@@ -43,18 +43,18 @@ function loopOn(path: string): { loop: QuorumLoop; diskError: () => Error | null
     suspendedUs: () => 0,
     isAhead: () => false,
     persist: (what) => file.write(what),
-    keepForBoot: (what) => file.write(what),
-    diskTrouble: (error) => {
+    persistForBoot: (what) => file.write(what),
+    onDiskError: (error) => {
       diskError = error;
     },
     send: () => undefined,
     publish: () => undefined,
-    tell: () => undefined,
+    logDecision: () => undefined,
     soon: () => undefined,
     later: () => undefined,
     barrier: () => undefined,
     readVoterState: () => null,
-    readDocument: () => config,
+    readRevision: () => config,
   });
   return { loop, diskError: () => diskError };
 }
@@ -97,12 +97,12 @@ it("reports the disk's problem even when there is no status yet", () => {
 it("reports the result of a test write, and its consequence", () => {
   const cause = new Error("EROFS: read-only file system, open '/state/disk-watch'");
   const error = new Error("Cannot write /state/disk-watch.", { cause });
-  const refused = troubleOf({ kind: "refused", error }, "/state");
+  const refused = diskProblem({ kind: "refused", error }, "/state");
   expect(refused).toMatchObject({ code: "DISK_REFUSED", refusesWrites: true });
   expect(refused?.message).toContain("The disk of /state refuses writes (EROFS: read-only file system)");
-  expect(troubleOf({ kind: "slow", forMs: 1234 }, "/state")).toMatchObject({ code: "DISK_SLOW" });
-  expect(troubleOf({ kind: "full", roomBytes: 0 }, "/state")).toMatchObject({ refusesWrites: false });
-  expect(troubleOf({ kind: "well" }, "/state")).toBeNull();
+  expect(diskProblem({ kind: "slow", forMs: 1234 }, "/state")).toMatchObject({ code: "DISK_SLOW" });
+  expect(diskProblem({ kind: "full", roomBytes: 0 }, "/state")).toMatchObject({ refusesWrites: false });
+  expect(diskProblem({ kind: "well" }, "/state")).toBeNull();
 });
 
 it("reports low memory, relative to the size of the host", () => {

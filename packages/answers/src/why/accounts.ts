@@ -29,7 +29,7 @@ const MAX_ACCOUNTS = 2;
 const BEFORE_MS = 2000;
 
 /** Returns the other hosts that the cause is about. */
-export function hostsBehind({ cause, decision }: Explanation): NodeId[] {
+export function hostsInvolved({ cause, decision }: Explanation): NodeId[] {
   if (cause === null || !REMOTE_CAUSES.includes(cause.kind)) return [];
   const nodes = cause.rows.map((row) => numberFact(row, "releasedBy") ?? peerOf(row));
   return [...new Set(nodes)]
@@ -64,7 +64,7 @@ export function accountOf(node: NodeId, decisions: readonly Decision[], sinceMs:
 }
 
 /** Removes the guesses from the explanation once every host involved has given its account. */
-export function toldByAll(explanation: Explanation, accounts: readonly Account[]): Explanation {
+export function withoutGuesses(explanation: Explanation, accounts: readonly Account[]): Explanation {
   const { cause } = explanation;
   const isCutFromAll =
     cause?.kind === "cut-off" &&

@@ -1,18 +1,18 @@
 import { type ClusterConfig, type NodeId, QuorateError } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { runningConfiguration } from "../configuration-file.ts";
-import { lookIntoJournal } from "../journal-source.ts";
+import { queryJournal } from "../journal-source.ts";
 import { type locateNode, takeSnapshot } from "../snapshot.ts";
 import { statusOf } from "../status.ts";
-import { advise, beganMs, hostsBehind, toldByAll } from "./accounts.ts";
+import { advise, beganMs, hostsInvolved, withoutGuesses } from "./accounts.ts";
 import { accountsOf, asJournal, type PeerLog, peerLogs, type TimeSpan } from "./ask-hosts.ts";
-import { awayIn, outagesSinceRemoval } from "./away.ts";
-import { choose, NEAR_MS } from "./choose.ts";
+import { outagesIn, outagesSinceRemoval } from "./away.ts";
+import { chooseHeadline, NEAR_MS } from "./choose.ts";
 import { type Explanation, explain } from "./explain.ts";
-import type { Account, Away, WhyJson } from "./form.ts";
+import type { Account, Outage, WhyJson } from "./form.ts";
 import { ago, list } from "./phrases.ts";
 import { parseTarget, targetText, type WhyTarget } from "./target.ts";
-import { chooseTelling } from "./telling.ts";
+import { chooseIncidentView } from "./telling.ts";
 
 /** This covers months of normal operation, or one day with many failures. */
 const ROWS_LIMIT = 20_000;
@@ -27,7 +27,7 @@ const AFTER_MS = 15 * 60_000;
 export interface WhyAnswer {
   explanation: Explanation;
   accounts: Account[];
-  away: Away[];
+  away: Outage[];
   advice: string | null;
   /** The current problems from this host's status. They are only included when `why` is run without an argument. */
   wrongNow: string[];
@@ -63,7 +63,7 @@ export async function whyOf(
   const others = otherNodes(where);
   const answer = await whyFrom(
     {
-      ...(await lookIntoJournal(where, { limit })),
+      ...(await queryJournal(where, { limit })),
       node: where.nodeId,
       config,
       nowMs: Date.now(),
@@ -79,23 +79,23 @@ export async function whyOf(
 export async function whyFrom(source: WhySource, about: string | undefined): Promise<WhyAnswer> {
   const { rows, problem, config, nowMs } = source;
   const target = parseTarget(about, config, nowMs);
-  const logs = await source.ask(spanOf(target, choose(rows, target), nowMs));
+  const logs = await source.ask(spanOf(target, chooseHeadline(rows, target), nowMs));
   const own = { node: source.node, rows };
   const others = logs.map(asJournal);
-  const telling = chooseTelling(own, others, target);
+  const telling = chooseIncidentView(own, others, target);
   if (telling === null) throw nothingKnown(targetText(target), rows.length, rows[0]?.wallMs);
   const sourceExplanation = explain(telling.rows, telling.headline);
   const explained = { ...sourceExplanation, since: telling.since ?? sourceExplanation.since };
-  const involved = [...hostsBehind(explained), ...(telling.newMaster === null ? [] : [telling.newMaster])];
+  const involved = [...hostsInvolved(explained), ...(telling.newMaster === null ? [] : [telling.newMaster])];
   const allLogs: PeerLog[] = [{ node: source.node, decisions: [...rows], problem: null }, ...logs];
   const accounts = accountsOf(
     [...new Set(involved)].flatMap((node) => allLogs.find((each) => each.node === node) ?? []),
     beganMs(explained),
   );
-  const explanation = toldByAll(explained, accounts);
+  const explanation = withoutGuesses(explained, accounts);
   const journals = [rows, ...others.map((journal) => journal.rows)];
   const sinceRemoval = outagesSinceRemoval(explanation, journals);
-  const away = sinceRemoval.length > 0 ? sinceRemoval : awayIn(explanation, journals);
+  const away = sinceRemoval.length > 0 ? sinceRemoval : outagesIn(explanation, journals);
   const notes = [...incomplete(rows, problem, nowMs), ...unreachableNotes(logs, accounts)];
   return { explanation, accounts, away, advice: advise(explanation, accounts), wrongNow: [], notes };
 }

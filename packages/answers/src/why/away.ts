@@ -7,7 +7,7 @@ import type { JournalRow } from "@quorate/journal-file";
 import type { Cause } from "./cause.ts";
 import { causeOf, WAITS_FOR_LOST_HOST } from "./causes.ts";
 import type { Explanation } from "./explain.ts";
-import type { Away } from "./form.ts";
+import type { Outage } from "./form.ts";
 import {
   durationUs,
   isFirstOfBoot,
@@ -48,17 +48,17 @@ const POWER_CODES: readonly ReasonCode[] = [
 ];
 
 /** Returns the outages of an incident, or an empty list if there was no downtime. */
-export function awayIn(
+export function outagesIn(
   { decision, cause }: Pick<Explanation, "decision" | "cause">,
   journals: Journals,
-): Away[] {
+): Outage[] {
   const atMs = decision.wallMs;
   const rows = journals
     .flat()
     .filter(({ wallMs }) => wallMs > atMs - TAKEN_WITHIN_MS && wallMs < atMs + STARTED_WITHIN_MS)
     .toSorted((left, right) => left.wallMs - right.wallMs);
   const address = addressOutage(rows, journals, atMs, cause);
-  const away: Away[] = [];
+  const away: Outage[] = [];
   if (address !== null) {
     const { opened, lostMs } = address;
     away.push({ what: "address", name: null, ms: opened.wallMs - lostMs });
@@ -75,10 +75,10 @@ export function awayIn(
  * Returns the outages that began with a host's removal from the view, if the decision is about that host's boot or its
  * power device. These may come long after the removal and count as separate incidents. Empty for any other decision.
  */
-export function outagesSinceRemoval(explanation: Explanation, journals: Journals): Away[] {
+export function outagesSinceRemoval(explanation: Explanation, journals: Journals): Outage[] {
   const removal = removalBehind(explanation, journals);
   if (removal === undefined) return [];
-  return awayIn({ decision: removal, cause: causeOf(journalOf(journals, removal), removal) }, journals);
+  return outagesIn({ decision: removal, cause: causeOf(journalOf(journals, removal), removal) }, journals);
 }
 
 function removalBehind({ decision, cause }: Explanation, journals: Journals): JournalRow | undefined {
@@ -137,7 +137,7 @@ function vmOutages(
   journals: Journals,
   atMs: number,
   defaultLostMs: number | null,
-): Away[] {
+): Outage[] {
   const byVm = Map.groupBy(
     rows.flatMap((row) => vmsOf(row).map((name) => ({ name, row }))),
     ({ name }) => name,
@@ -149,7 +149,7 @@ function vmOutages(
   const laterLosses = removalsWithoutJournal(journals).filter(
     ({ wallMs }) => wallMs > atMs + INCIDENT_US / 1000,
   );
-  return [...byVm].flatMap(([name, entries]): Away[] => {
+  return [...byVm].flatMap(([name, entries]): Outage[] => {
     const about = entries
       .map(({ row }) => row)
       .filter(({ wallMs }) => wallMs > (defaultLostMs ?? atMs - RECORDING_SKEW_MS));
@@ -208,7 +208,7 @@ function journalOf(journals: Journals, row: JournalRow): readonly JournalRow[] {
 }
 
 /** Formats the outages, as in `the service for 1.0 s`. */
-export function awayText(away: readonly Away[]): string {
+export function outageText(away: readonly Outage[]): string {
   const parts = away.map(({ what, name, ms, resumed }) => {
     const time = `${(ms / 1000).toFixed(1)} s`;
     if (resumed === true) return `${name} resumed with its memory after ${time}`;

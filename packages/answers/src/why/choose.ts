@@ -9,7 +9,7 @@ import type { WhyTarget } from "./target.ts";
 export const NEAR_MS = 10 * 60_000;
 
 /** Selects the decision to explain. Returns null if the rows contain nothing about the target. */
-export function choose(rows: readonly JournalRow[], target: WhyTarget): JournalRow | null {
+export function chooseHeadline(rows: readonly JournalRow[], target: WhyTarget): JournalRow | null {
   const severities = severitiesOf(rows);
   switch (target.kind) {
     case "last":

@@ -22,7 +22,7 @@ const AwaySchema = z.object({
   ms: z.number().describe("Until it was served, or the VM started, again; by the hosts' own decisions."),
   resumed: z.boolean().optional().describe("The VM was not started again: it resumed with its memory."),
 });
-export type Away = z.infer<typeof AwaySchema>;
+export type Outage = z.infer<typeof AwaySchema>;
 
 /** Another host's own explanation of the same incident. */
 export type Account = z.infer<typeof AccountSchema>;

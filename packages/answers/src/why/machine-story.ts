@@ -3,7 +3,7 @@
  */
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { nameAsTyped } from "../configuration-file.ts";
+import { matchName } from "../configuration-file.ts";
 import { clock, nodeNamed, seconds } from "./phrases.ts";
 import { vmsOf, peerOf, removalsWithoutJournal, textFact } from "./rows.ts";
 import type { Journal, IncidentView } from "./journal.ts";
@@ -37,7 +37,7 @@ interface SourcedRow extends Journal {
  * Returns the VM's latest incident, with its first cause as the headline. Returns null if no journal mentions the VM.
  */
 export function vmIncident(journals: readonly Journal[], wanted: string): IncidentView | null {
-  const name = nameAsTyped(
+  const name = matchName(
     journals.flatMap(({ rows }) => rows.flatMap(vmsOf)),
     wanted,
   );

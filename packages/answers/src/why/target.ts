@@ -1,5 +1,5 @@
 import { type ClusterConfig, QuorateError, VmIdSchema } from "@quorate/contracts";
-import { findNode, nameAsTyped } from "../configuration-file.ts";
+import { findNode, matchName } from "../configuration-file.ts";
 import { parseMoment } from "../moment.ts";
 
 export type WhyTarget =
@@ -39,7 +39,7 @@ export function parseTarget(
 function isNode(text: string, config: ClusterConfig | null): boolean {
   const nodes = config?.nodes ?? [];
   const names = nodes.flatMap(({ name, addresses }) => [name ?? [], addresses].flat());
-  return nameAsTyped(names, text) !== undefined;
+  return matchName(names, text) !== undefined;
 }
 
 function nodeOf(text: string, config: ClusterConfig | null): number {

@@ -4,7 +4,7 @@
  */
 import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { choose } from "./choose.ts";
+import { chooseHeadline } from "./choose.ts";
 import { headlineOf, INCIDENT_FROM, severitiesOf, incidents, REPORTED_FROM } from "./headlines.ts";
 import { vmIncident } from "./machine-story.ts";
 import type { Journal, IncidentView } from "./journal.ts";
@@ -24,15 +24,15 @@ const INCIDENT_MS = INCIDENT_US / 1000;
 const SHARED_FROM = 70;
 
 /** Selects the incident that matches the target: the newest one, or the nearest to the requested time. */
-export function chooseTelling(
+export function chooseIncidentView(
   own: Journal,
   others: readonly Journal[],
   target: WhyTarget,
 ): IncidentView | null {
   if (target.kind === "vm") return vmIncident([own, ...others], target.vm);
-  if (target.kind === "last") return tellings(own, others, REPORTED_FROM).at(-1) ?? null;
+  if (target.kind === "last") return incidentViews(own, others, REPORTED_FROM).at(-1) ?? null;
   const found = [own, ...others].flatMap((journal) => {
-    const headline = choose(journal.rows, target);
+    const headline = chooseHeadline(journal.rows, target);
     if (headline === null) return [];
     // A host's own record of its return explains less than the journals of the hosts that lost it.
     if (journal !== own && target.kind === "node" && isFirstOfBoot(journal.rows, headline)) return [];
@@ -55,7 +55,7 @@ export function chooseTelling(
  * journals contribute only serious incidents, and not their own startup: the hosts that lost them explain that better,
  * and their account is added separately.
  */
-export function tellings(own: Journal, others: readonly Journal[], least: number): IncidentView[] {
+export function incidentViews(own: Journal, others: readonly Journal[], least: number): IncidentView[] {
   const views = [
     ...viewsIn(own).filter(({ severity }) => severity >= least),
     ...others

@@ -1,15 +1,15 @@
 import {
   ASK_LIMIT_MS,
   lackText,
-  lookAround,
+  fetchVmKnowledge,
   vmLines,
   parseConfiguration,
-  type Places,
+  type NodeDirs,
 } from "@quorate/answers";
 import {
   EXIT_CODES,
   type NodeId,
-  OUTSIDE_PROCESS,
+  UNGATED_PROCESS_NOTE,
   printable,
   processorDifference,
   QuorateError,
@@ -58,7 +58,7 @@ const MOVE_LIMIT_MS = 600_000;
  * be repeated: it continues from the state that it finds.
  */
 export async function adoptVms(
-  paths: Places & { json?: boolean },
+  paths: NodeDirs & { json?: boolean },
   names: readonly string[],
   options: AdoptOptions,
   output: Output,
@@ -151,7 +151,7 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
   for (const vm of begun.keys()) domains.set(vm, null);
   const wanted = names.length > 0 ? [...new Set(names)] : [...domains.keys()].sort();
   const steps: Step[] = [];
-  const { own } = await lookAround(bus, nodeId);
+  const { own } = await fetchVmKnowledge(bus, nodeId);
   const processorOf = (node: NodeId) =>
     own.reports.find((report) => report.node === node)?.processor ?? {
       name: found.get(node)?.processor ?? "",
@@ -269,11 +269,11 @@ function whyNotAdoptable({ name, state, problem, leaving }: Domain): { why: stri
  * started.
  */
 async function halfAdopted(bus: Bus, nodeId: NodeId): Promise<Map<string, VmNeeds>> {
-  const { own } = await lookAround(bus, nodeId);
+  const { own } = await fetchVmKnowledge(bus, nodeId);
   const records = own.report?.records ?? [];
   return new Map(
     records.flatMap((record): [string, VmNeeds][] => {
-      const isOutside = record.started?.given?.includes(OUTSIDE_PROCESS) === true;
+      const isOutside = record.started?.given?.includes(UNGATED_PROCESS_NOTE) === true;
       if (!isOutside || record.released !== null || record.wanted !== "running") return [];
       return [[record.vm, { memoryMib: record.memoryMib, vcpus: record.vcpus, storages: record.storages }]];
     }),
@@ -333,7 +333,7 @@ async function migrateAway(
   bus: Bus,
   nodeId: NodeId,
   step: Step,
-  { paths, print }: { paths: Places; print: (text: string) => void },
+  { paths, print }: { paths: NodeDirs; print: (text: string) => void },
 ): Promise<NodeId> {
   const { vm, domain } = step;
   if (step.kind !== "move") return nodeId;
@@ -341,7 +341,7 @@ async function migrateAway(
   await until(
     `the master does not manage ${vm} yet`,
     async () => {
-      const { master } = await lookAround(bus, nodeId);
+      const { master } = await fetchVmKnowledge(bus, nodeId);
       const entry = master?.table.find((each) => each.vm === vm);
       owner = entry?.owner ?? nodeId;
       const report = master?.reports.find(({ node }) => node === owner);
@@ -353,13 +353,13 @@ async function migrateAway(
   if (owner !== nodeId) return owner;
   await retryTransient(() => moveVm(paths, vm, String(step.to), print), ["MACHINE_UNKNOWN", "NOT_MASTER"]);
   await until(`${vm} runs on node ${step.to}, but Quorate cannot cut it off there yet`, async () => {
-    const { own, master } = await lookAround(bus, nodeId);
+    const { own, master } = await fetchVmKnowledge(bus, nodeId);
     const line = vmLines(own, master).find((each) => each.vm === vm);
     const records = (master ?? own).reports.flatMap((report) =>
       report.node === step.to ? report.records : [],
     );
     const started = records.find((record) => record.vm === vm)?.started;
-    return line?.node === step.to && started?.given?.includes(OUTSIDE_PROCESS) !== true;
+    return line?.node === step.to && started?.given?.includes(UNGATED_PROCESS_NOTE) !== true;
   });
   return step.to;
 }

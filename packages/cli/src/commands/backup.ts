@@ -1,4 +1,4 @@
-import { ASK_LIMIT_MS, lookAround, vmLines, parseConfiguration, type Places } from "@quorate/answers";
+import { ASK_LIMIT_MS, fetchVmKnowledge, vmLines, parseConfiguration, type NodeDirs } from "@quorate/answers";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { type SavedVm, writeBackup } from "../backup-file.ts";
@@ -7,11 +7,11 @@ import { withBus } from "./change.ts";
 import { COMMAND_LIMIT_MS } from "./recorded.ts";
 
 /** Saves the configuration and every VM's definition, policies, UEFI variables and TPM state. An incomplete backup never replaces the file. */
-export async function backUp(paths: Places, file: string, isForced: boolean): Promise<CommandResult> {
+export async function backUp(paths: NodeDirs, file: string, isForced: boolean): Promise<CommandResult> {
   return withBus(paths, async (bus, { nodeId }) => {
     const { text, committed } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     const { config } = parseConfiguration(text, "running.conf");
-    const known = config.machines === undefined ? null : await lookAround(bus, nodeId);
+    const known = config.machines === undefined ? null : await fetchVmKnowledge(bus, nodeId);
     const isCurrent = committed !== null && known?.master !== null;
     if (!isCurrent && !isForced) {
       throw new QuorateError(

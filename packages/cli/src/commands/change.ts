@@ -7,7 +7,7 @@ import {
   locateNode,
   openBus,
   parseConfiguration,
-  type Places,
+  type NodeDirs,
   refuseDangerous,
 } from "@quorate/answers";
 import {
@@ -38,7 +38,7 @@ const PROPOSE_LIMIT_MS = 10_000;
 
 /** Connects to the node's bus, runs `act`, and closes the connection. */
 export async function withBus<Result>(
-  paths: Places,
+  paths: NodeDirs,
   act: (bus: Bus, where: ReturnType<typeof locateNode>) => Promise<Result>,
 ): Promise<Result> {
   const where = locateNode(paths);
@@ -108,7 +108,7 @@ interface ChangeOptions {
 
 /** Proposes a change to the committed configuration and waits until it is committed. */
 export async function propose(
-  paths: Places,
+  paths: NodeDirs,
   reason: Reason,
   edit: Edit,
   { changesKeys = false, replacesFile = false }: ChangeOptions = {},
@@ -148,7 +148,7 @@ function committedResult(base: ConfigRef, ref: ConfigRef, reason: Reason): Comma
   };
 }
 
-export async function applyFile(paths: Places, file: string): Promise<CommandResult> {
+export async function applyFile(paths: NodeDirs, file: string): Promise<CommandResult> {
   const { config, document, warnings } = loadConfiguration(file);
   refuseDangerous(config, file);
   const reason = { code: "operator_apply", message: `The operator applied ${file}.` };
@@ -193,7 +193,7 @@ function interfaceProblem(device: string): string | null {
   }
 }
 
-export async function changePrio(paths: Places, wanted: string, prio: number): Promise<CommandResult> {
+export async function changePrio(paths: NodeDirs, wanted: string, prio: number): Promise<CommandResult> {
   const message = `The operator gave node ${wanted} the priority ${prio}.`;
   return propose(paths, { code: "operator_prio", message }, ({ document, text }) => {
     const { config } = parseConfiguration(text, "running.conf");
@@ -201,7 +201,7 @@ export async function changePrio(paths: Places, wanted: string, prio: number): P
   });
 }
 
-export async function disarm(paths: Places, forMs: number): Promise<CommandResult> {
+export async function disarm(paths: NodeDirs, forMs: number): Promise<CommandResult> {
   const until = new Date(Date.now() + forMs).toISOString().replace(/\.\d+Z$/, "Z");
   const message = `Automatic failover is off on all nodes until ${until}.`;
   return propose(paths, { code: "operator_disarm", message }, ({ document }) =>
@@ -209,7 +209,7 @@ export async function disarm(paths: Places, forMs: number): Promise<CommandResul
   );
 }
 
-export async function arm(paths: Places): Promise<CommandResult> {
+export async function arm(paths: NodeDirs): Promise<CommandResult> {
   const message = "Automatic failover is on again on all nodes.";
   return propose(paths, { code: "operator_arm", message }, ({ document }) =>
     setDisarmedUntil(document, null),
@@ -230,7 +230,7 @@ async function nullOnTimeout<Answer>(request: Promise<Answer>): Promise<Answer |
 const MOVE_LIMIT_MS = 5000;
 
 /** Hands over the master role and waits until the target is master, so that a script can rely on it. */
-export async function moveMaster(paths: Places, wanted: string): Promise<CommandResult> {
+export async function moveMaster(paths: NodeDirs, wanted: string): Promise<CommandResult> {
   return withBus(paths, async (bus, { nodeId }) => {
     const ask = async () =>
       (await bus.request("quorum-evaluator", "status", nodeId, {}, STATUS_LIMIT_MS)).quorum;

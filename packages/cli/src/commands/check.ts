@@ -1,13 +1,13 @@
 import { randomUUID } from "node:crypto";
 import { EXIT_CODES } from "@quorate/contracts";
 import {
-  type Calls,
-  callScript,
+  type ConnectProbe,
+  connectProbeScript,
   checkCluster,
   type Finding,
   type VmPlan,
   type Member,
-  readCalls,
+  readConnectProbe,
   readVmPlan,
   type Unanswered,
 } from "@quorate/setup";
@@ -61,17 +61,17 @@ async function askForPlans(found: Members, unanswered: Unanswered[]): Promise<Vm
   return plans.filter((plan) => plan !== null);
 }
 
-async function callEachOther(found: Members, unanswered: Unanswered[]): Promise<Map<string, Calls>> {
+async function callEachOther(found: Members, unanswered: Unanswered[]): Promise<Map<string, ConnectProbe>> {
   const mark = randomUUID();
   const runningMembers = running(found);
   const port = found.cluster.config.routePort;
   const addressOf = ({ node }: Member) => node.addresses[0] ?? "";
   const calls = await Promise.all(
-    runningMembers.map(async (member): Promise<[string, Calls | null]> => {
+    runningMembers.map(async (member): Promise<[string, ConnectProbe | null]> => {
       const peers = runningMembers.filter((other) => other !== member).map(addressOf);
-      const script = callScript(mark, { address: addressOf(member), port }, peers);
+      const script = connectProbeScript(mark, { address: addressOf(member), port }, peers);
       const reply = await found.shells.get(member.host)?.run(script);
-      const result = readCalls(reply?.stdout ?? "", mark);
+      const result = readConnectProbe(reply?.stdout ?? "", mark);
       if (result === null) unanswered.push({ host: member.host, node: member.node.id, question: "calls" });
       return [member.host, result];
     }),

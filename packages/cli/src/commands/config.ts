@@ -3,7 +3,7 @@ import {
   askVersions,
   locateNode,
   openBus,
-  type Places,
+  type NodeDirs,
   readConfigurationFile,
   readVersions,
   storedRef,
@@ -35,7 +35,7 @@ export function checkFile(file: string): CommandResult {
  * Shows this node's configuration: byte for byte as text, or parsed as JSON. With `effective` it lists every value in
  * effect, and whether it is set in the file, is a default or is derived from others.
  */
-export async function showConfiguration(paths: Places, effective = false): Promise<CommandResult> {
+export async function showConfiguration(paths: NodeDirs, effective = false): Promise<CommandResult> {
   const snapshot = await takeSnapshot(paths);
   const { configText: text } = snapshot;
   // This must be an error: empty output that is redirected would produce an empty configuration file.
@@ -61,7 +61,7 @@ export async function showConfiguration(paths: Places, effective = false): Promi
 }
 
 /** Whether `stateDir` is not the running node's directory, for example a copy or the disk of another host. */
-function isForeign({ stateDir, runDir = DEFAULT_RUN_DIR }: Places): boolean {
+function isForeign({ stateDir, runDir = DEFAULT_RUN_DIR }: NodeDirs): boolean {
   if (stateDir === undefined) return false;
   try {
     return resolve(readNodeFile(runDir).stateDir) !== resolve(stateDir);
@@ -71,7 +71,7 @@ function isForeign({ stateDir, runDir = DEFAULT_RUN_DIR }: Places): boolean {
 }
 
 /** Lists the config revisions that this node has had. They are read from disk if the node is not running. */
-export async function showHistory(paths: Places, limit: number): Promise<CommandResult> {
+export async function showHistory(paths: NodeDirs, limit: number): Promise<CommandResult> {
   const found = await findVersions(paths, limit);
   const json = versionList(found);
   const lines = json.map(({ ref, storedAt, from, reason, doubt }) => {
@@ -82,7 +82,7 @@ export async function showHistory(paths: Places, limit: number): Promise<Command
   return { json, text: [...lines, ...found.leftOut.map((why) => `left out: ${why}\n`)].join("") };
 }
 
-async function findVersions(paths: Places, limit: number): Promise<Versions> {
+async function findVersions(paths: NodeDirs, limit: number): Promise<Versions> {
   if (paths.stateDir !== undefined && isForeign(paths)) return readVersions(paths.stateDir, limit);
   const where = locateNode(paths);
   try {

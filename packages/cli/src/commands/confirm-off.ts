@@ -2,10 +2,10 @@ import { createInterface } from "node:readline/promises";
 import {
   ASK_LIMIT_MS,
   findNode,
-  lookAround,
+  fetchVmKnowledge,
   offWarning,
   parseConfiguration,
-  type Places,
+  type NodeDirs,
 } from "@quorate/answers";
 import { type ClusterConfig, type NodeId, QuorateError } from "@quorate/contracts";
 import type { Answer, Bus } from "@quorate/runtime";
@@ -46,7 +46,11 @@ function warning(id: number, address: string): string {
 }
 
 /** Passes on the operator's confirmation that a host is powered off. `ask` is null with `--yes`. */
-export async function confirmOff(paths: Places, wanted: string, ask: Prompt | null): Promise<CommandResult> {
+export async function confirmOff(
+  paths: NodeDirs,
+  wanted: string,
+  ask: Prompt | null,
+): Promise<CommandResult> {
   return withBus(paths, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     const { config } = parseConfiguration(text, "running.conf");
@@ -76,7 +80,7 @@ async function formerNode(bus: Bus, nodeId: NodeId, config: ClusterConfig, wante
   const id = Number(wanted);
   if (config.machines === undefined || !Number.isInteger(id) || config.nodes.some((node) => node.id === id))
     return null;
-  const { master } = await lookAround(bus, nodeId);
+  const { master } = await fetchVmKnowledge(bus, nodeId);
   const isAwaited = master?.blocked.some(({ reason }) => reason.facts?.["node"] === id) === true;
   return isAwaited ? { id, addresses: ["no longer in the node list"] } : null;
 }

@@ -1,4 +1,4 @@
-import { consoleAddresses, offerLogin, type Places, runningConfiguration } from "@quorate/answers";
+import { consoleAddresses, createLogin, type NodeDirs, runningConfiguration } from "@quorate/answers";
 import { HEALTH_PORTS, QuorateError } from "@quorate/contracts";
 import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
 import { person } from "../issuer.ts";
@@ -10,7 +10,7 @@ const ANSWER_LIMIT_MS = 2000;
  * Prints the console's URL and a one-time login link, after checking that the journal service, which serves it,
  * answers.
  */
-export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: Places): Promise<CommandResult> {
+export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: NodeDirs): Promise<CommandResult> {
   const { healthBase } = readNodeFile(runDir);
   if (healthBase === 0) {
     const hint = "Start the node with --health-base PORT; the console is on PORT + 5.";
@@ -33,7 +33,7 @@ export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: Places
   const tunnel = `ssh -L ${port}:127.0.0.1:${port} root@HOST`;
   const config = runningConfiguration(stateDir ?? readNodeFile(runDir).stateDir);
   const network = config === null ? [] : consoleAddresses(config);
-  const { secret, untilMs } = offerLogin(runDir, person());
+  const { secret, untilMs } = createLogin(runDir, person());
   const login = `${url}#login=${secret}`;
   return {
     json: { url, tunnel, network, login, loginUntil: new Date(untilMs).toISOString() },

@@ -1,4 +1,4 @@
-import { failureJson, type Places } from "@quorate/answers";
+import { failureJson, type NodeDirs } from "@quorate/answers";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { readDefinitionFile, refuseTooLarge, withDefinitionSource } from "../definition-file.ts";
@@ -42,7 +42,7 @@ interface DefinedVm extends DefinitionNotes {
  * host; `domain` names a domain in that node's libvirt.
  */
 export async function defineVms(
-  paths: Places,
+  paths: NodeDirs,
   files: readonly string[],
   options: DefineOptions,
 ): Promise<CommandResult> {

@@ -1,5 +1,5 @@
 import { lackWithRemedy } from "@quorate/answers";
-import type { HostLack } from "@quorate/contracts";
+import type { UnmetRequirement } from "@quorate/contracts";
 
 /** What an administrator should know about a definition that was accepted. */
 export interface DefinitionNotes {
@@ -8,7 +8,7 @@ export interface DefinitionNotes {
   readonly replaces?: readonly string[] | undefined;
   readonly elsewhere?: readonly string[] | undefined;
   readonly warnings?: readonly string[] | undefined;
-  readonly lacking?: readonly HostLack[] | undefined;
+  readonly lacking?: readonly UnmetRequirement[] | undefined;
 }
 
 /** Formats the notes as indented lines, to be printed below the VM's name. */

@@ -1,12 +1,12 @@
 import {
   ASK_LIMIT_MS,
   findNode,
-  heirOf,
-  lookAround,
+  nextMasterOf,
+  fetchVmKnowledge,
   type VmLine,
   vmLines,
   parseConfiguration,
-  type Places,
+  type NodeDirs,
 } from "@quorate/answers";
 import { type ClusterConfig, type NodeId, QuorateError, quotedForShell, votersOf } from "@quorate/contracts";
 import { setMaintenanceUntil } from "@quorate/corosync-conf";
@@ -28,7 +28,7 @@ export interface DrainOptions {
  * failover.
  */
 export async function drain(
-  paths: Places,
+  paths: NodeDirs,
   wanted: string,
   forMs: number,
   { wait, progress }: DrainOptions,
@@ -48,7 +48,7 @@ export async function drain(
   return waitUntilEmpty(paths, wanted, until, { untilMs, progress, log });
 }
 
-export async function undrain(paths: Places, wanted: string): Promise<CommandResult> {
+export async function undrain(paths: NodeDirs, wanted: string): Promise<CommandResult> {
   const message = `Node ${wanted} gets VMs again.`;
   let node: NodeId | undefined;
   const committed = await propose(paths, { code: "operator_undrain", message }, ({ document, text }) => {
@@ -66,9 +66,9 @@ export async function undrain(paths: Places, wanted: string): Promise<CommandRes
  * Describes the moves in progress. Ending a drain does not cancel them: one may be nearly complete, or an operator may
  * have requested it.
  */
-async function movesInProgressText(paths: Places, node: NodeId): Promise<string> {
+async function movesInProgressText(paths: NodeDirs, node: NodeId): Promise<string> {
   try {
-    const { own, master } = await withBus(paths, (bus, { nodeId }) => lookAround(bus, nodeId));
+    const { own, master } = await withBus(paths, (bus, { nodeId }) => fetchVmKnowledge(bus, nodeId));
     const moving = vmLines(own, master).filter((line) => line.node === node && line.movingTo !== null);
     const sentences = moving.map(({ vm, movingTo, state }) => {
       const cancel = state === "migrating" ? ` To cancel it: quorate vm cancel ${quotedForShell(vm)}` : "";
@@ -82,7 +82,7 @@ async function movesInProgressText(paths: Places, node: NodeId): Promise<string>
 }
 
 /** Returns the member that should take over the master role from the given node, or null if that node is not master. */
-export async function nextMasterAfter(paths: Places, wanted: string): Promise<NodeId | null> {
+export async function nextMasterAfter(paths: NodeDirs, wanted: string): Promise<NodeId | null> {
   return withBus(paths, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     const { config } = parseConfiguration(text, "running.conf");
@@ -90,7 +90,7 @@ export async function nextMasterAfter(paths: Places, wanted: string): Promise<No
     const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
     if (quorum.leader !== node) return null;
     const members = quorum.view.members.map((member) => member.node);
-    const nextMaster = heirOf(config, members, node, Date.now());
+    const nextMaster = nextMasterOf(config, members, node, Date.now());
     if (nextMaster !== null) return nextMaster;
     throw new QuorateError(
       "NOT_MASTER",
@@ -101,7 +101,7 @@ export async function nextMasterAfter(paths: Places, wanted: string): Promise<No
 }
 
 async function waitUntilEmpty(
-  paths: Places,
+  paths: NodeDirs,
   wanted: string,
   until: string,
   { untilMs, progress, log }: { untilMs: number; progress: (text: string) => void; log: MoveLog },
@@ -121,7 +121,7 @@ async function waitUntilEmpty(
     if (config.machines === undefined) return empty();
     let hasPrintedHint = false;
     while (Date.now() < untilMs) {
-      const { own, master } = await lookAround(bus, nodeId);
+      const { own, master } = await fetchVmKnowledge(bus, nodeId);
       const lines = vmLines(own, master);
       const failures = new Map(master?.table.map(({ vm, moveFailure }) => [vm, moveFailure]));
       for (const line of lines.filter((each) => log.has(each.vm) || isHere(each, node))) {

@@ -2,10 +2,10 @@ import {
   type Drill,
   findNode,
   type HandOver,
-  keepDrill,
-  keptDrills,
+  storeDrill,
+  storedDrills,
   locateNode,
-  type Places,
+  type NodeDirs,
   statusOf,
   takeSnapshot,
 } from "@quorate/answers";
@@ -28,7 +28,7 @@ export interface DrillOptions {
 }
 
 /** Hands the master role to each chosen node and then back, and measures each interruption as a client sees it. */
-export async function drill(paths: Places, options: DrillOptions): Promise<CommandResult> {
+export async function drill(paths: NodeDirs, options: DrillOptions): Promise<CommandResult> {
   const snapshot = await takeSnapshot(paths);
   const { config, stateDir, nodeId } = snapshot;
   const { leader: originalMaster, degraded } = statusOf(snapshot);
@@ -41,7 +41,7 @@ export async function drill(paths: Places, options: DrillOptions): Promise<Comma
   const route = [...(await handoverTargets(paths, config, originalMaster, options)), originalMaster];
   if (options.ask !== null) await confirm(options.ask, { config, originalMaster, route, degraded });
 
-  const [previous = null] = keptDrills(stateDir).slice(-1);
+  const [previous = null] = storedDrills(stateDir).slice(-1);
   const monitor = new DrillMonitor(config);
   const handOvers: HandOver[] = [];
   const record: Drill = { at: new Date().toISOString(), seenFrom: nodeId, handOvers };
@@ -62,7 +62,7 @@ export async function drill(paths: Places, options: DrillOptions): Promise<Comma
     throw error;
   } finally {
     monitor.stop();
-    const problem = handOvers.length === 0 ? null : keepDrill(stateDir, record);
+    const problem = handOvers.length === 0 ? null : storeDrill(stateDir, record);
     if (problem !== null) options.progress(`These measurements could not be saved: ${problem}\n`);
   }
   return drillResult(record, previous, monitor.finestMs);
@@ -85,8 +85,8 @@ export function drillResult(record: Drill, previous: Drill | null, finestMs: num
 }
 
 /** Lists the results of earlier drills on this node. */
-export function listDrills(paths: Places): CommandResult {
-  const drills = keptDrills(locateNode(paths).stateDir);
+export function listDrills(paths: NodeDirs): CommandResult {
+  const drills = storedDrills(locateNode(paths).stateDir);
   const lines = drills.flatMap(drillLines);
   return {
     json: drills,
@@ -96,7 +96,7 @@ export function listDrills(paths: Places): CommandResult {
 
 /** Returns the nodes to hand over to. Throws QuorateError if none was named and no other node can become master. */
 async function handoverTargets(
-  paths: Places,
+  paths: NodeDirs,
   config: ClusterConfig,
   originalMaster: NodeId,
   { wanted, all }: DrillOptions,

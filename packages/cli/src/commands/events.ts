@@ -1,4 +1,4 @@
-import { locateNode, openBus, type Places } from "@quorate/answers";
+import { locateNode, openBus, type NodeDirs } from "@quorate/answers";
 import {
   EVENT_DOMAINS,
   type EventDomain,
@@ -15,7 +15,7 @@ import type { Output } from "../output.ts";
  */
 export async function followEvents(
   output: Output,
-  paths: Places,
+  paths: NodeDirs,
   options: { json?: boolean | undefined; domains: readonly EventDomain[] },
 ): Promise<never> {
   const where = locateNode(paths);
@@ -33,7 +33,7 @@ export async function followEvents(
       const violation = schemaViolationOf(event);
       if (violation === null) return;
       invalidCount += 1;
-      output.complain(`quorate: event ${event.id}, ${event.type}: ${violation} (${invalidCount} so far)\n`);
+      output.writeError(`quorate: event ${event.id}, ${event.type}: ${violation} (${invalidCount} so far)\n`);
     });
   }
   return new Promise(() => undefined);

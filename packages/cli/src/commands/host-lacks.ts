@@ -1,4 +1,4 @@
-import { type HostLack, type NodeId, QuorateError } from "@quorate/contracts";
+import { type UnmetRequirement, type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
 /** The node that is asked waits up to three seconds for each other host. */
@@ -8,7 +8,7 @@ const NEEDS_LIMIT_MS = 6000;
  * Returns what each host lacks to run a VM with this XML, as defined on `node`. Hosts that answer too late are left
  * out.
  */
-export async function unmetNeeds(bus: Bus, node: NodeId, xml: string): Promise<HostLack[]> {
+export async function unmetNeeds(bus: Bus, node: NodeId, xml: string): Promise<UnmetRequirement[]> {
   try {
     const { offers } = await bus.request("failover-actuator", "machine-needs", node, { xml }, NEEDS_LIMIT_MS);
     return offers.lacking.map(({ kind, what, remedy, nodes }) => ({ kind, what, remedy, nodes }));

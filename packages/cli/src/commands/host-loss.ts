@@ -3,11 +3,11 @@ import {
   type Drill,
   findNode,
   type HandOver,
-  keepDrill,
-  keptDrills,
+  storeDrill,
+  storedDrills,
   type VmLine,
   vmLines,
-  type Places,
+  type NodeDirs,
   type Snapshot,
   statusOf,
   takeSnapshot,
@@ -42,7 +42,7 @@ export interface HostLossOptions {
 }
 
 export async function drillHostLoss(
-  paths: Places,
+  paths: NodeDirs,
   { wanted, ask, json }: HostLossOptions,
   output: Output,
 ): Promise<CommandResult> {
@@ -78,12 +78,12 @@ export async function drillHostLoss(
       const loss: Loss = { config, lost, host: await sshNameOf(connections, target), seconds, leader };
       const [shell] = await connections.connect([loss.host], process.stdin.isTTY);
       if (shell === undefined) throw new Error(`no connection to ${loss.host}`);
-      const [previous = null] = keptDrills(stateDir).slice(-1);
+      const [previous = null] = storedDrills(stateDir).slice(-1);
       const monitor = new DrillMonitor(config);
       const handOver = await cutOff(paths, loss, shell, monitor);
       print(`${handOverLine(handOver)}\n`);
       const record: Drill = { at: new Date().toISOString(), seenFrom: nodeId, handOvers: [handOver] };
-      const problem = keepDrill(stateDir, record);
+      const problem = storeDrill(stateDir, record);
       if (problem !== null) print(`These measurements could not be saved: ${problem}\n`);
       print(`Waiting until node ${lost} is a member again…\n`);
       const isBack = ({ view: { members } }: QuorumMessage) => members.some(({ node }) => node === lost);
@@ -108,7 +108,7 @@ interface Loss {
 }
 
 async function cutOff(
-  paths: Places,
+  paths: NodeDirs,
   { config, lost, host, seconds, leader }: Loss,
   shell: HostShell,
   monitor: DrillMonitor,
@@ -136,7 +136,7 @@ function isWithout({ leader, view }: QuorumMessage, lost: NodeId): boolean {
 
 /** Waits for a quorum message that satisfies the predicate. Returns null on timeout. */
 async function untilQuorum(
-  paths: Places,
+  paths: NodeDirs,
   predicate: (quorum: QuorumMessage) => boolean,
   limitMs: number,
 ): Promise<QuorumMessage | null> {

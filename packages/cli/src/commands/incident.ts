@@ -2,16 +2,16 @@ import { basename } from "node:path";
 import {
   accountText,
   asJournal,
-  awayText,
+  outageText,
   clock,
   day,
   hostVersions,
   list,
   locateNode,
-  lookIntoJournal,
+  queryJournal,
   openBus,
   otherNodes,
-  type Places,
+  type NodeDirs,
   quotedForShell,
   runningText,
   peerLogs,
@@ -32,9 +32,9 @@ const AFTER_MS = 60_000;
 const BUNDLE_MS = 15 * 60_000;
 
 /** `quorate incident`: lists recent incidents from the journals of all hosts, one per line. */
-export async function listIncidents(paths: Places, limit: number): Promise<CommandResult> {
+export async function listIncidents(paths: NodeDirs, limit: number): Promise<CommandResult> {
   const where = locateNode(paths);
-  const { rows } = await lookIntoJournal(where, { limit: ROWS_LIMIT });
+  const { rows } = await queryJournal(where, { limit: ROWS_LIMIT });
   const peers = await peerLogs(where, otherNodes(where), { fromMs: 0, untilMs: Date.now() });
   const incidents = incidentsOf({ node: where.nodeId, rows }, peers.map(asJournal), limit);
   const silent = peers.filter(({ problem }) => problem !== null).map(({ node }) => node);
@@ -48,18 +48,22 @@ export async function listIncidents(paths: Places, limit: number): Promise<Comma
 }
 
 function lineOf({ atMs, sentence, away }: Incident): string {
-  const text = awayText(away);
+  const text = outageText(away);
   // The sentence starts with the time of day but has no date.
   return `${day(atMs)}  ${sentence}${text === "" ? "" : ` ${text}`}\n`;
 }
 
 /** `quorate incident ABOUT`: renders one incident, from the journals of all hosts, as a page to read or forward. */
-export async function showIncident(paths: Places, about: string, format: PageFormat): Promise<CommandResult> {
+export async function showIncident(
+  paths: NodeDirs,
+  about: string,
+  format: PageFormat,
+): Promise<CommandResult> {
   const where = locateNode(paths);
   const { explanation, accounts, away, advice, notes } = await whyOf(where, about);
   const atMs = explanation.decision.wallMs;
   const span = { fromMs: atMs - BEFORE_MS, untilMs: atMs + AFTER_MS };
-  const { rows } = await lookIntoJournal(where, { ...span, limit: ROWS_LIMIT });
+  const { rows } = await queryJournal(where, { ...span, limit: ROWS_LIMIT });
   const peers = await peerLogs(where, otherNodes(where), span);
   const decisions = [...rows, ...peers.flatMap((each) => each.decisions)]
     .filter((row) => weightOf(row) !== "detail")
@@ -83,7 +87,7 @@ export async function showIncident(paths: Places, about: string, format: PageFor
 
 /** `quorate incident --bundle FILE`: saves all hosts' journals around an incident to a file for support. */
 export async function bundleIncident(
-  paths: Places,
+  paths: NodeDirs,
   about: string | undefined,
   path: string,
 ): Promise<CommandResult> {
@@ -91,7 +95,7 @@ export async function bundleIncident(
   const others = otherNodes(where);
   const atMs = (await whyOf(where, about)).explanation.decision.wallMs;
   const [fromMs, untilMs] = [atMs - BUNDLE_MS, atMs + BUNDLE_MS];
-  const { rows } = await lookIntoJournal(where, { fromMs, untilMs, limit: ROWS_LIMIT });
+  const { rows } = await queryJournal(where, { fromMs, untilMs, limit: ROWS_LIMIT });
   // Each half is requested separately, because a reply is limited in size and a busy host sends only its newest
   // decisions.
   const before = await peerLogs(where, others, { fromMs, untilMs: atMs });

@@ -9,8 +9,8 @@ import {
   QuorateError,
 } from "@quorate/contracts";
 import { initialState } from "@quorate/core-quorum";
-import { documentDigest, encodeText } from "@quorate/corosync-conf";
-import { holdDirectory, readStateFile, writeFileDurablySync, writeStateFileSync } from "@quorate/runtime";
+import { revisionDigest, encodeText } from "@quorate/corosync-conf";
+import { lockDirectory, readStateFile, writeFileDurablySync, writeStateFileSync } from "@quorate/runtime";
 import { hostAddresses } from "../host-addresses.ts";
 import { createClusterKeys } from "../keys/cluster-keys.ts";
 
@@ -43,7 +43,7 @@ export async function initNode(options: InitOptions): Promise<string[]> {
     );
   }
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
-  const held = await holdDirectory(stateDir);
+  const held = await lockDirectory(stateDir);
   try {
     const known = Math.max(
       knownTerm(() => readStateFile(evaluatorFile, EvaluatorStateSchema)),
@@ -53,7 +53,7 @@ export async function initNode(options: InitOptions): Promise<string[]> {
     // With --force there may be old revisions, which would count as newer than the initial one.
     rmSync(configDir, { recursive: true, force: true });
     mkdirSync(configDir, { recursive: true, mode: 0o700 });
-    const ref: ConfigRef = { term: 0, version: config.configVersion, digest: documentDigest(text) };
+    const ref: ConfigRef = { term: 0, version: config.configVersion, digest: revisionDigest(text) };
     // The configuration is written first. With state but no configuration, a node could neither start nor be
     // initialised again.
     writeFileDurablySync(runningConf, encodeText(text), { mode: 0o600 });

@@ -20,7 +20,7 @@ export async function invite(options: InviteOptions, output: Output): Promise<Co
   const [address = ""] = findNode(config, String(nodeId)).addresses;
   const { ticket, invitee } = await createInvitation(address, options.port, VALID_MS);
   // The ticket goes to stderr so that it is shown with --json too. No host can join without it.
-  output.complain(
+  output.writeError(
     `On the new host, as root, with Quorate installed:\n\n  quorate join ${ticket}\n\nIt works once, within 15 minutes, while this command waits. Ctrl-C withdraws it.\n`,
   );
   const host = await invitee;

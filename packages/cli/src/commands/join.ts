@@ -4,7 +4,7 @@
 import { spawn } from "node:child_process";
 import { connect, type TLSSocket } from "node:tls";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
-import { InviterMessageSchema, readMessages, send, watch } from "../invitation/lines.ts";
+import { InviterMessageSchema, readMessages, send, keepAlive } from "../invitation/lines.ts";
 import { fingerprintOf, readTicket, type Ticket } from "../invitation/ticket.ts";
 import type { Output, CommandResult } from "../output.ts";
 import { outputOf } from "../remote/ssh.ts";
@@ -25,7 +25,7 @@ export async function join(text: string, output: Output): Promise<CommandResult>
 export async function accept(ticket: Ticket, output: Output): Promise<CommandResult> {
   const socket = await connected(ticket);
   send(socket, { secret: ticket.secret.toString("base64url") });
-  watch(socket);
+  keepAlive(socket);
   for await (const line of readMessages(socket, InviterMessageSchema)) {
     if ("say" in line) output.write(line.say);
     else if ("script" in line) send(socket, await runHere(line.script));

@@ -2,10 +2,10 @@ import {
   clock,
   day,
   locateNode,
-  lookIntoJournal,
+  queryJournal,
   nodeIdOf,
   peerOf,
-  type Places,
+  type NodeDirs,
   runningConfiguration,
 } from "@quorate/answers";
 import type { DecisionWeight } from "@quorate/contracts";
@@ -31,7 +31,11 @@ const FOLLOW_EVERY_MS = 500;
 const SCAN_ROWS = 20_000;
 
 /** Prints this node's decisions and their reasons, one per line, oldest first. With `follow` it runs until a signal. */
-export async function showJournal(output: Output, paths: Places, options: JournalLogOptions): Promise<void> {
+export async function showJournal(
+  output: Output,
+  paths: NodeDirs,
+  options: JournalLogOptions,
+): Promise<void> {
   const where = locateNode(paths);
   const colors = colorsFor(output);
   const node =
@@ -44,17 +48,17 @@ export async function showJournal(output: Output, paths: Places, options: Journa
     services: options.services,
     ...(options.sinceMs === undefined ? {} : { fromMs: options.sinceMs }),
   };
-  const { rows, problem } = await lookIntoJournal(where, query);
+  const { rows, problem } = await queryJournal(where, query);
   const print = (row: JournalRow) =>
     output.write(options.json === true ? `${JSON.stringify(row)}\n` : journalLine(row, colors));
   for (const row of rows.filter(isWanted).slice(-options.limit)) print(row);
-  if (problem !== null) output.complain(`quorate: the journal may be incomplete: ${problem}\n`);
+  if (problem !== null) output.writeError(`quorate: the journal may be incomplete: ${problem}\n`);
   const seen = new Set(rows.map(({ run, seq }) => `${run} ${seq}`));
   let newestId = Math.max(0, ...rows.map(({ id }) => id));
   while (options.follow === true) {
     await new Promise((resolve) => setTimeout(resolve, FOLLOW_EVERY_MS));
     // The reads overlap, because rows that were buffered in memory get their ids in the file later.
-    const { rows: more } = await lookIntoJournal(where, { ...query, afterId: Math.max(0, newestId - 100) });
+    const { rows: more } = await queryJournal(where, { ...query, afterId: Math.max(0, newestId - 100) });
     for (const row of more) {
       const name = `${row.run} ${row.seq}`;
       if (seen.has(name)) continue;

@@ -1,17 +1,24 @@
 /** `quorate keys`: shows the hosts' keys, and rotates them while the cluster runs. */
 import { setTimeout } from "node:timers/promises";
-import { findNode, parseConfiguration, type Places } from "@quorate/answers";
+import { findNode, parseConfiguration, type NodeDirs } from "@quorate/answers";
 import {
   type ClusterConfig,
   COMMON_KEY,
   type NodeConfig,
   type NodeId,
   QuorateError,
-  speakersOf,
+  heartbeatSendersOf,
 } from "@quorate/contracts";
 import { nextKeys } from "@quorate/core-membership";
 import { type ConfDocument, setHostKeys } from "@quorate/corosync-conf";
-import { type Answer, type Bus, isHostKey, keyTableName, makeHostKey, readHostKeys } from "@quorate/runtime";
+import {
+  type Answer,
+  type Bus,
+  isHostKey,
+  keyTableDigest,
+  makeHostKey,
+  readHostKeys,
+} from "@quorate/runtime";
 import { shellWord } from "@quorate/setup";
 import type { Output, CommandResult } from "../output.ts";
 import { scriptError } from "../remote/host-set.ts";
@@ -200,7 +207,7 @@ async function completeRotation(
       const seen = await withBus({}, (bus, { nodeId }) => queryKeys(bus, nodeId));
       const { nodes } = seen.config;
       const known = seen.statuses.get(seen.self);
-      const isKnown = known?.table === keyTableName(speakersOf(seen.config));
+      const isKnown = known?.table === keyTableDigest(heartbeatSendersOf(seen.config));
       const agreeing = new Set(isKnown ? [seen.self, ...known.agreeing] : []);
       const next = nextKeys(nodes, { wanted, agreeing, present: asked });
       // The NATS servers lose their connections for a second when the old keys are removed, so all nodes must answer
@@ -249,7 +256,7 @@ export function ownKey({ nodeId, keysDir }: { nodeId: NodeId; keysDir: string })
 }
 
 /** Makes `key` the only valid key of a node that has lost its old one. The operator vouches for it. */
-export async function acceptKey(paths: Places, wanted: string, key: string): Promise<CommandResult> {
+export async function acceptKey(paths: NodeDirs, wanted: string, key: string): Promise<CommandResult> {
   if (!isHostKey(key)) {
     const hint = `Run on that host: quorate keys make --node-id ${wanted}. Copy the whole line that it prints.`;
     throw new QuorateError("KEY_INVALID", `${key} is not a host's key.`, hint);

@@ -1,9 +1,9 @@
 import {
   type Direction,
-  hearings,
+  peerReports,
   type Links,
   linksOf,
-  type Places,
+  type NodeDirs,
   runningConfiguration,
 } from "@quorate/answers";
 import type { NodeId } from "@quorate/contracts";
@@ -12,10 +12,10 @@ import { formatTable } from "../table.ts";
 import { withBus } from "./change.ts";
 
 /** Shows which node hears which, as reported by every node that answers. */
-export async function showLinks(paths: Places): Promise<CommandResult> {
+export async function showLinks(paths: NodeDirs): Promise<CommandResult> {
   return withBus(paths, async (bus, { nodeId, stateDir }) => {
     const nodes = runningConfiguration(stateDir)?.nodes.map(({ id }) => id) ?? [nodeId];
-    const links = linksOf(await hearings(bus, nodes));
+    const links = linksOf(await peerReports(bus, nodes));
     return { json: links, text: linksText(nodes, links) };
   });
 }

@@ -1,6 +1,6 @@
 import { closeSync, existsSync, fstatSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { locateNode, type Places } from "@quorate/answers";
+import { locateNode, type NodeDirs } from "@quorate/answers";
 import { QuorateError } from "@quorate/contracts";
 import type { Output } from "../output.ts";
 import { RETAINED_LOGS } from "../node-run/log-file.ts";
@@ -24,7 +24,7 @@ export interface LogOptions {
 }
 
 /** Prints the logs of the node's processes, merged by time: formatted, or raw with `--json`. */
-export async function showLog(output: Output, paths: Places, options: LogOptions): Promise<void> {
+export async function showLog(output: Output, paths: NodeDirs, options: LogOptions): Promise<void> {
   const { stateDir } = locateNode(paths);
   const directory = join(stateDir, "log");
   const names = existsSync(directory)

@@ -1,15 +1,15 @@
-import { type Places, statusOf, takeSnapshot } from "@quorate/answers";
+import { type NodeDirs, statusOf, takeSnapshot } from "@quorate/answers";
 import { EXIT_CODES } from "@quorate/contracts";
 import { membershipInformation, nodeList, quorumInformation } from "../layouts.ts";
 import { type Output, colorsFor, type CommandResult } from "../output.ts";
 import { statusText } from "../status-text.ts";
 
-export async function showStatus(paths: Places, output: Output): Promise<CommandResult> {
+export async function showStatus(paths: NodeDirs, output: Output): Promise<CommandResult> {
   const status = statusOf(await takeSnapshot(paths));
   return { json: status, text: statusText(status, colorsFor(output)) };
 }
 
-export async function showNodes(paths: Places): Promise<CommandResult> {
+export async function showNodes(paths: NodeDirs): Promise<CommandResult> {
   const status = statusOf(await takeSnapshot(paths));
   return {
     json: { cluster: status.cluster, leader: status.leader, nodes: status.nodes, ages: status.ages },
@@ -18,7 +18,7 @@ export async function showNodes(paths: Places): Promise<CommandResult> {
 }
 
 /** Behaves like corosync-quorumtool: `-l` only lists the members, and `-s` also reports the quorum in its exit code. */
-export async function showQuorum(paths: Places, listOnly: boolean): Promise<CommandResult> {
+export async function showQuorum(paths: NodeDirs, listOnly: boolean): Promise<CommandResult> {
   const snapshot = await takeSnapshot(paths);
   const status = statusOf(snapshot);
   const json = {

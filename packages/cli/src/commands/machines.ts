@@ -3,7 +3,7 @@ import {
   downNode,
   findNode,
   forgottenNote,
-  lookAround,
+  fetchVmKnowledge,
   lostNetwork,
   type VmLine,
   vmLines,
@@ -11,13 +11,13 @@ import {
   type VmPlan,
   vmTable,
   migrationText,
-  nameAsTyped,
+  matchName,
   type NetworkPlan,
   noOtherHostNotes,
   offerNotes,
   parseConfiguration,
   pendingNote,
-  type Places,
+  type NodeDirs,
   planCutOff,
   planWithout,
   proofNeeded,
@@ -27,7 +27,7 @@ import {
   toleranceOf,
   unlessVmsOff,
   VmStates,
-  type Wish,
+  type DesiredState,
 } from "@quorate/answers";
 import { type NodeId, printable, QuorateError, type Reason, type VmMove } from "@quorate/contracts";
 import { nearestWord } from "@quorate/corosync-conf";
@@ -51,24 +51,24 @@ const MOVE_TEXTS: Record<VmMove, string> = {
 
 /** Like `withBus`, for requests that the failover-actuator answers only while VM management is on. */
 export async function withVms<Result>(
-  paths: Places,
+  paths: NodeDirs,
   act: (bus: Bus, where: { nodeId: NodeId }) => Promise<Result>,
 ): Promise<Result> {
   return withBus(paths, (bus, where) => unlessVmsOff(bus, where.nodeId, () => act(bus, where)));
 }
 
-export async function listVms(paths: Places): Promise<CommandResult> {
+export async function listVms(paths: NodeDirs): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
-    const list = vmList(await lookAround(bus, nodeId));
+    const list = vmList(await fetchVmKnowledge(bus, nodeId));
     const unknown = list.masterKnown ? "" : "No master is known, so this is what the nodes last reported.\n";
     const forgotten = (list.forgotten ?? []).map((each) => `${forgottenNote(each)}\n`).join("");
     return { json: list, text: vmTable(list.machines) + forgotten + unknown };
   });
 }
 
-export async function showVm(paths: Places, wanted: string): Promise<CommandResult> {
+export async function showVm(paths: NodeDirs, wanted: string): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
-    const { own, master } = await lookAround(bus, nodeId);
+    const { own, master } = await fetchVmKnowledge(bus, nodeId);
     const line = lineOf(vmLines(own, master), wanted);
     const instances = new VmStates(own, master).instancesOf(line.vm, (master ?? own).reports);
     const rows: [string, string][] = [
@@ -113,7 +113,7 @@ export async function showVm(paths: Places, wanted: string): Promise<CommandResu
  */
 export function lineOf(lines: readonly VmLine[], wanted: string): VmLine {
   const names = lines.map(({ vm }) => vm);
-  const name = nameAsTyped(names, wanted);
+  const name = matchName(names, wanted);
   const line = lines.find(({ vm }) => vm === name);
   if (line !== undefined) return line;
   const near = nearestWord(wanted, names);
@@ -122,7 +122,7 @@ export function lineOf(lines: readonly VmLine[], wanted: string): VmLine {
 }
 
 /** Lists the unmanaged libvirt domains of this node, or of the one named. */
-export async function discoverVms(paths: Places, wanted: string | undefined): Promise<CommandResult> {
+export async function discoverVms(paths: NodeDirs, wanted: string | undefined): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const node = wanted === undefined ? nodeId : await nodeNamed(bus, nodeId, wanted);
     const { domains } = await bus.request(
@@ -144,12 +144,12 @@ export async function nodeNamed(bus: Bus, nodeId: NodeId, wanted: string): Promi
 
 /** Starts, stops or forgets a VM, or sets its policies: through the cluster's records, or else at the VM's host. */
 export async function setVmDesiredState(
-  paths: Places,
+  paths: NodeDirs,
   name: string,
-  desired: { wanted?: Wish; prio?: number; move?: VmMove; relocateAfterMs?: number | null },
+  desired: { wanted?: DesiredState; prio?: number; move?: VmMove; relocateAfterMs?: number | null },
 ): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
-    const { own, master } = await lookAround(bus, nodeId);
+    const { own, master } = await fetchVmKnowledge(bus, nodeId);
     const { vm, node: owner, keeper: recordHolder } = lineOf(vmLines(own, master), name);
     const asked = own.recorded === undefined ? recordHolder : nodeId;
     if (own.recorded === undefined && owner !== null && owner !== recordHolder) {
@@ -184,7 +184,7 @@ export async function setVmDesiredState(
 }
 
 /** Shows what would happen to the VMs after the supposed failures. It runs the real planner on the live state. */
-export async function planVms(paths: Places, conditions: readonly string[]): Promise<CommandResult> {
+export async function planVms(paths: NodeDirs, conditions: readonly string[]): Promise<CommandResult> {
   if (conditions.length === 0) return planTolerance(paths);
   return withVms(paths, async (bus, { nodeId }) => {
     const [only = ""] = conditions;
@@ -202,7 +202,7 @@ export async function planVms(paths: Places, conditions: readonly string[]): Pro
   });
 }
 
-async function planTolerance(paths: Places): Promise<CommandResult> {
+async function planTolerance(paths: NodeDirs): Promise<CommandResult> {
   const status = statusOf(await takeSnapshot(paths));
   const tolerance = await withVms(paths, (bus) => toleranceOf(bus, status));
   const reasons = tolerance.left.map(({ vm, reason }) => `${vm}: ${reason.message}\n`);

@@ -1,4 +1,4 @@
-import { failureJson, locateNode, type Places } from "@quorate/answers";
+import { failureJson, locateNode, type NodeDirs } from "@quorate/answers";
 import { EXIT_CODES, HEALTH_PORTS, QuorateError } from "@quorate/contracts";
 import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
 import { failureText, type CommandResult } from "../output.ts";
@@ -9,7 +9,7 @@ const ANSWER_LIMIT_MS = 2000;
  * Merges the metrics of this node's services into one text, because Prometheus' textfile collector accepts each
  * metric's description only once. A service that does not answer is left out, and its `quorate_up` is 0.
  */
-export async function showMetrics(paths: Places): Promise<CommandResult> {
+export async function showMetrics(paths: NodeDirs): Promise<CommandResult> {
   const running = orMissing(() => readNodeFile(paths.runDir ?? DEFAULT_RUN_DIR));
   const isDown = running instanceof QuorateError;
   const node = isDown ? orMissing(() => locateNode(paths)) : running;

@@ -3,9 +3,9 @@ import {
   ASK_LIMIT_MS,
   groupWarnings,
   type KnownVms,
-  lookAround,
+  fetchVmKnowledge,
   vmLines,
-  type Places,
+  type NodeDirs,
 } from "@quorate/answers";
 import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
@@ -28,7 +28,7 @@ export interface MoveOptions {
 
 /** Moves a VM according to its policy, and waits until it runs on the target or the move has failed. */
 export async function moveVm(
-  paths: Places,
+  paths: NodeDirs,
   name: string,
   wanted: string,
   progress: (text: string) => void,
@@ -36,7 +36,7 @@ export async function moveVm(
 ): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const to = await nodeNamed(bus, nodeId, wanted);
-    const known = await lookAround(bus, nodeId);
+    const known = await fetchVmKnowledge(bus, nodeId);
     const lines = vmLines(known.own, known.master);
     const { vm, node: from } = lineOf(lines, name);
     const began = performance.now();
@@ -57,7 +57,7 @@ export async function moveVm(
     const show = `See: quorate vm show ${quotedForShell(vm)}`;
     let [begun, activeMs] = [false, began];
     for (; performance.now() - activeMs < IDLE_LIMIT_MS; await delay(POLL_MS)) {
-      const { own, master } = await lookAround(bus, nodeId);
+      const { own, master } = await fetchVmKnowledge(bus, nodeId);
       const line = lineOf(vmLines(own, master), vm);
       const entry = master?.table.find((each) => each.vm === vm);
       const nowMs = performance.now();
@@ -104,9 +104,9 @@ export async function moveVm(
 }
 
 /** Cancels a VM's live migration, and waits until it is known on which host the VM continues. */
-export async function cancelMove(paths: Places, name: string): Promise<CommandResult> {
+export async function cancelMove(paths: NodeDirs, name: string): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
-    const known = await lookAround(bus, nodeId);
+    const known = await fetchVmKnowledge(bus, nodeId);
     const { vm, node } = lineOf(vmLines(known.own, known.master), name);
     const quotedName = quotedForShell(vm);
     const leader = (await masterOf(bus, nodeId)).node;
@@ -124,7 +124,7 @@ export async function cancelMove(paths: Places, name: string): Promise<CommandRe
       ASK_LIMIT_MS,
     );
     for (const endMs = performance.now() + CANCEL_LIMIT_MS; performance.now() < endMs; await delay(POLL_MS)) {
-      const { own, master } = await lookAround(bus, nodeId);
+      const { own, master } = await fetchVmKnowledge(bus, nodeId);
       const line = lineOf(vmLines(own, master), vm);
       if (line.movingTo !== null || master?.table.some((each) => each.vm === vm) !== true) continue;
       if (line.node === to) {

@@ -1,4 +1,4 @@
-import { type Places, type Status, statusOf, takeSnapshot } from "@quorate/answers";
+import { type NodeDirs, type Status, statusOf, takeSnapshot } from "@quorate/answers";
 import { printable } from "@quorate/contracts";
 import type { CommandResult } from "../output.ts";
 
@@ -6,16 +6,16 @@ import type { CommandResult } from "../output.ts";
 const STATES = ["OK", "WARNING", "CRITICAL", "UNKNOWN"] as const;
 
 /** `quorate status --nagios`: one line with performance data after the `|`, and a plug-in's exit code. Never throws. */
-export async function showNagiosStatus(paths: Places): Promise<CommandResult> {
+export async function showNagiosStatus(paths: NodeDirs): Promise<CommandResult> {
   try {
-    return judge(statusOf(await takeSnapshot(paths)));
+    return nagiosResult(statusOf(await takeSnapshot(paths)));
   } catch (error) {
     const text = `QUORATE UNKNOWN - ${oneLine((error as Error).message)}\n`;
     return { json: { state: "UNKNOWN", text }, text, exit: 3 };
   }
 }
 
-export function judge(status: Status): CommandResult {
+export function nagiosResult(status: Status): CommandResult {
   const { quorate, leader, degraded, votes, machines, summary } = status;
   const isUnknown = quorate === "unknown";
   const isDown = quorate === "no" || leader === null || (machines?.waiting.length ?? 0) > 0;

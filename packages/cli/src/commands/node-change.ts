@@ -31,7 +31,7 @@ import {
 } from "@quorate/setup";
 import { refusalError } from "../finding-text.ts";
 import type { Output, CommandResult } from "../output.ts";
-import { carryOut, type Batch } from "../remote/carry-out.ts";
+import { executePlan, type Batch } from "../remote/carry-out.ts";
 import { scriptError, HostSet, inspectHost } from "../remote/host-set.ts";
 import { choosePackages, sendPackage } from "../remote/install.ts";
 import type { PackageFile } from "../remote/package-file.ts";
@@ -89,7 +89,7 @@ export async function changeNodes(
       return batch;
     };
     const inspect = async () => (last = await inspectAfter(done, set, last));
-    const after = await carryOut(hosts, { next, inspect, labels: CHANGE_STEP_LABELS, progress });
+    const after = await executePlan(hosts, { next, inspect, labels: CHANGE_STEP_LABELS, progress });
     const ended = planChange(change, after);
     if (wanted.join !== null && invitee === null && ended.cluster !== null)
       await storeNameOf(wanted.join, ended.cluster, after, set, progress);

@@ -1,4 +1,4 @@
-import { ASK_LIMIT_MS, lookAround, vmLines, type Places, unprotectedOf } from "@quorate/answers";
+import { ASK_LIMIT_MS, fetchVmKnowledge, vmLines, type NodeDirs, unprotectedOf } from "@quorate/answers";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
@@ -20,14 +20,14 @@ interface Chosen {
 
 /** `quorate vm protect` and `unprotect`. Returns once the change is in effect in the kernel of each VM's host. */
 export async function protectVms(
-  paths: Places,
+  paths: NodeDirs,
   names: readonly string[],
   { all = false, isWanted }: { all?: boolean; isWanted: boolean },
 ): Promise<CommandResult> {
   const hint = `For example: quorate vm ${isWanted ? "protect" : "unprotect"} web1`;
   if (all === names.length > 0) throw new QuorateError("USAGE", "Name VMs, or say --all.", hint);
   return withVms(paths, async (bus, { nodeId }) => {
-    const { own, master } = await lookAround(bus, nodeId);
+    const { own, master } = await fetchVmKnowledge(bus, nodeId);
     const lines = vmLines(own, master);
     const named = all
       ? lines.filter(({ state }) => state !== "stopped")

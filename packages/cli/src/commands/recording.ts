@@ -1,4 +1,4 @@
-import { ask, findNode, locateNode, openBus, type Places } from "@quorate/answers";
+import { snapshotOver, findNode, locateNode, openBus, type NodeDirs } from "@quorate/answers";
 import { EXIT_CODES, type NodeId, QuorateError } from "@quorate/contracts";
 import {
   type Bus,
@@ -16,7 +16,7 @@ const ASK_LIMIT_MS = 5000;
 
 /** Collects the recorded core inputs from the services of this node, or of the named nodes, into one file. */
 export async function record(
-  paths: Places,
+  paths: NodeDirs,
   options: { out?: string | undefined; node?: readonly string[] | undefined },
 ): Promise<CommandResult> {
   const where = locateNode(paths);
@@ -66,7 +66,7 @@ async function chosenNodes(
   wanted: readonly string[],
 ): Promise<NodeId[]> {
   if (wanted.length === 0) return [where.nodeId];
-  const { config } = await ask(bus, where);
+  const { config } = await snapshotOver(bus, where);
   if (config === null)
     throw new QuorateError("CONFIG_UNREADABLE", "This node has no configuration.", "See `quorate status`.");
   return wanted.map((name) => findNode(config, name).id);

@@ -11,11 +11,11 @@ import {
 } from "@quorate/setup";
 import { refusalError } from "../finding-text.ts";
 import type { Output, CommandResult } from "../output.ts";
-import { carryOut, type Batch, type StepLabels } from "../remote/carry-out.ts";
+import { executePlan, type Batch, type StepLabels } from "../remote/carry-out.ts";
 import { HostSet } from "../remote/host-set.ts";
 import { findMembers } from "../remote/members.ts";
 import { withSession, type SessionOptions } from "../remote/session.ts";
-import { untilWhole } from "../remote/until-whole.ts";
+import { waitForCluster } from "../remote/until-whole.ts";
 import { formatTable } from "../table.ts";
 import { terminalPrompt } from "./confirm-off.ts";
 
@@ -56,10 +56,10 @@ export async function recover(options: RecoverOptions, output: Output): Promise<
     await confirm(false);
     const set = new HostSet([...found.shells.values()], found.inspectOptions);
     const next = (hosts: Hosts) => nextBatch(hosts, set);
-    await carryOut(found.hosts, { next, inspect: () => set.inspect(), labels: STEP_LABELS, progress });
+    await executePlan(found.hosts, { next, inspect: () => set.inspect(), labels: STEP_LABELS, progress });
     progress("Waiting until the address answers…");
     const names = left.map(({ host }) => host);
-    const master = await untilWhole(names, set);
+    const master = await waitForCluster(names, set);
     const text = `
 The address answers after ${seconds()} s. ${master} is master of the ${left.length} remaining hosts.
 

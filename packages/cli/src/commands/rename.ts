@@ -1,10 +1,10 @@
 import {
   ASK_LIMIT_MS,
-  lookAround,
+  fetchVmKnowledge,
   vmLines,
-  nameAsTyped,
+  matchName,
   parseConfiguration,
-  type Places,
+  type NodeDirs,
 } from "@quorate/answers";
 import { QuorateError, quotedForShell, VmIdSchema } from "@quorate/contracts";
 import { renameGroupMember } from "@quorate/corosync-conf";
@@ -18,18 +18,18 @@ import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./recorded.ts";
  * Renames a stopped VM, and then its entries in the configuration's groups. Repeating the command finishes an
  * interrupted rename.
  */
-export async function renameVm(paths: Places, name: string, to: string): Promise<CommandResult> {
+export async function renameVm(paths: NodeDirs, name: string, to: string): Promise<CommandResult> {
   if (!VmIdSchema.safeParse(to).success) {
     const hint =
       "Use up to 63 letters, digits, blanks and the characters _ . + -, and begin with a letter or digit.";
     throw new QuorateError("USAGE", `"${to}" is not a valid name for a VM.`, hint);
   }
   const { vm, recorded, isRepeated, isInGroups } = await withVms(paths, async (bus, { nodeId }) => {
-    const { own, master } = await lookAround(bus, nodeId);
+    const { own, master } = await fetchVmKnowledge(bus, nodeId);
     const lines = vmLines(own, master);
     const names = lines.map((line) => line.vm);
     // After an interrupted rename only the new name is left.
-    const mayBeRepeated = names.includes(to) && name !== to && (nameAsTyped(names, name) ?? to) === to;
+    const mayBeRepeated = names.includes(to) && name !== to && (matchName(names, name) ?? to) === to;
     const vm = mayBeRepeated ? name : lineOf(lines, name).vm;
     if (vm === to) throw new QuorateError("USAGE", `${vm} has that name already.`, "Give it another one.");
     if (!VmIdSchema.safeParse(vm).success) lineOf([], vm);
@@ -58,7 +58,7 @@ export async function renameVm(paths: Places, name: string, to: string): Promise
   };
 }
 
-async function renameInGroups(paths: Places, vm: string, to: string): Promise<void> {
+async function renameInGroups(paths: NodeDirs, vm: string, to: string): Promise<void> {
   const reason = { code: "operator_rename", message: `The operator renamed ${vm} to ${to} in its groups.` };
   try {
     await propose(paths, reason, ({ document }) => renameGroupMember(document, vm, to));

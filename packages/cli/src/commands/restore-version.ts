@@ -1,7 +1,7 @@
 import {
   locateNode,
   parseConfiguration,
-  type Places,
+  type NodeDirs,
   readVersions,
   type VersionLine,
   versionList,
@@ -14,7 +14,7 @@ import { propose } from "./change.ts";
 const ALL_VERSIONS = 1000;
 
 /** Commits the content of an earlier revision as the next one. Throws QuorateError NOTHING_KNOWN. */
-export async function restoreVersion(paths: Places, wanted: string): Promise<CommandResult> {
+export async function restoreVersion(paths: NodeDirs, wanted: string): Promise<CommandResult> {
   const { stateDir } = locateNode(paths);
   const { ref, doubt } = findVersion(versionList(readVersions(stateDir, ALL_VERSIONS)), wanted);
   const text = versionText(stateDir, ref.digest);

@@ -3,10 +3,10 @@ import {
   ASK_LIMIT_MS,
   failureJson,
   findNode,
-  lookAround,
+  fetchVmKnowledge,
   vmLines,
   parseConfiguration,
-  type Places,
+  type NodeDirs,
 } from "@quorate/answers";
 import { type ClusterConfig, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import { withMissingSettings } from "@quorate/corosync-conf";
@@ -31,7 +31,7 @@ export interface RestoreOptions {
 
 /** Adds what the backup has and the cluster lacks. Nothing that the cluster has is changed, so it can be repeated. */
 export async function restoreBackup(
-  paths: Places,
+  paths: NodeDirs,
   file: string,
   options: RestoreOptions,
 ): Promise<CommandResult> {
@@ -164,7 +164,7 @@ async function untilReady(bus: Bus): Promise<{ managed: ReadonlySet<string>; hos
         "See: quorate status",
       );
     const hosts = quorum.view.members.flatMap(({ node }) => (node === quorum.witness ? [] : [node]));
-    const known = await lookAround(bus, bus.nodeId).catch((error: unknown) => {
+    const known = await fetchVmKnowledge(bus, bus.nodeId).catch((error: unknown) => {
       if (error instanceof QuorateError) return null;
       throw error;
     });

@@ -42,8 +42,8 @@ export async function showScenario(
     );
   } else {
     output.write(options.trace === true ? `${trace.join("\n")}\n` : log);
-    for (const violation of violations) output.complain(`${violation}\n`);
-    if (difference !== null) output.complain(`${difference}\n`);
+    for (const violation of violations) output.writeError(`${violation}\n`);
+    if (difference !== null) output.writeError(`${difference}\n`);
   }
   return violations.length === 0 && difference === null ? EXIT_CODES.ok : EXIT_CODES.error;
 }

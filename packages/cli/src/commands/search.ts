@@ -60,18 +60,18 @@ export async function search(
     from: next,
     seeds: SEEDS - next,
     ...(options.workers === undefined ? {} : { workers: options.workers }),
-    enough: () => performance.now() >= endMs || failed >= FAILED_MAX,
+    shouldStop: () => performance.now() >= endMs || failed >= FAILED_MAX,
     onResult: (each: RunResult) => {
       done.add(each.seed);
       simulatedUs += each.simulatedUs;
       if (each.violations.length > 0) {
         failed += 1;
         const file = directory.keep({ ...run, seed: each.seed }, each, false);
-        output.complain(`${file}: ${each.violations[0]?.invariant ?? ""}\n`);
+        output.writeError(`${file}: ${each.violations[0]?.invariant ?? ""}\n`);
       }
       if (performance.now() - savedMs < SAVE_EVERY_MS) return;
       savedMs = performance.now();
-      output.complain(`${save()} seeds, ${directory.runs().length} runs kept\n`);
+      output.writeError(`${save()} seeds, ${directory.runs().length} runs kept\n`);
     },
   });
   save();
@@ -100,7 +100,7 @@ async function shrinkSaved(directory: SearchDirectory, output: Output): Promise<
   for (const file of directory.runs()) {
     const { run, isShrunk } = readSavedRun(file);
     if (isShrunk) continue;
-    output.complain(`shrinking ${file}\n`);
+    output.writeError(`shrinking ${file}\n`);
     const found = await runSeed(run);
     if (found.violations.length === 0) continue;
     const shortest = await shrink(run, found, { runsMax: SHRINK_RUNS });

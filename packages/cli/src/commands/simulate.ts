@@ -5,7 +5,7 @@ import {
   type CampaignOptions,
   GENERATORS,
   generatorNamed,
-  MOST_NODES,
+  MAX_NODES,
   type RunOptions,
   runCampaign,
   runSeed,
@@ -54,7 +54,7 @@ export function addSimulate(program: Command, output: Output, end: (code: ExitCo
     )
     .option("--seeds <number>", "how many runs", wholeNumber(1, 10_000_000), 100)
     .option("--from <seed>", "the first seed", wholeNumber(0, 2 ** 31), 1)
-    .option("--nodes <number>", "nodes in the cluster", wholeNumber(3, MOST_NODES), 3)
+    .option("--nodes <number>", "nodes in the cluster", wholeNumber(3, MAX_NODES), 3)
     .option("--token <ms>", "totem.token", wholeNumber(100, 60_000), 1000)
     .option("--seconds <number>", "simulated time of each run", wholeNumber(20, 36_000), 60)
     .option(
@@ -145,11 +145,11 @@ async function runMany(
       done += 1;
       if (performance.now() - printedAtMs < PROGRESS_EVERY_MS) return;
       printedAtMs = performance.now();
-      output.complain(`${done} of ${campaign.seeds} seeds\n`);
+      output.writeError(`${done} of ${campaign.seeds} seeds\n`);
     },
   });
   for (const failed of result.failed.slice(0, SHRINK_FAILED_MAX)) {
-    output.complain(`shrinking seed ${failed.seed}\n`);
+    output.writeError(`shrinking seed ${failed.seed}\n`);
     const shortest = await shrink({ ...run, seed: failed.seed }, failed, { runsMax: SHRINK_RUNS });
     output.write(
       `${runText(shortest, false)}that is the shortest schedule found; the whole run: quorate sim --seed ${failed.seed} --trace${replayOptions(options)}\n\n`,

@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import { locateNode, type Places, runningConfiguration } from "@quorate/answers";
+import { locateNode, type NodeDirs, runningConfiguration } from "@quorate/answers";
 import { type ConsoleToken, QuorateError } from "@quorate/contracts";
 import { addConsoleToken, removeConsoleToken } from "@quorate/corosync-conf";
 import type { CommandResult } from "../output.ts";
@@ -8,7 +8,7 @@ import { propose } from "./change.ts";
 
 /** Creates a console access token and shows it once. The configuration stores only its fingerprint. */
 export async function createToken(
-  paths: Places,
+  paths: NodeDirs,
   name: string,
   role: ConsoleToken["role"],
 ): Promise<CommandResult> {
@@ -28,7 +28,7 @@ export async function createToken(
   };
 }
 
-export async function revokeToken(paths: Places, name: string): Promise<CommandResult> {
+export async function revokeToken(paths: NodeDirs, name: string): Promise<CommandResult> {
   const message = `The console's token ${name} is no longer valid.`;
   return propose(paths, { code: "operator_token", message }, ({ document }) => {
     const changed = removeConsoleToken(document, name);
@@ -37,7 +37,7 @@ export async function revokeToken(paths: Places, name: string): Promise<CommandR
   });
 }
 
-export async function listTokens(paths: Places): Promise<CommandResult> {
+export async function listTokens(paths: NodeDirs): Promise<CommandResult> {
   const json = tokensOf(paths).map(({ name, role }) => ({ name, role }));
   const rows = json.map(({ name, role }) => [name, role]);
   return {
@@ -46,6 +46,6 @@ export async function listTokens(paths: Places): Promise<CommandResult> {
   };
 }
 
-function tokensOf(paths: Places): readonly ConsoleToken[] {
+function tokensOf(paths: NodeDirs): readonly ConsoleToken[] {
   return runningConfiguration(locateNode(paths).stateDir)?.console?.tokens ?? [];
 }

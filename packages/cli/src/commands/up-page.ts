@@ -1,9 +1,9 @@
-import type { Cluster, Finding, HostFacts, Hosts, Step, Wish } from "@quorate/setup";
+import type { Cluster, Finding, HostFacts, Hosts, Step, ClusterSpec } from "@quorate/setup";
 import { noteLine } from "../finding-text.ts";
 import { formatTable } from "../table.ts";
 
 export interface UpPlanView {
-  spec: Wish;
+  spec: ClusterSpec;
   hosts: Hosts;
   cluster: Cluster | null;
   findings: readonly Finding[];
@@ -35,7 +35,12 @@ function columns({ hostName, system, version, status }: HostFacts): string[] {
   return [hostName, system.name.replace(/^(\S+) GNU\/Linux (\d+).*$/, "$1 $2"), quorate];
 }
 
-function planText(spec: Wish, cluster: Cluster, steps: readonly Step[][], worstMs: number | null): string {
+function planText(
+  spec: ClusterSpec,
+  cluster: Cluster,
+  steps: readonly Step[][],
+  worstMs: number | null,
+): string {
   const { config, members, hasBegun } = cluster;
   const [ip] = config.clusterIps;
   const facts = [
@@ -59,7 +64,7 @@ function planText(spec: Wish, cluster: Cluster, steps: readonly Step[][], worstM
   return `\n${head === "" ? "" : `${head}\n`}${formatTable(facts)}\n${list}`;
 }
 
-function phrase(kind: Step["kind"], batch: readonly Step[], spec: Wish): string {
+function phrase(kind: Step["kind"], batch: readonly Step[], spec: ClusterSpec): string {
   const on = batch.map(({ host }) => host).join(", ");
   switch (kind) {
     case "install":

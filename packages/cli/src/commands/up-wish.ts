@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { loadConfiguration, refuseDangerous } from "@quorate/answers";
 import { QuorateError } from "@quorate/contracts";
-import { type GivenFile, portsOf, USUAL_PORTS, type Wish } from "@quorate/setup";
+import { type GivenFile, portsOf, DEFAULT_CLUSTER_PORTS, type ClusterSpec } from "@quorate/setup";
 import type { SessionOptions } from "../remote/session.ts";
 
 export interface UpOptions extends SessionOptions {
@@ -18,7 +18,7 @@ export interface UpOptions extends SessionOptions {
 /**
  * Builds the cluster spec from the arguments. Throws QuorateError USAGE, or the error of an invalid `--config` file.
  */
-export function clusterSpecOf(names: readonly string[], options: UpOptions): Wish {
+export function clusterSpecOf(names: readonly string[], options: UpOptions): ClusterSpec {
   const file = options.config === undefined ? null : givenFile(options.config);
   const typed = options.address ?? file?.config.clusterIps[0]?.address ?? "";
   const [, address = "", length] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(typed) ?? [];
@@ -45,7 +45,7 @@ export function clusterSpecOf(names: readonly string[], options: UpOptions): Wis
     prefixLength,
     service: service === undefined || service.includes(".") ? (service ?? null) : `${service}.service`,
     ports: options.port ?? [],
-    clusterPorts: file === null ? USUAL_PORTS : portsOf(file.config),
+    clusterPorts: file === null ? DEFAULT_CLUSTER_PORTS : portsOf(file.config),
     clusterName: options.name,
     tokenMs: options.token ?? null,
     file,

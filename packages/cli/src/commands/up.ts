@@ -1,9 +1,9 @@
 import {
-  bearableToken,
+  suggestedToken,
   type Cluster,
   type Hosts,
   INSTALL_SCRIPT,
-  judge,
+  evaluateSpec,
   linkFindings,
   ownKeyScript,
   portsOf,
@@ -11,19 +11,19 @@ import {
   type Step,
   startScript,
   stepsLeft,
-  type Wish,
+  type ClusterSpec,
 } from "@quorate/setup";
 import { refusalError } from "../finding-text.ts";
 import { newClusterKeys } from "../keys/cluster-keys.ts";
 import type { Output, CommandResult } from "../output.ts";
-import { carryOut, type Batch, type StepLabels } from "../remote/carry-out.ts";
+import { executePlan, type Batch, type StepLabels } from "../remote/carry-out.ts";
 import { HostSet } from "../remote/host-set.ts";
 import { choosePackages, sendPackage } from "../remote/install.ts";
 import { connectToNewHosts } from "../remote/new-host-keys.ts";
 import type { PackageFile } from "../remote/package-file.ts";
 import { withSession } from "../remote/session.ts";
 import { storeSshNames } from "../remote/ssh-names.ts";
-import { untilWhole } from "../remote/until-whole.ts";
+import { waitForCluster } from "../remote/until-whole.ts";
 import { upPlanText } from "./up-page.ts";
 import { type UpOptions, clusterSpecOf } from "./up-wish.ts";
 
@@ -66,7 +66,7 @@ export async function bringUp(
     if (options.dryRun === true) return { json: planned, text: "Nothing was done (--dry-run).\n" };
     await confirm(steps.length > 0);
     const next = (seen: Hosts) => nextBatch(plan.spec, seen, set, packages);
-    const done = await carryOut(hosts, {
+    const done = await executePlan(hosts, {
       next,
       inspect: () => set.inspectQuickly(),
       labels: STEP_LABELS,
@@ -74,7 +74,7 @@ export async function bringUp(
     });
     await storeSshNames(set, done, cluster.members, progress);
     progress(`Waiting until ${spec.address} answers…`);
-    const master = await untilWhole(
+    const master = await waitForCluster(
       cluster.members.map(({ host }) => host),
       set,
     );
@@ -87,8 +87,8 @@ export async function bringUp(
  * Plans the steps. New hosts first probe each other, to find blocked ports and to measure the delays that determine the
  * token.
  */
-async function planFor(spec: Wish, hosts: Hosts, set: HostSet, print: (text: string) => void) {
-  const { cluster, findings } = judge(spec, hosts);
+async function planFor(spec: ClusterSpec, hosts: Hosts, set: HostSet, print: (text: string) => void) {
+  const { cluster, findings } = evaluateSpec(spec, hosts);
   if (cluster === null || cluster.hasBegun || spec.hosts.length === 1) {
     return {
       spec,
@@ -101,9 +101,9 @@ async function planFor(spec: Wish, hosts: Hosts, set: HostSet, print: (text: str
   print("The hosts test their connections to each other; this takes some seconds…\n");
   const probed = await set.probe(cluster, hosts);
   const blocked = linkFindings(probed, portsOf(cluster.config));
-  const { tokenMs, worstMs } = bearableToken(probed);
+  const { tokenMs, worstMs } = suggestedToken(probed);
   const measured = { ...spec, tokenMs: spec.tokenMs ?? tokenMs };
-  const planned = blocked.length > 0 ? null : judge(measured, hosts).cluster;
+  const planned = blocked.length > 0 ? null : evaluateSpec(measured, hosts).cluster;
   return {
     spec: measured,
     cluster: planned,
@@ -114,12 +114,12 @@ async function planFor(spec: Wish, hosts: Hosts, set: HostSet, print: (text: str
 }
 
 function nextBatch(
-  spec: Wish,
+  spec: ClusterSpec,
   hosts: Hosts,
   set: HostSet,
   packages: ReadonlyMap<string, PackageFile>,
 ): Batch<Step> | null {
-  const { cluster, findings } = judge(spec, hosts);
+  const { cluster, findings } = evaluateSpec(spec, hosts);
   if (cluster === null) throw refusalError(findings);
   const [steps] = stepsLeft(cluster, hosts);
   if (steps === undefined) return null;
@@ -155,7 +155,7 @@ function clusterJson({ config, members, hasBegun }: Cluster) {
   };
 }
 
-function ending(spec: Wish, { members, config }: Cluster, master: string, seconds: number): string {
+function ending(spec: ClusterSpec, { members, config }: Cluster, master: string, seconds: number): string {
   const discover = "  quorate vm discover            VMs that Quorate could manage\n";
   return `
 ${spec.address} answers after ${seconds} s. ${master} is master; ${members.length} of ${members.length} nodes joined.

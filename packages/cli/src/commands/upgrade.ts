@@ -2,29 +2,29 @@
 import { findNode } from "@quorate/answers";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import {
-  BRING_SCRIPT,
+  UPLOAD_PACKAGE_SCRIPT,
   chooseActor,
   featuresBefore,
   type HostFacts,
   type Hosts,
-  installKeptScript,
-  KEEP_SCRIPT,
+  installStoredScript,
+  SAVE_PACKAGE_SCRIPT,
   lackingFeatures,
   type Member,
   planUpgrade,
   rotateKeysScript,
   toDirectoryScript,
-  UNTIL_RENEWED_SCRIPT,
+  AWAIT_ROLLING_RESTART_SCRIPT,
   type Upgrade,
   type UpgradeStep,
   versionBefore,
-  type WellBefore,
-  wellBefore,
-  worseThan,
+  type HealthBaseline,
+  healthBaseline,
+  findRegression,
 } from "@quorate/setup";
 import { refusalError } from "../finding-text.ts";
 import type { Output, CommandResult } from "../output.ts";
-import { carryOut, type Batch, type StepLabels } from "../remote/carry-out.ts";
+import { executePlan, type Batch, type StepLabels } from "../remote/carry-out.ts";
 import { scriptError, HostSet } from "../remote/host-set.ts";
 import { choosePackages, sendPackage } from "../remote/install.ts";
 import { findMembers } from "../remote/members.ts";
@@ -101,7 +101,7 @@ export async function upgrade(
         : [...packages.values()].every(({ knowsHostKeys }) => knowsHostKeys);
     if (!knowsKeys && outdated.length > 0)
       await giveUpOwnKeys({ members, without }, found.hosts, set, progress);
-    const before = wellBefore(members);
+    const before = healthBaseline(members);
     const context: UpgradeContext = {
       target,
       members,
@@ -114,7 +114,7 @@ export async function upgrade(
     };
     const next = (hosts: Hosts) => nextBatch(context, hosts);
     const maxBatches = 4 + 4 * members.length;
-    await carryOut(found.hosts, {
+    await executePlan(found.hosts, {
       next,
       inspect: () => inspectTouched(context),
       labels: STEP_LABELS,
@@ -180,7 +180,7 @@ interface UpgradeContext {
   members: readonly Member[];
   set: HostSet;
   packages: ReadonlyMap<string, PackageFile>;
-  before: WellBefore;
+  before: HealthBaseline;
   /** The hosts' facts from the latest inspection. */
   hosts: Hosts;
   /** The hosts that were changed since that inspection. */
@@ -225,12 +225,14 @@ async function act(
   if (step.kind !== "prove") context.touched.add(step.host);
   switch (step.kind) {
     case "keep":
-      return await shell.run(KEEP_SCRIPT);
+      return await shell.run(SAVE_PACKAGE_SCRIPT);
     case "bring":
-      return await sendPackage(shell, BRING_SCRIPT, facts, context.packages);
+      return await sendPackage(shell, UPLOAD_PACKAGE_SCRIPT, facts, context.packages);
     case "install":
       return await shell.run(
-        step.from === "folder" ? toDirectoryScript(step.version) : installKeptScript(step.from, step.version),
+        step.from === "folder"
+          ? toDirectoryScript(step.version)
+          : installStoredScript(step.from, step.version),
       );
     case "prove":
       return await waitUntilHealthy(context, shell);
@@ -241,10 +243,10 @@ async function waitUntilHealthy(context: UpgradeContext, shell: HostShell): Prom
   const { target, members, set, before, proved } = context;
   const endsAt = Date.now() + HEALTHY_LIMIT_MS;
   for (;;) {
-    const waited = await shell.run(UNTIL_RENEWED_SCRIPT);
+    const waited = await shell.run(AWAIT_ROLLING_RESTART_SCRIPT);
     if (waited.code !== 0) return waited;
     context.hosts = await set.inspect();
-    const regression = worseThan(before, membersIn(context, context.hosts), target.version);
+    const regression = findRegression(before, membersIn(context, context.hosts), target.version);
     if (regression === null) {
       for (const { host } of members)
         if (context.hosts.get(host)?.version === target.version) proved.add(host);

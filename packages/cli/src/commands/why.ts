@@ -2,7 +2,7 @@ import {
   configurationOf,
   findNode,
   locateNode,
-  type Places,
+  type NodeDirs,
   type WhyAnswer,
   whyFrom,
   whyJson,
@@ -15,7 +15,7 @@ import { type Output, colorsFor, type CommandResult } from "../output.ts";
 import { explanationText } from "../why/text.ts";
 
 export async function showWhy(
-  paths: Places,
+  paths: NodeDirs,
   about: string | undefined,
   output: Output,
 ): Promise<CommandResult> {

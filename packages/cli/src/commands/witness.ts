@@ -53,7 +53,7 @@ export async function inviteWitness({ port }: InviteWitnessOptions, output: Outp
   refuseWitness(config);
   const [address = ""] = findNode(config, String(nodeId)).addresses;
   const { ticket, invitee: connecting } = await createInvitation(address, port, VALID_MS, "witness");
-  output.complain(
+  output.writeError(
     `On the witness, as root, with Quorate installed:\n\n  quorate witness join ${ticket}\n\nIt works once, within 15 minutes, while this command waits. Ctrl-C withdraws it.\n`,
   );
   const invitee = await connecting;

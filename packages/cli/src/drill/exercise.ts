@@ -1,8 +1,8 @@
 import { setTimeout } from "node:timers/promises";
 import type { HandOver } from "@quorate/answers";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
-import { PROBE_EVERY_MS, Reach } from "./reach.ts";
-import type { Silence } from "./silence.ts";
+import { PROBE_EVERY_MS, PortProbe } from "./reach.ts";
+import type { ResponseLog } from "./silence.ts";
 
 /**
  * The port to probe if no service is configured. The host refuses the connection, which shows that the address is up.
@@ -15,15 +15,15 @@ const ANSWER_LIMIT_MS = 10_000;
 
 /** Probes the cluster addresses like a client during a drill, and measures their downtime. */
 export class DrillMonitor {
-  readonly #probes: readonly Reach[];
+  readonly #probes: readonly PortProbe[];
   readonly #config: ClusterConfig;
   /** The addresses and services that responded before the drill, and so must respond again after it. */
-  #expected: readonly Silence[] = [];
+  #expected: readonly ResponseLog[] = [];
 
   constructor(config: ClusterConfig) {
     this.#config = config;
     this.#probes = config.clusterIps.map(
-      ({ address }) => new Reach(address, config.ihttpdPorts[0] ?? ANY_PORT),
+      ({ address }) => new PortProbe(address, config.ihttpdPorts[0] ?? ANY_PORT),
     );
   }
 
@@ -35,7 +35,7 @@ export class DrillMonitor {
   /** Records what responds before the drill. Throws QuorateError if an address does not respond. */
   async begin(): Promise<void> {
     await setTimeout(FIRST_ANSWERS_MS);
-    const isHeard = (one: Silence) => one.hasAnsweredSince(0);
+    const isHeard = (one: ResponseLog) => one.hasAnsweredSince(0);
     const unreachable = this.#probes.find(({ address }) => !isHeard(address));
     if (unreachable !== undefined)
       throw new QuorateError(

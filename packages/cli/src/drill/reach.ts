@@ -1,5 +1,5 @@
 import { connect } from "node:net";
-import { Silence } from "./silence.ts";
+import { ResponseLog } from "./silence.ts";
 
 /** The interval between probes. It is long enough not to load the service. */
 export const PROBE_EVERY_MS = 20;
@@ -10,11 +10,11 @@ const LOST_AFTER_MS = 500;
  * Connects to a port of the cluster address repeatedly, like a client. A refused connection shows that the address is
  * up and the service is not, so one probe measures both.
  */
-export class Reach {
+export class PortProbe {
   readonly host: string;
   readonly port: number;
-  readonly address = new Silence();
-  readonly service = new Silence();
+  readonly address = new ResponseLog();
+  readonly service = new ResponseLog();
   readonly #timer: NodeJS.Timeout;
   /** The longest delay of this process's own timer, which limits the resolution of the measurements. */
   #latestMs = 0;

@@ -1,5 +1,5 @@
 /** The times at which a probed address or service responded. */
-export class Silence {
+export class ResponseLog {
   readonly #answersMs: number[] = [];
 
   answered(atMs: number): void {

@@ -2,16 +2,16 @@
 import {
   accountOf,
   accountText,
-  type Away,
-  awayIn,
+  type Outage,
+  outagesIn,
   beganMs,
   explain,
   type Explanation,
-  hostsBehind,
+  hostsInvolved,
   INCIDENT_FROM,
   type Journal,
-  tellings,
-  toldByAll,
+  incidentViews,
+  withoutGuesses,
 } from "@quorate/answers";
 
 /** What a host records later than this belongs to another incident, except for its boot after a failure. */
@@ -23,20 +23,20 @@ export interface Incident {
   sentence: string;
   cause: string | null;
   /** The outages of the incident, as far as the journals show them. */
-  away: Away[];
+  away: Outage[];
 }
 
 /** Returns the newest `limit` incidents, oldest first. */
 export function incidentsOf(own: Journal, others: readonly Journal[], limit: number): Incident[] {
   const journals = [own, ...others];
   const allRows = journals.map(({ rows }) => rows);
-  return tellings(own, others, INCIDENT_FROM)
+  return incidentViews(own, others, INCIDENT_FROM)
     .slice(-limit)
     .flatMap(({ rows, headline }) => {
       const explanation = explain(rows, headline);
       if (isFirstStart(rows, explanation)) return [];
       const sentence = withAccounts(explanation, journals);
-      const away = awayIn(explanation, allRows);
+      const away = outagesIn(explanation, allRows);
       return { atMs: headline.wallMs, sentence, cause: explanation.cause?.kind ?? null, away };
     });
 }
@@ -53,14 +53,14 @@ function isFirstStart(rows: Journal["rows"], { cause }: Explanation): boolean {
 function withAccounts(explanation: Explanation, journals: readonly Journal[]): string {
   const sinceMs = beganMs(explanation);
   const untilMs = explanation.decision.wallMs + SAME_INCIDENT_MS;
-  const accounts = hostsBehind(explanation).map((node) => {
+  const accounts = hostsInvolved(explanation).map((node) => {
     const rows = journals.find((journal) => journal.node === node)?.rows ?? [];
     const account = accountOf(node, rows, sinceMs);
     if (account.cause?.kind === "host-went-down") return account;
     const near = rows.filter(({ wallMs }) => wallMs <= untilMs);
     return accountOf(node, near, sinceMs);
   });
-  const { sentence, cause } = toldByAll(explanation, accounts);
+  const { sentence, cause } = withoutGuesses(explanation, accounts);
   const relevant = cause?.sure === undefined ? [] : accounts.filter((account) => account.sentence !== null);
   return [sentence, ...relevant.map(accountText)].join(" ");
 }

@@ -1,5 +1,5 @@
 /** Renders one incident as text, Markdown or self-contained HTML. This module does no I/O. */
-import { type Away, awayText, clock, day } from "@quorate/answers";
+import { type Outage, outageText, clock, day } from "@quorate/answers";
 import type { NodeId } from "@quorate/contracts";
 
 export interface IncidentPage {
@@ -9,7 +9,7 @@ export interface IncidentPage {
   /** The accounts of the affected hosts, and notes on hosts that could not be queried. */
   accounts: readonly string[];
   /** The outages of the incident. */
-  away: readonly Away[];
+  away: readonly Outage[];
   advice: string | null;
   /** The decisions of all hosts that answered, oldest first, converted to one clock. */
   timeline: readonly { atMs: number; node: NodeId; isImportant: boolean; message: string }[];
@@ -37,7 +37,7 @@ function summaryOf({ sentence, accounts, away, advice }: IncidentPage): string[]
   return [
     sentence,
     ...accounts,
-    ...(away.length === 0 ? [] : [awayText(away)]),
+    ...(away.length === 0 ? [] : [outageText(away)]),
     ...(advice === null ? [] : [`To avoid it: ${advice}`]),
   ];
 }

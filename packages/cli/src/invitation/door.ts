@@ -10,7 +10,7 @@ import {
   InviteeMessageSchema,
   readMessages,
   send,
-  watch,
+  keepAlive,
   type WitnessDetails,
 } from "./lines.ts";
 import { fingerprintOf, formatTicket, newSecret } from "./ticket.ts";
@@ -24,7 +24,7 @@ const FAILURES_MAX = 10;
 const SILENT_MS = 10_000;
 
 /** The invited host. It provides a root shell for as long as `quorate join` runs there. */
-export class Guest implements HostShell {
+export class Invitee implements HostShell {
   readonly name: string;
   /** The details of a witness. Null if the invitee joins as a host. */
   readonly witness: WitnessDetails | null;
@@ -87,7 +87,7 @@ export interface Invitation {
    * The host that presented the secret. Rejects with a QuorateError if the invitation expires, or after too many wrong
    * secrets.
    */
-  invitee: Promise<Guest>;
+  invitee: Promise<Invitee>;
 }
 
 /** Starts listening for the invited host. Throws QuorateError PORT_TAKEN. */
@@ -126,8 +126,8 @@ async function firstInvitee(
   secret: Buffer,
   limitMs: number,
   role: "host" | "witness",
-): Promise<Guest> {
-  return await new Promise<Guest>((resolve, reject) => {
+): Promise<Invitee> {
+  return await new Promise<Invitee>((resolve, reject) => {
     const fail = (what: string) =>
       reject(new QuorateError("REQUEST_TIMEOUT", what, "Nothing was changed. For a new one: quorate invite"));
     const timer = setTimeout(fail, limitMs, "No host used the invitation, and it has expired.");
@@ -153,7 +153,7 @@ async function firstInvitee(
 }
 
 /** Reads the client's first line. Returns null unless it contains the secret. */
-async function authenticate(socket: TLSSocket, secret: Buffer): Promise<Guest | null> {
+async function authenticate(socket: TLSSocket, secret: Buffer): Promise<Invitee | null> {
   const name = socket.remoteAddress ?? "new host";
   // A broken connection is noticed when the stream of lines ends.
   socket.on("error", () => undefined);
@@ -163,8 +163,8 @@ async function authenticate(socket: TLSSocket, secret: Buffer): Promise<Guest | 
   clearTimeout(silence);
   const message = first?.value;
   if (message !== undefined && "secret" in message && isSame(message.secret, secret)) {
-    watch(socket);
-    return new Guest(name, socket, lines, message.witness ?? null);
+    keepAlive(socket);
+    return new Invitee(name, socket, lines, message.witness ?? null);
   }
   socket.destroy();
   return null;

@@ -40,7 +40,7 @@ const ALIVE_EVERY_MS = 5000;
 const ALIVE_MISSED_MAX = 3;
 
 /** Sends an empty line at intervals, and destroys the connection when the peer has stopped sending. */
-export function watch(socket: Socket, everyMs = ALIVE_EVERY_MS): void {
+export function keepAlive(socket: Socket, everyMs = ALIVE_EVERY_MS): void {
   let heard = socket.bytesRead;
   let missed = 0;
   const timer = setInterval(() => {

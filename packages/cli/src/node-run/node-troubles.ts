@@ -1,12 +1,12 @@
-import { ask, type Snapshot } from "@quorate/answers";
+import { snapshotOver, type Snapshot } from "@quorate/answers";
 import type { NodeId } from "@quorate/contracts";
-import { type Bus, LITTLE_ROOM_BYTES } from "@quorate/runtime";
+import { type Bus, LOW_SPACE_BYTES } from "@quorate/runtime";
 
 type Where = { nodeId: NodeId; clusterName: string; stateDir: string; runDir: string };
 
 /** Returns the problems that keep this node from working, by name. It uses the same data as `quorate status`. */
 export async function nodeProblems(bus: Bus, where: Where): Promise<ReadonlyMap<string, string>> {
-  return problemsOf(await ask(bus, where));
+  return problemsOf(await snapshotOver(bus, where));
 }
 
 export function problemsOf(snapshot: Snapshot): ReadonlyMap<string, string> {
@@ -28,8 +28,8 @@ export function problemsOf(snapshot: Snapshot): ReadonlyMap<string, string> {
   if (isMaster && report.value !== null && report.value.gate !== "open")
     found.set("gate", `this master's gate is ${report.value.gate}`);
   // A running service may survive a full disk, but a starting one needs free space.
-  const { stateRoomBytes, stateDir } = snapshot;
-  if (stateRoomBytes !== null && stateRoomBytes < LITTLE_ROOM_BYTES)
+  const { stateFreeBytes, stateDir } = snapshot;
+  if (stateFreeBytes !== null && stateFreeBytes < LOW_SPACE_BYTES)
     found.set("disk", `the file system of ${stateDir} is almost full`);
   return found;
 }

@@ -16,14 +16,14 @@ import {
   BusCredentialsSchema,
   DEFAULT_HEALTH_BASE,
   type NodeFile,
-  holdDirectory,
+  lockDirectory,
   type ProcessIdentity,
   pidFilePath,
-  type RunningDocument,
+  type RunningRevision,
   readHostKeys,
   readPidFile,
   readRunFile,
-  readRunningDocument,
+  readRunningRevision,
   writeRunFileSync,
 } from "@quorate/runtime";
 import { hostAddresses } from "../host-addresses.ts";
@@ -136,7 +136,7 @@ function refuseSecond(runDir: string): void {
 async function holdRunDirectory(runDir: string): Promise<void> {
   makeDirectory(join(runDir, "pids"), 0o755);
   try {
-    await holdDirectory(runDir);
+    await lockDirectory(runDir);
   } catch (error) {
     if (!(error instanceof QuorateError) || error.code !== "ALREADY_RUNNING") throw error;
     throw new QuorateError(
@@ -148,9 +148,9 @@ async function holdRunDirectory(runDir: string): Promise<void> {
   }
 }
 
-function readRunning(options: NodeRunOptions): RunningDocument {
+function readRunning(options: NodeRunOptions): RunningRevision {
   try {
-    return readRunningDocument({ stateDir: options.stateDir, configFile: options.config, encodeText });
+    return readRunningRevision({ stateDir: options.stateDir, configFile: options.config, encodeText });
   } catch (error) {
     throw error instanceof QuorateError && error.code === "STATE_MISSING" ? stateMissing(options) : error;
   }

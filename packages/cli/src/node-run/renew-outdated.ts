@@ -1,8 +1,8 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { noteRenewalProblem } from "@quorate/answers";
+import { storeRollingRestartProblem } from "@quorate/answers";
 import type { Reason } from "@quorate/contracts";
-import { type Bus, LITTLE_ROOM_BYTES, roomInBytes } from "@quorate/runtime";
+import { type Bus, LOW_SPACE_BYTES, freeSpaceBytes } from "@quorate/runtime";
 import { isOutdated } from "./build.ts";
 import { nodeProblems } from "./node-troubles.ts";
 import type { NodeRunOptions } from "./preflight.ts";
@@ -49,7 +49,7 @@ export interface OutdatedOptions {
  */
 export async function restartOutdated(options: OutdatedOptions, signal: AbortSignal): Promise<void> {
   const { node, adopted, isRestart } = options;
-  noteRenewalProblem(node.runDir, null);
+  storeRollingRestartProblem(node.runDir, null);
   const outdated = ORDER.flatMap((name) => adopted.filter(({ program }) => program.name === name)).filter(
     ({ program, current }) =>
       (isRestart && program.hasSuccessors) || (current !== null && isOutdated(program, current.pid)),
@@ -74,7 +74,7 @@ async function restartWhenDiskAllows(
   const { node, bus } = options;
   // A starting service may need disk space that a running one does not. `quorate status` reports the shortage
   // meanwhile.
-  while (!signal.aborted && (roomInBytes(node.stateDir) ?? LITTLE_ROOM_BYTES) < LITTLE_ROOM_BYTES)
+  while (!signal.aborted && (freeSpaceBytes(node.stateDir) ?? LOW_SPACE_BYTES) < LOW_SPACE_BYTES)
     await new Promise((resolve) => setTimeout(resolve, FREE_SPACE_POLL_MS));
   await withRestartSlot(bus, signal, () => restartAndReport(outdated, options, signal));
 }
@@ -98,5 +98,5 @@ async function restartAndReport(
   }
   const message = `Not all processes of this node could be replaced by new ones: it stopped at ${problem.process}. ${problem.why}`;
   recordReason({ code: "renewal_ended", message, facts: { process: problem.process, processes: names } });
-  noteRenewalProblem(node.runDir, problem);
+  storeRollingRestartProblem(node.runDir, problem);
 }

@@ -1,4 +1,4 @@
-import { type NodeId, RenewalMessageSchema, renewalSubject } from "@quorate/contracts";
+import { type NodeId, RollingRestartMessageSchema, rollingRestartSubject } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
 const ANNOUNCE_EVERY_MS = 200;
@@ -38,13 +38,20 @@ export async function withRestartSlot(
 ): Promise<void> {
   const { clusterName, nodeId } = bus;
   const others = new Map<NodeId, PeerState>();
-  const listening = bus.subscribe(renewalSubject(clusterName, "*"), RenewalMessageSchema, (message) => {
-    const { node, renews } = message;
-    if (node !== nodeId) others.set(node, { renews, heardMs: performance.now() });
-  });
+  const listening = bus.subscribe(
+    rollingRestartSubject(clusterName, "*"),
+    RollingRestartMessageSchema,
+    (message) => {
+      const { node, renews } = message;
+      if (node !== nodeId) others.set(node, { renews, heardMs: performance.now() });
+    },
+  );
   let renews = false;
   const announce = () => {
-    bus.publish(renewalSubject(clusterName, nodeId), RenewalMessageSchema, { node: nodeId, renews });
+    bus.publish(rollingRestartSubject(clusterName, nodeId), RollingRestartMessageSchema, {
+      node: nodeId,
+      renews,
+    });
   };
   const announcing = setInterval(announce, ANNOUNCE_EVERY_MS);
   try {

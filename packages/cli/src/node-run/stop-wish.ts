@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { promisify } from "node:util";
 import type { Issuer } from "@quorate/contracts";
-import { issuerBehind, type Logger } from "@quorate/runtime";
+import { issuerOfProcess, type Logger } from "@quorate/runtime";
 
 /**
  * With `restart`, only the supervisor exits. The other processes keep running until the next supervisor replaces them.
@@ -34,7 +34,7 @@ export async function waitForStopRequest(logger: Logger): Promise<StopRequest> {
   if (signal !== "SIGTERM" || unit === null) return { kind: "stop", by: signal, issuer: null };
   // The `systemctl` client is still running, because it waits for its job to finish.
   const client = processIds().find((pid) => isStopCommand(argumentsOf(pid), unit));
-  const issuer = client === undefined ? null : issuerBehind(client, hostname());
+  const issuer = client === undefined ? null : issuerOfProcess(client, hostname());
   try {
     const args = ["list-jobs", "--full", "--plain", "--no-legend", "--no-pager"];
     const { stdout } = await promisify(execFile)("systemctl", args, { timeout: ASK_LIMIT_MS });

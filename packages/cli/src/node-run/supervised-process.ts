@@ -10,8 +10,8 @@ import {
   pidFilePath,
   readPidFile,
   SUCCESSOR_VARIABLE,
-  SUCCESSOR_WAITS,
-  type SuccessorTurn,
+  SUCCESSOR_READY,
+  type TakeoverMessage,
   writePidFile,
 } from "@quorate/runtime";
 import { BUILD_VARIABLE, buildOf } from "./build.ts";
@@ -162,7 +162,7 @@ export class SupervisedProcess {
     successor.keep();
     if (child.pid !== undefined) setNiceness(child.pid, getPriority());
     const taken = this.#take(child);
-    const handoff: SuccessorTurn = { after };
+    const handoff: TakeoverMessage = { after };
     if (taken !== null) child.send(handoff);
     return taken;
   }
@@ -199,7 +199,7 @@ export class SupervisedProcess {
         );
       };
       const heard = (message: unknown) => {
-        if (message !== SUCCESSOR_WAITS) return;
+        if (message !== SUCCESSOR_READY) return;
         settle();
         this.#logFrom = logFrom;
         resolve(child);

@@ -1,4 +1,4 @@
-import type { Wish } from "@quorate/answers";
+import type { DesiredState } from "@quorate/answers";
 import {
   MIGRATION_BANDWIDTH_MAXIMUM,
   PRIO_MAXIMUM,
@@ -60,7 +60,7 @@ export function addVms(program: Command, output: Output, setAction: SetAction): 
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation");
   setAction(adopting, (options) => adoptVms(options, adopting.args, adopting.opts(), output));
-  const stateCommands: [string, Wish, string][] = [
+  const stateCommands: [string, DesiredState, string][] = [
     ["start", "running", "start a VM, on a host that has room for it"],
     ["stop", "stopped", "shut a VM down; it stays off"],
     ["forget", "undefined", "shut a VM down and stop managing it"],

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { QuorateError } from "@quorate/contracts";
 import {
-  MACHINE_CORES,
+  VM_CORES,
   QUORATE_VERSION,
   RECORDED_SERVICES,
   RECORDING_FORMAT,
@@ -38,7 +38,7 @@ const LineSchema = z.discriminatedUnion("kind", [
     version: z.string(),
     build: z.string(),
     service: z.enum(RECORDED_SERVICES),
-    core: z.enum(MACHINE_CORES).optional(),
+    core: z.enum(VM_CORES).optional(),
     node: z.int(),
     recordedAt: z.string(),
   }),

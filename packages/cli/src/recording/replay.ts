@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Stepped } from "@quorate/contracts";
+import type { StepResult } from "@quorate/contracts";
 import { replayTools, stepConfigStore, type ToolAnswer } from "@quorate/core-config";
 import { step, stepRelocator, stepStorageWatch, stepVmHost } from "@quorate/core-failover";
 import { stepMembership } from "@quorate/core-membership";
@@ -7,7 +7,7 @@ import { stepQuorum } from "@quorate/core-quorum";
 import { encodeTagged, type VmCore, type RecordedService } from "@quorate/runtime";
 import type { ServiceRecording } from "./recording-file.ts";
 
-type Step = (state: never, input: never, nowUs: number) => Stepped<unknown, unknown>;
+type Step = (state: never, input: never, nowUs: number) => StepResult<unknown, unknown>;
 type Given = { readonly input: never; readonly nowUs: number; readonly answers?: readonly ToolAnswer[] };
 
 /**

@@ -33,7 +33,7 @@ const MAX_BATCHES = 16;
  * Runs a plan batch by batch. The hosts are inspected after each batch, so that the next one depends on their real
  * state and not on what was requested. Returns the last inspection.
  */
-export async function carryOut<Kind extends string, Step extends { kind: Kind; host: string }>(
+export async function executePlan<Kind extends string, Step extends { kind: Kind; host: string }>(
   seen: Hosts,
   { next, inspect, labels, progress, maxBatches = MAX_BATCHES }: PlanRunner<Step, Kind>,
 ): Promise<Hosts> {

@@ -9,14 +9,14 @@ import {
   type Hosts,
   interfaceWith,
   isBeingStarted,
-  type LookOptions,
-  lookScript,
+  type InspectionOptions,
+  inspectionScript,
   newcomerScript,
   nodeScript,
   portsOf,
   type Probed,
   probeScript,
-  readLook,
+  readInspection,
   readNewcomer,
   readNode,
   readProbe,
@@ -25,9 +25,9 @@ import { type HostShell, type ShellResult, SSH_FAILED } from "./ssh.ts";
 
 export class HostSet {
   readonly #shells: readonly HostShell[];
-  readonly #options: LookOptions;
+  readonly #options: InspectionOptions;
 
-  constructor(shells: readonly HostShell[], options: LookOptions) {
+  constructor(shells: readonly HostShell[], options: InspectionOptions) {
     this.#shells = shells;
     this.#options = options;
   }
@@ -52,7 +52,7 @@ export class HostSet {
     return await this.#inspectOnce(this.#shells, this.#quickOptions);
   }
 
-  get #quickOptions(): LookOptions {
+  get #quickOptions(): InspectionOptions {
     return { ...this.#options, address: null, isQuick: true };
   }
 
@@ -125,10 +125,10 @@ interface Endpoint {
 }
 
 /** Collects a host's facts. Throws QuorateError TOOL_FAILED, or HOST_UNREACHABLE if the connection broke. */
-export async function inspectHost(shell: HostShell, options: LookOptions): Promise<HostFacts> {
+export async function inspectHost(shell: HostShell, options: InspectionOptions): Promise<HostFacts> {
   const mark = randomUUID();
-  const result = await shell.run(lookScript(mark, options));
-  const facts = readLook(result.stdout, mark, Date.now());
+  const result = await shell.run(inspectionScript(mark, options));
+  const facts = readInspection(result.stdout, mark, Date.now());
   if (facts === null) throw scriptError(shell.name, "look at it", result);
   return facts;
 }

@@ -5,7 +5,7 @@ import {
   type HostFacts,
   hostOf,
   type Hosts,
-  type LookOptions,
+  type InspectionOptions,
   type Member,
   type RunningCluster,
   sshNamesOf,
@@ -22,7 +22,7 @@ export interface Members {
   /** The shells of the hosts that could be inspected, by host name. */
   shells: ReadonlyMap<string, HostShell>;
   hosts: Hosts;
-  inspectOptions: LookOptions;
+  inspectOptions: InspectionOptions;
 }
 
 const LOCAL_HOST = "localhost";
@@ -56,7 +56,7 @@ export async function findMembers(
     const host = namedAs(id) ?? chosen.get(id);
     return host === undefined || host === LOCAL_HOST ? `${user}${addresses[0]}` : host;
   };
-  const inspectOptions: LookOptions = {
+  const inspectOptions: InspectionOptions = {
     address: clusterIps[0]?.address ?? null,
     service: managedService.kind === "unit" ? managedService.unit : null,
   };
@@ -99,7 +99,7 @@ class InspectedHosts {
   static async inspect(
     connections: Connections,
     names: readonly string[],
-    options: LookOptions,
+    options: InspectionOptions,
   ): Promise<InspectedHosts> {
     const found = new InspectedHosts();
     const ends = await connections.reach(names, process.stdin.isTTY);
@@ -107,7 +107,7 @@ class InspectedHosts {
     return found;
   }
 
-  async #add(name: string, end: HostShell | QuorateError, options: LookOptions): Promise<void> {
+  async #add(name: string, end: HostShell | QuorateError, options: InspectionOptions): Promise<void> {
     try {
       if (end instanceof QuorateError) throw end;
       this.hosts.set(name, await inspectHost(end, options));

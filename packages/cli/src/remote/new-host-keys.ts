@@ -35,7 +35,7 @@ export async function connectToNewHosts(
   );
   if (keys.length > 0) {
     const rows = keys.map(({ name, fingerprint }) => [`  ${name}`, fingerprint]);
-    output.complain(
+    output.writeError(
       `These ssh host keys are new here:\n${formatTable(rows)}To compare, on each host's console: for key in /etc/ssh/ssh_host_*.pub; do ssh-keygen -lf $key; done\n`,
     );
     if (yes !== true) await askToTrust(output);
@@ -90,6 +90,6 @@ function store({ name, lines, files: [, file] }: NewKey, output: Output): void {
     const isCutShort = existsSync(file) && /[^\n]$/.test(readFileSync(file, "utf8"));
     appendFileSync(file, `${isCutShort ? "\n" : ""}${lines}`, { mode: 0o600 });
   } catch (error) {
-    output.complain(`The key of ${name} is trusted for this command only: ${(error as Error).message}\n`);
+    output.writeError(`The key of ${name} is trusted for this command only: ${(error as Error).message}\n`);
   }
 }

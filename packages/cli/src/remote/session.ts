@@ -37,7 +37,7 @@ export async function withSession<Result>(
   const connections = new Connections();
   const interrupted = () => {
     connections.abandon();
-    output.complain(`\nInterrupted. ${afterInterruption}\n`);
+    output.writeError(`\nInterrupted. ${afterInterruption}\n`);
     process.exit(INTERRUPTED);
   };
   process.once("SIGINT", interrupted);

@@ -10,7 +10,7 @@ const POLL_MS = 500;
  * Waits until one of these hosts holds the cluster address, all have joined, and another host gets a response from the
  * address. Returns the master's host.
  */
-export async function untilWhole(names: readonly string[], set: HostSet): Promise<string> {
+export async function waitForCluster(names: readonly string[], set: HostSet): Promise<string> {
   const endsAt = Date.now() + CLUSTER_READY_LIMIT_MS;
   for (;;) {
     const hosts = await set.inspect();

@@ -1,4 +1,12 @@
-import { ask, locateNode, lookIntoJournal, vmList, openBus, type Places, statusOf } from "@quorate/answers";
+import {
+  snapshotOver,
+  locateNode,
+  queryJournal,
+  vmList,
+  openBus,
+  type NodeDirs,
+  statusOf,
+} from "@quorate/answers";
 import { EVENT_DOMAINS, EventEnvelopeSchema, eventSubject } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { type Output, colorsFor } from "../output.ts";
@@ -17,9 +25,9 @@ const ENTER = "\u001b[?1049h\u001b[?25l";
 const LEAVE = "\u001b[?25h\u001b[?1049l";
 
 /** Shows the whole cluster on one screen until `q` is pressed. Without a terminal it prints the screen once. */
-export async function showTop(paths: Places, output: Output): Promise<void> {
+export async function showTop(paths: NodeDirs, output: Output): Promise<void> {
   const where = locateNode(paths);
-  const journal = await lookIntoJournal(where, { limit: RETAINED_EVENTS }).catch(() => ({ rows: [] }));
+  const journal = await queryJournal(where, { limit: RETAINED_EVENTS }).catch(() => ({ rows: [] }));
   const events: TopEvent[] = journal.rows.filter(({ weight }) => weight !== "detail");
   let bus: Bus | null = null;
   /** Returns null while nats-server is down. The screen is then drawn from the node's files. */
@@ -36,7 +44,7 @@ export async function showTop(paths: Places, output: Output): Promise<void> {
     return bus;
   };
   const draw = async (size: typeof UNBOUNDED_SIZE) => {
-    const snapshot = await ask(await connected(), where);
+    const snapshot = await snapshotOver(await connected(), where);
     const around = snapshot.machines?.value ?? null;
     const machines = around === null ? null : vmList(around);
     return topText({ status: statusOf(snapshot), machines, events }, size, colorsFor(output));

@@ -1,4 +1,4 @@
-import { accountText, awayText, clock, day, type WhyAnswer } from "@quorate/answers";
+import { accountText, outageText, clock, day, type WhyAnswer } from "@quorate/answers";
 import type { JournalRow } from "@quorate/journal-file";
 import type { Colors } from "../status-text.ts";
 
@@ -13,7 +13,7 @@ export function explanationText(
   const { decision, cause, before, after } = explanation;
   const lines: string[] = [...wrap(explanation.sentence, 0)];
   for (const account of accounts) lines.push(...wrap(accountText(account), 0));
-  if (away.length > 0) lines.push(...wrap(awayText(away), 0));
+  if (away.length > 0) lines.push(...wrap(outageText(away), 0));
   if (explanation.since !== "") lines.push(...wrap(explanation.since, 0));
   for (const wrong of wrongNow) lines.push(...wrap(`Wrong now: ${wrong}`, 0));
   if (advice !== null) lines.push(...wrap(`To avoid it: ${advice}`, 0));

@@ -1,6 +1,6 @@
 import type { NodeId, VmRecord } from "@quorate/contracts";
 import {
-  type Entry,
+  type VmEntry,
   isOwned,
   type StoredRecord,
   type OwnedEntry,
@@ -74,7 +74,7 @@ function noteStoppingHosts(context: RelocatorContext): void {
 
 /** Whether a host that is not stopping may still turn out to have capacity for the VM. */
 function mayStillBeTaken(context: RelocatorContext, entry: OwnedEntry, record: VmRecord): boolean {
-  const { masterState, judgement: quorumStatus, state, nowUs } = context;
+  const { masterState, quorumStatus, state, nowUs } = context;
   const staying = quorumStatus.members.filter((node) => !isLeaving(context, node));
   if (staying.length === 0) return false;
   const isPassing = staying.some((node) => isTemporarilyUnfit(context, node, entry, record));
@@ -90,7 +90,7 @@ function mayStillBeTaken(context: RelocatorContext, entry: OwnedEntry, record: V
 function isTemporarilyUnfit(
   context: RelocatorContext,
   node: NodeId,
-  entry: Entry,
+  entry: VmEntry,
   record: VmRecord,
 ): boolean {
   const isReady = candidateNodes(context).some((candidate) => candidate.node === node);
@@ -100,7 +100,7 @@ function isTemporarilyUnfit(
 /** Returns why the VM cannot be migrated live, or null if it can or may yet be. */
 function whyNotLive(context: RelocatorContext, entry: OwnedEntry, newest: StoredRecord): string | null {
   const { vm } = entry;
-  if (context.judgement.disarmed) return "automatic failover is off";
+  if (context.quorumStatus.disarmed) return "automatic failover is off";
   if (newest.record.storage === "local") return "its disk is on that host only";
   if (newest.record.move === "restart" && isBackSoon(context, entry.owner))
     return "it is set to restart when it moves";

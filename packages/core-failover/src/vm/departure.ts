@@ -42,7 +42,7 @@ export function departureOf(
   if (leaving === null) return { left, waits: null, mayGo: false };
   if (isLeftBehind({ state: host, nowUs })) return { left, waits: null, mayGo: true };
   if (left.length > 0) return { left, waits: null, mayGo: false };
-  const members = (relocator.judgement?.members ?? []).filter((node) => node !== config.node);
+  const members = (relocator.quorumStatus?.members ?? []).filter((node) => node !== config.node);
   const busy = members.filter((node) => hasVms(relocator, node));
   if (busy.length === 0) return { left, waits: null, mayGo: true };
   // Within a token, hosts that were stopped at the same moment have reported that too.
@@ -65,7 +65,7 @@ function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
   const hangs = nowUs - (host.operations["records"]?.startedAtUs ?? nowUs) > STOP_RETRY_US;
   const isRefused = hangs || hasFailed(host, "records", "save-records");
   // The VM is shut down, but that cannot be stored. It can start elsewhere only after this node has left and is fenced.
-  if (isRefused && facts.copy === null && facts.record?.released?.to === null) return true;
+  if (isRefused && facts.instance === null && facts.record?.released?.to === null) return true;
   if (!staysBehind(host, facts)) return false;
   const isNoted = facts.record?.returns !== true || facts.saved?.returns === true;
   return isNoted || isRefused;
@@ -86,7 +86,7 @@ function hasVms({ reports }: RelocatorState, node: NodeId): boolean {
   return reports[node]?.copies.some(({ placement, stays }) => placement !== null && stays !== true) === true;
 }
 
-function progressOf({ orders, operations }: VmHostState, { vm, copy: instance, movedTo }: VmFacts): string {
+function progressOf({ orders, operations }: VmHostState, { vm, instance, movedTo }: VmFacts): string {
   const order = orders[vm]?.order;
   const step = operations[`copy:${vm}`]?.step;
   if (step?.kind === "shutdown-copy") return `is shut down, up to ${Math.round(step.graceUs / 1_000_000)} s`;

@@ -113,7 +113,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "destroy-copy":
     case "shutdown-copy": {
       const facts = factsFor(context.state, step.vm);
-      if (facts.copy === null) return;
+      if (facts.instance === null) return;
       setInstance(context, step.vm, "ended");
       // A guest that shut down cleanly may still leave something behind, so it is destroyed as well.
       facts.destroyed = step.kind === "destroy-copy";
@@ -141,8 +141,8 @@ function noteForced(context: VmContext, { step }: VmOperation): void {
 
 function setInstance(context: VmContext, vm: string, state: InstanceState): void {
   const facts = factsFor(context.state, vm);
-  if (facts.copy === null) return;
-  facts.copy = { state, placement: facts.copy.placement, sinceUs: context.nowUs };
+  if (facts.instance === null) return;
+  facts.instance = { state, placement: facts.instance.placement, sinceUs: context.nowUs };
   facts.destroyed = false;
   markStorageDirty(facts);
 }
@@ -153,7 +153,7 @@ function setInstance(context: VmContext, vm: string, state: InstanceState): void
  * since, and it may have written before it ended.
  */
 function markStorageDirty(facts: VmFacts): void {
-  if (facts.storage === "clean" && facts.copy?.state !== "running") facts.storage = "dirty";
+  if (facts.storage === "clean" && facts.instance?.state !== "running") facts.storage = "dirty";
 }
 
 /** A close counts only where no older renewal, of this incarnation or the previous one, can reopen the gate. */
@@ -180,18 +180,19 @@ function applyRenewed(context: VmContext, operation: VmOperation, leaseEndUs: nu
     const facts = context.state.vms[vm];
     // An overtaken renewal may have been committed before or after the close.
     if (facts === undefined || operation.overtaken) continue;
-    if (facts.open.storage && facts.keptUntilUs > 0 && !facts.isEndless) noteGap(context, facts, operation);
+    if (facts.open.storage && facts.renewedUntilUs > 0 && !facts.isEndless)
+      noteGap(context, facts, operation);
     if (network && !facts.open.network) {
       const message = `${vm} is connected to its network and storage here.`;
       context.recordReason("VM_REACHABLE", message, { vm, storages: facts.record?.storages.join(" ") ?? "" });
     }
     // While the gate was closed, QEMU may have paused the guest on a dead connection, and the notification may be late.
-    if (storage && !facts.open.storage && facts.copy?.state === "running")
+    if (storage && !facts.open.storage && facts.instance?.state === "running")
       context.state.instancesStale = true;
-    const hasRun = facts.copy?.state === "running" || facts.copy?.state === "paused";
+    const hasRun = facts.instance?.state === "running" || facts.instance?.state === "paused";
     if (storage && !facts.open.storage && hasRun) facts.reconnectsUntilUs = context.nowUs + RECONNECT_US;
     facts.open = { network, storage };
-    facts.keptUntilUs = leaseEndUs;
+    facts.renewedUntilUs = leaseEndUs;
     facts.isEndless = endless === true;
     // This opening has replaced an endless one, and no endless renewal can take effect after it.
     if (endless !== true && facts.openUntilUs === ENDLESS_US && operation.startedAtUs >= facts.endlessDueUs)
@@ -201,7 +202,7 @@ function applyRenewed(context: VmContext, operation: VmOperation, leaseEndUs: nu
 
 /** Records a gap if this renewal began after the previous opening had expired, although the lease was still valid. */
 function noteGap(context: VmContext, facts: VmFacts, { startedAtUs }: VmOperation): void {
-  const { vm, keptUntilUs: renewedUntilUs } = facts;
+  const { vm, renewedUntilUs } = facts;
   if (startedAtUs < renewedUntilUs) return;
   const ms = Math.round((startedAtUs - renewedUntilUs + context.timing.permitUs) / 1000);
   const message = `${vm} was cut off from network and storage for about ${ms} ms, because this host was too busy to keep them open.`;
@@ -258,11 +259,11 @@ function applyFailed(context: VmContext, operation: VmOperation, error: StepErro
 
 function fail(context: VmContext, vm: VmId, error: StepError, state: "ended" | "running"): void {
   const facts = factsFor(context.state, vm);
-  if (facts.copy === null) return;
-  const { placement } = facts.copy;
+  if (facts.instance === null) return;
+  const { placement } = facts.instance;
   // Only the source of a live migration keeps running after a failure.
   const move = state === "running" ? facts.migrationTried : null;
-  const isMove = move !== null || facts.copy.state === "incoming";
+  const isMove = move !== null || facts.instance.state === "incoming";
   const hint = isMove ? { hint: error.hint } : {};
   if (placement !== null)
     facts.failure = { vm, placement, move, code: error.code, message: error.message, ...hint };
@@ -283,7 +284,7 @@ function applyInstancesSeen(
     // The outcome of an operation in flight on this instance is more reliable than the inspection.
     if (state.operations[`copy:${vm}`] !== undefined) continue;
     const observed = seen.get(vm);
-    if ((facts.copy?.sinceUs ?? 0) > operation.startedAtUs) state.instancesStale = true;
+    if ((facts.instance?.sinceUs ?? 0) > operation.startedAtUs) state.instancesStale = true;
     else if (observed === undefined) noteEnd(context, facts, ends?.[vm] ?? "died");
     else takeSeen(context, facts, observed);
   }
@@ -299,7 +300,7 @@ const END_TEXTS = {
 
 /** Handles an instance that has disappeared. A VM that should run is started again, whatever ended it. */
 function noteEnd(context: VmContext, facts: VmFacts, how: InstanceEnd): void {
-  const { vm, copy: instance } = facts;
+  const { vm, instance } = facts;
   if (instance === null || instance.state === "ended" || instance.state === "moved-out") return;
   // The target's instance appears only when the source begins to send.
   if (instance.state === "incoming") return;
@@ -326,12 +327,12 @@ function takeSeen(context: VmContext, facts: VmFacts, observed: SeenInstance): v
  * monitoring.
  */
 function takeGuestFault(context: VmContext, facts: VmFacts, { pausedBy }: SeenInstance): void {
-  const { vm, copy: instance } = facts;
+  const { vm, instance } = facts;
   if (instance === null || instance.pausedBy === pausedBy) return;
   const { pausedBy: _before, ...rest } = instance;
-  facts.copy = rest;
+  facts.instance = rest;
   if (pausedBy === undefined || instance.state !== "paused" || instance.placement === null) return;
-  facts.copy = { ...rest, held: true, pausedBy };
+  facts.instance = { ...rest, held: true, pausedBy };
   const what =
     pausedBy === "panic"
       ? "crashed: its guest panicked, and is preserved as its definition says (on_crash)"
@@ -346,13 +347,13 @@ function takeState(
   { state: seen, held: isHeld, pausedBy }: SeenInstance,
 ): void {
   const { nowUs } = context;
-  const { vm, copy: instance, record } = facts;
+  const { vm, instance, record } = facts;
   if (instance === null) {
     const ours = record !== null && record.released === null;
     // A pause by an earlier incarnation is not held, so this one resumes it. The same goes for the record of an older
     // version, which lacks `suspended` and treated every pause as its own.
     const held = ours && isHeld === true && record.suspended === false;
-    facts.copy = { state: seen, placement: ours ? record.placement : null, sinceUs: nowUs, held };
+    facts.instance = { state: seen, placement: ours ? record.placement : null, sinceUs: nowUs, held };
     facts.destroyed = false;
     // The instance's history before this incarnation is unknown. Finding its gate still open clears this flag.
     facts.wasOut = true;
@@ -370,7 +371,7 @@ function takeState(
   const held = stopped && isHeld === true && record?.suspended !== true;
   if (stopped && isHeld !== true && pausedBy === undefined) noteRelapse(context, facts);
   if (pausedBy === undefined && (held || instance.held === true)) notePause(context, facts, held);
-  facts.copy = { ...instance, state: seen, sinceUs: nowUs, held };
+  facts.instance = { ...instance, state: seen, sinceUs: nowUs, held };
   markStorageDirty(facts);
 }
 
@@ -427,7 +428,7 @@ function applyGatesSeen(context: VmContext, outcome: Outcome<"gates-seen">): voi
     }
     if (record === null || record.released !== null || leaseVerdict(state, nowUs) !== "yes") continue;
     facts.open = { network, storage };
-    facts.keptUntilUs = nowUs + remainingUs;
+    facts.renewedUntilUs = nowUs + remainingUs;
     facts.storage = storage ? "in-use" : "dirty";
     facts.confirmed = storage ? record.placement : null;
     if (storage) facts.wasOut = false;

@@ -41,7 +41,7 @@ export function planInspection(context: VmContext): void {
   const inspectAtUs = (state.instancesSeenAtUs ?? 0) + inspectEveryUs(context.timing.tokenUs);
   if (state.instancesSeenAtUs !== null) wakeAt(context, inspectAtUs);
   if (state.instancesSeenAtUs === null || state.instancesStale || nowUs >= inspectAtUs) {
-    const vms = sortedValues(state.vms).flatMap(({ vm, copy: instance }) => (instance === null ? [] : vm));
+    const vms = sortedValues(state.vms).flatMap(({ vm, instance }) => (instance === null ? [] : vm));
     // The flag is cleared now and not with the outcome, because the outcome may miss a change during the inspection.
     if (orderStep(context, INSPECT_KEY, { kind: "inspect-copies", vms })) state.instancesStale = false;
   }
@@ -72,8 +72,9 @@ export function planInstances(context: VmContext): void {
     planAnnouncement(context, facts);
     suspendUnconfirmed(context, facts);
     endUnguarded(context, facts);
-    if (facts.copy?.state === "ended" && isUnmanaged(state, facts)) dropUnmanaged(context, facts);
-    else if (facts.copy?.state === "ended" || facts.copy?.state === "moved-out") retire(context, facts);
+    if (facts.instance?.state === "ended" && isUnmanaged(state, facts)) dropUnmanaged(context, facts);
+    else if (facts.instance?.state === "ended" || facts.instance?.state === "moved-out")
+      retire(context, facts);
     releaseWhatIsOver(context, facts);
   }
   noteReturns(context);
@@ -92,7 +93,7 @@ function planVm(context: VmContext, facts: VmFacts, held: HeldOrder): void {
   if (order.kind !== "destroy" && isOver(facts, order.placement)) return;
   if (order.kind === "destroy") return retire(context, facts);
   // An instance that does not belong to this placement is destroyed first.
-  if (facts.copy !== null && !samePlacement(facts.copy.placement, order.placement))
+  if (facts.instance !== null && !samePlacement(facts.instance.placement, order.placement))
     return retire(context, facts);
   if (order.kind === "run") return planRun(context, facts, order, held.notBeforeUs);
   if (!samePlacement(facts.confirmed, order.placement)) return;
@@ -127,7 +128,7 @@ function planRun(
   if (!current && known?.unprotected !== undefined) return;
   // Nothing is claimed, started or resumed without a master's confirmation under a valid lease (INV-7).
   if (!samePlacement(facts.confirmed, order.placement)) return;
-  const { copy: instance } = facts;
+  const { instance } = facts;
   if (!current) {
     const record = claimOf(facts, order.record, order.placement);
     const guard = guardOf(context, record, record.started?.gated ?? record.gated);
@@ -164,7 +165,7 @@ function planRun(
   if (!facts.open.storage || facts.record === null || !isGuarded(context, facts.record)) return;
   if (!orderStep(context, key(facts), { kind: "start-copy", vm: facts.vm, record: facts.record })) return;
   facts.begun = { ...facts.begun, started: true };
-  facts.copy = { state: "starting", placement: order.placement, sinceUs: nowUs };
+  facts.instance = { state: "starting", placement: order.placement, sinceUs: nowUs };
   facts.failure = null;
   const message = `${facts.vm} is being started here.`;
   context.recordReason("VM_STARTED", message, { vm: facts.vm, placement: nameOf(order.placement) });
@@ -182,7 +183,7 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   // An instance that already exists, for example after a live migration, runs with the definition that its source
   // started.
   const fresh = { definition: record.definition, gated: record.gated };
-  const started = facts.copy === null ? fresh : (ordered.started ?? fresh);
+  const started = facts.instance === null ? fresh : (ordered.started ?? fresh);
   const guarantee = shorterGuarantee(own?.watchdogUs, ordered.watchdogUs);
   const isSame = own?.definition === record.definition && own.snapshot !== undefined;
   const snapshot = isSame ? { snapshot: own.snapshot } : {};
@@ -194,7 +195,7 @@ function refuse(context: VmContext, facts: VmFacts, record: VmRecord): void {
   const { placement } = record;
   facts.record = record;
   facts.begun = { placement, started: true };
-  facts.copy = { state: "ended", placement, sinceUs: context.nowUs };
+  facts.instance = { state: "ended", placement, sinceUs: context.nowUs };
   noteUnguarded(context, facts, record, placement);
 }
 
@@ -213,7 +214,7 @@ function noteUnguarded(context: VmContext, facts: VmFacts, record: VmRecord, pla
  * that has one. Otherwise the VM could run twice if this host went silent.
  */
 function endUnguarded(context: VmContext, facts: VmFacts): void {
-  const { record, copy: instance, vm } = facts;
+  const { record, instance, vm } = facts;
   if (record === null || record.released !== null || !reliesOnWatchdog(record) || !isWatchdogLost(context))
     return;
   if (instance !== null && !samePlacement(instance.placement, record.placement)) return;
@@ -250,10 +251,10 @@ function resumeAtUs({ relapses }: VmFacts): number {
 
 function planStop(context: VmContext, facts: VmFacts): void {
   const { vm } = facts;
-  const state = facts.copy?.state;
+  const state = facts.instance?.state;
   if (state === "migrating") cancelMigration(context, facts);
   // A guest that has panicked or hung would not react to a shutdown request.
-  if (facts.copy?.pausedBy !== undefined) return retire(context, facts);
+  if (facts.instance?.pausedBy !== undefined) return retire(context, facts);
   if (state === "paused") resume(context, facts);
   if (state === "incoming" || state === "incoming-complete") retire(context, facts);
   if (state !== "running") return;
@@ -269,7 +270,7 @@ function planStop(context: VmContext, facts: VmFacts): void {
 function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "incoming" }): void {
   // Writes that an older instance left in its connections must not pass when the storage gate opens for the target.
   if (facts.storage === "dirty") return resetStorage(context, facts);
-  if (facts.copy !== null || samePlacement(facts.receiveTried, order.placement)) return;
+  if (facts.instance !== null || samePlacement(facts.receiveTried, order.placement)) return;
   const { record, from, placement } = order;
   const guard = guardOf(context, record, isGated(record));
   if (guard === "awaited") return;
@@ -280,13 +281,13 @@ function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kin
   }
   if (!orderStep(context, key(facts), { kind: "receive-copy", vm: facts.vm, record, from })) return;
   facts.receiveTried = placement;
-  facts.copy = { state: "incoming", placement, sinceUs: context.nowUs };
+  facts.instance = { state: "incoming", placement, sinceUs: context.nowUs };
 }
 
 function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "migrate" }): void {
-  if (facts.copy === null) return;
-  const { state } = facts.copy;
-  if (state === "paused") return facts.copy.held === true ? undefined : resume(context, facts);
+  if (facts.instance === null) return;
+  const { state } = facts.instance;
+  if (state === "paused") return facts.instance.held === true ? undefined : resume(context, facts);
   if (state !== "running" || samePlacement(facts.migrationTried, order.target)) return;
   if (facts.record?.unprotected !== undefined) return;
   const { to, bandwidthMibPerS } = order;
@@ -294,7 +295,7 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
   if (!orderStep(context, key(facts), { kind: "migrate-copy", vm: facts.vm, to, ...limit })) return;
   beginMigration(context, facts, order);
   facts.migrationTried = order.target;
-  facts.copy = { ...facts.copy, state: "migrating", sinceUs: context.nowUs };
+  facts.instance = { ...facts.instance, state: "migrating", sinceUs: context.nowUs };
   facts.failure = null;
 }
 
@@ -312,7 +313,7 @@ function dropUnmanaged(context: VmContext, facts: VmFacts): void {
   // It may be a managed VM whose record was lost, and whose gate an earlier incarnation left open.
   if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
   if (!isQuiet(context, facts)) return;
-  facts.copy = null;
+  facts.instance = null;
   facts.wasOut = false;
 }
 
@@ -321,10 +322,10 @@ function dropUnmanaged(context: VmContext, facts: VmFacts): void {
  * until the previous one is certain.
  */
 function retire(context: VmContext, facts: VmFacts): void {
-  if (facts.copy === null) return;
-  if (samePlacement(facts.confirmed, facts.copy.placement)) facts.confirmed = null;
+  if (facts.instance === null) return;
+  if (samePlacement(facts.confirmed, facts.instance.placement)) facts.confirmed = null;
   if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
-  if (facts.copy.state === "migrating") {
+  if (facts.instance.state === "migrating") {
     cancelMigration(context, facts);
     // A migration that is blocked on a silent storage ignores the cancellation until that connection is reset.
     if (facts.storage === "dirty" && context.state.unserved[facts.vm] !== undefined)
@@ -337,7 +338,7 @@ function retire(context: VmContext, facts: VmFacts): void {
   }
   if (facts.storage !== "clean") return resetStorage(context, facts);
   if (!isQuiet(context, facts)) return;
-  facts.copy = null;
+  facts.instance = null;
   facts.destroyed = false;
   facts.wasOut = false;
 }
@@ -359,7 +360,7 @@ function isQuiet(context: VmContext, facts: VmFacts): boolean {
  */
 function suspendUnconfirmed(context: VmContext, facts: VmFacts): void {
   const { state, nowUs } = context;
-  const { copy: instance, record } = facts;
+  const { instance, record } = facts;
   if (instance === null || facts.confirmed !== null || !state.gatesSeen) return;
   if (leaseVerdict(state, nowUs) === "pending" || !isGateClosed(facts, nowUs)) return;
   if (record === null || !samePlacement(instance.placement, record.placement)) return;
@@ -392,7 +393,7 @@ function suspend(context: VmContext, facts: VmFacts): void {
 
 /** Releases the placement once nothing of the VM is left. The release is reported only after it is on disk. */
 function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
-  const { record, copy: instance } = facts;
+  const { record, instance } = facts;
   if (record === null || record.released !== null || instance !== null || record.unprotected !== undefined)
     return;
   if (context.state.operations[key(facts)] !== undefined) return;

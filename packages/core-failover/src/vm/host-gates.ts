@@ -16,7 +16,7 @@ import {
 } from "./host-state.ts";
 import { wantsEndless } from "./host-protection.ts";
 import { samePlacement } from "./words.ts";
-import { clearFailure, count, orderStep, sortedValues, troubleOf, wakeAt } from "../turn.ts";
+import { clearFailure, count, orderStep, sortedValues, failureOf, wakeAt } from "../turn.ts";
 
 /** Applies expired leases and gates before anything else, so that a host that was frozen does not act on them. */
 export function noteLapses(context: VmContext): void {
@@ -32,9 +32,9 @@ export function noteLapses(context: VmContext): void {
           : "this host has lost its quorum";
       if (!isUnprotected(facts)) context.recordReason("VM_LEASE_LAPSED", `${vm}: ${why}.`, { vm });
     }
-    if (facts.copy === null) facts.outInTerm = null;
+    if (facts.instance === null) facts.outInTerm = null;
     else if (!facts.wasOut) facts.outInTerm = state.grant?.outInTerm ?? null;
-    if (state.grant?.out === true && facts.copy !== null) facts.wasOut = true;
+    if (state.grant?.out === true && facts.instance !== null) facts.wasOut = true;
     if (isGateClosed(facts, nowUs)) {
       facts.open = { network: false, storage: false };
       facts.quietSinceUs = Math.max(facts.quietSinceUs, facts.openUntilUs);
@@ -49,7 +49,7 @@ export function noteLapses(context: VmContext): void {
  * connections reset. The target of a live migration may read its storage before it has a record.
  */
 function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening {
-  const { vm, record, copy: instance } = facts;
+  const { vm, record, instance } = facts;
   const closed = { vm, network: false, storage: false };
   if (wantsEndless(state, facts)) return { vm, network: true, storage: true, endless: true };
   if (leaseVerdict(state, nowUs) !== "yes") return closed;
@@ -92,7 +92,7 @@ function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateO
  */
 function mayReadStorage(
   { operations }: VmHostState,
-  { vm, copy: instance }: VmFacts,
+  { vm, instance }: VmFacts,
   { kind, placement }: Exclude<VmOrder, { kind: "destroy" }>,
 ): boolean {
   if (instance === null || !samePlacement(instance.placement, placement)) return false;
@@ -116,7 +116,7 @@ function keepFound(facts: VmFacts, order: VmOrder | undefined): GateOpening | nu
  * confirmation holds.
  */
 function keepAdopted(facts: VmFacts): GateOpening | null {
-  const { vm, copy: instance, confirmed } = facts;
+  const { vm, instance, confirmed } = facts;
   if (instance === null || !samePlacement(instance.placement, confirmed) || !mayStayOpen(facts)) return null;
   if (instance.state === "ended" || instance.state === "moved-out") return null;
   const running = instance.state === "running" || instance.state === "migrating" || instance.held === true;
@@ -153,7 +153,7 @@ export function planGates(context: VmContext): void {
       wanted.push(opening);
       const { open } = facts;
       if (open.network !== opening.network || open.storage !== opening.storage) changed = true;
-      renewedUntilUs = Math.min(renewedUntilUs, facts.keptUntilUs);
+      renewedUntilUs = Math.min(renewedUntilUs, facts.renewedUntilUs);
       continue;
     }
     if (isGateClosed(facts, nowUs)) continue;
@@ -190,7 +190,7 @@ function planRenewal(
   }
   const endUs = leaseEndUs(state);
   wakeAt(context, endUs);
-  const renewal = renewalOf(timing, endUs - nowUs, troubleOf(state, "gates", "renew-gates")?.failures);
+  const renewal = renewalOf(timing, endUs - nowUs, failureOf(state, "gates", "renew-gates")?.failures);
   if (endUs - nowUs <= renewal.minimumUs) return;
   const gainUs = endUs - renewedUntilUs;
   const urgent = renewedUntilUs - nowUs < timing.renewUrgentBelowUs && gainUs >= renewal.gainUs / 8;

@@ -39,7 +39,7 @@ export function beginToLeave(context: VmContext, leftUs: number, keepsLocal = fa
   }
   state.leaving = { sinceUs: nowUs, endUs, expiresAtUs, acknowledgedAtUs: nowUs, keepsLocal };
   const some = Object.values(state.vms).some(
-    (facts) => (facts.copy?.placement ?? null) !== null && !isUnprotected(facts),
+    (facts) => (facts.instance?.placement ?? null) !== null && !isUnprotected(facts),
   );
   if (!some) return;
   const seconds = Math.round(leftUs / 1_000_000);
@@ -70,7 +70,7 @@ export function graceUs({ state: { config, leaving }, nowUs }: VmContext): numbe
  * acknowledge the stop, unless they may stay behind.
  */
 export function orderWhileLeaving(context: VmContext, facts: VmFacts, order: VmOrder): VmOrder | null {
-  const { vm, copy: instance } = facts;
+  const { vm, instance } = facts;
   const { leaving, config } = context.state;
   if (leaving === null || (order.kind !== "run" && order.kind !== "migrate")) return order;
   // A VM that stays behind is no longer migrated, because the node may leave at any moment.
@@ -109,7 +109,7 @@ export function staysBehind({ leaving, orders }: VmHostState, facts: VmFacts): b
   if (leaving === null || mayNeedWatchdog(facts)) return false;
   if (runsUnprotected(facts)) return true;
   if (!leaving.keepsLocal) return false;
-  const { vm, record, copy: instance } = facts;
+  const { vm, record, instance } = facts;
   const order = orders[vm]?.order;
   if (leaving.leavesRest === true && instance?.state === "running") return true;
   return record?.storage === "local" || (order?.kind === "run" && order.stays === true);
@@ -124,7 +124,7 @@ export function noteReturns({ state, nowUs }: VmContext): void {
   const all = Object.values(state.vms);
   const goes = state.leaving !== null && all.every((each) => !isStillHere(each) || staysBehind(state, each));
   for (const facts of all) {
-    const { record, copy: instance } = facts;
+    const { record, instance } = facts;
     if (record === null || record.released !== null) continue;
     const runs = (instance?.state === "running" || instance?.held === true) && !isUnprotected(facts);
     const returns = goes && runs && staysBehind(state, facts);
@@ -153,7 +153,7 @@ export function isLeftBehind({ state, nowUs }: Pick<VmContext, "state" | "nowUs"
 }
 
 /** Whether this host still has a placed instance of the VM, or a placement whose release is not yet on disk. */
-export function isStillHere({ copy: instance, record, saved }: VmFacts): boolean {
+export function isStillHere({ instance, record, saved }: VmFacts): boolean {
   if (instance !== null) return instance.placement !== null;
   return record !== null && (record.released === null || (saved?.released ?? null) === null);
 }

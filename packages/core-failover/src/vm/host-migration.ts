@@ -85,7 +85,8 @@ export function retainedIncomingOrders({ orders, vms }: VmHostState): VmHostStat
     const facts = vms[vm];
     if (order.kind !== "incoming" || facts === undefined) return false;
     return (
-      samePlacement(facts.copy?.placement, order.placement) && samePlacement(facts.confirmed, order.placement)
+      samePlacement(facts.instance?.placement, order.placement) &&
+      samePlacement(facts.confirmed, order.placement)
     );
   });
   return Object.fromEntries(retained);
@@ -96,7 +97,7 @@ export function retainedIncomingOrders({ orders, vms }: VmHostState): VmHostStat
  * announcement the switches keep sending a quiet guest's frames to its old host.
  */
 export function planAnnouncement(context: VmContext, facts: VmFacts): void {
-  if (!facts.unannounced || facts.copy?.state !== "running" || !facts.open.network) return;
+  if (!facts.unannounced || facts.instance?.state !== "running" || !facts.open.network) return;
   if (orderStep(context, `announce:${facts.vm}`, { kind: "announce-copy", vm: facts.vm }))
     facts.unannounced = false;
 }

@@ -130,7 +130,7 @@ function planOpening(context: VmContext, facts: VmFacts, revision: number): void
   if (state.leaving !== null || !waitsUntil(context, endUs)) setStage(facts, "ending");
 }
 
-function runsHere({ copy: instance }: VmFacts, record: VmRecord): boolean {
+function runsHere({ instance }: VmFacts, record: VmRecord): boolean {
   const isThere = instance?.state === "running" || instance?.state === "paused";
   return isThere && record.released === null && samePlacement(instance.placement, record.placement);
 }

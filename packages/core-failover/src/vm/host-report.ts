@@ -66,7 +66,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
 
 function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | null {
   const { state, nowUs } = context;
-  const { vm, copy: instance, saved, wasOut, relapses } = facts;
+  const { vm, instance, saved, wasOut, relapses } = facts;
   if (instance === null) {
     if (saved === null || saved.released !== null) return null;
     const { placement } = saved;
@@ -129,7 +129,7 @@ function isStranded(context: VmContext, { vm, record }: VmFacts): boolean {
 }
 
 /** The source of a live migration may begin to send only when the target can read its storage. */
-function isReceptive({ copy: instance, open }: VmFacts): boolean {
+function isReceptive({ instance, open }: VmFacts): boolean {
   return instance?.state !== "incoming" || open.storage;
 }
 
@@ -149,7 +149,7 @@ export function cleanUnderTerm(context: VmContext): number | null {
     ([key, { step }]) => key === "gates" || (key.startsWith("copy:") && step.kind !== "pause-copy"),
   );
   if (isBusy) return null;
-  const present = facts.filter((each) => each.copy !== null && !isUnmanaged(state, each));
+  const present = facts.filter((each) => each.instance !== null && !isUnmanaged(state, each));
   if (present.length === 0) return grant.term;
   if (state.adopted.term !== grant.term || compareViews(state.adoptedView, grant.view) < 0) return null;
   return present.every((each) => isRetainedAndPaused(context, each)) ? grant.term : null;
@@ -158,9 +158,9 @@ export function cleanUnderTerm(context: VmContext): number | null {
 function isRetainedAndPaused(context: VmContext, facts: VmFacts): boolean {
   const order = context.state.orders[facts.vm]?.order;
   if (order === undefined || order.kind === "destroy" || order.kind === "incoming") return false;
-  if (!samePlacement(facts.copy?.placement, order.placement)) return false;
-  if (facts.copy?.state === "running") return isPauseBlocked(context, facts);
-  return facts.copy?.state === "paused" && facts.storage === "clean";
+  if (!samePlacement(facts.instance?.placement, order.placement)) return false;
+  if (facts.instance?.state === "running") return isPauseBlocked(context, facts);
+  return facts.instance?.state === "paused" && facts.storage === "clean";
 }
 
 /**

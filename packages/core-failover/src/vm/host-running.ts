@@ -22,7 +22,7 @@ export function followRunning(context: VmContext, { vm, seen, next, started }: R
   if (facts === undefined || record === null || record.released !== null) return;
   // The comparison is outdated if the VM was redefined, ended or given away meanwhile. It will be repeated.
   if (record.definition !== seen.definition || (record.started?.definition ?? null) !== seen.started) return;
-  if (!samePlacement(facts.copy?.placement, record.placement)) return;
+  if (!samePlacement(facts.instance?.placement, record.placement)) return;
   facts.record = { ...record, ...next, started, revision: record.revision + 1 };
   const message = `${vm} was changed while it runs here: ${consequence(record, facts.record)}`;
   context.recordReason("VM_CHANGED", message, { vm, snapshot: next.snapshot ?? null });

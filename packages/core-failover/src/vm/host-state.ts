@@ -153,7 +153,7 @@ export interface VmFacts {
   record: VmRecord | null;
   /** The record as it is on disk. */
   saved: VmRecord | null;
-  copy: {
+  instance: {
     state: InstanceState;
     placement: PlacementName | null;
     sinceUs: number;
@@ -174,7 +174,7 @@ export interface VmFacts {
   unprotectAtUs: number | null;
   /** What the last renewal opened. The gate is certain to stay so until `renewedUntilUs`. */
   open: { network: boolean; storage: boolean };
-  keptUntilUs: number;
+  renewedUntilUs: number;
   /** The last opening has no end. */
   isEndless: boolean;
   /** Since when the gate has passed nothing. Earlier traffic has settled `storageSettleUs` later. */
@@ -330,7 +330,7 @@ export function factsFor(state: VmHostState, vm: VmId): VmFacts {
     vm,
     record: null,
     saved: null,
-    copy: null,
+    instance: null,
     confirmed: null,
     wasOut: false,
     outInTerm: null,
@@ -340,7 +340,7 @@ export function factsFor(state: VmHostState, vm: VmId): VmFacts {
     unprotectAtUs: null,
     quietSinceUs: state.startedAtUs,
     open: { network: false, storage: false },
-    keptUntilUs: 0,
+    renewedUntilUs: 0,
     isEndless: false,
     storage: "dirty",
     begun: null,
@@ -363,7 +363,7 @@ export function copyHostState(state: VmHostState): VmHostState {
   return {
     ...state,
     operations: copyEach(state.operations),
-    troubles: { ...state.troubles },
+    failedSteps: { ...state.failedSteps },
     vms: copyEach(state.vms),
     orders: { ...state.orders },
     watchdog: state.watchdog === null ? null : { ...state.watchdog },
@@ -395,10 +395,10 @@ export function leaseEndUs(state: VmHostState): number {
  * Watchdog failures are left to `forgetWatchdogFailures`.
  */
 export function forgetOldFailures({ state, nowUs }: VmContext): void {
-  for (const [name, { retryAtUs }] of Object.entries(state.troubles)) {
+  for (const [name, { retryAtUs }] of Object.entries(state.failedSteps)) {
     const key = name.slice(0, name.lastIndexOf("/"));
     const isOver = state.operations[key] === undefined && nowUs > retryAtUs + FORGOTTEN_AFTER_US;
-    if (isOver && key !== WATCHDOG_KEY) delete state.troubles[name];
+    if (isOver && key !== WATCHDOG_KEY) delete state.failedSteps[name];
   }
 }
 
@@ -415,7 +415,7 @@ export function isToBegin({ begun }: VmFacts, placement: PlacementName): boolean
 }
 
 /** Whether this is a domain that Quorate did not start, that no order names, and that has no record in force here. */
-export function isUnmanaged({ orders }: VmHostState, { vm, record, copy: instance }: VmFacts): boolean {
+export function isUnmanaged({ orders }: VmHostState, { vm, record, instance }: VmFacts): boolean {
   const isWanted = record !== null && (record.released === null || record.wanted === "running");
   return !isWanted && instance?.placement === null && orders[vm] === undefined;
 }

@@ -1,7 +1,7 @@
 import type { VmRecord } from "@quorate/contracts";
 import { leaseVerdict, type VmFacts, type VmContext, WATCHDOG_KEY } from "./host-state.ts";
 import { isGated, reliesOnWatchdog, shorterGuarantee, samePlacement } from "./words.ts";
-import { hasFailed, orderStep, sortedValues, troubleOf, wakeAt } from "../turn.ts";
+import { hasFailed, orderStep, sortedValues, failureOf, wakeAt } from "../turn.ts";
 
 /**
  * The watchdog fences VMs that are not gated. It is fed only while the node lease is valid, so it resets the host after
@@ -56,7 +56,7 @@ export function isWatchdogLost(context: VmContext): boolean {
 }
 
 /** Whether the VM runs without its guaranteed watchdog, so that no master may rely on a reset of this host. */
-export function isUnguarded({ state }: VmContext, { record, copy: instance }: VmFacts): boolean {
+export function isUnguarded({ state }: VmContext, { record, instance }: VmFacts): boolean {
   if (instance === null || record === null || !reliesOnWatchdog(record) || state.watchdog !== null)
     return false;
   return STEPS.some((step) => hasFailed(state, WATCHDOG_KEY, step));
@@ -67,7 +67,7 @@ const STEPS = ["adopt-watchdog", "arm-watchdog"] as const;
 /** Whether adopting or arming has failed at least `failures` times in a row and is in back-off. */
 function isInBackOff({ state, nowUs }: VmContext, failures: number): boolean {
   return STEPS.some((step) => {
-    const failure = troubleOf(state, WATCHDOG_KEY, step);
+    const failure = failureOf(state, WATCHDOG_KEY, step);
     return failure !== undefined && failure.failures >= failures && nowUs < failure.retryAtUs;
   });
 }
@@ -81,7 +81,7 @@ function isBeingDisarmed({ state }: VmContext): boolean {
 }
 
 /** Whether this VM runs here, or may start at any moment, with only the watchdog to stop it after the lease ends. */
-function isAtRisk({ state }: VmContext, { record, saved, copy: instance }: VmFacts): boolean {
+function isAtRisk({ state }: VmContext, { record, saved, instance }: VmFacts): boolean {
   // A lost record may have held a watchdog guarantee that other hosts rely on.
   const isUnknown = record === null && instance !== null;
   if (isUnknown && (state.watchdog !== null || !state.watchdogChecked)) return true;
@@ -136,8 +136,8 @@ export function planWatchdog(context: VmContext): void {
 
 /** Clears the watchdog's failures, once it is armed again or no VM needs it. */
 export function forgetWatchdogFailures({ state }: VmContext): void {
-  for (const name of Object.keys(state.troubles))
-    if (name.startsWith(`${WATCHDOG_KEY}/`)) delete state.troubles[name];
+  for (const name of Object.keys(state.failedSteps))
+    if (name.startsWith(`${WATCHDOG_KEY}/`)) delete state.failedSteps[name];
 }
 
 /** Records the coming reset in advance, because nothing can be recorded afterwards. */

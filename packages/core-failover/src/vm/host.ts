@@ -3,7 +3,7 @@ import {
   compareViews,
   type Issuer,
   type MigrationProgress,
-  type Stepped,
+  type StepResult,
   type VmId,
   type VmRecord,
   type VmAssignment,
@@ -58,7 +58,7 @@ interface Definition {
 export type VmHostInput =
   | { kind: "tick" }
   | { kind: "grant"; grant: VmGrant }
-  | { kind: "statement"; statement: VmAssignment }
+  | { kind: "statement"; assignment: VmAssignment }
   | { kind: "done"; id: number; outcome: VmOutcome }
   /** A hint that the instances may have changed. It triggers an inspection and is not trusted by itself. */
   | { kind: "changed" }
@@ -98,7 +98,7 @@ export function stepVmHost(
   before: VmHostState,
   input: VmHostInput,
   nowUs: number,
-): Stepped<VmHostState, VmHostEffect> {
+): StepResult<VmHostState, VmHostEffect> {
   const context: VmContext = new StepContext(copyHostState(before), nowUs);
   noteLapses(context);
   take(context, input);
@@ -124,7 +124,7 @@ function take(context: VmContext, input: VmHostInput): void {
     case "grant":
       return takeGrant(context, input.grant);
     case "statement":
-      return takeAssignment(context, input.statement);
+      return takeAssignment(context, input.assignment);
     case "done":
       return takeVmOutcome(context, input.id, input.outcome);
     case "changed":
@@ -219,12 +219,12 @@ function takeAssignment(context: VmContext, assignment: VmAssignment): void {
     orders[order.vm] = { order, notBeforeUs };
     const facts = factsFor(state, order.vm);
     if (order.kind === "destroy") {
-      if (order.forget && facts.copy === null && facts.record?.released !== null) facts.record = null;
+      if (order.forget && facts.instance === null && facts.record?.released !== null) facts.record = null;
       continue;
     }
     if (!lease) continue;
     facts.confirmed = order.placement;
-    if (samePlacement(facts.copy?.placement, order.placement)) facts.wasOut = false;
+    if (samePlacement(facts.instance?.placement, order.placement)) facts.wasOut = false;
   }
   state.orders = orders;
 }
@@ -265,8 +265,8 @@ function define(context: VmContext, { record: requested, after = null, running }
     facts.record = { ...requested, ...started, placement, revision: 1, released: null };
     // The instance was running before it had a placement. It belongs to the first one, which no master can have given
     // away.
-    if (facts.copy !== null && facts.copy.placement === null) {
-      facts.copy = { ...facts.copy, placement };
+    if (facts.instance !== null && facts.instance.placement === null) {
+      facts.instance = { ...facts.instance, placement };
       facts.wasOut = state.grant?.out === true;
     }
     return;
@@ -311,7 +311,7 @@ function withdraw({ state }: VmContext, vm: VmId, definition: string): void {
   const order = state.orders[vm]?.order;
   if (facts === undefined || facts.record === null || facts.record.definition !== definition) return;
   const isNew = samePlacement(facts.record.placement, FIRST_PLACEMENT) && facts.record.revision === 1;
-  const isUntouched = facts.copy === null && facts.begun === null;
+  const isUntouched = facts.instance === null && facts.begun === null;
   if (isNew && isUntouched && (order === undefined || order.kind === "destroy")) facts.record = null;
 }
 
@@ -319,7 +319,7 @@ function withdraw({ state }: VmContext, vm: VmId, definition: string): void {
  * Whether this host may succeed the released record. That record will then assert for this host too that nothing runs,
  * or will run, under its placement or an older one.
  */
-function maySucceed({ state }: VmContext, { vm, record, copy: instance }: VmFacts, after: VmRecord): boolean {
+function maySucceed({ state }: VmContext, { vm, record, instance }: VmFacts, after: VmRecord): boolean {
   if (!isGivenUp(after) || instance !== null) return false;
   const order = state.orders[vm]?.order;
   if (order !== undefined && order.kind !== "destroy") return false;

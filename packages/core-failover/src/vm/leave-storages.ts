@@ -1,6 +1,6 @@
 import type { NodeId, VmRecord } from "@quorate/contracts";
 import { explainNoHost, planFor, planVmOf } from "./place.ts";
-import type { Entry, StoredRecord, RelocatorContext } from "./relocator-state.ts";
+import type { VmEntry, StoredRecord, RelocatorContext } from "./relocator-state.ts";
 import { abortMove, canReceive } from "./review.ts";
 import { managedVms, instanceAt, isFenced, isSameInstance } from "./survey.ts";
 import { STORAGE_KNOWN_US } from "./storage-watch.ts";
@@ -11,7 +11,7 @@ import { STORAGE_KNOWN_US } from "./storage-watch.ts";
  * host has stored the placement as released.
  */
 export function leaveStorages(context: RelocatorContext): void {
-  if (context.judgement.disarmed) return;
+  if (context.quorumStatus.disarmed) return;
   const stranded = managedVms(context).filter(({ entry, newest }) => isStranded(context, entry, newest));
   if (stranded.length === 0) return;
   // All stranded VMs are planned together, including those already on their way, so that no capacity is counted twice.
@@ -59,7 +59,7 @@ function isSteady(
   );
 }
 
-function isStranded(context: RelocatorContext, entry: Entry, { record }: StoredRecord): boolean {
+function isStranded(context: RelocatorContext, entry: VmEntry, { record }: StoredRecord): boolean {
   const { vm, owner, placement } = entry;
   if (owner === null || isFenced(context, owner)) return false;
   if (record.wanted !== "running" || record.storage === "local") return false;

@@ -1,7 +1,7 @@
 import type {
   ClusterConfig,
   GrantMessage,
-  LeaseWorld,
+  LeaseLoopDeps,
   VmsConfig,
   NodeId,
   QuorumMessage,
@@ -12,7 +12,7 @@ import type {
   VmReport,
   VmAssignment,
   WatchdogConfig,
-  Given,
+  StepArguments,
 } from "@quorate/contracts";
 import { type Departure, departureOf } from "./departure.ts";
 import { stepVmHost, type VmHostInput } from "./host.ts";
@@ -49,17 +49,17 @@ export interface VmsSettings {
   readonly watchdog: WatchdogConfig | null;
 }
 
-export interface VmsWorld extends Pick<LeaseWorld, "nowUs" | "suspendedUs"> {
+export interface VmsDeps extends Pick<LeaseLoopDeps, "nowUs" | "suspendedUs"> {
   readonly recorders: {
-    readonly host: StepRecorder<VmHostState, Given<VmHostInput>>;
-    readonly master: StepRecorder<RelocatorState, Given<RelocatorInput>>;
+    readonly host: StepRecorder<VmHostState, StepArguments<VmHostInput>>;
+    readonly master: StepRecorder<RelocatorState, StepArguments<RelocatorInput>>;
   };
   /** Like `wakeAfter` of the other loops, but each of the two cores has its own timer. */
   wakeAfter(core: "host" | "master", delayUs: number, wake: () => void): void;
   /** Starts a step, and calls `answer` with its outcome or its failure. */
   begin(step: VmStep, answer: (outcome: VmOutcome) => void): void;
   publishReport(report: VmReport): void;
-  publishStatement(assignment: VmAssignment): void;
+  publishAssignment(assignment: VmAssignment): void;
   /** Loads the newest replica of all hosts' records. The answer is null if none can be reached. */
   loadReplica(answer: (records: StoredRecord[] | null) => void): void;
   /**
@@ -68,7 +68,7 @@ export interface VmsWorld extends Pick<LeaseWorld, "nowUs" | "suspendedUs"> {
    */
   switchOff(node: NodeId, isWanted: () => boolean, answer: (failure: string | null) => void): void;
   /** Logs reasons for operators. */
-  tell(reasons: readonly Reason[]): void;
+  notify(reasons: readonly Reason[]): void;
   /** Signals that the result of `withVms` has changed. */
   reportChanged(): void;
 }
@@ -88,7 +88,7 @@ const SUSPENDED_CHECK_US = 1000;
 
 /** Drives both VM cores: the host's, which acts on every node, and the relocator, which acts only on the master. */
 export class VmsLoop {
-  readonly #deps: VmsWorld;
+  readonly #deps: VmsDeps;
   readonly #bootedAtUs: number;
   readonly #seen = new Set<NodeId>();
   /** The callers of `whenRelocated` that are still waiting. */
@@ -105,7 +105,7 @@ export class VmsLoop {
   readonly #tickMaster = () => this.toMaster({ kind: "tick" });
   #suspendedCheckUs = 0;
 
-  constructor({ settings, inventory, incarnation, bootedAtUs }: VmsStart, deps: VmsWorld) {
+  constructor({ settings, inventory, incarnation, bootedAtUs }: VmsStart, deps: VmsDeps) {
     this.#deps = deps;
     this.#settings = settings;
     this.#bootedAtUs = bootedAtUs;
@@ -209,7 +209,7 @@ export class VmsLoop {
         this.#deps.begin(effect.step, (outcome) => this.toHost({ kind: "done", id, outcome }));
       } else this.#deps.publishReport(effect.report);
     }
-    if (result.reasons.length > 0) this.#deps.tell(result.reasons);
+    if (result.reasons.length > 0) this.#deps.notify(result.reasons);
     this.#deps.wakeAfter("host", Math.min(result.wakeAtUs - nowUs, WAKE_LIMIT_US), this.#tickHost);
   }
 
@@ -226,14 +226,14 @@ export class VmsLoop {
       this.#deps.reportChanged();
     }
     for (const effect of result.effects) {
-      if (effect.kind === "statement") this.#deps.publishStatement(effect.statement);
+      if (effect.kind === "statement") this.#deps.publishAssignment(effect.assignment);
       else if (effect.kind === "load-replica")
         this.#deps.loadReplica((records) => this.toMaster({ kind: "replica", term: effect.term, records }));
       else if (effect.kind === "power-off" || effect.kind === "power-status")
         this.#switchOff(effect.node, effect.attempt);
       else this.#notifyRelocated(effect.term);
     }
-    if (result.reasons.length > 0) this.#deps.tell(result.reasons);
+    if (result.reasons.length > 0) this.#deps.notify(result.reasons);
     this.#deps.wakeAfter("master", Math.min(result.wakeAtUs - nowUs, WAKE_LIMIT_US), this.#tickMaster);
   }
 
@@ -281,7 +281,7 @@ export class VmsLoop {
     const isHost = ({ node }: { node: NodeId }) => node !== quorum.witness;
     this.toMaster({
       kind: "judgement",
-      judgement: {
+      quorumStatus: {
         stampUs: quorum.stampUs,
         term,
         master,

@@ -39,10 +39,7 @@ export function hasUnprotected({ known }: RelocatorContext, node: NodeId): boole
  * Whether every node that could become master has stored the mark. A node that is on none of these lists cannot become
  * master.
  */
-export function isMarkedEverywhere(
-  { known, state, judgement: quorumStatus }: RelocatorContext,
-  vm: VmId,
-): boolean {
+export function isMarkedEverywhere({ known, state, quorumStatus }: RelocatorContext, vm: VmId): boolean {
   const mark = known.marks.get(vm);
   if (mark === undefined) return false;
   const nodes = [

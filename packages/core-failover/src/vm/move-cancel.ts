@@ -3,7 +3,7 @@
  * migration.
  */
 import { type Issuer, quotedForShell, type VmId } from "@quorate/contracts";
-import type { Entry, OwnedEntry, MasterState, RelocatorContext } from "./relocator-state.ts";
+import type { VmEntry, OwnedEntry, MasterState, RelocatorContext } from "./relocator-state.ts";
 import { waitsUntil } from "../turn.ts";
 
 /** Each attempt slows the guest down and fills the network, so a drain does not repeat it at once. */
@@ -29,7 +29,7 @@ export function endDrainPause({ state }: RelocatorContext, entry: OwnedEntry): v
   if (!state.config.policy.blocked.includes(entry.owner)) entry.drainPausedUntilUs = 0;
 }
 
-export function isDrainPaused(context: RelocatorContext, entry: Entry): boolean {
+export function isDrainPaused(context: RelocatorContext, entry: VmEntry): boolean {
   const { vm, moveFailure, drainPausedUntilUs } = entry;
   if (!waitsUntil(context, drainPausedUntilUs)) return false;
   const minutes = Math.ceil((drainPausedUntilUs - context.nowUs) / 60_000_000);

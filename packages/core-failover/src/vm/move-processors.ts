@@ -1,19 +1,19 @@
 /** Keeps a VM with a passed-through host CPU from migrating to a host on which the guest could crash. */
 import { type NodeId, processorDifference, quotedForShell, type Reason } from "@quorate/contracts";
 import type { PlanVm } from "./planner.ts";
-import type { Entry, RelocatorContext } from "./relocator-state.ts";
+import type { VmEntry, RelocatorContext } from "./relocator-state.ts";
 
 /**
  * Returns the CPU that the running VM depends on. Undefined if it depends on none, or its host's version does not
  * report it.
  */
-function neededProcessor({ state }: RelocatorContext, { vm, owner }: Entry) {
+function neededProcessor({ state }: RelocatorContext, { vm, owner }: VmEntry) {
   const report = owner === null ? undefined : state.reports[owner];
   return report?.hostCpuVms?.includes(vm) === true ? report.processor : undefined;
 }
 
 /** Returns the hosts whose CPU is known to be incompatible, each with the difference. */
-export function unlikeHosts(context: RelocatorContext, entry: Entry): ReadonlyMap<NodeId, string> {
+export function unlikeHosts(context: RelocatorContext, entry: VmEntry): ReadonlyMap<NodeId, string> {
   const needed = neededProcessor(context, entry);
   const unlike = new Map<NodeId, string>();
   if (needed === undefined) return unlike;
@@ -29,7 +29,7 @@ export function unlikeHosts(context: RelocatorContext, entry: Entry): ReadonlyMa
  * Restricts a VM's placement to the hosts that a live migration may go to. A host of a released version reports no CPU
  * and ranks last: the source queries it before sending anything, and refuses unless its CPU is compatible.
  */
-export function forLiveMigration(context: RelocatorContext, entry: Entry, vm: PlanVm): PlanVm {
+export function forLiveMigration(context: RelocatorContext, entry: VmEntry, vm: PlanVm): PlanVm {
   if (neededProcessor(context, entry) === undefined) return vm;
   const unlike = unlikeHosts(context, entry);
   const unknown = context.nodes.filter((node) => context.state.reports[node]?.processor === undefined);
@@ -42,12 +42,12 @@ export function whyUnlike(unlike: Iterable<readonly [NodeId, string]>): string {
   return `it uses its host's processor as it is (host-passthrough or maximum), and ${hosts.join(", ")}`;
 }
 
-export function restartHint({ vm }: Entry): string {
+export function restartHint({ vm }: VmEntry): string {
   return `To move it by a restart: quorate vm policy ${quotedForShell(vm)} --move live-or-restart`;
 }
 
 /** Extends the planner's reason with the hosts that were excluded because of their CPU. */
-export function withProcessors(context: RelocatorContext, entry: Entry, reason: Reason): Reason {
+export function withProcessors(context: RelocatorContext, entry: VmEntry, reason: Reason): Reason {
   const unlike = unlikeHosts(context, entry);
   if (unlike.size === 0) return reason;
   const isStopping = entry.owner !== null && context.state.reports[entry.owner]?.leaving === true;

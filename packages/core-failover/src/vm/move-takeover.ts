@@ -1,6 +1,6 @@
 /** How a new master continues the live migrations that it finds in the hosts' reports. */
 import type { NodeId, PlacementName, VmId } from "@quorate/contracts";
-import type { Entry, Migration, RelocatorContext } from "./relocator-state.ts";
+import type { VmEntry, Migration, RelocatorContext } from "./relocator-state.ts";
 import { instanceAt, isFenced, isSameInstance, newestRecord, recordAt } from "./survey.ts";
 import { comparePlacements, samePlacement } from "./words.ts";
 
@@ -41,7 +41,7 @@ function endingMove(
 }
 
 /** Adds to the entry of a newly recognised VM the migration that it is in, if any. */
-export function takeOverMove(context: RelocatorContext, entry: Entry): void {
+export function takeOverMove(context: RelocatorContext, entry: VmEntry): void {
   const { vm, owner } = entry;
   if (owner === null) return;
   const reported = instanceAt(context, owner, vm)?.migration;

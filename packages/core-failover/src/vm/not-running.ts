@@ -8,9 +8,9 @@ import { managedVms, forecastContext } from "./survey.ts";
  * their host does not report. Only the master knows this.
  */
 export function vmsNotRunning(state: RelocatorState, nowUs: number): VmId[] {
-  const { masterState, judgement: quorumStatus, blocked } = state;
+  const { masterState, quorumStatus, blocked } = state;
   if (masterState === null || quorumStatus === null) return Object.keys(blocked);
-  const context = forecastContext({ ...state, masterState, judgement: quorumStatus }, nowUs);
+  const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
   const silent = new Set(silentHosts(state, true, nowUs));
   const isCurrent = (node: NodeId) => !silent.has(node) && state.reports[node]?.hypervisorSilent !== true;
   const idle = managedVms(context).flatMap(({ entry: { vm, owner }, newest }) => {

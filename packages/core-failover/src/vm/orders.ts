@@ -1,7 +1,7 @@
 import { compareViews, type NodeId, type VmId, type VmOrder } from "@quorate/contracts";
 import { recordToOrder } from "./desired-holds.ts";
 import { isMarkedEverywhere, marksFor } from "./marks.ts";
-import type { Entry, Given, RelocatorContext, Told } from "./relocator-state.ts";
+import type { VmEntry, SentPlacement, RelocatorContext, SentAssignment } from "./relocator-state.ts";
 import {
   answered,
   instanceAt,
@@ -26,7 +26,7 @@ export function planAssignments(context: RelocatorContext): void {
 }
 
 function planAssignment(context: RelocatorContext, node: NodeId): void {
-  const { masterState, judgement: quorumStatus, state, nowUs } = context;
+  const { masterState, quorumStatus, state, nowUs } = context;
   const report = state.reports[node];
   if (report === undefined) return;
   const orders = ordersFor(context, node);
@@ -65,13 +65,13 @@ function planAssignment(context: RelocatorContext, node: NodeId): void {
   send(context, node, { ...lastSent, orders, sentAtUs: nowUs });
 }
 
-function send(context: RelocatorContext, node: NodeId, lastSent: Told): void {
+function send(context: RelocatorContext, node: NodeId, lastSent: SentAssignment): void {
   const { masterState, state, effects } = context;
   masterState.lastSent[node] = lastSent;
   const { number, incarnation, view, orders } = lastSent;
   const head = { term: masterState.term, view, number, from: state.config.node, to: node, incarnation };
   const clears = isLeaving(context, node) ? { clears: true } : {};
-  effects.push({ kind: "statement", statement: { ...head, ...clears, ...marksFor(context, node), orders } });
+  effects.push({ kind: "statement", assignment: { ...head, ...clears, ...marksFor(context, node), orders } });
 }
 
 /**
@@ -79,11 +79,11 @@ function send(context: RelocatorContext, node: NodeId, lastSent: Told): void {
  * without it.
  */
 function givenBy(
-  lastSent: Told | undefined,
+  lastSent: SentAssignment | undefined,
   orders: readonly VmOrder[],
   number: number,
-): Record<VmId, Given> {
-  const given: Record<VmId, Given> = {};
+): Record<VmId, SentPlacement> {
+  const given: Record<VmId, SentPlacement> = {};
   for (const [vm, each] of Object.entries(lastSent?.given ?? {})) {
     given[vm] = { ...each, withdrawnBy: each.withdrawnBy ?? number };
   }
@@ -131,7 +131,7 @@ function isLeftAlone(context: RelocatorContext, vm: VmId): boolean {
   return isGivenUp(record) || (record.wanted === "stopped" && record.released !== null);
 }
 
-function ownerOrder(context: RelocatorContext, node: NodeId, entry: Entry): VmOrder | null {
+function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): VmOrder | null {
   const { vm, placement, moving } = entry;
   const record = recordToOrder(context, vm);
   if (record === undefined) return null;

@@ -15,9 +15,9 @@ export function vmsWithoutOtherHost(
   nowUs: number,
   isObstacle: (lack: { what: string }) => boolean = () => true,
 ): { why: string; vms: VmId[] }[] | undefined {
-  const { masterState, judgement: quorumStatus, config } = state;
+  const { masterState, quorumStatus, config } = state;
   if (masterState === null || quorumStatus === null) return undefined;
-  const context = forecastContext({ ...state, masterState, judgement: quorumStatus }, nowUs);
+  const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
   // A VM that is migrating has another host already.
   const asked = managedVms(context).flatMap(({ entry, newest }) => {
     const { record, node } = newest;

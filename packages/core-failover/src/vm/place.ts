@@ -3,7 +3,7 @@ import { waitsForDesired } from "./desired-holds.ts";
 import { lacksOf, planWithFallback, withoutLacks } from "./lacks.ts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "./planner.ts";
 import { waitForHost } from "./relocate-after.ts";
-import { block, type Entry, type StoredRecord, type RelocatorContext } from "./relocator-state.ts";
+import { block, type VmEntry, type StoredRecord, type RelocatorContext } from "./relocator-state.ts";
 import {
   managedVms,
   instanceAt,
@@ -26,7 +26,7 @@ import { waitsUntil } from "../turn.ts";
  * hosts that lack something are not used as a fallback: a real start there is tried, but cannot be predicted to work.
  */
 export function placeAll(context: RelocatorContext, isForecast = false): void {
-  const { masterState, judgement: quorumStatus, state } = context;
+  const { masterState, quorumStatus, state } = context;
   const waiting: PlanVm[] = [];
   for (const { entry, newest } of managedVms(context)) {
     const { vm } = entry;
@@ -57,12 +57,12 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
 }
 
 /** Whether the VM should run and has no owner, or a fenced one. */
-function needsPlace(context: RelocatorContext, entry: Entry, record: VmRecord): boolean {
+function needsPlace(context: RelocatorContext, entry: VmEntry, record: VmRecord): boolean {
   if (record.wanted !== "running") return false;
   return entry.owner === null || isFenced(context, entry.owner);
 }
 
-function mayBePlaced(context: RelocatorContext, entry: Entry, newest: StoredRecord): boolean {
+function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRecord): boolean {
   const { state, masterState } = context;
   const { vm } = entry;
   const hasLocalDisk = newest.record.storage === "local";
@@ -92,7 +92,7 @@ function mayBePlaced(context: RelocatorContext, entry: Entry, newest: StoredReco
 
 /** Returns the members that have answered, are neither fenced nor stopping, and have a working hypervisor and disk. */
 export function candidateNodes(context: RelocatorContext): PlanNode[] {
-  return context.judgement.members.flatMap((node) => {
+  return context.quorumStatus.members.flatMap((node) => {
     const report = reportOf(context, node);
     if (report === null || report.hypervisorSilent === true || isFenced(context, node)) return [];
     if (isLeaving(context, node) || lacksDisk(context, node)) return [];
@@ -132,7 +132,7 @@ export function fixedVms(context: RelocatorContext, waiting: readonly PlanVm[]):
  */
 export function planVmOf(
   context: RelocatorContext,
-  entry: Entry,
+  entry: VmEntry,
   newest: StoredRecord,
   isRestart = false,
 ): PlanVm {
@@ -161,7 +161,7 @@ export function planVmOf(
     prio: record.prio,
     at: null,
     only: only.length === nodes.length ? null : only,
-    unwell: (context.judgement.unwell ?? []).map(({ node }) => node),
+    unwell: (context.quorumStatus.unwell ?? []).map(({ node }) => node),
     preferred: entry.owner === null ? record.firstNode : undefined,
     ignoresGroupsOn: entry.isMovedByHand === true ? (entry.leavingFor ?? undefined) : undefined,
     avoid:
@@ -177,7 +177,7 @@ export function planVmOf(
 }
 
 /** Whether the host's disk takes no writes, so that it can store neither a claim nor a release. */
-export function lacksDisk({ judgement: quorumStatus }: RelocatorContext, node: NodeId | null): boolean {
+export function lacksDisk({ quorumStatus }: RelocatorContext, node: NodeId | null): boolean {
   return quorumStatus.unwell?.some((host) => host.node === node && !host.writes) === true;
 }
 
@@ -187,7 +187,7 @@ export function lacksStorage(context: RelocatorContext, node: NodeId, record: Vm
 }
 
 /** Whether this host is cut off too, on its own bridge for a network that the VM has lost on its current host. */
-export function lacksNetwork(context: RelocatorContext, node: NodeId, { vm, owner }: Entry): boolean {
+export function lacksNetwork(context: RelocatorContext, node: NodeId, { vm, owner }: VmEntry): boolean {
   const instance = owner === null ? null : instanceAt(context, owner, vm);
   const needed = instance?.cutOffAs?.[node] ?? instance?.cutOff ?? [];
   return needed.some((device) => reportOf(context, node)?.networkGone?.includes(device) === true);
@@ -210,7 +210,7 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
   const without = candidates.filter((node) => record !== undefined && lacksStorage(context, node, record));
   if (record !== undefined && candidates.length > 0 && without.length === candidates.length)
     return ["VM_STORAGE_GONE", `${vm} waits: no host reaches its storage (${record.storages.join(", ")}).`];
-  const { members } = context.judgement;
+  const { members } = context.quorumStatus;
   const silent = members.filter((node) => reportOf(context, node)?.hypervisorSilent === true);
   const diskless = members.filter((node) => lacksDisk(context, node));
   const unwatched = candidates.filter((node) => record !== undefined && lacksWatchdog(context, node, record));
@@ -225,7 +225,7 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
 }
 
 /** Creates a new placement, which allows one start on this host. */
-function assignOwner(context: RelocatorContext, entry: Entry, node: NodeId): void {
+function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): void {
   const { masterState, nowUs, state } = context;
   masterState.counter += 1;
   entry.owner = node;

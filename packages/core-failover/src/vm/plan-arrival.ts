@@ -30,11 +30,11 @@ export interface PlanArrival {
  * copy of the master's state and changes nothing.
  */
 export function planArrival(state: RelocatorState, arrival: Arrival, nowUs: number): PlanArrival {
-  const { config, masterState, judgement: quorumStatus } = state;
+  const { config, masterState, quorumStatus } = state;
   if (masterState === null || quorumStatus === null) return { to: null, why: "there is no master" };
   if (quorumStatus.disarmed)
     return { to: null, why: "automatic failover is off (quorate arm switches it on)" };
-  const context = forecastContext({ ...state, masterState, judgement: quorumStatus }, nowUs);
+  const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
   // The VM is not gated yet, so a silent host might be running it too.
   const silent = config.nodes.filter((node) => !answered(context, node));
   if (silent.length > 0)

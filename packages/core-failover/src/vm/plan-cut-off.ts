@@ -29,7 +29,7 @@ export function planCutOff(
   { node, device, vms, unnoticed = [], cutOffAs }: SupposedLoss,
   nowUs: number,
 ): PlanCutOff {
-  const { config, masterState, judgement: quorumStatus } = state;
+  const { config, masterState, quorumStatus } = state;
   const report = state.reports[node];
   if (masterState === null || quorumStatus === null || report === undefined) return { moved: [], left: [] };
   const copies = report.copies.map((instance) =>
@@ -41,7 +41,7 @@ export function planCutOff(
     ...state,
     // Real migrations are limited per host and queue up, but the forecast needs all of them at once.
     config: { ...config, policy: { ...config.policy, liveMovesPerNode: Number.MAX_SAFE_INTEGER } },
-    judgement: { ...quorumStatus, disarmed: false },
+    quorumStatus: { ...quorumStatus, disarmed: false },
     reports: { ...state.reports, [node]: { ...report, copies, networkGone: [device] } },
     masterState,
   };

@@ -28,7 +28,7 @@ export interface PlanWithout {
  * not master.
  */
 export function planWithout(state: RelocatorState, down: readonly NodeId[], nowUs: number): PlanWithout {
-  const { config, masterState, judgement: quorumStatus } = state;
+  const { config, masterState, quorumStatus } = state;
   const settleMs = config.storageSettleUs / 1000;
   const fencedWithinMs = Math.ceil((ORDERED_WITHIN_TOKENS * config.tokenUs) / 1000 + settleMs);
   if (masterState === null || quorumStatus === null)
@@ -43,7 +43,7 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
       // The plan shows where the VMs are once they have stopped waiting for their hosts.
     ].map((fence) => ({ ...fence, gone: true })),
   };
-  const context = forecastContext({ ...state, masterState, judgement: supposed }, nowUs);
+  const context = forecastContext({ ...state, masterState, quorumStatus: supposed }, nowUs);
   placeAll(context, true);
   const placed: PlanWithout["placed"] = [];
   for (const { vm, owner: to } of sortedValues(context.masterState.table)) {

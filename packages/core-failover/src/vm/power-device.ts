@@ -87,7 +87,7 @@ export function takeAttempt(
 }
 
 function mayBeAsked(context: RelocatorContext, node: NodeId): boolean {
-  const { state, judgement: quorumStatus, nowUs } = context;
+  const { state, quorumStatus, nowUs } = context;
   if (quorumStatus.disarmed || context.masterState.proofs[node] !== undefined) return false;
   // A power-off would also end the host's unprotected VMs, and such a host may be silent on purpose.
   if (whyNotOff(state, node, nowUs) !== null || hasUnprotected(context, node)) return false;

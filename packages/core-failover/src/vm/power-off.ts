@@ -10,7 +10,7 @@ import { buildRecordIndex, ungatedHolders } from "./survey.ts";
 
 /** Returns why this host cannot be considered off, or null if no reason is known. */
 export function whyNotOff(state: RelocatorState, node: NodeId, nowUs: number): string | null {
-  const { config, judgement: quorumStatus, masterState } = state;
+  const { config, quorumStatus, masterState } = state;
   if (quorumStatus === null || masterState === null || nowUs >= quorumStatus.masterLeaseEndUs)
     return "This node is not the master at present.";
   if (node === config.node) return `Node ${node} is the master, and it is running.`;
@@ -57,7 +57,7 @@ export function reviewProofs(context: RelocatorContext): void {
 }
 
 function whyVoid(context: RelocatorContext, node: NodeId, proof: OffProof): string | null {
-  if (context.judgement.members.includes(node)) return "it is a member again";
+  if (context.quorumStatus.members.includes(node)) return "it is a member again";
   if (fenceOf(context, node) !== proof.fencedAtUs) return "it was back for a moment";
   return (context.state.heardAtUs[node] ?? 0) > proof.atUs ? "it was heard" : null;
 }
@@ -66,7 +66,7 @@ function whyVoid(context: RelocatorContext, node: NodeId, proof: OffProof): stri
  * Returns when the host was fenced, or null if it is not. A host that was removed from the node list was fenced before
  * that, and gets 0.
  */
-function fenceOf({ state, judgement: quorumStatus }: RelocatorContext, node: NodeId): number | null {
+function fenceOf({ state, quorumStatus }: RelocatorContext, node: NodeId): number | null {
   const fence = quorumStatus.fences.find((each) => each.node === node);
   if (fence === undefined) return state.config.nodes.includes(node) ? null : 0;
   return fence.verdict === "yes" ? fence.atUs : null;

@@ -7,7 +7,7 @@ import {
 } from "@quorate/contracts";
 import { isDesiredRead, waitsForDesired } from "./desired-holds.ts";
 import { isHostAwaited, waitForHost } from "./relocate-after.ts";
-import type { Entry, StoredRecord, RelocatorContext } from "./relocator-state.ts";
+import type { VmEntry, StoredRecord, RelocatorContext } from "./relocator-state.ts";
 import {
   answered,
   instanceAt,
@@ -45,7 +45,7 @@ export function recognise(context: RelocatorContext): void {
   }
 }
 
-export function entryOf(vm: VmId, owner: NodeId | null, placement: PlacementName): Entry {
+export function entryOf(vm: VmId, owner: NodeId | null, placement: PlacementName): VmEntry {
   return {
     vm,
     owner,
@@ -67,7 +67,7 @@ export function entryOf(vm: VmId, owner: NodeId | null, placement: PlacementName
 }
 
 function hasAnsweredInView(context: RelocatorContext, node: NodeId): boolean {
-  const { judgement: quorumStatus } = context;
+  const { quorumStatus } = context;
   const report = reportOf(context, node);
   return (
     report !== null &&
@@ -94,23 +94,23 @@ function findOwner(context: RelocatorContext, vm: VmId): Found | null {
     const instance = instanceAt(context, node, vm);
     return instance === null || instance.placement === null
       ? []
-      : [{ node, copy: instance, placement: instance.placement }];
+      : [{ node, instance, placement: instance.placement }];
   });
   // A confirmed instance has had an unbroken lease since a master confirmed it, so no other host can have been given
   // the VM.
-  const intact = copies.filter(({ node, copy: instance }) => isIntact(context, node, instance));
-  const live = intact.find(({ node, copy: instance }) => instance.confirmed && !isFenced(context, node));
+  const intact = copies.filter(({ node, instance }) => isIntact(context, node, instance));
+  const live = intact.find(({ node, instance }) => instance.confirmed && !isFenced(context, node));
   if (live !== undefined) return foundAt(live, "it has been running there without interruption");
   const best = intact.sort((left, right) => comparePlacements(right.placement, left.placement))[0];
   const newer = best !== undefined && comparePlacements(best.placement, known) >= 0;
   // The host was never out of the view, since a removed host learns of its removal before it is readmitted. A host that
   // has not yet heard of its removal would report the same, so only the answer of a member of this very view counts.
-  if (best !== undefined && newer && !best.copy.wasOut && hasAnsweredInView(context, best.node)) {
+  if (best !== undefined && newer && !best.instance.wasOut && hasAnsweredInView(context, best.node)) {
     return foundAt(best, "it was not given to another node");
   }
   // While its host was away, the VM may have been forgotten and its disks given to another VM.
-  if (best?.copy.wasOut === true && !isDesiredRead(context) && waitsForDesired(context, vm)) return null;
-  if (best !== undefined && newer && wasOnlyRemovedInThisTerm(context, best.node, best.copy)) {
+  if (best?.instance.wasOut === true && !isDesiredRead(context) && waitsForDesired(context, vm)) return null;
+  if (best !== undefined && newer && wasOnlyRemovedInThisTerm(context, best.node, best.instance)) {
     return foundAt(best, "only this master could have given it to another node, and has not");
   }
   if (best !== undefined && newer && recordAt(context, best.node, vm)?.unprotected?.stage === "open") {
@@ -154,7 +154,7 @@ function wasOnlyRemovedInThisTerm(
   node: NodeId,
   instance: InstanceReport,
 ): boolean {
-  const { judgement: quorumStatus, masterState } = context;
+  const { quorumStatus, masterState } = context;
   if (!masterState.isFirstOfTerm || instance.outInTerm !== masterState.term) return false;
   return quorumStatus.fences.some((fence) => fence.node === node && fence.removedInTerm === true);
 }

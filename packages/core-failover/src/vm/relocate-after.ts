@@ -24,7 +24,7 @@ export function relocateAfterUs(config: RelocatorConfig, { relocateAfterMs }: Vm
 export function isHostAwaited(context: RelocatorContext, node: NodeId, record: VmRecord): boolean {
   const waitUs = relocateAfterUs(context.state.config, record);
   if (waitUs === 0 || record.wanted !== "running") return false;
-  const fence = context.judgement.fences.find((each) => each.node === node);
+  const fence = context.quorumStatus.fences.find((each) => each.node === node);
   if (fence === undefined || isGone(context, fence, record)) return false;
   const endUs = lastHeartbeatUs(context, fence) + waitUs;
   if (waitsUntil(context, endUs)) return true;

@@ -84,7 +84,7 @@ export interface Migration {
  * What the master knows and intends for one VM. A VM gets an entry only once its owner, or that it has none, is
  * certain.
  */
-export interface Entry {
+export interface VmEntry {
   vm: VmId;
   owner: NodeId | null;
   /** The newest placement that this master created or recognised. */
@@ -120,9 +120,9 @@ export interface Entry {
   retryAtUs: number;
 }
 
-export type OwnedEntry = Entry & { owner: NodeId };
+export type OwnedEntry = VmEntry & { owner: NodeId };
 
-export function isOwned(entry: Entry): entry is OwnedEntry {
+export function isOwned(entry: VmEntry): entry is OwnedEntry {
   return entry.owner !== null;
 }
 
@@ -130,20 +130,20 @@ export function isOwned(entry: Entry): entry is OwnedEntry {
  * A placement that was sent to a host. The host may act on it until it is known to have accepted the assignment
  * `withdrawnBy`.
  */
-export interface Given {
+export interface SentPlacement {
   placement: PlacementName;
   withdrawnBy: number | null;
 }
 
 /** The last assignment that was sent to a host. `key` is its content, for detecting changes. */
-export interface Told {
+export interface SentAssignment {
   key: string;
   number: number;
   incarnation: number;
   view: ViewName;
   sentAtUs: number;
   orders: VmOrder[];
-  given: Record<VmId, Given>;
+  given: Record<VmId, SentPlacement>;
 }
 
 /**
@@ -184,8 +184,8 @@ export interface MasterState {
    * table.
    */
   isFirstOfTerm: boolean;
-  table: Record<VmId, Entry>;
-  lastSent: Record<NodeId, Told>;
+  table: Record<VmId, VmEntry>;
+  lastSent: Record<NodeId, SentAssignment>;
   /** The moves that were requested and have not begun. */
   moves: Record<
     VmId,
@@ -215,7 +215,7 @@ export interface VmLack {
 
 export interface RelocatorState {
   config: RelocatorConfig;
-  judgement: VmQuorumStatus | null;
+  quorumStatus: VmQuorumStatus | null;
   /** The newest report of each host, from any term. */
   reports: Record<NodeId, VmReport>;
   /** The hosts' records, as the replica has them. */
@@ -244,7 +244,7 @@ export interface RelocatorState {
 }
 
 export type RelocatorEffect =
-  | { kind: "statement"; statement: VmAssignment }
+  | { kind: "statement"; assignment: VmAssignment }
   /** Fetches the newest replica of all hosts' records. The `replica` input answers it. */
   | { kind: "load-replica"; term: number }
   /**
@@ -285,7 +285,7 @@ export interface HostIndex {
 export class RelocatorContext extends StepContext<RelocatorState, RelocatorEffect> {
   readonly known: RecordIndex;
   readonly masterState: MasterState;
-  readonly judgement: VmQuorumStatus;
+  readonly quorumStatus: VmQuorumStatus;
   /**
    * All hosts that may have an instance, sorted: the node list, and those that the quorum-evaluator counts while the
    * list changes.
@@ -296,18 +296,18 @@ export class RelocatorContext extends StepContext<RelocatorState, RelocatorEffec
     super(state, nowUs);
     this.known = known;
     this.masterState = state.masterState;
-    this.judgement = state.judgement;
+    this.quorumStatus = state.quorumStatus;
     this.nodes = nodes;
   }
 }
 
 /** The relocator's state on a node that is master. */
-export type ActiveMasterState = RelocatorState & { masterState: MasterState; judgement: VmQuorumStatus };
+export type ActiveMasterState = RelocatorState & { masterState: MasterState; quorumStatus: VmQuorumStatus };
 
 export function createRelocatorState(config: RelocatorConfig): RelocatorState {
   return {
     config,
-    judgement: null,
+    quorumStatus: null,
     reports: {},
     replica: [],
     seen: [],

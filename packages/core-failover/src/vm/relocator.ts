@@ -4,7 +4,7 @@ import {
   type DesiredVm,
   type Issuer,
   type NodeId,
-  type Stepped,
+  type StepResult,
   type VmId,
   type VmReport,
 } from "@quorate/contracts";
@@ -36,7 +36,7 @@ import { cancelMove, recordCancellation } from "./move-cancel.ts";
 
 export type RelocatorInput =
   | { kind: "tick" }
-  | { kind: "judgement"; judgement: VmQuorumStatus }
+  | { kind: "judgement"; quorumStatus: VmQuorumStatus }
   | { kind: "report"; report: VmReport }
   /** The answer to `load-replica`. `records` is null if no replicating node can be reached. */
   | { kind: "replica"; term: number; records: StoredRecord[] | null }
@@ -66,11 +66,11 @@ export function stepRelocator(
   before: RelocatorState,
   input: RelocatorInput,
   nowUs: number,
-): Stepped<RelocatorState, RelocatorEffect> {
+): StepResult<RelocatorState, RelocatorEffect> {
   const state = { ...before };
   const idle = { state, effects: [], reasons: [], wakeAtUs: Number.MAX_SAFE_INTEGER };
   take(state, input, nowUs);
-  const { judgement: quorumStatus } = state;
+  const { quorumStatus } = state;
   if (quorumStatus === null || !quorumStatus.master) {
     state.masterState = null;
     state.blocked = {};
@@ -89,7 +89,7 @@ export function stepRelocator(
   const known = buildRecordIndex(state);
   const activeState = Object.assign(state, {
     masterState,
-    judgement: quorumStatus,
+    quorumStatus,
     blocked: { ...state.blocked },
   });
   const context = new RelocatorContext(activeState, known, nodesOf(state, quorumStatus, known), nowUs);
@@ -168,12 +168,12 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
       for (const { node, atUs } of input.hosts) hear(state, node, atUs);
       return;
     case "judgement": {
-      const known = state.judgement;
-      const { judgement: quorumStatus } = input;
+      const known = state.quorumStatus;
+      const { quorumStatus } = input;
       const older =
         known !== null &&
         (quorumStatus.stampUs < known.stampUs || compareViews(quorumStatus.view, known.view) < 0);
-      if (!older) state.judgement = quorumStatus;
+      if (!older) state.quorumStatus = quorumStatus;
       state.usedTerm ??= quorumStatus.term;
       return;
     }

@@ -19,7 +19,7 @@ import {
 } from "./place.ts";
 import {
   block,
-  type Entry,
+  type VmEntry,
   isOwned,
   type StoredRecord,
   type Migration,
@@ -119,13 +119,13 @@ function reviewOwner(context: RelocatorContext, entry: OwnedEntry): void {
 }
 
 /** Counts the guest's unexpected ends. An ordered stop shows that an administrator is at work, and resets the count. */
-function countEnd(context: RelocatorContext, entry: Entry, code: string | undefined): void {
+function countEnd(context: RelocatorContext, entry: VmEntry, code: string | undefined): void {
   if (newestRecord(context, entry.vm)?.record.wanted !== "running") delete entry.ends;
   else if (entry.leavingFor === null && (code === "VM_ENDED" || code === "VM_SHUT_DOWN"))
     entry.ends = (entry.ends ?? 0) + 1;
 }
 
-function endPlacement(context: RelocatorContext, entry: Entry, why: string, hasRun = false): void {
+function endPlacement(context: RelocatorContext, entry: VmEntry, why: string, hasRun = false): void {
   const { vm, owner } = entry;
   if (owner === null) return;
   entry.owner = null;
@@ -250,7 +250,7 @@ function hasSourceKeptVm({ masterState, state }: RelocatorContext, { vm, owner }
   );
 }
 
-export function abortMove(context: RelocatorContext, entry: Entry, why: string, hint?: string): void {
+export function abortMove(context: RelocatorContext, entry: VmEntry, why: string, hint?: string): void {
   const { vm, owner, moving } = entry;
   entry.moving = null;
   if (moving !== null) entry.moveFailure = { to: moving.to, why, hint, atUs: context.nowUs };
@@ -309,7 +309,7 @@ function refuseMove(
 
 /** Begins the requested moves, and the moves of VMs whose host is drained, stopping or cut off from their network. */
 export function beginMoves(context: RelocatorContext): void {
-  const { masterState, state, judgement: quorumStatus } = context;
+  const { masterState, state, quorumStatus } = context;
   if (quorumStatus.disarmed) return;
   const { blocked } = state.config.policy;
   for (const { entry, newest } of managedVms(context)) {
@@ -357,7 +357,7 @@ export function beginMoves(context: RelocatorContext): void {
   }
 }
 
-function goesLive(entry: Entry, record: VmRecord): boolean {
+function goesLive(entry: VmEntry, record: VmRecord): boolean {
   return record.move !== "restart" && !entry.moveBroken;
 }
 
@@ -390,7 +390,7 @@ function unreachedAt(context: RelocatorContext, { vm, owner }: OwnedEntry, recor
  * Enforces `live_moves_per_node`. Migrations share a host's network and memory, and too many at once would never
  * complete. The next report triggers another check.
  */
-function waitsForSlot({ state, masterState }: RelocatorContext, { vm }: Entry, node: NodeId): boolean {
+function waitsForSlot({ state, masterState }: RelocatorContext, { vm }: VmEntry, node: NodeId): boolean {
   const most = state.config.policy.liveMovesPerNode;
   const under = Object.values(masterState.table).filter(
     ({ owner, moving }) => moving !== null && (owner === node || moving.to === node),
@@ -456,7 +456,12 @@ function whyNotMoved(
  * Moves a VM by a restart. Its owner is ordered to shut it down, and it is placed like any other VM once the owner has
  * stored the placement as released.
  */
-function restartThere(context: RelocatorContext, entry: Entry, target: NodeId, by: Issuer | undefined): void {
+function restartThere(
+  context: RelocatorContext,
+  entry: VmEntry,
+  target: NodeId,
+  by: Issuer | undefined,
+): void {
   const { vm, owner } = entry;
   entry.leavingFor = target;
   entry.isMovedByHand = by !== undefined;
@@ -481,7 +486,7 @@ function isMovable(
 /** Returns the best other host for the VM. If there is none, it returns null and notes the reason in `blocked`. */
 export function targetOf(
   context: RelocatorContext,
-  entry: Entry,
+  entry: VmEntry,
   newest: StoredRecord,
   isLive = goesLive(entry, newest.record),
 ): NodeId | null {
@@ -499,7 +504,7 @@ export function targetOf(
  * Returns the VMs in an affinity group with this one that leave its host too. They move one by one to a host with
  * capacity for all of them, so they are apart until the last has arrived.
  */
-function companionsOf(context: RelocatorContext, { vm, owner }: Entry): PlanVm[] {
+function companionsOf(context: RelocatorContext, { vm, owner }: VmEntry): PlanVm[] {
   const groups = context.state.config.policy.together.filter((group) => group.includes(vm));
   return [...new Set(groups.flat())].flatMap((other) => {
     const entry = context.masterState.table[other];
@@ -515,7 +520,7 @@ function companionsOf(context: RelocatorContext, { vm, owner }: Entry): PlanVm[]
 
 export function canReceive(
   context: RelocatorContext,
-  entry: Entry,
+  entry: VmEntry,
   record: VmRecord,
   target: NodeId,
 ): boolean {

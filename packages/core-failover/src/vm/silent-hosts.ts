@@ -16,7 +16,7 @@ const LATE_US = 3_000_000;
  * lease (`hasLease`), this host's list of members may be out of date and is not used.
  */
 export function silentHosts(state: RelocatorState, hasLease: boolean, nowUs: number): NodeId[] {
-  const { config, judgement: quorumStatus, reports, reportedAtUs } = state;
+  const { config, quorumStatus, reports, reportedAtUs } = state;
   return Object.values(reports).flatMap(({ node }) => {
     const isMember = node === config.node || (hasLease && quorumStatus?.members.includes(node) === true);
     const limitUs = isMember ? Math.max(LATE_US, 2 * config.tokenUs) : config.tokenUs;
@@ -29,9 +29,9 @@ export function silentHosts(state: RelocatorState, hasLease: boolean, nowUs: num
  * their memory. Only the master knows this.
  */
 export function vmsDownWithHost(state: RelocatorState, nowUs: number): VmId[] {
-  const { masterState, judgement: quorumStatus } = state;
+  const { masterState, quorumStatus } = state;
   if (masterState === null || quorumStatus === null) return [];
-  const context = forecastContext({ ...state, masterState, judgement: quorumStatus }, nowUs);
+  const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
   return [...context.known.newest].flatMap(([vm, { node: holder, record }]) => {
     const node = masterState.table[vm]?.owner ?? (record.released === null ? holder : null);
     if (node === null || !isFencedFor(context, node, record)) return [];

@@ -1,4 +1,4 @@
-import { assertNever, type Reason, type Stepped } from "@quorate/contracts";
+import { assertNever, type Reason, type StepResult } from "@quorate/contracts";
 import type { StepError } from "../step.ts";
 import { copyEach, sortedKeys, sortedValues } from "../turn.ts";
 import { backOffUs } from "../config.ts";
@@ -11,7 +11,7 @@ const PROBE_EVERY_US = 2_000_000;
 /**
  * The kernel retransmits a lost packet after a second. With a shorter timeout, one lost packet would fail the probe.
  */
-export const STORAGE_LOOK_LIMIT_US = 1_200_000;
+export const STORAGE_PROBE_TIMEOUT_US = 1_200_000;
 /** A storage counts as gone after this many consecutive failed probes, since a single one may fail by chance. */
 const GONE_AFTER = 3;
 const RETRY_US = 250_000;
@@ -25,7 +25,7 @@ const CONCURRENT_PROBES = 16;
 /**
  * The result of one probe. `unknown` means that the probe itself could not run, which says nothing about the storage.
  */
-export type StorageLook =
+export type StorageProbeResult =
   | { kind: "answers" }
   | { kind: "refused" | "silent"; message: string }
   | { kind: "unknown"; error: StepError };
@@ -37,7 +37,7 @@ export interface SeenStorage {
   /** The storage does not answer this host. */
   gone: boolean;
   /** The error of the last probe that was inconclusive or found the storage gone. Null again once it answers. */
-  trouble: StepError | null;
+  problem: StepError | null;
   probeAtUs: number;
 }
 
@@ -52,7 +52,7 @@ export type StorageWatchInput =
   | { kind: "tick" }
   /** The names of all storages that VMs need. Any other storage is forgotten. */
   | { kind: "storages"; names: readonly string[] }
-  | { kind: "seen"; name: string; look: StorageLook };
+  | { kind: "seen"; name: string; look: StorageProbeResult };
 
 /** Probes a storage now. The shell answers exactly once, with a `seen` input. */
 export type StorageWatchEffect = { kind: "look"; name: string };
@@ -69,7 +69,7 @@ export function stepStorageWatch(
   before: StorageWatchState,
   input: StorageWatchInput,
   nowUs: number,
-): Stepped<StorageWatchState, StorageWatchEffect> {
+): StepResult<StorageWatchState, StorageWatchEffect> {
   const storages = copyEach(before.storages);
   const reasons: Reason[] = [];
   take(storages, input, nowUs, reasons);
@@ -113,13 +113,13 @@ function take(storages: Storages, input: StorageWatchInput, nowUs: number, reaso
 }
 
 function newStorage(nowUs: number): SeenStorage {
-  return { probing: false, failures: 0, gone: false, trouble: null, probeAtUs: nowUs };
+  return { probing: false, failures: 0, gone: false, problem: null, probeAtUs: nowUs };
 }
 
 function applyProbe(
   seen: SeenStorage,
   name: string,
-  probe: StorageLook,
+  probe: StorageProbeResult,
   nowUs: number,
   reasons: Reason[],
 ): void {
@@ -128,7 +128,7 @@ function applyProbe(
       const message = `Storage ${name} answers this host again.`;
       reasons.push({ code: "STORAGE_BACK", message, facts: { storage: name } });
     }
-    Object.assign(seen, { failures: 0, gone: false, trouble: null, probeAtUs: nowUs + PROBE_EVERY_US });
+    Object.assign(seen, { failures: 0, gone: false, problem: null, probeAtUs: nowUs + PROBE_EVERY_US });
     return;
   }
   seen.failures += 1;
@@ -136,9 +136,9 @@ function applyProbe(
   seen.probeAtUs = nowUs + (beyond < 0 ? RETRY_US : backOffUs(BACK_OFF_FIRST_US, BACK_OFF_MOST_US, beyond));
   if (probe.kind === "unknown") {
     const facts = { storage: name, remedy: probe.error.hint };
-    if (seen.trouble?.code !== probe.error.code)
+    if (seen.problem?.code !== probe.error.code)
       reasons.push({ code: probe.error.code, message: probe.error.message, facts });
-    seen.trouble = probe.error;
+    seen.problem = probe.error;
     return;
   }
   const message = `Storage ${name} does not answer this host: ${probe.message}.`;
@@ -147,5 +147,5 @@ function applyProbe(
   if (isGone && !seen.gone)
     reasons.push({ code: "STORAGE_GONE", message, facts: { storage: name, remedy: hint } });
   seen.gone = isGone;
-  if (isGone) seen.trouble = { code: "STORAGE_GONE", message, hint };
+  if (isGone) seen.problem = { code: "STORAGE_GONE", message, hint };
 }

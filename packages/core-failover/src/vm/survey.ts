@@ -11,7 +11,7 @@ import { withDesired } from "./desired.ts";
 import { marksOf, unprotectedOn } from "./marks.ts";
 import {
   copyMasterState,
-  type Entry,
+  type VmEntry,
   type StoredRecord,
   type RecordIndex,
   type HostIndex,
@@ -55,7 +55,7 @@ const HAND_OVER_TOKENS = 2;
 
 /** Whether another node is about to become master, so that moves are better left to it. */
 export function isHandingOver(context: RelocatorContext): boolean {
-  const { state, judgement: quorumStatus } = context;
+  const { state, quorumStatus } = context;
   const { ownLeavingSinceUs: sinceUs } = state;
   if (sinceUs === null || quorumStatus.members.every((node) => isLeaving(context, node))) return false;
   return waitsUntil(context, sinceUs + HAND_OVER_TOKENS * state.config.tokenUs);
@@ -66,7 +66,7 @@ export function isHandingOver(context: RelocatorContext): boolean {
  * requires a fence.
  */
 export function isFenced(context: RelocatorContext, node: NodeId): boolean {
-  const fence = context.judgement.fences.find((each) => each.node === node);
+  const fence = context.quorumStatus.fences.find((each) => each.node === node);
   return fence === undefined ? isRemoved(context, node) : fence.verdict === "yes";
 }
 
@@ -101,7 +101,7 @@ const WATCHDOG_GRAIN_US = 1_000_000;
  * after it should have been reset.
  */
 export function resetAtUs(context: RelocatorContext, node: NodeId, vm: VmId): number | null {
-  const { state, judgement: quorumStatus } = context;
+  const { state, quorumStatus } = context;
   const newest = newestRecord(context, vm);
   const fence = quorumStatus.fences.find((each) => each.node === node);
   if (newest?.node !== node || newest.record.watchdogUs === undefined) return null;
@@ -199,7 +199,7 @@ export function ungatedHolders({ newest, marks }: RecordIndex): NodeId[] {
 }
 
 /** Whether the host is neither on the node list nor in the view. */
-export function isRemoved({ state, judgement: quorumStatus }: RelocatorContext, node: NodeId): boolean {
+export function isRemoved({ state, quorumStatus }: RelocatorContext, node: NodeId): boolean {
   return !state.config.nodes.includes(node) && !quorumStatus.members.includes(node);
 }
 
@@ -212,7 +212,7 @@ export function newestRecord(context: RelocatorContext, vm: VmId): StoredRecord 
 export function managedVms({
   masterState,
   known,
-}: RelocatorContext): { entry: Entry; newest: StoredRecord }[] {
+}: RelocatorContext): { entry: VmEntry; newest: StoredRecord }[] {
   const all = [];
   for (const vm of known.names) {
     const entry = masterState.table[vm];
@@ -236,7 +236,7 @@ export function mayBeBooting(context: RelocatorContext, node: NodeId): boolean {
  * Returns the strays: hosts outside the view that have an instance of a VM which was given to another host. Their own
  * claim to be clean may predate that placement. The result is empty on a node that is not master.
  */
-export function straysOf({ masterState, judgement: quorumStatus, reports }: RelocatorState): NodeId[] {
+export function straysOf({ masterState, quorumStatus, reports }: RelocatorState): NodeId[] {
   if (masterState === null || quorumStatus === null) return [];
   const hasAnothers = (node: NodeId) =>
     reports[node]?.copies.some(({ vm }) => {
@@ -265,7 +265,7 @@ export function settledAtUs(context: RelocatorContext, vm: VmId): number {
   let untilUs = 0;
   const newest = newestRecord(context, vm);
   const gated = (newest === null || isGated(newest.record)) && unprotectedOn(context, vm) === undefined;
-  for (const { node, verdict, atUs } of context.judgement.fences) {
+  for (const { node, verdict, atUs } of context.quorumStatus.fences) {
     if (verdict !== "yes" || atUs === null || holdsNone(context, node, vm)) continue;
     // A VM that is not gated may have written until the host was switched off or reset, not only until its lease ended.
     const ends = [context.masterState.proofs[node]?.atUs, resetAtUs(context, node, vm)].flatMap(

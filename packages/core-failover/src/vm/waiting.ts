@@ -31,7 +31,7 @@ const AWAY_FOR_US = 90_000_000;
 
 /** Whether the VM keeps running on a node that announced its return and is still expected. */
 export function isAwaited(context: RelocatorContext, { node, record }: StoredRecord): boolean {
-  const atUs = context.judgement.fences.find((fence) => fence.node === node)?.atUs ?? null;
+  const atUs = context.quorumStatus.fences.find((fence) => fence.node === node)?.atUs ?? null;
   if (record.returns !== true || record.released !== null || atUs === null) return false;
   return waitsUntil(context, atUs + AWAY_FOR_US);
 }
@@ -52,7 +52,7 @@ export function waitForReturn(context: RelocatorContext, stored: StoredRecord): 
  */
 export function waitForHolders(context: RelocatorContext, vm: VmId, holders: readonly NodeId[]): void {
   const early = holders.find((node) => !isFenced(context, node));
-  if (early !== undefined) return waitFor(context, vm, early, context.judgement.members.includes(early));
+  if (early !== undefined) return waitFor(context, vm, early, context.quorumStatus.members.includes(early));
   // A host that needs a proof is named before one that its watchdog will reset anyway.
   const node = holders.find((each) => resetAtUs(context, each, vm) === null) ?? holders[0];
   if (node === undefined) return;
@@ -72,7 +72,7 @@ export function waitForHolders(context: RelocatorContext, vm: VmId, holders: rea
   }
   const what = `${vm} may still run on node ${node}, which is silent, and Quorate cannot cut it off there.`;
   if (resetUs !== null) {
-    const fencedAtUs = context.judgement.fences.find((each) => each.node === node)?.atUs ?? resetUs;
+    const fencedAtUs = context.quorumStatus.fences.find((each) => each.node === node)?.atUs ?? resetUs;
     const seconds = Math.ceil((resetUs - fencedAtUs) / 1_000_000);
     const how = `It waits until that host's watchdog has certainly reset the host, which takes ${seconds} s.`;
     return wait("VM_WAITS_FOR_RESET", what, how);

@@ -72,7 +72,7 @@ export class FakeTables {
     }
   }
 
-  shut(): void {
+  closeGate(): void {
     this.#leases.clear();
     this.#permits.clear();
   }
@@ -126,10 +126,10 @@ class FakeFilter implements KernelFilter {
     return { kind: "done" };
   }
 
-  async shut(): Promise<FilterAnswer> {
+  async closeGate(): Promise<FilterAnswer> {
     await this.#beforeTransaction();
     if (this.#tables.gated === undefined) return NO_ENTRY;
-    this.#tables.shut();
+    this.#tables.closeGate();
     return { kind: "done" };
   }
 

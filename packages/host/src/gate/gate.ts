@@ -36,7 +36,7 @@ export type GateRefusal =
   | "lease-passed"
   /** The tables are missing, or are not the ones that `load` created. The caller must call `load` again. */
   | "not-loaded"
-  /** A call to `shut` or `load` cancelled the renewal. */
+  /** A call to `closeGate` or `load` cancelled the renewal. */
   | "overtaken"
   /**
    * nft did not reply in time, so it was killed and will be restarted. The renewal may have been committed, so the gate
@@ -92,7 +92,7 @@ export interface GateStats {
 
 /**
  * A kernel packet filter that closes by itself when its lease expires. Any method may be called at any time. Calls run
- * one after the other, but `shut` cancels a renewal that has not been committed yet.
+ * one after the other, but `closeGate` cancels a renewal that has not been committed yet.
  *
  * The gate does not cover forwarded replies of established destination-NAT connections (published container ports), or
  * frames of devices that bypass the host's network stack.
@@ -117,12 +117,12 @@ export interface Gate {
    */
   renew(request: GateRenewRequest): Promise<GateRenewal>;
   /** Closes the gate for all addresses, and reads the tables back to confirm it. */
-  shut(): Promise<GateClosing>;
+  closeGate(): Promise<GateClosing>;
   /** Reads the tables from the kernel. Throws QuorateError if that fails. */
   inspect(): Promise<GateInspection>;
   stats(): GateStats;
   /**
-   * Stops the long-lived nft process. This does not close the gate (see `shut`): whatever is open expires by itself.
+   * Stops the long-lived nft process. This does not close the gate (see `closeGate`): whatever is open expires by itself.
    */
   close(): Promise<void>;
   /** Removes the tables, for an uninstall or at the end of a lab. Afterwards no address is gated. */

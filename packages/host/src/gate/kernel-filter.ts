@@ -40,7 +40,7 @@ export interface LeaseFilter<Gated, Opening, Reading> {
     next: NewPermit | null,
   ): Promise<FilterAnswer>;
   /** Closes the named entries, or all if `names` is omitted, and revokes every permit. */
-  shut(names?: readonly string[]): Promise<FilterAnswer>;
+  closeGate(names?: readonly string[]): Promise<FilterAnswer>;
   /** Reads the tables from the kernel. May throw. */
   read(): Promise<Reading>;
   unload(): Promise<void>;

@@ -137,7 +137,7 @@ export class LeaseRule<Gated, Opening, Reading extends { readonly differences: r
     });
   }
 
-  shut(names?: readonly string[]): Promise<GateClosing> {
+  closeGate(names?: readonly string[]): Promise<GateClosing> {
     this.#epoch += 1;
     return this.#serially(() => this.#closeNow(names));
   }
@@ -264,7 +264,7 @@ export class LeaseRule<Gated, Opening, Reading extends { readonly differences: r
 
   async #closeNow(names?: readonly string[]): Promise<GateClosing> {
     this.#sparePermit = undefined;
-    const answer = await this.#filter.shut(names).catch((error: unknown) => ({
+    const answer = await this.#filter.closeGate(names).catch((error: unknown) => ({
       kind: "failed" as const,
       message: error instanceof Error ? error.message : String(error),
     }));
@@ -325,8 +325,8 @@ export class LeaseGate implements Gate {
     return this.#rule.prepare(permitUs);
   }
 
-  shut(): Promise<GateClosing> {
-    return this.#rule.shut();
+  closeGate(): Promise<GateClosing> {
+    return this.#rule.closeGate();
   }
 
   inspect(): Promise<GateInspection> {

@@ -81,7 +81,7 @@ export class NftFilter implements KernelFilter {
     return this.#nft.transact(lines);
   }
 
-  shut(): Promise<FilterAnswer> {
+  closeGate(): Promise<FilterAnswer> {
     const lines = TABLES.map((table) => `flush set ${table} quorate lease`);
     return this.#nft.transact([...lines, "flush set arp quorate permit"]);
   }

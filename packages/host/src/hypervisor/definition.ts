@@ -103,7 +103,7 @@ export function readDefinition(
     nics,
     obstacles: obstaclesOf(disks, nics, devices),
     // A VM with a local disk is never started on another host.
-    elsewhere: disks.some(isOfThisHost)
+    elsewhere: disks.some(isHostLocalDisk)
       ? []
       : differencesElsewhere(domain, (path) => isBelow(sharedMounts, path)),
   };
@@ -421,7 +421,7 @@ function readImage(layer: DiskLayer, fileName: string, sharedMounts: readonly st
 }
 
 /** Whether the disk depends on a local image, so that no other host can start the VM. */
-export function isOfThisHost({ kind, standsOn }: VmDisk): boolean {
+export function isHostLocalDisk({ kind, standsOn }: VmDisk): boolean {
   return kind === "local" || standsOn !== undefined;
 }
 

@@ -29,7 +29,7 @@ interface Guest {
  */
 export class FakeVms {
   readonly guests = new Map<string, Guest>();
-  readonly kept = new Map<string, { xml: string; autostart: boolean }>();
+  readonly persistentDomains = new Map<string, { xml: string; autostart: boolean }>();
   readonly resources = new FakeResources();
   readonly listeners = new Set<() => void>();
   /** Libvirtd does not answer. */
@@ -102,16 +102,16 @@ class FakeHypervisor implements Hypervisor {
     });
   }
 
-  async liveMark(name: string): Promise<string | null> {
+  async liveStamp(name: string): Promise<string | null> {
     return this.#vms.guests.get(name)?.xml ?? null;
   }
 
   async definitions(): Promise<KnownDomain[]> {
     this.#assertAvailable();
-    const { kept, guests } = this.#vms;
-    const transient = [...guests.values()].filter(({ name }) => !kept.has(name));
+    const { persistentDomains, guests } = this.#vms;
+    const transient = [...guests.values()].filter(({ name }) => !persistentDomains.has(name));
     return [
-      ...[...kept].map(([name, each]) => ({ name, ...each, persistent: true })),
+      ...[...persistentDomains].map(([name, each]) => ({ name, ...each, persistent: true })),
       ...transient.map(({ name, xml }) => ({ name, xml, autostart: false, persistent: false })),
     ];
   }
@@ -127,22 +127,23 @@ class FakeHypervisor implements Hypervisor {
 
   async autostarting(): Promise<string[]> {
     this.#assertAvailable();
-    return [...this.#vms.kept].flatMap(([name, { autostart }]) => (autostart ? [name] : []));
+    return [...this.#vms.persistentDomains].flatMap(([name, { autostart }]) => (autostart ? [name] : []));
   }
 
   async setAutostart(name: string, isOn: boolean): Promise<void> {
     this.#assertAvailable();
-    const kept = this.#vms.kept.get(name);
-    if (kept !== undefined) kept.autostart = isOn;
+    const persistentDomains = this.#vms.persistentDomains.get(name);
+    if (persistentDomains !== undefined) persistentDomains.autostart = isOn;
   }
 
-  async renameKept(uuid: string, name: string): Promise<void> {
+  async renamePersistent(uuid: string, name: string): Promise<void> {
     this.#assertAvailable();
-    const { kept, guests } = this.#vms;
-    const [old, domain] = [...kept].find(([, { xml }]) => xml.includes(`<uuid>${uuid}</uuid>`)) ?? [];
+    const { persistentDomains, guests } = this.#vms;
+    const [old, domain] =
+      [...persistentDomains].find(([, { xml }]) => xml.includes(`<uuid>${uuid}</uuid>`)) ?? [];
     if (old === undefined || domain === undefined || guests.has(old)) return;
-    kept.delete(old);
-    kept.set(name, { ...domain, xml: domain.xml.replace(/<name>[^<]*/, () => `<name>${name}`) });
+    persistentDomains.delete(old);
+    persistentDomains.set(name, { ...domain, xml: domain.xml.replace(/<name>[^<]*/, () => `<name>${name}`) });
   }
 
   takeResets(): string[] {

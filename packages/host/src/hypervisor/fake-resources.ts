@@ -34,7 +34,7 @@ export class FakeResources implements HostResources {
     );
   }
 
-  async mark(): Promise<string> {
+  async changeStamp(): Promise<string> {
     return [...this.missing, "", ...this.unknown].join();
   }
 }

@@ -1,4 +1,4 @@
-import { OUTSIDE_PROCESS } from "@quorate/contracts";
+import { UNGATED_PROCESS_NOTE } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import { isStartedOutside, parseDomain, readUuid } from "./definition.ts";
 import { child, children, layersOf, nameOfLayer } from "./disk-layers.ts";
@@ -11,7 +11,7 @@ export interface HotpluggedDevices {
   /** Descriptions of what the VM loses at a restart. */
   readonly names: readonly string[];
   /** Whether any of it bypasses the gates. */
-  readonly passesBy: boolean;
+  readonly bypassesGates: boolean;
   /** The VM's memory and CPUs, if it has more of either than its definition. */
   readonly size?: VmSize;
 }
@@ -20,7 +20,7 @@ export interface HotpluggedDevices {
  * Finds what was hot-plugged into a running VM and is missing from its definition. `ran` is the definition with which
  * the VM was started.
  */
-export function givenDevices(live: string, definition: string, ran = definition): HotpluggedDevices {
+export function hotpluggedDevices(live: string, definition: string, ran = definition): HotpluggedDevices {
   const running = parseDomain(live, "the running VM");
   const defined = parseDomain(definition, "the definition");
   const known = disksOf(defined);
@@ -44,7 +44,7 @@ export function givenDevices(live: string, definition: string, ran = definition)
   return {
     ...(size === null ? {} : { size }),
     names: [
-      ...(isOutside ? [OUTSIDE_PROCESS] : []),
+      ...(isOutside ? [UNGATED_PROCESS_NOTE] : []),
       ...disks.map(
         ([target, disk]) => `disk ${target} (${layersOf(disk).slice(0, 1).map(nameOfLayer).join()})`,
       ),
@@ -52,7 +52,7 @@ export function givenDevices(live: string, definition: string, ran = definition)
       ...devices.map((tag) => `a <${tag}> of this host`),
       ...addedResources(running, defined),
     ],
-    passesBy: isOutside || hotpluggedNics.length + devices.length > 0,
+    bypassesGates: isOutside || hotpluggedNics.length + devices.length > 0,
   };
 }
 

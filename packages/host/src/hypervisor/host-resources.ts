@@ -22,5 +22,5 @@ export interface HostResources extends LibvirtObjects {
    * Returns a stamp that changes when libvirt's networks, pools, secrets or nwfilters may have changed. Starts no
    * process and never throws.
    */
-  mark(): Promise<string>;
+  changeStamp(): Promise<string>;
 }

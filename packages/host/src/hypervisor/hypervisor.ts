@@ -134,7 +134,7 @@ export interface Hypervisor {
    * Returns a cheap stamp that changes whenever the VM's live XML may have changed, or null if none is available. A
    * caller that reads the stamp before the XML misses no change.
    */
-  liveMark(name: string): Promise<string | null>;
+  liveStamp(name: string): Promise<string | null>;
   /**
    * Lists every domain that libvirt knows, running or not. These are the VMs that an administrator can have Quorate
    * manage.
@@ -154,7 +154,7 @@ export interface Hypervisor {
   /** Sets whether libvirt starts this domain at boot, which it must not do for a managed VM. */
   setAutostart(name: string, isOn: boolean): Promise<void>;
   /** Renames the inactive persistent domain with this UUID. Succeeds if there is none. */
-  renameKept(uuid: string, name: string): Promise<void>;
+  renamePersistent(uuid: string, name: string): Promise<void>;
   capacity(): Promise<HostCapacity>;
   /**
    * Does in advance the slow probing that the first start would wait for. If something is wrong, that start reports it.

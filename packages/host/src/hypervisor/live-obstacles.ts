@@ -1,6 +1,6 @@
 import { quotedForShell } from "@quorate/contracts";
 import { type Element } from "@xmldom/xmldom";
-import { isOfThisHost, parseDomain } from "./definition.ts";
+import { isHostLocalDisk, parseDomain } from "./definition.ts";
 import { child, children } from "./disk-layers.ts";
 import { nameOfDevice } from "./elsewhere.ts";
 import type { VmDefinition, VmDisk } from "./hypervisor.ts";
@@ -42,7 +42,7 @@ function obstacleOfDisk(name: string, disk: VmDisk, restart: string): LiveObstac
       { why, hint: `Merge it first: virsh blockcommit ${quotedForShell(name)} ${target} --active --pivot` },
     ];
   }
-  if (isOfThisHost(disk)) {
+  if (isHostLocalDisk(disk)) {
     const why = `disk ${target} counts as on this host only (${standsOn ?? source})`;
     const hint = `Copy the disk to a storage that every host reaches (virsh blockcopy). To let Quorate manage the VM as it is: ${restart}`;
     return [{ why, hint }];

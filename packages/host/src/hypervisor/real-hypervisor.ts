@@ -122,7 +122,7 @@ class RealHypervisor implements Hypervisor {
     });
   }
 
-  async liveMark(name: string): Promise<string | null> {
+  async liveStamp(name: string): Promise<string | null> {
     return statusStampOf(this.#statusDirectory, name);
   }
 
@@ -157,7 +157,7 @@ class RealHypervisor implements Hypervisor {
     await this.#runOnKnown(name, (domain) => ["autostart", ...(isOn ? [] : ["--disable"]), domain]);
   }
 
-  async renameKept(uuid: string, name: string): Promise<void> {
+  async renamePersistent(uuid: string, name: string): Promise<void> {
     const persistent = linesOf(await this.#virsh(["list", "--inactive", "--uuid", "--name"]));
     const [, old] = persistent.find((line) => line.startsWith(uuid.toLowerCase()))?.split(/\s+(.*)/, 2) ?? [];
     if (old !== undefined && old !== name) await this.#virsh(["domrename", uuid, "--new-name", name]);

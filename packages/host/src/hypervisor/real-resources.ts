@@ -43,7 +43,7 @@ export function createRealResources(context: HostContext, options: VirshOptions)
         }),
       );
     },
-    async mark() {
+    async changeStamp() {
       const changed = (path: string) =>
         stat(path).then(
           ({ mtimeMs }) => mtimeMs,

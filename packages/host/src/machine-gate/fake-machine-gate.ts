@@ -46,9 +46,9 @@ class FakeVmFilter implements VmFilter {
     await this.#beforeTransaction();
     this.#gated = gated;
     const isUnchanged = this.#kernel.storage?.join() === storageKeys(gated.storage).join();
-    this.#kernel.setGated(gated.storage, gated.networks, confinedUsersOf(gated.machines));
-    this.#kernel.lease(leasedUsersOf(gated.machines));
-    this.#kernel.allowUnmanaged(gated.outsiders);
+    this.#kernel.setGated(gated.storage, gated.networks, confinedUsersOf(gated.gatedVms));
+    this.#kernel.lease(leasedUsersOf(gated.gatedVms));
+    this.#kernel.allowUnmanaged(gated.unmanagedUsers);
     this.found = isUnchanged ? this.#openings().open : null;
   }
 
@@ -81,12 +81,12 @@ class FakeVmFilter implements VmFilter {
     return { kind: "done" };
   }
 
-  async shut(vmNames?: readonly string[]): Promise<FilterAnswer> {
+  async closeGate(vmNames?: readonly string[]): Promise<FilterAnswer> {
     await this.#beforeTransaction();
     if (this.#kernel.storage === undefined) return NO_ENTRY;
-    const gatedVms = this.#gated.machines.filter(({ vm }) => vmNames?.includes(vm));
-    if (vmNames === undefined) this.#kernel.shut();
-    else this.#kernel.shut(gatedVms.flatMap((gatedVm) => [...tapsOf(gatedVm), userOf(gatedVm)]));
+    const gatedVms = this.#gated.gatedVms.filter(({ vm }) => vmNames?.includes(vm));
+    if (vmNames === undefined) this.#kernel.closeGate();
+    else this.#kernel.closeGate(gatedVms.flatMap((gatedVm) => [...tapsOf(gatedVm), userOf(gatedVm)]));
     return { kind: "done" };
   }
 
@@ -105,7 +105,7 @@ class FakeVmFilter implements VmFilter {
     const found = this.#kernel.openKeys.map((key) => ({ key, remainingUs: this.#kernel.remainingUs(key) }));
     const taps = found.filter(({ key }) => !/^\d+$/.test(key));
     const users = found.filter(({ key }) => /^\d+$/.test(key));
-    return readOpenings(this.#gated.machines, { taps, users });
+    return readOpenings(this.#gated.gatedVms, { taps, users });
   }
 
   async unload(): Promise<void> {
@@ -126,8 +126,8 @@ export function createFakeVmGate(context: HostContext, options: FakeVmGateOption
     async destroy(...target: Parameters<FakeVmKernel["destroyConnections"]>): Promise<void> {
       kernel.destroyConnections(...target);
     },
-    async outsiders(...target: Parameters<FakeVmKernel["outsiders"]>): Promise<readonly number[]> {
-      return kernel.outsiders(...target);
+    async unmanagedUsers(...target: Parameters<FakeVmKernel["unmanagedUsers"]>): Promise<readonly number[]> {
+      return kernel.unmanagedUsers(...target);
     },
     async ungated(...target: Parameters<FakeVmKernel["ungated"]>) {
       return kernel.ungated(...target);

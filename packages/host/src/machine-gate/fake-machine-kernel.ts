@@ -30,7 +30,7 @@ export class FakeVmKernel {
   #connections: FakeConnection[] = [];
   #allowUnmanaged: readonly number[] = [];
   /** The users of VMs that were started outside Quorate. */
-  readonly strangers = new Set<number>();
+  readonly libvirtUsers = new Set<number>();
   /** Taps to which no netdev chain can be attached. */
   readonly unhookable = new Set<string>();
 
@@ -120,7 +120,7 @@ export class FakeVmKernel {
     this.#networks = [];
     this.#confined = [];
     this.#leased.clear();
-    this.shut();
+    this.closeGate();
   }
 
   setGated(
@@ -148,7 +148,7 @@ export class FakeVmKernel {
     this.#allowUnmanaged = users;
   }
 
-  outsiders({
+  unmanagedUsers({
     storage,
     networks,
   }: {
@@ -159,7 +159,7 @@ export class FakeVmKernel {
     const theirs = this.#connections.filter(
       ({ user, endpoint, state }) =>
         state === "open" &&
-        this.strangers.has(user) &&
+        this.libvirtUsers.has(user) &&
         (endpoints.includes(storageKeys([endpoint])[0] ?? "") || isWithin(endpoint, networks)),
     );
     return [...new Set(theirs.map(({ user }) => user))];
@@ -189,7 +189,7 @@ export class FakeVmKernel {
     for (const [key, timeoutMs] of timeoutsMs) this.#open.set(key, this.#nowUs() + timeoutMs * 1_000);
   }
 
-  shut(keys: readonly string[] = [...this.#open.keys()]): void {
+  closeGate(keys: readonly string[] = [...this.#open.keys()]): void {
     for (const key of keys) this.#open.delete(key);
     this.#permits.clear();
   }

@@ -40,12 +40,12 @@ export class LeaseVmGate implements VmGate {
     storage: readonly StorageEndpoint[],
     networks: readonly StorageNetwork[] = [],
   ): Promise<VmGateInspection["open"] | null> {
-    const wanted = { machines: [...gatedVms], storage: [...storage], networks: [...networks] };
+    const wanted = { gatedVms: [...gatedVms], storage: [...storage], networks: [...networks] };
     checkVms(wanted);
     const generation = this.#generation;
-    const outsiders = await this.#sockets.outsiders(wanted);
+    const unmanagedUsers = await this.#sockets.unmanagedUsers(wanted);
     if (generation !== this.#generation) return null;
-    const gated = { ...wanted, outsiders };
+    const gated = { ...wanted, unmanagedUsers };
     this.#gated = gated;
     // Adding one VM must not cancel the renewal of the others.
     await this.#rule.loadAfterRenewal(gated, (before) =>
@@ -64,8 +64,8 @@ export class LeaseVmGate implements VmGate {
     );
   }
 
-  get hasOutsiders(): boolean {
-    return this.#gated.outsiders.length > 0;
+  get hasUnmanagedVms(): boolean {
+    return this.#gated.unmanagedUsers.length > 0;
   }
 
   renew(request: LeaseRequest & { readonly open: readonly VmOpening[] }): Promise<GateRenewal> {
@@ -74,8 +74,8 @@ export class LeaseVmGate implements VmGate {
     return this.#rule.renew({ ...request, closeIfLate }, (gated) => select(gated, request.open));
   }
 
-  shut(vmNames?: readonly string[]): Promise<GateClosing> {
-    return this.#rule.shut(vmNames);
+  closeGate(vmNames?: readonly string[]): Promise<GateClosing> {
+    return this.#rule.closeGate(vmNames);
   }
 
   async inspect(): Promise<VmGateInspection> {
@@ -89,7 +89,7 @@ export class LeaseVmGate implements VmGate {
 
   async resetStorage(vm: string): Promise<void> {
     const gated = this.#gated;
-    const gatedVm = vmNamed(gated.machines, vm);
+    const gatedVm = vmNamed(gated.gatedVms, vm);
     await this.#assertClosed(vm);
     await this.#sockets.destroy(vmUser(gatedVm.number), gated);
     // The gate is checked again, because `ss` runs outside the gate's queue so that it cannot delay the renewals of
@@ -99,14 +99,14 @@ export class LeaseVmGate implements VmGate {
 
   async served(storage: readonly StorageEndpoint[]): Promise<readonly string[]> {
     const users = await this.#sockets.served(storage);
-    return this.#gated.machines.filter(({ number }) => users.includes(vmUser(number))).map(({ vm }) => vm);
+    return this.#gated.gatedVms.filter(({ number }) => users.includes(vmUser(number))).map(({ vm }) => vm);
   }
 
-  async unheldPeers(): Promise<ReadonlyMap<string, readonly StorageEndpoint[]>> {
+  async ungatedPeers(): Promise<ReadonlyMap<string, readonly StorageEndpoint[]>> {
     const gated = this.#gated;
     const byUser = Map.groupBy(await this.#sockets.ungated(gated), ({ user }) => user);
     return new Map(
-      gated.machines.flatMap(({ vm, number }) => {
+      gated.gatedVms.flatMap(({ vm, number }) => {
         const peers = byUser.get(vmUser(number))?.map(({ address, port }) => ({ address, port }));
         return peers === undefined ? [] : [[vm, peers] as const];
       }),
@@ -133,12 +133,12 @@ export class LeaseVmGate implements VmGate {
 }
 
 /**
- * Returns the VMs that can still be renewed after a failed load: the kernel gates them already, and `shut` still knows
+ * Returns the VMs that can still be renewed after a failed load: the kernel gates them already, and `closeGate` still knows
  * them.
  */
 function inBoth(before: GatedResources, wanted: GatedResources): GatedResources {
-  const numbers = new Map(before.machines.map(({ vm, number }) => [vm, number]));
-  return { ...wanted, machines: wanted.machines.filter(({ vm, number }) => numbers.get(vm) === number) };
+  const numbers = new Map(before.gatedVms.map(({ vm, number }) => [vm, number]));
+  return { ...wanted, gatedVms: wanted.gatedVms.filter(({ vm, number }) => numbers.get(vm) === number) };
 }
 
 function stillOpen({ open, unknownOpen }: VmReading, vmNames?: readonly string[]): string | undefined {
@@ -146,10 +146,7 @@ function stillOpen({ open, unknownOpen }: VmReading, vmNames?: readonly string[]
   return open.find(({ vm }) => vmNames.includes(vm))?.vm;
 }
 
-function select(
-  { machines: gatedVms }: GatedResources,
-  openings: readonly VmOpening[],
-): readonly SelectedOpening[] {
+function select({ gatedVms }: GatedResources, openings: readonly VmOpening[]): readonly SelectedOpening[] {
   return openings.map(({ vm, network, storage, endless }) => ({
     gatedVm: vmNamed(gatedVms, vm),
     network,

@@ -6,16 +6,16 @@ import type { LeasedUsers } from "./lease-ruleset.ts";
 import type { GatedVm, VmOpening } from "./machine-gate.ts";
 
 export interface GatedResources {
-  readonly machines: readonly GatedVm[];
+  readonly gatedVms: readonly GatedVm[];
   readonly storage: readonly StorageEndpoint[];
   readonly networks: readonly StorageNetwork[];
   /**
    * The users of unmanaged VMs that were connected to this storage before it was gated. Their traffic is let through.
    */
-  readonly outsiders: readonly number[];
+  readonly unmanagedUsers: readonly number[];
 }
 
-export const NOTHING_GATED: GatedResources = { machines: [], storage: [], networks: [], outsiders: [] };
+export const NOTHING_GATED: GatedResources = { gatedVms: [], storage: [], networks: [], unmanagedUsers: [] };
 
 /** What to open for one VM. */
 export interface SelectedOpening {

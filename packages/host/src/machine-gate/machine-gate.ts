@@ -28,7 +28,7 @@ export interface VmOpening {
   readonly vm: string;
   readonly network: boolean;
   readonly storage: boolean;
-  /** In a renewal, this keeps the VM open past the lease's end, until the next renewal or `shut`. */
+  /** In a renewal, this keeps the VM open past the lease's end, until the next renewal or `closeGate`. */
   readonly endless?: true;
 }
 
@@ -73,7 +73,7 @@ export interface VmGate {
    */
   hookPorts(gatedVms: readonly GatedVm[]): Promise<ReadonlyMap<string, QuorateError>>;
   /** Whether the last `load` let an unmanaged VM through. The next `load` checks again. */
-  readonly hasOutsiders: boolean;
+  readonly hasUnmanagedVms: boolean;
   /** Opens exactly these VMs until the lease ends, and closes all others in the same transaction. */
   renew(request: {
     readonly open: readonly VmOpening[];
@@ -84,7 +84,7 @@ export interface VmGate {
    * Closes the gates of these VMs, or of all if omitted, and reads the tables back to confirm it. Cancels any renewal
    * in flight, for all VMs.
    */
-  shut(vmNames?: readonly string[]): Promise<GateClosing>;
+  closeGate(vmNames?: readonly string[]): Promise<GateClosing>;
   inspect(): Promise<VmGateInspection>;
   stats(): GateStats;
   /**
@@ -102,7 +102,7 @@ export interface VmGate {
    * Returns, for each VM that has any, the servers that its process is connected to and that are not gated storage.
    * Throws TOOL_FAILED.
    */
-  unheldPeers(): Promise<ReadonlyMap<string, readonly StorageEndpoint[]>>;
+  ungatedPeers(): Promise<ReadonlyMap<string, readonly StorageEndpoint[]>>;
   close(): Promise<void>;
   /** Removes the tables. Use it only when this host stops managing VMs for good. */
   unload(): Promise<void>;

@@ -130,7 +130,7 @@ function elementLines(verb: "add" | "delete", keys: readonly string[]): readonly
 const MAX_NICS = 64;
 
 /** Validates the values that are inserted into nft scripts. A VM's name is never inserted, and needs no check. */
-export function checkVms({ machines: gatedVms, storage, networks }: Omit<GatedResources, "outsiders">): void {
+export function checkVms({ gatedVms, storage, networks }: Omit<GatedResources, "unmanagedUsers">): void {
   const numbers = new Map<number, string>();
   for (const { vm, number, nicCount } of gatedVms) {
     const inRange = Number.isInteger(number) && number >= 0 && number <= VM_USER_LAST - VM_USER_FIRST;

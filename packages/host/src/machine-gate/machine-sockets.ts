@@ -26,7 +26,7 @@ export interface VmSockets {
    * Returns the users of VMs that were started outside Quorate and are connected to the gated storage. Throws
    * TOOL_FAILED.
    */
-  outsiders(gated: GatedStorage): Promise<readonly number[]>;
+  unmanagedUsers(gated: GatedStorage): Promise<readonly number[]>;
   /** Returns the users that are connected to this storage and have no unacknowledged bytes. Throws TOOL_FAILED. */
   served(storage: readonly StorageEndpoint[]): Promise<readonly number[]>;
   /** Returns the peers, other than gated storage, that managed VMs have connected to. Throws TOOL_FAILED. */
@@ -74,7 +74,7 @@ export class RealVmSockets implements VmSockets {
     }
   }
 
-  async outsiders({ storage, networks }: GatedStorage): Promise<readonly number[]> {
+  async unmanagedUsers({ storage, networks }: GatedStorage): Promise<readonly number[]> {
     if (storage.length + networks.length === 0) return [];
     const here = listUnmanagedVms(this.#processesDirectory);
     // At boot, when the load must not fail, there are no such VMs yet, so `ss` is not run.

@@ -90,7 +90,7 @@ export class NftVmFilter implements VmFilter {
 
   async load(gated: GatedResources): Promise<void> {
     await this.#loadTables(gated);
-    await this.#hooks.adopt(gated.machines.flatMap(hookedTapsOf));
+    await this.#hooks.adopt(gated.gatedVms.flatMap(hookedTapsOf));
   }
 
   hook(taps: readonly string[]): Promise<ReadonlyMap<string, QuorateError>> {
@@ -101,7 +101,7 @@ export class NftVmFilter implements VmFilter {
     this.#gated = gated;
     this.#found = null;
     const networks = gatedNetworks(gated);
-    const leased = leasedUsersOf(gated.machines);
+    const leased = leasedUsersOf(gated.gatedVms);
     const version = versionFor(networks, leased);
     const bridge = await this.#list("bridge");
     const inet = await this.#list("inet");
@@ -130,7 +130,7 @@ export class NftVmFilter implements VmFilter {
     else {
       const users = elements(inet, "user").map(({ key }) => Number(key));
       const before = users.filter((user) => !isVmUser(user));
-      const gone = before.filter((user) => !gated.outsiders.includes(user));
+      const gone = before.filter((user) => !gated.unmanagedUsers.includes(user));
       if (gone.length > 0) lines.push(`delete element inet quorate_machines user { ${gone.join(", ")} }`);
       lines.push(...this.#allowUnmanaged(before));
     }
@@ -165,7 +165,7 @@ export class NftVmFilter implements VmFilter {
     ]);
   }
 
-  shut(vmNames?: readonly string[]): Promise<FilterAnswer> {
+  closeGate(vmNames?: readonly string[]): Promise<FilterAnswer> {
     if (vmNames === undefined)
       return this.#nft.transact([
         ...FLUSH_ALL,
@@ -173,7 +173,7 @@ export class NftVmFilter implements VmFilter {
         ...this.#allowUnmanaged(),
         REVOKE_PERMITS,
       ]);
-    const gatedVms = this.#gated.machines.filter(({ vm }) => vmNames.includes(vm));
+    const gatedVms = this.#gated.gatedVms.filter(({ vm }) => vmNames.includes(vm));
     const taps = gatedVms.flatMap(tapsOf);
     const users = gatedVms.map(userOf);
     // nft cannot delete an element that may have expired, so it is added first. The transaction is atomic, so that
@@ -207,7 +207,7 @@ export class NftVmFilter implements VmFilter {
     }
     if (
       inet !== undefined &&
-      renderLeaseChange(leasedIn(inet), leasedUsersOf(this.#gated.machines)).length > 0
+      renderLeaseChange(leasedIn(inet), leasedUsersOf(this.#gated.gatedVms)).length > 0
     ) {
       differences.push("table inet quorate_machines does not list exactly the VMs that need a lease");
     }
@@ -221,8 +221,8 @@ export class NftVmFilter implements VmFilter {
       ...tap,
       key: tap.key.replaceAll('"', ""),
     }));
-    const { machines: gatedVms, outsiders } = this.#gated;
-    const users = elements(inet, "user").filter(({ key }) => !outsiders.includes(Number(key)));
+    const { gatedVms, unmanagedUsers } = this.#gated;
+    const users = elements(inet, "user").filter(({ key }) => !unmanagedUsers.includes(Number(key)));
     return { isEndless: [...taps, ...users].some(isEndless), ...readOpenings(gatedVms, { taps, users }) };
   }
 
@@ -237,7 +237,7 @@ export class NftVmFilter implements VmFilter {
 
   /** Returns the commands that let unmanaged VMs through. Every renewal flushes the set, and so must add them again. */
   #allowUnmanaged(known: readonly number[] = []): readonly string[] {
-    const users = this.#gated.outsiders.filter((user) => !known.includes(user));
+    const users = this.#gated.unmanagedUsers.filter((user) => !known.includes(user));
     return addOpen([], users.map(String), UNMANAGED_TIMEOUT);
   }
 
@@ -302,7 +302,7 @@ function leasedIn(inet: Listing | undefined): number[] {
   return elements(inet, "leased").map(({ key }) => Number(key));
 }
 
-function gatedNetworks({ machines: gatedVms, networks }: GatedResources): NetworkElements {
+function gatedNetworks({ gatedVms, networks }: GatedResources): NetworkElements {
   return networkElements(networks, confinedUsersOf(gatedVms));
 }
 

@@ -10,7 +10,7 @@ export class FakeStorages {
 
 export function createFakeStorageProbe(storages: FakeStorages): StorageProbe {
   return {
-    async look({ address, port }: StorageEndpoint, timeoutMs: number): Promise<StorageReachability> {
+    async check({ address, port }: StorageEndpoint, timeoutMs: number): Promise<StorageReachability> {
       storages.probeCount += 1;
       const name = `${address}:${port}`;
       if (storages.refusing.has(name)) return { kind: "refused", message: "Connection refused" };

@@ -12,7 +12,7 @@ export function createRealStorageProbe(context: HostContext): StorageProbe {
     arguments: [String(STORAGE_PROBE_USER)],
   });
   return {
-    async look({ address, port }: StorageEndpoint, timeoutMs: number): Promise<StorageReachability> {
+    async check({ address, port }: StorageEndpoint, timeoutMs: number): Promise<StorageReachability> {
       // On a timeout, `drop` closes the socket, so that the connection attempt does not go on.
       const answer = await helper.command("look", [address, String(port)], timeoutMs, "drop");
       if (answer === null) return { kind: "silent", message: `no answer within ${timeoutMs} ms` };

@@ -12,6 +12,6 @@ export type StorageReachability =
  */
 export interface StorageProbe {
   /** Throws TOOL_MISSING, NOT_ROOT or TOOL_FAILED, none of which says anything about the storage. */
-  look(endpoint: StorageEndpoint, timeoutMs: number): Promise<StorageReachability>;
+  check(endpoint: StorageEndpoint, timeoutMs: number): Promise<StorageReachability>;
   close(): Promise<void>;
 }

@@ -6,7 +6,7 @@ export class FakeWatchdogDevice {
   /** No driver is loaded. */
   isMissing = false;
   /** If set, the watchdog keeps running when it is disarmed. */
-  isStubborn = false;
+  ignoresDisarm = false;
   isArmed = false;
   timeoutMs = 60_000;
   feeds = 0;
@@ -50,7 +50,7 @@ export function createFakeWatchdog(device: FakeWatchdogDevice): Watchdog {
     },
     disarm() {
       if (!holds()) return;
-      if (device.isStubborn)
+      if (device.ignoresDisarm)
         throw new QuorateError("WATCHDOG_UNUSABLE", "It does not stop.", "Drain the host.");
       device.isArmed = false;
       device.holder = null;

@@ -26,8 +26,8 @@ export const ADAPTIVE_RULES: readonly AdaptiveRule[] = [
       },
       {
         file: VIEW,
-        find: "const patientUs = tokenUs * state.patience;",
-        replace: "const patientUs = tokenUs;",
+        find: "const timeoutUs = tokenUs * state.timeoutMultiplier;",
+        replace: "const timeoutUs = tokenUs;",
       },
     ],
     conditions: "15 % loss; every 1.5 T the membership of some node is stopped for 0.3 to 0.9 T",
@@ -47,7 +47,7 @@ export const ADAPTIVE_RULES: readonly AdaptiveRule[] = [
     off: [
       {
         file: "packages/core-quorum/src/pace.ts",
-        find: "const calm = nowUs >= state.restlessUntilUs && isSettled(state, nowUs);",
+        find: "const calm = nowUs >= state.fastPaceUntilUs && isSettled(state, nowUs);",
         replace: "const calm = isSettled(state, nowUs);",
       },
     ],

@@ -12,8 +12,9 @@ export const DISKS = guards({
       },
       {
         file: "packages/core-quorum/src/election.ts",
-        find: "mayPromise(state) &&\n    !ballot.amnesic &&",
-        replace: "!ballot.amnesic &&",
+        find: `mayPromise(state) &&
+    !voterState.amnesic &&`,
+        replace: "!voterState.amnesic &&",
       },
     ],
     attempts: [seedsOf("disk-refuses-in-trouble", 20)],
@@ -57,8 +58,8 @@ export const DISKS = guards({
     edits: [
       {
         file: "packages/core-quorum/src/mastership.ts",
-        find: "nowUs - state.troubleSinceUs < SHARED_TROUBLE_US",
-        replace: "nowUs < state.troubleSinceUs",
+        find: "nowUs - state.hostProblemSinceUs < SHARED_PROBLEM_WAIT_US",
+        replace: "nowUs < state.hostProblemSinceUs",
       },
     ],
     breaks: "liveness",

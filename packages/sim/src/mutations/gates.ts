@@ -13,15 +13,15 @@ const REPORT = "packages/core-failover/src/report.ts";
  */
 const IN_ORDER: Edit = {
   file: "packages/sim/src/local-bus.ts",
-  find: "const atUs = Math.max(this.time.nowUs + this.around.delayUs(), (bySender.get(from) ?? 0) + 1);",
-  replace: "const atUs = this.time.nowUs + this.around.delayUs();",
+  find: "const atUs = Math.max(this.time.nowUs + this.deps.delayUs(), (bySender.get(from) ?? 0) + 1);",
+  replace: "const atUs = this.time.nowUs + this.deps.delayUs();",
 };
 
 /** Makes the gate assume that the permit prepared for the next renewal expires when it was meant to. */
 const TRUST_PERMIT_END: Edit = {
   file: LEASE_GATE,
   find: "endUs: acknowledgedUs + next.timeoutMs * 1_000",
-  replace: "endUs: acknowledgedUs + keptUs",
+  replace: "endUs: acknowledgedUs + spareUs",
 };
 
 /** Guards between a decision and the network: grants, the kernel's gate, the order of steps and the marker file. */
@@ -30,7 +30,7 @@ export const GATES = guards({
     rule: "A command delayed by a freeze must not be able to open a gate †: permit and opening in one transaction.",
     edits: [
       { file: LEASE_GATE, find: "timeoutMs: Math.floor(permitUs / 1_000)", replace: "timeoutMs: 3_600_000" },
-      { file: LEASE_GATE, find: "timeoutMs: Math.floor(keptUs / 1_000)", replace: "timeoutMs: 3_600_000" },
+      { file: LEASE_GATE, find: "timeoutMs: Math.floor(spareUs / 1_000)", replace: "timeoutMs: 3_600_000" },
       TRUST_PERMIT_END,
     ],
     attempts: [seedsOf("frozen-command", 15)],
@@ -38,7 +38,7 @@ export const GATES = guards({
   "kept-permit-runs-out": {
     rule: "A permit kept for the next renewal lives little longer than until then: its end bounds the lateness †.",
     edits: [
-      { file: LEASE_GATE, find: "timeoutMs: Math.floor(keptUs / 1_000)", replace: "timeoutMs: 3_600_000" },
+      { file: LEASE_GATE, find: "timeoutMs: Math.floor(spareUs / 1_000)", replace: "timeoutMs: 3_600_000" },
       TRUST_PERMIT_END,
     ],
     attempts: [seedsOf("frozen-command", 15)],
@@ -160,8 +160,8 @@ export const GATES = guards({
     edits: [
       {
         file: PLAN_ADDRESS,
-        find: "if (isGateOutOfTheWay(turn.state, turn.nowUs)) remove(turn, facts);",
-        replace: "remove(turn, facts);",
+        find: "if (mayTakeDown(context.state, context.nowUs)) remove(context, facts);",
+        replace: "remove(context, facts);",
       },
     ],
     attempts: [seedsOf("hand-over-in-trouble", 10)],
@@ -195,8 +195,11 @@ export const GATES = guards({
     edits: [
       {
         file: PLAN_GATE,
-        find: '    case "release":\n      planShut(turn);\n',
-        replace: '    case "release":\n',
+        find: `    case "release":
+      planClose(context);
+`,
+        replace: `    case "release":
+`,
       },
     ],
     breaks: "any",
@@ -209,13 +212,13 @@ export const GATES = guards({
     edits: [
       {
         file: PLAN_ADDRESS,
-        find: 'if (isUnguarded(turn.state) && facts.seen !== "absent" && facts.seen !== "unknown") {',
-        replace: 'if (isUnguarded(turn.state) && facts.seen === "absent") {',
+        find: 'if (isUnguarded(context.state) && facts.seen !== "absent" && facts.seen !== "unknown") {',
+        replace: 'if (isUnguarded(context.state) && facts.seen === "absent") {',
       },
       {
         file: PLAN_ADDRESS,
-        find: 'if (state.gate.tables !== "intact" || !isLockSettled(turn, verdict)) return;',
-        replace: "if (!isLockSettled(turn, verdict)) return;",
+        find: 'if (state.gate.tables !== "intact" || !isLockSettled(context, verdict)) return;',
+        replace: "if (!isLockSettled(context, verdict)) return;",
       },
     ],
     attempts: [seedsOf("mixed", 15)],
@@ -227,8 +230,10 @@ export const GATES = guards({
     edits: [
       {
         file: "packages/core-failover/src/apply.ts",
-        find: "  if (outcome.foreignMac === null) {\n    if (isOfClaim",
-        replace: '  if (outcome.foreignMac === null || outcome.foreignMac !== "") {\n    if (isOfClaim',
+        find: `  if (outcome.foreignMac === null) {
+    if (isOfCandidacy`,
+        replace: `  if (outcome.foreignMac === null || outcome.foreignMac !== "") {
+    if (isOfCandidacy`,
       },
     ],
     attempts: [seedsOf("foreign-answers", 5)],

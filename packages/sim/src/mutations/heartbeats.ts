@@ -9,8 +9,8 @@ export const HEARTBEATS = guards({
     edits: [
       {
         file: "packages/core-membership/src/loop.ts",
-        find: "this.#world.whenRead((untilUs) => {",
-        replace: "[this.#world.nowUs()].forEach((untilUs) => {",
+        find: "this.#deps.whenRead((untilUs) => {",
+        replace: "[this.#deps.nowUs()].forEach((untilUs) => {",
       },
     ],
     breaks: "any",
@@ -50,8 +50,8 @@ export const HEARTBEATS = guards({
     edits: [
       {
         file: "packages/core-membership/src/send.ts",
-        find: "if (state.ballotSaysLeaving || alone) {",
-        replace: "if (state.ballotSaysLeaving || alone || state.leaving || !state.leaving) {",
+        find: "if (state.isEvaluatorLeaving || alone) {",
+        replace: "if (state.isEvaluatorLeaving || alone || state.leaving || !state.leaving) {",
       },
     ],
     breaks: "liveness",

@@ -39,8 +39,8 @@ const OWN_WORLD_WITH_SNAPSHOTS = [seedsOf("machines-snapshots", 60)] as const;
 
 const STRAYS_COME_BACK = {
   file: SURVEY,
-  find: "  if (reign === null || judgement === null) return [];",
-  replace: "  if (reign !== undefined) return [];",
+  find: "  if (masterState === null || quorumStatus === null) return [];",
+  replace: "  if (masterState !== undefined) return [];",
 };
 
 /** Guards for VMs: where one may start, what its gates pass, and which master's orders count. */
@@ -50,8 +50,9 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: SURVEY,
-        find: "(node) => !holdsNone(turn, node, vm) && !isFencedFor(turn, node, record));",
-        replace: "(node) => node < 0 && !holdsNone(turn, node, vm) && !isFencedFor(turn, node, record));",
+        find: "(node) => !holdsNone(context, node, vm) && !isFencedFor(context, node, record));",
+        replace:
+          "(node) => node < 0 && !holdsNone(context, node, vm) && !isFencedFor(context, node, record));",
       },
     ],
     attempts: RUNS,
@@ -66,9 +67,11 @@ export const VM_GUARDS = guards({
       },
       {
         file: SURVEY,
-        find: "  if (report === null || copyAt(turn, node, vm) !== null) return false;\n  const given",
-        replace:
-          "  if (report === null) return true;\n  if (copyAt(turn, node, vm) !== null) return false;\n  const given",
+        find: `  if (report === null || instanceAt(context, node, vm) !== null) return false;
+  const given`,
+        replace: `  if (report === null) return true;
+  if (instanceAt(context, node, vm) !== null) return false;
+  const given`,
       },
     ],
     attempts: RUNS,
@@ -102,22 +105,22 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: HOST,
-        find: "if (statement.term < grant.term) return `it is from an earlier term than ${grant.term}, the present one`;",
+        find: "if (assignment.term < grant.term) return `it is from an earlier term than ${grant.term}, the present one`;",
         replace: "",
       },
       {
         file: HOST,
-        find: 'if (comparePlacements(statement, adopted) < 0) return "there is a newer one";',
+        find: 'if (comparePlacements(assignment, adopted) < 0) return "there is a newer one";',
         replace: "",
       },
       {
         file: HOST,
-        find: 'if (compareViews(statement.view, grant.view) < 0) return "it is based on an older list of members";',
+        find: 'if (compareViews(assignment.view, grant.view) < 0) return "it is based on an older list of members";',
         replace: "",
       },
       {
         file: HOST,
-        find: 'if (compareViews(statement.view, state.adoptedView) < 0) return "it is based on an older list of members";',
+        find: 'if (compareViews(assignment.view, state.adoptedView) < 0) return "it is based on an older list of members";',
         replace: "",
       },
     ],
@@ -128,7 +131,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: HOST,
-        find: 'if (statement.incarnation !== state.incarnation) return "it was sent before this process was restarted";',
+        find: 'if (assignment.incarnation !== state.incarnation) return "it was sent before this process was restarted";',
         replace: "",
       },
     ],
@@ -153,9 +156,11 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: GATES,
-        find: '  const { order } = held;\n  if (order.kind === "destroy"',
-        replace:
-          '  const { order } = held;\n  if (copy !== null) return { vm, network: true, storage: true };\n  if (order.kind === "destroy"',
+        find: `  const { order } = held;
+  if (order.kind === "destroy"`,
+        replace: `  const { order } = held;
+  if (instance !== null) return { vm, network: true, storage: true };
+  if (order.kind === "destroy"`,
       },
     ],
     attempts: RUNS,
@@ -165,13 +170,13 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: GATES,
-        find: '  if (!samePlacement(facts.confirmed, placement) || facts.storage === "dirty") return shut;',
-        replace: '  if (facts.storage === "dirty") return shut;',
+        find: '  if (!samePlacement(facts.confirmed, placement) || facts.storage === "dirty") return closed;',
+        replace: '  if (facts.storage === "dirty") return closed;',
       },
       {
         file: INSTANCES,
-        find: "  // A word of a master under a lease that runs, or nothing is claimed, started or resumed (INV-7).\n  if (!samePlacement(facts.confirmed, order.placement)) return;\n",
-        replace: "",
+        find: "if (!samePlacement(facts.confirmed, order.placement)) return;\n  const { instance } = facts;",
+        replace: "const { instance } = facts;",
       },
     ],
     attempts: RUNS,
@@ -182,8 +187,8 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: GATES,
-        find: "  if (mayLook(state, facts, order)) return { vm, network: false, storage: true };",
-        replace: "  if (mayLook(state, facts, order)) return { vm, network: true, storage: true };",
+        find: "  if (mayReadStorage(state, facts, order)) return { vm, network: false, storage: true };",
+        replace: "  if (mayReadStorage(state, facts, order)) return { vm, network: true, storage: true };",
       },
     ],
     attempts: [seedsOf("machines-mixed", 40)],
@@ -193,7 +198,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: INSTANCES,
-        find: '  orderStep(turn, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm });',
+        find: '  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm });',
         replace: '  facts.storage = "clean";',
       },
     ],
@@ -204,13 +209,13 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: SURVEY,
-        find: "untilUs = Math.max(untilUs, sentUntilUs + turn.state.config.storageSettleUs);",
+        find: "untilUs = Math.max(untilUs, sentUntilUs + context.state.config.storageSettleUs);",
         replace: "untilUs = Math.max(untilUs, atUs);",
       },
       {
         file: INSTANCES,
-        find: "if (facts.movedTo !== null || turn.nowUs >= atUs) return true;",
-        replace: "if (facts.movedTo !== null || turn.nowUs >= 0) return true;",
+        find: "if (facts.movedTo !== null || context.nowUs >= atUs) return true;",
+        replace: "if (facts.movedTo !== null || context.nowUs >= 0) return true;",
       },
     ],
     attempts: RUNS,
@@ -220,7 +225,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: APPLY,
-        find: '  if (facts.storage === "clean" && facts.copy?.state !== "running") facts.storage = "dirty";',
+        find: '  if (facts.storage === "clean" && facts.instance?.state !== "running") facts.storage = "dirty";',
         replace: "",
       },
     ],
@@ -249,7 +254,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: REPORT,
-        find: "return present.every((each) => isKept(turn, each)) ? grant.term : null;",
+        find: "return present.every((each) => isRetainedAndPaused(context, each)) ? grant.term : null;",
         replace: "return grant.term;",
       },
       {
@@ -271,7 +276,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: RECOGNISE,
-        find: "if (best !== undefined && newer && !best.copy.wasOut && hasAnsweredInView(turn, best.node)) {",
+        find: "if (best !== undefined && newer && !best.instance.wasOut && hasAnsweredInView(context, best.node)) {",
         replace: "if (best !== undefined && newer) {",
       },
     ],
@@ -283,19 +288,23 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: REVIEW,
-        find: "if (gone && holdsNone(turn, owner, vm)) {",
+        find: "if (gone && holdsNone(context, owner, vm)) {",
         replace:
-          "if (gone || holdsNone(turn, owner, vm) || isSameCopy(copyAt(turn, moving.to, vm), moving.target)) {",
+          "if (gone || holdsNone(context, owner, vm) || isSameInstance(instanceAt(context, moving.to, vm), moving.target)) {",
       },
       {
         file: REVIEW,
-        find: "if (samePlacement(source.released?.to ?? null, moving.target) && complete && !isFenced(turn, moving.to)) {",
-        replace: "if (complete && !isFenced(turn, moving.to)) {",
+        find: `if (
+      samePlacement(source.released?.to ?? null, moving.target) &&
+      complete &&
+      !isFenced(context, moving.to)
+    ) {`,
+        replace: "if (complete && !isFenced(context, moving.to)) {",
       },
       {
         file: REVIEW,
-        find: "const free = record !== null && isFreeBut(turn, vm, record, [moving.to]);",
-        replace: "const free = record !== null && isFreeBut(turn, vm, record, [moving.to, owner]);",
+        find: "const free = record !== null && isFreeBut(context, vm, record, [moving.to]);",
+        replace: "const free = record !== null && isFreeBut(context, vm, record, [moving.to, owner]);",
       },
     ],
     attempts: [...RUNS, seedsOf("machines-mixed", 400), ...OWN_WORLD],
@@ -355,11 +364,11 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: WATCHDOG,
-        find: "export function isWatchdogLost(turn: VmTurn): boolean {",
-        replace:
-          "export function isWatchdogLost(turn: VmTurn): boolean {\n  if (turn.nowUs > 0) return false;",
+        find: "export function isWatchdogLost(context: VmContext): boolean {",
+        replace: `export function isWatchdogLost(context: VmContext): boolean {
+  if (context.nowUs > 0) return false;`,
       },
-      { file: SURVEY, find: "if (copy?.unguarded === true) return null;", replace: "" },
+      { file: SURVEY, find: "if (instance?.unguarded === true) return null;", replace: "" },
     ],
     attempts: OWN_WORLD_WITH_WATCHDOGS,
   },

@@ -44,7 +44,7 @@ export const PROMISES = guards({
     edits: [
       {
         file: ELECTION,
-        find: "  // The promise to the one before is over, or is to this very node.\n  promise(state, nowUs);",
+        find: "promise(state, nowUs);",
         replace: "",
       },
     ],
@@ -55,8 +55,10 @@ export const PROMISES = guards({
     edits: [
       {
         file: STATE,
-        find: "\n    promiseUntilUs: world.nowUs + timing.promiseUs,",
-        replace: "\n    promiseUntilUs: world.nowUs,",
+        find: `
+    promiseUntilUs: start.nowUs + timing.promiseUs,`,
+        replace: `
+    promiseUntilUs: start.nowUs,`,
       },
     ],
     attempts: [seedsOf("deaf-voter-restarts", 10)],
@@ -66,13 +68,15 @@ export const PROMISES = guards({
     edits: [
       {
         file: STATE,
-        find: "silentUntilUs: newBoot || durable.amnesic ? world.nowUs + timing.promiseUs : world.nowUs,",
-        replace: "silentUntilUs: world.nowUs,",
+        find: "silentUntilUs: newBoot || durable.amnesic ? start.nowUs + timing.promiseUs : start.nowUs,",
+        replace: "silentUntilUs: start.nowUs,",
       },
       {
         file: STATE,
-        find: "\n    promiseUntilUs: world.nowUs + timing.promiseUs,",
-        replace: "\n    promiseUntilUs: world.nowUs + (newBoot ? 0 : timing.promiseUs),",
+        find: `
+    promiseUntilUs: start.nowUs + timing.promiseUs,`,
+        replace: `
+    promiseUntilUs: start.nowUs + (newBoot ? 0 : timing.promiseUs),`,
       },
     ],
     attempts: [seedsOf("deaf-voter-reboots", 10)],
@@ -113,8 +117,8 @@ export const PROMISES = guards({
     edits: [
       {
         file: LEASE,
-        find: "raised(state.receivedBy, ballot.node, echo.received.atUs + leaseUs);",
-        replace: "raised(state.receivedBy, ballot.node, state.lastNameUs + leaseUs);",
+        find: "raised(state.receivedBy, voterState.node, echo.received.atUs + leaseUs);",
+        replace: "raised(state.receivedBy, voterState.node, state.lastNameUs + leaseUs);",
       },
     ],
     attempts: [seedsOf("clean-cut", 5)],
@@ -127,7 +131,7 @@ export const PROMISES = guards({
   "repeated-ballot-not-heard": {
     rule: "A repeated or cached ballot is not heard, acks nothing, renews nothing †.",
     edits: [
-      { file: STEP, find: "if (ballot.name.atUs <= known.atUs) return false;", replace: "" },
+      { file: STEP, find: "if (voterState.name.atUs <= known.atUs) return false;", replace: "" },
       {
         file: "packages/core-membership/src/send.ts",
         find: "return than === null || name.bootId !== than.bootId || name.atUs > than.atUs;",
@@ -148,7 +152,8 @@ export const PROMISES = guards({
     edits: [
       {
         file: STEP,
-        find: "if (retired.includes(ballot.name.bootId) && !isAliveAfterAll(state, last, ballot, nowUs)) return false;",
+        find: `if (retired.includes(voterState.name.bootId) && !isAliveAfterAll(state, last, voterState, nowUs))
+    return false;`,
         replace: "",
       },
       {
@@ -190,8 +195,13 @@ export const PROMISES = guards({
     edits: [
       {
         file: STATE,
-        find: "    durable: {\n      ...durable,\n      bootId: world.bootId,",
-        replace: "    durable: {\n      ...durable,\n      follows: null,\n      bootId: world.bootId,",
+        find: `    durable: {
+      ...durable,
+      bootId: start.bootId,`,
+        replace: `    durable: {
+      ...durable,
+      follows: null,
+      bootId: start.bootId,`,
       },
     ],
     attempts: [seedsOf("unheard-after-the-votes", 20)],
@@ -213,7 +223,8 @@ export const PROMISES = guards({
     edits: [
       {
         file: MASTERSHIP,
-        find: "  remember(state, { overTerm: state.durable.term, successor: null });\n  state.wonTerm = null;",
+        find: `  updateDurable(state, { overTerm: state.durable.term, successor: null });
+  state.wonTerm = null;`,
         replace: "  state.wonTerm = null;",
       },
     ],
@@ -225,8 +236,8 @@ export const PROMISES = guards({
     edits: [
       {
         file: MASTERSHIP,
-        find: "if (voices && leaseUs + timing.tokenUs > nowUs) {",
-        replace: "if (nowUs >= 0 || (voices && leaseUs > 0)) {",
+        find: "if (hasQuorum && leaseUs + timing.tokenUs > nowUs) {",
+        replace: "if (nowUs >= 0 || (hasQuorum && leaseUs > 0)) {",
       },
     ],
     attempts: [seedsOf("sleeping-master", 10)],
@@ -308,7 +319,7 @@ export const PROMISES = guards({
     edits: [
       {
         file: ELECTION,
-        find: "if (nowUs < state.eligibleSinceUs + standDelayUs(state, nowUs)) return [];",
+        find: "if (nowUs < state.mayStandSinceUs + standDelayUs(state, nowUs)) return [];",
         replace: "if (nodesAhead(state, nowUs).length > 0) return [];",
       },
     ],
@@ -332,8 +343,8 @@ export const PROMISES = guards({
     edits: [
       {
         file: MASTERSHIP,
-        find: 'if (ballot.amnesic || state.peerStates.get(ballot.node)?.state !== "joined") return null;',
-        replace: "if (ballot.term >= 0) return null;",
+        find: 'if (voterState.amnesic || state.peerStates.get(voterState.node)?.state !== "joined") return null;',
+        replace: "if (voterState.term >= 0) return null;",
       },
     ],
     breaks: "liveness",

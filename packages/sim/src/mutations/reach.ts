@@ -19,7 +19,7 @@ export const REACH = guards({
     edits: [
       {
         file: "packages/core-membership/src/reach.ts",
-        find: "if (nowUs < sinceUs + state.config.timing.partedUs) {",
+        find: "if (nowUs < sinceUs + state.config.timing.partitionDelayUs) {",
         replace: "if (nowUs < sinceUs) {",
       },
     ],

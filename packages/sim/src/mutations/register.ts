@@ -15,7 +15,7 @@ export const CONFIG_STORE_GUARDS = guards({
     edits: [
       {
         file: ELECTION,
-        find: "return order > 0 || (order === 0 && ballot.stored.digest === state.durable.stored.digest);",
+        find: "return order > 0 || (order === 0 && voterState.stored.digest === state.durable.stored.digest);",
         replace: "return order <= 0 || order > 0;",
       },
       {
@@ -31,7 +31,7 @@ export const CONFIG_STORE_GUARDS = guards({
     edits: [
       {
         file: ELECTION,
-        find: "return order > 0 || (order === 0 && ballot.stored.digest === state.durable.stored.digest);",
+        find: "return order > 0 || (order === 0 && voterState.stored.digest === state.durable.stored.digest);",
         replace: "return order <= 0 || order > 0;",
       },
     ],
@@ -44,8 +44,10 @@ export const CONFIG_STORE_GUARDS = guards({
     edits: [
       {
         file: CONFIG_STORE,
-        find: "    ballot.term === state.durable.term &&\n    ballot.follows === state.durable.node &&\n    ballot.stored.digest",
-        replace: "    ballot.stored.digest",
+        find: `    voterState.term === state.durable.term &&
+    voterState.follows === state.durable.node &&
+    voterState.stored.digest`,
+        replace: "    voterState.stored.digest",
       },
       {
         file: CONFIG_STORE,
@@ -129,8 +131,8 @@ export const CONFIG_STORE_GUARDS = guards({
     edits: [
       {
         file: "packages/core-quorum/src/step.ts",
-        find: "const counts = compareConfigRefs(ballot.stored, state.durable.electorateRef) >= 0;",
-        replace: "const counts = compareConfigRefs(ballot.stored, ballot.stored) >= 0;",
+        find: "const counts = compareConfigRefs(voterState.stored, state.durable.electorateRef) >= 0;",
+        replace: "const counts = compareConfigRefs(voterState.stored, voterState.stored) >= 0;",
       },
     ],
     attempts: [seedsOf("lease-of-the-old-votes", 30)],
@@ -172,9 +174,9 @@ export const CONFIG_STORE_GUARDS = guards({
     edits: [
       {
         file: FOLLOWING,
-        find: "const isCurrent = isStillWanted(draft, quorum, fetching, input.ref);",
+        find: "const isCurrent = isStillWanted(context, quorum, fetching, input.ref);",
         replace:
-          "const isCurrent = fetching.attempt >= 0 || isStillWanted(draft, quorum, fetching, input.ref);",
+          "const isCurrent = fetching.attempt >= 0 || isStillWanted(context, quorum, fetching, input.ref);",
       },
     ],
     attempts: [seedsOf("documents-in-doubt", 30)],
@@ -215,8 +217,9 @@ export const CONFIG_STORE_GUARDS = guards({
     edits: [
       {
         file: "packages/core-quorum/src/set-back.ts",
-        find: "if (last === undefined || ballot.amnesic || !isWitness(state, ballot.node)) return false;",
-        replace: "if (last === undefined || ballot.amnesic || isWitness(state, ballot.node)) return false;",
+        find: "if (last === undefined || voterState.amnesic || !isWitness(state, voterState.node)) return false;",
+        replace:
+          "if (last === undefined || voterState.amnesic || isWitness(state, voterState.node)) return false;",
       },
     ],
     attempts: [seedsOf("witness-set-back", 5)],
@@ -226,9 +229,9 @@ export const CONFIG_STORE_GUARDS = guards({
     edits: [
       {
         file: "packages/core-config/src/step.ts",
-        find: "if (isBehindEvaluator(draft.state, quorum) && !canCatchUp(draft, quorum)) repair(draft, quorum);",
+        find: "if (isBehindEvaluator(context.state, quorum) && !canCatchUp(context, quorum)) repair(context, quorum);",
         replace:
-          "if (isBehindEvaluator(draft.state, quorum) && canCatchUp(draft, quorum) && draft.nowUs < 0) repair(draft, quorum);",
+          "if (isBehindEvaluator(context.state, quorum) && canCatchUp(context, quorum) && context.nowUs < 0) repair(context, quorum);",
       },
     ],
     attempts: [seedsOf("documents-in-doubt", 15), seedsOf("amnesia-near-cut", 40)],

@@ -11,8 +11,8 @@ export const STAYING = guards({
     edits: [
       {
         file: REPORT,
-        find: "  return turn.nowUs >= endUs;",
-        replace: "  return turn.nowUs >= sinceUs;",
+        find: "  return context.nowUs >= endUs;",
+        replace: "  return context.nowUs >= sinceUs;",
       },
     ],
     breaks: "liveness",
@@ -35,8 +35,8 @@ export const STAYING = guards({
     edits: [
       {
         file: RELOCATE_AFTER,
-        find: "if (waitsUntil(turn, endUs)) return true;",
-        replace: "if (waitsUntil(turn, 0)) return true;",
+        find: "if (waitsUntil(context, endUs)) return true;",
+        replace: "if (waitsUntil(context, 0)) return true;",
       },
     ],
     breaks: "liveness",
@@ -59,7 +59,7 @@ export const STAYING = guards({
     edits: [
       {
         file: RELOCATE_AFTER,
-        find: "if (fence === undefined || isGone(turn, fence, record)) return false;",
+        find: "if (fence === undefined || isGone(context, fence, record)) return false;",
         replace: "if (fence === undefined) return false;",
       },
     ],
@@ -71,7 +71,7 @@ export const STAYING = guards({
     edits: [
       {
         file: RECOGNISE,
-        find: "if (newest !== null && waitsForMemory(turn, newest, best !== undefined && newer)) return null;",
+        find: "if (newest !== null && waitsForMemory(context, newest, best !== undefined && newer)) return null;",
         replace: "",
       },
     ],
@@ -83,8 +83,8 @@ export const STAYING = guards({
     edits: [
       {
         file: RECOGNISE,
-        find: "if (!reign.isFirstOfTerm || copy.outInTerm !== reign.term) return false;",
-        replace: "if (reign.term > 0) return false;",
+        find: "if (!masterState.isFirstOfTerm || instance.outInTerm !== masterState.term) return false;",
+        replace: "if (masterState.term > 0) return false;",
       },
     ],
     breaks: "liveness",
@@ -106,8 +106,8 @@ export const STAYING = guards({
     edits: [
       {
         file: "packages/core-failover/src/vm/host-leaving.ts",
-        find: "if (!leaving.keepsLocal || turn.nowUs < lastUs || countsOnWatchdog(facts))",
-        replace: "if (leaving.keepsLocal || countsOnWatchdog(facts))",
+        find: "if (!leaving.keepsLocal || context.nowUs < lastUs || mayNeedWatchdog(facts))",
+        replace: "if (leaving.keepsLocal || mayNeedWatchdog(facts))",
       },
     ],
     breaks: "liveness",
@@ -130,8 +130,8 @@ export const STAYING = guards({
     edits: [
       {
         file: "packages/core-failover/src/vm/leave-storages.ts",
-        find: "Math.max(reign.sinceUs, lost[storage] ?? 0) >= STORAGE_KNOWN_US",
-        replace: "Math.max(reign.sinceUs, lost[storage] ?? 0) >= 0",
+        find: "Math.max(masterState.sinceUs, lost[storage] ?? 0) >= STORAGE_KNOWN_US",
+        replace: "Math.max(masterState.sinceUs, lost[storage] ?? 0) >= 0",
       },
     ],
     breaks: "liveness",

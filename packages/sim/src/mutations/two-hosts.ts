@@ -28,8 +28,8 @@ export const TWO_HOSTS_GUARDS = guards({
     edits: [
       {
         file: STATE,
-        find: "const durable = newBoot ? withoutRights(remembered) : remembered;",
-        replace: "const durable = remembered;",
+        find: "const durable = newBoot ? withoutTwoHostRights(persisted) : persisted;",
+        replace: "const durable = persisted;",
       },
     ],
     attempts: [seedsOf("two-hosts-boot-alone", 40, { nodes: 2 })],
@@ -39,8 +39,11 @@ export const TWO_HOSTS_GUARDS = guards({
     edits: [
       {
         file: TWO_HOSTS,
-        find: " || knowsMore(state, ballot)) return null;\n  remember",
-        replace: ") return null;\n  remember",
+        find: ` || knowsMore(state, voterState))
+    return null;
+  updateDurable`,
+        replace: `) return null;
+  updateDurable`,
       },
     ],
     attempts: [seedsOf("two-hosts-short-meeting", 60, { nodes: 2 })],

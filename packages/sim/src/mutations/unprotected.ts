@@ -10,7 +10,7 @@ export const UNPROTECTED = guards({
     edits: [
       {
         file: `${VM}/survey.ts`,
-        find: "  if (unprotectedOn(turn, record.vm) === node) return false;",
+        find: "  if (unprotectedOn(context, record.vm) === node) return false;",
         replace: "",
       },
     ],
@@ -41,7 +41,9 @@ export const UNPROTECTED = guards({
   },
   "settled-before-protected": {
     rule: "Nor before what passed until they were shut has reached the storage.",
-    edits: [{ file: `${VM}/host-protection.ts`, find: "turn.nowUs < settledUs", replace: "turn.nowUs < 0" }],
+    edits: [
+      { file: `${VM}/host-protection.ts`, find: "context.nowUs < settledUs", replace: "context.nowUs < 0" },
+    ],
     attempts: [seedsOf("machines-mixed-unprotected", 200)],
   },
   "unprotected-is-not-overtaken": {

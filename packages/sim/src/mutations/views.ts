@@ -18,7 +18,7 @@ export const VIEWS = guards({
     edits: [
       {
         file: STEP,
-        find: "if (counts && mayVote(state, nowUs) && isMember(state, node, ballot.name.bootId)) {",
+        find: "if (counts && mayVote(state, nowUs) && isMember(state, node, voterState.name.bootId)) {",
         replace: "if (counts && mayVote(state, nowUs)) {",
       },
     ],
@@ -50,9 +50,13 @@ export const VIEWS = guards({
     edits: [
       {
         file: STATE,
-        find: "    durable: {\n      ...durable,\n      bootId: world.bootId,",
-        replace:
-          "    durable: {\n      ...durable,\n      view: { term: 0, number: 0, members: durable.voters.nodes.map(({ id }) => ({ node: id, bootId: null })) },\n      bootId: world.bootId,",
+        find: `    durable: {
+      ...durable,
+      bootId: start.bootId,`,
+        replace: `    durable: {
+      ...durable,
+      view: { term: 0, number: 0, members: durable.voters.nodes.map(({ id }) => ({ node: id, bootId: null })) },
+      bootId: start.bootId,`,
       },
     ],
     attempts: [seedsOf("view-forgotten", 15)],
@@ -61,7 +65,7 @@ export const VIEWS = guards({
     rule: "Voters adopt only higher (term, number); a view has one content for ever †.",
     edits: [
       { file: VIEW, find: "if (compareViews(view, durable.view) <= 0) return null;", replace: "" },
-      { file: STEP, find: "if (ballot.name.atUs <= known.atUs) return false;", replace: "" },
+      { file: STEP, find: "if (voterState.name.atUs <= known.atUs) return false;", replace: "" },
       {
         file: "packages/core-membership/src/send.ts",
         find: "return than === null || name.bootId !== than.bootId || name.atUs > than.atUs;",
@@ -83,8 +87,8 @@ export const VIEWS = guards({
       {
         file: VIEW,
         find: "return takeView(state, { term: durable.term, number: 1, members: newest.members });",
-        replace:
-          "remember(state, { view: { ...durable.view, number: 0 } });\n  return takeView(state, { term: durable.term, number: 1, members: newest.members });",
+        replace: `updateDurable(state, { view: { ...durable.view, number: 0 } });
+  return takeView(state, { term: durable.term, number: 1, members: newest.members });`,
       },
     ],
     attempts: [seedsOf("master-restarts-cut", 10)],
@@ -94,8 +98,8 @@ export const VIEWS = guards({
     edits: [
       {
         file: VIEW,
-        find: "for (const ballot of votes) if (compareViews(ballot.view, newest) > 0) newest = ballot.view;",
-        replace: "for (const ballot of votes) if (ballot.node < 0) newest = ballot.view;",
+        find: "for (const voterState of votes) if (compareViews(voterState.view, newest) > 0) newest = voterState.view;",
+        replace: "for (const voterState of votes) if (voterState.node < 0) newest = voterState.view;",
       },
     ],
     attempts: [seedsOf("machines-heir", 20)],
@@ -173,8 +177,8 @@ export const VIEWS = guards({
     edits: [
       {
         file: FENCING,
-        find: "if (ballot.amnesic || compareViews(ballot.view, durable.view) !== 0) return;",
-        replace: "if (ballot.amnesic) return;",
+        find: "if (voterState.amnesic || compareViews(voterState.view, durable.view) !== 0) return;",
+        replace: "if (voterState.amnesic) return;",
       },
     ],
     attempts: [seedsOf("half-adopted", 20)],
@@ -211,8 +215,13 @@ export const VIEWS = guards({
     edits: [
       {
         file: STATE,
-        find: "    durable: {\n      ...durable,\n      bootId: world.bootId,",
-        replace: "    durable: {\n      ...durable,\n      out: false,\n      bootId: world.bootId,",
+        find: `    durable: {
+      ...durable,
+      bootId: start.bootId,`,
+        replace: `    durable: {
+      ...durable,
+      out: false,
+      bootId: start.bootId,`,
       },
     ],
     breaks: "any",
@@ -239,12 +248,15 @@ export const VIEWS = guards({
     edits: [
       {
         file: VIEW,
-        find: "if (compareViews({ term: ballot.clean.viewTerm, number: ballot.clean.viewNumber }, durable.view) < 0)\n    return null;",
+        find: `if (
+    compareViews({ term: voterState.clean.viewTerm, number: voterState.clean.viewNumber }, durable.view) < 0
+  )
+    return null;`,
         replace: "",
       },
       {
         file: VIEW,
-        find: "if (ballot.term !== durable.term || ballot.clean.term !== durable.term) return null;",
+        find: "if (voterState.term !== durable.term || voterState.clean.term !== durable.term) return null;",
         replace: "",
       },
     ],
@@ -255,8 +267,20 @@ export const VIEWS = guards({
     edits: [
       {
         file: VIEW,
-        find: "if (ballot === undefined || ballot.amnesic || ballot.leaving || !ballot.out || ballot.clean === null)\n    return null;\n  if (ballot.term !== durable.term || ballot.clean.term !== durable.term) return null;\n  if (compareViews({ term: ballot.clean.viewTerm, number: ballot.clean.viewNumber }, durable.view) < 0)\n    return null;",
-        replace: "if (ballot === undefined || ballot.amnesic || ballot.leaving) return null;",
+        find: `if (
+    voterState === undefined ||
+    voterState.amnesic ||
+    voterState.leaving ||
+    !voterState.out ||
+    voterState.clean === null
+  )
+    return null;
+  if (voterState.term !== durable.term || voterState.clean.term !== durable.term) return null;
+  if (
+    compareViews({ term: voterState.clean.viewTerm, number: voterState.clean.viewNumber }, durable.view) < 0
+  )
+    return null;`,
+        replace: "if (voterState === undefined || voterState.amnesic || voterState.leaving) return null;",
       },
     ],
     attempts: [seedsOf("out-and-back", 15)],
@@ -266,8 +290,9 @@ export const VIEWS = guards({
     edits: [
       {
         file: VIEW,
-        find: 'if (membership?.state !== "joined") return null;\n  return nowUs - membership.sinceUs >= readmissionDelayUs(state, node, nowUs) ? ballot.name.bootId : null;',
-        replace: "return ballot.name.bootId;",
+        find: `if (membership?.state !== "joined") return null;
+  return nowUs - membership.sinceUs >= readmissionDelayUs(state, node, nowUs) ? voterState.name.bootId : null;`,
+        replace: "return voterState.name.bootId;",
       },
     ],
     breaks: "any",
@@ -278,7 +303,7 @@ export const VIEWS = guards({
     edits: [
       {
         file: VIEW,
-        find: 'if (membership?.state === "one-way" && readUntilUs - membership.sinceUs >= patientUs) {',
+        find: 'if (membership?.state === "one-way" && readUntilUs - membership.sinceUs >= timeoutUs) {',
         replace: 'if (membership?.state === "one-way" && readUntilUs < 0) {',
       },
     ],
@@ -308,8 +333,8 @@ export const VIEWS = guards({
       },
       {
         file: STATE,
-        find: "silentUntilUs: newBoot || durable.amnesic ? world.nowUs + timing.promiseUs : world.nowUs,",
-        replace: "silentUntilUs: newBoot && !durable.amnesic ? world.nowUs + timing.promiseUs : world.nowUs,",
+        find: "silentUntilUs: newBoot || durable.amnesic ? start.nowUs + timing.promiseUs : start.nowUs,",
+        replace: "silentUntilUs: newBoot && !durable.amnesic ? start.nowUs + timing.promiseUs : start.nowUs,",
       },
     ],
     attempts: [seedsOf("remembered-by-one", 20)],

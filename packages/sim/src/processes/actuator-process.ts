@@ -1,5 +1,5 @@
 import {
-  betterPlaced,
+  largerPartition,
   type ConfigMessage,
   type GrantMessage,
   type Network,
@@ -82,7 +82,7 @@ export class ActuatorProcess extends LoopProcess {
           host.bus.publish(this.name, "report", report);
         });
       },
-      tell: (reasons, events) => this.logReasons([...reasons, ...events.map((event) => event.reason)]),
+      notify: (reasons, events) => this.logReasons([...reasons, ...events.map((event) => event.reason)]),
     });
     host.bus.join(this.name);
     this.loop.input({ kind: "changed", what: "everything" });
@@ -140,7 +140,7 @@ export class ActuatorProcess extends LoopProcess {
     const { host } = this;
     if (host.vmKernel === null || !host.bus.isConnected("membership")) return;
     const gone = networks.flatMap((network) =>
-      betterPlaced(network, host.id) === null ? [] : network.device,
+      largerPartition(network, host.id) === null ? [] : network.device,
     );
     if (gone.join() === this.networksGone) return;
     this.networksGone = gone.join();

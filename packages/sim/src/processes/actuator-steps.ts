@@ -193,7 +193,7 @@ function executeGateStep(
     case "prepare-gate":
       return when(gate.prepare(step.permitUs), () => DONE);
     case "shut-gate":
-      return when(gate.shut(), (closed) =>
+      return when(gate.closeGate(), (closed) =>
         closed.outcome === "confirmed"
           ? { kind: "shut-confirmed" }
           : { kind: "shut-unconfirmed", message: closed.message },

@@ -5,8 +5,8 @@ import {
   type ProposalResult,
   ConfigStoreLoop,
   type ConfigStoreState,
-  type ConfigStoreWorld,
-  type StoredDocument,
+  type ConfigStoreDeps,
+  type StoredRevision,
   type WriteResult,
 } from "@quorate/core-config";
 import type { Checker } from "../checker.ts";
@@ -21,7 +21,7 @@ export class DistributorProcess extends LoopProcess {
   private readonly peer: (node: NodeId) => DistributorProcess | undefined;
   private loop: ConfigStoreLoop | null = null;
   /** The revision that is being written to disk. */
-  private writingRevision: StoredDocument | null = null;
+  private writingRevision: StoredRevision | null = null;
 
   constructor(host: Host, checker: Checker, peer: (node: NodeId) => DistributorProcess | undefined) {
     super("distributor", host);
@@ -78,7 +78,7 @@ export class DistributorProcess extends LoopProcess {
     });
   }
 
-  private configStoreWorld(): ConfigStoreWorld {
+  private configStoreWorld(): ConfigStoreDeps {
     const { host, name } = this;
     return {
       ...this.loopWorld(),
@@ -108,13 +108,13 @@ export class DistributorProcess extends LoopProcess {
             hint: "Look.",
           }),
         ),
-      tell: (_event, reason) => this.act("event", () => host.logReason(name, reason)),
+      publishEvent: (_event, reason) => this.act("event", () => host.logReason(name, reason)),
       stepped: () => {},
     };
   }
 
   /** Writes asynchronously while the loop continues. A write that a crash interrupts may or may not reach the disk. */
-  private write(revision: StoredDocument, answer: (result: WriteResult) => void): void {
+  private write(revision: StoredRevision, answer: (result: WriteResult) => void): void {
     const { host, incarnation } = this;
     const take = this.asInput(answer);
     this.writingRevision = revision;
@@ -131,7 +131,7 @@ export class DistributorProcess extends LoopProcess {
     });
   }
 
-  private store(revision: StoredDocument): void {
+  private store(revision: StoredRevision): void {
     this.host.disk.revision = revision;
     this.checker.noteRevision(this.host, revision);
   }

@@ -1,5 +1,5 @@
 import {
-  type Given,
+  type StepArguments,
   type HeardMessage,
   type PeersMessage,
   type QuorumMessage,
@@ -9,12 +9,12 @@ import {
 } from "@quorate/contracts";
 import {
   amnesicState,
-  type HostTrouble,
+  type HostProblem,
   type QuorumInput,
   QuorumLoop,
   type QuorumLoopInput,
   type QuorumState,
-  type QuorumWorld,
+  type QuorumDeps,
   startQuorum,
 } from "@quorate/core-quorum";
 import { carryUnencoded, readCarried } from "../carried-ballots.ts";
@@ -36,7 +36,7 @@ const HEALTH_PROBLEMS = {
 /**
  * Returns the host's current health problem. An ailment is detected only after it has lasted for one polling interval.
  */
-function healthProblemOf(host: Host): HostTrouble | null {
+function healthProblemOf(host: Host): HostProblem | null {
   const { disk, healthProblem } = host;
   if (disk.isFull) return { code: "DISK_REFUSED", message: NO_SPACE, refusesWrites: true };
   if (
@@ -89,7 +89,7 @@ export class EvaluatorProcess extends LoopProcess {
   /** Checks the host's health periodically, as the real service probes its disk. */
   private pollHealth(incarnation: number): void {
     const { host } = this;
-    const maxUs = this.state?.trouble === null ? HEALTH_POLL_US : UNHEALTHY_POLL_US;
+    const maxUs = this.state?.hostProblem === null ? HEALTH_POLL_US : UNHEALTHY_POLL_US;
     host.world.at(host.nowUs() + host.random("disk watch").between(maxUs / 2, maxUs), () => {
       if (this.incarnation !== incarnation) return;
       this.deliver(() => this.loop?.health(healthProblemOf(host)));
@@ -125,10 +125,13 @@ export class EvaluatorProcess extends LoopProcess {
     return this.loop?.isDrained ?? false;
   }
 
-  private quorumWorld(): QuorumWorld {
+  private quorumWorld(): QuorumDeps {
     const { host, name, checker } = this;
     const { bus } = host;
-    const recorder = host.world.recorderOf<QuorumState, Given<QuorumInput>>("quorum-evaluator", host.id);
+    const recorder = host.world.recorderOf<QuorumState, StepArguments<QuorumInput>>(
+      "quorum-evaluator",
+      host.id,
+    );
     return {
       ...this.loopWorld(),
       recorder: {
@@ -147,11 +150,11 @@ export class EvaluatorProcess extends LoopProcess {
         };
         this.act("persist", write, () => host.writeCostUs());
       },
-      keepForBoot: (state) =>
+      persistForBoot: (state) =>
         this.act("keep", () => {
           host.runDirectory.evaluator = state;
         }),
-      diskTrouble: () => {},
+      onDiskError: () => {},
       send: (effect) =>
         this.act(effect.kind, () => {
           if (effect.kind === "ballot") {
@@ -168,13 +171,13 @@ export class EvaluatorProcess extends LoopProcess {
           bus.publish(name, "quorum", message);
           this.onQuorum(message);
         }),
-      tell: (message, reasons) => this.logRole(message, reasons),
+      logDecision: (message, reasons) => this.logRole(message, reasons),
       // Effects are queued in order already, so the work can run at once.
       soon: (work) => work(),
       later: (work) => this.later(work),
       barrier: (answer) => bus.barrier(name, this.asInput(answer)),
       readVoterState: readCarried,
-      readDocument: ({ text }) => configOf(text),
+      readRevision: ({ text }) => configOf(text),
     };
   }
 

@@ -1,4 +1,4 @@
-import type { LeaseWorld, Reason } from "@quorate/contracts";
+import type { LeaseLoopDeps, Reason } from "@quorate/contracts";
 import type { Host } from "../host.ts";
 import { Process } from "../process.ts";
 import type { ProcessName } from "../schedule.ts";
@@ -25,7 +25,7 @@ export abstract class LoopProcess extends Process {
   }
 
   /** The dependencies that every loop needs, for one incarnation. */
-  protected loopWorld(): LeaseWorld {
+  protected loopWorld(): LeaseLoopDeps {
     const { host } = this;
     let seenUs = host.suspendedForUs;
     const random = host.random(this.name);

@@ -72,7 +72,7 @@ export class MembershipProcess extends LoopProcess {
       send: (heartbeat) => this.act("send", () => this.send(heartbeat)),
       probe: (_device, addresses) => this.act("probe", () => this.probe(addresses)),
       perform: (notice) => this.notify(notice),
-      tell: (reason) => this.logReasons([reason]),
+      logDecision: (reason) => this.logReasons([reason]),
     });
     host.bus.join(this.name);
     this.loop.start();

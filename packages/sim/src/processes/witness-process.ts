@@ -95,7 +95,7 @@ export class WitnessProcess extends LoopProcess {
         };
         this.act("persist", write, () => host.writeCostUs());
       },
-      keep: ({ ref, text }) => {
+      persistNote: ({ ref, text }) => {
         throwIfDiskFull();
         const write = () => {
           const reason = { code: "TOLD", message: "The witness was told of it." };
@@ -110,8 +110,8 @@ export class WitnessProcess extends LoopProcess {
         return carryUnencoded(voterState);
       },
       readVoterState: readCarried,
-      diskTrouble: () => {},
-      tell: (reasons) => this.logReasons(reasons),
+      onDiskError: () => {},
+      logDecision: (reasons) => this.logReasons(reasons),
     };
   }
 }

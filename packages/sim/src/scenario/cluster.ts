@@ -1,7 +1,7 @@
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import { readClusterConfig, refusalError } from "@quorate/corosync-conf";
 import { CLUSTER_IP } from "../documents.ts";
-import { type ClusterSetup, MOST_NODES } from "../options.ts";
+import { type ClusterSetup, MAX_NODES } from "../options.ts";
 
 /**
  * Reads a scenario's cluster from a real cluster.conf. Throws a QuorateError if the file is invalid, with the message
@@ -33,9 +33,9 @@ function unsimulated(config: ClusterConfig): [boolean, string, string][] {
     ],
     [config.managedService.kind === "none", "simulated hosts have a managed service", "Name one."],
     [
-      config.nodes.length < 3 || config.nodes.length > MOST_NODES,
+      config.nodes.length < 3 || config.nodes.length > MAX_NODES,
       `${config.nodes.length} nodes`,
-      `The simulator takes 3 to ${MOST_NODES}.`,
+      `The simulator takes 3 to ${MAX_NODES}.`,
     ],
   ];
 }

@@ -93,14 +93,14 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       return await renew(step, deps);
     case "shut-gates": {
       ruleset.takeOpenGates();
-      const shut = await gate.shut(step.vms);
-      if (shut.outcome === "confirmed") return DONE;
+      const closing = await gate.closeGate(step.vms);
+      if (closing.outcome === "confirmed") return DONE;
       // If the tables were deleted, all traffic passes. They are therefore recreated, with all gates closed.
       ruleset.invalidate();
       await ruleset.load();
       return failed(
         "TOOL_FAILED",
-        `${step.vms.join(", ")} could not be cut off from network and storage: ${shut.message}`,
+        `${step.vms.join(", ")} could not be cut off from network and storage: ${closing.message}`,
         "It is tried again. The kernel does it automatically when this host's lease expires.",
       );
     }

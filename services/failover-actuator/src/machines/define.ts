@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { setImmediate as yieldToEventLoop, setTimeout as delay } from "node:timers/promises";
 import { type FirmwareContent, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { desiredOf } from "@quorate/core-failover";
-import { givenDevices, keepSnapshots, type VmDefinition, ownUserWarnings } from "@quorate/host";
+import { hotpluggedDevices, keepSnapshots, type VmDefinition, ownUserWarnings } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import { decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
 import { type KnownDefinition, settingsOfDefinition, type StagedDefinition } from "./definitions.ts";
@@ -112,7 +112,7 @@ export class Definer {
       if (knownRecord(components, vm)?.definition !== known.completedBy) known = await stage();
       const before = knownRecord(components, vm);
       const write = await decideDefinition(components, request, known, replica);
-      const instance = components.vmLoop.host.vms[vm]?.copy ?? null;
+      const instance = components.vmLoop.host.vms[vm]?.instance ?? null;
       const isNew = before === null || before.wanted === "undefined";
       if (isNew && instance !== null) throw unmanagedError(vm, before === null);
       if (!isNew && before.released === null) await refuseAnotherUser(components, before, known.parsed.uuid);
@@ -196,7 +196,7 @@ function isReferenced({ inventory }: VmComponents, digest: string): boolean {
 async function untilEndedIsGone({ vmLoop }: VmComponents, vm: string): Promise<void> {
   const endMs = performance.now() + ENDED_WAIT_MS;
   const hasJustEnded = () => {
-    const instance = vmLoop.host.vms[vm]?.copy;
+    const instance = vmLoop.host.vms[vm]?.instance;
     return instance?.state === "ended" && instance.placement === null;
   };
   while (hasJustEnded() && performance.now() < endMs) await delay(ENDED_POLL_MS);
@@ -247,7 +247,7 @@ async function defineLocally(
 ): Promise<boolean> {
   const { name: vm, uuid } = parsed;
   const after = await refuseClash(components, parsed, replica);
-  const { record = null, copy: instance = null } = components.vmLoop.host.vms[vm] ?? {};
+  const { record = null, instance: instance = null } = components.vmLoop.host.vms[vm] ?? {};
   // A forgotten VM that is defined again counts as new.
   const known = record?.wanted === "undefined" ? null : record;
   if (known !== null && instance !== null) await refuseAnotherUser(components, known, uuid);
@@ -321,7 +321,7 @@ async function adoptedInstance(
       `${vm} has just ended.`,
       "Define it (quorate vm define); then it is started.",
     );
-  return { definition: digest, gated: false, given: [...givenDevices(live.xml, xml).names] };
+  return { definition: digest, gated: false, given: [...hotpluggedDevices(live.xml, xml).names] };
 }
 
 /** Returns the UUID for a definition that has none: the VM's current UUID, or a random one for a new VM. */

@@ -4,7 +4,7 @@ import { isGivenUp } from "@quorate/core-failover";
 import {
   completeDefinition,
   type GatedVm,
-  isOfThisHost,
+  isHostLocalDisk,
   type VmDefinition,
   vmNumber,
   readDefinition,
@@ -278,7 +278,7 @@ export function gatedVm(vm: string, { uuid, nics }: VmDefinition): GatedVm {
  */
 export function relocatabilityOf({ disks, obstacles }: VmDefinition) {
   return {
-    storage: disks.some(isOfThisHost) ? ("local" as const) : ("shared" as const),
+    storage: disks.some(isHostLocalDisk) ? ("local" as const) : ("shared" as const),
     gated: obstacles.length === 0,
     snapshot: disks.find(({ snapshotOf }) => snapshotOf !== undefined)?.source ?? null,
   };

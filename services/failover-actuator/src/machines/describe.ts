@@ -112,7 +112,7 @@ function watchdogOf({ vmLoop: { host }, watchdog }: VmComponents) {
 function watchdogProblems({ watchdog, vmLoop: { host } }: VmComponents): Reason[] {
   const problem = watchdog.problem();
   // If arming was attempted, the failed operation already reports the problem.
-  const isTried = Object.keys(host.troubles).some((name) => name.startsWith("watchdog/"));
+  const isTried = Object.keys(host.failedSteps).some((name) => name.startsWith("watchdog/"));
   if (problem === null || isTried) return [];
   return [
     { code: problem.code, message: `${problem.message} ${problem.hint}`, facts: { subject: "watchdog" } },
@@ -128,7 +128,7 @@ function runningProblems({ running: { problem } }: VmComponents): Reason[] {
 
 /** The operations that are currently failing, sorted by key. */
 function problemsOf(components: VmComponents): Reason[] {
-  return Object.entries(components.vmLoop.host.troubles)
+  return Object.entries(components.vmLoop.host.failedSteps)
     .sort(([left], [right]) => (left < right ? -1 : 1))
     .map(([subject, { error, failures }]) => ({
       code: error.code,

@@ -89,12 +89,12 @@ export class DesiredStateReconciler {
   }
 
   #changeFor(desired: DesiredVm, stored = this.#deps.inventory.ofVm(desired.record.vm, "record")) {
-    const { config, reports, judgement } = this.#deps.vmLoop.relocator;
+    const { config, reports, quorumStatus } = this.#deps.vmLoop.relocator;
     const { node, nodes } = config;
     // A confirmed entry is newer than all host records only if a disk lost them, or if the owner has not reported yet.
     const isOwn = stored?.node === node;
     if (desired.isConfirmed && !isOwn && nodes.some((each) => reports[each] === undefined)) return null;
-    return recordChange(stored, desired, { node, nodes, isMaster: judgement?.master === true });
+    return recordChange(stored, desired, { node, nodes, isMaster: quorumStatus?.master === true });
   }
 
   async #apply(vm: VmId, desired: DesiredVm): Promise<boolean> {
@@ -131,7 +131,7 @@ export class DesiredStateReconciler {
 
   async #storeAll(): Promise<boolean> {
     const { vmLoop, inventory, records } = this.#deps;
-    if (vmLoop.relocator.judgement?.master !== true || !records.isInUse) return true;
+    if (vmLoop.relocator.quorumStatus?.master !== true || !records.isInUse) return true;
     const { basis, desired } = records;
     const changes: DesiredWrite[] = [];
     let isAllDone = true;

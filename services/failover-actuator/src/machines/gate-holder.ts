@@ -59,7 +59,7 @@ export class GateRuleset {
   /** Throws QuorateError if `addVm` would, but changes nothing. */
   check(vm: string, parsed: VmDefinition): void {
     const vmEntry = gatedVm(vm, parsed);
-    checkVms({ machines: [vmEntry], storage: endpointsOf(parsed), networks: networksOf(parsed) });
+    checkVms({ gatedVms: [vmEntry], storage: endpointsOf(parsed), networks: networksOf(parsed) });
     const other = this.#namesByNumber.get(vmEntry.number);
     if (other === undefined || other === vm || !this.#isInUse(other)) return;
     throw new QuorateError(
@@ -96,7 +96,7 @@ export class GateRuleset {
   /** Adds only the storages of a definition, for a running VM whose disks have changed. Throws like `addVm`. */
   addStorage(parsed: VmDefinition): void {
     const [storage, networks] = [endpointsOf(parsed), networksOf(parsed)];
-    checkVms({ machines: [], storage, networks });
+    checkVms({ gatedVms: [], storage, networks });
     for (const each of storage) this.#storage.set(`${each.address} ${each.port}`, each);
     this.#addNetworks(networks);
   }
@@ -134,7 +134,7 @@ export class GateRuleset {
    * through.
    */
   recheckOutsiders(): void {
-    if (this.#gate.hasOutsiders) this.#loaded = "";
+    if (this.#gate.hasUnmanagedVms) this.#loaded = "";
   }
 
   /** Call this when a tap may have been created. Open vSwitch ports are then hooked again after the next load. */

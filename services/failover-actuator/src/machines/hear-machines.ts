@@ -47,7 +47,7 @@ export function subscribeComponents(
     }),
     bus.subscribeRepeated(vmSubject(clusterName, node, "statement"), VmAssignmentSchema, (assignment) => {
       recordReconciler.fetchFor(assignment);
-      vmLoop.toHost({ kind: "statement", statement: assignment });
+      vmLoop.toHost({ kind: "statement", assignment });
       recordReconciler.review();
     }),
   ];

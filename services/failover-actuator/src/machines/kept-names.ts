@@ -5,7 +5,7 @@ import type { Definitions } from "./definitions.ts";
 
 interface Deps {
   readonly definitions: Pick<Definitions, "get">;
-  readonly hypervisor: Pick<Hypervisor, "isAbsent" | "renameKept">;
+  readonly hypervisor: Pick<Hypervisor, "isAbsent" | "renamePersistent">;
   otherNodes(): readonly NodeId[];
   logFailure(error: unknown, what: string): void;
 }
@@ -34,7 +34,7 @@ export class DomainRenamer {
       if (await hypervisor.isAbsent()) return false;
       try {
         const { parsed } = await definitions.get(record.definition, otherNodes());
-        await hypervisor.renameKept(parsed.uuid, vm);
+        await hypervisor.renamePersistent(parsed.uuid, vm);
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         if (error.code === "HYPERVISOR_DOWN") return false;

@@ -145,7 +145,7 @@ export function createComponents(
     mayHaveVms: () =>
       lost ||
       Object.values(vmLoop.host.vms).some(
-        ({ copy: instance, record }) => instance !== null || record?.released === null,
+        ({ instance, record }) => instance !== null || record?.released === null,
       ),
     allCopyBootFiles: () => heardHostsHave("boot-file-copies"),
     logFailure,
@@ -175,7 +175,7 @@ export function createComponents(
       };
       bus.publish(vmSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), message);
     },
-    publishStatement: (assignment) =>
+    publishAssignment: (assignment) =>
       void bus.publish(
         vmSubject(clusterName, assignment.to, "statement"),
         compiled(VmAssignmentSchema),

@@ -1,6 +1,6 @@
-import type { Given, NodeId, Reason } from "@quorate/contracts";
+import type { StepArguments, NodeId, Reason } from "@quorate/contracts";
 import type {
-  VmsWorld,
+  VmsDeps,
   RelocatorInput,
   RelocatorState,
   VmHostInput,
@@ -9,11 +9,11 @@ import type {
   VmRecord,
   VmStep,
 } from "@quorate/core-failover";
-import { Afterwards, type InputRecorder, LoopClock, monotonicUs } from "@quorate/runtime";
+import { ReportQueue, type InputRecorder, LoopClock, monotonicUs } from "@quorate/runtime";
 import { recorderFor } from "./recorder-for.ts";
 
 export interface VmLoopShellOptions
-  extends Pick<VmsWorld, "suspendedUs" | "publishReport" | "publishStatement" | "reportChanged"> {
+  extends Pick<VmsDeps, "suspendedUs" | "publishReport" | "publishAssignment" | "reportChanged"> {
   executeStep(step: VmStep): Promise<VmOutcome>;
   loadReplica(): Promise<{ node: NodeId; record: VmRecord }[] | null>;
   switchOff(node: NodeId, isWanted: () => boolean): Promise<string | null>;
@@ -22,27 +22,27 @@ export interface VmLoopShellOptions
 
 /** The shell of the VM loop. It provides the timers and recorders, tracks operations in flight, and defers logging. */
 export class VmLoopShell {
-  readonly deps: VmsWorld;
+  readonly deps: VmsDeps;
   readonly recorders: {
-    readonly host: InputRecorder<VmHostState, Given<VmHostInput>>;
-    readonly master: InputRecorder<RelocatorState, Given<RelocatorInput>>;
+    readonly host: InputRecorder<VmHostState, StepArguments<VmHostInput>>;
+    readonly master: InputRecorder<RelocatorState, StepArguments<RelocatorInput>>;
   };
   readonly #clocks = { host: new LoopClock(), master: new LoopClock() };
-  readonly #afterwards = new Afterwards();
+  readonly #reports = new ReportQueue();
   readonly #inFlight = new Set<Promise<void>>();
 
   constructor(node: NodeId, options: VmLoopShellOptions) {
-    const { suspendedUs, publishReport, publishStatement: publishAssignment, reportChanged } = options;
+    const { suspendedUs, publishReport, publishAssignment, reportChanged } = options;
     this.recorders = { host: recorderFor(node, "vm-host"), master: recorderFor(node, "vm-master") };
     this.deps = {
-      ...{ suspendedUs, publishReport, publishStatement: publishAssignment, reportChanged },
+      ...{ suspendedUs, publishReport, publishAssignment, reportChanged },
       recorders: this.recorders,
       nowUs: monotonicUs,
       wakeAfter: (core, delayUs, wake) => this.#clocks[core].wakeAfter(delayUs, wake),
       begin: (step, answer) => this.#track(options.executeStep(step), answer),
       loadReplica: (answer) => this.#track(options.loadReplica(), answer),
       switchOff: (node, isWanted, answer) => this.#track(options.switchOff(node, isWanted), answer),
-      tell: (reasons) => this.#afterwards.add(() => reasons.forEach((reason) => options.logReason(reason))),
+      notify: (reasons) => this.#reports.add(() => reasons.forEach((reason) => options.logReason(reason))),
     };
   }
 
@@ -51,7 +51,7 @@ export class VmLoopShell {
     this.#clocks.host.stop();
     this.#clocks.master.stop();
     await Promise.allSettled([...this.#inFlight]);
-    this.#afterwards.flush();
+    this.#reports.flush();
     for (const recorder of Object.values(this.recorders)) recorder.forget();
   }
 

@@ -1,5 +1,5 @@
 import {
-  betterPlaced,
+  largerPartition,
   BRIDGES_MAX,
   type ClusterConfig,
   type Network,
@@ -39,7 +39,7 @@ export class Networks {
       if (ring !== undefined) this.#rings.set(node, ring);
     }
     const { vmLoop } = this.#options;
-    const lost = (networks ?? []).filter((each) => betterPlaced(each, vmLoop.host.config.node) !== null);
+    const lost = (networks ?? []).filter((each) => largerPartition(each, vmLoop.host.config.node) !== null);
     const gone = lost.map(({ device }) => device);
     const { cutOff, cutOffAs, used } = this.#bridges(lost);
     // The membership service of an earlier version does not report networks.
@@ -121,6 +121,6 @@ export class Networks {
     const { bridgeOf } = this.#options;
     const [largest = [], ...rest] = seen.sides;
     const alike = largest.filter((node) => bridgeOf?.(network, node) === seen.device);
-    return betterPlaced({ ...seen, sides: [alike, ...rest] }, host) !== null;
+    return largerPartition({ ...seen, sides: [alike, ...rest] }, host) !== null;
   }
 }

@@ -1,5 +1,5 @@
 /** Compares what VMs need with what hosts offer. The cost grows with VMs plus hosts times distinct requirements. */
-import type { HostLack, HostOffer, NodeId, OfferSummary, VmId } from "@quorate/contracts";
+import type { UnmetRequirement, HostOffer, NodeId, OfferSummary, VmId } from "@quorate/contracts";
 
 /** An offer, indexed for lookups by key. */
 export interface IndexedOffer {
@@ -36,8 +36,8 @@ export function indexOffer({ digest, has, lacks, bridges = [] }: HostOffer): Ind
 
 export function summariseOffers(vms: readonly VmNeeds[], offers: Offers): OfferSummary {
   const hosts = [...offers.keys()].sort((left, right) => left - right);
-  const byKey = new Map<string, { lacking: HostLack[]; unchecked: NodeId[] }>();
-  const lacking = new Map<HostLack | string, OfferSummary["lacking"][number]>();
+  const byKey = new Map<string, { lacking: UnmetRequirement[]; unchecked: NodeId[] }>();
+  const lacking = new Map<UnmetRequirement | string, OfferSummary["lacking"][number]>();
   const unchecked = new Map<string, OfferSummary["unchecked"][number]>();
   for (const { vm, keys, home, runsOn, isUnsaved = false } of vms) {
     const found = (keys ?? []).map((key) => {
@@ -70,7 +70,7 @@ export function summariseOffers(vms: readonly VmNeeds[], offers: Offers): OfferS
 }
 
 function hostsOn(key: string, hosts: readonly NodeId[], offers: Offers) {
-  const lacking = new Map<string, HostLack>();
+  const lacking = new Map<string, UnmetRequirement>();
   const unchecked: NodeId[] = [];
   for (const node of hosts) {
     const offer = offers.get(node);

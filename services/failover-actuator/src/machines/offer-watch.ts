@@ -166,11 +166,11 @@ export class OfferWatch {
   }
 
   #hostOffers(): Offers {
-    const { judgement, reports } = this.#options.vmLoop.relocator;
+    const { quorumStatus, reports } = this.#options.vmLoop.relocator;
     const { offer } = this.own;
     if (this.#offers.get(this.#node)?.digest !== offer.digest)
       this.#offers.set(this.#node, indexOffer(offer));
-    const hosts = (judgement?.members ?? []).filter((node) => reports[node]?.memoryMib !== 0);
+    const hosts = (quorumStatus?.members ?? []).filter((node) => reports[node]?.memoryMib !== 0);
     return new Map(hosts.map((node) => [node, this.#offers.get(node)]));
   }
 

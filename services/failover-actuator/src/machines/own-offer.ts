@@ -23,7 +23,7 @@ export class OwnOffer {
   readonly #resources: HostResources;
   readonly #checked = new Map<string, Checked>();
   #offer = offerOf(this.#checked);
-  #mark: string | null = null;
+  #changeStamp: string | null = null;
   #pending: Promise<void> = Promise.resolve();
 
   constructor(resources: HostResources) {
@@ -81,9 +81,9 @@ export class OwnOffer {
 
   async #checkDue(): Promise<void> {
     if (this.#checked.size === 0) return;
-    const mark = await this.#resources.mark();
-    if (mark !== this.#mark) this.#expire(OBJECT_KINDS);
-    this.#mark = mark;
+    const changeStamp = await this.#resources.changeStamp();
+    if (changeStamp !== this.#changeStamp) this.#expire(OBJECT_KINDS);
+    this.#changeStamp = changeStamp;
     const nowMs = performance.now();
     // Intervals are counted from a common origin, so that requirements with the same interval share their subprocesses.
     const isDue = ({ requirement, verdict, atMs }: Checked) => {

@@ -16,7 +16,7 @@ export interface PortalWatchOptions {
   readonly vmLoop: Pick<VmsLoop, "host" | "relocator">;
   readonly inventory: Pick<Inventory, "reports">;
   readonly definitions: Pick<Definitions, "find" | "peek">;
-  readonly gate: Pick<VmGate, "unheldPeers">;
+  readonly gate: Pick<VmGate, "ungatedPeers">;
   logFailure(error: unknown): void;
 }
 
@@ -93,7 +93,7 @@ export class PortalWatch {
 
   #portalNotes(): FencingNote[] {
     const { inventory, vmLoop } = this.#options;
-    const members = vmLoop.relocator.judgement?.members;
+    const members = vmLoop.relocator.quorumStatus?.members;
     // Only members count, or the last report of a failed host would name its portals forever.
     const current = inventory.reports.filter(({ node }) => members?.includes(node) !== false);
     return current.flatMap(({ portals = [] }) => portals.map(portalNote));
@@ -101,16 +101,16 @@ export class PortalWatch {
 
   async #findPortals(): Promise<UnnamedPortal[]> {
     const { vmLoop, definitions, gate } = this.#options;
-    const candidates = Object.values(vmLoop.host.vms).flatMap(({ vm, record, copy: instance }) => {
+    const candidates = Object.values(vmLoop.host.vms).flatMap(({ vm, record, instance }) => {
       const xml =
         record === null || instance === null ? undefined : definitions.peek(runningDigest(record))?.xml;
       return xml !== undefined && usesIscsi(xml) ? [{ vm, xml }] : [];
     });
     if (candidates.length === 0) return [];
-    const peers = await gate.unheldPeers();
+    const peers = await gate.ungatedPeers();
     return candidates.flatMap(({ vm, xml }) => {
       // A migrating VM keeps its previous result, because the migration stream would be mistaken for a portal.
-      if (vmLoop.host.vms[vm]?.copy?.state !== "running")
+      if (vmLoop.host.vms[vm]?.instance?.state !== "running")
         return this.#portals.filter((each) => each.vm === vm);
       const found = (peers.get(vm) ?? []).filter(({ port }) => couldBePortal(xml, port));
       return [...new Map(found.map((each) => [`${each.address} ${each.port}`, { vm, ...each }])).values()];

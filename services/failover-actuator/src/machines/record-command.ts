@@ -48,7 +48,7 @@ export function requireRecords(isInUse: boolean): void {
 }
 
 export function isInView({ vmLoop }: VmComponents, node: NodeId): boolean {
-  return vmLoop.relocator.judgement?.members.includes(node) !== false;
+  return vmLoop.relocator.quorumStatus?.members.includes(node) !== false;
 }
 
 /**

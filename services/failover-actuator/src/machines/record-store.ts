@@ -8,7 +8,7 @@ import {
   QuorateError,
   type VmInventory,
   VmInventoryFileSchema,
-  VmLifeFileSchema,
+  VmIncarnationFileSchema,
   type VmRecord,
   type WatchdogConfig,
 } from "@quorate/contracts";
@@ -16,7 +16,7 @@ import { comparePlacements, FIRST_PLACEMENT } from "@quorate/core-failover";
 import {
   type Logger,
   readStateFile,
-  takeStateFile,
+  loadStateFile,
   writeFileDurably,
   writeStateFile,
 } from "@quorate/runtime";
@@ -51,7 +51,7 @@ export class RecordStore {
     readonly written: Promise<void>;
   } {
     const path = join(this.#directory, "life.state");
-    const { state, refused } = takeStateFile(path, VmLifeFileSchema);
+    const { state, refused } = loadStateFile(path, VmIncarnationFileSchema);
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
     const incarnation = Math.max((state?.incarnation ?? 0) + 1, Math.floor(Date.now() / 1000));
     const firmwareUnsavedUntil =
@@ -67,7 +67,7 @@ export class RecordStore {
 
   /** A damaged file counts as empty and sets `lost`. Any instance that runs here then has no placement. */
   readRecords(logger: Logger): { inventory: VmInventory; lost: boolean } {
-    const { state, refused } = takeStateFile(join(this.#directory, "records.state"), VmInventoryFileSchema);
+    const { state, refused } = loadStateFile(join(this.#directory, "records.state"), VmInventoryFileSchema);
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
     const { records = [], forgotten = [], marks } = state ?? {};
     return {
@@ -102,7 +102,7 @@ export class RecordStore {
    * damaged.
    */
   readArmedWatchdog(logger: Logger): WatchdogConfig | null {
-    const { state, refused } = takeStateFile(
+    const { state, refused } = loadStateFile(
       join(this.#directory, "watchdog.state"),
       ArmedWatchdogFileSchema,
     );

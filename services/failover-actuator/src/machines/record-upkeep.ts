@@ -22,7 +22,7 @@ export interface RecordReconcilerOptions {
 
 /** Whether the VM has a process on this host, or may be about to get one. */
 export function isActive({ vms, orders }: Readonly<VmHostState>, vm: string): boolean {
-  const { copy: instance = null, record = null } = vms[vm] ?? {};
+  const { instance: instance = null, record = null } = vms[vm] ?? {};
   const kind = orders[vm]?.order.kind;
   return instance !== null || record?.released === null || kind === "run" || kind === "incoming";
 }
@@ -66,7 +66,7 @@ export class RecordReconciler {
       if (order.kind !== "run" && order.kind !== "incoming") continue;
       const { vm, definition } = order.record;
       // A VM that is about to start may have been redefined on another host since it was added to the ruleset.
-      const runsHere = (vmLoop.host.vms[vm]?.copy ?? null) !== null;
+      const runsHere = (vmLoop.host.vms[vm]?.instance ?? null) !== null;
       if (runsHere && ruleset.has(vm) && definitions.peek(definition) !== undefined) continue;
       const find = (digest: string) => definitions.find(digest, likelyHolders());
       void addRecordToRuleset(order.record, ruleset, find).catch((error: unknown) =>

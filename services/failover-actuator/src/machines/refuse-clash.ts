@@ -141,7 +141,7 @@ function refuseDisk(
 }
 
 function isOut({ vmLoop }: VmComponents, node: NodeId): boolean {
-  const members = vmLoop.relocator.judgement?.members;
+  const members = vmLoop.relocator.quorumStatus?.members;
   return members !== undefined && !members.includes(node);
 }
 

@@ -32,7 +32,7 @@ export async function renameVm(
     const movesVariables = await canMoveVariables(components.firmware, before.xml);
     const xml = renameDefinition(before.xml, to, { movesVariables });
     const parsed = components.definitions.read(xml, `the definition of ${to}`);
-    if ((components.vmLoop.host.vms[to]?.copy ?? null) !== null && isGone(to))
+    if ((components.vmLoop.host.vms[to]?.instance ?? null) !== null && isGone(to))
       throw new QuorateError(
         "MACHINE_EXISTS",
         `A VM with the name ${to} runs on this host.`,

@@ -1,7 +1,7 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type NodeId, QuorateError, type Reason, type VmRecord } from "@quorate/contracts";
 import type { RunningVm, VmHostState } from "@quorate/core-failover";
-import { followDisks, givenDevices, type Hypervisor, runningDisks } from "@quorate/host";
+import { followDisks, hotpluggedDevices, type Hypervisor, runningDisks } from "@quorate/host";
 import { type Definitions, relocatabilityOf, storagesOf } from "./definitions.ts";
 import type { GateRuleset } from "./gate-holder.ts";
 import { hasGatedPorts } from "./open-vswitch.ts";
@@ -131,7 +131,7 @@ export class RunningWatch {
       for (const vm of each.keys()) if (!records.has(vm)) each.delete(vm);
     const marks = new Map<string, string | null>();
     for (const [vm, record] of records) {
-      const mark = await hypervisor.liveMark(vm);
+      const mark = await hypervisor.liveStamp(vm);
       const known = this.#compared.get(vm);
       const isAsBefore = mark !== null && known?.mark === mark && known.basis === basisOf(record);
       if (!isAsBefore) marks.set(vm, mark);
@@ -195,7 +195,7 @@ export class RunningWatch {
     // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
     const before = next.parsed === null ? next.xml : ran.xml;
     const [runs, starts] = [runningDisks(ran.xml, live), followDisks(next.xml, live, before)];
-    const given = givenDevices(live, next.xml, ran.xml);
+    const given = hotpluggedDevices(live, next.xml, ran.xml);
     const isGiven =
       given.names.join() === (record.started?.given ?? []).join() &&
       JSON.stringify(given.size) === JSON.stringify(record.started?.size);
@@ -212,7 +212,7 @@ export class RunningWatch {
     const problem = following.parsed === null ? following.problem : null;
     // XML that differs only in spelling, such as a storage given by name, completes to the same digest.
     const isSame = held.digest === ran.digest && following.digest === next.digest;
-    const isBypassed = given.passesBy || this.#unhooked.has(record.vm);
+    const isBypassed = given.bypassesGates || this.#unhooked.has(record.vm);
     const gated = running.parsed !== null && relocatabilityOf(running.parsed).gated && !isBypassed;
     const isGatedAsBefore = !hasPorts || gated === (record.started?.gated ?? record.gated);
     if (isGiven && isSame && isGatedAsBefore && (running.parsed !== null || isBound)) return problem;
@@ -241,7 +241,7 @@ export class RunningWatch {
 /** The records of the VMs that run on this host under the placement that their record names. */
 function runningRecords({ vms }: Readonly<VmHostState>): Map<string, VmRecord> {
   const found = new Map<string, VmRecord>();
-  for (const { vm, record, copy: instance } of Object.values(vms)) {
+  for (const { vm, record, instance } of Object.values(vms)) {
     if (record === null || record.released !== null) continue;
     if (instance?.state !== "running" && instance?.state !== "paused") continue;
     const { term, number } = record.placement;

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { NodeId } from "@quorate/contracts";
-import { completeDefinition, isOfThisHost } from "@quorate/host";
+import { completeDefinition, isHostLocalDisk } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import type { VmComponents } from "./machine-parts.ts";
@@ -28,7 +28,7 @@ async function offersFor(
   const runs = inventory.reports.find(({ copies }) => copies.some((instance) => instance.vm === vm));
   return await offers.summaryFor(xml, {
     vm,
-    home: disks.some(isOfThisHost) ? node : null,
+    home: disks.some(isHostLocalDisk) ? node : null,
     runsOn: runs?.node ?? null,
   });
 }

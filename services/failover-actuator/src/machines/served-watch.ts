@@ -53,7 +53,7 @@ export class ServedWatch {
 
   async #unserved(gone: readonly string[]): Promise<string[]> {
     const { vmLoop, gate, logFailure } = this.#options;
-    const needing = Object.values(vmLoop.host.vms).flatMap(({ vm, copy: instance, record }) =>
+    const needing = Object.values(vmLoop.host.vms).flatMap(({ vm, instance, record }) =>
       instance !== null && record?.storages.some((storage) => gone.includes(storage)) === true ? vm : [],
     );
     if (needing.length === 0) return [];

@@ -1,11 +1,11 @@
 import { isIP } from "node:net";
-import { type Given, type NodeId, QuorateError, type Reason } from "@quorate/contracts";
+import { type StepArguments, type NodeId, QuorateError, type Reason } from "@quorate/contracts";
 import {
   createStorageWatch,
-  STORAGE_LOOK_LIMIT_US,
+  STORAGE_PROBE_TIMEOUT_US,
   stepStorageWatch,
   storagesGone,
-  type StorageLook,
+  type StorageProbeResult,
   type StorageWatchInput,
   type StorageWatchState,
 } from "@quorate/core-failover";
@@ -30,7 +30,7 @@ const REFRESH_MS = 1000;
  * The shell of the core that tracks which storages this host can reach. Only storages with an IP address are probed.
  */
 export class StorageWatcher {
-  readonly recorder: InputRecorder<StorageWatchState, Given<StorageWatchInput>>;
+  readonly recorder: InputRecorder<StorageWatchState, StepArguments<StorageWatchInput>>;
   readonly #options: StorageWatcherOptions;
   #state: StorageWatchState = createStorageWatch();
   #gone = "";
@@ -57,13 +57,13 @@ export class StorageWatcher {
   get problems(): Reason[] {
     return Object.entries(this.#state.storages)
       .sort(([left], [right]) => (left < right ? -1 : 1))
-      .flatMap(([storage, { trouble, failures }]) =>
-        trouble === null
+      .flatMap(([storage, { problem, failures }]) =>
+        problem === null
           ? []
           : [
               {
-                code: trouble.code,
-                message: `${trouble.message} ${trouble.hint}`,
+                code: problem.code,
+                message: `${problem.message} ${problem.hint}`,
                 facts: { subject: `storage:${storage}`, failures },
               },
             ],
@@ -100,10 +100,11 @@ export class StorageWatcher {
     this.#input({ kind: "seen", name, look: await this.#probe(name) });
   }
 
-  async #probe(name: string): Promise<StorageLook> {
+  async #probe(name: string): Promise<StorageProbeResult> {
     const endpoint = endpointOf(name);
     try {
-      if (endpoint !== null) return await this.#options.probe.look(endpoint, STORAGE_LOOK_LIMIT_US / 1000);
+      if (endpoint !== null)
+        return await this.#options.probe.check(endpoint, STORAGE_PROBE_TIMEOUT_US / 1000);
       throw new Error(`no endpoint: ${name}`);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;

@@ -7,9 +7,9 @@ const LAST_HOST_MS = 120_000;
 /** The members that run a released version from before confinement, group checks and host offers. */
 export function olderMembers({
   reports,
-  judgement,
-}: Pick<RelocatorState, "reports" | "judgement">): NodeId[] {
-  const heard = (judgement?.members ?? []).filter((node) => reports[node] !== undefined);
+  quorumStatus,
+}: Pick<RelocatorState, "reports" | "quorumStatus">): NodeId[] {
+  const heard = (quorumStatus?.members ?? []).filter((node) => reports[node] !== undefined);
   return hostsWithout("confinement", heard, reports);
 }
 

@@ -8,7 +8,7 @@ import {
   DrillSchema,
   HostVersionSchema,
   LinksSchema,
-  MachineListSchema,
+  VmListSchema,
   VmPlanSchema,
   SessionSchema,
   StatusSchema,
@@ -22,7 +22,7 @@ import { LoginSchema, type QueryName, QUERIES } from "./routes.ts";
 
 const RESPONSES = {
   status: { schema: StatusSchema.meta({ id: "Status" }), as: "quorate status --json" },
-  vms: { schema: MachineListSchema.meta({ id: "MachineList" }), as: "quorate vm list --json" },
+  vms: { schema: VmListSchema.meta({ id: "MachineList" }), as: "quorate vm list --json" },
   plan: {
     schema: VmPlanSchema.meta({ id: "MachinePlan" }),
     as: 'quorate plan --if "node 4 down" --json',

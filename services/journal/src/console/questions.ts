@@ -5,14 +5,14 @@ import {
   askVersions,
   downNode,
   findNode,
-  hearings,
+  peerReports,
   hostVersions,
-  keptDrills,
+  storedDrills,
   linksOf,
   locateNode,
   type VmList,
   type VmPlan,
-  type Places,
+  type NodeDirs,
   planWithout,
   previewOf,
   readVersions,
@@ -45,11 +45,11 @@ type Handlers = {
 };
 
 export class QueryHandlers {
-  readonly #paths: Places;
+  readonly #paths: NodeDirs;
   readonly #poller: ClusterPoller;
   readonly #handlers: Handlers;
 
-  constructor(paths: Places, poller: ClusterPoller) {
+  constructor(paths: NodeDirs, poller: ClusterPoller) {
     this.#paths = paths;
     this.#poller = poller;
     this.#handlers = {
@@ -58,8 +58,8 @@ export class QueryHandlers {
       plan: (query) => this.#plan([query.if].flat()),
       tolerance: () => this.#tolerance(),
       versions: async () => hostVersions(await this.#bus(), this.#nodes()),
-      links: async () => linksOf(await hearings(await this.#bus(), this.#nodes())),
-      drills: async () => keptDrills(locateNode(paths).stateDir).slice(-DRILLS_LIMIT),
+      links: async () => linksOf(await peerReports(await this.#bus(), this.#nodes())),
+      drills: async () => storedDrills(locateNode(paths).stateDir).slice(-DRILLS_LIMIT),
       "config/log": () => this.#versions(),
       "config/version": ({ digest }) => this.#version(digest),
       why: ({ about }) => this.#why(about),

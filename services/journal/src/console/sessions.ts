@@ -1,6 +1,6 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { runningConfiguration, type Session, SessionSchema, takeLogin } from "@quorate/answers";
+import { runningConfiguration, type Session, SessionSchema, consumeLogin } from "@quorate/answers";
 import { type ConsoleToken, QuorateError } from "@quorate/contracts";
 
 interface Deps {
@@ -76,7 +76,7 @@ export class Sessions {
 
   /** Accepts a one-time login that was created on this host, or an access token that is in the configuration. */
   #authenticate(secret: string): Omit<Session, "untilMs"> | null {
-    const by = takeLogin(this.#runDir, secret);
+    const by = consumeLogin(this.#runDir, secret);
     if (by !== null) return { by, role: "operator", token: null };
     const token = createHash("sha256").update(secret).digest("hex");
     const known = this.#tokens().find(({ fingerprint }) => fingerprint === token);

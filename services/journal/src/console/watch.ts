@@ -1,10 +1,10 @@
 import {
-  ask,
+  snapshotOver,
   locateNode,
   vmList,
   type VmList,
   openBus,
-  type Places,
+  type NodeDirs,
   type Status,
   statusOf,
 } from "@quorate/answers";
@@ -37,7 +37,7 @@ export interface Subscriber {
  * timer, and does no work.
  */
 export class ClusterPoller {
-  readonly #paths: Places;
+  readonly #paths: NodeDirs;
   readonly #subscribers = new Set<Subscriber>();
   #bus: Bus | null = null;
   #opening: Promise<Bus | null> | null = null;
@@ -51,7 +51,7 @@ export class ClusterPoller {
   #closed = false;
   #idleCallback: () => void = () => undefined;
 
-  constructor(paths: Places) {
+  constructor(paths: NodeDirs) {
     this.#paths = paths;
   }
 
@@ -120,7 +120,7 @@ export class ClusterPoller {
   }
 
   async #pollNow(): Promise<ClusterSnapshot> {
-    const snapshot = await ask(await this.bus(), locateNode(this.#paths));
+    const snapshot = await snapshotOver(await this.bus(), locateNode(this.#paths));
     const vms = snapshot.machines?.value ?? null;
     return { status: statusOf(snapshot), machines: vms === null ? null : vmList(vms) };
   }

@@ -63,12 +63,12 @@ const HeadSchema = z.object({
   key: z.string().max(64).nullable().default(null).catch(null),
 });
 
-export interface Said {
+export interface HeartbeatContent {
   readonly heartbeat: Heartbeat;
   readonly keys: KeyNote;
 }
 
-export function writeHeartbeat({ heartbeat, keys }: Said): Buffer {
+export function writeHeartbeat({ heartbeat, keys }: HeartbeatContent): Buffer {
   const { ballot: voterState, ...own } = heartbeat;
   const note = {
     ...(keys.table === null ? {} : { table: keys.table }),
@@ -83,7 +83,7 @@ export function writeHeartbeat({ heartbeat, keys }: Said): Buffer {
 }
 
 /** Parses and validates decrypted content. Null when it is malformed. */
-export function readHeartbeat(content: Buffer): Said | null {
+export function readHeartbeat(content: Buffer): HeartbeatContent | null {
   const end = content.indexOf(10);
   let value: unknown;
   try {

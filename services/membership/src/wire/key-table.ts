@@ -1,5 +1,5 @@
-import { COMMON_KEY, type NodeId, type Speaker } from "@quorate/contracts";
-import { type HostKey, keyTableName, sharedSecret } from "@quorate/runtime";
+import { COMMON_KEY, type NodeId, type HeartbeatSender } from "@quorate/contracts";
+import { type HostKey, keyTableDigest, sharedSecret } from "@quorate/runtime";
 import { type ClusterKey, clusterKeyOf } from "./key-file.ts";
 
 /** What a node reports about keys in each heartbeat. */
@@ -16,7 +16,7 @@ export interface KeyTableOptions {
   readonly common: ClusterKey;
   /** This host's own keys, oldest first. */
   readonly own: readonly HostKey[];
-  readonly nodes: readonly Speaker[];
+  readonly nodes: readonly HeartbeatSender[];
   /** Replaces the host's clock in tests. */
   readonly nowMs?: () => number;
 }
@@ -49,12 +49,12 @@ export class KeyTable {
     this.#own = own;
     this.#listed = listedIn(nodes);
     this.#former = { listed: new Map(), untilMs: 0 };
-    this.#name = keyTableName(nodes);
+    this.#name = keyTableDigest(nodes);
   }
 
-  configure(nodes: readonly Speaker[]): void {
+  configure(nodes: readonly HeartbeatSender[]): void {
     const listed = listedIn(nodes);
-    const name = keyTableName(nodes);
+    const name = keyTableDigest(nodes);
     if (name === this.#name) return;
     this.#former = { listed: this.#listed, untilMs: this.#nowMs() + FORMER_MS };
     this.#listed = listed;
@@ -157,6 +157,6 @@ export class KeyTable {
   }
 }
 
-function listedIn(nodes: readonly Speaker[]): Map<NodeId, readonly string[]> {
+function listedIn(nodes: readonly HeartbeatSender[]): Map<NodeId, readonly string[]> {
   return new Map(nodes.map(({ id, keys = [COMMON_KEY] }) => [id, keys]));
 }

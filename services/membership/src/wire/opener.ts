@@ -10,7 +10,7 @@ import {
   readEnvelope,
   type WireEnvelope,
 } from "./envelope.ts";
-import { readHeartbeat, type Said } from "./heartbeat-schema.ts";
+import { readHeartbeat, type HeartbeatContent } from "./heartbeat-schema.ts";
 import type { ClusterKey } from "./key-file.ts";
 import type { KeyTable } from "./key-table.ts";
 
@@ -37,7 +37,7 @@ interface KnownKey {
   readonly session: bigint;
   readonly key: Buffer;
   /** The newest content and its parsed form. The same content arrives on every ring and is parsed only once. */
-  readonly newest: { readonly content: Buffer; readonly parsed: Said } | null;
+  readonly newest: { readonly content: Buffer; readonly parsed: HeartbeatContent } | null;
 }
 
 /**
@@ -129,7 +129,7 @@ export class Opener {
     return { source, incarnation, session, key, newest: null };
   }
 
-  #read(content: Buffer, envelope: WireEnvelope): Said | null {
+  #read(content: Buffer, envelope: WireEnvelope): HeartbeatContent | null {
     let plain = content;
     if (envelope.deflated) {
       try {

@@ -10,7 +10,7 @@ import {
   TAG_BYTES,
   writeEnvelope,
 } from "./envelope.ts";
-import { type Said, writeHeartbeat } from "./heartbeat-schema.ts";
+import { type HeartbeatContent, writeHeartbeat } from "./heartbeat-schema.ts";
 import type { ClusterKey } from "./key-file.ts";
 
 /**
@@ -48,7 +48,7 @@ export class Sealer {
   }
 
   /** Prepares the same content for each ring, under that ring's own counter. Null when it is too large to send. */
-  seal(message: Said, rings: readonly number[]): Seal | null {
+  seal(message: HeartbeatContent, rings: readonly number[]): Seal | null {
     invariant(
       message.heartbeat.incarnation === this.incarnation,
       "the heartbeat is of the sealed incarnation",

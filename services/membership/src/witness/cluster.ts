@@ -5,7 +5,7 @@ import {
   carryVoterState,
   type NodeId,
   readVoterState,
-  speakersOf,
+  heartbeatSendersOf,
   WITNESS_RING,
 } from "@quorate/contracts";
 import { WitnessLoop } from "@quorate/core-witness";
@@ -46,7 +46,7 @@ export class WitnessOfCluster {
       // The witness never gets the hosts' common key, so a random one takes its place.
       common: clusterKeyOf(randomBytes(KEY_BYTES_MIN)),
       own: readHostKeys(store.directory, node),
-      nodes: speakersOf(config),
+      nodes: heartbeatSendersOf(config),
     });
     this.#keys = keys;
     const incarnations = new IncarnationFile(store.directory, logger);
@@ -85,15 +85,15 @@ export class WitnessOfCluster {
             send(seal(WITNESS_RING, keys.keyFor(host)), port, address);
         },
         persist: (state) => store.persist(state),
-        keep: (note) => {
-          store.keep(node, note);
+        persistNote: (note) => {
+          store.persistNote(node, note);
           const next = readNote(note);
           if (next !== null) this.#configure(next);
         },
         readNote,
         carryVoterState,
         readVoterState,
-        diskTrouble: (error) => {
+        onDiskError: (error) => {
           if (error !== null && diskError === null)
             logger.error(
               { error: error.message },
@@ -101,7 +101,7 @@ export class WitnessOfCluster {
             );
           diskError = error;
         },
-        tell: (reasons) => {
+        logDecision: (reasons) => {
           for (const { code, facts, message } of reasons) logger.info({ code, ...facts }, message);
         },
       },
@@ -136,7 +136,7 @@ export class WitnessOfCluster {
 
   #configure(config: ClusterConfig): void {
     this.#config = config;
-    const speakers = speakersOf(config);
+    const speakers = heartbeatSendersOf(config);
     this.#keys.configure(speakers);
     this.#receiver.retain(new Set(speakers.map(({ id }) => id)));
     for (const host of this.#hostAddresses.keys())

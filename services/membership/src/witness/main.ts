@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { QuorateError } from "@quorate/contracts";
-import { createLogger, holdDirectory } from "@quorate/runtime";
+import { createLogger, lockDirectory } from "@quorate/runtime";
 import { clusterHashOf } from "../wire/envelope.ts";
 import { WitnessOfCluster } from "./cluster.ts";
 import { releaseStartupPages } from "./start-pages.ts";
@@ -74,7 +74,7 @@ function hasState(directory: string, reported: Set<string>): boolean {
 /** Serves all clusters on one socket. */
 async function run(): Promise<void> {
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
-  await holdDirectory(stateDir);
+  await lockDirectory(stateDir);
   const socket = values.address === undefined ? await bindAll() : await bind(values.address);
   /**
    * The witnesses by the hash of the cluster's name. Two clusters may share a name, and their keys then distinguish

@@ -9,7 +9,7 @@ import {
 import { readClusterConfig } from "@quorate/corosync-conf";
 import type { WitnessNote } from "@quorate/core-membership";
 import { amnesicState } from "@quorate/core-quorum";
-import { type Logger, StateInSlots, takeStateFile, writeStateFileSync } from "@quorate/runtime";
+import { type Logger, TwoSlotStateFile, loadStateFile, writeStateFileSync } from "@quorate/runtime";
 import { z } from "zod";
 
 const NoteSchema = z.object({ node: z.int(), ref: ConfigRefSchema, text: z.string() });
@@ -20,11 +20,11 @@ const VOTE_FILE = "evaluator.json";
 /** The witness's stored state for one cluster. Each file is written atomically and durably. */
 export class WitnessStore {
   readonly directory: string;
-  readonly #votes: StateInSlots;
+  readonly #votes: TwoSlotStateFile;
 
   constructor(directory: string) {
     this.directory = directory;
-    this.#votes = new StateInSlots(join(directory, VOTE_FILE));
+    this.#votes = new TwoSlotStateFile(join(directory, VOTE_FILE));
   }
 
   /**
@@ -32,7 +32,7 @@ export class WitnessStore {
    * unknown.
    */
   open(logger: Logger): { node: number; config: ClusterConfig; durable: EvaluatorState } | null {
-    const { state: note, refused } = takeStateFile(join(this.directory, NOTE_FILE), NoteSchema);
+    const { state: note, refused } = loadStateFile(join(this.directory, NOTE_FILE), NoteSchema);
     const config = note === null ? null : readNote(note);
     if (note === null || config === null) {
       const hint = "Add the witness again, on a host of the cluster: quorate invite --witness";
@@ -42,7 +42,7 @@ export class WitnessStore {
       );
       return null;
     }
-    const votes = takeStateFile(join(this.directory, VOTE_FILE), EvaluatorStateSchema);
+    const votes = loadStateFile(join(this.directory, VOTE_FILE), EvaluatorStateSchema);
     // The excerpt is always written before the votes. If it is older, the files date from different times and cannot be
     // trusted.
     const isWhole = votes.state !== null && compareConfigRefs(note.ref, votes.state.stored) >= 0;
@@ -56,7 +56,7 @@ export class WitnessStore {
   }
 
   /** Throws QuorateError DISK_FULL. */
-  keep(node: number, note: WitnessNote): void {
+  persistNote(node: number, note: WitnessNote): void {
     writeStateFileSync(join(this.directory, NOTE_FILE), { node, ...note });
   }
 

@@ -210,7 +210,7 @@ export class FirmwareSync {
     await this.collect(firmware);
     const [ahead] = this.#peers.ahead(firmware.uuid, this.#hosts());
     if (ahead !== undefined) this.#options.logFailure(startsWithOlderState(firmware.vm, ahead));
-    const isActive = (vm: string) => (this.#options.vmLoop.host.vms[vm]?.copy ?? null) !== null;
+    const isActive = (vm: string) => (this.#options.vmLoop.host.vms[vm]?.instance ?? null) !== null;
     await this.#enqueue(firmware.uuid, () => this.#files.install(firmware, placement, isActive));
   }
 
@@ -274,7 +274,7 @@ export class FirmwareSync {
   /** The other hosts in the view, except those that are known to run an older version. */
   #members(): NodeId[] {
     const { bus, vmLoop } = this.#options;
-    const [members, older] = [vmLoop.relocator.judgement?.members ?? this.#hosts(), this.#olderHosts()];
+    const [members, older] = [vmLoop.relocator.quorumStatus?.members ?? this.#hosts(), this.#olderHosts()];
     return this.#hosts().filter(
       (node) => node !== bus.nodeId && members.includes(node) && !older.includes(node),
     );
@@ -283,14 +283,14 @@ export class FirmwareSync {
   #sources(): Source[] {
     const { vmLoop, unsavedUntil, definitions } = this.#options;
     if (vmLoop.host.instancesSeenAtUs === null || definitions().size === 0) return [];
-    return Object.values(vmLoop.host.vms).flatMap(({ record, copy: instance }) => {
+    return Object.values(vmLoop.host.vms).flatMap(({ record, instance }) => {
       const defined = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
       if (record === null || defined === null) return [];
       const { placement } = record;
       const [claim, stored] = [this.store.claim(defined.uuid), this.store.header(defined.uuid)?.version];
       const role = roleOfFiles({
         record,
-        copy: instance,
+        instance,
         claimed: claim?.placement ?? null,
         stored,
         unsavedUntil,

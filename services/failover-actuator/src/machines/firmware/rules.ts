@@ -17,7 +17,7 @@ import {
   type VmHostState,
 } from "@quorate/core-failover";
 
-type Instance = VmHostState["vms"][string]["copy"];
+type Instance = VmHostState["vms"][string]["instance"];
 
 /** A missing version is older than any other. */
 export function isNewer(left: FirmwareVersion | undefined, right: FirmwareVersion | undefined): boolean {
@@ -45,14 +45,14 @@ export function nextVersion(
  */
 export function roleOfFiles(facts: {
   readonly record: VmRecord;
-  readonly copy: Instance;
+  readonly instance: Instance;
   /** The placement for which this host last installed or read the files. */
   readonly claimed: PlacementName | null;
   readonly stored: FirmwareVersion | undefined;
   /** Up to this placement, the host ran a version that did not save firmware state. */
   readonly unsavedUntil: PlacementName;
 }): "running" | "stopped" | null {
-  const { record, copy: instance, claimed, stored, unsavedUntil } = facts;
+  const { record, instance, claimed, stored, unsavedUntil } = facts;
   const { placement } = record;
   if (isGivenUp(record) || (instance !== null && !samePlacement(instance.placement, placement))) return null;
   if (instance?.state === "running" || instance?.state === "paused") return "running";
