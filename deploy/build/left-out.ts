@@ -6,7 +6,7 @@ import type { Plugin } from "rolldown";
 const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   // NKeys are not needed, because a process logs in to its own host's server with a password.
   "@nats-io/nats-core": ["@nats-io/nkeys"],
-  // packages/runtime/src/loopback-transport.ts replaces this transport, which includes TLS and the DNS resolver.
+  // packages/runtime/src/bus/loopback-transport.ts replaces this transport, which includes TLS and the DNS resolver.
   "@nats-io/transport-node": ["./connect"],
   // LogOutput writes the log lines unchanged, so pino's transports and redaction are not needed.
   pino: [

@@ -7,9 +7,9 @@ import {
   quotedForShell,
 } from "@quorate/contracts";
 import { z } from "zod";
-import type { VmLine, VmList, VmPlan } from "./machine-form.ts";
-import { parseDuration } from "./moment.ts";
-import type { NodeLine, Status } from "./status-form.ts";
+import type { VmLine, VmList, VmPlan } from "./vm/schema.ts";
+import { parseDuration } from "./parse-time.ts";
+import type { NodeLine, Status } from "./status/schema.ts";
 
 /** Values are coerced, because a query string delivers everything as text. */
 const Node = z.coerce.number().int().min(1).max(0xffff_ffff);

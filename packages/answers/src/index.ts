@@ -22,7 +22,7 @@ export {
   runningText,
 } from "./configuration-file.ts";
 export { consoleAddresses, createLogin, type Session, SessionSchema, consumeLogin } from "./console-login.ts";
-export { type Drill, DrillSchema, type HandOver, storeDrill, storedDrills } from "./kept-drills.ts";
+export { type Drill, DrillSchema, type HandOver, storeDrill, storedDrills } from "./stored-drills.ts";
 export { queryJournal } from "./journal-source.ts";
 export {
   type VmLine,
@@ -30,7 +30,7 @@ export {
   VmListSchema,
   type VmPlan,
   VmPlanSchema,
-} from "./machine-form.ts";
+} from "./vm/schema.ts";
 export {
   type KnownVms,
   forgottenNote,
@@ -42,10 +42,10 @@ export {
   relocatable,
   unprotectedOf,
   type DesiredState,
-} from "./machine-lines.ts";
-export { lackText, lackWithRemedy, offerNotes } from "./vm-offers.ts";
-export { parseDuration, parseMoment } from "./moment.ts";
-export { storeRollingRestartProblem } from "./renewal-problem.ts";
+} from "./vm/lines.ts";
+export { lackText, lackWithRemedy, offerNotes } from "./vm/offers.ts";
+export { parseDuration, parseMoment } from "./parse-time.ts";
+export { storeRollingRestartProblem } from "./rolling-restart-problem.ts";
 export {
   snapshotOver,
   locateNode,
@@ -54,16 +54,16 @@ export {
   type Snapshot,
   storedRef,
   takeSnapshot,
-} from "./snapshot.ts";
+} from "./status/snapshot.ts";
 export { quotedForShell } from "@quorate/contracts";
-export { VmStates } from "./vm-state.ts";
-export { vmGuarantees, vmStatusRows, vmsStatus } from "./status-machines.ts";
-export { networkRows } from "./status-networks.ts";
-export { lostStorageText } from "./status-storages.ts";
+export { VmStates } from "./vm/state.ts";
+export { vmGuarantees, vmStatusRows, vmsStatus } from "./status/vms.ts";
+export { networkRows } from "./status/networks.ts";
+export { lostStorageText } from "./status/storages.ts";
 export { hostVersions, type HostVersion, HostVersionSchema } from "./host-versions.ts";
-export { statusOf } from "./status.ts";
-export { type Tolerance, toleranceOf, ToleranceSchema } from "./tolerance.ts";
-export { type Loss, type NodeLine, type Status, StatusSchema } from "./status-form.ts";
+export { statusOf } from "./status/status.ts";
+export { type Tolerance, toleranceOf, ToleranceSchema } from "./vm/tolerance.ts";
+export { type Loss, type NodeLine, type Status, StatusSchema } from "./status/schema.ts";
 export {
   accountOf,
   accountText,
@@ -72,8 +72,8 @@ export {
   hostsInvolved,
   withoutGuesses,
 } from "./why/accounts.ts";
-export { asJournal, peerLogs, peerLog } from "./why/ask-hosts.ts";
-export { outagesIn, outageText } from "./why/away.ts";
+export { asJournal, peerLogs, peerLog } from "./why/peer-logs.ts";
+export { outagesIn, outageText } from "./why/outages.ts";
 export { chooseHeadline } from "./why/choose.ts";
 export { explain, type Explanation } from "./why/explain.ts";
 export { INCIDENT_FROM } from "./why/headlines.ts";
@@ -81,8 +81,8 @@ export { ago, clock, day, list, seconds } from "./why/phrases.ts";
 export { peerOf } from "./why/rows.ts";
 export { parseTarget, type WhyTarget } from "./why/target.ts";
 export { type Journal } from "./why/journal.ts";
-export { chooseIncidentView, incidentViews } from "./why/telling.ts";
-export { nextMasterOf } from "./losses.ts";
+export { chooseIncidentView, incidentViews } from "./why/incident-views.ts";
+export { nextMasterOf } from "./status/losses.ts";
 export {
   downNode,
   fetchVmKnowledge,
@@ -92,11 +92,11 @@ export {
   planCutOff,
   planWithout,
   unlessVmsOff,
-} from "./machines.ts";
+} from "./vm/requests.ts";
 export { otherNodes, whyFrom, type WhyAnswer, whyJson, whyOf } from "./why/answer.ts";
-export { type Account, type Outage, type WhyJson, WhySchema } from "./why/form.ts";
+export { type Account, type Outage, type WhyJson, WhySchema } from "./why/schema.ts";
 export { failureJson } from "./failure.ts";
-export { type Direction, type Links, LinksSchema } from "./link-form.ts";
+export { type Direction, type Links, LinksSchema } from "./links-schema.ts";
 export { peerReports, linksOf } from "./links.ts";
 export {
   askVersions,
@@ -105,7 +105,7 @@ export {
   versionList,
   type Versions,
   versionText,
-} from "./versions.ts";
-export { type VersionLine, VersionLineSchema } from "./version-form.ts";
-export { migrationText } from "./migration-text.ts";
-export { groupWarnings } from "./broken-groups.ts";
+} from "./config-history.ts";
+export { type VersionLine, VersionLineSchema } from "./config-history-schema.ts";
+export { migrationText } from "./vm/migration-text.ts";
+export { groupWarnings } from "./vm/broken-groups.ts";

@@ -1,6 +1,6 @@
 import type { Link, NodeId, PeerState } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
-import type { Direction, Links } from "./link-form.ts";
+import type { Direction, Links } from "./links-schema.ts";
 
 const ASK_LIMIT_MS = 1000;
 

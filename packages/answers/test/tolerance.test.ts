@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { search, sentenceOf } from "../src/tolerance.ts";
+import { search, sentenceOf } from "../src/vm/tolerance.ts";
 
 const hosts = (count: number) => Array.from({ length: count }, (_, index) => ({ id: index + 1, votes: 1 }));
 const reason = { code: "NO_ROOM", message: "No host has room." };

@@ -1,8 +1,8 @@
 import type { OfferSummary, VmReport } from "@quorate/contracts";
 import { expect, it } from "vitest";
 import { type KnownVms, vmLines, relocatable } from "../src/index.ts";
-import { hostsThatLack } from "../src/status-machines.ts";
-import { withUpgradeWarnings } from "../src/upgrade-warnings.ts";
+import { hostsThatLack } from "../src/status/vms.ts";
+import { withUpgradeWarnings } from "../src/status/upgrade-warnings.ts";
 
 const PLACEMENT = { term: 1, number: 1 };
 const BRIDGE = { kind: "bridge", what: "the bridge br20", remedy: "Create it.", vms: ["web"] };

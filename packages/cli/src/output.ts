@@ -1,6 +1,6 @@
 import { failureJson } from "@quorate/answers";
 import { EXIT_CODES, printable, QuorateError } from "@quorate/contracts";
-import { type Colors, PLAIN } from "./status-text.ts";
+import { type Colors, PLAIN } from "./commands/status/status-text.ts";
 
 /** The standard output and standard error of a command. */
 export interface Output {

@@ -1,21 +1,21 @@
 import { EXIT_CODES } from "@quorate/contracts";
 import { Argument, type Command } from "commander";
 import { choiceOption } from "./argument-types.ts";
-import { showConsole } from "./commands/console.ts";
-import { showLinks } from "./commands/links.ts";
-import { createToken, listTokens, revokeToken } from "./commands/token.ts";
-import { showNodes, showQuorum, showStatus } from "./commands/look.ts";
-import { showMetrics } from "./commands/metrics.ts";
-import { showNagiosStatus } from "./commands/nagios.ts";
-import { addSimulate } from "./commands/simulate.ts";
+import { showConsole } from "./commands/console/console.ts";
+import { showLinks } from "./commands/status/links.ts";
+import { createToken, listTokens, revokeToken } from "./commands/console/token.ts";
+import { showNodes, showQuorum, showStatus } from "./commands/status/status.ts";
+import { showMetrics } from "./commands/status/metrics.ts";
+import { showNagiosStatus } from "./commands/status/nagios.ts";
+import { addSimulate } from "./commands/sim/simulate.ts";
 import { completionScript, SHELLS } from "./completion/scripts.ts";
-import { completionPoints } from "./completion/spots.ts";
+import { completionPoints } from "./completion/points.ts";
 import { type Output, PROCESS_OUTPUT, show } from "./output.ts";
 import { addCheck, addInvitation, addKeys, addRecover, addUp, addUpgrade } from "./program/clusters.ts";
 import { addBackup } from "./program/backup.ts";
 import { addConfig } from "./program/configuration.ts";
 import { addEvents, addHistory, addRecording } from "./program/history.ts";
-import { addVms } from "./program/machines.ts";
+import { addVms } from "./program/vms.ts";
 import { addMastership } from "./program/mastership.ts";
 import { addNodes } from "./program/nodes.ts";
 import { type CommonOptions, withNodeOptions, type SetAction } from "./program/registration.ts";
@@ -23,7 +23,7 @@ import { addWitness } from "./program/witness.ts";
 import { withCommandLine } from "./issuer.ts";
 import { refuseInContainer } from "./needs-package.ts";
 import { newProgram, runProgram } from "./run-program.ts";
-import { showTop } from "./top/top.ts";
+import { showTop } from "./commands/top/top.ts";
 
 /** The legacy tools that this program replaces, and the subcommand that has the same flags and layout as each. */
 const LEGACY_NAMES: Record<string, string> = {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { parseConfiguration } from "@quorate/answers";
 import { renameGroupMember, withMissingSettings } from "@quorate/corosync-conf";
 import { afterAll, expect, it } from "vitest";
-import { readBackup, writeBackup } from "../src/backup-file.ts";
+import { readBackup, writeBackup } from "../src/commands/backup/backup-file.ts";
 import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 
 const directory = temporaryDirectory();

@@ -8,10 +8,10 @@ import { Bus, createLogger, EventPublisher, readBusCredentials } from "@quorate/
 import { freePort } from "@quorate/runtime/test/free-port";
 import { until } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { eventLine } from "../src/commands/events.ts";
-import { initNode } from "../src/commands/init.ts";
-import { logLine } from "../src/commands/log.ts";
-import { quorumWarningWithout } from "../src/commands/drain.ts";
+import { eventLine } from "../src/commands/history/events.ts";
+import { initNode } from "../src/commands/node/init.ts";
+import { logLine } from "../src/commands/history/process-log.ts";
+import { quorumWarningWithout } from "../src/commands/node/drain.ts";
 import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 import { runProgramAs } from "./run-program.ts";
 

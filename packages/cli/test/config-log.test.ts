@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { commitDoubts, versionList } from "@quorate/answers";
-import { findVersion } from "../src/commands/restore-version.ts";
+import { findVersion } from "../src/commands/config/restore-version.ts";
 
 const refs = (...names: readonly string[]) =>
   names.map((name) => {

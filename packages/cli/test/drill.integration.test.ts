@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { type Drill, storeDrill, storedDrills } from "@quorate/answers";
 import { until } from "@quorate/testing";
 import { afterEach, describe, expect, it } from "vitest";
-import { handOverLine } from "../src/drill/drill-text.ts";
-import { PortProbe } from "../src/drill/reach.ts";
-import { ResponseLog } from "../src/drill/silence.ts";
+import { handOverLine } from "../src/commands/drill/drill-text.ts";
+import { PortProbe } from "../src/commands/drill/port-probe.ts";
+import { ResponseLog } from "../src/commands/drill/response-log.ts";
 import { temporaryDirectory } from "./fixture.ts";
 
 function heardAt(...times: number[]): ResponseLog {

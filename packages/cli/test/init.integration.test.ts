@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { EvaluatorStateSchema, QuorateError } from "@quorate/contracts";
 import { lockDirectory, readStateFile, writeStateFileSync } from "@quorate/runtime";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { initNode } from "../src/commands/init.ts";
+import { initNode } from "../src/commands/node/init.ts";
 import { revisionDigest } from "@quorate/corosync-conf";
 import { checkClusterKeys } from "../src/keys/cluster-keys.ts";
 import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";

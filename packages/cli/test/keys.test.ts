@@ -2,8 +2,8 @@ import { rmSync } from "node:fs";
 import { parseConfiguration } from "@quorate/answers";
 import { setHostKeys } from "@quorate/corosync-conf";
 import { afterAll, describe, expect, it } from "vitest";
-import { nextText } from "../src/commands/change.ts";
-import { acceptKey, ownKey } from "../src/commands/keys.ts";
+import { nextText } from "../src/commands/config/change.ts";
+import { acceptKey, ownKey } from "../src/commands/cluster/keys.ts";
 import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 
 const directory = temporaryDirectory();

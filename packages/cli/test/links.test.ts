@@ -1,6 +1,6 @@
 import { linksOf } from "@quorate/answers";
 import { expect, it } from "vitest";
-import { linksText } from "../src/commands/links.ts";
+import { linksText } from "../src/commands/status/links.ts";
 
 const link = (ring: number, hears: boolean, heard: boolean, lossPercent = 0) => ({
   ring,

@@ -2,8 +2,8 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Status } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
-import { mergedMetrics, showMetrics } from "../src/commands/metrics.ts";
-import { nagiosResult } from "../src/commands/nagios.ts";
+import { mergedMetrics, showMetrics } from "../src/commands/status/metrics.ts";
+import { nagiosResult } from "../src/commands/status/nagios.ts";
 
 const root = join(import.meta.dirname, "../../..");
 

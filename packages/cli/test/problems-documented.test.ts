@@ -7,7 +7,7 @@ const read = (file: string) => readFileSync(join(root, file), "utf8");
 
 /** The source files that define the codes of degraded states, each with a pattern that finds them. */
 const sources: readonly { file: string; from?: string; pattern: RegExp }[] = [
-  { file: "packages/answers/src/degradation.ts", pattern: /\badd\("([a-z_-]+)"|code: "([a-z_-]+)"/g },
+  { file: "packages/answers/src/status/degradation.ts", pattern: /\badd\("([a-z_-]+)"|code: "([a-z_-]+)"/g },
   { file: "services/membership/src/problems.ts", pattern: /code: "([A-Z_]+)"/g },
   { file: "services/membership/src/net/ring-set.ts", pattern: /(?<=code: .*)"([A-Z_]+)"/g },
   {
@@ -16,8 +16,8 @@ const sources: readonly { file: string; from?: string; pattern: RegExp }[] = [
     pattern: /code: "([a-z-]+)"/g,
   },
   { file: "packages/core-quorum/src/outgoing.ts", from: "function problems(", pattern: /code: "([A-Z_]+)"/g },
-  { file: "packages/core-quorum/src/spare-hosts.ts", pattern: /code: "([A-Z_]+)"/g },
-  { file: "services/quorum-evaluator/src/host-trouble.ts", pattern: /(?:say\(|code: )"([A-Z_]+)"/g },
+  { file: "packages/core-quorum/src/unhealthy-hosts.ts", pattern: /code: "([A-Z_]+)"/g },
+  { file: "services/quorum-evaluator/src/host-problems.ts", pattern: /(?:say\(|code: )"([A-Z_]+)"/g },
   { file: "services/quorum-evaluator/src/cpu-waits.ts", pattern: /code: "([A-Z_]+)"/g },
   {
     file: "packages/core-failover/src/report.ts",

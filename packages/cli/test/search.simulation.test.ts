@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
 import { type RunOptions, runSeed } from "@quorate/sim";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { readSavedRun, SearchDirectory } from "../src/sim/search-folder.ts";
+import { readSavedRun, SearchDirectory } from "../src/commands/sim/search-directory.ts";
 import { runProgram } from "./run-program.ts";
 
 let directory: string;

@@ -2,7 +2,7 @@ import { parseConfiguration, type ServiceReply, type Snapshot, statusOf } from "
 import type { PeersMessage, QuorumMessage, ReportMessage } from "@quorate/contracts";
 import { initialState } from "@quorate/core-quorum";
 import { describe, expect, it } from "vitest";
-import { statusText } from "../src/status-text.ts";
+import { statusText } from "../src/commands/status/status-text.ts";
 import { CLUSTER_CONF } from "./fixture.ts";
 
 const NOW_US = 100_000_000;

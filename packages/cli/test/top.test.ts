@@ -1,8 +1,8 @@
 import type { VmLine, VmList, Status } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
-import { PLAIN } from "../src/status-text.ts";
-import type { TopEvent } from "../src/top/happenings.ts";
-import { topText } from "../src/top/picture.ts";
+import { PLAIN } from "../src/commands/status/status-text.ts";
+import type { TopEvent } from "../src/commands/top/event-lines.ts";
+import { topText } from "../src/commands/top/screen.ts";
 
 function vm(name: string, given: Partial<VmLine> = {}): VmLine {
   return {

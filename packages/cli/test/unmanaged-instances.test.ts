@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { refuseRunningInstance } from "../src/commands/unmanaged-instances.ts";
+import { refuseRunningInstance } from "../src/commands/backup/unmanaged-instances.ts";
 
 const UUID = "51554f52-4154-4500-8000-00000000000a";
 const xmlOf = (uuid: string) => `<domain><uuid>${uuid}</uuid></domain>`;

@@ -1,5 +1,5 @@
 import { useEffect } from "preact/hooks";
-import { ActDialog } from "./act.tsx";
+import { ActDialog } from "./action-dialog.tsx";
 import { Board } from "./board.tsx";
 import { Changes } from "./changes.tsx";
 import { Configuration } from "./configuration.tsx";
@@ -11,7 +11,7 @@ import { at, linkTo } from "./route.ts";
 import { isLoginNeeded, logout, session } from "./session.ts";
 import { SEARCH_ID, Timeline } from "./timeline.tsx";
 import { WhyDialog } from "./why.tsx";
-import { clock, seconds } from "./words.ts";
+import { clock, seconds } from "./format.ts";
 
 const PAGES = [
   { page: "", title: "Hosts" },

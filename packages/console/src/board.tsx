@@ -1,11 +1,11 @@
 import type { HostVersion, VmLine, NodeLine, Status } from "@quorate/answers";
-import { useAnswer } from "./answer.ts";
+import { useAnswer } from "./api.ts";
 import { freshness, linesByHost, machines } from "./feed.ts";
 import { Mark, type Tone } from "./mark.tsx";
 import { memo } from "./memo.ts";
 import { linkTo, whyBase, whyLink } from "./route.ts";
 import { EAGER_PLAN_MAX_HOSTS, type WhatIfProps, WhatIf } from "./what-if.tsx";
-import { fenceText, gib, moment, toneOfVm, toneOfNode, plural } from "./words.ts";
+import { fenceText, gib, moment, toneOfVm, toneOfNode, plural } from "./format.ts";
 
 /** How many reasons are shown before the rest of the list is collapsed. */
 const SHOWN = 10;

@@ -1,10 +1,10 @@
 import type { Drill, HandOver, Status } from "@quorate/answers";
-import { useAnswer } from "./answer.ts";
+import { useAnswer } from "./api.ts";
 import { type Failover, failoversOf, type Step } from "./failovers.ts";
 import { decisions } from "./feed.ts";
 import { Mark } from "./mark.tsx";
 import { memo } from "./memo.ts";
-import { moment } from "./words.ts";
+import { moment } from "./format.ts";
 
 const SHOWN = 3;
 const DRILLS_SHOWN = 3;

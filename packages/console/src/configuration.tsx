@@ -1,8 +1,8 @@
 import type { Status, VersionLine } from "@quorate/answers";
-import { queryOf, useAnswer } from "./answer.ts";
+import { queryOf, useAnswer } from "./api.ts";
 import { differenceOf } from "./difference.ts";
 import { at, linkTo } from "./route.ts";
-import { moment } from "./words.ts";
+import { moment } from "./format.ts";
 
 /** Shows this node's config revisions, which nodes have each one, and what each one changed. */
 export function Configuration({ status }: { status: Status }) {

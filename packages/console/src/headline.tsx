@@ -1,11 +1,11 @@
 import type { Status, Tolerance as Answer } from "@quorate/answers";
-import { useAnswer } from "./answer.ts";
+import { useAnswer } from "./api.ts";
 import { freshness, heardAt } from "./feed.ts";
 import { Mark, type Tone } from "./mark.tsx";
 import { linkTo } from "./route.ts";
 import { EAGER_PLAN_MAX_HOSTS } from "./what-if.tsx";
 import { LAST } from "./why.tsx";
-import { clock } from "./words.ts";
+import { clock } from "./format.ts";
 
 const POLL_INTERVAL_MS = 60_000;
 

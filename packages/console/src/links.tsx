@@ -1,8 +1,8 @@
 import type { Direction, Links as AllLinks, NodeLine, Status } from "@quorate/answers";
-import { useAnswer } from "./answer.ts";
+import { useAnswer } from "./api.ts";
 import { freshness } from "./feed.ts";
 import { Mark, type Tone } from "./mark.tsx";
-import { seconds } from "./words.ts";
+import { seconds } from "./format.ts";
 
 const POLL_INTERVAL_MS = 2000;
 /** Packet loss below this is not worth a warning. */

@@ -1,7 +1,7 @@
 /** The login session. On the host itself, viewing needs no login, but changing anything does. */
 import type { Session } from "@quorate/answers";
 import { signal } from "@preact/signals";
-import { ask, type Failure } from "./answer.ts";
+import { ask, type Failure } from "./api.ts";
 import { at, go } from "./route.ts";
 
 export const session = signal<Session | null>(null);

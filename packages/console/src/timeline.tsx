@@ -7,7 +7,7 @@ import { isWanted, KINDS } from "./filter.ts";
 import { memo } from "./memo.ts";
 import { at, go, whyBase, whyLink } from "./route.ts";
 import { rowName } from "./why.tsx";
-import { clock, day } from "./words.ts";
+import { clock, day } from "./format.ts";
 
 const SHOWN = 60;
 const SAME_MS = 5000;

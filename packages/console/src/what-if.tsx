@@ -1,9 +1,9 @@
 import type { Loss, VmPlan } from "@quorate/answers";
 import { useSignal } from "@preact/signals";
-import { queryOf, useAnswer } from "./answer.ts";
+import { queryOf, useAnswer } from "./api.ts";
 import { machines } from "./feed.ts";
 import { Mark, type Tone } from "./mark.tsx";
-import { plural } from "./words.ts";
+import { plural } from "./format.ts";
 
 /** In a cluster with more hosts, a host's plan is only fetched when the user expands it. */
 export const EAGER_PLAN_MAX_HOSTS = 12;

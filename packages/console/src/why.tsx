@@ -1,10 +1,10 @@
 import type { WhyJson } from "@quorate/answers";
 import type { JournalRow } from "@quorate/journal-file";
-import { queryOf, useAnswer } from "./answer.ts";
+import { queryOf, useAnswer } from "./api.ts";
 import { Command, Dialog } from "./dialog.tsx";
 import { decisions } from "./feed.ts";
 import { at, go, linkTo } from "./route.ts";
-import { clock } from "./words.ts";
+import { clock } from "./format.ts";
 
 const RELATIVE_TIME_LIMIT_MS = 60_000;
 

@@ -1,7 +1,7 @@
 // IP address arithmetic. The index does not export it, because it needs Node's API, which the cores and the browser
 // lack.
 import { isIP } from "node:net";
-import { invariant } from "./errors.ts";
+import { invariant } from "./errors/errors.ts";
 
 /** An IPv4 or IPv6 address; `text` is its one canonical spelling (RFC 5952 for IPv6). */
 export interface Address {

@@ -1,5 +1,11 @@
 import { z } from "zod";
-import { BootIdSchema, ConfigRefSchema, OtherHostSchema, TermSchema, ViewSchema } from "./ballot.ts";
+import {
+  BootIdSchema,
+  ConfigRefSchema,
+  OtherHostSchema,
+  TermSchema,
+  ViewSchema,
+} from "./messages/voter-state.ts";
 import { NodeIdSchema } from "./cluster-config.ts";
 import { VotersSchema } from "./voters.ts";
 

@@ -2,10 +2,10 @@
 // nothing, and fails if a file is out of date.
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { decisionsMarkdown } from "./decision-documents.ts";
-import { errorsMarkdown } from "./errors-documents.ts";
-import { eventsAsyncApi } from "./events-asyncapi.ts";
-import { eventsJsonSchema, eventsMarkdown } from "./events-documents.ts";
+import { decisionsMarkdown } from "./reasons/reference.ts";
+import { errorsMarkdown } from "./errors/reference.ts";
+import { eventsAsyncApi } from "./events/asyncapi.ts";
+import { eventsJsonSchema, eventsMarkdown } from "./events/reference.ts";
 
 const docs = join(import.meta.dirname, "../../../docs");
 const files = {

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { ERROR_TABLE } from "../src/errors.ts";
-import { errorsMarkdown } from "../src/errors-documents.ts";
+import { ERROR_TABLE } from "../src/errors/errors.ts";
+import { errorsMarkdown } from "../src/errors/reference.ts";
 
 const page = readFileSync(join(import.meta.dirname, "../../../docs/reference/errors.md"), "utf8");
 

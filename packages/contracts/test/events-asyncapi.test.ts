@@ -1,7 +1,7 @@
 import specs from "@asyncapi/specs";
 import { Ajv } from "ajv";
 import { describe, expect, it } from "vitest";
-import { eventsAsyncApi } from "../src/events-asyncapi.ts";
+import { eventsAsyncApi } from "../src/events/asyncapi.ts";
 
 interface Document {
   components: { messages: Record<string, { payload: object }> };

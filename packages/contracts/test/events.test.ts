@@ -1,8 +1,8 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { EVENTS } from "../src/events.ts";
-import { eventsJsonSchema, eventsMarkdown } from "../src/events-documents.ts";
+import { EVENTS } from "../src/events/registry.ts";
+import { eventsJsonSchema, eventsMarkdown } from "../src/events/reference.ts";
 
 const docs = join(import.meta.dirname, "../../../docs");
 

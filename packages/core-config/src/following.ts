@@ -5,7 +5,7 @@ import {
   type QuorumMessage,
   type Reason,
 } from "@quorate/contracts";
-import { formatRef, sameContent } from "./documents.ts";
+import { formatRef, sameContent } from "./revisions.ts";
 import {
   canPersist,
   change,
@@ -16,7 +16,7 @@ import {
   refFacts,
   refuse,
   startPersist,
-} from "./draft.ts";
+} from "./context.ts";
 import {
   FETCH_LIMIT_US,
   type Fetching,

@@ -7,7 +7,7 @@ export {
   type StoredRevision,
   sameContent,
   sameRef,
-} from "./documents.ts";
+} from "./revisions.ts";
 export {
   type FetchResult,
   type ProposalRequest,

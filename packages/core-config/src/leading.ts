@@ -1,6 +1,6 @@
 import { compareConfigRefs, type ConfigRef, type QuorumMessage } from "@quorate/contracts";
 import { objectionToChange } from "./change-rules.ts";
-import { formatRef, type StoredRevision, sameContent, sameRef } from "./documents.ts";
+import { formatRef, type StoredRevision, sameContent, sameRef } from "./revisions.ts";
 import {
   answer,
   canPersist,
@@ -11,7 +11,7 @@ import {
   refuse,
   startPersist,
   emitEvent,
-} from "./draft.ts";
+} from "./context.ts";
 import { type Proposal, type ProposalResult, READMISSION_PAUSE_US, REFUSED_FOR_US } from "./state.ts";
 
 type Failed = Extract<ProposalResult, { ok: false }>;

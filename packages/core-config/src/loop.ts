@@ -11,7 +11,7 @@ import {
   type Reason,
   type StepRecorder,
 } from "@quorate/contracts";
-import type { RevisionTools, StoredRevision } from "./documents.ts";
+import type { RevisionTools, StoredRevision } from "./revisions.ts";
 import { configStoreProblems } from "./problems.ts";
 import { RecordedTools, type ToolAnswer } from "./recorded-tools.ts";
 import {

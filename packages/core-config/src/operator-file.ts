@@ -1,5 +1,5 @@
 import type { ConfigRef, Reason } from "@quorate/contracts";
-import type { RevisionTools } from "./documents.ts";
+import type { RevisionTools } from "./revisions.ts";
 
 export type OperatorFileContent =
   | { readonly kind: "missing" }

@@ -1,6 +1,6 @@
 import type { Reason } from "@quorate/contracts";
-import { formatRef } from "./documents.ts";
-import { freshQuorum, isBehindEvaluator } from "./draft.ts";
+import { formatRef } from "./revisions.ts";
+import { freshQuorum, isBehindEvaluator } from "./context.ts";
 import type { ConfigStoreState } from "./state.ts";
 
 /** The config store's current problems, worst first. Empty when it is healthy. */

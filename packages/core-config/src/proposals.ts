@@ -1,6 +1,6 @@
 import type { ConfigRef, QuorumMessage } from "@quorate/contracts";
-import { formatRef, sameContent, sameRef } from "./documents.ts";
-import { answer, change, committedRef, type StepContext, freshQuorum } from "./draft.ts";
+import { formatRef, sameContent, sameRef } from "./revisions.ts";
+import { answer, change, committedRef, type StepContext, freshQuorum } from "./context.ts";
 import {
   type Proposal,
   PROPOSAL_LIMIT_US,

@@ -1,4 +1,4 @@
-import type { RevisionTools } from "./documents.ts";
+import type { RevisionTools } from "./revisions.ts";
 
 /** One call that a step made to its tools, and the result. */
 export type ToolAnswer = readonly [question: keyof RevisionTools, answer: unknown];

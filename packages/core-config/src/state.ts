@@ -7,7 +7,7 @@ import type {
   QuorumMessage,
   Reason,
 } from "@quorate/contracts";
-import type { StoredRevision } from "./documents.ts";
+import type { StoredRevision } from "./revisions.ts";
 
 /** The revision that a peer's heartbeats report as stored. */
 export interface Hint {

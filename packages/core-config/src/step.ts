@@ -5,7 +5,7 @@ import {
   type QuorumMessage,
   type StepResult,
 } from "@quorate/contracts";
-import { type RevisionTools, formatRef, sameContent, sameRef } from "./documents.ts";
+import { type RevisionTools, formatRef, sameContent, sameRef } from "./revisions.ts";
 import {
   change,
   committedRef,
@@ -15,7 +15,7 @@ import {
   refFacts,
   persistAgain,
   emitEvent,
-} from "./draft.ts";
+} from "./context.ts";
 import { canCatchUp, follow, onFetched, onFetchFailed, repair } from "./following.ts";
 import { lead } from "./leading.ts";
 import { dropUnstored, isMaster, onPropose, settleProposals } from "./proposals.ts";

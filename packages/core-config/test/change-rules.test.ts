@@ -1,7 +1,7 @@
 import type { ClusterConfig } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { objectionToChange } from "../src/index.ts";
-import { configOf, quorumMessage, refOf } from "./model-document.ts";
+import { configOf, quorumMessage, refOf } from "./model-config.ts";
 
 function node(id: number, part: Partial<ClusterConfig["nodes"][number]> = {}) {
   return { id, prio: 100 - id, votes: 1, addresses: [`10.0.0.${id}`], replication: true, ...part };

@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from "vitest";
 import { ConfigStoreLoop, type ConfigStoreDeps, type WriteResult } from "../src/index.ts";
-import { configFrom, configText, modelTools, quorumMessage, storedRevision } from "./model-document.ts";
+import { configFrom, configText, modelTools, quorumMessage, storedRevision } from "./model-config.ts";
 
 const text = configText(1, [{ id: 1, prio: 100 }]);
 let nowUs = 0;

@@ -14,7 +14,7 @@ import {
   sameRef,
   stepConfigStore,
 } from "../src/index.ts";
-import { configFrom, configText, modelTools, quorumMessage, storedRevision } from "./model-document.ts";
+import { configFrom, configText, modelTools, quorumMessage, storedRevision } from "./model-config.ts";
 
 interface Evaluator {
   term: number;

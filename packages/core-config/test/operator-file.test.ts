@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { evaluateOperatorFile, type OperatorFileContent } from "../src/index.ts";
-import { digestOf, configText, modelTools, refOf } from "./model-document.ts";
+import { digestOf, configText, modelTools, refOf } from "./model-config.ts";
 
 const nodes = [{ id: 1, prio: 100 }];
 const old = configText(1, nodes, "old");

@@ -8,14 +8,7 @@ import {
   configStoreProblems,
   stepConfigStore,
 } from "../src/index.ts";
-import {
-  configFrom,
-  configText,
-  modelTools,
-  quorumMessage,
-  refOf,
-  storedRevision,
-} from "./model-document.ts";
+import { configFrom, configText, modelTools, quorumMessage, refOf, storedRevision } from "./model-config.ts";
 
 const nodes = [
   { id: 1, prio: 100 },

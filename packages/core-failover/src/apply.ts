@@ -2,7 +2,7 @@ import { assertNever, type ClusterIp, type Reason } from "@quorate/contracts";
 import { isRepeating } from "./announcing.ts";
 import { applyGateSeen, applyLoaded, applyRenewal, applyClose } from "./apply-gate.ts";
 import { noteReadiness, noteServiceFailure } from "./plan-service.ts";
-import { applyPingAnswer } from "./plan-witness.ts";
+import { applyPingAnswer } from "./plan-ping-target.ts";
 import {
   type AddressFacts,
   type FailoverState,
@@ -13,7 +13,7 @@ import {
 } from "./state.ts";
 import type { Carrier, FileName, FileState, StepError, StepOutcome } from "./step.ts";
 import type { Verdict } from "./grant.ts";
-import { clearFailure, count, noteFailure, failureOf, completeOperation } from "./turn.ts";
+import { clearFailure, count, noteFailure, failureOf, completeOperation } from "./step-context.ts";
 
 type Outcome<Kind> = StepOutcome & { kind: Kind };
 

@@ -13,7 +13,7 @@ import { isServiceGone, planFiles } from "./plan-files.ts";
 import { gateNow, isOpenFor, planGate } from "./plan-gate.ts";
 import { planPower } from "./plan-power.ts";
 import { planService } from "./plan-service.ts";
-import { planPingTargets } from "./plan-witness.ts";
+import { planPingTargets } from "./plan-ping-target.ts";
 import { reportOf } from "./report.ts";
 import {
   adoptConfig,
@@ -26,7 +26,7 @@ import {
   FailoverContext,
 } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
-import { count, isEmpty, sortedValues, wakeAt } from "./turn.ts";
+import { count, isEmpty, sortedValues, wakeAt } from "./step-context.ts";
 
 export type FailoverInput =
   | { kind: "tick" }

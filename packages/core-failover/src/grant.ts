@@ -3,7 +3,7 @@ import { announceNow } from "./announcing.ts";
 import { renewalOf, timingOf } from "./config.ts";
 import { compareGrantNames } from "./step.ts";
 import type { FailoverState, FailoverContext } from "./state.ts";
-import { count } from "./turn.ts";
+import { count } from "./step-context.ts";
 
 /**
  * The role that the newest grant requires at this instant.

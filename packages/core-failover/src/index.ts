@@ -2,10 +2,10 @@ export { type FailoverConfig, failoverConfigOf } from "./config.ts";
 export { type FailoverInput, isTakenDown, step } from "./failover.ts";
 export { evaluateGrant } from "./grant.ts";
 export { FailoverLoop, type FailoverDeps } from "./loop.ts";
-export { warmUpTakeOvers } from "./rehearsal.ts";
-export { warmUpRestart } from "./vm/rehearsal.ts";
+export { warmUpTakeOvers } from "./warm-up.ts";
+export { warmUpRestart } from "./vm/agent/warm-up.ts";
 export { createFailoverState, type FailoverEvent, type FailoverState } from "./state.ts";
-export type { OrderedStep } from "./turn.ts";
+export type { OrderedStep } from "./step-context.ts";
 export {
   compareGrantNames,
   type FileName,
@@ -15,9 +15,9 @@ export {
   type StepOutcome,
 } from "./step.ts";
 export { type Departure, departureOf } from "./vm/departure.ts";
-export { type VmHostInput, stepVmHost } from "./vm/host.ts";
-export { refusalsToUnprotect } from "./vm/host-protection.ts";
-export type { RunningVm } from "./vm/host-running.ts";
+export { type VmHostInput, stepVmHost } from "./vm/agent/step.ts";
+export { refusalsToUnprotect } from "./vm/agent/protection.ts";
+export type { RunningVm } from "./vm/agent/live-changes.ts";
 export {
   type InstanceEnd,
   createVmHostState,
@@ -27,21 +27,21 @@ export {
   type VmOutcome,
   type VmStep,
   runsUnprotected,
-} from "./vm/host-state.ts";
-export { type Arrival, planArrival } from "./vm/plan-arrival.ts";
-export { planCutOff } from "./vm/plan-cut-off.ts";
-export { planWithout } from "./vm/plan-without.ts";
+} from "./vm/agent/state.ts";
+export { type Arrival, planArrival } from "./vm/planner/plan-arrival.ts";
+export { planCutOff } from "./vm/planner/plan-cut-off.ts";
+export { planWithout } from "./vm/planner/plan-without.ts";
 export {
   VmsLoop,
   type VmsSettings,
   type VmsDeps,
 } from "./vm/loop.ts";
-export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./vm/planner.ts";
-export { vmsWithoutOtherHost } from "./vm/other-hosts.ts";
-export { vmsNotRunning } from "./vm/not-running.ts";
-export { silentHosts, vmsDownWithHost } from "./vm/silent-hosts.ts";
-export { isOffWanted } from "./vm/power-device.ts";
-export { whyNotOff } from "./vm/power-off.ts";
+export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./vm/planner/planner.ts";
+export { vmsWithoutOtherHost } from "./vm/planner/other-hosts.ts";
+export { vmsNotRunning } from "./vm/master/not-running.ts";
+export { silentHosts, vmsDownWithHost } from "./vm/master/silent-hosts.ts";
+export { isOffWanted } from "./vm/master/power-device.ts";
+export { whyNotOff } from "./vm/master/power-off-proofs.ts";
 export {
   createStorageWatch,
   stepStorageWatch,
@@ -50,15 +50,21 @@ export {
   type StorageProbeResult,
   type StorageWatchInput,
   type StorageWatchState,
-} from "./vm/storage-watch.ts";
-export { type RelocatorInput, stepRelocator } from "./vm/relocator.ts";
+} from "./vm/agent/storage-watch.ts";
+export { type RelocatorInput, stepRelocator } from "./vm/master/relocator.ts";
 export {
   createRelocatorState,
   type VmQuorumStatus,
   type RelocatorConfig,
   type RelocatorState,
-} from "./vm/relocator-state.ts";
-export { comparePlacements, compareRecords, FIRST_PLACEMENT, isGivenUp, samePlacement } from "./vm/words.ts";
+} from "./vm/master/state.ts";
+export {
+  comparePlacements,
+  compareRecords,
+  FIRST_PLACEMENT,
+  isGivenUp,
+  samePlacement,
+} from "./vm/placement.ts";
 export type {
   InstanceFailure,
   InstanceReport,

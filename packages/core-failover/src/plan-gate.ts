@@ -14,7 +14,7 @@ import {
   emitEvent,
 } from "./state.ts";
 import { compareGrantNames } from "./step.ts";
-import { clearFailure, isEmpty, orderStep, failureOf, wakeAt } from "./turn.ts";
+import { clearFailure, isEmpty, orderStep, failureOf, wakeAt } from "./step-context.ts";
 
 /** Returns the gate's state at `nowUs`. An opening whose end has passed has been closed by the kernel. */
 export function gateNow(state: FailoverState, nowUs: number): "unknown" | "shut" | "open" {

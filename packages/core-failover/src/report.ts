@@ -3,10 +3,10 @@ import { CLAIM_MEMORY_US } from "./config.ts";
 import type { Verdict } from "./grant.ts";
 import { gateNow } from "./plan-gate.ts";
 import { SLOW_START_REMEDY } from "./plan-service.ts";
-import { silentPingTarget } from "./plan-witness.ts";
+import { silentPingTarget } from "./plan-ping-target.ts";
 import { compareGrantNames } from "./step.ts";
 import { areAddressesGone, type FailoverState, guardedIps, sortedAddresses } from "./state.ts";
-import { hasFailed, sortedValues, failureOf } from "./turn.ts";
+import { hasFailed, sortedValues, failureOf } from "./step-context.ts";
 
 type Eligibility = ReportMessage["able"];
 type Guarantees = ReportMessage["guarantees"];

@@ -8,7 +8,7 @@ import {
   type ReportMessage,
 } from "@quorate/contracts";
 import type { FailoverConfig } from "./config.ts";
-import { type PingTargetFacts, pingTargetsOf } from "./witness.ts";
+import { type PingTargetFacts, pingTargetsOf } from "./ping-target.ts";
 import type { Carrier, FileState, GrantName, Step } from "./step.ts";
 import {
   clearFailure,
@@ -19,7 +19,7 @@ import {
   type StepLedger,
   type OrderedStep,
   wakeAt,
-} from "./turn.ts";
+} from "./step-context.ts";
 
 /** What is known of the kernel's packet filter. Outdated knowledge becomes `unknown`, never a guess. */
 export interface GateFacts {

@@ -1,9 +1,9 @@
 export { type MembershipConfig, membershipConfigOf } from "./configuration.ts";
 export type { Envelope, Hears, Heartbeat, Observation, Observed, WitnessNote } from "./heartbeat.ts";
 export { INCARNATION_MAX, nextIncarnation } from "./incarnation.ts";
-export { isFlapping } from "./judge.ts";
+export { isFlapping } from "./failure-detector.ts";
 export { type KeyKnowledge, nextKeys } from "./key-plan.ts";
-export type { MembershipEffect } from "./turn.ts";
+export type { MembershipEffect } from "./context.ts";
 export { MembershipLoop, type MembershipNotice, type MembershipDeps } from "./loop.ts";
 export { peersMessage } from "./publish.ts";
 export { evaluateProbe } from "./probes.ts";

@@ -8,7 +8,7 @@ import {
 } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
 import type { Envelope, Heartbeat } from "./heartbeat.ts";
-import type { MembershipEffect } from "./turn.ts";
+import type { MembershipEffect } from "./context.ts";
 import type { MembershipState } from "./state.ts";
 import { type MembershipInput, type StartOptions, startMembership, stepMembership } from "./step.ts";
 

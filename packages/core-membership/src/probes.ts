@@ -2,7 +2,7 @@ import type { Envelope, Observation, Observed } from "./heartbeat.ts";
 import { earliestArrivalUs } from "./own-health.ts";
 import { accept, EMPTY_WINDOW, isFresh } from "./replay-window.ts";
 import type { CounterName, MembershipState } from "./state.ts";
-import { type Draft, type MembershipEffect, replacePeer } from "./turn.ts";
+import { type Draft, type MembershipEffect, replacePeer } from "./context.ts";
 
 /**
  * Where no ring runs over a network's interface, hosts send each other small probes on it. Each host reports in its

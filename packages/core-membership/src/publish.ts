@@ -1,8 +1,8 @@
 import { isSameJson, type Peer, type PeersMessage } from "@quorate/contracts";
-import { evaluateLink } from "./judge.ts";
+import { evaluateLink } from "./failure-detector.ts";
 import { lossPercent } from "./replay-window.ts";
 import type { MembershipState, PeerRecord } from "./state.ts";
-import type { StepContext } from "./turn.ts";
+import type { StepContext } from "./context.ts";
 
 function peerOf(state: MembershipState, peer: PeerRecord, nowUs: number): Peer {
   return {

@@ -1,8 +1,8 @@
 import { memoized, type Network, type NodeId, type Reason } from "@quorate/contracts";
 import type { Observation, Observed } from "./heartbeat.ts";
-import { silenceSince } from "./judge.ts";
+import { silenceSince } from "./failure-detector.ts";
 import type { Instant, MembershipState, PeerRecord, PendingPartition } from "./state.ts";
-import type { StepContext } from "./turn.ts";
+import type { StepContext } from "./context.ts";
 
 /**
  * Tracks which hosts reach each other on each network. Every heartbeat reports which hosts its sender hears, on each

@@ -7,7 +7,7 @@ import { sameMethods } from "./probes.ts";
 import { accept, EMPTY_WINDOW, isFresh } from "./replay-window.ts";
 import { answerAtOnce, isNewerVoterState } from "./send.ts";
 import type { CounterName, Instant, LinkState, MembershipState, PeerRecord } from "./state.ts";
-import { replacePeer, type StepContext } from "./turn.ts";
+import { replacePeer, type StepContext } from "./context.ts";
 
 /**
  * Handles incoming heartbeats: which may be decrypted, what they show about links and incarnations, and which voter

@@ -3,7 +3,7 @@ import type { Hears, Heartbeat } from "./heartbeat.ts";
 import { observationsOf, probesDue } from "./probes.ts";
 import type { MembershipState } from "./state.ts";
 import { SEND_BURST } from "./timing.ts";
-import type { StepContext } from "./turn.ts";
+import type { StepContext } from "./context.ts";
 import { noteForWitness } from "./witness.ts";
 
 /** Whether `name` was built after `than`. A voter state from a different boot always counts as newer. */

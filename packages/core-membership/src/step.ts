@@ -2,8 +2,8 @@ import type { CarriedVoterState, NodeId, Reason, StepResult } from "@quorate/con
 import { assertNever, compareConfigRefs } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
 import type { Envelope, Heartbeat, Observed, WitnessNote } from "./heartbeat.ts";
-import { isJoinedAsBefore, evaluateLink, type LinkVerdict, evaluatePeer } from "./judge.ts";
-import { nextTickUs } from "./look.ts";
+import { isJoinedAsBefore, evaluateLink, type LinkVerdict, evaluatePeer } from "./failure-detector.ts";
+import { nextTickUs } from "./next-tick.ts";
 import { healthyAt, type OwnHealth, tickHealth } from "./own-health.ts";
 import { hasChanged, publish } from "./publish.ts";
 import { onProbe, sameMethods } from "./probes.ts";
@@ -13,7 +13,7 @@ import { EMPTY_WINDOW } from "./replay-window.ts";
 import { onVoterState, onLeave, sendByClock } from "./send.ts";
 import { type MembershipState, noCounters, type PeerRecord } from "./state.ts";
 import { SEND_BURST } from "./timing.ts";
-import { beginStep, type MembershipEffect, replacePeer, type StepContext } from "./turn.ts";
+import { beginStep, type MembershipEffect, replacePeer, type StepContext } from "./context.ts";
 
 export type MembershipInput =
   /**

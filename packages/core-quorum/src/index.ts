@@ -3,7 +3,7 @@ export { isSilenceProved, needsInboxBarrier } from "./inbox.ts";
 export { QuorumLoop, type QuorumDeps } from "./loop.ts";
 export { buildQuorumMessage, roleOf } from "./outgoing.ts";
 export { compareRank, countVotes, isQuorum, quorumValue, sameElectorate } from "./quorum.ts";
-export { warmUpHandOvers } from "./rehearsal.ts";
+export { warmUpHandOvers } from "./warm-up.ts";
 export {
   amnesicState,
   type HostProblem,

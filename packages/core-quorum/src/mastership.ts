@@ -20,8 +20,8 @@ import { isActuatorSilent } from "./inbox.ts";
 import { leaseFromPredecessorUs } from "./lease.ts";
 import { compareRank, isQuorum } from "./quorum.ts";
 import { apartFrom } from "./reach.ts";
-import { raisedAboveMaster } from "./register.ts";
-import { isElectionPossible } from "./spare-hosts.ts";
+import { raisedAboveMaster } from "./config-commit.ts";
+import { isElectionPossible } from "./unhealthy-hosts.ts";
 import { leaseElectoratesOf, promiseTiming, type QuorumState, updateDurable, votersEntry } from "./state.ts";
 
 /**

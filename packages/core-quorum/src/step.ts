@@ -48,8 +48,8 @@ import {
 import { isAnswerDue, missedAfterUs, nextVoterStateAtUs, noteUrgency, shouldSendWithMaster } from "./pace.ts";
 import { renewPromise, runningPromise } from "./promise.ts";
 import { considerProof } from "./prove-off.ts";
-import { learnCommitted, takeStored } from "./register.ts";
-import { isRolledBack, noteRollback } from "./set-back.ts";
+import { learnCommitted, takeStored } from "./config-commit.ts";
+import { isRolledBack, noteRollback } from "./witness-rollback.ts";
 import {
   leaseTiming,
   listedNodes,

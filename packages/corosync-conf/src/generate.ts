@@ -2,7 +2,7 @@
 // date.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { renderReference } from "./reference-markdown.ts";
+import { renderReference } from "./reference/markdown.ts";
 
 const file = join(import.meta.dirname, "../../../docs/reference/configuration.md");
 const wanted = renderReference();

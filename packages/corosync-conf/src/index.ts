@@ -1,40 +1,40 @@
 export type { Diagnostic, Position, Severity } from "./diagnostic.ts";
 export { formatDiagnostic } from "./diagnostic.ts";
-export type { ConfDocument, ConfEntry, ConfKeyValue, ConfSection, ParseResult } from "./document.ts";
-export { spanMs } from "./durations.ts";
-export type { ConfPath, PathStep } from "./edit.ts";
-export { setConfigVersion, setDisarmedUntil, setValue } from "./edit.ts";
-export { addConsoleToken, removeConsoleToken } from "./edit-console.ts";
-export { renameGroupMember } from "./edit-groups.ts";
-export { addNode, changeExpectedVotes, type NewNode, removeNode, setNodeVotes } from "./edit-nodes.ts";
+export type { ConfDocument, ConfEntry, ConfKeyValue, ConfSection, ParseResult } from "./syntax/document.ts";
+export { spanMs } from "./values/durations.ts";
+export type { ConfPath, PathStep } from "./edit/edit.ts";
+export { setConfigVersion, setDisarmedUntil, setValue } from "./edit/edit.ts";
+export { addConsoleToken, removeConsoleToken } from "./edit/console.ts";
+export { renameGroupMember } from "./edit/groups.ts";
+export { addNode, changeExpectedVotes, type NewNode, removeNode, setNodeVotes } from "./edit/nodes.ts";
 export {
   setHostKeys,
   setMaintenanceUntil,
   setNodePrio,
   swapPrioWithHighest,
   withHostKeysOf,
-} from "./edit-prio.ts";
-export { withMissingSettings } from "./edit-restore.ts";
-export { setWitness, witnessText } from "./edit-witness.ts";
+} from "./edit/prio.ts";
+export { withMissingSettings } from "./edit/restore.ts";
+export { setWitness, witnessText } from "./edit/witness.ts";
 export {
   revisionDigest,
   HOSTS_FILE,
   hostConfig,
   readHostConfig,
   readSentRevision,
-} from "./host-document.ts";
+} from "./host-config.ts";
 export { hostsResolver } from "./hosts-file.ts";
-export type { ReadConfig, ReadOptions, ReadResult, RefusedConfig } from "./meaning.ts";
-export { readClusterConfig, refusalError } from "./meaning.ts";
+export type { ReadConfig, ReadOptions, ReadResult, RefusedConfig } from "./validate/validate.ts";
+export { readClusterConfig, refusalError } from "./validate/validate.ts";
 export { editDistance, nearestWord } from "./nearest-word.ts";
-export { CONFIG_REFERENCE, REFERENCE_SECTIONS } from "./reference.ts";
-export type { KeyUse, ReferenceKey, ReferenceSection } from "./reference-types.ts";
+export { CONFIG_REFERENCE, REFERENCE_SECTIONS } from "./reference/reference.ts";
+export type { KeyUse, ReferenceKey, ReferenceSection } from "./reference/types.ts";
 export type { RenderedCheck } from "./render-check.ts";
 export { dangerousEntries, renderCheck } from "./render-check.ts";
 export type { ShownValue } from "./render-show.ts";
 export { renderShow, shownValues } from "./render-show.ts";
-export { parseDocument, printDocument } from "./syntax.ts";
-export { decodeText, encodeText } from "./text-encoding.ts";
+export { parseDocument, printDocument } from "./syntax/parser.ts";
+export { decodeText, encodeText } from "./syntax/text-encoding.ts";
 export type { Timing } from "./timing.ts";
 export { timingOf } from "./timing.ts";
-export { bareWord } from "./written-text.ts";
+export { bareWord } from "./values/pasted-text.ts";

@@ -1,6 +1,6 @@
 import { parseAddress } from "@quorate/contracts/addresses";
-import type { ConfKeyValue, ConfSection } from "./document.ts";
-import { keysOf, lastKey, sectionsNamed } from "./document.ts";
+import type { ConfKeyValue, ConfSection } from "./syntax/document.ts";
+import { keysOf, lastKey, sectionsNamed } from "./syntax/document.ts";
 
 /** A node of corosync 1's style: `totem { interface { member { memberaddr } } }`. */
 export interface Member {

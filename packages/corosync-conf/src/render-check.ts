@@ -1,7 +1,7 @@
 import type { ClusterConfig, ExitCode, NotHonoured } from "@quorate/contracts";
 import { EXIT_CODES } from "@quorate/contracts";
 import { formatDiagnostic } from "./diagnostic.ts";
-import type { ReadResult } from "./meaning.ts";
+import type { ReadResult } from "./validate/validate.ts";
 
 export interface RenderedCheck {
   /** The report, in which every line ends with a newline. */

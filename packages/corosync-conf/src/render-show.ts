@@ -1,13 +1,13 @@
 import type { ClusterConfig, NodeConfig } from "@quorate/contracts";
-import type { ConfSection } from "./document.ts";
-import { lastKey, sectionsNamed } from "./document.ts";
-import { Findings } from "./findings.ts";
-import type { ReadConfig } from "./meaning.ts";
+import type { ConfSection } from "./syntax/document.ts";
+import { lastKey, sectionsNamed } from "./syntax/document.ts";
+import { Findings } from "./validate/findings.ts";
+import type { ReadConfig } from "./validate/validate.ts";
 import { interfaceSections, linksOf, nodeSections } from "./members.ts";
-import { CONFIG_REFERENCE } from "./reference.ts";
+import { CONFIG_REFERENCE } from "./reference/reference.ts";
 import { timingOf } from "./timing.ts";
-import { TypedSection } from "./typed-section.ts";
-import type { TypedValue } from "./checked-value.ts";
+import { TypedSection } from "./validate/typed-section.ts";
+import type { TypedValue } from "./values/checked-value.ts";
 
 /** One line of `quorate config show --effective`. */
 export interface ShownValue {

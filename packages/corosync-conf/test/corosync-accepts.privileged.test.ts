@@ -13,7 +13,7 @@ import {
   setValue,
   swapPrioWithHighest,
 } from "../src/index.ts";
-import { keysOf, lastKey } from "../src/document.ts";
+import { keysOf, lastKey } from "../src/syntax/document.ts";
 import { nodeSections } from "../src/members.ts";
 import { type CorpusFile, corpus } from "./corpus.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { CONFIG_REFERENCE, formatDiagnostic, readClusterConfig } from "../src/index.ts";
-import { spanMs } from "../src/durations.ts";
+import { spanMs } from "../src/values/durations.ts";
 import { section, THREE, totem } from "./refused.ts";
 
 function read(text: string) {

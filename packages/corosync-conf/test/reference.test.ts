@@ -2,8 +2,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { CONFIG_REFERENCE, formatDiagnostic, REFERENCE_SECTIONS, readClusterConfig } from "../src/index.ts";
-import { renderReference } from "../src/reference-markdown.ts";
-import { checkValue } from "../src/value-types.ts";
+import { renderReference } from "../src/reference/markdown.ts";
+import { checkValue } from "../src/values/value-types.ts";
 
 const NODES = `nodelist {
  node {

@@ -7,8 +7,8 @@ export { createFakeGate, FakeTables } from "./gate/fake-gate.ts";
 export { createFakeHypervisor, FakeVms } from "./hypervisor/fake-hypervisor.ts";
 export { createFakeLinkMonitor } from "./link-monitor/fake-link-monitor.ts";
 export { createFakeLockFile, FakeFiles } from "./lock-file/fake-lock-file.ts";
-export { createFakeVmGate } from "./machine-gate/fake-machine-gate.ts";
-export { FakeVmKernel } from "./machine-gate/fake-machine-kernel.ts";
+export { createFakeVmGate } from "./vm-gate/fake-vm-gate.ts";
+export { FakeVmKernel } from "./vm-gate/fake-vm-kernel.ts";
 export {
   createFakeReadinessProbe,
   createFakeService,

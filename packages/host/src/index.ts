@@ -31,26 +31,26 @@ export type {
   StorageNetwork,
 } from "./hypervisor/hypervisor.ts";
 export { createRealHypervisor } from "./hypervisor/real-hypervisor.ts";
-export type { GatedVm, VmGate, VmGateInspection } from "./machine-gate/machine-gate.ts";
-export { checkVms } from "./machine-gate/machine-ruleset.ts";
-export { createRealVmGate } from "./machine-gate/real-machine-gate.ts";
+export type { GatedVm, VmGate, VmGateInspection } from "./vm-gate/vm-gate.ts";
+export { checkVms } from "./vm-gate/vm-ruleset.ts";
+export { createRealVmGate } from "./vm-gate/real-vm-gate.ts";
 export { type BridgeFilter, type BridgeDrop, createBridgeFilter } from "./bridge-filter/bridge-filter.ts";
 export type { StorageProbe } from "./storage-probe/storage-probe.ts";
 export { createRealStorageProbe } from "./storage-probe/real-storage-probe.ts";
 export { isWithin } from "./tools/subnets.ts";
 
 // VM definitions: parsing, preparing them for any host, and comparing them with the running VM.
-export { isHostLocalDisk, prepareDefinition, readDefinition } from "./hypervisor/definition.ts";
-export { completeDefinition, needsConfinement } from "./hypervisor/complete-definition.ts";
-export { couldBePortal, hasUnnamedServers, usesIscsi } from "./hypervisor/iscsi-portals.ts";
-export { ownUserWarnings } from "./hypervisor/own-user-warnings.ts";
-export { hotpluggedDevices } from "./hypervisor/given-devices.ts";
-export { liveObstacles, needsSameProcessor } from "./hypervisor/live-obstacles.ts";
-export { vmNumber, vmUser, tapName } from "./hypervisor/machine-number.ts";
+export { isHostLocalDisk, prepareDefinition, readDefinition } from "./definition/definition.ts";
+export { completeDefinition, needsConfinement } from "./definition/complete-definition.ts";
+export { couldBePortal, hasUnnamedServers, usesIscsi } from "./definition/iscsi-portals.ts";
+export { ownUserWarnings } from "./definition/own-user-warnings.ts";
+export { hotpluggedDevices } from "./definition/hotplugged-devices.ts";
+export { liveObstacles, needsSameProcessor } from "./definition/migration-obstacles.ts";
+export { vmNumber, vmUser, tapName } from "./definition/vm-number.ts";
 export { hostProcessor } from "./hypervisor/processor.ts";
 export { snapshotObstacle } from "./hypervisor/migration-job.ts";
-export { followDisks, keepSnapshots, runningDisks } from "./hypervisor/running-disks.ts";
-export { withStorageNetworks } from "./hypervisor/storage-networks.ts";
+export { followDisks, keepSnapshots, runningDisks } from "./definition/running-disks.ts";
+export { withStorageNetworks } from "./definition/storage-networks.ts";
 
 // Fencing: power devices and watchdogs.
 export type { PowerDevice } from "./power-device/power-device.ts";
@@ -61,5 +61,5 @@ export { createRealWatchdog } from "./watchdog/real-watchdog.ts";
 // The context and tools that the drivers share.
 export type { HostContext } from "./tools/host-context.ts";
 export { createIpTool } from "./tools/ip-tool.ts";
-export { markOpenVswitchPorts } from "./hypervisor/mark-ports.ts";
-export { renameDefinition } from "./hypervisor/rename-definition.ts";
+export { markOpenVswitchPorts } from "./definition/mark-ports.ts";
+export { renameDefinition } from "./definition/rename-definition.ts";

@@ -5,8 +5,8 @@ export {
   refuseUngatedNetworks,
   resolveDefinition,
   withLibvirtNetworks,
-} from "./hypervisor/resolve-definition.ts";
-export { FirmwareDisk, firmwareFileError } from "./hypervisor/firmware-disk.ts";
-export { firmwareOf, type VmFirmware, withoutSharedFiles } from "./hypervisor/firmware-files.ts";
+} from "./definition/resolve-definition.ts";
+export { FirmwareDisk, firmwareFileError } from "./firmware/firmware-disk.ts";
+export { firmwareOf, type VmFirmware, withoutSharedFiles } from "./firmware/firmware-files.ts";
 export { requirementsOf } from "./offers/requirements.ts";
 export type { Requirement, Verdict } from "./offers/types.ts";

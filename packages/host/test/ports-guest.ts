@@ -5,7 +5,7 @@
  */
 import { deepEqual, equal, match } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { openVswitchBypass } from "../src/hypervisor/open-vswitch.ts";
+import { openVswitchBypass } from "../src/definition/open-vswitch.ts";
 import { hostLinks, replugTaps } from "../src/hypervisor/replug.ts";
 import { createRealVmGate, tapName } from "../src/index.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";

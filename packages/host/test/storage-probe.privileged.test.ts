@@ -1,11 +1,11 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { STORAGE_PROBE_USER } from "../src/hypervisor/machine-number.ts";
+import { STORAGE_PROBE_USER } from "../src/definition/vm-number.ts";
 import type { StorageEndpoint } from "../src/hypervisor/hypervisor.ts";
 import { createFakeStorageProbe, FakeStorages } from "../src/storage-probe/fake-storage-probe.ts";
 import { createRealStorageProbe } from "../src/storage-probe/real-storage-probe.ts";
 import type { StorageProbe } from "../src/storage-probe/storage-probe.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
-import { ALPHA, RealVmWorld, STORAGE } from "./machine-gate-world.ts";
+import { ALPHA, RealVmWorld, STORAGE } from "./vm-gate/vm-gate-world.ts";
 
 const [STORAGE4 = { address: "", port: 0 }, STORAGE6 = { address: "", port: 0 }] = STORAGE;
 const TIMEOUT_MS = 300;

@@ -4,7 +4,7 @@ import { createFakeWatchdog, FakeWatchdogDevice } from "../src/watchdog/fake-wat
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 import { proveWatchdog } from "./watchdog-suite.ts";
 
-it("the fake watchdog behaves like the real one in packages/lab/test/own-kernel.extended.test.ts", async () => {
+it("the fake watchdog behaves like the real one in packages/lab/test/cluster/own-kernel.extended.test.ts", async () => {
   const device = new FakeWatchdogDevice();
   const see = () => ({ armed: device.isArmed, timeoutMs: device.timeoutMs });
   await proveWatchdog(() => createFakeWatchdog(device), see);

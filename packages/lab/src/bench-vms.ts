@@ -4,9 +4,9 @@
  */
 import { join } from "node:path";
 import { reportUnlessInterrupted } from "./bench/bench-lab.ts";
-import { vmDocument } from "./bench/machine-document.ts";
-import { VmBench } from "./bench/machine-bench.ts";
-import { VM_SERIES } from "./bench/machine-series.ts";
+import { vmDocument } from "./bench/vm-figures-page.ts";
+import { VmBench } from "./bench/vm-bench.ts";
+import { VM_SERIES } from "./bench/vm-series.ts";
 import { runBench } from "./bench/run-bench.ts";
 import { ROOT } from "./paths.ts";
 

@@ -6,7 +6,7 @@ import { Command, CommanderError, Option } from "commander";
 import { DEFAULT_TOPOLOGY } from "./configuration.ts";
 import { reportFailure } from "./failure.ts";
 import { Lab } from "./lab.ts";
-import { labText, observationText } from "./live.ts";
+import { labText, observationText } from "./status-text.ts";
 import { ROOT } from "./paths.ts";
 import { Observer } from "./watch/observer.ts";
 import { addTopologyOptions, hostNumber, type TopologyOptions, topologyOf, wholeNumber } from "./options.ts";

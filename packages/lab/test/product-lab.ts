@@ -5,12 +5,12 @@ import { createInterface } from "node:readline";
 import { type EventEnvelope, EventEnvelopeSchema, NodeIdSchema, SERVICES } from "@quorate/contracts";
 import { z } from "zod";
 import { type CommandResult, killGroup } from "../src/command.ts";
-import { type Converged, convergedOf } from "../src/converged.ts";
+import { type Converged, convergedOf } from "../src/cluster/converged.ts";
 import { hostLogTails } from "../src/failure.ts";
 import { Lab, type LabTopology, Observer, quoratePlan } from "../src/index.ts";
 import type { LabPlan } from "../src/plan.ts";
 import { waitUntil } from "../src/processes.ts";
-import { question } from "../src/question.ts";
+import { question } from "../src/cluster/query.ts";
 import { ROOT, sweepAbandonedTestLabs, testLabName } from "./stand-in-plan.ts";
 
 /** The timeout only catches hangs. Speed is checked by the benchmarks. */

@@ -1,5 +1,5 @@
 // The life cycle of a service: start, stop, context, clocks and deferred work.
-export { type Lifecycle, runService } from "./lifecycle.ts";
+export { type Lifecycle, runService } from "./process/lifecycle.ts";
 export {
   DEFAULT_CONFIG_FILE,
   DEFAULT_HEALTH_BASE,
@@ -10,26 +10,26 @@ export {
   readNodeFile,
   readRunningConf,
   type ServiceContext,
-} from "./service-context.ts";
-export { LoopClock } from "./loop-clock.ts";
-export { BoottimeJumpDetector, bootId, monotonicUs } from "./clock.ts";
-export { StallWatch } from "./stall-watch.ts";
-export { warmUpWhenSettled } from "./rehearse.ts";
-export { ReportQueue } from "./afterwards.ts";
-export { SUCCESSOR_VARIABLE, SUCCESSOR_READY, type TakeoverMessage } from "./successor.ts";
+} from "./process/service-context.ts";
+export { LoopClock } from "./process/loop-clock.ts";
+export { BoottimeJumpDetector, bootId, monotonicUs } from "./process/clock.ts";
+export { StallWatch } from "./process/stall-watch.ts";
+export { warmUpWhenSettled } from "./process/warm-up.ts";
+export { ReportQueue } from "./telemetry/report-queue.ts";
+export { SUCCESSOR_VARIABLE, SUCCESSOR_READY, type TakeoverMessage } from "./process/successor.ts";
 export { QUORATE_VERSION } from "./version.ts";
 
 // The bus: the connection to the local nats-server, its credentials, and events.
-export { Bus, type BusSubscription } from "./bus.ts";
-export type { Answer } from "./bus-requests.ts";
-export { BusCredentialsSchema, readBusCredentials } from "./bus-credentials.ts";
-export { breakRoute } from "./break-route.ts";
-export { type EventInput, EventPublisher } from "./event-publisher.ts";
+export { Bus, type BusSubscription } from "./bus/bus.ts";
+export type { Answer } from "./bus/requests.ts";
+export { BusCredentialsSchema, readBusCredentials } from "./bus/credentials.ts";
+export { breakRoute } from "./bus/break-route.ts";
+export { type EventInput, EventPublisher } from "./bus/event-publisher.ts";
 
 // The nats-server's configuration, and the keys of the cluster and its hosts.
-export { applyNatsServerConf, readRoutePassword, reloadNatsServer } from "./nats-server.ts";
-export { createClusterCertificate } from "./certificate.ts";
-export { KEY_FILES } from "./key-files.ts";
+export { applyNatsServerConf, readRoutePassword, reloadNatsServer } from "./bus/nats-server.ts";
+export { createClusterCertificate } from "./pki/certificate.ts";
+export { KEY_FILES } from "./pki/key-files.ts";
 export {
   type HostKey,
   isHostKey,
@@ -38,8 +38,8 @@ export {
   readHostKeys,
   sharedSecret,
   usableHostKeys,
-} from "./host-key.ts";
-export { certificateExpiry } from "./message-identity.ts";
+} from "./pki/host-key.ts";
+export { certificateExpiry } from "./pki/bus-identity.ts";
 
 // State that outlives a process, on disk or in the run directory.
 export {
@@ -50,13 +50,13 @@ export {
   loadStateFile,
   writeStateFile,
   writeStateFileSync,
-} from "./state-file.ts";
-export { TwoSlotStateFile } from "./state-slots.ts";
-export { sweepTemporaries, writeFileDurably, writeFileDurablySync } from "./durable-file.ts";
-export { type RevisionEntry, revisionEntryName, readRevisionHistory } from "./document-history.ts";
-export { type RevisionPaths, type RunningRevision, readRunningRevision } from "./running-document.ts";
-export { readRunFile, writeRunFileSync } from "./run-file.ts";
-export { readConsoleEndpoints, writeConsoleEndpoints } from "./console-place.ts";
+} from "./storage/state-file.ts";
+export { TwoSlotStateFile } from "./storage/state-slots.ts";
+export { sweepTemporaries, writeFileDurably, writeFileDurablySync } from "./storage/durable-file.ts";
+export { type RevisionEntry, revisionEntryName, readRevisionHistory } from "./storage/revision-history.ts";
+export { type RevisionPaths, type RunningRevision, readRunningRevision } from "./storage/running-revision.ts";
+export { readRunFile, writeRunFileSync } from "./storage/run-file.ts";
+export { readConsoleEndpoints, writeConsoleEndpoints } from "./storage/console-endpoints.ts";
 export {
   identifyProcess,
   isAlive,
@@ -65,14 +65,14 @@ export {
   pidFilePath,
   readPidFile,
   writePidFile,
-} from "./pid-file.ts";
-export { lockDirectory } from "./folder-lock.ts";
-export { type DiskProbeResult, DiskWatch } from "./disk-watch.ts";
-export { LOW_SPACE_BYTES, freeSpaceBytes } from "./room.ts";
+} from "./process/pid-file.ts";
+export { lockDirectory } from "./storage/directory-lock.ts";
+export { type DiskProbeResult, DiskWatch } from "./storage/disk-watch.ts";
+export { LOW_SPACE_BYTES, freeSpaceBytes } from "./storage/free-space.ts";
 
 // Logs, metrics, health and the journal.
-export { createLogger, type Logger } from "./logger.ts";
-export { Metrics } from "./metrics.ts";
+export { createLogger, type Logger } from "./telemetry/logger.ts";
+export { Metrics } from "./telemetry/metrics.ts";
 export {
   queryHealth,
   type Health,
@@ -80,24 +80,24 @@ export {
   healthOf,
   type HealthSource,
   serveHealth,
-} from "./health.ts";
-export { DecisionRecorder, DECISION_BUFFER_SIZE, recordBus } from "./decision-recorder.ts";
+} from "./telemetry/health.ts";
+export { DecisionRecorder, DECISION_BUFFER_SIZE, recordBus } from "./telemetry/decision-recorder.ts";
 
 // Recordings of the cores' inputs and results, for replay.
-export { InputRecorder, programDigest } from "./input-recorder.ts";
+export { InputRecorder, programDigest } from "./recording/input-recorder.ts";
 export {
   VM_CORES,
   type VmCore,
   RECORDED_SERVICES,
   type RecordedService,
   serveRecording,
-} from "./serve-recording.ts";
-export { type RecordingOrigin, RECORDING_FORMAT, sealRecording } from "./sealed-recording.ts";
-export { type CrashRecording, crashRecordings } from "./crash-recording.ts";
-export { decodeTagged, encodeTagged } from "./tagged-json.ts";
+} from "./recording/serve-recording.ts";
+export { type RecordingOrigin, RECORDING_FORMAT, sealRecording } from "./recording/sealed-recording.ts";
+export { type CrashRecording, crashRecordings } from "./recording/crash-recording.ts";
+export { decodeTagged, encodeTagged } from "./recording/tagged-json.ts";
 
 // This host's addresses.
 export { allAddresses, allAddressesSync, type HostAddress } from "./host-addresses.ts";
 
 // Identifying the person behind a process or a signal.
-export { issuerOfProcess, issuerFromEnvironment, responsibleUser, processFacts } from "./people.ts";
+export { issuerOfProcess, issuerFromEnvironment, responsibleUser, processFacts } from "./process/issuer.ts";

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { MAX_CRASH_RECORDINGS, saveCrashRecording } from "../src/crash-recording.ts";
+import { MAX_CRASH_RECORDINGS, saveCrashRecording } from "../src/recording/crash-recording.ts";
 import { crashRecordings, InputRecorder } from "../src/index.ts";
 
 let directory: string;

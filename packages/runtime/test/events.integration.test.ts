@@ -13,7 +13,7 @@ import {
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { type Bus, createLogger, EventPublisher } from "../src/index.ts";
-import { SharedSequence } from "../src/event-publisher.ts";
+import { SharedSequence } from "../src/bus/event-publisher.ts";
 import { freePort } from "./free-port.ts";
 import { makeBus, NatsFixture, plainConf, temporaryDirectory } from "./nats-fixture.ts";
 
@@ -138,7 +138,7 @@ describe("events", () => {
 
   it("are numbered from one sequence across all processes of the node", async () => {
     const script = join(directory, "draw.ts");
-    const kit = join(import.meta.dirname, "../src/event-publisher.ts");
+    const kit = join(import.meta.dirname, "../src/bus/event-publisher.ts");
     writeFileSync(
       script,
       `import { SharedSequence } from ${JSON.stringify(kit)};

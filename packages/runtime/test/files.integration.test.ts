@@ -31,7 +31,7 @@ import {
   writeStateFile,
   writeStateFileSync,
 } from "../src/index.ts";
-import { processStartTime } from "../src/pid-file.ts";
+import { processStartTime } from "../src/process/pid-file.ts";
 import { temporaryDirectory } from "./nats-fixture.ts";
 
 const StateSchema = z.object({ term: z.int(), note: z.string() });

@@ -11,7 +11,7 @@ import {
   monotonicUs,
   serveHealth,
 } from "../src/index.ts";
-import { RateLimit } from "../src/logger.ts";
+import { RateLimit } from "../src/telemetry/logger.ts";
 
 describe("a service's health", () => {
   let runDir: string;

@@ -59,8 +59,8 @@ for (const name of [
 for (const name of ["open", "rename"]) watched(promises, name);
 syncBuiltinESMExports();
 
-const { writeStateFile, writeStateFileSync } = await import("../src/state-file.ts");
-const { TwoSlotStateFile: TwoSlotStateFile } = await import("../src/state-slots.ts");
+const { writeStateFile, writeStateFileSync } = await import("../src/storage/state-file.ts");
+const { TwoSlotStateFile: TwoSlotStateFile } = await import("../src/storage/state-slots.ts");
 const slots = new TwoSlotStateFile(path);
 if (kind === "slots") slots.write({ term: 1, note: "the old one" });
 armed = true;

@@ -3,7 +3,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { LogOutput } from "../src/log-output.ts";
+import { LogOutput } from "../src/telemetry/log-output.ts";
 
 let directory: string;
 beforeEach(() => {
@@ -14,7 +14,7 @@ afterEach(() => rmSync(directory, { recursive: true }));
 describe("a log line that cannot be written", () => {
   it("does not end the process that logs", async () => {
     const script = `
-      import { createLogger } from ${JSON.stringify(join(import.meta.dirname, "../src/logger.ts"))};
+      import { createLogger } from ${JSON.stringify(join(import.meta.dirname, "../src/telemetry/logger.ts"))};
       const logger = createLogger({ service: "test", node: 2 });
       for (let line = 0; line < 100; line += 1) logger.info({ line }, "to a disk without room");
       setTimeout(() => process.exit(5), 1);
@@ -54,7 +54,7 @@ describe("a log in a file", () => {
   it("is written by another thread, and is complete and in order once the process has exited", async () => {
     const script = `
       import { fstatSync } from "node:fs";
-      import { createLogger } from ${JSON.stringify(join(import.meta.dirname, "../src/logger.ts"))};
+      import { createLogger } from ${JSON.stringify(join(import.meta.dirname, "../src/telemetry/logger.ts"))};
       const logger = createLogger({ service: "test", node: 2 });
       logger.info("first");
       logger.info("bytes by then: " + fstatSync(1).size);

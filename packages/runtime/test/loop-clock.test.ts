@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from "vitest";
-import { LoopClock } from "../src/loop-clock.ts";
+import { LoopClock } from "../src/process/loop-clock.ts";
 
 afterEach(() => {
   vi.restoreAllMocks();

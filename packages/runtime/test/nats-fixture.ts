@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type ClusterConfig, quorumOf } from "@quorate/contracts";
 import { until } from "@quorate/testing";
 import { createLogger, Bus } from "../src/index.ts";
-import type { BusCredentials } from "../src/bus-credentials.ts";
+import type { BusCredentials } from "../src/bus/credentials.ts";
 
 export function temporaryDirectory(): string {
   return mkdtempSync(join(tmpdir(), "quorate-runtime-"));

@@ -6,8 +6,8 @@ import { until } from "@quorate/testing";
 import { connect, type NatsConnection } from "nats";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { breakRoute, makeHostKey } from "../src/index.ts";
-import { type NatsServerCredentials, renderNatsServerConf } from "../src/nats-server.ts";
-import { type MessageIdentity, messageIdentity } from "../src/message-identity.ts";
+import { type NatsServerCredentials, renderNatsServerConf } from "../src/bus/nats-server.ts";
+import { type MessageIdentity, messageIdentity } from "../src/pki/bus-identity.ts";
 import { freePort } from "./free-port.ts";
 import { makeConfig, NatsFixture, temporaryDirectory } from "./nats-fixture.ts";
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { RepeatedMessages } from "../src/repeated-messages.ts";
+import { RepeatedMessages } from "../src/bus/repeated-messages.ts";
 
 function reader() {
   const repeated = new RepeatedMessages<object>();

@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import type { RunningCluster } from "./members.ts";
-import type { Finding, Hosts } from "./wish.ts";
+import type { Finding, Hosts } from "./spec.ts";
 
 /** The host on which configuration changes are run, and its view of the cluster. */
 export interface Actor {

@@ -3,7 +3,7 @@
  */
 import { type ConfPath, setValue } from "@quorate/corosync-conf";
 import { interfaceWith, attachmentOf } from "./network.ts";
-import type { Cluster, Finding, GivenFile, Hosts, ClusterSpec } from "./wish.ts";
+import type { Cluster, Finding, GivenFile, Hosts, ClusterSpec } from "./spec.ts";
 
 export function adoptFile(file: GivenFile, spec: ClusterSpec, hosts: Hosts): Cluster | Finding[] {
   const { config, name } = file;

@@ -1,12 +1,12 @@
 /** Finds the obstacles to adding or removing a node. */
 import { type ErrorCode, type NodeConfig, votersOf } from "@quorate/contracts";
 import type { Actor } from "./actor.ts";
-import { findingsOf } from "./findings.ts";
+import { findingsOf } from "./preflight.ts";
 import { addressesFor, hostAt, nodeAt, type RunningCluster } from "./members.ts";
 import { portsOf } from "./ports.ts";
 import { unprotectedFindings } from "./unprotected.ts";
-import type { Finding, Hosts, ClusterSpec } from "./wish.ts";
-import type { HostFacts } from "./facts.ts";
+import type { Finding, Hosts, ClusterSpec } from "./spec.ts";
+import type { HostFacts } from "./inspect/facts.ts";
 
 export interface JoiningHost {
   /** The host's name for ssh. */

@@ -11,11 +11,11 @@ import {
   setHostKeys,
 } from "@quorate/corosync-conf";
 import { adoptFile } from "./adopt.ts";
-import type { HostFacts } from "./facts.ts";
-import { findingsOf } from "./findings.ts";
+import type { HostFacts } from "./inspect/facts.ts";
+import { findingsOf } from "./preflight.ts";
 import { attachmentOf } from "./network.ts";
 import { hasLibvirt, withVmsSection } from "./vm-management.ts";
-import type { Cluster, Finding, Hosts, ClusterSpec } from "./wish.ts";
+import type { Cluster, Finding, Hosts, ClusterSpec } from "./spec.ts";
 
 const TOKEN_MS = 1000;
 const FILE = "cluster.conf";

@@ -1,5 +1,5 @@
-import type { HostFacts } from "./facts.ts";
-import type { Finding } from "./wish.ts";
+import type { HostFacts } from "./inspect/facts.ts";
+import type { Finding } from "./spec.ts";
 
 /** Refuses a version for each feature that it lacks and that any of these hosts reports as in use. */
 export function lackingFeatures(

@@ -6,9 +6,9 @@ import {
   hostsResolver,
   readClusterConfig,
 } from "@quorate/corosync-conf";
-import type { HostFacts } from "./facts.ts";
+import type { HostFacts } from "./inspect/facts.ts";
 import { attachmentOf } from "./network.ts";
-import type { Finding, Hosts } from "./wish.ts";
+import type { Finding, Hosts } from "./spec.ts";
 
 export interface RunningCluster {
   /** The configuration of a host that has a master, or else the newest one. */

@@ -1,5 +1,5 @@
 import { isInNetwork } from "@quorate/contracts/addresses";
-import type { HostFacts, HostInterface } from "./facts.ts";
+import type { HostFacts, HostInterface } from "./inspect/facts.ts";
 
 /** A host's interface and address in the network of the cluster address. */
 export interface NetworkAttachment {

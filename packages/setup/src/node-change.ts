@@ -20,8 +20,8 @@ import {
   type RunningCluster,
 } from "./members.ts";
 import { toleratesAnotherVote, clusterWith, withNode, withoutNode, withVote } from "./node-list.ts";
-import type { HostFacts } from "./facts.ts";
-import type { Finding, Hosts } from "./wish.ts";
+import type { HostFacts } from "./inspect/facts.ts";
+import type { Finding, Hosts } from "./spec.ts";
 
 export interface NodeChange {
   /** The host to add, or null if none joins. */

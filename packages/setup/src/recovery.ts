@@ -9,7 +9,7 @@
 import { compareConfigRefs, type ConfigRef, type NodeConfig, type NodeId } from "@quorate/contracts";
 import { clusterOf, hasLostKey, hostAt, newestKey, type RunningCluster } from "./members.ts";
 import { withHostKey, withoutVotes } from "./node-list.ts";
-import type { Finding, Hosts } from "./wish.ts";
+import type { Finding, Hosts } from "./spec.ts";
 
 export type RecoveryStep =
   | { kind: "stop"; host: string }

@@ -1,6 +1,6 @@
 /** The file in which each host stores how ssh reached the nodes: one line for each, with its first address and the name. */
-import { SHELL_START, shellVariables } from "./shell-words.ts";
-import type { Hosts } from "./wish.ts";
+import { SHELL_START, shellVariables } from "./scripts/shell.ts";
+import type { Hosts } from "./spec.ts";
 
 export const SSH_NAMES_FILE = "/etc/quorate/ssh-names";
 

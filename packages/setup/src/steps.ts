@@ -3,8 +3,8 @@
  * after each step and each interruption, and no state is carried between inspections.
  */
 import type { NodeId } from "@quorate/contracts";
-import type { HostFacts } from "./facts.ts";
-import type { Cluster, Hosts } from "./wish.ts";
+import type { HostFacts } from "./inspect/facts.ts";
+import type { Cluster, Hosts } from "./spec.ts";
 
 export type Step =
   | { kind: "install"; host: string }

@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
-import type { HostFacts } from "./facts.ts";
-import type { Finding } from "./wish.ts";
+import type { HostFacts } from "./inspect/facts.ts";
+import type { Finding } from "./spec.ts";
 
 /**
  * Returns a fatal finding if any host knows of an unprotected VM on `node`, or on any node if that is null. `danger` is

@@ -8,10 +8,10 @@
  */
 import type { NodeId } from "@quorate/contracts";
 import { chooseActor } from "./actor.ts";
-import type { HostFacts } from "./facts.ts";
+import type { HostFacts } from "./inspect/facts.ts";
 import type { Member } from "./members.ts";
 import { unprotectedFindings } from "./unprotected.ts";
-import type { Finding, Hosts } from "./wish.ts";
+import type { Finding, Hosts } from "./spec.ts";
 
 export type UpgradeStep =
   /** Saves the installed version as a package. */

@@ -1,4 +1,4 @@
-import type { HostFacts } from "./facts.ts";
+import type { HostFacts } from "./inspect/facts.ts";
 
 /** libvirt's one daemon, or the modular one for QEMU. */
 export const LIBVIRT_UNITS = ["libvirtd", "virtqemud"] as const;

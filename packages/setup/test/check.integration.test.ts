@@ -11,7 +11,7 @@ import {
   readConnectProbe,
   readVmPlan,
 } from "../src/index.ts";
-import type { HostFacts } from "../src/facts.ts";
+import type { HostFacts } from "../src/inspect/facts.ts";
 import { runningHosts } from "./hosts.ts";
 
 type Checked = Parameters<typeof checkCluster>[0];

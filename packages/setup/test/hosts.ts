@@ -1,4 +1,4 @@
-import type { HostFacts } from "../src/facts.ts";
+import type { HostFacts } from "../src/inspect/facts.ts";
 import { evaluateSpec, DEFAULT_CLUSTER_PORTS, type ClusterSpec } from "../src/index.ts";
 
 export const ADDRESS = "10.0.0.50";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { HostFacts } from "../src/facts.ts";
+import type { HostFacts } from "../src/inspect/facts.ts";
 import { featuresBefore, lackingFeatures } from "../src/index.ts";
 import { runningHosts } from "./hosts.ts";
 

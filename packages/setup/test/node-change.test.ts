@@ -2,7 +2,7 @@ import type { ClusterConfig, NodeId } from "@quorate/contracts";
 import { parseDocument, printDocument, readClusterConfig, setHostKeys } from "@quorate/corosync-conf";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { HostFacts } from "../src/facts.ts";
+import type { HostFacts } from "../src/inspect/facts.ts";
 import { type ChangeStep, clusterOf, type NodeChange, planChange } from "../src/index.ts";
 import { withoutVotes } from "../src/node-list.ts";
 import { keyOf, runningHosts, stockHost, withUnprotected } from "./hosts.ts";

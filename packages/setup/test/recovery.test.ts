@@ -1,7 +1,7 @@
 import { readClusterConfig } from "@quorate/corosync-conf";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { HostFacts } from "../src/facts.ts";
+import type { HostFacts } from "../src/inspect/facts.ts";
 import { planRecovery, type RecoveryStep } from "../src/index.ts";
 import { keyOf, runningHosts } from "./hosts.ts";
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { HostFacts } from "../src/facts.ts";
+import type { HostFacts } from "../src/inspect/facts.ts";
 import { type Cluster, evaluateSpec, type Step, stepsLeft } from "../src/index.ts";
 import { keyOf, stockHosts, SPEC } from "./hosts.ts";
 

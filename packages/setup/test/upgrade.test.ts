@@ -11,7 +11,7 @@ import {
   healthBaseline,
   findRegression,
 } from "../src/index.ts";
-import type { HostFacts } from "../src/facts.ts";
+import type { HostFacts } from "../src/inspect/facts.ts";
 import { runningHosts, withUnprotected } from "./hosts.ts";
 
 const HOSTS = runningHosts();

@@ -1,6 +1,6 @@
 import { readClusterConfig } from "@quorate/corosync-conf";
 import { describe, expect, it } from "vitest";
-import type { HostFacts } from "../src/facts.ts";
+import type { HostFacts } from "../src/inspect/facts.ts";
 import { evaluateSpec, sshNamesOf } from "../src/index.ts";
 import { readSshNames } from "../src/ssh-names.ts";
 import { runningHosts, stockHost, stockHosts, SPEC } from "./hosts.ts";

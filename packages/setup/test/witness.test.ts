@@ -1,6 +1,6 @@
 import { parseDocument, printDocument, setWitness } from "@quorate/corosync-conf";
 import { describe, expect, it } from "vitest";
-import type { HostFacts } from "../src/facts.ts";
+import type { HostFacts } from "../src/inspect/facts.ts";
 import { checkCluster, clusterOf, type Member, planChange } from "../src/index.ts";
 import { keyOf, runningHosts, stockHost } from "./hosts.ts";
 

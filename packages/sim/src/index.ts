@@ -12,7 +12,7 @@ export {
 export { clusterOf, runSeed } from "./run.ts";
 export type { FaultAction, NodeRef, Noise, ProcessName, Schedule, TrapPoint } from "./schedule.ts";
 export { firstDifference } from "./scenario/difference.ts";
-export { expectedLog, readScenario, type Scenario, scenarioNames } from "./scenario/folder.ts";
+export { expectedLog, readScenario, type Scenario, scenarioNames } from "./scenario/directory.ts";
 export { runScenario, type ScenarioResult } from "./scenario/run-scenario.ts";
 export { shrink, type ShrinkOptions } from "./shrink.ts";
-export { campaignJson, campaignText, runText } from "./telling.ts";
+export { campaignJson, campaignText, runText } from "./format.ts";

@@ -1,7 +1,7 @@
-import { applyFault, healFaults } from "./faults.ts";
+import { applyFault, healFaults } from "./world/faults.ts";
 import type { FaultAction } from "./schedule.ts";
-import { LivenessChecker } from "./settling.ts";
-import { World, type WorldOptions } from "./world.ts";
+import { LivenessChecker } from "./checkers/liveness.ts";
+import { World, type WorldOptions } from "./world/world.ts";
 
 export type SimulationOptions = WorldOptions & {
   /** How long the run continues after the fault phase. */

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { narrowDisks } from "../src/generators/narrow-disks.ts";
+import { narrowDisks } from "../src/generators/narrow/disks.ts";
 import { runSeed } from "../src/run.ts";
 
 const SEEDS = 2;

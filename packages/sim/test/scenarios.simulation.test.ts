@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { firstDifference } from "../src/scenario/difference.ts";
-import { expectedLog, readScenario, SCENARIOS_DIRECTORY, scenarioNames } from "../src/scenario/folder.ts";
+import { expectedLog, readScenario, SCENARIOS_DIRECTORY, scenarioNames } from "../src/scenario/directory.ts";
 import { indexPage } from "../src/scenario/index-page.ts";
-import { lineOfPath } from "../src/scenario/json-place.ts";
+import { lineOfPath } from "../src/scenario/json-line.ts";
 import { runScenario } from "../src/scenario/run-scenario.ts";
 
 const names = scenarioNames();

@@ -30,8 +30,8 @@ import {
   serveHealth,
   writeConsoleEndpoints,
 } from "@quorate/runtime";
-import { createRevisionTools } from "./document-tools.ts";
-import { RevisionStore } from "./document-store.ts";
+import { createRevisionTools } from "./revision-tools.ts";
+import { RevisionStore } from "./revision-store.ts";
 import { Inventory } from "./inventory.ts";
 import { OperatorFile } from "./operator-file.ts";
 import { OperatorFileLoop } from "./operator-file-loop.ts";
@@ -39,7 +39,7 @@ import { ConfigStoreEvents } from "./publish-events.ts";
 import { commitBarrier, RecordsAndConfig } from "./records-and-config.ts";
 import { RecordsFile } from "./records-file.ts";
 import { Records } from "./records.ts";
-import { createConfigStoreDeps } from "./register-world.ts";
+import { createConfigStoreDeps } from "./config-store-deps.ts";
 import { serveDecisions } from "./serve-decisions.ts";
 import { serveRecords } from "./serve-records.ts";
 

@@ -8,7 +8,7 @@ import {
 } from "@quorate/core-config";
 import { parseDocument, printDocument, withHostKeysOf } from "@quorate/corosync-conf";
 import { type Logger, monotonicUs } from "@quorate/runtime";
-import type { RevisionStore } from "./document-store.ts";
+import type { RevisionStore } from "./revision-store.ts";
 import type { OperatorFile } from "./operator-file.ts";
 
 /** The delay before a failed write of the file is retried. */

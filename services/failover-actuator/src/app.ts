@@ -21,7 +21,7 @@ import { findClaimant, ownInterfaces } from "./claimant.ts";
 import { ClosedFile } from "./closed-file.ts";
 import { ConfigIntake } from "./config-intake.ts";
 import type { Drivers } from "./drivers.ts";
-import { VmSubsystemController } from "./machines/machines-part.ts";
+import { VmSubsystemController } from "./vm/subsystem-controller.ts";
 import { eventMeter, exportMetrics, exportStorages } from "./metrics.ts";
 import { createRealDrivers } from "./real-drivers.ts";
 

@@ -1,7 +1,7 @@
 import { runService } from "@quorate/runtime";
 import { runFailoverActuator, STOP_LIMIT_MS } from "./app.ts";
-import { runLoadGates } from "./machines/load-gates.ts";
-import { warmUpStart } from "./rehearse-start.ts";
+import { runLoadGates } from "./vm/gates/load-gates.ts";
+import { warmUpStart } from "./warm-up.ts";
 
 const [, , first, ...rest] = process.argv;
 if (first === "load-gates") await runLoadGates(rest);

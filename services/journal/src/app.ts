@@ -14,13 +14,13 @@ import {
   type ServiceContext,
 } from "@quorate/runtime";
 import type { FastifyInstance } from "fastify";
-import { AddressListener } from "./address-door.ts";
-import { ConsoleLoader } from "./console-door.ts";
-import { JournalSocket } from "./door.ts";
-import { HealthPorts } from "./health-ports.ts";
-import { Intake } from "./intake.ts";
-import { ClockWatch, FreeSpaceWatch, SupervisorWatch } from "./look-around.ts";
-import { previousEnd } from "./previous-end.ts";
+import { AddressListener } from "./address-listener.ts";
+import { ConsoleLoader } from "./console-loader.ts";
+import { JournalSocket } from "./store/socket.ts";
+import { HealthPorts } from "./health/ports.ts";
+import { Intake } from "./store/intake.ts";
+import { ClockWatch, FreeSpaceWatch, SupervisorWatch } from "./host-monitors.ts";
+import { previousEnd } from "./store/unclean-shutdown.ts";
 
 /**
  * The interval of the periodic checks, which take some tens of microseconds. A clock step that is undone within it may

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { queryHealth, createLogger, healthOf, Metrics, serveHealth } from "@quorate/runtime";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
-import { type HealthServer, startHealthServer } from "../src/health-server.ts";
+import { type HealthServer, startHealthServer } from "../src/health/server.ts";
 
 const runDir = mkdtempSync(join(tmpdir(), "quorate-ports-"));
 afterAll(() => rmSync(runDir, { recursive: true }));

@@ -5,7 +5,7 @@ import type { Decision } from "@quorate/contracts";
 import { JournalStore, readJournal } from "@quorate/journal-file";
 import { decisionOf } from "@quorate/journal-file/test/decision";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { Intake, MAX_BUFFERED_DECISIONS } from "../src/intake.ts";
+import { Intake, MAX_BUFFERED_DECISIONS } from "../src/store/intake.ts";
 
 const BOOT = "0123456789abcdef";
 let directory: string;

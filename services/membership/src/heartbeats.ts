@@ -15,7 +15,7 @@ import {
   peersMessage,
 } from "@quorate/core-membership";
 import { InputRecorder, type Logger, LoopClock, monotonicUs } from "@quorate/runtime";
-import { DatagramReceiver } from "./datagram-door.ts";
+import { DatagramReceiver } from "./datagram-receiver.ts";
 import type { IncarnationFile } from "./incarnation-file.ts";
 import { RingSet } from "./net/ring-set.ts";
 import { QUEUE_DATAGRAMS_MAX, READ_BATCH } from "./net/ring-socket.ts";

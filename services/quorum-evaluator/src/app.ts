@@ -47,7 +47,7 @@ import {
   withStoredBootState,
 } from "./durable-state.ts";
 import { EventDiff } from "./event-diff.ts";
-import { diskReason, memoryProblem, statusReply, diskProblem } from "./host-trouble.ts";
+import { diskReason, memoryProblem, statusReply, diskProblem } from "./host-problems.ts";
 
 /** Wires the quorum core to the bus and to the disk. */
 export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {

@@ -6,7 +6,7 @@ import type { Decision, NodeId } from "@quorate/contracts";
 import { asRows, inOrder, type JournalRow } from "@quorate/journal-file";
 import { adviceFor } from "./advice.ts";
 import { type Explanation, explain } from "./explain.ts";
-import type { Account } from "./form.ts";
+import type { Account } from "./schema.ts";
 import { headlineOf, severitiesOf, incidents } from "./headlines.ts";
 import { numberFact, peerOf } from "./rows.ts";
 

@@ -2,17 +2,17 @@ import { type ClusterConfig, type NodeId, QuorateError } from "@quorate/contract
 import type { JournalRow } from "@quorate/journal-file";
 import { runningConfiguration } from "../configuration-file.ts";
 import { queryJournal } from "../journal-source.ts";
-import { type locateNode, takeSnapshot } from "../snapshot.ts";
-import { statusOf } from "../status.ts";
+import { type locateNode, takeSnapshot } from "../status/snapshot.ts";
+import { statusOf } from "../status/status.ts";
 import { advise, beganMs, hostsInvolved, withoutGuesses } from "./accounts.ts";
-import { accountsOf, asJournal, type PeerLog, peerLogs, type TimeSpan } from "./ask-hosts.ts";
-import { outagesIn, outagesSinceRemoval } from "./away.ts";
+import { accountsOf, asJournal, type PeerLog, peerLogs, type TimeSpan } from "./peer-logs.ts";
+import { outagesIn, outagesSinceRemoval } from "./outages.ts";
 import { chooseHeadline, NEAR_MS } from "./choose.ts";
 import { type Explanation, explain } from "./explain.ts";
-import type { Account, Outage, WhyJson } from "./form.ts";
+import type { Account, Outage, WhyJson } from "./schema.ts";
 import { ago, list } from "./phrases.ts";
 import { parseTarget, targetText, type WhyTarget } from "./target.ts";
-import { chooseIncidentView } from "./telling.ts";
+import { chooseIncidentView } from "./incident-views.ts";
 
 /** This covers months of normal operation, or one day with many failures. */
 const ROWS_LIMIT = 20_000;

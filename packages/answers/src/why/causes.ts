@@ -11,8 +11,8 @@ import {
   localCause,
   service,
   unhealthy,
-} from "./own-troubles.ts";
-import { allPeersLost, oldMasterCause, lostPeersCause, peerCause } from "./peer-troubles.ts";
+} from "./local-causes.ts";
+import { allPeersLost, oldMasterCause, lostPeersCause, peerCause } from "./peer-causes.ts";
 import { clock } from "./phrases.ts";
 import {
   around,

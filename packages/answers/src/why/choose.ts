@@ -1,7 +1,7 @@
 import { assertNever } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { headlineOf, type Severities, severitiesOf, incidents, REPORTED_FROM } from "./headlines.ts";
-import { vmIncident } from "./machine-story.ts";
+import { vmIncident } from "./vm-incident.ts";
 import { peerOf, roleAfter } from "./rows.ts";
 import type { WhyTarget } from "./target.ts";
 

@@ -1,6 +1,6 @@
 import { type ClusterConfig, QuorateError, VmIdSchema } from "@quorate/contracts";
 import { findNode, matchName } from "../configuration-file.ts";
-import { parseMoment } from "../moment.ts";
+import { parseMoment } from "../parse-time.ts";
 
 export type WhyTarget =
   | { kind: "last" }

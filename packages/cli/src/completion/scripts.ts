@@ -1,5 +1,5 @@
 import { assertNever } from "@quorate/contracts";
-import type { CompletionPoint, Values } from "./spots.ts";
+import type { CompletionPoint, Values } from "./points.ts";
 
 export const SHELLS = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof SHELLS)[number];

@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { spanMs } from "@quorate/corosync-conf";
-import { ownUnit } from "./stop-wish.ts";
+import { ownUnit } from "./stop-request.ts";
 
 /** The limit if systemd's cannot be read, or does not apply. It equals that of the packaged unit. */
 const USUAL_LIMIT_MS = 15 * 60_000;

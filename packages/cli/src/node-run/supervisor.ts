@@ -18,9 +18,9 @@ import {
 import { evacuate } from "./evacuate.ts";
 import { rotateLogs } from "./log-file.ts";
 import { type NodeRunOptions, preflight, runFiles, writeRunFiles } from "./preflight.ts";
-import { restartOutdated } from "./renew-outdated.ts";
+import { restartOutdated } from "./restart-outdated.ts";
 import { keepStandby } from "./standby.ts";
-import { waitForStopRequest } from "./stop-wish.ts";
+import { waitForStopRequest } from "./stop-request.ts";
 import { SupervisedProcess } from "./supervised-process.ts";
 
 /** How late the exit of an adopted process may be noticed. The exit of a child process is reported at once. */

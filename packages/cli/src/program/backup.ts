@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { backUp } from "../commands/backup.ts";
-import { restoreBackup } from "../commands/restore.ts";
+import { backUp } from "../commands/backup/backup.ts";
+import { restoreBackup } from "../commands/backup/restore.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 
 export function addBackup(program: Command, setAction: SetAction): void {

@@ -2,15 +2,15 @@
 import { DEFAULT_KEYS_DIR } from "@quorate/runtime";
 import { type Command, Option } from "commander";
 import { nodeId, collectList, wholeNumber } from "../argument-types.ts";
-import { check } from "../commands/check.ts";
-import { invite } from "../commands/invite.ts";
-import { join } from "../commands/join.ts";
-import { acceptKey, ownKey, rotateKeys, showKeys } from "../commands/keys.ts";
-import { recover } from "../commands/recover.ts";
-import { bringUp } from "../commands/up.ts";
-import { inviteWitness } from "../commands/witness.ts";
-import { upgrade } from "../commands/upgrade.ts";
-import type { UpOptions } from "../commands/up-wish.ts";
+import { check } from "../commands/cluster/check.ts";
+import { invite } from "../commands/cluster/invite.ts";
+import { join } from "../commands/cluster/join.ts";
+import { acceptKey, ownKey, rotateKeys, showKeys } from "../commands/cluster/keys.ts";
+import { recover } from "../commands/cluster/recover.ts";
+import { bringUp } from "../commands/cluster/up.ts";
+import { inviteWitness } from "../commands/cluster/witness.ts";
+import { upgrade } from "../commands/cluster/upgrade.ts";
+import type { UpOptions } from "../commands/cluster/up-spec.ts";
 import type { Output } from "../output.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 

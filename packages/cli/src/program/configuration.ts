@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { wholeNumber } from "../argument-types.ts";
-import { applyFile } from "../commands/change.ts";
-import { checkFile, showConfiguration, showHistory } from "../commands/config.ts";
-import { restoreVersion } from "../commands/restore-version.ts";
+import { applyFile } from "../commands/config/change.ts";
+import { checkFile, showConfiguration, showHistory } from "../commands/config/show.ts";
+import { restoreVersion } from "../commands/config/restore-version.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 
 export function addConfig(program: Command, setAction: SetAction): void {

@@ -2,12 +2,12 @@
 import { type DecisionWeight, EVENT_DOMAINS, QuorateError, SERVICES } from "@quorate/contracts";
 import type { Command } from "commander";
 import { choiceOption, choicesOption, moment, collectList, wholeNumber } from "../argument-types.ts";
-import { followEvents } from "../commands/events.ts";
-import { LEVELS, showJournal } from "../commands/journal-log.ts";
-import { showLog } from "../commands/log.ts";
-import { record, replay } from "../commands/recording.ts";
-import { bundleIncident, listIncidents, showIncident } from "../commands/incident.ts";
-import { showWhy, showWhyOfBundle } from "../commands/why.ts";
+import { followEvents } from "../commands/history/events.ts";
+import { LEVELS, showJournal } from "../commands/history/journal-log.ts";
+import { showLog } from "../commands/history/process-log.ts";
+import { record, replay } from "../commands/history/recording.ts";
+import { bundleIncident, listIncidents, showIncident } from "../commands/history/incident.ts";
+import { showWhy, showWhyOfBundle } from "../commands/history/why.ts";
 import { PAGE_FORMATS, type PageFormat } from "../incident/page.ts";
 import type { Output } from "../output.ts";
 import { type CommonOptions, withNodeOptions, type SetAction } from "./registration.ts";

@@ -1,10 +1,10 @@
 /** Registers the commands that move the master role, test a failover, and switch automatic failover off and on. */
 import { parseDuration } from "@quorate/answers";
 import type { Command } from "commander";
-import { arm, disarm, moveMaster } from "../commands/change.ts";
-import { terminalPrompt } from "../commands/confirm-off.ts";
-import { drill, listDrills } from "../commands/drill.ts";
-import { drillHostLoss } from "../commands/host-loss.ts";
+import { arm, disarm, moveMaster } from "../commands/config/change.ts";
+import { terminalPrompt } from "../commands/node/confirm-off.ts";
+import { drill, listDrills } from "../commands/drill/handover.ts";
+import { drillHostLoss } from "../commands/drill/host-loss.ts";
 import type { Output } from "../output.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 

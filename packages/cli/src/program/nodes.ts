@@ -2,12 +2,12 @@ import { parseDuration } from "@quorate/answers";
 import { PRIO_MAXIMUM } from "@quorate/contracts";
 import type { Command } from "commander";
 import { collectList, wholeNumber } from "../argument-types.ts";
-import { changePrio } from "../commands/change.ts";
-import { terminalPrompt, confirmOff } from "../commands/confirm-off.ts";
-import { drain, undrain } from "../commands/drain.ts";
-import { changeNodes } from "../commands/node-change.ts";
+import { changePrio } from "../commands/config/change.ts";
+import { terminalPrompt, confirmOff } from "../commands/node/confirm-off.ts";
+import { drain, undrain } from "../commands/node/drain.ts";
+import { changeNodes } from "../commands/node/add-remove.ts";
 import type { Output } from "../output.ts";
-import { addOwnNode } from "./own-node.ts";
+import { addOwnNode } from "./local-node.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 
 export function addNodes(program: Command, output: Output, setAction: SetAction): void {

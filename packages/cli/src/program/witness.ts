@@ -1,6 +1,12 @@
 import type { Command } from "commander";
 import { wholeNumber } from "../argument-types.ts";
-import { joinAsWitness, removeWitness, runWitness, WITNESS_DIR, WITNESS_PORT } from "../commands/witness.ts";
+import {
+  joinAsWitness,
+  removeWitness,
+  runWitness,
+  WITNESS_DIR,
+  WITNESS_PORT,
+} from "../commands/cluster/witness.ts";
 import type { Output } from "../output.ts";
 import type { SetAction } from "./registration.ts";
 

@@ -1,11 +1,11 @@
 import type { ClusterConfig, InstanceReport, NodeId, VmId } from "@quorate/contracts";
-import { STOP_RETRY_US } from "./review.ts";
-import { isLeftBehind, isStillHere, staysBehind } from "./host-leaving.ts";
-import type { VmFacts, VmHostState } from "./host-state.ts";
-import type { RelocatorState } from "./relocator-state.ts";
-import { isLeaving } from "./survey.ts";
-import { samePlacement } from "./words.ts";
-import { hasFailed, sortedValues } from "../turn.ts";
+import { STOP_RETRY_US } from "./master/review.ts";
+import { isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
+import type { VmFacts, VmHostState } from "./agent/state.ts";
+import type { RelocatorState } from "./master/state.ts";
+import { isLeaving } from "./master/queries.ts";
+import { samePlacement } from "./placement.ts";
+import { hasFailed, sortedValues } from "../step-context.ts";
 
 export interface Departure {
   /** The VMs that the host still waits for, and what is happening to each. */

@@ -10,7 +10,7 @@ import {
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
-import { comparePlacements, compareRecords, FIRST_PLACEMENT, isGated, isGivenUp } from "./words.ts";
+import { comparePlacements, compareRecords, FIRST_PLACEMENT, isGated, isGivenUp } from "./placement.ts";
 
 export type DesiredVms = Readonly<Record<VmId, DesiredVm>>;
 

@@ -4,8 +4,8 @@
  */
 import type { NodeId, VmId } from "@quorate/contracts";
 import { desiredOf, type DesiredVms, isDone, isOfPredecessor } from "./desired.ts";
-import type { StoredRecord } from "./relocator-state.ts";
-import { isGated } from "./words.ts";
+import type { StoredRecord } from "./master/state.ts";
+import { isGated } from "./placement.ts";
 
 function mayRunUnfenced({ record }: StoredRecord): boolean {
   return record.released === null && (!isGated(record) || record.unprotected !== undefined);

@@ -15,24 +15,24 @@ import type {
   StepArguments,
 } from "@quorate/contracts";
 import { type Departure, departureOf } from "./departure.ts";
-import { stepVmHost, type VmHostInput } from "./host.ts";
+import { stepVmHost, type VmHostInput } from "./agent/step.ts";
 import {
   createVmHostState,
   type VmHostConfig,
   type VmHostState,
   type VmOutcome,
   type VmStep,
-} from "./host-state.ts";
-import { isOffWanted } from "./power-device.ts";
-import { type RelocatorInput, stepRelocator } from "./relocator.ts";
+} from "./agent/state.ts";
+import { isOffWanted } from "./master/power-device.ts";
+import { type RelocatorInput, stepRelocator } from "./master/relocator.ts";
 import {
   createRelocatorState,
   type Fence,
   type StoredRecord,
   type RelocatorConfig,
   type RelocatorState,
-} from "./relocator-state.ts";
-import { straysOf } from "./survey.ts";
+} from "./master/state.ts";
+import { straysOf } from "./master/queries.ts";
 
 /** The settings that derive from the cluster's configuration. */
 export interface VmsSettings {

@@ -15,7 +15,7 @@ import {
   type TableFamily,
 } from "./nft-ruleset.ts";
 import { NftTool } from "./nft-tool.ts";
-import { TableVerifier } from "./table-forms.ts";
+import { TableVerifier } from "./table-verifier.ts";
 
 /** The nftables implementation of the filter for cluster addresses. */
 export class NftFilter implements KernelFilter {

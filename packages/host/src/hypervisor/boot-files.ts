@@ -2,9 +2,9 @@ import { basename, join } from "node:path";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool } from "../tools/run-tool.ts";
-import { parseDomain } from "./definition.ts";
-import { child, children } from "./disk-layers.ts";
-import { vmNumber, vmUser } from "./machine-number.ts";
+import { parseDomain } from "../definition/definition.ts";
+import { child, children } from "../definition/disk-layers.ts";
+import { vmNumber, vmUser } from "../definition/vm-number.ts";
 
 /**
  * Libvirt gives a kernel, initrd, device tree or ACPI table to the user of the VM that boots from it, and refuses it to every

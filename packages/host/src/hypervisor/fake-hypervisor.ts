@@ -1,7 +1,12 @@
 import { type MigrationProgress, QuorateError } from "@quorate/contracts";
-import { isStartedOutside, parseDomain, prepareDefinition, readDefinition } from "./definition.ts";
+import {
+  isStartedOutside,
+  parseDomain,
+  prepareDefinition,
+  readDefinition,
+} from "../definition/definition.ts";
 import { FakeResources } from "./fake-resources.ts";
-import { vmNumber } from "./machine-number.ts";
+import { vmNumber } from "../definition/vm-number.ts";
 import type {
   HostCapacity,
   Hypervisor,

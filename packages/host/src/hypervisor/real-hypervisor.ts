@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type MigrationProgress, QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
-import { completeDefinition } from "./complete-definition.ts";
+import { completeDefinition } from "../definition/complete-definition.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
@@ -17,15 +17,15 @@ import type {
   MigrationTarget,
   ObservedVm,
 } from "./hypervisor.ts";
-import { isStartedOutside, parseDomain, prepareDefinition } from "./definition.ts";
+import { isStartedOutside, parseDomain, prepareDefinition } from "../definition/definition.ts";
 import { domainXml, nameOfRunning, uuidOf } from "./domain-xml.ts";
-import { statusStampOf, STATUS_DIRECTORY, StatusDirectory } from "./live-machines.ts";
-import { openVswitchBypass } from "./open-vswitch.ts";
+import { statusStampOf, STATUS_DIRECTORY, StatusDirectory } from "./status-files.ts";
+import { openVswitchBypass } from "../definition/open-vswitch.ts";
 import { hasDetachedTap, hostLinks, replugTaps } from "./replug.ts";
-import { vmNumber } from "./machine-number.ts";
-import { MigrationTracker } from "./moves.ts";
+import { vmNumber } from "../definition/vm-number.ts";
+import { MigrationTracker } from "./migration-tracker.ts";
 import { createRealResources } from "./real-resources.ts";
-import { resolveDefinition } from "./resolve-definition.ts";
+import { resolveDefinition } from "../definition/resolve-definition.ts";
 import { StateQuery } from "./state-query.ts";
 import { runTool } from "../tools/run-tool.ts";
 import {

@@ -3,9 +3,9 @@ import { QuorateError } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool, runToolOrThrow } from "../tools/run-tool.ts";
-import { child, children } from "./disk-layers.ts";
-import { isOpenVswitchPort, OVS_VSCTL } from "./open-vswitch.ts";
-import { attribute, descendant, devicesOf, parseLibvirtXml, textAt } from "./xml-elements.ts";
+import { child, children } from "../definition/disk-layers.ts";
+import { isOpenVswitchPort, OVS_VSCTL } from "../definition/open-vswitch.ts";
+import { attribute, descendant, devicesOf, parseLibvirtXml, textAt } from "../definition/xml-elements.ts";
 
 /** A link as `ip -j -d link show` prints it. */
 export interface HostLink {

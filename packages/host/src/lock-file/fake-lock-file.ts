@@ -1,4 +1,4 @@
-import { fileError, symlinkRefused } from "./safe-folder.ts";
+import { fileError, symlinkRefused } from "./safe-directory.ts";
 import { type LockContent, type LockFile, type LockFileState, parseLockText } from "./lock-file.ts";
 
 /** A fake file system, which outlives the processes of a simulated host. */

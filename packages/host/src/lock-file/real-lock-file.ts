@@ -13,7 +13,7 @@ import {
 import path from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { type LockContent, type LockFile, type LockFileState, parseLockText } from "./lock-file.ts";
-import { below, codeOf, fileError, openDirectorySafely, symlinkRefused } from "./safe-folder.ts";
+import { below, codeOf, fileError, openDirectorySafely, symlinkRefused } from "./safe-directory.ts";
 
 /** A larger file is not read, and counts as foreign. */
 const READ_LIMIT_BYTES = 4_096;

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { readNetwork } from "../hypervisor/libvirt-networks.ts";
+import { readNetwork } from "../definition/libvirt-networks.ts";
 import { linesOf } from "../hypervisor/virsh.ts";
 import type { Platform, Requirement } from "./types.ts";
 import { type Capabilities, cpuKey, type EmulatorFacts, type LibvirtFacts, platformKey } from "./verdicts.ts";

@@ -3,11 +3,11 @@ import { createHash } from "node:crypto";
 import { isIP } from "node:net";
 import { posix } from "node:path";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
-import { parseDomain } from "../hypervisor/definition.ts";
-import { child, children, layersOf } from "../hypervisor/disk-layers.ts";
-import { networkOfNic } from "../hypervisor/libvirt-networks.ts";
-import { volumeOf } from "../hypervisor/libvirt-volumes.ts";
-import { attribute, descendant, devicesOf, textAt } from "../hypervisor/xml-elements.ts";
+import { parseDomain } from "../definition/definition.ts";
+import { child, children, layersOf } from "../definition/disk-layers.ts";
+import { networkOfNic } from "../definition/libvirt-networks.ts";
+import { volumeOf } from "../definition/libvirt-volumes.ts";
+import { attribute, descendant, devicesOf, textAt } from "../definition/xml-elements.ts";
 import type { Requirement } from "./types.ts";
 
 /** Addresses that every host can listen on. */

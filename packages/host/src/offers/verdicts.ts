@@ -3,8 +3,8 @@
  */
 import { isIPv6, SocketAddress } from "node:net";
 import { assertNever, printable, quotedForShell } from "@quorate/contracts";
-import { hasBridge, type NetworkKind } from "../hypervisor/libvirt-networks.ts";
-import { isGatedAlike } from "../hypervisor/resolve-definition.ts";
+import { hasBridge, type NetworkKind } from "../definition/libvirt-networks.ts";
+import { isGatedAlike } from "../definition/resolve-definition.ts";
 import type { Platform, Requirement, Verdict } from "./types.ts";
 
 /** What libvirt's `domcapabilities` lists for a platform. A list that this libvirt does not print is missing. */

@@ -1,5 +1,5 @@
 import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
-import { STORAGE_PROBE_USER } from "../hypervisor/machine-number.ts";
+import { STORAGE_PROBE_USER } from "../definition/vm-number.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { PerlHelper } from "../tools/perl-helper.ts";
 import type { StorageProbe, StorageReachability } from "./storage-probe.ts";

@@ -1,10 +1,10 @@
 /** A lab for benchmarks. The cluster is complete before each sample and is observed from outside during it. */
 import { loadavg } from "node:os";
 import { QuorateError } from "@quorate/contracts";
-import { type Converged, readConverged } from "../converged.ts";
+import { type Converged, readConverged } from "../cluster/converged.ts";
 import { hostLogTails, INTERRUPTED, reportFailure } from "../failure.ts";
 import { Lab, requireRoot } from "../lab.ts";
-import { readNodeStatus, type NodeStatus } from "../node-status.ts";
+import { readNodeStatus, type NodeStatus } from "../cluster/node-status.ts";
 import { poll } from "../processes.ts";
 import { type Observation, Observer } from "../watch/observer.ts";
 import type { LabPlan } from "../plan.ts";

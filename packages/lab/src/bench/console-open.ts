@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { inNamespaces } from "../command.ts";
 import type { BenchLab } from "./bench-lab.ts";
-import type { Series } from "./series-shape.ts";
+import type { Series } from "./series-types.ts";
 
 const STREAM = "http://127.0.0.1:7405/api/v1/stream";
 

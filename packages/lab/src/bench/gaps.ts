@@ -1,6 +1,6 @@
 /** Converts an observation of the cluster address into sample values. */
 import type { TallyReport } from "../watch/tally.ts";
-import { latenessOf } from "./stood-still.ts";
+import { latenessOf } from "./stalled-samples.ts";
 
 export function gapsOf(report: TallyReport): Record<string, number> {
   return {

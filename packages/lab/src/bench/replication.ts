@@ -6,7 +6,7 @@ import { z } from "zod";
 import { hostDir } from "../host.ts";
 import { orNull } from "../or-null.ts";
 import { poll } from "../processes.ts";
-import type { VmBench } from "./machine-bench.ts";
+import type { VmBench } from "./vm-bench.ts";
 import type { Sample } from "./results.ts";
 
 const LIMIT_MS = 10_000;

@@ -8,8 +8,8 @@ import { ROOT } from "../paths.ts";
 import { type LabPlan, quoratePlan } from "../plan.ts";
 import { takeDownOnSignal } from "./bench-lab.ts";
 import { buildDigest, Results, type Sample } from "./results.ts";
-import type { Series } from "./series-shape.ts";
-import { needsMoreSamples, stallText } from "./stood-still.ts";
+import type { Series } from "./series-types.ts";
+import { needsMoreSamples, stallText } from "./stalled-samples.ts";
 import { allTargetsMet, tableText } from "./table.ts";
 
 type BenchPlan<Bench> = {

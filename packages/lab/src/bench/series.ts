@@ -2,17 +2,17 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SERVICES } from "@quorate/contracts";
 import { DEFAULT_TOPOLOGY, type LabTopology } from "../configuration.ts";
-import { isSameView } from "../node-status.ts";
+import { isSameView } from "../cluster/node-status.ts";
 import { isManagedService, signalPid } from "../processes.ts";
 import type { BenchLab } from "./bench-lab.ts";
 import { gapsOf } from "./gaps.ts";
 import { withConsoleOpen } from "./console-open.ts";
 import { takeForming } from "./forming.ts";
 import { idleCost } from "./idle-cost.ts";
-import { loadedQuiet } from "./quiet.ts";
+import { loadedQuiet } from "./false-failovers.ts";
 import type { Sample } from "./results.ts";
-import { max, p99, type Series } from "./series-shape.ts";
-import { latenessOf } from "./stood-still.ts";
+import { max, p99, type Series } from "./series-types.ts";
+import { latenessOf } from "./stalled-samples.ts";
 
 const AT_1000: LabTopology = { ...DEFAULT_TOPOLOGY, tokenMs: 1000 };
 const AT_300: LabTopology = { ...DEFAULT_TOPOLOGY, tokenMs: 300 };

@@ -1,8 +1,8 @@
-import { aligned } from "./aligned.ts";
+import { aligned } from "./align-columns.ts";
 import type { Sample } from "./results.ts";
-import type { ShownSeries } from "./series-shape.ts";
+import type { ShownSeries } from "./series-types.ts";
 import { summarize } from "./statistics.ts";
-import { ALWAYS_COUNTED, type SplitSamples, splitSamples } from "./stood-still.ts";
+import { ALWAYS_COUNTED, type SplitSamples, splitSamples } from "./stalled-samples.ts";
 
 type Row = (string | number)[];
 

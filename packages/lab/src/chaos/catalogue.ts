@@ -1,11 +1,11 @@
 import { chosenBy } from "../options.ts";
 import type { Fault } from "./fault.ts";
-import { HEALTH_FAULTS } from "./faults-health.ts";
-import { HOST_FAULTS } from "./faults-host.ts";
-import { LOCAL_FAULTS } from "./faults-local.ts";
-import { VM_FAULTS } from "./faults-machines.ts";
-import { NETWORK_FAULTS } from "./faults-network.ts";
-import { OPERATOR_FAULTS } from "./faults-people.ts";
+import { HEALTH_FAULTS } from "./faults/health.ts";
+import { HOST_FAULTS } from "./faults/host.ts";
+import { LOCAL_FAULTS } from "./faults/local.ts";
+import { VM_FAULTS } from "./faults/vms.ts";
+import { NETWORK_FAULTS } from "./faults/network.ts";
+import { OPERATOR_FAULTS } from "./faults/operator.ts";
 
 export const FAULTS: readonly Fault[] = [
   ...HOST_FAULTS,

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { SampleSchema } from "../bench/results.ts";
 import { DEFAULT_TOPOLOGY } from "../configuration.ts";
-import { ConvergedSchema } from "../converged.ts";
+import { ConvergedSchema } from "../cluster/converged.ts";
 import type { Injection } from "./injection.ts";
 import { ReplaySchema } from "./recordings.ts";
 

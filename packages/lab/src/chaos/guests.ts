@@ -1,6 +1,6 @@
 /** Chaos runs with VMs. The victim host has a guest, and the sample records the effect on all guests. */
 import { randomInt } from "node:crypto";
-import type { VmBench } from "../bench/machine-bench.ts";
+import type { VmBench } from "../bench/vm-bench.ts";
 import type { GuestReport } from "../watch/guest-watch.ts";
 
 /** One guest per host. */

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { BenchLab } from "../bench/bench-lab.ts";
 import type { CommandResult } from "../command.ts";
 import type { Lab } from "../lab.ts";
-import type { Converged } from "../converged.ts";
+import type { Converged } from "../cluster/converged.ts";
 import type { HostProcess } from "../processes.ts";
 
 /**

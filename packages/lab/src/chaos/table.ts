@@ -1,9 +1,9 @@
 /** Formats the table of `npm run chaos`, with one row per fault. */
-import { aligned } from "../bench/aligned.ts";
+import { aligned } from "../bench/align-columns.ts";
 import { sum, summarize } from "../bench/statistics.ts";
-import { splitSamples } from "../bench/stood-still.ts";
+import { splitSamples } from "../bench/stalled-samples.ts";
 import { CHAOS_TOKEN_MS, type ChaosSample, type Fault, isLate } from "./fault.ts";
-import { missedBy } from "./judge.ts";
+import { missedBy } from "./evaluate.ts";
 
 type FaultRow = ReturnType<typeof rowOf>;
 

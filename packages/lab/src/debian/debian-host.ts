@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { invariant, QuorateError } from "@quorate/contracts";
-import { ShellHost } from "../bed.ts";
+import { ShellHost } from "../test-bed.ts";
 import { type CommandOptions, type CommandResult, tryCommand } from "../command.ts";
 import { ASSETS } from "../paths.ts";
 import { waitForInitChild, isAlive, type ProcessId, waitUntil } from "../processes.ts";

@@ -6,7 +6,7 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
-import { type BedNode, bedRecord, IDLE_HOLDER, networkOf, whenReady } from "../bed.ts";
+import { type BedNode, bedRecord, IDLE_HOLDER, networkOf, whenReady } from "../test-bed.ts";
 import { tryCommand, DIE_WITH_PARENT } from "../command.ts";
 import { LAB_NODES } from "../configuration.ts";
 import { startStorage } from "../guest/storage-host.ts";

@@ -1,7 +1,7 @@
 /** A host with its own Docker daemon, on which tests run commands. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { QuorateError } from "@quorate/contracts";
-import { ShellHost } from "../bed.ts";
+import { ShellHost } from "../test-bed.ts";
 import { type CommandOptions, type CommandResult, tryCommand } from "../command.ts";
 import {
   allPids,

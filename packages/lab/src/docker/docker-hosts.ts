@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
-import { bedRecord, IDLE_HOLDER, whenReady } from "../bed.ts";
+import { bedRecord, IDLE_HOLDER, whenReady } from "../test-bed.ts";
 import { DIE_WITH_PARENT } from "../command.ts";
 import { LAB_NODES } from "../configuration.ts";
 import { requireRoot } from "../lab.ts";

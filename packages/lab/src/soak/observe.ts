@@ -1,7 +1,7 @@
 /** Asks every host that has power what Quorate and libvirt say there. */
 import { z } from "zod";
 import type { Lab } from "../lab.ts";
-import { ask, question } from "../question.ts";
+import { ask, question } from "../cluster/query.ts";
 import type { HostView } from "./world.ts";
 
 const ListSchema = z.object({

@@ -9,7 +9,7 @@ import { Lab } from "../lab.ts";
 import { ROOT } from "../paths.ts";
 import { quoratePlan } from "../plan.ts";
 import { waitUntil } from "../processes.ts";
-import { ask } from "../question.ts";
+import { ask } from "../cluster/query.ts";
 import { type Release, withRelease } from "../releases.ts";
 import { type Action, actionsOf, commandLine, firstActions, GUEST_COUNT, modelAfter } from "./actions.ts";
 import {

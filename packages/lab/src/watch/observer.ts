@@ -15,7 +15,7 @@ import type { ObservedNetwork } from "./observed-network.ts";
 import { PROBE_SOURCE_V6, startProbe, type Tick } from "./probe.ts";
 import { type ReachKind, Tally, type TallyReport } from "./tally.ts";
 import { Watch } from "./watch.ts";
-import { startStallDetector } from "./witness.ts";
+import { startStallDetector } from "./stall-detector.ts";
 
 export type ObserverOptions = {
   /** The interval between two probes of one kind. */

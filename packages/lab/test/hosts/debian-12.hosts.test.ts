@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe } from "vitest";
 import type { DebianHosts } from "../../src/debian/debian-hosts.ts";
-import { describeVms } from "./machines.ts";
+import { describeVms } from "./vms.ts";
 import { describeManual, NEW } from "./manual.ts";
 import { startCluster } from "./stock-cluster.ts";
 

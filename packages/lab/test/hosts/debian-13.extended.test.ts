@@ -4,8 +4,8 @@ import type { DebianHosts } from "../../src/debian/debian-hosts.ts";
 import { type GuestAnswer, guestOf, GuestWatch } from "../../src/index.ts";
 import { NEW } from "./manual.ts";
 import { addService, firstCluster, startClusterByUp, untilConverged } from "./stock-cluster.ts";
-import { copyGuestImage, installedXml } from "./stock-machine.ts";
-import { LOW_PROBE_RATE } from "../seldom.ts";
+import { copyGuestImage, installedXml } from "./stock-vm.ts";
+import { LOW_PROBE_RATE } from "../support/probe-rate.ts";
 
 const LIMIT_MS = 90_000;
 

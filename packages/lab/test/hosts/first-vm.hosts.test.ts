@@ -12,7 +12,7 @@ import { type GuestObservation, guestOf, GuestWatch } from "../../src/index.ts";
 import { poll } from "../../src/processes.ts";
 import { bridgeOf, ipBatch } from "../../src/switch.ts";
 import { firstCluster, startHosts, untilConverged } from "./stock-cluster.ts";
-import { copyGuestImage } from "./stock-machine.ts";
+import { copyGuestImage } from "./stock-vm.ts";
 
 const LIMIT_MS = 120_000;
 const CUT_MS = 5000;

@@ -7,7 +7,7 @@ import { basename, dirname, join } from "node:path";
 import type { DebianHost } from "../../src/debian/debian-host.ts";
 import { releaseFile } from "../../src/releases.ts";
 import { ROOT } from "../stand-in-plan.ts";
-import { copyGuestImage } from "./stock-machine.ts";
+import { copyGuestImage } from "./stock-vm.ts";
 
 const SERVICE = join(ROOT, "packages/lab/assets/service.mjs");
 

@@ -7,7 +7,7 @@ import { GuestWatch, type Observer, StorageWatch } from "../../src/index.ts";
 import { versionOn } from "./manual.ts";
 import { startReleasedNodes } from "./released-nodes.ts";
 import { firstCluster, startHosts, untilConverged } from "./stock-cluster.ts";
-import { LOW_PROBE_RATE } from "../seldom.ts";
+import { LOW_PROBE_RATE } from "../support/probe-rate.ts";
 
 const LIMIT_MS = 120_000;
 /** The timeout covers six sequential installations, each followed by a rolling restart of the node. */

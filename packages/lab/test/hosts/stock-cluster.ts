@@ -5,7 +5,7 @@ import type { DebianHost } from "../../src/debian/debian-host.ts";
 import { readManual } from "../../src/debian/manual.ts";
 import { LAB_NODES } from "../../src/index.ts";
 import { waitUntil } from "../../src/processes.ts";
-import { question } from "../../src/question.ts";
+import { question } from "../../src/cluster/query.ts";
 import { type ProductStatus, StatusSchema } from "../product-lab.ts";
 import { ROOT } from "../stand-in-plan.ts";
 

@@ -1,6 +1,6 @@
 import type { Random } from "../random.ts";
 import type { FaultAction, NodeRef } from "../schedule.ts";
-import { drawLengthUs, drawNoise, drawTrap, sorted } from "./building.ts";
+import { drawLengthUs, drawNoise, drawTrap, sorted } from "./draw.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
 
 /** Produces the faults that hit a node within one token of a network cut of the same node. */

@@ -1,9 +1,9 @@
 import type { Random } from "../random.ts";
 import { directed } from "./directed.ts";
 import type { Generator } from "./generator.ts";
-import { vmGenerators } from "./machines.ts";
+import { vmGenerators } from "./vms.ts";
 import { mixed } from "./mixed.ts";
-import { narrow } from "./narrow.ts";
+import { narrow } from "./narrow/index.ts";
 import { relocateAfter } from "./relocate-after.ts";
 import { twoHosts } from "./two-hosts.ts";
 import { witness } from "./witness.ts";

@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import type { FaultAction, FaultKind, NodeRef } from "../schedule.ts";
-import { drawLengthUs, drawNode, drawNoise, drawProcess, drawTrap, ids, sorted } from "./building.ts";
+import { drawLengthUs, drawNode, drawNoise, drawProcess, drawTrap, ids, sorted } from "./draw.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
 
 /** Most schedules inject no fault for this long, so that a first master is elected undisturbed. */

@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import type { Generator } from "./generator.ts";
-import { gatherVms, narrowVms } from "./narrow-machines.ts";
+import { gatherVms, narrowVms } from "./narrow/vms.ts";
 import { inRounds, type Round, VMS } from "./rounds.ts";
 
 const WAIT_TOKENS = 10;

@@ -9,7 +9,7 @@ import {
   type Target,
   type TrapPoint,
 } from "../schedule.ts";
-import { drawTrap, sorted } from "./building.ts";
+import { drawTrap, sorted } from "./draw.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
 
 /** The first round starts after this many tokens, which is enough to elect a master and make its first commit. */

@@ -1,7 +1,7 @@
 import type { FaultAction } from "../schedule.ts";
-import { drawLengthUs, sorted } from "./building.ts";
+import { drawLengthUs, sorted } from "./draw.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
-import { withVms } from "./machines.ts";
+import { withVms } from "./vms.ts";
 import { mixed } from "./mixed.ts";
 import { inRounds } from "./rounds.ts";
 

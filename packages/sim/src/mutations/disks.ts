@@ -94,7 +94,7 @@ export const DISKS = guards({
     rule: "Who can write nothing down counts no new configuration as stored.",
     edits: [
       {
-        file: "packages/core-quorum/src/register.ts",
+        file: "packages/core-quorum/src/config-commit.ts",
         find: "compareConfigRefs(stored.ref, durable.stored) <= 0 || !mayPromise(state)",
         replace: "compareConfigRefs(stored.ref, durable.stored) <= 0",
       },

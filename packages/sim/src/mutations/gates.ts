@@ -12,7 +12,7 @@ const REPORT = "packages/core-failover/src/report.ts";
  * defence of some rules.
  */
 const IN_ORDER: Edit = {
-  file: "packages/sim/src/local-bus.ts",
+  file: "packages/sim/src/host/local-bus.ts",
   find: "const atUs = Math.max(this.time.nowUs + this.deps.delayUs(), (bySender.get(from) ?? 0) + 1);",
   replace: "const atUs = this.time.nowUs + this.deps.delayUs();",
 };
@@ -85,7 +85,7 @@ export const GATES = guards({
         replace: "void epoch;",
       },
       {
-        file: "packages/sim/src/kernel.ts",
+        file: "packages/sim/src/host/kernel.ts",
         find: '    this.leaseUntilUs = Number.NEGATIVE_INFINITY;\n    this.permits.clear();\n    return { kind: "done" };',
         replace: '    this.leaseUntilUs = Number.NEGATIVE_INFINITY;\n    return { kind: "done" };',
       },

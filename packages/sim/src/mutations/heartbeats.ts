@@ -1,6 +1,6 @@
 import { guards, seedsOf } from "./mutation.ts";
 
-const FAILURE_DETECTOR = "packages/core-membership/src/judge.ts";
+const FAILURE_DETECTOR = "packages/core-membership/src/failure-detector.ts";
 
 /** Guards in membership: which datagrams it accepts, and which peers it declares failed. */
 export const HEARTBEATS = guards({

@@ -1,12 +1,12 @@
 import { DISKS } from "./disks.ts";
 import { GATES } from "./gates.ts";
 import { HEARTBEATS } from "./heartbeats.ts";
-import { VM_GUARDS } from "./machines.ts";
+import { VM_GUARDS } from "./vms.ts";
 import type { Mutation } from "./mutation.ts";
 import { PROMISES } from "./promises.ts";
-import { REACH } from "./reach.ts";
-import { CONFIG_STORE_GUARDS } from "./register.ts";
-import { STAYING } from "./staying.ts";
+import { REACH } from "./reachability.ts";
+import { CONFIG_STORE_GUARDS } from "./config-store.ts";
+import { STAYING } from "./relocation.ts";
 import { TWO_HOSTS_GUARDS } from "./two-hosts.ts";
 import { UNPROTECTED } from "./unprotected.ts";
 import { VIEWS } from "./views.ts";

@@ -6,7 +6,7 @@
 import type { RunOptions } from "../options.ts";
 import { MUTATIONS } from "./index.ts";
 import { loadMutated } from "./load-mutated.ts";
-import { isVmWorld, runVms } from "./machine-world.ts";
+import { isVmWorld, runVms } from "./vm-test-world.ts";
 import { type Attempt, isCatch, type Mutation } from "./mutation.ts";
 
 const DEFAULT_TOKEN_MS = 1000;

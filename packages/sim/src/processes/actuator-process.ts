@@ -17,11 +17,11 @@ import {
   isTakenDown,
 } from "@quorate/core-failover";
 import { LeaseGate } from "@quorate/host";
-import { CLUSTER_IP, configOf } from "../documents.ts";
-import type { Host } from "../host.ts";
-import { SimulatedFilter } from "../kernel.ts";
-import { VmActor } from "../vm-actor.ts";
-import type { HypervisorWorld } from "../vm-hypervisor.ts";
+import { CLUSTER_IP, configOf } from "../world/config.ts";
+import type { Host } from "../host/host.ts";
+import { SimulatedFilter } from "../host/kernel.ts";
+import { VmActor } from "../vm/actor.ts";
+import type { HypervisorWorld } from "../vm/hypervisor.ts";
 import { executeStep, type StepWorld } from "./actuator-steps.ts";
 import { LoopProcess } from "./loop-process.ts";
 

@@ -1,10 +1,10 @@
 import { assertNever } from "@quorate/contracts";
 import type { Step, StepOutcome } from "@quorate/core-failover";
 import type { LeaseGate } from "@quorate/host";
-import type { Checker } from "../checker.ts";
-import { CLUSTER_IP } from "../documents.ts";
-import type { Host } from "../host.ts";
-import type { PowerDevices } from "../power-devices.ts";
+import type { Checker } from "../checkers/checker.ts";
+import { CLUSTER_IP } from "../world/config.ts";
+import type { Host } from "../host/host.ts";
+import type { PowerDevices } from "../world/power-devices.ts";
 import type { LoopProcess } from "./loop-process.ts";
 
 const DONE: StepOutcome = { kind: "done" };

@@ -9,9 +9,9 @@ import {
   type StoredRevision,
   type WriteResult,
 } from "@quorate/core-config";
-import type { Checker } from "../checker.ts";
-import { configOf, documentTools } from "../documents.ts";
-import type { Host } from "../host.ts";
+import type { Checker } from "../checkers/checker.ts";
+import { configOf, documentTools } from "../world/config.ts";
+import type { Host } from "../host/host.ts";
 import { LoopProcess } from "./loop-process.ts";
 
 /** Runs the loop of services/config-distributor on a simulated bus and disk. */

@@ -17,10 +17,10 @@ import {
   type QuorumDeps,
   startQuorum,
 } from "@quorate/core-quorum";
-import { carryUnencoded, readCarried } from "../carried-ballots.ts";
-import type { Checker } from "../checker.ts";
-import { configOf, refOf } from "../documents.ts";
-import type { Host } from "../host.ts";
+import { carryUnencoded, readCarried } from "./voter-state-codec.ts";
+import type { Checker } from "../checkers/checker.ts";
+import { configOf, refOf } from "../world/config.ts";
+import type { Host } from "../host/host.ts";
 import { LoopProcess } from "./loop-process.ts";
 
 const NO_SPACE = "No space is left.";

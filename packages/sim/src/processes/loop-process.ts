@@ -1,6 +1,6 @@
 import type { LeaseLoopDeps, Reason } from "@quorate/contracts";
-import type { Host } from "../host.ts";
-import { Process } from "../process.ts";
+import type { Host } from "../host/host.ts";
+import { Process } from "../host/process.ts";
 import type { ProcessName } from "../schedule.ts";
 
 const TIMER_LATE_US = 800;

@@ -15,9 +15,9 @@ import {
   type MembershipNotice,
   nextIncarnation,
 } from "@quorate/core-membership";
-import { CLUSTER_IP, configOf } from "../documents.ts";
-import type { Host } from "../host.ts";
-import type { Datagram, Network } from "../network.ts";
+import { CLUSTER_IP, configOf } from "../world/config.ts";
+import type { Host } from "../host/host.ts";
+import type { Datagram, Network } from "../world/network.ts";
 import { LoopProcess } from "./loop-process.ts";
 
 const GOODBYES = 3;

@@ -2,11 +2,11 @@ import { WITNESS_RING } from "@quorate/contracts";
 import { INCARNATION_MAX, evaluateEnvelope, nextIncarnation } from "@quorate/core-membership";
 import { amnesicState } from "@quorate/core-quorum";
 import { type WitnessDeps, WitnessLoop } from "@quorate/core-witness";
-import { carryUnencoded, readCarried } from "../carried-ballots.ts";
-import type { Checker } from "../checker.ts";
-import { configOf, refOf } from "../documents.ts";
-import type { Host } from "../host.ts";
-import type { Datagram, Network } from "../network.ts";
+import { carryUnencoded, readCarried } from "./voter-state-codec.ts";
+import type { Checker } from "../checkers/checker.ts";
+import { configOf, refOf } from "../world/config.ts";
+import type { Host } from "../host/host.ts";
+import type { Datagram, Network } from "../world/network.ts";
 import { LoopProcess } from "./loop-process.ts";
 
 /** Runs the loop of the witness on simulated sockets and disk. */

@@ -1,6 +1,6 @@
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import { readClusterConfig, refusalError } from "@quorate/corosync-conf";
-import { CLUSTER_IP } from "../documents.ts";
+import { CLUSTER_IP } from "../world/config.ts";
 import { type ClusterSetup, MAX_NODES } from "../options.ts";
 
 /**

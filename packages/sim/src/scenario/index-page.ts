@@ -1,4 +1,4 @@
-import { readScenario, SCENARIOS_DIRECTORY, scenarioNames } from "./folder.ts";
+import { readScenario, SCENARIOS_DIRECTORY, scenarioNames } from "./directory.ts";
 import { STEP_NAMES } from "./script.ts";
 
 /** Generates packages/sim/scenarios/README.md, which lists all scenarios. */

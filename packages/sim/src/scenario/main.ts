@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { EXIT_CODES, type ExitCode, QuorateError } from "@quorate/contracts";
 import { firstDifference } from "./difference.ts";
-import { expectedLog, LOG_FILE, readScenario, SCENARIOS_DIRECTORY, scenarioNames } from "./folder.ts";
+import { expectedLog, LOG_FILE, readScenario, SCENARIOS_DIRECTORY, scenarioNames } from "./directory.ts";
 import { indexPage } from "./index-page.ts";
 import { runScenario } from "./run-scenario.ts";
 

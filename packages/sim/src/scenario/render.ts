@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import { type Entry, seconds } from "./story.ts";
+import { type Entry, seconds } from "./recorder.ts";
 
 /**
  * Codes that occur in every failover and would only clutter a log. A script's `show` makes single ones visible again.

@@ -1,12 +1,12 @@
 import { QuorateError } from "@quorate/contracts";
 import type { Violation } from "../options.ts";
 import { Simulation } from "../simulation.ts";
-import { resolveTargets, doStep } from "./deeds.ts";
-import type { Scenario } from "./folder.ts";
+import { resolveTargets, doStep } from "./apply-step.ts";
+import type { Scenario } from "./directory.ts";
 import { renderLog } from "./render.ts";
 import type { ScriptStep } from "./script.ts";
 import { sentenceOf } from "./sentences.ts";
-import { seconds, stateOf, ScenarioRecorder } from "./story.ts";
+import { seconds, stateOf, ScenarioRecorder } from "./recorder.ts";
 
 /** A script's time starts after this many tokens, when the cluster has booted and settled. */
 const BOOT_TOKENS = 6;

@@ -2,7 +2,7 @@ import { PRIO_MAXIMUM, QuorateError } from "@quorate/contracts";
 import { z } from "zod";
 import { HEALTH_PROBLEM_CODES, PROCESS_NAMES } from "../schedule.ts";
 import { closestNames } from "./closest.ts";
-import { lineOfPath } from "./json-place.ts";
+import { lineOfPath } from "./json-line.ts";
 
 const UNITS_US = { us: 1, ms: 1000, s: 1_000_000, min: 60_000_000 } as const;
 

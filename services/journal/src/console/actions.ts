@@ -4,7 +4,7 @@ import { ActionSchema, argumentsOf, quotedForShell, type Session } from "@quorat
 import { EXIT_CODES, issuerOf, QuorateError, type Reason } from "@quorate/contracts";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { Commands } from "./commands.ts";
-import { parsed } from "./questions.ts";
+import { parsed } from "./queries.ts";
 import { LoginSchema } from "./routes.ts";
 import type { Sessions } from "./sessions.ts";
 

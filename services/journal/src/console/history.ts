@@ -3,7 +3,7 @@ import { peerLog } from "@quorate/answers";
 import { type Decision, JOURNAL_FILE, type NodeId } from "@quorate/contracts";
 import { readJournal } from "@quorate/journal-file";
 import { Timeline, type TimelineUpdate } from "./timeline.ts";
-import type { ClusterPoller } from "./watch.ts";
+import type { ClusterPoller } from "./poller.ts";
 
 /** How many of this node's rows are loaded when the first client connects. */
 const OWN_ROWS = 300;

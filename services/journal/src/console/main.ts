@@ -4,10 +4,10 @@ import { type Decision, EXIT_CODES, QuorateError, type Reason } from "@quorate/c
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { Actions, notLoggedIn, type ListenerKind } from "./actions.ts";
 import { pageFile } from "./page.ts";
-import { QueryHandlers } from "./questions.ts";
+import { QueryHandlers } from "./queries.ts";
 import { Sessions } from "./sessions.ts";
 import { Streams } from "./streams.ts";
-import { ClusterPoller } from "./watch.ts";
+import { ClusterPoller } from "./poller.ts";
 
 /** These headers forbid content from other origins, and inline scripts that a crafted name could inject. */
 const HEADERS = {

@@ -2,9 +2,9 @@ import type { ServerResponse } from "node:http";
 import { type Decision, type NodeId, QuorateError } from "@quorate/contracts";
 import { QUORATE_VERSION } from "@quorate/runtime";
 import { History } from "./history.ts";
-import { VmFeed } from "./machine-feed.ts";
+import { VmFeed } from "./vm-feed.ts";
 import type { TimelineUpdate } from "./timeline.ts";
-import type { ClusterSnapshot, ClusterPoller } from "./watch.ts";
+import type { ClusterSnapshot, ClusterPoller } from "./poller.ts";
 
 const STREAMS_LIMIT = 32;
 /** A client that falls further behind is disconnected. It reconnects and receives the current state. */

@@ -10,7 +10,7 @@ import {
 } from "@quorate/contracts";
 import { WitnessLoop } from "@quorate/core-witness";
 import { BoottimeJumpDetector, type Logger, LoopClock, monotonicUs, readHostKeys } from "@quorate/runtime";
-import { DatagramReceiver } from "../datagram-door.ts";
+import { DatagramReceiver } from "../datagram-receiver.ts";
 import { IncarnationFile } from "../incarnation-file.ts";
 import { clusterKeyOf, KEY_BYTES_MIN } from "../wire/key-file.ts";
 import { KeyTable } from "../wire/key-table.ts";

@@ -7,7 +7,7 @@ import { QuorateError } from "@quorate/contracts";
 import { createLogger, lockDirectory } from "@quorate/runtime";
 import { clusterHashOf } from "../wire/envelope.ts";
 import { WitnessOfCluster } from "./cluster.ts";
-import { releaseStartupPages } from "./start-pages.ts";
+import { releaseStartupPages } from "./startup-pages.ts";
 import { WitnessStore } from "./store.ts";
 
 /**

@@ -1,0 +1,28 @@
+/**
+ * `quorate upgrade` stops when a new problem appears, and it is the older version's command that runs. Problems that
+ * only this version detects are therefore reported as warnings until the upgrade is over.
+ */
+import type { Reason } from "@quorate/contracts";
+import type { VmKnowledge } from "./snapshot.ts";
+import { VmStates } from "../vm/state.ts";
+
+const NEW_CODES: ReadonlySet<string> = new Set([
+  "group_broken",
+  "host_lacks",
+  "machine_keeps_ending",
+  "BRIDGE_FILTERED",
+]);
+
+export function withUpgradeWarnings(
+  found: Reason[],
+  knowledge: VmKnowledge | null,
+): { degraded: Reason[]; warnings?: Reason[] } {
+  const warnings = found.filter(({ code }) => NEW_CODES.has(code));
+  if (warnings.length === 0 || knowledge === null) return { degraded: found };
+  const states = new VmStates(knowledge.own, knowledge.master);
+  // Only current reports count, because a dead host's last report would claim an upgrade forever.
+  const isUpgrading = knowledge.own.reports.some((each) => each.upgrading === true && states.isCurrent(each));
+  return isUpgrading
+    ? { degraded: found.filter((each) => !warnings.includes(each)), warnings }
+    : { degraded: found };
+}

@@ -1,0 +1,213 @@
+import { quotedForShell, type Reason } from "@quorate/contracts";
+import { isOff } from "../vm/broken-groups.ts";
+import type { VmLine } from "../vm/schema.ts";
+import { endsText, forgottenNote, type KnownVms, vmLines, proofNeeded, unprotectedOf } from "../vm/lines.ts";
+import type { VmKnowledge, ServiceReply } from "./snapshot.ts";
+import { lostStorages } from "./storages.ts";
+import { lackedEverywhere, lackProblems, lackText } from "../vm/offers.ts";
+import { VmStates } from "../vm/state.ts";
+import type { VmsStatus, Status } from "./schema.ts";
+
+type Guarantee = Status["guarantees"][number];
+
+export function vmsStatus(reply: ServiceReply<VmKnowledge> | null): VmsStatus | null {
+  const knowledge = reply?.value ?? null;
+  if (knowledge === null) return null;
+  const lines = vmLines(knowledge.own, knowledge.master);
+  const wanted = lines.filter((line) => line.wanted === "running");
+  const running = wanted.filter((line) => line.state === "running" || line.state === "migrating");
+  const unprotected = unprotectedOf(knowledge.master ?? knowledge.own);
+  const { featuresInUse = [], fencingNotes = [] } = knowledge.own;
+  const unstopped = unstoppedVms(knowledge, lines);
+  const stopping = [
+    ...unstopped,
+    ...((knowledge.master ?? knowledge.own).forgotten ?? []).map((each) => ({
+      vm: each.vm,
+      why: `${forgottenNote(each)}.`,
+    })),
+  ];
+  return {
+    ...(stopping.length === 0 ? {} : { stopping }),
+    ...(unprotected.length === 0 ? {} : { unprotected }),
+    ...(fencingNotes.length === 0 ? {} : { fencingNotes }),
+    ...(featuresInUse.length === 0 ? {} : { featuresInUse }),
+    running: running.length,
+    waiting: wanted
+      .filter((line) => !running.includes(line))
+      .map((line) => ({ vm: line.vm, why: whyNotRunning(line) })),
+    stopped: lines.length - wanted.length - unstopped.length,
+    notRelocatable: lines.flatMap((line) => relocationObstacleOf(line)),
+    lostStorages: lostStorages(knowledge.master ?? knowledge.own),
+    masterKnown: knowledge.master !== null,
+    powerDevices: knowledge.own.powerDevices ?? [],
+    power: powerOf(knowledge.master),
+    watchdog: knowledge.own.watchdog ?? null,
+  };
+}
+
+/** Returns the VMs that should be stopped but may still run, either on their owner or started outside Quorate. */
+function unstoppedVms({ own, master }: VmKnowledge, lines: readonly VmLine[]) {
+  const states = new VmStates(own, master);
+  const foreign = new Map(
+    (master ?? own).reports
+      .filter((report) => states.isCurrent(report))
+      .flatMap(({ node, copies }) =>
+        copies
+          .filter(({ placement }) => placement === null)
+          .map(({ vm, state }) => [vm, { node, state }] as const),
+      ),
+  );
+  return lines.flatMap((line) => {
+    const { node, state } = foreign.get(line.vm) ?? line;
+    if (line.wanted === "running" || node === null || isOff(state)) return [];
+    return { vm: line.vm, why: `${line.vm} is to be stopped, and is ${state} on node ${node}.` };
+  });
+}
+
+function powerOf(master: KnownVms | null): VmsStatus["power"] {
+  const proved = (master?.offProofs ?? []).map(({ node, witness: confirmedBy, agoMs }) => {
+    const whose = confirmedBy === "operator" ? "as an operator confirmed" : "as its power device reported";
+    return { node, text: `node ${node} is off, ${whose} ${Math.round(agoMs / 1000)} s ago` };
+  });
+  const asked = (master?.offAttempts ?? []).map(({ node, failures, why }) => {
+    const so = why === null ? "" : `; it failed ${failures} times, the last time: ${why}`;
+    return { node, text: `node ${node} is being switched off by its power device${so}` };
+  });
+  return [...proved, ...asked];
+}
+
+function whyNotRunning({ vm, state, blocked, node, troubles: problems }: VmLine): string {
+  if (blocked !== null) return blocked;
+  if (node === null)
+    return state === "unknown"
+      ? `${vm} may be down: no host that has it is heard.`
+      : `${vm} has no host yet.`;
+  if (state === "unknown" && problems.length === 0)
+    return `${vm} may be down: node ${node} does not report its VMs.`;
+  const is = state === "unknown" ? "may be down" : `is ${state}`;
+  // A note that ends in a command goes last, because any text after it, even a full stop, would be copied with it.
+  const ordered = problems.toSorted(
+    (left, right) => Number(endsInCommand(left)) - Number(endsInCommand(right)),
+  );
+  const text = `${vm} ${is} on node ${node}${ordered.length === 0 ? "" : `: ${ordered.join("; ")}`}`;
+  return endsInCommand(text) ? text : `${text}.`;
+}
+
+function endsInCommand(text: string): boolean {
+  return /: (virsh|quorate) [^:]*$/.test(text);
+}
+
+function relocationObstacleOf(line: VmLine): { vm: string; why: string }[] {
+  const { vm, storage, obstacles } = line;
+  if (storage === "local") {
+    const why = obstacles.length === 0 ? "its disk is on that host" : obstacles.join("; ");
+    return [{ vm, why: `it stays down: ${why}` }];
+  }
+  const lacks = lackedEverywhere(line);
+  if (lacks.length > 0) return [{ vm, why: `it stays down: ${lacks.map(lackText).join("; ")}` }];
+  // A blocked VM is left out here, because it is listed as waiting.
+  if (typeof line.noOtherHost === "string" && line.wanted === "running" && line.blocked === null)
+    return [{ vm, why: `it stays down: no other host could start it now (${line.noOtherHost})` }];
+  const proof = proofNeeded(line);
+  return proof === null
+    ? []
+    : [{ vm, why: `it is not started elsewhere at once: ${obstacles.join("; ")}; ${proof}` }];
+}
+
+/** Reports VMs in a crash loop. Such a VM runs most of the time, so it is not listed as waiting. */
+export function vmsThatKeepEnding(reply: ServiceReply<VmKnowledge> | null): Reason[] {
+  const knowledge = reply?.value ?? null;
+  if (knowledge === null || knowledge.master?.table.some(({ ends = 0 }) => ends > 0) !== true) return [];
+  return vmLines(knowledge.own, knowledge.master).flatMap(({ vm, ends }) => {
+    if (ends === undefined) return [];
+    const remedy = `Check the guest's console and its definition. How it ended: quorate why ${quotedForShell(vm)}`;
+    return { code: "machine_keeps_ending", message: `${vm} ${endsText(ends)}.`, facts: { vm, ends, remedy } };
+  });
+}
+
+export function hostsThatLack(reply: ServiceReply<VmKnowledge> | null): Reason[] {
+  const knowledge = reply?.value ?? null;
+  if (knowledge === null) return [];
+  const { offers } = knowledge.master ?? knowledge.own;
+  if (offers === undefined || offers.lacking.length === 0) return [];
+  return lackProblems(vmLines(knowledge.own, knowledge.master));
+}
+
+/** Returns the problems with the hypervisor and the gates that this host's failover-actuator reports. */
+export function vmProblems(reply: ServiceReply<VmKnowledge> | null): readonly Reason[] {
+  return reply?.value?.own.problems ?? [];
+}
+
+/** Returns which kinds of VM fencing are in force on this host, and which are not. */
+export function vmGuarantees(reply: ServiceReply<VmKnowledge> | null): Guarantee[] {
+  if (reply === null) return [];
+  const own = reply.value?.own ?? null;
+  const gateProblem = vmProblems(reply).find(({ facts }) => String(facts?.["subject"]).endsWith("-gates"));
+  const isExcepted = own?.report?.copies.some(({ unprotected }) => unprotected === true) === true;
+  const which = isExcepted ? "Protected VMs" : "VMs";
+  const held = `${which} reach their bridges and their network storage only while this host belongs to a quorum.`;
+  const why = own === null ? reply.problem : gateProblem?.message;
+  return [
+    { name: "machines' gates", inForce: why === undefined, detail: why ?? held },
+    ungatedFencingGuarantee(own),
+  ];
+}
+
+const NOT_GATED = "Local disks, macvtap, host devices and the kernel's own storage clients are not covered";
+
+/**
+ * Describes the fencing of what gates cannot cut off. It is in force if every host has a power device that this node
+ * can use. A watchdog does not count, because it only covers the VMs that were started under it.
+ */
+function ungatedFencingGuarantee(own: KnownVms | null): Guarantee {
+  const devices = own?.powerDevices ?? [];
+  const without = (own?.reports ?? []).map(({ node }) => node).filter((node) => !devices.includes(node));
+  const name = "machines beside the gates";
+  if (devices.length === 0 && own?.watchdog != null) {
+    const seconds = own.watchdog.timeoutMs / 1000;
+    const detail = `${NOT_GATED}: where VMs were started under a watchdog, it resets their silent host, and they start elsewhere ${3 * (seconds + 1)} s and a token after that host is fenced. The others wait until you confirm that it is off.`;
+    return { name, inForce: false, detail };
+  }
+  if (devices.length === 0) {
+    const detail = `${NOT_GATED}, and no host has a power device. Such VMs wait until you confirm that their host is off (quorate node confirm-off).`;
+    return { name, inForce: false, detail };
+  }
+  const broken = own?.problems.some(({ facts }) => String(facts?.["subject"]).startsWith("power-device/"));
+  const which = `node ${devices.join(", ")}`;
+  const rest = without.length === 0 ? "" : `, and not those of node ${without.join(", ")}`;
+  const doubt = broken === true ? "; from here not all of them can be used" : "";
+  return {
+    name,
+    inForce: without.length === 0 && broken !== true,
+    detail: `${NOT_GATED}; power devices switch off the hosts of ${which}${rest}${doubt}. VMs on a local disk wait for their host.`,
+  };
+}
+
+const WATCHDOG_TEXTS = {
+  armed: (ms: number) => `the watchdog of this host is armed, with ${ms / 1000} s`,
+  missing: () => "the watchdog of this host CANNOT BE USED",
+  starving: (ms: number) => `the watchdog of this host IS NOT FED and resets it within ${ms / 1000} s`,
+};
+
+/** Returns the VM section of the status text, which is empty if the VMs are unmanaged or unknown. */
+export function vmStatusRows(machines: VmsStatus | null): string[] {
+  if (machines === null) return [];
+  const { running, waiting, stopped, notRelocatable, masterKnown, powerDevices, power, watchdog } = machines;
+  const unknown = masterKnown ? "" : "; no master is known, so this is what the nodes last reported";
+  const verb = running === 1 ? "runs" : "run";
+  const waits = waiting.length === 1 ? "waits" : "wait";
+  return [
+    `${running} ${verb}, ${waiting.length} ${waits}, ${stopped} stopped${unknown}`,
+    ...waiting.map(({ vm, why }) => (why.startsWith(vm) ? why : `${vm}: ${why}`)),
+    ...(machines.stopping ?? []).map(({ why }) => why),
+    ...(machines.fencingNotes ?? []).flatMap(({ vm, message, remedy, isUnconfined }) =>
+      isUnconfined === true ? `${vm}: ${message} ${remedy}` : [],
+    ),
+    ...notRelocatable.map(({ vm, why }) => `${vm}: if its host fails, ${why}`),
+    ...(powerDevices.length === 0 ? [] : [`power devices: node ${powerDevices.join(", ")}`]),
+    ...power.map(({ text }) => text),
+    ...(watchdog == null || watchdog.state === "idle"
+      ? []
+      : [WATCHDOG_TEXTS[watchdog.state](watchdog.timeoutMs)]),
+  ];
+}

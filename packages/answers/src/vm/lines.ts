@@ -1,0 +1,286 @@
+import {
+  type InstanceReport,
+  type NodeId,
+  UNGATED_PROCESS_NOTE,
+  quotedForShell,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
+import type { Answer } from "@quorate/runtime";
+import { withGroupNotes } from "./broken-groups.ts";
+import type { VmLine } from "./schema.ts";
+import { isUnconfirmed, lackedEverywhere, offerNotes, offersByVm } from "./offers.ts";
+import { VmStates } from "./state.ts";
+import { migrationText } from "./migration-text.ts";
+
+/** The number of quick exits from which a VM is reported. Two within a minute may be an administrator's doing. */
+const REPEATED_ENDS = 3;
+
+export type DesiredState = VmRecord["wanted"];
+
+/** What one node knows about the cluster's VMs. */
+export type KnownVms = Extract<Answer<"failover-actuator", "machines">, { ok: true }>;
+
+/** Returns all managed VMs, sorted by name. */
+export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
+  const reports = (master ?? own).reports;
+  const states = new VmStates(own, master);
+  const current = reports.filter((report) => states.isCurrent(report));
+  const recorded = new Map(((master ?? own).recorded ?? []).map((each) => [each.record.vm, each]));
+  const newest = new Map([...newestOf(reports), ...recorded]);
+  const table = byName(master?.table);
+  const reasons = byName(master?.blocked);
+  const instances = new Map(reports.map((report) => [report.node, byName(report.copies)]));
+  const fencingNotes = Map.groupBy(own.fencingNotes ?? [], ({ vm }) => vm);
+  const offersOf = offersByVm(master?.offers ?? own.offers);
+  const noOtherHost = new Map(master?.noOtherHost?.flatMap(({ why, vms }) => vms.map((vm) => [vm, why])));
+  const sources = [own, master].map((known) => ({
+    obstacles: byName(known?.obstacles),
+    elsewhere: byName(known?.elsewhere),
+  }));
+  const lines = [...newest.keys()].sort().flatMap((vm): VmLine[] => {
+    const stored = newest.get(vm);
+    if (stored === undefined || stored.record.wanted === "undefined") return [];
+    const { record } = stored;
+    const entry = table.get(vm);
+    const node = entry?.owner ?? (record.released === null ? stored.node : null);
+    const instance = node === null ? undefined : instances.get(node)?.get(vm);
+    const obstacles = sources.flatMap((known) => known.obstacles.get(vm)?.obstacles ?? []);
+    const notes = sources.flatMap((known) => known.elsewhere.get(vm)?.notes ?? []);
+    const foreignNodes = current.flatMap(({ node: at }) =>
+      instances.get(at)?.get(vm)?.placement === null ? at : [],
+    );
+    const state = states.of(vm, node, stored.node, instance);
+    const size = (state === "stopped" || state === "down" ? undefined : record.started?.size) ?? record;
+    const migration = state === "migrating" ? instance?.migration?.progress : undefined;
+    const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
+    const offers = offersOf(vm, node ?? stored.node);
+    const isChecked = master?.noOtherHost !== undefined && entry !== undefined && record.storage !== "local";
+    return [
+      {
+        vm,
+        node,
+        keeper: stored.node,
+        state,
+        wanted: record.wanted,
+        prio: record.prio,
+        memoryMib: size.memoryMib,
+        vcpus: size.vcpus,
+        storage: record.storage,
+        snapshot: record.snapshot ?? null,
+        obstacles: obstaclesOf(obstacles, record),
+        elsewhere: [...new Set(notes)],
+        ...(offers === undefined ? {} : { offers }),
+        ...(isChecked ? { noOtherHost: noOtherHost.get(vm) ?? null } : {}),
+        hasDevice: own.powerDevices?.includes(node ?? stored.node) === true,
+        // A watchdog that no longer guards the instance guarantees nothing.
+        watchdogS:
+          record.watchdogUs === undefined || instance?.unguarded === true
+            ? null
+            : record.watchdogUs / 1_000_000,
+        unprotected: record.unprotected !== undefined,
+        ...(record.move === undefined ? {} : { move: record.move }),
+        ...(typeof record.relocateAfterMs === "number" ? { relocateAfterMs: record.relocateAfterMs } : {}),
+        ...(recorded.get(vm)?.isDone === false ? { pending: true } : {}),
+        ...(fencingNotes.get(vm)?.some((note) => note.isUnconfined) === true ? { unconfined: true } : {}),
+        movingTo: entry?.movingTo ?? null,
+        ...(migration === undefined ? {} : { migration }),
+        ...(ends < REPEATED_ENDS ? {} : { ends }),
+        troubles: [
+          ...foreignStartNotes(foreignNodes, record),
+          ...(fencingNotes.get(vm) ?? []).map(({ message, remedy }) => `${message} ${remedy}`),
+          ...(ends < REPEATED_ENDS ? [] : [`it ${endsText(ends)}`]),
+          ...problemsOf(current, node, record, instance),
+        ],
+        blocked: reasons.get(vm)?.reason.message ?? null,
+      },
+    ];
+  });
+  return withGroupNotes(own.groups, lines);
+}
+
+/**
+ * Returns the VMs that may run without a lease, and their hosts. The marks that other hosts store count too, because
+ * the VM's own host may not have reported.
+ */
+export function unprotectedOf({ reports }: KnownVms): { vm: string; node: NodeId }[] {
+  const nodes = new Map(
+    reports.flatMap(({ marks = [] }) => marks.map(({ vm, node }) => [vm, node] as const)),
+  );
+  for (const [vm, { node, record }] of newestOf(reports))
+    if (record.unprotected !== undefined) nodes.set(vm, node);
+  return [...nodes].map(([vm, node]) => ({ vm, node })).sort((left, right) => (left.vm < right.vm ? -1 : 1));
+}
+
+/** Builds an index, because a linear search would be too slow with thousands of VMs. */
+function byName<Of extends { vm: string }>(all: readonly Of[] = []): ReadonlyMap<string, Of> {
+  return new Map(all.map((each) => [each.vm, each]));
+}
+
+function newestOf(reports: readonly VmReport[]): ReadonlyMap<string, { node: NodeId; record: VmRecord }> {
+  const newest = new Map<string, { node: NodeId; record: VmRecord }>();
+  for (const { node, records } of reports) {
+    for (const record of records) {
+      const known = newest.get(record.vm)?.record;
+      if (known === undefined || isNewer(record, known)) newest.set(record.vm, { node, record });
+    }
+  }
+  return newest;
+}
+
+function isNewer(left: VmRecord, right: VmRecord): boolean {
+  const { placement: one, revision } = left;
+  const { placement: other } = right;
+  return (one.term - other.term || one.number - other.number || revision - right.revision) > 0;
+}
+
+/** Returns a note for each node on which virsh or virt-manager started a VM that should be stopped. */
+function foreignStartNotes(nodes: readonly NodeId[], { vm, wanted }: VmRecord): string[] {
+  if (wanted === "running") return [];
+  return nodes.map(
+    (node) =>
+      `it runs on node ${node} although it should be stopped: somebody started it without Quorate. It is left alone, but Quorate cuts it off from network storage. To manage it again, shut it down there (virsh shutdown ${quotedForShell(vm)}) and start it: quorate vm start ${quotedForShell(vm)}`,
+  );
+}
+
+function problemsOf(
+  reports: readonly VmReport[],
+  node: NodeId | null,
+  record: VmRecord,
+  instance: InstanceReport | undefined,
+): string[] {
+  const report = reports.find((each) => each.node === node);
+  if (report === undefined || record.wanted !== "running") return [];
+  const gone = record.storages.filter((storage) => report.storageGone.includes(storage));
+  const silent =
+    report.hypervisorSilent === true ? [`the hypervisor of node ${report.node} does not answer`] : [];
+  const held = instance?.held === true ? [pauseText(instance)] : [];
+  const times = instance?.relapses;
+  const relapses =
+    times === undefined
+      ? []
+      : [
+          `it was found paused ${times} times in a row, as after a disk error. It is resumed automatically, with growing pauses`,
+        ];
+  const given = (record.started?.given ?? []).map((device) =>
+    device === UNGATED_PROCESS_NOTE
+      ? `it runs as ${UNGATED_PROCESS_NOTE}, which Quorate cannot cut off. A live move or a restart changes that; run on node ${node}: quorate vm adopt ${quotedForShell(record.vm)}`
+      : `${device} was attached while it ran, but is missing in its definition: a restart removes it`,
+  );
+  const storages = gone.map((storage) => `its storage ${storage} does not answer node ${report.node}`);
+  const networks = (instance?.cutOff ?? []).map(
+    (device) => `it cannot be reached on ${device}: node ${report.node} is cut off there`,
+  );
+  return [...silent, ...networks, ...storages, ...relapses, ...held, ...given];
+}
+
+function pauseText({ vm, pausedBy }: InstanceReport): string {
+  const restart = `To have it started again, run on its host: virsh destroy ${quotedForShell(vm)}`;
+  if (pausedBy === "panic")
+    return `its guest has panicked, and is preserved as its definition says (on_crash). ${restart}`;
+  if (pausedBy === "watchdog") return `its guest hung, and its <watchdog> has paused it. ${restart}`;
+  return `somebody paused it without Quorate, perhaps for a backup, so it is left alone. To resume it: virsh resume ${quotedForShell(vm)}`;
+}
+
+export function endsText(ends: number): string {
+  return `has ended ${ends} times without running for a minute in between`;
+}
+
+function obstaclesOf(named: readonly string[], record: VmRecord): string[] {
+  const { vm, unprotected } = record;
+  const ordered = `it is unprotected (to end that: quorate vm protect ${quotedForShell(vm)})`;
+  return [...(unprotected === undefined ? [] : [ordered]), ...ungatedOf(named, record)];
+}
+
+function ungatedOf(named: readonly string[], { gated, started }: VmRecord): string[] {
+  if (named.length > 0) return [...new Set(named)];
+  if (!gated) return ["Quorate cannot cut off all of its disks and networks"];
+  return started?.gated === false ? ["Quorate cannot cut off all disks and networks that it has now"] : [];
+}
+
+const COLUMNS = [
+  { title: "NAME", of: (line: VmLine) => line.vm },
+  { title: "NODE", of: (line: VmLine) => (line.node === null ? "-" : String(line.node)) },
+  {
+    title: "STATE",
+    of: (line: VmLine) =>
+      line.movingTo === null || line.state === "unknown" ? line.state : `moving to ${line.movingTo}`,
+  },
+  { title: "WANTED", of: (line: VmLine) => line.wanted },
+  { title: "PRIO", of: (line: VmLine) => String(line.prio) },
+  { title: "MEMORY", of: (line: VmLine) => `${line.memoryMib} MiB` },
+  { title: "VCPUS", of: (line: VmLine) => String(line.vcpus) },
+  { title: "RELOCATABLE", of: relocatable },
+];
+
+/** Returns the RELOCATABLE column, which shows before any failure whether the VM could fail over. */
+export function relocatable(line: VmLine): string {
+  const { storage, snapshot, obstacles, hasDevice, watchdogS } = line;
+  if (line.unprotected) return "no: unprotected";
+  if (snapshot !== null) return "no: snapshot";
+  if (storage === "local") return "no: local disk";
+  const [lack] = lackedEverywhere(line);
+  if (lack !== undefined) return `no: ${lack.kind} missing`;
+  if (typeof line.noOtherHost === "string") return "no: no other host";
+  if (obstacles.length === 0 && line.unconfined === true) return "not confined";
+  if (obstacles.length === 0)
+    return isUnconfirmed(line) || line.noOtherHost === undefined ? "unknown" : "yes";
+  if (hasDevice) return "by power device";
+  return watchdogS === null ? "not by lease" : "by watchdog";
+}
+
+/**
+ * Describes the proof of fencing that the VM needs before it can start elsewhere. Returns null if the lease is enough,
+ * or if the VM cannot be relocated at all.
+ */
+export function proofNeeded(line: VmLine): string | null {
+  const { storage, obstacles, hasDevice, watchdogS, node, keeper } = line;
+  if (storage === "local" || obstacles.length === 0) return null;
+  const host = node ?? keeper;
+  const silent = `when node ${host} is silent`;
+  if (hasDevice && !line.unprotected) return `${silent}, its power device switches it off first`;
+  if (watchdogS !== null && !line.unprotected)
+    return `${silent}, it waits until the watchdog has certainly reset that host: a token and ${3 * (watchdogS + 1)} s`;
+  return `${silent}, it waits until you switch that host off and confirm it: quorate node confirm-off ${host}`;
+}
+
+export function pendingNote({ keeper }: Pick<VmLine, "keeper">): string {
+  return `the last command is recorded, not yet done: node ${keeper} has not confirmed it`;
+}
+
+export function forgottenNote({ vm, node }: { vm: string; node: NodeId }): string {
+  return `${vm}: vm forget is recorded, not yet done: node ${node} has not confirmed it`;
+}
+
+/** Empty if the notes on what hosts lack already explain it, or if the VM is blocked and shows that reason. */
+export function noOtherHostNotes(line: VmLine): string[] {
+  const isExplained = line.blocked !== null || lackedEverywhere(line).length > 0;
+  return typeof line.noOtherHost !== "string" || isExplained
+    ? []
+    : [`no other host could start it now (${line.noOtherHost})`];
+}
+
+export function vmTable(lines: readonly VmLine[]): string {
+  if (lines.length === 0) return "Quorate manages no VMs yet. To add one: quorate vm define FILE\n";
+  const rows = [COLUMNS.map(({ title }) => title), ...lines.map((line) => COLUMNS.map(({ of }) => of(line)))];
+  const widths = COLUMNS.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
+  const text = rows.map((row) =>
+    row
+      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+      .join("  ")
+      .trimEnd(),
+  );
+  const notes = lines.flatMap((line) =>
+    [
+      ...(line.pending === true ? [pendingNote(line)] : []),
+      ...(line.migration === undefined ? [] : [`migrating for ${migrationText(line.migration)}`]),
+      ...(line.blocked === null ? [] : [line.blocked]),
+      ...line.troubles,
+      ...line.obstacles,
+      ...offerNotes(line),
+      ...noOtherHostNotes(line),
+      ...line.elsewhere.map((note) => `on another host: ${note}`),
+    ].map((note) => `${line.vm}: ${note}`),
+  );
+  return `${[...text, ...notes].join("\n")}\n`;
+}

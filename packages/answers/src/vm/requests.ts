@@ -1,0 +1,131 @@
+import { EXIT_CODES, type NodeId, QuorateError } from "@quorate/contracts";
+import type { Answer, Bus } from "@quorate/runtime";
+import { ASK_LIMIT_MS } from "../bus-client.ts";
+import { parseConfiguration } from "../configuration-file.ts";
+import type { VmList, VmPlan } from "./schema.ts";
+import { type KnownVms, vmLines } from "./lines.ts";
+
+/**
+ * Runs `act`, and turns "unreachable" into MACHINES_OFF if VM management is off. No service answers VM requests then,
+ * which must not look like an outage.
+ */
+export async function unlessVmsOff<Result>(
+  bus: Bus,
+  nodeId: NodeId,
+  act: () => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await act();
+  } catch (error) {
+    const isSilent = error instanceof QuorateError && error.exitCode === EXIT_CODES.unreachable;
+    if (!isSilent || (await managesVms(bus, nodeId))) throw error;
+    throw new QuorateError(
+      "MACHINES_OFF",
+      "The configuration has no section `machines`, so Quorate manages no VMs.",
+      "On each host run `systemctl enable quorate-gates`. Then add the section, once: " +
+        "{ quorate config show; echo 'machines { }'; } > /tmp/new.conf && quorate config apply /tmp/new.conf",
+    );
+  }
+}
+
+async function managesVms(bus: Bus, nodeId: NodeId): Promise<boolean> {
+  try {
+    const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
+    return parseConfiguration(text, "running.conf").config.machines !== undefined;
+  } catch {
+    return true;
+  }
+}
+
+async function requestVms(bus: Bus, node: NodeId): Promise<KnownVms> {
+  return await bus.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS);
+}
+
+/** Fetches this node's knowledge of the VMs, and the master's too if there is a master and it answers. */
+export async function fetchVmKnowledge(
+  bus: Bus,
+  nodeId: NodeId,
+): Promise<{ own: KnownVms; master: KnownVms | null }> {
+  const own = await requestVms(bus, nodeId);
+  const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
+  if (quorum.leader === null) return { own, master: null };
+  if (quorum.leader === nodeId) return { own, master: own };
+  try {
+    return { own, master: await requestVms(bus, quorum.leader) };
+  } catch (error) {
+    if (error instanceof QuorateError) return { own, master: null };
+    throw error;
+  }
+}
+
+export function vmList({ own, master }: { own: KnownVms; master: KnownVms | null }): VmList {
+  const hosts = (master ?? own).reports.map(({ node, memoryMib, vcpus }) => ({ node, memoryMib, vcpus }));
+  const { forgotten = [] } = master ?? own;
+  return {
+    ...(forgotten.length === 0 ? {} : { forgotten }),
+    machines: vmLines(own, master),
+    hosts: hosts.toSorted((left, right) => left.node - right.node),
+    masterKnown: master !== null,
+  };
+}
+
+async function planner(bus: Bus, nodeId: NodeId): Promise<NodeId> {
+  const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
+  if (quorum.leader !== null) return quorum.leader;
+  throw new QuorateError(
+    "NOT_MASTER",
+    "There is no master at present, so there is no plan.",
+    "See: quorate status",
+  );
+}
+
+/** The output of `quorate plan --if "node 4 loses vmbr0" --json`. */
+export type NetworkPlan = { node: NodeId; device: string } & Pick<
+  Extract<Answer<"failover-actuator", "machine-plan-network">, { ok: true }>,
+  "moved" | "left"
+>;
+
+export async function planCutOff(
+  bus: Bus,
+  nodeId: NodeId,
+  loss: { node: NodeId; device: string },
+): Promise<NetworkPlan> {
+  const master = await planner(bus, nodeId);
+  const { moved, left } = await bus.request(
+    "failover-actuator",
+    "machine-plan-network",
+    master,
+    loss,
+    ASK_LIMIT_MS,
+  );
+  return { ...loss, moved, left };
+}
+
+export async function planWithout(bus: Bus, nodeId: NodeId, down: readonly NodeId[]): Promise<VmPlan> {
+  const master = await planner(bus, nodeId);
+  const {
+    placed,
+    left,
+    unreachable,
+    orderedWithinMs,
+    elsewhere = [],
+  } = await bus.request("failover-actuator", "machine-plan", master, { down: [...down] }, ASK_LIMIT_MS);
+  return { down: [...down], placed, left, unreachable, orderedWithinMs, elsewhere };
+}
+
+/** Parses text such as `node 4 loses vmbr0`. Returns null for anything else. */
+export function lostNetwork(text: string): { node: string; device: string } | null {
+  const [, node, device] = /^node (\S+) loses (\S+)$/.exec(text.trim()) ?? [];
+  return node === undefined || device === undefined ? null : { node, device };
+}
+
+/** Parses text such as `node 4 down` and returns the node. Throws QuorateError USAGE. */
+export function downNode(text: string): string {
+  const match = /^node (\S+) down$/.exec(text.trim());
+  if (match?.[1] !== undefined) return match[1];
+  throw new QuorateError(
+    "USAGE",
+    `"${text}" is not a supported failure.`,
+    'Write: quorate plan --if "node 4 down"',
+  );
+}

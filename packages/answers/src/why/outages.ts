@@ -1,0 +1,219 @@
+/**
+ * Computes the downtime of the address, the service and the VMs. Which journal explains an incident depends on where
+ * the question is asked, so the times always come from the journal of the host that took over.
+ */
+import type { ReasonCode } from "@quorate/contracts";
+import type { JournalRow } from "@quorate/journal-file";
+import type { Cause } from "./cause.ts";
+import { causeOf, WAITS_FOR_LOST_HOST } from "./causes.ts";
+import type { Explanation } from "./explain.ts";
+import type { Outage } from "./schema.ts";
+import {
+  durationUs,
+  isFirstOfBoot,
+  vmsOf,
+  peerOf,
+  removalsIn,
+  removalsWithoutJournal,
+  roleAfter,
+  INCIDENT_US,
+} from "./rows.ts";
+
+type Journals = readonly (readonly JournalRow[])[];
+
+/**
+ * The limits of one incident: a new master has the address well within the first, and a VM starts within the second.
+ */
+const TAKEN_WITHIN_MS = 10_000;
+const STARTED_WITHIN_MS = 120_000;
+/** A host may record an action up to this long before another host records the decision behind it. */
+const RECORDING_SKEW_MS = 1000;
+
+const VM_LOST: readonly ReasonCode[] = [
+  ...WAITS_FOR_LOST_HOST,
+  "VM_WAITS_FOR_DEVICE",
+  "VM_WAITS_FOR_RESET",
+  "VM_NEEDS_HUMAN",
+  "VM_LEASE_LAPSED",
+  "VM_PLACED",
+  "VM_STARTED",
+];
+/** A start that follows one of these is not due to a lost host. */
+const VM_OTHER_CAUSE: readonly ReasonCode[] = ["VM_ORDERED", "VM_RESTARTING", "VM_MOVING", "VM_FAILED"];
+const POWER_CODES: readonly ReasonCode[] = [
+  "HOST_OFF_ORDERED",
+  "HOST_OFF_PROVED",
+  "HOST_OFF_CONFIRMED",
+  "HOST_OFF_VOID",
+];
+
+/** Returns the outages of an incident, or an empty list if there was no downtime. */
+export function outagesIn(
+  { decision, cause }: Pick<Explanation, "decision" | "cause">,
+  journals: Journals,
+): Outage[] {
+  const atMs = decision.wallMs;
+  const rows = journals
+    .flat()
+    .filter(({ wallMs }) => wallMs > atMs - TAKEN_WITHIN_MS && wallMs < atMs + STARTED_WITHIN_MS)
+    .toSorted((left, right) => left.wallMs - right.wallMs);
+  const address = addressOutage(rows, journals, atMs, cause);
+  const away: Outage[] = [];
+  if (address !== null) {
+    const { opened, lostMs } = address;
+    away.push({ what: "address", name: null, ms: opened.wallMs - lostMs });
+    const ready = rows.find(
+      ({ event, wallMs }) => event === "failover.service_ready" && wallMs >= opened.wallMs,
+    );
+    if (ready !== undefined) away.push({ what: "service", name: null, ms: ready.wallMs - lostMs });
+  }
+  const silentMs = address?.silentMs ?? silentSinceMs(cause);
+  return [...away, ...vmOutages(rows, journals, atMs, silentMs)];
+}
+
+/**
+ * Returns the outages that began with a host's removal from the view, if the decision is about that host's boot or its
+ * power device. These may come long after the removal and count as separate incidents. Empty for any other decision.
+ */
+export function outagesSinceRemoval(explanation: Explanation, journals: Journals): Outage[] {
+  const removal = removalBehind(explanation, journals);
+  if (removal === undefined) return [];
+  return outagesIn({ decision: removal, cause: causeOf(journalOf(journals, removal), removal) }, journals);
+}
+
+function removalBehind({ decision, cause }: Explanation, journals: Journals): JournalRow | undefined {
+  const before = removalsIn(journals).filter(({ wallMs }) => wallMs < decision.wallMs);
+  if (POWER_CODES.includes(decision.code)) return before.findLast((row) => peerOf(row) === peerOf(decision));
+  const own = journalOf(journals, decision);
+  const isBoot = cause?.kind === "host-went-down" && isFirstOfBoot(own, decision);
+  if (!isBoot && decision.code !== "HOST_WENT_DOWN") return undefined;
+  const earlier = own.filter(({ bootId, wallMs }) => bootId !== decision.bootId && wallMs < decision.wallMs);
+  // A host that was cut off first went on writing its journal after its removal.
+  const lastRole = earlier.findLast((row) => roleAfter(row) !== null);
+  const isCutOff = lastRole !== undefined && roleAfter(lastRole) === "suspended";
+  const lastMs = isCutOff ? lastRole.wallMs - RECORDING_SKEW_MS : (earlier.at(-1)?.wallMs ?? 0);
+  return before.find((row) => peerOf(row) === decision.node && row.wallMs > lastMs);
+}
+
+function addressOutage(
+  rows: readonly JournalRow[],
+  journals: Journals,
+  atMs: number,
+  fallbackCause: Cause | null,
+) {
+  const opened = rows.find(
+    ({ event, wallMs }) =>
+      event === "failover.gate_opened" &&
+      wallMs >= atMs - RECORDING_SKEW_MS &&
+      wallMs < atMs + TAKEN_WITHIN_MS,
+  );
+  if (opened === undefined) return null;
+  const journal = journalOf(journals, opened);
+  const elected = journal.findLast(
+    (row) => roleAfter(row) === "master" && row.wallMs <= opened.wallMs + RECORDING_SKEW_MS,
+  );
+  const isNew = elected !== undefined && opened.wallMs - elected.wallMs < TAKEN_WITHIN_MS;
+  const silenceMs = silentSinceMs(isNew ? causeOf(journal, elected) : fallbackCause);
+  // If details have been pruned from a journal, an old silence could be mistaken for the cause.
+  const isServedSince = (row: JournalRow) =>
+    row.event === "failover.gate_opened" &&
+    row.wallMs > (silenceMs ?? 0) &&
+    row.wallMs < opened.wallMs - TAKEN_WITHIN_MS;
+  const silentMs = journals.some((each) => each.some(isServedSince)) ? null : silenceMs;
+  const closed = rows.findLast(
+    ({ event, wallMs }) => event === "failover.gate_shut" && wallMs <= opened.wallMs,
+  );
+  const lostMs = silentMs ?? closed?.wallMs;
+  // An outage that began after the decision belongs to the next incident.
+  return lostMs === undefined || lostMs > atMs + 2 * RECORDING_SKEW_MS ? null : { opened, lostMs, silentMs };
+}
+
+/**
+ * Returns the outages of the VMs that were lost around `atMs`. `defaultLostMs` is the start of the outage for VMs whose
+ * lost host no master has named.
+ */
+function vmOutages(
+  rows: readonly JournalRow[],
+  journals: Journals,
+  atMs: number,
+  defaultLostMs: number | null,
+): Outage[] {
+  const byVm = Map.groupBy(
+    rows.flatMap((row) => vmsOf(row).map((name) => ({ name, row }))),
+    ({ name }) => name,
+  );
+  // The time is cached per host: all its VMs were lost at once, and finding the time takes a pass over a journal.
+  const hostLostMs = new Map<number | null, number | null>();
+  const lostMsOf = (wait: JournalRow) =>
+    hostLostMs.get(peerOf(wait)) ?? silentSinceMs(causeOf(journalOf(journals, wait), wait)) ?? defaultLostMs;
+  const laterLosses = removalsWithoutJournal(journals).filter(
+    ({ wallMs }) => wallMs > atMs + INCIDENT_US / 1000,
+  );
+  return [...byVm].flatMap(([name, entries]): Outage[] => {
+    const about = entries
+      .map(({ row }) => row)
+      .filter(({ wallMs }) => wallMs > (defaultLostMs ?? atMs - RECORDING_SKEW_MS));
+    const from = about.findIndex(({ code }) => VM_LOST.includes(code) || VM_OTHER_CAUSE.includes(code));
+    const first = about[from];
+    if (first === undefined || VM_OTHER_CAUSE.includes(first.code)) return [];
+    if (first.wallMs > atMs + INCIDENT_US / 1000) return [];
+    const incident = about.slice(from);
+    const end = incident.findIndex(({ code }) => code === "VM_STARTED" || code === "VM_REACHABLE");
+    if (end === -1) return [];
+    const waits = incident.slice(0, end).filter(({ code }) => WAITS_FOR_LOST_HOST.includes(code));
+    // The VM may have run in between, on a host that was lost later and cannot be asked.
+    const isOfLaterLoss = (row: JournalRow) =>
+      laterLosses.some(
+        (loss) => peerOf(loss) === peerOf(row) && row.wallMs > loss.wallMs - RECORDING_SKEW_MS,
+      );
+    if (waits.some(isOfLaterLoss)) return [];
+    const [wait] = waits;
+    const lostMs = wait === undefined ? defaultLostMs : lostMsOf(wait);
+    if (wait !== undefined) hostLostMs.set(peerOf(wait), lostMs);
+    if (lostMs === null) return [];
+    const back = backFrom(incident.slice(end));
+    return [
+      {
+        what: "vm",
+        name,
+        ms: back.wallMs - lostMs,
+        ...(back.code === "VM_STARTED" ? {} : { resumed: true }),
+      },
+    ];
+  });
+}
+
+/** A resumed guest may pause again until QEMU has reconnected to its storage, so the last resume in a row counts. */
+function backFrom([first, ...later]: readonly JournalRow[]): JournalRow {
+  if (first === undefined) throw new Error("a VM that is back has a row that says so");
+  let back = first;
+  for (const row of later) {
+    const isAgain = back.code === "VM_REACHABLE" && row.code === "VM_REACHABLE";
+    if (!isAgain || row.wallMs - back.wallMs > TAKEN_WITHIN_MS) break;
+    back = row;
+  }
+  return back;
+}
+
+/** Returns when the host went silent or stalled, which is when its outage began. */
+function silentSinceMs(cause: Cause | null): number | null {
+  const silences = (cause?.rows ?? [])
+    .filter((row) => durationUs(row) > 0)
+    .map((row) => row.wallMs - durationUs(row) / 1000);
+  return silences.length === 0 ? null : Math.max(...silences);
+}
+
+function journalOf(journals: Journals, row: JournalRow): readonly JournalRow[] {
+  return journals.find((journal) => journal.includes(row)) ?? [row];
+}
+
+/** Formats the outages, as in `the service for 1.0 s`. */
+export function outageText(away: readonly Outage[]): string {
+  const parts = away.map(({ what, name, ms, resumed }) => {
+    const time = `${(ms / 1000).toFixed(1)} s`;
+    if (resumed === true) return `${name} resumed with its memory after ${time}`;
+    if (what === "vm") return `${name} was started again after ${time}`;
+    return `${what === "address" ? "the cluster address" : "the service"} for ${time}`;
+  });
+  return parts.length === 0 ? "" : `Away: ${parts.join(", ")}.`;
+}

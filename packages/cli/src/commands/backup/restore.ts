@@ -1,0 +1,219 @@
+import { setTimeout as delay } from "node:timers/promises";
+import {
+  ASK_LIMIT_MS,
+  failureJson,
+  findNode,
+  fetchVmKnowledge,
+  vmLines,
+  parseConfiguration,
+  type NodeDirs,
+} from "@quorate/answers";
+import { type ClusterConfig, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import { withMissingSettings } from "@quorate/corosync-conf";
+import type { Bus } from "@quorate/runtime";
+import { readBackup, type SavedVm } from "./backup-file.ts";
+import { issuer } from "../../issuer.ts";
+import { failureText, type CommandResult } from "../../output.ts";
+import { propose, withBus } from "../config/change.ts";
+import { notesText } from "../vm/definition-notes.ts";
+import { COMMAND_LIMIT_MS } from "../vm/pending.ts";
+import { askForUnmanaged, refuseRunningInstance } from "./unmanaged-instances.ts";
+
+/** After the section `machines` is added, the hosts need a moment to report their VMs. */
+const READY_LIMIT_MS = 20_000;
+const READY_POLL_MS = 200;
+
+export interface RestoreOptions {
+  readonly node?: string;
+  readonly printConfig?: boolean;
+  readonly force?: boolean;
+}
+
+/** Adds what the backup has and the cluster lacks. Nothing that the cluster has is changed, so it can be repeated. */
+export async function restoreBackup(
+  paths: NodeDirs,
+  file: string,
+  options: RestoreOptions,
+): Promise<CommandResult> {
+  const backup = readBackup(file);
+  const { configuration } = backup;
+  if (options.printConfig === true) return { json: { configuration }, text: configuration };
+  const saved = parseConfiguration(configuration, `the configuration in ${file}`);
+  return withBus(paths, async (bus, { nodeId }) => {
+    const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
+    const { config, document } = parseConfiguration(text, "running.conf");
+    const fallback = options.node === undefined ? null : findNode(config, options.node).id;
+    const isSameHosts = hostsOf(config) === hostsOf(saved.config);
+    const { added, kept } = withMissingSettings(document, saved.document, isSameHosts);
+    const hasVms = backup.vms.length > 0;
+    // The checks that can refuse the VMs run first, so that a refusal leaves the configuration unchanged.
+    const before = hasVms && config.machines !== undefined ? await untilReady(bus) : null;
+    if (options.force !== true && backup.vms.some(({ vm }) => before?.managed.has(vm) !== true))
+      await refuseAbsentHosts(bus, config, [
+        file,
+        ...(fallback === null ? [] : ["--node", String(fallback)]),
+      ]);
+    if (added.length > 0) {
+      const reason = {
+        code: "operator_restore_backup",
+        message: `The operator restored settings from ${file}.`,
+      };
+      await propose(
+        paths,
+        reason,
+        (now) => withMissingSettings(now.document, saved.document, isSameHosts).document,
+      );
+    }
+    const { managed, hosts } = before ?? (hasVms ? await untilReady(bus) : { managed: new Set(), hosts: [] });
+    const present = backup.vms.filter(({ vm }) => managed.has(vm));
+    const restored: (SavedVm & { pending: boolean; notes: string })[] = [];
+    const refused: { vm: string; error: QuorateError }[] = [];
+    const missing = backup.vms.filter(({ vm }) => !managed.has(vm));
+    const unmanaged = await askForUnmanaged(bus, missing.length === 0 ? [] : hosts);
+    const absent = config.nodes.map(({ id }) => id).filter((id) => !hosts.includes(id));
+    for (const each of missing) {
+      try {
+        refuseRunningInstance(each.vm, each.xml, unmanaged.domains);
+        const shared = hosts[restored.length % hosts.length] ?? nodeId;
+        const node = each.disksOn === undefined ? shared : hostWithDisks(config, each, fallback);
+        restored.push({ ...each, ...(await restoreVm(bus, each, node)) });
+      } catch (error) {
+        if (!(error instanceof QuorateError)) throw error;
+        refused.push({ vm: each.vm, error });
+        // Without a quorum the rest would fail in the same way, each after a timeout.
+        if (["NOT_QUORATE", "REQUEST_TIMEOUT", "BUS_UNREACHABLE"].includes(error.code)) break;
+      }
+    }
+    const ran = restored.filter(({ wasRunning }) => wasRunning);
+    const pending = restored.filter((each) => each.pending);
+    const untried = backup.vms.length - present.length - restored.length - refused.length;
+    const unasked = restored.length === 0 ? [] : [...absent, ...unmanaged.unasked];
+    const lines = [
+      `Backup of ${backup.cluster} from ${backup.madeAt}.`,
+      added.length === 0
+        ? "Nothing was added to the configuration."
+        : `Added to the configuration: ${added.join(", ")}.`,
+      kept.length > 0 &&
+        `Different in the backup, and left as it is: ${kept.join(", ")}. To compare: quorate restore ${quotedForShell(file)} --print-config`,
+      hasVms && `${restored.length} of ${backup.vms.length} VMs were restored, as stopped.`,
+      present.length > 0 && `Managed already, and left as they are: ${namesOf(present).join(", ")}.`,
+      pending.length > 0 &&
+        `Recorded, not yet done, because their hosts have not confirmed them: ${namesOf(pending).join(", ")}.`,
+      ran.length > 0 &&
+        `These ran when the backup was made: ${namesOf(ran).join(", ")}. Make sure that no host outside this cluster still runs them, then start each: quorate vm start NAME`,
+      unasked.length > 0 &&
+        `Node ${unasked.join(", node ")} could not be asked which VMs run there. Check that before you start any of these.`,
+      untried > 0 && `${untried} were not tried. Repeat the command.`,
+    ].filter((line) => line !== false);
+    const notes = restored.flatMap((each) => (each.notes === "" ? [] : `${each.vm}:\n${each.notes}`));
+    const failures = refused.map(({ vm, error }) => `${vm} was not restored:\n${failureText(error)}`);
+    return {
+      json: {
+        configuration: { added, kept },
+        restored: namesOf(restored),
+        present: namesOf(present),
+        pending: namesOf(pending),
+        wereRunning: namesOf(ran),
+        unasked,
+        refused: refused.map(({ vm, error }) => ({ vm, ...failureJson(error) })),
+      },
+      text: `${lines.join("\n")}\n${[...notes, ...failures].join("")}`,
+      ...(refused[0] === undefined ? {} : { exit: refused[0].error.exitCode }),
+    };
+  });
+}
+
+function namesOf(vms: readonly { vm: string }[]): string[] {
+  return vms.map(({ vm }) => vm);
+}
+
+function hostsOf({ nodes }: ClusterConfig): string {
+  return nodes.map(({ id, addresses }) => `${id} ${addresses[0]}`).join();
+}
+
+/**
+ * Throws QuorateError UNSAFE if a host is not a member. No gate covers an instance that Quorate did not start, so only
+ * its host can confirm that there is none.
+ */
+async function refuseAbsentHosts(
+  bus: Bus,
+  { nodes }: ClusterConfig,
+  typed: readonly string[],
+): Promise<void> {
+  const { quorum } = await bus.request("quorum-evaluator", "status", bus.nodeId, {}, ASK_LIMIT_MS);
+  const absent = nodes.flatMap(({ id }) => (quorum.view.members.some(({ node }) => node === id) ? [] : id));
+  if (absent.length === 0) return;
+  throw new QuorateError(
+    "UNSAFE",
+    `Node ${absent.join(", node ")} is not a member, and may still run VMs of this backup. Nothing was changed.`,
+    `Bring it back and repeat the command. If you know that it runs none of them: quorate restore ${typed.map(quotedForShell).join(" ")} --force`,
+  );
+}
+
+/**
+ * Waits until every host in the view has reported its VMs, so that a VM that is running is not restored a second time.
+ */
+async function untilReady(bus: Bus): Promise<{ managed: ReadonlySet<string>; hosts: NodeId[] }> {
+  const endMs = performance.now() + READY_LIMIT_MS;
+  for (;;) {
+    const { quorum } = await bus.request("quorum-evaluator", "status", bus.nodeId, {}, ASK_LIMIT_MS);
+    if (quorum.quorate === "no")
+      throw new QuorateError(
+        "NOT_QUORATE",
+        "This node has no quorum, so no VM was restored.",
+        "See: quorate status",
+      );
+    const hosts = quorum.view.members.flatMap(({ node }) => (node === quorum.witness ? [] : [node]));
+    const known = await fetchVmKnowledge(bus, bus.nodeId).catch((error: unknown) => {
+      if (error instanceof QuorateError) return null;
+      throw error;
+    });
+    const silent = hosts.filter((host) => known?.own.reports.some(({ node }) => node === host) !== true);
+    if (known?.own.recorded !== undefined && known.master !== null && silent.length === 0)
+      return { managed: new Set(namesOf(vmLines(known.own, known.master))), hosts };
+    if (performance.now() >= endMs) {
+      throw new QuorateError(
+        "UNSAFE",
+        silent.length > 0
+          ? `No VM was restored: node ${silent.join(", node ")} has not reported which VMs run there.`
+          : "No VM was restored: the cluster's VM records are switched on once all hosts run this version.",
+        "See that all hosts run, with libvirt and this version (quorate check). Then repeat the command.",
+      );
+    }
+    await delay(READY_POLL_MS);
+  }
+}
+
+function hostWithDisks(
+  { nodes }: ClusterConfig,
+  { vm, disksOn = "" }: SavedVm,
+  fallback: NodeId | null,
+): NodeId {
+  const node = nodes.find(({ addresses }) => addresses.includes(disksOn))?.id ?? fallback;
+  if (node !== null) return node;
+  const message = `${vm} has its disks on ${disksOn}, which is not a host of this cluster.`;
+  throw new QuorateError(
+    "NODE_UNKNOWN",
+    message,
+    "Copy them to a host, and repeat the command with --node NODE.",
+  );
+}
+
+/** In the result, `pending` means that the VM's host has not confirmed the definition yet. */
+async function restoreVm(
+  bus: Bus,
+  { xml, prio, move, relocateAfterMs, firmware }: SavedVm,
+  node: NodeId,
+): Promise<{ pending: boolean; notes: string }> {
+  const body = {
+    xml,
+    prio,
+    wanted: "stopped" as const,
+    node,
+    restored: { move, relocateAfterMs },
+    firmware,
+    by: issuer(),
+  };
+  const answer = await bus.request("failover-actuator", "machine-define", bus.nodeId, body, COMMAND_LIMIT_MS);
+  return { pending: answer.recorded?.isDone === false, notes: notesText(answer) };
+}

@@ -1,0 +1,47 @@
+/** A VM that was renamed after a backup may still run under its new name. Only its UUID shows that it is the same one. */
+import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import type { Bus } from "@quorate/runtime";
+import { DISCOVER_LIMIT_MS } from "../vm/vms.ts";
+
+export interface UnmanagedDomain {
+  readonly node: NodeId;
+  readonly name: string;
+  readonly state: string;
+  readonly xml: string;
+}
+
+/** The domains that Quorate does not manage, and the hosts that did not list theirs. */
+export async function askForUnmanaged(bus: Bus, nodes: readonly NodeId[]) {
+  const answers = await Promise.all(
+    nodes.map((node) =>
+      bus.request("failover-actuator", "machine-discover", node, {}, DISCOVER_LIMIT_MS).then(
+        ({ domains }) => domains.map(({ name, state, xml }): UnmanagedDomain => ({ node, name, state, xml })),
+        (error: unknown) => {
+          if (error instanceof QuorateError) return null;
+          throw error;
+        },
+      ),
+    ),
+  );
+  return {
+    domains: answers.flatMap((domains) => domains ?? []),
+    unasked: nodes.filter((_, index) => answers[index] === null),
+  };
+}
+
+/** Throws QuorateError MACHINE_EXISTS if an active domain has the UUID of this definition. */
+export function refuseRunningInstance(vm: string, xml: string, domains: readonly UnmanagedDomain[]): void {
+  const uuid = uuidOf(xml);
+  const found = domains.find((domain) => domain.state !== "off" && uuidOf(domain.xml) === uuid);
+  if (uuid === undefined || found === undefined) return;
+  const name = quotedForShell(found.name);
+  throw new QuorateError(
+    "MACHINE_EXISTS",
+    `${found.name} is ${found.state} on node ${found.node} with the UUID of ${vm}, and Quorate does not manage it.`,
+    `On node ${found.node}, take it as it runs: quorate vm adopt ${name}. Or end it, and repeat the command: virsh shutdown ${name}`,
+  );
+}
+
+function uuidOf(xml: string): string | undefined {
+  return /<uuid>([^<]+)<\/uuid>/.exec(xml)?.[1]?.replaceAll(/[\s-]/g, "").toLowerCase();
+}

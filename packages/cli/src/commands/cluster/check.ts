@@ -1,0 +1,92 @@
+import { randomUUID } from "node:crypto";
+import { EXIT_CODES } from "@quorate/contracts";
+import {
+  type ConnectProbe,
+  connectProbeScript,
+  checkCluster,
+  type Finding,
+  type VmPlan,
+  type Member,
+  readConnectProbe,
+  readVmPlan,
+  type Unanswered,
+} from "@quorate/setup";
+import type { Output, CommandResult } from "../../output.ts";
+import { findMembers, type Members } from "../../remote/members.ts";
+import { withSession } from "../../remote/session.ts";
+
+/** Inspects all hosts of a running cluster for anything that would break the next failover. Changes nothing. */
+export async function check(
+  named: readonly string[],
+  options: { json?: boolean },
+  output: Output,
+): Promise<CommandResult> {
+  return withSession(options, output, async ({ connections, print }) => {
+    print("Checking the hosts of the cluster; this takes some seconds…\n");
+    const found = await findMembers(connections, named);
+    const { cluster, members } = found;
+    const unanswered: Unanswered[] = [];
+    const plans = cluster.config.machines === undefined ? [] : await askForPlans(found, unanswered);
+    const calls = await callEachOther(found, unanswered);
+    const findings = checkCluster({ cluster, members, calls, plans, unanswered });
+    const isFaulty = findings.some(({ isFatal }) => isFatal);
+    return {
+      json: {
+        cluster: cluster.config.clusterName,
+        hosts: members.map(({ node, host, facts }) => {
+          return { id: node.id, host, version: facts?.version ?? null, looked: facts !== null };
+        }),
+        findings,
+      },
+      text: report(cluster.config.clusterName, members, findings),
+      exit: isFaulty ? EXIT_CODES.error : EXIT_CODES.ok,
+    };
+  });
+}
+
+function running({ members }: Members): Member[] {
+  return members.filter(({ facts }) => facts?.status !== null && facts !== null);
+}
+
+/** Asks each host where its VMs would go if that host failed. */
+async function askForPlans(found: Members, unanswered: Unanswered[]): Promise<VmPlan[]> {
+  const plans = await Promise.all(
+    running(found).map(async ({ node, host }) => {
+      const reply = await found.shells.get(host)?.run(`quorate plan --json --if 'node ${node.id} down'`);
+      const plan = readVmPlan(host, reply?.stdout ?? "");
+      if (plan === null) unanswered.push({ host, node: node.id, question: "plan" });
+      return plan;
+    }),
+  );
+  return plans.filter((plan) => plan !== null);
+}
+
+async function callEachOther(found: Members, unanswered: Unanswered[]): Promise<Map<string, ConnectProbe>> {
+  const mark = randomUUID();
+  const runningMembers = running(found);
+  const port = found.cluster.config.routePort;
+  const addressOf = ({ node }: Member) => node.addresses[0] ?? "";
+  const calls = await Promise.all(
+    runningMembers.map(async (member): Promise<[string, ConnectProbe | null]> => {
+      const peers = runningMembers.filter((other) => other !== member).map(addressOf);
+      const script = connectProbeScript(mark, { address: addressOf(member), port }, peers);
+      const reply = await found.shells.get(member.host)?.run(script);
+      const result = readConnectProbe(reply?.stdout ?? "", mark);
+      if (result === null) unanswered.push({ host: member.host, node: member.node.id, question: "calls" });
+      return [member.host, result];
+    }),
+  );
+  return new Map(calls.flatMap(([host, reply]) => (reply === null ? [] : [[host, reply]])));
+}
+
+function report(cluster: string, members: readonly Member[], findings: readonly Finding[]): string {
+  const seen = members.filter(({ facts }) => facts !== null).length;
+  const line = ({ host, what, remedy, isFatal }: Finding) =>
+    `${isFatal ? "Fault" : "Note "}  ${host === null ? what : `${host} ${what}.`} ${remedy}\n`;
+  const faults = findings.filter(({ isFatal }) => isFatal).length;
+  const end =
+    faults === 0
+      ? "no problems found"
+      : `${faults} problem${faults === 1 ? "" : "s"} to fix before the next failover`;
+  return `${findings.map(line).join("")}${cluster}: ${seen} of ${members.length} hosts checked; ${end}.\n`;
+}

@@ -1,0 +1,59 @@
+import { isIP } from "node:net";
+import { loadConfiguration, refuseDangerous } from "@quorate/answers";
+import { QuorateError } from "@quorate/contracts";
+import { type GivenFile, portsOf, DEFAULT_CLUSTER_PORTS, type ClusterSpec } from "@quorate/setup";
+import type { SessionOptions } from "../../remote/session.ts";
+
+export interface UpOptions extends SessionOptions {
+  address?: string;
+  config?: string;
+  service?: string;
+  port?: number[];
+  voter?: string[];
+  name: string;
+  token?: number;
+  package?: string[];
+}
+
+/**
+ * Builds the cluster spec from the arguments. Throws QuorateError USAGE, or the error of an invalid `--config` file.
+ */
+export function clusterSpecOf(names: readonly string[], options: UpOptions): ClusterSpec {
+  const file = options.config === undefined ? null : givenFile(options.config);
+  const typed = options.address ?? file?.config.clusterIps[0]?.address ?? "";
+  const [, address = "", length] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(typed) ?? [];
+  const family = isIP(address);
+  const prefixLength = length === undefined ? null : Number(length);
+  if (family === 0 || (prefixLength ?? 0) > (family === 4 ? 32 : 128)) {
+    throw new QuorateError(
+      "USAGE",
+      typed === "" ? "The cluster address is missing." : `--address ${typed} is not an address.`,
+      "Give a free address of the hosts' network, with its mask: --address 10.0.0.50/24",
+    );
+  }
+  const hostNames =
+    names.length > 0 ? names : (file?.config.nodes.map((node) => node.addresses[0] ?? "") ?? []);
+  if (hostNames.length === 0)
+    throw new QuorateError("USAGE", "No host was named.", "quorate up HOST1 HOST2 HOST3 --address …");
+  const { service } = options;
+  return {
+    hosts: [
+      ...hostNames.map((name) => ({ name, isVoter: false })),
+      ...(options.voter ?? []).map((name) => ({ name, isVoter: true })),
+    ],
+    address,
+    prefixLength,
+    service: service === undefined || service.includes(".") ? (service ?? null) : `${service}.service`,
+    ports: options.port ?? [],
+    clusterPorts: file === null ? DEFAULT_CLUSTER_PORTS : portsOf(file.config),
+    clusterName: options.name,
+    tokenMs: options.token ?? null,
+    file,
+  };
+}
+
+function givenFile(name: string): GivenFile {
+  const { document, config } = loadConfiguration(name);
+  refuseDangerous(config, name);
+  return { name, document, config };
+}

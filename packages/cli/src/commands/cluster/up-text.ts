@@ -1,0 +1,79 @@
+import type { Cluster, Finding, HostFacts, Hosts, Step, ClusterSpec } from "@quorate/setup";
+import { noteLine } from "../../finding-text.ts";
+import { formatTable } from "../../table.ts";
+
+export interface UpPlanView {
+  spec: ClusterSpec;
+  hosts: Hosts;
+  cluster: Cluster | null;
+  findings: readonly Finding[];
+  steps: readonly Step[][];
+  /** The longest network or scheduling delay that the probes measured, in milliseconds. Null if no probe ran. */
+  worstMs: number | null;
+}
+
+/** Formats the findings and the planned steps as one screen. */
+export function upPlanText({ spec, hosts, cluster, findings, steps, worstMs }: UpPlanView): string {
+  const rows = spec.hosts.map(({ name, isVoter }) => {
+    const facts = hosts.get(name);
+    const member = cluster?.members.find(({ host }) => host === name);
+    return facts === undefined
+      ? [name]
+      : [
+          name,
+          ...columns(facts),
+          member === undefined ? "" : `node ${member.node}${isVoter ? ", only votes" : ""}`,
+        ];
+  });
+  const table = formatTable([["host", "name", "system", "Quorate", "becomes"], ...rows]);
+  const notes = findings.filter(({ isFatal }) => !isFatal).map(noteLine);
+  return `\n${table}${notes.join("")}${cluster === null ? "" : planText(spec, cluster, steps, worstMs)}\n`;
+}
+
+function columns({ hostName, system, version, status }: HostFacts): string[] {
+  const quorate = version === null ? "not there" : `${version}${status === null ? "" : ", runs"}`;
+  return [hostName, system.name.replace(/^(\S+) GNU\/Linux (\d+).*$/, "$1 $2"), quorate];
+}
+
+function planText(
+  spec: ClusterSpec,
+  cluster: Cluster,
+  steps: readonly Step[][],
+  worstMs: number | null,
+): string {
+  const { config, members, hasBegun } = cluster;
+  const [ip] = config.clusterIps;
+  const facts = [
+    ["Cluster", `${config.clusterName}, ${members.length} nodes, quorum ${config.quorumVotes}`],
+    ["Address", ip === undefined ? "none" : `${ip.address}/${ip.prefixLength} on ${ip.device}`],
+    [
+      "Token",
+      `${config.tokenMs} ms${worstMs === null ? "" : `; the longest delay on hosts and network was ${worstMs} ms`}`,
+    ],
+    ...(spec.service === null ? [] : [["Service", `${spec.service}, only on the master`]]),
+    ...(config.machines === undefined
+      ? []
+      : [["VMs", "management is on; a VM is left alone until you define or adopt it"]]),
+  ];
+  const done = steps.flatMap((batch) => (batch[0] === undefined ? [] : [phrase(batch[0].kind, batch, spec)]));
+  const head = hasBegun ? "These hosts are a cluster already." : "";
+  const list =
+    done.length === 0
+      ? "Nothing to do.\n"
+      : `These steps will be done:\n${done.map((line, index) => `  ${index + 1}. ${line}\n`).join("")}`;
+  return `\n${head === "" ? "" : `${head}\n`}${formatTable(facts)}\n${list}`;
+}
+
+function phrase(kind: Step["kind"], batch: readonly Step[], spec: ClusterSpec): string {
+  const on = batch.map(({ host }) => host).join(", ");
+  switch (kind) {
+    case "install":
+      return `install Quorate on ${on}`;
+    case "key":
+      return `create a key for each host: ${on}`;
+    case "prepare":
+      return `write /etc/quorate (new keys, the same configuration) and the first state on ${on}`;
+    case "start":
+      return `enable and start Quorate on ${on}${spec.service === null ? "" : `; from then on Quorate starts and stops ${spec.service}`}`;
+  }
+}

@@ -1,0 +1,46 @@
+import { consoleAddresses, createLogin, type NodeDirs, runningConfiguration } from "@quorate/answers";
+import { HEALTH_PORTS, QuorateError } from "@quorate/contracts";
+import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
+import { person } from "../../issuer.ts";
+import type { CommandResult } from "../../output.ts";
+
+const ANSWER_LIMIT_MS = 2000;
+
+/**
+ * Prints the console's URL and a one-time login link, after checking that the journal service, which serves it,
+ * answers.
+ */
+export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: NodeDirs): Promise<CommandResult> {
+  const { healthBase } = readNodeFile(runDir);
+  if (healthBase === 0) {
+    const hint = "Start the node with --health-base PORT; the console is on PORT + 5.";
+    throw new QuorateError(
+      "USAGE",
+      "This node was started with random ports (--health-base 0), so the console's port is not known.",
+      hint,
+    );
+  }
+  const port = HEALTH_PORTS.journal - DEFAULT_HEALTH_BASE + healthBase;
+  const url = `http://127.0.0.1:${port}/`;
+  try {
+    await fetch(`${url}livez`, { signal: AbortSignal.timeout(ANSWER_LIMIT_MS) });
+  } catch (error) {
+    const hint =
+      "`quorate status` says whether the node runs, and `quorate log journal` shows the service's log.";
+    const message = `The console (service journal) does not answer on port ${port}.`;
+    throw new QuorateError("REQUEST_TIMEOUT", message, hint, { cause: error });
+  }
+  const tunnel = `ssh -L ${port}:127.0.0.1:${port} root@HOST`;
+  const config = runningConfiguration(stateDir ?? readNodeFile(runDir).stateDir);
+  const network = config === null ? [] : consoleAddresses(config);
+  const { secret, untilMs } = createLogin(runDir, person());
+  const login = `${url}#login=${secret}`;
+  return {
+    json: { url, tunnel, network, login, loginUntil: new Date(untilMs).toISOString() },
+    text: `${url}
+This address is enough to look. To change things too, open this link; it works once, within 15 minutes:
+${login}
+From another machine, run this first, with this host's name, then open the same link there: ${tunnel}
+${network.map((address) => `Over the network, with a token (quorate token create NAME): ${address}\n`).join("")}`,
+  };
+}

@@ -1,0 +1,283 @@
+/** `quorate node add`, `remove` and `replace`: these change one node of a running cluster at a time. */
+import { randomUUID } from "node:crypto";
+import { findNode } from "@quorate/answers";
+import { type ClusterConfig, haveOwnKeys, QuorateError } from "@quorate/contracts";
+import {
+  acceptKeyScript,
+  addressesFor,
+  applyScript,
+  type ChangePlan,
+  type ChangeStep,
+  CLEAR_SCRIPT,
+  type Finding,
+  hostOf,
+  type Hosts,
+  INSTALL_SCRIPT,
+  linkFindings,
+  ownKeyScript,
+  type NodeChange,
+  planChange,
+  portsOf,
+  prepareScript,
+  readKeys,
+  readKeysScript,
+  rekeyScript,
+  rotateKeysScript,
+  reviveScript,
+  type RunningCluster,
+  type SecretFile,
+  startScript,
+  STOP_SCRIPT,
+} from "@quorate/setup";
+import { refusalError } from "../../finding-text.ts";
+import type { Output, CommandResult } from "../../output.ts";
+import { executePlan, type Batch } from "../../remote/execute-plan.ts";
+import { scriptError, HostSet, inspectHost } from "../../remote/host-set.ts";
+import { choosePackages, sendPackage } from "../../remote/install.ts";
+import type { PackageFile } from "../../remote/package-file.ts";
+import { findMembers } from "../../remote/members.ts";
+import { withSession, type SessionOptions } from "../../remote/session.ts";
+import { connectToNewHosts } from "../../remote/new-host-keys.ts";
+import { storeSshNames } from "../../remote/ssh-names.ts";
+import type { HostShell, ShellResult } from "../../remote/ssh.ts";
+import { CHANGE_STEP_LABELS, changePlanText } from "./add-remove-text.ts";
+
+export interface ChangeOptions extends SessionOptions {
+  /** Hosts through which the cluster is reached. Defaults to this host. */
+  via?: string[];
+  voter?: boolean;
+  package?: string[];
+}
+
+/** A node that has not joined by then will not join without intervention. */
+const JOIN_LIMIT_MS = 60_000;
+const POLL_MS = 300;
+
+/** `invitee` is the joining host if it connected by invitation. In that case ssh is not used. */
+export async function changeNodes(
+  wanted: { join: string | null; leave: string | null },
+  options: ChangeOptions,
+  output: Output,
+  invitee: HostShell | null = null,
+): Promise<CommandResult> {
+  return withSession(options, output, async ({ connections, print, progress, seconds, confirm }) => {
+    print("Checking the hosts…\n");
+    if (invitee !== null) connections.adopt(invitee);
+    const found = await findMembers(connections, options.via ?? [], { isAlone: invitee !== null });
+    const joining = wanted.join === null ? [] : [wanted.join];
+    const newcomers = await connectToNewHosts(connections, joining, options, output);
+    const shells = new Map([...found.shells, ...newcomers.map((shell) => [shell.name, shell] as const)]);
+    const set = new HostSet([...shells.values()], found.inspectOptions);
+    const hosts = await set.reinspect(joining, found.hosts);
+    const change = resolveChange(wanted, options, found.cluster, hosts);
+    const { steps, findings, cluster, actor } = planChange(change, hosts);
+    if (steps === null || cluster === null || actor === null) throw refusalError(findings);
+    const blocked = await tryPorts(change, cluster, hosts, set, print);
+    if (blocked.length > 0) throw refusalError(blocked);
+    print(changePlanText({ change, members: found.members, hosts, findings, steps }));
+    const installSteps = steps.filter(({ kind }) => kind === "install");
+    const architectures = new Set(installSteps.map(({ host }) => hosts.get(host)?.architecture ?? ""));
+    const packages = choosePackages(options.package ?? [], architectures);
+    const planned = { cluster: cluster.config.clusterName, ...change, findings, steps: steps.map(stepJson) };
+    if (options.dryRun === true) return { json: planned, text: "Nothing was done (--dry-run).\n" };
+    await confirm(steps.length > 0);
+    let last = hosts;
+    let done: ChangeStep | null = null;
+    const next = (seen: Hosts) => {
+      const batch = nextBatch(change, seen, { set, packages, service: found.inspectOptions.service });
+      done = batch?.steps[0] ?? null;
+      return batch;
+    };
+    const inspect = async () => (last = await inspectAfter(done, set, last));
+    const after = await executePlan(hosts, { next, inspect, labels: CHANGE_STEP_LABELS, progress });
+    const ended = planChange(change, after);
+    if (wanted.join !== null && invitee === null && ended.cluster !== null)
+      await storeNameOf(wanted.join, ended.cluster, after, set, progress);
+    const members = ended.actor?.view ?? [];
+    const note = change.leave === null ? "" : await rotateKeysAfterLeave(ended, set, progress);
+    const took = seconds();
+    const text = `\nDone after ${took} s. These nodes are joined: ${members.join(", ")}.${note}\n`;
+    return { json: { ...planned, members, seconds: took }, text };
+  });
+}
+
+/** Stores the ssh name that was typed for the new node, so that later commands reach it by that name. */
+async function storeNameOf(
+  host: string,
+  { config, mark }: RunningCluster,
+  hosts: Hosts,
+  set: HostSet,
+  progress: (text: string) => void,
+): Promise<void> {
+  const address = config.nodes.find(({ id }) => id === hosts.get(host)?.nodeEnv)?.addresses[0];
+  const members = new Map([...hosts].filter(([, { clusterMark }]) => clusterMark === mark));
+  if (address !== undefined) await storeSshNames(set, members, [{ host, address }], progress);
+}
+
+/** Inspects only the hosts that the step affected, because an inspection takes longer than most steps. */
+async function inspectAfter(step: ChangeStep | null, set: HostSet, before: Hosts): Promise<Hosts> {
+  if (step === null) return before;
+  switch (step.kind) {
+    case "list":
+    case "unlist":
+    case "vote":
+    case "await":
+    case "accept":
+      return await set.reinspect([step.host], before);
+    case "stop": {
+      // All other nodes see this one leave, and may have a new master.
+      const others = [...before.keys()].filter((host) => host !== step.host);
+      return await set.reinspect(others, await set.reinspect([step.host], before, { isQuick: true }));
+    }
+    default:
+      return await set.reinspect([step.host], before, { isQuick: true });
+  }
+}
+
+/**
+ * Probes the cluster's ports between a host that has not started yet and the running nodes, to find what a firewall
+ * blocks.
+ */
+async function tryPorts(
+  { join }: NodeChange,
+  cluster: RunningCluster,
+  hosts: Hosts,
+  set: HostSet,
+  print: (text: string) => void,
+): Promise<Finding[]> {
+  const facts = join === null ? undefined : hosts.get(join.name);
+  if (join === null || facts === undefined || facts.units["quorate"]?.isActive === true) return [];
+  const [address = ""] = addressesFor(cluster, facts);
+  const nodes = cluster.config.nodes.flatMap((node) => {
+    const host = hostOf(cluster, node, hosts);
+    const isRunning = host !== null && host !== join.name && hosts.get(host)?.status !== null;
+    return isRunning ? [{ host, address: node.addresses[0] ?? "" }] : [];
+  });
+  print(`${join.name} and the nodes test their connections; this takes some seconds…\n`);
+  const probed = await set.probeJoin({ host: join.name, address }, nodes, cluster.config, hosts);
+  return linkFindings(probed, portsOf(cluster.config));
+}
+
+/**
+ * Rotates to per-host keys after a node has left, because its host may still have the common key or a backup of it.
+ * With per-host keys nothing needs to be done. Returns a note for the user.
+ */
+async function rotateKeysAfterLeave(
+  { cluster, actor }: ChangePlan,
+  set: HostSet,
+  progress: (text: string) => void,
+): Promise<string> {
+  const good = " The old keys of the node are no longer valid.";
+  if (cluster === null || actor === null || haveOwnKeys(cluster.config.nodes)) return good;
+  progress("Giving each host its own key…");
+  const reply = await set.shell(actor.host).run(rotateKeysScript({}));
+  if (reply.code === 0) return good;
+  const { message } = scriptError(actor.host, "give each host its own key", reply);
+  return `\nThe old keys of the node are still valid. ${message}\n  Then: quorate keys rotate`;
+}
+
+/** The step as `--json` shows it. The configuration text is left out; `quorate config show` prints that. */
+function stepJson(step: ChangeStep): object {
+  const { kind, host } = step;
+  return "node" in step ? { kind, host, node: step.node } : { kind, host };
+}
+
+/**
+ * Throws QuorateError NODE_UNKNOWN, unless the new host already has the cluster's keys: then an earlier attempt may
+ * have removed the old node.
+ */
+function resolveChange(
+  { join, leave }: { join: string | null; leave: string | null },
+  { voter }: ChangeOptions,
+  { config, mark }: RunningCluster,
+  hosts: Hosts,
+): NodeChange {
+  const hasBegun = join !== null && hosts.get(join)?.clusterMark === mark;
+  const leaving = leave === null || (hasBegun && !isListed(config, leave)) ? null : findNode(config, leave);
+  const prio = voter === true ? 0 : (leaving?.prio ?? null);
+  return { join: join === null ? null : { name: join, prio }, leave: leaving?.id ?? null };
+}
+
+function isListed(config: ClusterConfig, wanted: string): boolean {
+  try {
+    return findNode(config, wanted).id > 0;
+  } catch {
+    return false;
+  }
+}
+
+interface StepContext {
+  set: HostSet;
+  packages: ReadonlyMap<string, PackageFile>;
+  service: string | null;
+}
+
+function nextBatch(change: NodeChange, hosts: Hosts, context: StepContext): Batch<ChangeStep> | null {
+  const { steps, findings, cluster } = planChange(change, hosts);
+  if (steps === null) throw refusalError(findings);
+  const [step] = steps;
+  if (step === undefined) return null;
+  const keysOf = [...hosts].find(([, { keys }]) => keys !== null && keys === cluster?.keys)?.[0] ?? "";
+  return { steps: [step], act: () => act(step, hosts, { ...context, keysOf }) };
+}
+
+async function act(
+  step: ChangeStep,
+  hosts: Hosts,
+  { set, packages, service, keysOf }: StepContext & { keysOf: string },
+): Promise<ShellResult> {
+  const shell = set.shell(step.host);
+  switch (step.kind) {
+    case "install":
+      return await sendPackage(shell, INSTALL_SCRIPT, hosts.get(step.host), packages);
+    case "key":
+      return await shell.run(ownKeyScript(step.node));
+    case "accept":
+      return await shell.run(acceptKeyScript(step));
+    case "equip":
+    case "revive": {
+      const script = step.kind === "equip" ? prepareScript : reviveScript;
+      const { node, document } = step;
+      return await shell.run(script({ node, document, keys: await keysFrom(set.shell(keysOf)), service }));
+    }
+    case "rekey":
+      return await shell.run(rekeyScript(await keysFrom(set.shell(keysOf))));
+    case "list":
+    case "unlist":
+    case "vote":
+      return await shell.run(applyScript(step));
+    case "start":
+      return await shell.run(startScript(hosts.get(step.host)?.keys ?? ""));
+    case "await":
+      return await untilJoined(shell, step.node);
+    case "stop":
+      return await shell.run(STOP_SCRIPT);
+    case "clear":
+      return await shell.run(CLEAR_SCRIPT);
+  }
+}
+
+async function keysFrom(shell: HostShell): Promise<SecretFile[]> {
+  const mark = randomUUID();
+  const reply = await shell.run(readKeysScript(mark));
+  const keys = readKeys(reply.stdout, mark);
+  if (keys === null) throw scriptError(shell.name, "read the cluster's keys there", reply);
+  return keys;
+}
+
+async function untilJoined(shell: HostShell, node: number): Promise<ShellResult> {
+  const endsAt = Date.now() + JOIN_LIMIT_MS;
+  for (;;) {
+    const { status } = await inspectHost(shell, { address: null, service: null });
+    if (status?.members.includes(node) === true) return { code: 0, stdout: "", stderr: "" };
+    if (Date.now() > endsAt) {
+      const why = status?.degraded.map(({ message }) => message).join(" ") ?? "it gives no reason";
+      throw new QuorateError(
+        "REQUEST_TIMEOUT",
+        `Node ${node} runs but has not joined after ${JOIN_LIMIT_MS / 1000} s. ${shell.name} reports: ${why}`,
+        `On that host: quorate status; journalctl -u quorate -n 50. Run this command again to go on waiting, or undo it: quorate node remove ${node}`,
+      );
+    }
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+}

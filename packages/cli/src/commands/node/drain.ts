@@ -1,0 +1,187 @@
+import {
+  ASK_LIMIT_MS,
+  findNode,
+  nextMasterOf,
+  fetchVmKnowledge,
+  type VmLine,
+  vmLines,
+  parseConfiguration,
+  type NodeDirs,
+} from "@quorate/answers";
+import { type ClusterConfig, type NodeId, QuorateError, quotedForShell, votersOf } from "@quorate/contracts";
+import { setMaintenanceUntil } from "@quorate/corosync-conf";
+import { MoveLog } from "../vm/move-log.ts";
+import type { CommandResult } from "../../output.ts";
+import { moveMaster, propose, withBus } from "../config/change.ts";
+
+const POLL_MS = 250;
+
+export interface DrainOptions {
+  /** Whether to wait until every VM that can be moved has left the node. */
+  readonly wait: boolean;
+  readonly progress: (text: string) => void;
+}
+
+/**
+ * Empties a node and keeps new VMs off it for `forMs`. The master role moves first, so that the master does not change
+ * while it directs the migrations. Then each VM moves according to its policy. Powering off the empty node causes no
+ * failover.
+ */
+export async function drain(
+  paths: NodeDirs,
+  wanted: string,
+  forMs: number,
+  { wait, progress }: DrainOptions,
+): Promise<CommandResult> {
+  const log = new MoveLog(performance.now());
+  const nextMaster = await nextMasterAfter(paths, wanted);
+  if (nextMaster !== null) progress((await moveMaster(paths, String(nextMaster))).text);
+  const untilMs = Date.now() + forMs;
+  const until = new Date(untilMs).toISOString().replace(/\.\d+Z$/, "Z");
+  const message = `Node ${wanted} is drained until ${until}: its VMs are moved away, and it gets no others.`;
+  const committed = await propose(paths, { code: "operator_drain", message }, ({ document, text }) => {
+    const { config } = parseConfiguration(text, "running.conf");
+    return setMaintenanceUntil(document, findNode(config, wanted).id, until);
+  });
+  if (!wait) return committed;
+  progress(committed.text);
+  return waitUntilEmpty(paths, wanted, until, { untilMs, progress, log });
+}
+
+export async function undrain(paths: NodeDirs, wanted: string): Promise<CommandResult> {
+  const message = `Node ${wanted} gets VMs again.`;
+  let node: NodeId | undefined;
+  const committed = await propose(paths, { code: "operator_undrain", message }, ({ document, text }) => {
+    const { config } = parseConfiguration(text, "running.conf");
+    const { id } = findNode(config, wanted);
+    if (config.machines !== undefined) node = id;
+    return setMaintenanceUntil(document, id, null);
+  });
+  return node === undefined
+    ? committed
+    : { ...committed, text: committed.text + (await movesInProgressText(paths, node)) };
+}
+
+/**
+ * Describes the moves in progress. Ending a drain does not cancel them: one may be nearly complete, or an operator may
+ * have requested it.
+ */
+async function movesInProgressText(paths: NodeDirs, node: NodeId): Promise<string> {
+  try {
+    const { own, master } = await withBus(paths, (bus, { nodeId }) => fetchVmKnowledge(bus, nodeId));
+    const moving = vmLines(own, master).filter((line) => line.node === node && line.movingTo !== null);
+    const sentences = moving.map(({ vm, movingTo, state }) => {
+      const cancel = state === "migrating" ? ` To cancel it: quorate vm cancel ${quotedForShell(vm)}` : "";
+      return `The move of ${vm} to node ${movingTo} goes on.${cancel}\n`;
+    });
+    return sentences.join("");
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    return "Moves that have begun go on. See: quorate vm list\n";
+  }
+}
+
+/** Returns the member that should take over the master role from the given node, or null if that node is not master. */
+export async function nextMasterAfter(paths: NodeDirs, wanted: string): Promise<NodeId | null> {
+  return withBus(paths, async (bus, { nodeId }) => {
+    const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
+    const { config } = parseConfiguration(text, "running.conf");
+    const node = findNode(config, wanted).id;
+    const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
+    if (quorum.leader !== node) return null;
+    const members = quorum.view.members.map((member) => member.node);
+    const nextMaster = nextMasterOf(config, members, node, Date.now());
+    if (nextMaster !== null) return nextMaster;
+    throw new QuorateError(
+      "NOT_MASTER",
+      `Node ${node} is master, and no other node can take over the role.`,
+      "Bring another node back first, or end its drain: quorate node undrain NODE",
+    );
+  });
+}
+
+async function waitUntilEmpty(
+  paths: NodeDirs,
+  wanted: string,
+  until: string,
+  { untilMs, progress, log }: { untilMs: number; progress: (text: string) => void; log: MoveLog },
+): Promise<CommandResult> {
+  return withBus(paths, async (bus, { nodeId }) => {
+    const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
+    const { config } = parseConfiguration(text, "running.conf");
+    const node = findNode(config, wanted).id;
+    const empty = async (): Promise<CommandResult> => {
+      const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
+      const members = quorum.view.members.map((member) => member.node);
+      const warning = quorumWarningWithout(config, members, node);
+      const text = `Node ${node} is empty${warning === null ? ". It can be switched off without an interruption." : `. ${warning}`}\n`;
+      return { json: { node, until, left: [], mayGo: warning === null }, text };
+    };
+    // With VM management off there are no VMs to wait for, and no service would answer the request.
+    if (config.machines === undefined) return empty();
+    let hasPrintedHint = false;
+    while (Date.now() < untilMs) {
+      const { own, master } = await fetchVmKnowledge(bus, nodeId);
+      const lines = vmLines(own, master);
+      const failures = new Map(master?.table.map(({ vm, moveFailure }) => [vm, moveFailure]));
+      for (const line of lines.filter((each) => log.has(each.vm) || isHere(each, node))) {
+        const where = line.node === null ? "between two nodes" : `${line.state} on node ${line.node}`;
+        const news = log.lines(line, where, failures.get(line.vm), performance.now());
+        if (news !== "") progress(news);
+      }
+      const here = lines.filter((line) => isHere(line, node));
+      if (!hasPrintedHint && here.some(({ blocked, movingTo }) => blocked !== null && movingTo === null)) {
+        hasPrintedHint = true;
+        progress(`Ctrl-C ends the waiting, not the drain. To end the drain: quorate node undrain ${node}\n`);
+      }
+      const stuck = here.filter(({ storage, unprotected }) => storage === "local" || unprotected);
+      if (master !== null && here.length === stuck.length) {
+        if (stuck.length === 0) return empty();
+        const json = { node, until, left: stuck.map(({ vm }) => vm) };
+        return { json, text: stuckText(node, stuck) };
+      }
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    }
+    throw new QuorateError(
+      "REQUEST_TIMEOUT",
+      `Node ${node} was not empty when its maintenance ended.`,
+      "See: quorate vm list",
+    );
+  });
+}
+
+function stuckText(node: NodeId, stuck: readonly VmLine[]): string {
+  const sentence = (lines: readonly VmLine[], rest: string) =>
+    lines.length === 0 ? "" : `Node ${node} still runs ${lines.map(({ vm }) => vm).join(", ")}, ${rest}\n`;
+  const local = stuck.filter(({ storage }) => storage === "local");
+  const others = stuck.filter((line) => !local.includes(line));
+  return (
+    sentence(local, "on local disks. To stop them: quorate vm stop NAME") +
+    sentence(others, "unprotected. To have them moved: quorate vm protect NAME")
+  );
+}
+
+/**
+ * Returns a warning if the other members would have no quorum without this node, and null if it can be switched off.
+ */
+export function quorumWarningWithout(
+  config: ClusterConfig,
+  members: readonly NodeId[],
+  node: NodeId,
+): string | null {
+  const { quorumVotes, totalVotes } = config;
+  const others = votersOf(config).nodes.filter(({ id }) => id !== node);
+  const left = others.filter(({ id }) => members.includes(id)).reduce((sum, { votes }) => sum + votes, 0);
+  if (left >= quorumVotes) return null;
+  const away = others.filter(({ id }) => !members.includes(id)).map(({ id }) => id);
+  const first = away.length === 0 ? "" : ` First bring back node ${away.join(", node ")}.`;
+  return (
+    `Do not switch it off: without it ${left} of ${totalVotes} votes are left and ${quorumVotes} are needed, so the ` +
+    `cluster address, the service and all VMs would stop.${first}`
+  );
+}
+
+/** Whether the VM runs, or might be running, on that node. */
+function isHere({ node, state }: VmLine, here: NodeId): boolean {
+  return node === here && state !== "stopped";
+}

@@ -1,0 +1,181 @@
+import { failureJson, type NodeDirs } from "@quorate/answers";
+import { type NodeId, QuorateError } from "@quorate/contracts";
+import type { Bus } from "@quorate/runtime";
+import { readDefinitionFile, refuseTooLarge, withDefinitionSource } from "./definition-file.ts";
+import {
+  type FirstStart,
+  firstStarts,
+  firstStartsText,
+  firstStartText,
+  STOPPED,
+  UNKNOWN,
+} from "./first-start.ts";
+import { issuer } from "../../issuer.ts";
+import { failureText, type CommandResult } from "../../output.ts";
+import { type DefinitionNotes, notesText } from "./definition-notes.ts";
+import { unmetNeeds } from "./unmet-needs.ts";
+import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./vms.ts";
+import { nodeToAsk, pendingJson, pendingText } from "./pending.ts";
+import { watchReplacement } from "./replacement-warning.ts";
+
+/** This allows for validating the definition, loading the gate and disabling autostart. */
+export const DEFINE_LIMIT_MS = 15_000;
+/** The limit on concurrent requests. The node validates one definition at a time, so a longer queue could time out. */
+const MAX_CONCURRENT_REQUESTS = 16;
+
+export interface DefineOptions {
+  readonly prio?: number;
+  readonly stopped?: boolean;
+  readonly node?: string;
+  readonly domain?: string;
+}
+
+interface DefinedVm extends DefinitionNotes {
+  readonly vm: string;
+  readonly node: NodeId;
+  /** A quorum has stored the definition, but the VM's host has not confirmed it yet. */
+  readonly pending?: true;
+}
+
+/**
+ * Defines managed VMs on this node or on the one named. A known VM gets the new definition. The files are read on this
+ * host; `domain` names a domain in that node's libvirt.
+ */
+export async function defineVms(
+  paths: NodeDirs,
+  files: readonly string[],
+  options: DefineOptions,
+): Promise<CommandResult> {
+  const { domain } = options;
+  if ((files.length === 0) === (domain === undefined)) {
+    const hint = "Write: quorate vm define FILE..., or: quorate vm define --domain NAME";
+    throw new QuorateError("USAGE", "Name one or more files, or one VM of libvirt.", hint);
+  }
+  const [file] = files;
+  // A single file is read first, so that its errors are reported even if the node is not running.
+  const read = file === undefined || files.length > 1 ? null : readDefinitionFile(file);
+  return withVms(paths, async (bus, { nodeId }) => {
+    const node = options.node === undefined ? nodeId : await nodeNamed(bus, nodeId, options.node);
+    if (files.length > 1) return await defineAll(bus, node, files, options);
+    const xml = read ?? (await definitionOfDomain(bus, node, domain ?? ""));
+    const defined = await define(bus, node, file ?? `the definition of ${domain ?? "?"}`, xml, options);
+    const start = (await startsOf(bus, [defined], options))(defined);
+    return {
+      json: withStart(defined, start),
+      text: `${firstStartText(defined.vm, start, defined.node)}\n${warningsOf(defined)}`,
+    };
+  });
+}
+
+/** Defines each file independently: an error in one does not stop the others. */
+async function defineAll(
+  bus: Bus,
+  node: NodeId,
+  files: readonly string[],
+  options: DefineOptions,
+): Promise<CommandResult> {
+  const results: (DefinedVm | QuorateError)[] = [];
+  const left = files.entries();
+  const takeNext = async () => {
+    for (const [index, file] of left) {
+      try {
+        results[index] = await define(
+          bus,
+          node,
+          file,
+          readDefinitionFile(file),
+          options,
+          options.node === undefined,
+        );
+      } catch (error) {
+        if (!(error instanceof QuorateError)) throw error;
+        results[index] = error;
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: MAX_CONCURRENT_REQUESTS }, takeNext));
+  const defined = results.flatMap((each) => (each instanceof QuorateError ? [] : [each]));
+  const refused = results.flatMap((error, index) =>
+    error instanceof QuorateError ? [{ file: files[index] ?? "?", error }] : [],
+  );
+  const warned = defined.flatMap((each) => {
+    const warnings = warningsOf(each);
+    return warnings === "" ? [] : [`${each.vm}:\n${warnings}`];
+  });
+  const failures = refused.map(({ file, error }) => `${file} was refused:\n${failureText(error)}`);
+  const [first] = refused;
+  const startOf = await startsOf(bus, defined, options);
+  return {
+    json: {
+      machines: defined.map((each) => withStart(each, startOf(each))),
+      refused: refused.map(({ file, error }) => ({ file, ...failureJson(error) })),
+    },
+    text: `${defined.length} of ${files.length} VMs are managed by Quorate${firstStartsText(defined.map(startOf))}.\n${[...warned, ...failures].join("")}`,
+    ...(first === undefined ? {} : { exit: first.error.exitCode }),
+  };
+}
+
+async function startsOf(bus: Bus, defined: readonly DefinedVm[], { stopped }: DefineOptions) {
+  if (stopped === true) return () => STOPPED;
+  const names = defined.map(({ vm }) => vm);
+  const starts = await firstStarts(bus, bus.nodeId, names);
+  return ({ vm }: DefinedVm) => starts.get(vm) ?? UNKNOWN;
+}
+
+/** In the result, `node` is the host that runs the VM or, if it is not running, the host that stores its record. */
+function withStart(defined: DefinedVm, { runsOn }: FirstStart) {
+  return { ...defined, node: runsOn ?? defined.node, running: runsOn !== null };
+}
+
+/** With `anywhere` the master chooses the host for the first start, so that many VMs are spread over the hosts. */
+async function define(
+  bus: Bus,
+  node: NodeId,
+  name: string,
+  xml: string,
+  { prio, stopped }: DefineOptions,
+  anywhere = false,
+): Promise<DefinedVm> {
+  const wanted = stopped === true ? ("stopped" as const) : null;
+  const body = { xml, prio: prio ?? null, wanted, anywhere, by: issuer() };
+  const via = await nodeToAsk(bus, bus.nodeId, node);
+  const replaced = await watchReplacement(bus, via, xml);
+  const home = via === node ? {} : { node };
+  const asked = bus.request(
+    "failover-actuator",
+    "machine-define",
+    via,
+    { ...body, ...home },
+    DEFINE_LIMIT_MS,
+  );
+  const { vm, obstacles, elsewhere = [], warnings = [], recorded } = await withDefinitionSource(name, asked);
+  const [lacking, replaces] = await Promise.all([unmetNeeds(bus, via, xml), replaced()]);
+  return {
+    vm,
+    node: recorded?.node ?? node,
+    obstacles,
+    elsewhere,
+    ...(warnings.length === 0 ? {} : { warnings }),
+    ...(replaces.length === 0 ? {} : { replaces }),
+    ...pendingJson(recorded),
+    ...(lacking.length === 0 ? {} : { lacking }),
+  };
+}
+
+function warningsOf(defined: DefinedVm): string {
+  return pendingText({ node: defined.node, isDone: defined.pending !== true }) + notesText(defined);
+}
+
+async function definitionOfDomain(bus: Bus, node: NodeId, name: string): Promise<string> {
+  const { domains } = await bus.request("failover-actuator", "machine-discover", node, {}, DISCOVER_LIMIT_MS);
+  const domain = domains.find((each) => each.name === name);
+  if (domain !== undefined) {
+    refuseTooLarge(`The definition of ${name}`, Buffer.byteLength(domain.xml));
+    return domain.xml;
+  }
+  throw new QuorateError(
+    "MACHINE_UNKNOWN",
+    `The libvirt of node ${node} has no VM ${name} that Quorate does not manage yet.`,
+    "See: quorate vm discover, quorate vm list",
+  );
+}

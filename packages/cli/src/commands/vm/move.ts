@@ -1,0 +1,176 @@
+import { setTimeout as delay } from "node:timers/promises";
+import {
+  ASK_LIMIT_MS,
+  groupWarnings,
+  type KnownVms,
+  fetchVmKnowledge,
+  vmLines,
+  type NodeDirs,
+} from "@quorate/answers";
+import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import type { Bus } from "@quorate/runtime";
+import { issuer } from "../../issuer.ts";
+import { MoveLog } from "./move-log.ts";
+import type { CommandResult } from "../../output.ts";
+import { lineOf, nodeNamed, withVms } from "./vms.ts";
+
+/** How long the command waits while nothing happens. A migration that makes progress has no time limit. */
+const IDLE_LIMIT_MS = 600_000;
+/** The master drops a request that it could not start within two tokens. */
+const MOVE_BEGINS_MS = 15_000;
+const CANCEL_LIMIT_MS = 30_000;
+const POLL_MS = 250;
+
+export interface MoveOptions {
+  /** In MiB/s; 0 lifts the configuration's limit. */
+  readonly bandwidth?: number;
+}
+
+/** Moves a VM according to its policy, and waits until it runs on the target or the move has failed. */
+export async function moveVm(
+  paths: NodeDirs,
+  name: string,
+  wanted: string,
+  progress: (text: string) => void,
+  { bandwidth }: MoveOptions = {},
+): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
+    const to = await nodeNamed(bus, nodeId, wanted);
+    const known = await fetchVmKnowledge(bus, nodeId);
+    const lines = vmLines(known.own, known.master);
+    const { vm, node: from } = lineOf(lines, name);
+    const began = performance.now();
+    let asked = await masterOf(bus, nodeId);
+    if (bandwidth !== undefined)
+      refuseOlder(
+        known.own,
+        [asked.node, from],
+        "knows no --bandwidth",
+        `run on node ${from}: virsh migrate-setspeed ${quotedForShell(vm)} ${bandwidth}`,
+      );
+    const order = { vm, to, bandwidthMibPerS: bandwidth, by: issuer() };
+    await bus.request("failover-actuator", "machine-move", asked.node, order, ASK_LIMIT_MS);
+    // A move that breaks a group only gets a warning, because released versions accepted it.
+    const warnings = groupWarnings(known.own.groups, lines, vm, to);
+    for (const warning of warnings) progress(`warning: ${warning}\n`);
+    const log = new MoveLog(began);
+    const show = `See: quorate vm show ${quotedForShell(vm)}`;
+    let [begun, activeMs] = [false, began];
+    for (; performance.now() - activeMs < IDLE_LIMIT_MS; await delay(POLL_MS)) {
+      const { own, master } = await fetchVmKnowledge(bus, nodeId);
+      const line = lineOf(vmLines(own, master), vm);
+      const entry = master?.table.find((each) => each.vm === vm);
+      const nowMs = performance.now();
+      if (line.node === to && line.movingTo === null && line.state === "running") {
+        const tookMs = Math.round(nowMs - began);
+        return {
+          json: { vm, node: to, tookMs, ...(warnings.length === 0 ? {} : { warnings }) },
+          text: `${vm} runs on node ${to}; it took ${tookMs} ms.\n`,
+        };
+      }
+      // During a change of master no node reports the move. The next master takes it over.
+      if (entry === undefined && line.blocked === null) continue;
+      const refused = master?.refusedMoves?.find((each) => each.vm === vm && each.to === to);
+      if (refused !== undefined && line.movingTo === null) {
+        const message = `${vm} stays on node ${line.node ?? "?"} and is not moved to node ${to}: ${refused.why}.`;
+        throw new QuorateError("MIGRATION_REFUSED", message, entry?.moveFailure?.hint ?? show);
+      }
+      if (line.migration !== undefined || line.blocked !== null) activeMs = nowMs;
+      if (line.movingTo !== null) begun = true;
+      else if (!begun && line.blocked === null && line.node !== to) {
+        // A request that has not started is known only to the master that accepted it, so it is sent again to a new
+        // one.
+        const current = await masterOf(bus, nodeId).catch(() => asked);
+        if (current.term !== asked.term) {
+          [asked, activeMs] = [current, nowMs];
+          await bus.request("failover-actuator", "machine-move", asked.node, order, ASK_LIMIT_MS);
+        } else if (nowMs - activeMs > MOVE_BEGINS_MS) {
+          const message = `${vm} stays on node ${line.node ?? "?"}: the move did not start.`;
+          throw new QuorateError(
+            "MIGRATION_REFUSED",
+            message,
+            `The reason: quorate why ${quotedForShell(vm)}`,
+          );
+        }
+      } else if (begun && line.node !== null && line.node !== to && line.state === "running") {
+        const message = `${vm} stays on node ${line.node}: the move failed.`;
+        throw new QuorateError("MIGRATION_REFUSED", message, `The reason: quorate why ${quotedForShell(vm)}`);
+      }
+      const text = log.lines(line, line.state, entry?.moveFailure, nowMs);
+      if (text !== "") progress(text);
+    }
+    throw new QuorateError("REQUEST_TIMEOUT", `${vm} is not on node ${to} yet.`, show);
+  });
+}
+
+/** Cancels a VM's live migration, and waits until it is known on which host the VM continues. */
+export async function cancelMove(paths: NodeDirs, name: string): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
+    const known = await fetchVmKnowledge(bus, nodeId);
+    const { vm, node } = lineOf(vmLines(known.own, known.master), name);
+    const quotedName = quotedForShell(vm);
+    const leader = (await masterOf(bus, nodeId)).node;
+    refuseOlder(
+      known.own,
+      [leader],
+      "cannot cancel a migration",
+      `run on node ${node}: virsh domjobabort ${quotedName}`,
+    );
+    const { from, to } = await bus.request(
+      "failover-actuator",
+      "machine-cancel-move",
+      leader,
+      { vm, by: issuer() },
+      ASK_LIMIT_MS,
+    );
+    for (const endMs = performance.now() + CANCEL_LIMIT_MS; performance.now() < endMs; await delay(POLL_MS)) {
+      const { own, master } = await fetchVmKnowledge(bus, nodeId);
+      const line = lineOf(vmLines(own, master), vm);
+      if (line.movingTo !== null || master?.table.some((each) => each.vm === vm) !== true) continue;
+      if (line.node === to) {
+        const message = `It was too late: ${vm} has arrived on node ${to}.`;
+        throw new QuorateError(
+          "MACHINE_BUSY",
+          message,
+          `To move it back: quorate vm move ${quotedName} ${from}`,
+        );
+      }
+      const where = line.node === null ? "" : ` on node ${line.node}`;
+      const text = `The migration of ${vm} to node ${to} is cancelled. It is ${line.state}${where}.\n`;
+      return {
+        json: { vm, node: line.node, to },
+        text: line.blocked === null ? text : `${text}${line.blocked}\n`,
+      };
+    }
+    const message = `Node ${from} has not confirmed yet that the migration of ${vm} has ended.`;
+    throw new QuorateError("REQUEST_TIMEOUT", message, `See: quorate vm show ${quotedName}`);
+  });
+}
+
+async function masterOf(bus: Bus, nodeId: NodeId): Promise<{ node: NodeId; term: number }> {
+  const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
+  if (quorum.leader !== null) return { node: quorum.leader, term: quorum.term };
+  throw new QuorateError(
+    "NOT_MASTER",
+    "There is no master at present, so no VM can be moved.",
+    "See: quorate status",
+  );
+}
+
+/**
+ * Throws QuorateError if one of the nodes lacks migration control. Its version would ignore the new field, or not
+ * answer at all.
+ */
+function refuseOlder(
+  { reports }: KnownVms,
+  nodes: readonly (NodeId | null)[],
+  limitation: string,
+  remedy: string,
+): void {
+  const older = reports.find(
+    ({ node, features }) => nodes.includes(node) && features?.includes("migration-control") !== true,
+  );
+  if (older === undefined) return;
+  const message = `Node ${older.node} runs an older version of Quorate, which ${limitation}.`;
+  throw new QuorateError("MIGRATION_REFUSED", message, `Upgrade it, or ${remedy}`);
+}

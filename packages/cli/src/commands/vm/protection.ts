@@ -1,0 +1,131 @@
+import { ASK_LIMIT_MS, fetchVmKnowledge, vmLines, type NodeDirs, unprotectedOf } from "@quorate/answers";
+import { type NodeId, QuorateError } from "@quorate/contracts";
+import type { Bus } from "@quorate/runtime";
+import { issuer } from "../../issuer.ts";
+import type { CommandResult } from "../../output.ts";
+import { lineOf, withVms } from "./vms.ts";
+
+/** A host abandons the request after 10 s. */
+const LIMIT_MS = 15_000;
+const POLL_MS = 250;
+
+const PROTECTED = "is protected.";
+const UNPROTECTED =
+  "is unprotected: it runs on without Quorate, and is not started elsewhere if its host fails.";
+
+interface Chosen {
+  vm: string;
+  node: NodeId;
+}
+
+/** `quorate vm protect` and `unprotect`. Returns once the change is in effect in the kernel of each VM's host. */
+export async function protectVms(
+  paths: NodeDirs,
+  names: readonly string[],
+  { all = false, isWanted }: { all?: boolean; isWanted: boolean },
+): Promise<CommandResult> {
+  const hint = `For example: quorate vm ${isWanted ? "protect" : "unprotect"} web1`;
+  if (all === names.length > 0) throw new QuorateError("USAGE", "Name VMs, or say --all.", hint);
+  return withVms(paths, async (bus, { nodeId }) => {
+    const { own, master } = await fetchVmKnowledge(bus, nodeId);
+    const lines = vmLines(own, master);
+    const named = all
+      ? lines.filter(({ state }) => state !== "stopped")
+      : [...new Set(names.map((name) => lineOf(lines, name)))];
+    const chosen =
+      all && isWanted
+        ? unprotectedOf(master ?? own)
+        : named.map(({ vm, keeper: recordHolder }) => ({ vm, node: recordHolder }));
+    if (!isWanted && named.some(({ unprotected }) => !unprotected)) await requireAllHosts(bus, nodeId);
+    const hosts = [...Map.groupBy(chosen, ({ node }) => node)];
+    const failed = await Promise.all(hosts.map(([node, here]) => applyOnHost(bus, node, here, isWanted)));
+    const failures = new Map(failed.flatMap((each) => [...each]));
+    const done = chosen.filter(({ vm }) => !failures.has(vm));
+    const messages = done.map(
+      ({ vm, node }) => `${vm} on node ${node} ${isWanted ? PROTECTED : UNPROTECTED}`,
+    );
+    if (failures.size > 0) {
+      const stays = [...failures].map(
+        ([vm, why]) => `${vm} stays ${isWanted ? "unprotected" : "protected"}: ${why}.`,
+      );
+      throw new QuorateError(
+        "MACHINE_BUSY",
+        [...stays, ...messages].join("\n"),
+        "See: quorate status; quorate vm list",
+      );
+    }
+    const text = messages.join("\n") || `No VM ${isWanted ? "is unprotected" : "runs"}.`;
+    return { json: { machines: done.map((each) => ({ ...each, protected: isWanted })) }, text: `${text}\n` };
+  });
+}
+
+/**
+ * Throws QuorateError MACHINE_BUSY if a host is down. Every host must store the change, so the command would only time
+ * out.
+ */
+async function requireAllHosts(bus: Bus, nodeId: NodeId): Promise<void> {
+  const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
+  const away = quorum.fences.map(({ node }) => node).filter((node) => node !== quorum.witness);
+  if (quorum.leader !== null && away.length === 0) return;
+  const what = away.length === 0 ? "there is no master" : `node ${away.join(", node ")} is away`;
+  throw new QuorateError(
+    "MACHINE_BUSY",
+    `Every host has to store that a VM is unprotected, and ${what}.`,
+    "Bring all hosts back, or remove those that are gone: quorate node remove NODE",
+  );
+}
+
+/** Sends the request to one host and waits for the result. Returns the VMs for which it failed, with the reasons. */
+async function applyOnHost(
+  bus: Bus,
+  node: NodeId,
+  chosen: readonly Chosen[],
+  isWanted: boolean,
+): Promise<Map<string, string>> {
+  const vms = chosen.map(({ vm }) => vm);
+  try {
+    const order = { vms, protected: isWanted, by: issuer() };
+    const { refused } = await bus.request(
+      "failover-actuator",
+      "machine-protection",
+      node,
+      order,
+      ASK_LIMIT_MS,
+    );
+    const failures = new Map(refused.map(({ vm, why }) => [vm, why]));
+    const late = await awaitHost(
+      bus,
+      node,
+      vms.filter((vm) => !failures.has(vm)),
+      isWanted,
+    );
+    const why = isWanted
+      ? `node ${node} could not write it down, or not renew its gates, within ${LIMIT_MS / 1000} s`
+      : "not every host has stored the change; each needs this version of Quorate and a disk that takes writes";
+    for (const vm of late) failures.set(vm, why);
+    return failures;
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    return new Map(vms.map((vm) => [vm, `node ${node} does not answer, or has an older version of Quorate`]));
+  }
+}
+
+/** Polls the host's report, and returns the VMs that have not reached the wanted state in time. */
+async function awaitHost(
+  bus: Bus,
+  node: NodeId,
+  vms: readonly string[],
+  isWanted: boolean,
+): Promise<string[]> {
+  const endMs = performance.now() + LIMIT_MS;
+  for (;;) {
+    const { report } = await bus.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS);
+    const reached = isWanted
+      ? report?.records.filter(({ unprotected }) => unprotected === undefined)
+      : report?.copies.filter(({ unprotected }) => unprotected === true);
+    const done = new Set(reached?.map(({ vm }) => vm));
+    const left = vms.filter((vm) => !done.has(vm));
+    if (left.length === 0 || performance.now() >= endMs) return left;
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+}

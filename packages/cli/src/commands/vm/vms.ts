@@ -1,0 +1,259 @@
+import {
+  ASK_LIMIT_MS,
+  downNode,
+  findNode,
+  forgottenNote,
+  fetchVmKnowledge,
+  lostNetwork,
+  type VmLine,
+  vmLines,
+  vmList,
+  type VmPlan,
+  vmTable,
+  migrationText,
+  matchName,
+  type NetworkPlan,
+  noOtherHostNotes,
+  offerNotes,
+  parseConfiguration,
+  pendingNote,
+  type NodeDirs,
+  planCutOff,
+  planWithout,
+  proofNeeded,
+  relocatable,
+  statusOf,
+  takeSnapshot,
+  toleranceOf,
+  unlessVmsOff,
+  VmStates,
+  type DesiredState,
+} from "@quorate/answers";
+import { type NodeId, printable, QuorateError, type Reason, type VmMove } from "@quorate/contracts";
+import { nearestWord } from "@quorate/corosync-conf";
+import type { Bus } from "@quorate/runtime";
+import { domainTable } from "./domain-table.ts";
+import { issuer } from "../../issuer.ts";
+import type { CommandResult } from "../../output.ts";
+import { relocateAfterText, requireRelocateAfter } from "./relocate-after.ts";
+import { withBus } from "../config/change.ts";
+import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./pending.ts";
+
+/** This allows for reading every definition from libvirt. */
+export const DISCOVER_LIMIT_MS = 15_000;
+
+/** What each `--move` policy means, as the predicate of a sentence about the VM. */
+const MOVE_TEXTS: Record<VmMove, string> = {
+  live: "is moved live",
+  restart: "is shut down and restarted where others are moved live",
+  "live-or-restart": "is moved live, or by a restart if that fails",
+};
+
+/** Like `withBus`, for requests that the failover-actuator answers only while VM management is on. */
+export async function withVms<Result>(
+  paths: NodeDirs,
+  act: (bus: Bus, where: { nodeId: NodeId }) => Promise<Result>,
+): Promise<Result> {
+  return withBus(paths, (bus, where) => unlessVmsOff(bus, where.nodeId, () => act(bus, where)));
+}
+
+export async function listVms(paths: NodeDirs): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
+    const list = vmList(await fetchVmKnowledge(bus, nodeId));
+    const unknown = list.masterKnown ? "" : "No master is known, so this is what the nodes last reported.\n";
+    const forgotten = (list.forgotten ?? []).map((each) => `${forgottenNote(each)}\n`).join("");
+    return { json: list, text: vmTable(list.machines) + forgotten + unknown };
+  });
+}
+
+export async function showVm(paths: NodeDirs, wanted: string): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
+    const { own, master } = await fetchVmKnowledge(bus, nodeId);
+    const line = lineOf(vmLines(own, master), wanted);
+    const instances = new VmStates(own, master).instancesOf(line.vm, (master ?? own).reports);
+    const rows: [string, string][] = [
+      ["name", line.vm],
+      ["node", line.node === null ? "nobody's" : String(line.node)],
+      ["state", line.state],
+      ["wanted", line.wanted],
+      ["priority", String(line.prio)],
+      ["memory", `${line.memoryMib} MiB`],
+      ["vcpus", String(line.vcpus)],
+      ["relocatable", relocatable(line)],
+      ...(line.move === undefined ? [] : [["policy", MOVE_TEXTS[line.move]] as [string, string]]),
+      ...(line.relocateAfterMs === undefined
+        ? []
+        : [["policy", relocateAfterText(line.relocateAfterMs)] as [string, string]]),
+      ...[...line.obstacles, proofNeeded(line) ?? []].flat().map((text): [string, string] => ["", text]),
+      ...line.elsewhere.map((note): [string, string] => ["elsewhere", note]),
+      ...(line.movingTo === null ? [] : [["moving to", String(line.movingTo)] as [string, string]]),
+      ...(line.migration === undefined
+        ? []
+        : [["progress", migrationText(line.migration)] as [string, string]]),
+      ...(line.blocked === null ? [] : [["waits", line.blocked] as [string, string]]),
+      ...[...offerNotes(line), ...noOtherHostNotes(line)].map((note): [string, string] => ["hosts", note]),
+      ...(line.pending === true ? [["command", pendingNote(line)] as [string, string]] : []),
+      ...line.troubles.map((failure): [string, string] => ["trouble", failure]),
+      ...instances.map(({ node, state, placement }): [string, string] => [
+        "copy",
+        `on node ${node}, ${state}, placement ${placement === null ? "unknown" : `${placement.term}.${placement.number}`}`,
+      ]),
+    ];
+    const width = Math.max(...rows.map(([name]) => name.length));
+    return {
+      json: { ...line, copies: instances },
+      text: rows.map(([name, value]) => `${name.padEnd(width)}  ${value}\n`).join(""),
+    };
+  });
+}
+
+/**
+ * Finds a VM by its exact name, or else by the only name that differs just in case. Throws QuorateError
+ * MACHINE_UNKNOWN.
+ */
+export function lineOf(lines: readonly VmLine[], wanted: string): VmLine {
+  const names = lines.map(({ vm }) => vm);
+  const name = matchName(names, wanted);
+  const line = lines.find(({ vm }) => vm === name);
+  if (line !== undefined) return line;
+  const near = nearestWord(wanted, names);
+  const hint = `${near === undefined ? "" : `Did you mean ${near}? `}See: quorate vm list`;
+  throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${wanted}.`, hint);
+}
+
+/** Lists the unmanaged libvirt domains of this node, or of the one named. */
+export async function discoverVms(paths: NodeDirs, wanted: string | undefined): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
+    const node = wanted === undefined ? nodeId : await nodeNamed(bus, nodeId, wanted);
+    const { domains } = await bus.request(
+      "failover-actuator",
+      "machine-discover",
+      node,
+      {},
+      DISCOVER_LIMIT_MS,
+    );
+    const json = { node, domains: domains.map(({ xml: _xml, ...domain }) => domain) };
+    return { json, text: printable(domainTable(node, domains)) };
+  });
+}
+
+export async function nodeNamed(bus: Bus, nodeId: NodeId, wanted: string): Promise<NodeId> {
+  const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
+  return findNode(parseConfiguration(text, "running.conf").config, wanted).id;
+}
+
+/** Starts, stops or forgets a VM, or sets its policies: through the cluster's records, or else at the VM's host. */
+export async function setVmDesiredState(
+  paths: NodeDirs,
+  name: string,
+  desired: { wanted?: DesiredState; prio?: number; move?: VmMove; relocateAfterMs?: number | null },
+): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
+    const { own, master } = await fetchVmKnowledge(bus, nodeId);
+    const { vm, node: owner, keeper: recordHolder } = lineOf(vmLines(own, master), name);
+    const asked = own.recorded === undefined ? recordHolder : nodeId;
+    if (own.recorded === undefined && owner !== null && owner !== recordHolder) {
+      throw new QuorateError(
+        "MACHINE_BUSY",
+        `${vm} is being moved from node ${recordHolder} to node ${owner}.`,
+        "Try again when it has arrived: quorate vm show NAME",
+      );
+    }
+    const { wanted = null, prio = null, move = null, relocateAfterMs } = desired;
+    if (typeof relocateAfterMs === "number") requireRelocateAfter((master ?? own).reports);
+    const body = { vm, wanted, prio, move, relocateAfterMs, by: issuer() };
+    const { recorded } = await bus.request(
+      "failover-actuator",
+      "machine-wish",
+      asked,
+      body,
+      COMMAND_LIMIT_MS,
+    );
+    const node = recorded?.node ?? recordHolder;
+    const changes = [
+      ...(desired.wanted === undefined ? [] : [`is to be ${desired.wanted}`]),
+      ...(desired.prio === undefined ? [] : [`has the priority ${desired.prio}`]),
+      ...(desired.move === undefined ? [] : [MOVE_TEXTS[desired.move]]),
+      ...(relocateAfterMs === undefined ? [] : [relocateAfterText(relocateAfterMs)]),
+    ];
+    return {
+      json: { vm, node, ...desired, ...pendingJson(recorded) },
+      text: `${vm} on node ${node} ${changes.join(", ")}.\n${pendingText(recorded)}`,
+    };
+  });
+}
+
+/** Shows what would happen to the VMs after the supposed failures. It runs the real planner on the live state. */
+export async function planVms(paths: NodeDirs, conditions: readonly string[]): Promise<CommandResult> {
+  if (conditions.length === 0) return planTolerance(paths);
+  return withVms(paths, async (bus, { nodeId }) => {
+    const [only = ""] = conditions;
+    const loss = conditions.length === 1 ? lostNetwork(only) : null;
+    if (loss !== null) {
+      const node = await nodeNamed(bus, nodeId, loss.node);
+      return networkPlanResult(await planCutOff(bus, nodeId, { node, device: loss.device }));
+    }
+    const down: NodeId[] = [];
+    for (const text of conditions) {
+      const node = await nodeNamed(bus, nodeId, downNode(text));
+      if (!down.includes(node)) down.push(node);
+    }
+    return planResult(await planWithout(bus, nodeId, down));
+  });
+}
+
+async function planTolerance(paths: NodeDirs): Promise<CommandResult> {
+  const status = statusOf(await takeSnapshot(paths));
+  const tolerance = await withVms(paths, (bus) => toleranceOf(bus, status));
+  const reasons = tolerance.left.map(({ vm, reason }) => `${vm}: ${reason.message}\n`);
+  return { json: tolerance, text: `${tolerance.sentence}\n${reasons.join("")}` };
+}
+
+function planResult(plan: VmPlan): CommandResult {
+  const { down, placed, left, unreachable, orderedWithinMs, elsewhere } = plan;
+  const lines = [
+    ...placed.flatMap(({ vm, from, to, relocateAfterMs = 0 }) => [
+      `${vm}: from node ${from ?? "none"} to node ${to}${relocateAfterMs === 0 ? "" : `, after waiting ${relocateAfterMs / 1000} s for its host`}`,
+      ...(elsewhere.find((each) => each.vm === vm)?.notes ?? []).map((note) => `  ${note}`),
+    ]),
+    ...left.map(
+      ({ vm, reason }) => `${vm}: would ${wouldWait(reason) ? "wait" : "not run"}. ${reason.message}`,
+    ),
+  ];
+  const head =
+    lines.length === 0
+      ? `Without ${nodes(down)} no VM would have to move.`
+      : placed.length === 0
+        ? `Without ${nodes(down)}:`
+        : `Without ${nodes(down)}, VMs are started on other hosts within ${orderedWithinMs} ms of the failure:`;
+  const notes = unreachable.map(
+    ({ node, storage }) =>
+      `Storage ${storage} does not answer node ${node}, so VMs that need it are not started there.`,
+  );
+  return {
+    json: plan,
+    text: `${[head, ...lines, ...notes].join("\n")}\n`,
+  };
+}
+
+function networkPlanResult(plan: NetworkPlan): CommandResult {
+  const { node, device, moved, left } = plan;
+  const head =
+    moved.length + left.length === 0
+      ? `Node ${node} has no VM on ${device}.`
+      : `If nobody reaches node ${node} on ${device} while the others reach each other there:`;
+  const lines = [
+    ...moved.map(({ vm, to }) => `${vm}: moves live to node ${to}`),
+    ...left.map(({ vm, reason }) => `${vm}: stays there, and cannot be reached. ${reason.message}`),
+  ];
+  return { json: plan, text: `${[head, ...lines].join("\n")}\n` };
+}
+
+/** Whether the VM would wait for proof that its host is off, from a power device, a watchdog or an operator. */
+function wouldWait({ code }: Reason): boolean {
+  return code === "VM_NEEDS_HUMAN" || code === "VM_WAITS_FOR_DEVICE" || code === "VM_WAITS_FOR_RESET";
+}
+
+function nodes(ids: readonly NodeId[]): string {
+  return `node${ids.length === 1 ? "" : "s"} ${ids.join(" and ")}`;
+}

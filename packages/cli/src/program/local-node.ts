@@ -1,0 +1,43 @@
+/** Registers the commands that prepare this host as a node and run it. */
+import { resolve } from "node:path";
+import { DEFAULT_CONFIG_FILE, DEFAULT_STATE_DIR } from "@quorate/runtime";
+import type { Command } from "commander";
+import { nodeId } from "../argument-types.ts";
+import { beginCluster } from "../commands/cluster/first-host.ts";
+import { initNode } from "../commands/node/init.ts";
+import { loadGates } from "../node-run/load-gates.ts";
+import type { Output } from "../output.ts";
+import { addNodeRun, type LocalNodeOptions, withLocalNodeOptions } from "./node-run.ts";
+import type { SetAction } from "./registration.ts";
+
+/** `node` is the `quorate node` command, which gets the subcommands. */
+export function addOwnNode(program: Command, node: Command, output: Output, setAction: SetAction): void {
+  const init = withLocalNodeOptions(program.command("init"))
+    .summary("prepare this host as a node")
+    .description("prepare this host as a node: create missing keys and its first state")
+    .option("--node-id <id>", "this node's id in the node list", nodeId)
+    .option("--force", "discard this node's stored votes", false)
+    .option("--json", "print JSON");
+  setAction(init, async () => {
+    const options = init.opts<
+      Partial<LocalNodeOptions> & Omit<LocalNodeOptions, "nodeId"> & { force: boolean }
+    >();
+    if (options.nodeId === undefined) return await beginCluster(options.config, output);
+    const lines = await initNode({ ...options, nodeId: options.nodeId });
+    return { json: lines, text: `${lines.join("\n")}\n` };
+  });
+  const gates = node
+    .command("load-gates")
+    .summary("load the packet filter for VMs, at boot")
+    .description("load the packet filter that cuts VMs off, before libvirt starts; run at boot")
+    .requiredOption("--config <file>", "the configuration file", DEFAULT_CONFIG_FILE)
+    .requiredOption("--node-id <id>", "this node's id in the node list", nodeId)
+    .option("--state-dir <dir>", "folder for state that survives a reboot", DEFAULT_STATE_DIR)
+    .option("--json", "print JSON");
+  setAction(gates, async () => {
+    const options = gates.opts<{ config: string; nodeId: number; stateDir: string }>();
+    const { config, stateDir } = options;
+    return loadGates({ ...options, config: resolve(config), stateDir: resolve(stateDir) });
+  });
+  addNodeRun(node);
+}

@@ -1,0 +1,147 @@
+import type { DesiredState } from "@quorate/answers";
+import {
+  MIGRATION_BANDWIDTH_MAXIMUM,
+  PRIO_MAXIMUM,
+  QuorateError,
+  type VmMove,
+  VmMoveSchema,
+} from "@quorate/contracts";
+import type { Command } from "commander";
+import { choiceOption, relocateAfter, wholeNumber } from "../argument-types.ts";
+import { adoptVms } from "../commands/vm/adopt.ts";
+import { defineVms } from "../commands/vm/define.ts";
+import { dumpDefinition } from "../commands/vm/dumpxml.ts";
+import { discoverVms, listVms, planVms, showVm, setVmDesiredState } from "../commands/vm/vms.ts";
+import { cancelMove, moveVm, type MoveOptions } from "../commands/vm/move.ts";
+import { protectVms } from "../commands/vm/protection.ts";
+import { renameVm } from "../commands/vm/rename.ts";
+import type { Output } from "../output.ts";
+import { withNodeOptions, type SetAction } from "./registration.ts";
+
+/** Adds `quorate vm` and `quorate plan`. */
+export function addVms(program: Command, output: Output, setAction: SetAction): void {
+  const vm = program.command("vm").description("manage virtual machines");
+  setAction(
+    withNodeOptions(
+      vm
+        .command("list")
+        .summary("list all VMs")
+        .description("list all VMs: where each one runs, or what it waits for"),
+    ),
+    listVms,
+  );
+  const showing = withNodeOptions(vm.command("show").description("show one VM").argument("<name>"));
+  setAction(showing, (options) => showVm(options, showing.args[0] ?? ""));
+  const dumping = withNodeOptions(vm.command("dumpxml"), "act")
+    .description("print a VM's definition (libvirt XML)")
+    .argument("<name>");
+  setAction(dumping, (options) => dumpDefinition(options, dumping.args[0] ?? ""));
+  const defining = withNodeOptions(vm.command("define"), "act")
+    .summary("let Quorate manage VMs, or change them")
+    .description("let Quorate manage VMs, or change their definitions (libvirt XML)")
+    .argument("[file...]", "XML files on this host")
+    .option("--domain <name>", "a VM of the node's libvirt, instead of a file")
+    .option("--prio <number>", "higher is started first", wholeNumber(0, PRIO_MAXIMUM))
+    .option("--stopped", "do not start the VM")
+    .option("--node <node>", "first start: id, name or address (default: this host; any for several files)");
+  setAction(defining, (options) => defineVms(options, defining.args, defining.opts()));
+  const discovering = withNodeOptions(vm.command("discover"))
+    .summary("list VMs that Quorate does not manage yet")
+    .description("list VMs of libvirt that Quorate does not manage yet")
+    .option("--node <node>", "look on this node: id, name or address (default: this host)");
+  setAction(discovering, (options) => discoverVms(options, discovering.opts<{ node?: string }>().node));
+  const adopting = withNodeOptions(vm.command("adopt"), "act")
+    .summary("let Quorate manage VMs without a restart")
+    .description(
+      "let Quorate manage running VMs of this host without a restart, by a live move to another host",
+    )
+    .argument("[name...]")
+    .option("--all", "all VMs that Quorate does not manage yet")
+    .option("--dry-run", "show what would be done, and change nothing")
+    .option("--yes", "do not ask for confirmation");
+  setAction(adopting, (options) => adoptVms(options, adopting.args, adopting.opts(), output));
+  const stateCommands: [string, DesiredState, string][] = [
+    ["start", "running", "start a VM, on a host that has room for it"],
+    ["stop", "stopped", "shut a VM down; it stays off"],
+    ["forget", "undefined", "shut a VM down and stop managing it"],
+  ];
+  for (const [name, wanted, description] of stateCommands) {
+    const command = withNodeOptions(vm.command(name).description(description).argument("<name>"), "act");
+    setAction(command, (options) => setVmDesiredState(options, command.args[0] ?? "", { wanted }));
+  }
+  const renaming = withNodeOptions(vm.command("rename"), "act")
+    .description("rename a stopped VM, in its groups too")
+    .argument("<name>")
+    .argument("<new-name>");
+  setAction(renaming, (options) => renameVm(options, renaming.args[0] ?? "", renaming.args[1] ?? ""));
+  const protections: [string, boolean, string][] = [
+    ["unprotect", false, "let running VMs run on without Quorate, and without failover"],
+    ["protect", true, "protect such VMs again, while they run"],
+  ];
+  for (const [name, isWanted, description] of protections) {
+    const command = withNodeOptions(vm.command(name).description(description), "act")
+      .argument("[name...]")
+      .option("--all", "all of them, on all hosts");
+    setAction(command, (options) =>
+      protectVms(options, command.args, { ...command.opts<{ all?: boolean }>(), isWanted }),
+    );
+  }
+  const moving = withNodeOptions(vm.command("move"), "act")
+    .summary("move a VM to another node")
+    .description("move a VM to another node, live or by a restart (see policy), and wait until it runs there")
+    .argument("<name>")
+    .argument("<node>", "id, name or address")
+    .option(
+      "--bandwidth <MiB/s>",
+      "limit for this live migration; 0 for none (default: migration_bandwidth)",
+      wholeNumber(0, MIGRATION_BANDWIDTH_MAXIMUM),
+    );
+  setAction(moving, (options) => {
+    const progress = (text: string) => {
+      if (options.json !== true) output.write(text);
+    };
+    return moveVm(options, moving.args[0] ?? "", moving.args[1] ?? "", progress, moving.opts<MoveOptions>());
+  });
+  const cancelling = withNodeOptions(vm.command("cancel"), "act")
+    .summary("cancel a VM's live migration")
+    .description("cancel a VM's live migration; the VM runs on where it is")
+    .argument("<name>");
+  setAction(cancelling, (options) => cancelMove(options, cancelling.args[0] ?? ""));
+  const policy = withNodeOptions(vm.command("policy"), "act")
+    .description("set how a VM is started and moved")
+    .argument("<name>")
+    .option("--prio <number>", "higher is started first", wholeNumber(0, PRIO_MAXIMUM))
+    .addOption(
+      choiceOption(
+        "--move <how>",
+        "live; by a restart; or live and, if that fails, by a restart",
+        VmMoveSchema.options,
+      ),
+    )
+    .option(
+      "--relocate-after <time>",
+      "how long it waits for a lost host to return: 30s, 0, or default",
+      relocateAfter,
+    );
+  setAction(policy, (options) => {
+    const { relocateAfter: wait, ...rest } = policy.opts<{
+      prio?: number;
+      move?: VmMove;
+      relocateAfter?: number | "default";
+    }>();
+    const desired =
+      wait === undefined ? rest : { ...rest, relocateAfterMs: wait === "default" ? null : wait };
+    if (rest.prio !== undefined || rest.move !== undefined || wait !== undefined)
+      return setVmDesiredState(options, policy.args[0] ?? "", desired);
+    throw new QuorateError(
+      "USAGE",
+      "None of --prio, --move and --relocate-after was given.",
+      "Add one of them; `quorate vm policy --help` explains them.",
+    );
+  });
+  const planning = withNodeOptions(program.command("plan"), "act")
+    .summary("show where VMs would run after a failure")
+    .description("show where the VMs would run after a failure, without changing anything")
+    .option("--if <what...>", '"node 4 down", or "node 4 loses vmbr0" (default: how many hosts may fail)');
+  setAction(planning, (options) => planVms(options, planning.opts<{ if?: string[] }>().if ?? []));
+}

@@ -1,0 +1,364 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { vmLines, vmTable } from "@quorate/answers";
+import { EXIT_CODES, QuorateError } from "@quorate/contracts";
+import { revisionDigest } from "@quorate/corosync-conf";
+import { Bus, createLogger } from "@quorate/runtime";
+import { freePort } from "@quorate/runtime/test/free-port";
+import { until } from "@quorate/testing";
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { DOMAINS, HUGE_DOMAIN, RUNNING_DOMAINS } from "./domain-fixture.ts";
+import { person } from "../../src/issuer.ts";
+import { confirmOff } from "../../src/commands/node/confirm-off.ts";
+import { initNode } from "../../src/commands/node/init.ts";
+import { CLUSTER_CONF, temporaryDirectory } from "../fixture.ts";
+import { GIVEN, known, record, report, WAITS } from "../vm-fixture.ts";
+import { runProgram } from "../run-program.ts";
+
+describe("the VM commands", () => {
+  let directory: string;
+  let server: ChildProcess;
+  const buses: Bus[] = [];
+  let where: string[];
+  let leader: number | null = 4;
+  let own = known();
+  let startsOn = 4;
+  const requests: object[] = [];
+
+  function serve(node: number, port: number): Bus {
+    const bus = new Bus({
+      credentials: { url: `nats://127.0.0.1:${port}`, user: "service", password: "x" },
+      clusterName: "VMmanager",
+      nodeId: node,
+      name: "test",
+      logger: createLogger({ service: "test", node, level: "silent" }),
+    });
+    buses.push(bus);
+    bus.serve("failover-actuator", "machines", () => own);
+    bus.serve("failover-actuator", "machine-wish", (body) => {
+      requests.push({ node, ...body });
+      return {};
+    });
+    return bus;
+  }
+
+  beforeAll(async () => {
+    directory = temporaryDirectory();
+    const runDir = join(directory, "run");
+    const stateDir = join(directory, "state");
+    const config = join(directory, "cluster.conf");
+    where = ["--run-dir", runDir];
+    writeFileSync(config, CLUSTER_CONF);
+    await initNode({ config, nodeId: 4, stateDir, keysDir: join(directory, "keys"), force: false });
+    const port = await freePort();
+    mkdirSync(runDir);
+    const node = {
+      nodeId: 4,
+      clusterName: "VMmanager",
+      stateDir,
+      runDir,
+      keysDir: directory,
+      configFile: config,
+    };
+    writeFileSync(join(runDir, "node.json"), JSON.stringify({ ...node, busPort: port, healthBase: 0 }));
+    const url = `nats://127.0.0.1:${port}`;
+    writeFileSync(join(runDir, "bus.json"), JSON.stringify({ url, user: "service", password: "x" }));
+    server = spawn(
+      "nats-server",
+      ["-a", "127.0.0.1", "-p", String(port), "--user", "service", "--pass", "x"],
+      {
+        stdio: "ignore",
+      },
+    );
+    const bus = serve(4, port);
+    serve(2, port);
+    await until("the bus", () => buses.every(({ connected }) => connected));
+    const ref = { term: 1, version: 1, digest: revisionDigest(CLUSTER_CONF) };
+    bus.serve("config-distributor", "status", () => ({
+      stored: ref,
+      committed: ref,
+      fileNote: null,
+      text: CLUSTER_CONF,
+      problems: [],
+    }));
+    bus.serve("quorum-evaluator", "status", () => ({ quorum: quorumStatus() }));
+    bus.serve("failover-actuator", "machine-plan", ({ down }) => ({
+      term: 1,
+      placed: down.map((from) => ({ vm: "web", from, to: 8 })),
+      left: [
+        { vm: "db", reason: { code: "VM_NO_ROOM", message: WAITS } },
+        { vm: "raw", reason: { code: "VM_WAITS_FOR_DEVICE", message: "raw waits for it." } },
+      ],
+      unreachable: [{ node: 8, storage: "10.0.9.1:10809" }],
+      orderedWithinMs: 2500,
+    }));
+    bus.serve("failover-actuator", "machine-plan-network", () => ({
+      term: 1,
+      moved: [{ vm: "web", to: 8 }],
+      left: [
+        { vm: "db", reason: { code: "VM_LOCAL_STORAGE", message: "The disk of db is on node 2 only." } },
+      ],
+    }));
+    bus.serve("failover-actuator", "machine-confirm-off", ({ node }) => {
+      requests.push({ off: node });
+      return {
+        term: 7,
+        placed: [{ vm: "raw", to: 4 }],
+        left: [{ vm: "db", reason: { code: "VM_NO_ROOM", message: WAITS } }],
+      };
+    });
+    bus.serve("failover-actuator", "machine-move", () => ({ term: 1 }));
+    bus.serve("failover-actuator", "machine-discover", () => ({
+      domains: [...DOMAINS, HUGE_DOMAIN, ...RUNNING_DOMAINS],
+    }));
+    buses[1]?.serve("failover-actuator", "machine-discover", () => ({
+      ...{ domains: RUNNING_DOMAINS, processor: "x" },
+    }));
+    bus.serve("failover-actuator", "machine-plan-arrival", ({ hosts }) => {
+      requests.push({ hosts });
+      return hosts.some(({ node }) => node === 2) ? { to: 2, why: null } : { to: null, why: "it is full" };
+    });
+    bus.serve("failover-actuator", "machine-define", ({ xml }) => {
+      if (xml === "<old1/>") {
+        own = known({ reports: [report(startsOn, [record("old1")], ["old1"])], table: [], blocked: [] });
+        return { vm: "old1", obstacles: [], warnings: ["root_squash"] };
+      }
+      if (xml === "<db/>") return { vm: "db", obstacles: [] };
+      throw new QuorateError("DEFINITION_BROKEN", "the definition:2:3: no name.", "Give it one.");
+    });
+  });
+  afterAll(async () => {
+    for (const bus of buses) await bus.close();
+    server.kill("SIGKILL");
+    await once(server, "exit");
+    rmSync(directory, { recursive: true, force: true });
+  });
+  beforeEach(() => {
+    leader = 4;
+    own = known();
+    requests.length = 0;
+  });
+
+  function quorumStatus() {
+    const ref = { term: 1, version: 1, digest: "ab".repeat(32) };
+    return {
+      stampUs: Number(process.hrtime.bigint() / 1000n),
+      node: 4,
+      bootId: "0123456789abcdef",
+      term: 1,
+      role: leader === null ? ("suspended" as const) : ("master" as const),
+      leader,
+      masterLeaseEndUs: 0,
+      nodeLeaseEndUs: 0,
+      promise: null,
+      view: { term: 1, number: 1, members: [] },
+      out: false,
+      amnesic: false,
+      votes: { total: 3, quorum: 2, present: 3 },
+      quorate: "yes" as const,
+      fences: [],
+      stored: ref,
+      committed: ref,
+      joint: false,
+      disarmedUntil: null,
+      readmit: [],
+      problems: [],
+      reason: { code: "MASTER", message: "Master." },
+    };
+  }
+
+  const quorate = (...args: string[]) => runProgram(...args, ...where);
+
+  it("list and show the VMs, and report when there is no master", async () => {
+    expect((await quorate("vm", "list")).out).toBe(vmTable(vmLines(own, own)));
+    expect((await quorate("vm", "show", "web")).out).toBe(
+      `name         web
+node         2
+state        running
+wanted       running
+priority     0
+memory       96 MiB
+vcpus        1
+relocatable  yes
+copy         on node 2, running, placement 3.100
+`,
+    );
+    expect((await quorate("vm", "show", "db")).out).toContain(`waits        ${WAITS}`);
+    leader = null;
+    expect((await quorate("vm", "list")).out).toContain("No master is known");
+    const missing = await quorate("vm", "show", "nobody");
+    expect(missing.code).not.toBe(0);
+    expect(missing.errors).toContain("Quorate manages no VM nobody.");
+    expect((await quorate("vm", "show", "web-1")).errors).toContain("Did you mean web?");
+  });
+
+  it("send the desired state to the host with the VM's newest record, for stopped VMs too", async () => {
+    expect((await quorate("vm", "start", "OLD")).out).toBe("old on node 2 is to be running.\n");
+    expect((await quorate("vm", "policy", "web", "--prio", "7")).out).toBe(
+      "web on node 2 has the priority 7.\n",
+    );
+    expect(requests).toMatchObject([
+      { node: 2, vm: "old", wanted: "running", prio: null },
+      { node: 2, vm: "web", wanted: null, prio: 7, by: { user: person() } },
+    ]);
+    expect(requests.at(-1)).toMatchObject({
+      by: { command: expect.stringMatching(/^quorate vm policy.* 7/) },
+    });
+    own = known({ table: [{ vm: "web", owner: 8, placement: GIVEN, movingTo: null }] });
+    const busy = await quorate("vm", "stop", "web");
+    expect(busy.errors).toContain("web is being moved from node 2 to node 8.");
+    expect(requests).toHaveLength(2);
+  });
+
+  it("set and reset a VM's own relocate_after, and refuse it while a node would drop it", async () => {
+    const policy = (time: string) => quorate("vm", "policy", "web", "--relocate-after", time);
+    expect((await policy("30s")).errors).toContain("newer version of Quorate on node 2");
+    own = { ...own, reports: own.reports.map((report) => ({ ...report, features: ["relocate-after"] })) };
+    for (const mistaken of ["30", "soon", "-1", "25h"])
+      expect((await policy(mistaken)).errors).toContain("Give a");
+    expect(requests).toEqual([]);
+    for (const time of ["30s", "1.5 min", "2500", "0", "default"]) await policy(time);
+    expect(requests).toMatchObject(
+      [30_000, 90_000, 2500, 0, null].map((relocateAfterMs) => ({ vm: "web", prio: null, relocateAfterMs })),
+    );
+  });
+
+  it("show a VM's move policy", async () => {
+    own = known({ reports: [report(2, [{ ...record("web"), move: "restart" }], ["web"])] });
+    expect(JSON.parse((await quorate("vm", "show", "web", "--json")).out)).toMatchObject({ move: "restart" });
+    expect((await quorate("vm", "show", "web")).out).toMatch(/^policy .*restarted/m);
+  });
+
+  it("show the remedy for a VM that needs proof that its host is off", async () => {
+    expect((await quorate("vm", "show", "raw")).out).toContain("quorate node confirm-off 4");
+    own = known({ powerDevices: [4] });
+    expect((await quorate("vm", "show", "raw")).out).toContain("its power device switches it off first");
+    expect((await quorate("vm", "show", "web")).out).not.toContain("silent");
+  });
+
+  it("show the master's plan, and refuse an invalid --if", async () => {
+    expect((await quorate("plan", "--if", "node 2 down")).out).toBe(
+      `Without node 2, VMs are started on other hosts within 2500 ms of the failure:
+web: from node 2 to node 8
+db: would not run. ${WAITS}
+raw: would wait. raw waits for it.
+Storage 10.0.9.1:10809 does not answer node 8, so VMs that need it are not started there.
+`,
+    );
+    expect((await quorate("plan", "--if", "node 2 loses vmbr0")).out).toBe(
+      `If nobody reaches node 2 on vmbr0 while the others reach each other there:
+web: moves live to node 8
+db: stays there, and cannot be reached. The disk of db is on node 2 only.
+`,
+    );
+    expect((await quorate("plan", "--if", "node 2 up")).errors).toContain('quorate plan --if "node 4 down"');
+    leader = null;
+    expect((await quorate("plan", "--if", "node 2 down")).errors).toContain("There is no master");
+  });
+
+  it("report at once why a VM is not moved", async () => {
+    own = { ...known(), refusedMoves: [{ vm: "web", to: 4, why: "that node is full" }] };
+    const moved = await quorate("vm", "move", "web", "4");
+    expect(moved.errors).toContain("web stays on node 2 and is not moved to node 4: that node is full.");
+    expect(moved.code).not.toBe(0);
+  });
+
+  it("pass on the node's refusal of a definition", async () => {
+    const file = join(directory, "vm.xml");
+    writeFileSync(file, "<domain/>");
+    const refused = await quorate("vm", "define", file);
+    expect(refused.code).toBe(EXIT_CODES.configuration);
+    expect(refused.errors).toContain(`${file}:2:3: no name.`);
+    expect(refused.errors).toContain("Give it one.");
+  });
+
+  it("define many files at once, and skip only those that are refused", async () => {
+    const files = ["one", "broken", "two"].map((name) => join(directory, `${name}.xml`));
+    for (const file of files) writeFileSync(file, file.includes("broken") ? "<domain/>" : "<old1/>");
+    const result = await quorate("vm", "define", ...files);
+    expect(result.code).toBe(EXIT_CODES.configuration);
+    expect(result.out).toContain("2 of 3 VMs are managed by Quorate, on node 4.");
+    expect(result.out).toContain(`${files[1]} was refused:\nquorate: ${files[1]}:2:3: no name.`);
+    const { machines, refused } = JSON.parse((await quorate("vm", "define", ...files, "--json")).out);
+    expect(machines.map(({ vm }: { vm: string }) => vm)).toEqual(["old1", "old1"]);
+    expect(refused).toMatchObject([{ file: files[1], error: { code: "DEFINITION_BROKEN" } }]);
+  });
+
+  it("name the node on which a defined VM has started, and none for one that has not", async () => {
+    const file = join(directory, "first.xml");
+    writeFileSync(file, "<db/>");
+    expect((await quorate("vm", "define", file)).out).toBe(
+      `db is managed by Quorate, and does not run yet. ${WAITS}\n`,
+    );
+    writeFileSync(file, "<old1/>");
+    expect((await quorate("vm", "define", file, "--stopped")).out).not.toContain("node");
+    startsOn = 2;
+    const { out } = await quorate("vm", "define", file, "--json");
+    startsOn = 4;
+    expect(JSON.parse(out)).toMatchObject({ vm: "old1", node: 2, running: true });
+  });
+
+  it("define a libvirt domain by its name", async () => {
+    expect((await quorate("vm", "discover")).out).toContain("quorate vm define --domain NAME --node 4");
+    expect((await quorate("vm", "define", "--domain", "old1")).out).toContain(
+      "old1 is managed by Quorate, on node 4.",
+    );
+    expect((await quorate("vm", "define", "--domain", "none")).errors).toContain("vm discover");
+    expect((await quorate("vm", "define", "--domain", "huge")).errors).toContain("of huge has 293 KiB;");
+    expect((await quorate("vm", "define")).code).toBe(EXIT_CODES.usage);
+  });
+
+  it("show the adoption plan for each unmanaged VM, and change nothing without confirmation", async () => {
+    expect((await quorate("vm", "adopt", "--all", "--dry-run")).out).toBe(
+      `gpu1: is left alone: it has the PCI device 3b:00 of this host
+  what to do: Take it out.
+huge: is left alone: huge: it is too large.
+  what to do: See: virsh dumpxml huge
+odd: is left alone: odd:1:1: no memory. Give it some.
+  what to do: See: virsh dumpxml odd
+old1: off; is taken over as it is
+web5: running; moves live to node 2
+Nothing was done (--dry-run).
+`,
+    );
+    // The unmanaged VMs that run on the target count against its capacity.
+    expect(requests).toEqual([{ hosts: [{ node: 2, memoryMib: 1024, vcpus: 4 }] }]);
+    expect((await quorate("vm", "adopt", "web5")).errors).toContain("--yes");
+    expect((await quorate("vm", "adopt", "old1", "--yes")).out).toContain(
+      "old1:\n  warning: root_squash\nold1 is managed by Quorate, on node 4.\n",
+    );
+    expect((await quorate("vm", "adopt", "none")).errors).toContain(
+      "has no VM none that Quorate does not manage yet",
+    );
+    expect((await quorate("vm", "adopt")).code).toBe(EXIT_CODES.usage);
+  });
+
+  it("require the operator's explicit confirmation that a host is off", async () => {
+    const refused = await quorate("node", "confirm-off", "2");
+    expect(refused.code).toBe(EXIT_CODES.usage);
+    expect(refused.errors).toContain("--yes");
+    const asked: string[] = [];
+    const typing = (text: string) => (prompt: string) => {
+      asked.push(prompt);
+      return Promise.resolve(text);
+    };
+    const paths = { runDir: where[1] };
+    await expect(confirmOff(paths, "2", typing("yes"))).rejects.toThrow("nothing was done");
+    expect(asked[0]).toContain("each of them runs twice");
+    expect(requests).toEqual([]);
+    await confirmOff(paths, "2", typing("2"));
+    const result = await quorate("node", "confirm-off", "2", "--yes");
+    expect(result.out).toBe(
+      `Node 2 counts as off now. Keep its host off until its VMs run elsewhere.
+raw: starts on node 4
+db: still waits. ${WAITS}
+`,
+    );
+    expect(requests).toEqual([{ off: 2 }, { off: 2 }]);
+    expect((await quorate("node", "confirm-off", "99", "--yes")).code).toBe(EXIT_CODES.noSuchThing);
+    leader = null;
+    expect((await quorate("node", "confirm-off", "2", "--yes")).errors).toContain("There is no master");
+  });
+});

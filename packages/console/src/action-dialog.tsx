@@ -1,0 +1,224 @@
+import type { ActionPreview, Status } from "@quorate/answers";
+import { useSignal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
+import { queryOf, useAnswer } from "./api.ts";
+import { type Choice, choicesFor, type Field } from "./choices.ts";
+import { Command, Dialog } from "./dialog.tsx";
+import { machines } from "./feed.ts";
+import { useLostFocus } from "./focus.ts";
+import { LoginForm } from "./login.tsx";
+import { Mark } from "./mark.tsx";
+import { runAction, runningAction } from "./running-action.ts";
+import { at, go } from "./route.ts";
+import { session } from "./session.ts";
+
+/** This matches the node's own limit, which would reject a larger definition too. */
+const DEFINITION_LIMIT_BYTES = 256 * 1024;
+
+/**
+ * The dialog of actions on the subject named in the URL. It shows an action's effects, the equivalent command and a
+ * button.
+ */
+export function ActDialog({ status }: { status: Status }) {
+  const subject = at("do");
+  useEffect(() => {
+    runningAction.value = null;
+  }, [subject]);
+  const close = () => {
+    if (at("do") !== "") go({ do: "" });
+  };
+  const found = subject === "" ? null : choicesFor(subject, status, machines.value?.machines ?? []);
+  return (
+    <Dialog title={found?.title ?? "That no longer exists."} isOpen={subject !== ""} onClose={close}>
+      {found !== null && <Choices key={subject} title={found.title} choices={found.choices} />}
+    </Dialog>
+  );
+}
+
+function Choices({ title: of, choices }: { title: string; choices: readonly Choice[] }) {
+  // The selection is stored by title, because the list changes as actions are carried out.
+  const chosen = useSignal(choices[0]?.title);
+  const choice = choices.find(({ title }) => title === chosen.value);
+  const isBusy = runningAction.value !== null;
+  return (
+    <>
+      {choices.length > 1 && !isBusy && (
+        <div class="choices" role="radiogroup" aria-label={of}>
+          {choices.map(({ title }) => (
+            <label key={title}>
+              <input
+                type="radio"
+                name="choice"
+                checked={title === chosen.value}
+                onChange={() => {
+                  chosen.value = title;
+                }}
+              />
+              {title}
+            </label>
+          ))}
+        </div>
+      )}
+      {/* The form is hidden rather than removed, so that rejected input can be corrected. */}
+      <div hidden={isBusy}>
+        {choice !== undefined && <Proposal key={choice.title} choice={choice} />}
+        {session.value === null && <LoginForm />}
+      </div>
+      <Progress />
+    </>
+  );
+}
+
+function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
+  const values = useSignal<Record<string, string>>(
+    Object.fromEntries(fields.map(({ name, first }) => [name, first])),
+  );
+  const typed = useSignal("");
+  const request = { ...action, ...values.value };
+  const { xml } = values.value;
+  // The definition is left out of the preview request. It is too long for a query string, and does not affect the
+  // preview.
+  const previewRequest = xml === undefined ? request : { ...request, xml: "" };
+  const isFilled = fields.every(({ name }) => values.value[name] !== "");
+  const isTooLarge = new Blob([xml ?? ""]).size > DEFINITION_LIMIT_BYTES;
+  const { answer, failure } = useAnswer<ActionPreview>(
+    isFilled || xml !== undefined ? `actions?${queryOf(previewRequest)}` : null,
+  );
+  // The check cannot be left to the button: Enter in a field also submits the form, even for users who see no button.
+  const canSubmit =
+    session.value?.role === "operator" &&
+    answer !== null &&
+    isFilled &&
+    !isTooLarge &&
+    (answer.typed === null || answer.typed === typed.value.trim());
+  const form = useLostFocus<HTMLFormElement>(`${session.value?.by} ${runningAction.value === null}`);
+  return (
+    <form
+      ref={form}
+      class="proposal"
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (canSubmit) void runAction(request);
+      }}
+    >
+      {fields.map((field) => (
+        <Input
+          key={field.name}
+          field={field}
+          value={values.value[field.name] ?? ""}
+          onValue={(value) => {
+            values.value = { ...values.value, [field.name]: value };
+          }}
+        />
+      ))}
+      {isTooLarge && (
+        <p class="obstacle" role="alert">
+          <Mark tone="bad" label="" /> That is longer than {DEFINITION_LIMIT_BYTES / 1024} KiB, which no
+          definition may be.
+        </p>
+      )}
+      {failure !== null && <p>{`${failure.message} ${failure.hint}`}</p>}
+      {answer !== null && <Preview preview={answer} />}
+      {answer !== null && session.value?.role === "viewer" && (
+        <p>{session.value.by} may only look, not change anything.</p>
+      )}
+      {answer !== null && session.value?.role === "operator" && (
+        <>
+          {answer.typed !== null && (
+            <label>
+              Type <b>{answer.typed}</b> to confirm:{" "}
+              <input
+                type="text"
+                autocomplete="off"
+                value={typed.value}
+                onInput={(event) => {
+                  typed.value = event.currentTarget.value;
+                }}
+              />
+            </label>
+          )}
+          <button type="submit" class="primary" disabled={!canSubmit}>
+            {title}
+          </button>
+        </>
+      )}
+    </form>
+  );
+}
+
+function Preview({ preview: { effects, obstacles, command } }: { preview: ActionPreview }) {
+  return (
+    <>
+      {effects.map((text) => (
+        <p key={text}>{text}</p>
+      ))}
+      {obstacles.map((text) => (
+        <p key={text} class="obstacle">
+          <Mark tone="warn" label="Warning:" /> {text}
+        </p>
+      ))}
+      <Command text={command} />
+    </>
+  );
+}
+
+function Input({
+  field: { label, form },
+  value,
+  onValue,
+}: {
+  field: Field;
+  value: string;
+  onValue: (value: string) => void;
+}) {
+  const onInput = (event: { currentTarget: { value: string } }) => onValue(event.currentTarget.value);
+  if (form === "text") {
+    return (
+      <label class="text">
+        {label}
+        <textarea rows={12} spellcheck={false} required value={value} onInput={onInput} />
+      </label>
+    );
+  }
+  return (
+    <label>
+      {label} {form === "number" && <input type="number" min="0" required value={value} onInput={onInput} />}
+      {form === "line" && <input type="text" autocomplete="off" required value={value} onInput={onInput} />}
+      {typeof form !== "string" && (
+        <select value={value} onChange={onInput}>
+          {form.map((option) => (
+            <option key={option.value} value={option.value}>
+              {option.text}
+            </option>
+          ))}
+        </select>
+      )}
+    </label>
+  );
+}
+
+function Progress() {
+  const outcome = useLostFocus<HTMLParagraphElement>(runningAction.value === null);
+  if (runningAction.value === null) return null;
+  const { output, hasSucceeded } = runningAction.value;
+  const tone = hasSucceeded === null ? "busy" : hasSucceeded ? "good" : "bad";
+  return (
+    <>
+      <pre aria-live="polite">{output === "" ? "…" : output}</pre>
+      <p class="outcome" role="status" tabIndex={-1} ref={outcome}>
+        <Mark tone={tone} label="" />{" "}
+        {hasSucceeded === null ? "Working …" : hasSucceeded ? "It succeeded." : "It failed."}
+      </p>
+      {hasSucceeded === false && (
+        <button
+          type="button"
+          onClick={() => {
+            runningAction.value = null;
+          }}
+        >
+          Change it
+        </button>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,95 @@
+import type { NodeId } from "../cluster-config.ts";
+
+/** The services of a node, by the names that appear in subjects, pid files, logs and unit names. */
+export const SERVICES = [
+  "membership",
+  "quorum-evaluator",
+  "failover-actuator",
+  "config-distributor",
+  "journal",
+] as const;
+export type ServiceName = (typeof SERVICES)[number];
+
+/** Loopback HTTP ports of /livez /readyz /metrics /version. */
+export const HEALTH_PORTS: Record<ServiceName, number> = {
+  membership: 7401,
+  "quorum-evaluator": 7402,
+  "failover-actuator": 7403,
+  "config-distributor": 7404,
+  journal: 7405,
+};
+
+/** The node's nats-server listens for its own services here, on loopback. */
+export const BUS_CLIENT_PORT = 7422;
+
+/** The topics of the messages in local.ts. The topic `ballot` carries the voter state. */
+export const LOCAL_TOPICS = [
+  "ballot",
+  "bridges",
+  "heard",
+  "peers",
+  "grant",
+  "report",
+  "stored",
+  "config",
+  "quorum",
+] as const;
+export type LocalTopic = (typeof LOCAL_TOPICS)[number];
+
+export const EVENT_DOMAINS = ["membership", "quorum", "failover", "config", "node"] as const;
+export type EventDomain = (typeof EVENT_DOMAINS)[number];
+
+/** Converts a cluster name to one token of a NATS subject. Characters that NATS does not allow become `_`. */
+export function subjectToken(clusterName: string): string {
+  return clusterName.replaceAll(/[^A-Za-z0-9_-]/g, "_");
+}
+
+function nodePrefix(clusterName: string, node: NodeId | "*"): string {
+  return `quorate.v1.${subjectToken(clusterName)}.${node}`;
+}
+
+/**
+ * The subject for messages between one node's services. They never leave the node, because no other node subscribes.
+ */
+export function localSubject(clusterName: string, node: NodeId, topic: LocalTopic): string {
+  return `${nodePrefix(clusterName, node)}.local.${topic}`;
+}
+
+/** A request to one service of one node, from the same node or another. */
+export function requestSubject(
+  clusterName: string,
+  node: NodeId,
+  service: ServiceName,
+  verb: string,
+): string {
+  return `${nodePrefix(clusterName, node)}.request.${service}.${verb}`;
+}
+
+export const VM_TOPICS = ["report", "statement", "tunnel", "records"] as const;
+export type VmTopic = (typeof VM_TOPICS)[number];
+
+/**
+ * The subject for VM messages between the hosts and the master.
+ * - `report`: the report of `node`, to all nodes.
+ * - `statement`: the master's assignment for `node`.
+ * - `tunnel`: libvirt's live-migration traffic to `node`.
+ * - `records`: the newest commit of the master `node`.
+ */
+export function vmSubject(clusterName: string, node: NodeId | "*", topic: VmTopic): string {
+  return `${nodePrefix(clusterName, node)}.machines.${topic}`;
+}
+
+/** The subject on which supervisors coordinate rolling restarts, so that only one node restarts at a time. */
+export function rollingRestartSubject(clusterName: string, node: NodeId | "*"): string {
+  return `${nodePrefix(clusterName, node)}.renewal`;
+}
+
+/** The subject on which a node publishes an event. With `*` as the node it matches all nodes. */
+export function eventSubject(
+  clusterName: string,
+  node: NodeId | "*",
+  domain: EventDomain,
+  event: string,
+): string {
+  return `${nodePrefix(clusterName, node)}.${domain}.${event}`;
+}

@@ -1,0 +1,406 @@
+/**
+ * The messages between the master and the hosts about VMs. Each carries the sender's complete current state and is
+ * repeated until it is acknowledged, so the next message makes up for a lost one. See
+ * docs/adr/0013-placements-live-with-the-owner.md.
+ */
+import { z } from "zod";
+import { TermSchema } from "./voter-state.ts";
+import { NodeIdSchema, WatchdogConfigSchema } from "../cluster-config.ts";
+import { UnnamedPortalSchema } from "../vm/portals.ts";
+import { MigrationBandwidthSchema, MigrationProgressSchema, ProcessorSchema } from "../vm/migration.ts";
+
+/** A VM's name in libvirt. Older versions reject blanks: see the feature `names-with-blanks`. */
+export const VmIdSchema = z.string().regex(/^[A-Za-z0-9](?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$/);
+export type VmId = z.infer<typeof VmIdSchema>;
+
+/**
+ * Every host parses a definition synchronously, in the process that renews its gates, so its size is limited. libvirt's
+ * own definitions have 5 to 20 KiB, and one with 255 disks has 3500 tags. Within these limits, parsing takes 30 ms at
+ * most.
+ */
+export const DEFINITION_LIMIT_BYTES = 256 * 1024;
+/** The limit on occurrences of `<`, which counts every tag, comment and the like. */
+export const DEFINITION_LIMIT_TAGS = 4000;
+/**
+ * The limit on occurrences of `xmlns`. libvirt's definitions have one or two. The parser copies each nested one for
+ * every element inside it.
+ */
+export const DEFINITION_LIMIT_NAMESPACES = 64;
+
+/**
+ * Identifies one placement, which allows one owner to start one VM once. A placement that was released is never used
+ * for another start. {0, 0} marks a VM that was found on its host before any master placed it.
+ */
+export const PlacementNameSchema = z.object({
+  term: TermSchema,
+  /** Increases with every decision of the term's master, even across restarts of its process. */
+  number: z.int().min(0),
+});
+export type PlacementName = z.infer<typeof PlacementNameSchema>;
+
+export const ViewNameSchema = z.object({ term: TermSchema, number: z.int().min(0) });
+export type ViewName = z.infer<typeof ViewNameSchema>;
+
+/**
+ * How a VM leaves its host in a drain or on a move command. The default is `live`.
+ * - `live`: by live migration.
+ * - `restart`: it is shut down and started on the other host.
+ * - `live-or-restart`: by live migration and, if that is aborted, by a restart.
+ */
+export const VmMoveSchema = z.enum(["live", "restart", "live-or-restart"]);
+export type VmMove = z.infer<typeof VmMoveSchema>;
+
+/** The upper limit of `machines.relocate_after`, and of a VM's own value: one day. */
+export const RELOCATE_AFTER_MAXIMUM_MS = 86_400_000;
+
+/**
+ * An entry of a record's `started.given`. It means that the VM's process and interfaces were created by libvirt alone,
+ * so no gate can tell them from others. Like the other entries it is plain text, so a version that does not know it
+ * still shows it.
+ */
+export const UNGATED_PROCESS_NOTE = "a process that libvirt started by itself";
+
+/** One VM in its owner's inventory. Only the owner writes the record. */
+export const VmRecordSchema = z.object({
+  vm: VmIdSchema,
+  /** The placement under which the writer owns, or owned, the VM. */
+  placement: PlacementNameSchema,
+  /** Increases with every change that the writer makes under one placement. */
+  revision: z.int().min(0),
+  /**
+   * The serial of the newest command from the cluster's records that this record includes (ADR 51). Missing means none.
+   */
+  applied: z.int().min(0).optional(),
+  /** The SHA-256 of the VM's definition (its libvirt XML) in hex, under which the text is stored. */
+  definition: z.string(),
+  memoryMib: z.int().min(0),
+  vcpus: z.int().min(0),
+  /** A VM with a higher priority is placed first. */
+  prio: z.int(),
+  /** The desired state. "undefined" means that the VM is no longer to be managed. */
+  wanted: z.enum(["running", "stopped", "undefined"]),
+  /** `local` means that the VM's disks exist only on the writer's host. */
+  storage: z.enum(["shared", "local"]),
+  /** The sorted names of the storages that the VM's disks need. */
+  storages: z.array(z.string()),
+  /**
+   * The host-local overlay file that the guest has written to since a snapshot of a shared disk was taken. Starting the
+   * VM from the shared disk would lose those writes. Null or missing means that there is none.
+   */
+  snapshot: z.string().nullable().optional(),
+  /** Whether the VM is moved by live migration or by a restart. */
+  move: VmMoveSchema.optional(),
+  /** The preferred host for the VM's first start. The host that starts the VM removes this field. */
+  firstNode: NodeIdSchema.optional(),
+  /** Overrides `machines.relocate_after` for this VM. Null or missing: the cluster's value applies. */
+  relocateAfterMs: z.int().min(0).nullable().optional(),
+  /**
+   * False if some of the VM's I/O bypasses the gates (macvtap, hostdev and the like), so that a lease alone does not
+   * fence it.
+   */
+  gated: z.boolean(),
+  /**
+   * Describes the instance under this placement, and is written before it starts. The VM's definition may have changed
+   * since, and applies from the next start. It is null or missing if nothing was started, or if an older version
+   * started it.
+   */
+  started: z
+    .object({
+      definition: z.string(),
+      gated: z.boolean(),
+      /**
+       * Descriptions of what was added to the running instance but is not in its definition, and so is lost at a
+       * restart.
+       */
+      given: z.array(z.string()).optional(),
+      /** The instance's memory and CPUs, if it has more than its next start will give it. */
+      size: z.object({ memoryMib: z.int().min(0), vcpus: z.int().min(0) }).optional(),
+    })
+    .nullable()
+    .optional(),
+  /**
+   * Whether the writer paused the guest because it had no lease. If so, it also resumes the guest, even in a later
+   * incarnation. Older versions omit this.
+   */
+  suspended: z.boolean().optional(),
+  /**
+   * The host's node is stopped briefly while the VM keeps running, so other hosts wait a while before they relocate it.
+   */
+  returns: z.boolean().optional(),
+  /**
+   * A guarantee by the record's holder: since this was set, any ungated instance here was started under an armed
+   * watchdog, which resets the host at most this long after it was last fed. It is never withdrawn, so every later
+   * holder starts the VM under a watchdog or not at all. Missing means no guarantee.
+   */
+  watchdogUs: z.int().min(1).optional(),
+  /**
+   * An operator has asked, as of `revision`, that the instance under this placement keep running without a lease (ADR
+   * 46).
+   * - `asked`: not all hosts have stored the mark yet.
+   * - `open`: the gates are open without a timeout.
+   * - `ending`: the gates are about to get their timeout back.
+   */
+  unprotected: z.object({ revision: z.int().min(0), stage: z.enum(["asked", "open", "ending"]) }).optional(),
+  /**
+   * The placement has ended on the writer's host: no instance is left and none will be started under it. This is
+   * written to disk before it is reported. `to` is the placement of the target of a live migration.
+   */
+  released: z.object({ to: PlacementNameSchema.nullable() }).nullable(),
+});
+export type VmRecord = z.infer<typeof VmRecordSchema>;
+
+/**
+ * Every host stores this mark. It means that `vm` may run on `node` without a lease, until a newer record revokes that.
+ */
+export const UnprotectedMarkSchema = z.object({
+  vm: VmIdSchema,
+  node: NodeIdSchema,
+  placement: PlacementNameSchema,
+  revision: z.int().min(0),
+});
+export type UnprotectedMark = z.infer<typeof UnprotectedMarkSchema>;
+
+/** The file that holds a host's inventory. */
+export const VmInventoryFileSchema = z.object({
+  records: z.array(VmRecordSchema),
+  marks: z.array(UnprotectedMarkSchema).optional(),
+  /**
+   * Records of forgotten VMs with blanks in their names. They are separate in the file only, because an older version
+   * would reject them in `records`.
+   */
+  forgotten: z.array(VmRecordSchema).optional(),
+});
+export type VmInventory = z.infer<typeof VmInventoryFileSchema>;
+/** The file `life.state`, which counts the incarnations of the failover-actuator. */
+export const VmIncarnationFileSchema = z.object({
+  incarnation: z.int().min(0),
+  /** The host's newest placement under a version that did not save firmware state. Such a version drops this field. */
+  firmwareUnsavedUntil: PlacementNameSchema.optional(),
+});
+/** The file that names the watchdog that this host has armed and not yet disarmed. */
+export const ArmedWatchdogFileSchema = z.object({ watchdog: WatchdogConfigSchema.nullable() });
+
+/**
+ * The state of an instance.
+ * - `incoming`: the paused target of a live migration, whose memory is not complete yet.
+ * - `incoming-complete`: the target, still paused, with all of its memory.
+ * - `moved-out`: the source after the migration, stopped permanently.
+ * - `ended`: the domain still exists, but will never run again.
+ */
+export const InstanceStateSchema = z.enum([
+  "starting",
+  "running",
+  "paused",
+  "incoming",
+  "incoming-complete",
+  "migrating",
+  "moved-out",
+  "ended",
+]);
+export type InstanceState = z.infer<typeof InstanceStateSchema>;
+
+/** One instance on a host, in any state. If a report lists no instance of a VM, the host has none. */
+export const InstanceReportSchema = z.object({
+  vm: VmIdSchema,
+  state: InstanceStateSchema,
+  /** The placement under which the instance was started, or null if this host did not order the start. */
+  placement: PlacementNameSchema.nullable(),
+  /** A master has confirmed the placement, and the host's lease has not expired since. */
+  confirmed: z.boolean(),
+  /** The host has been out of the view since the last confirmation, so the VM may have been relocated meanwhile. */
+  wasOut: z.boolean(),
+  /** With `wasOut`: the term of the view from which the host first learnt of its removal. Missing means unknown. */
+  outInTerm: TermSchema.optional(),
+  /** The watchdog that the record guarantees has failed, so no host may rely on a reset. */
+  unguarded: z.boolean().optional(),
+  /**
+   * How many times in a row the instance was found paused although nobody had paused it. It is resumed with growing
+   * delays.
+   */
+  relapses: z.int().min(2).optional(),
+  /** Something other than Quorate paused the instance, so Quorate does not resume it. */
+  held: z.boolean().optional(),
+  /** With `held`: the guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
+  pausedBy: z.enum(["panic", "watchdog"]).optional(),
+  /**
+   * The bridges of the VM's NICs on which the other hosts reach each other but not this host, so the VM is unreachable
+   * there.
+   */
+  cutOff: z.array(z.string()).optional(),
+  /** The equivalents of `cutOff` by node, for hosts that map the VM's libvirt networks to other bridges. */
+  cutOffAs: z.record(z.string(), z.array(z.string())).optional(),
+  /**
+   * The VM's storage has not responded here for `storage_patience`, so the VM may be relocated to a host that reaches
+   * it.
+   */
+  stranded: z.boolean().optional(),
+  /** The instance keeps running behind closed gates while its host's node is stopped briefly. */
+  stays: z.boolean().optional(),
+  /** The instance's gates are open without a timeout. */
+  unprotected: z.boolean().optional(),
+  /** The live migration of which this instance is the source. A new master uses it to take the migration over. */
+  migration: z
+    .object({
+      to: NodeIdSchema,
+      target: PlacementNameSchema,
+      /** The source is cancelling the migration, which may still complete. */
+      cancelling: z.boolean().optional(),
+      progress: MigrationProgressSchema.optional(),
+    })
+    .optional(),
+});
+export type InstanceReport = z.infer<typeof InstanceReportSchema>;
+
+/** Why a placement failed on a host. */
+export const InstanceFailureSchema = z.object({
+  vm: VmIdSchema,
+  placement: PlacementNameSchema,
+  /** The target placement of the live migration that failed. It is null or missing for other failures. */
+  move: PlacementNameSchema.nullable().optional(),
+  code: z.string(),
+  message: z.string(),
+  /** What an operator can do about a failed live migration. */
+  hint: z.string().optional(),
+});
+export type InstanceFailure = z.infer<typeof InstanceFailureSchema>;
+
+/**
+ * A host's report of its instances and records to all nodes. The host sends it only after it has inspected its
+ * hypervisor, then on every change and every T/2.
+ */
+export const VmReportSchema = z.object({
+  node: NodeIdSchema,
+  /** Increases with every start of the process. An assignment addressed to an earlier incarnation is ignored. */
+  incarnation: z.int().min(0),
+  sequence: z.int().min(0),
+  /** The newest assignment that the host has adopted. Neither this incarnation nor a later one obeys an older one. */
+  adopted: PlacementNameSchema,
+  view: ViewNameSchema,
+  /** The host's instances, sorted by VM. */
+  copies: z.array(InstanceReportSchema),
+  records: z.array(VmRecordSchema),
+  /** The marks on the host's disk, sorted by VM. */
+  marks: z.array(UnprotectedMarkSchema).optional(),
+  /** This incarnation found its records damaged, so the host may have owned VMs that the report does not list. */
+  recordsLost: z.boolean().optional(),
+  failures: z.array(InstanceFailureSchema),
+  memoryMib: z.int().min(0),
+  vcpus: z.int().min(0),
+  /** Names of storages that this host cannot reach. */
+  storageGone: z.array(z.string()),
+  /** The interfaces on which the other hosts reach each other but not this host. */
+  networkGone: z.array(z.string()).optional(),
+  /** The bridges that the host's VMs use. */
+  bridges: z.array(z.string()).optional(),
+  /** The hypervisor does not respond, so the instances are unknown and nothing is placed on this host. */
+  hypervisorSilent: z.boolean().optional(),
+  /** The timeout of the watchdog that the host can arm, in microseconds, or null if it has none. */
+  watchdogUs: z.int().min(0).nullable().optional(),
+  /** The host is being stopped, so nothing is placed on it and its VMs are moved away. */
+  leaving: z.boolean().optional(),
+  /** With `leaving`: the stop is brief, so VMs that cannot be migrated live keep running there. */
+  keepsLocal: z.boolean().optional(),
+  /** This host's processor. Released versions do not report it. */
+  processor: ProcessorSchema.optional(),
+  /**
+   * The VMs here that use the host's CPU model unchanged, and so can migrate only to a host with a compatible
+   * processor.
+   */
+  hostCpuVms: z.array(VmIdSchema).optional(),
+  /** iSCSI portals that VMs here are connected to, but that neither their definitions nor the configuration name. */
+  portals: z.array(UnnamedPortalSchema).optional(),
+  /** This host hears one of an earlier version, or did until a moment ago. */
+  upgrading: z.boolean().optional(),
+  /** The entries of `VM_FEATURES` that this host's version supports. */
+  features: z.array(z.string()).optional(),
+  /** The digest of the host's `HostOffer`. Versions without offers omit it. */
+  offer: z.string().optional(),
+  /** The revision of the host's `FirmwareIndex`. It is missing if the index is empty. */
+  firmware: z.string().optional(),
+});
+export type VmReport = z.infer<typeof VmReportSchema>;
+
+/** What the master wants a host to do with one VM. A VM without an order is left as it is, with its gates closed. */
+export const VmOrderSchema = z.discriminatedUnion("kind", [
+  z.object({
+    kind: z.literal("run"),
+    vm: VmIdSchema,
+    /** The placement under which the host owns the VM. An instance of another placement is destroyed first. */
+    placement: PlacementNameSchema,
+    /** Everything that the host needs to start the VM and become the writer of its record. */
+    record: VmRecordSchema,
+    /**
+     * The host delays the start by this long after receipt, because writes of the fenced owner may still be in transit.
+     */
+    waitUs: z.int().min(0),
+    /** No other host can take the VM, so it keeps running if its host is stopped only briefly. */
+    stays: z.boolean().optional(),
+    /** Every host has stored the mark for the record's `unprotected`. */
+    marked: z.boolean().optional(),
+  }),
+  /** The host owns the VM, and must not run it. */
+  z.object({ kind: z.literal("stop"), vm: VmIdSchema, placement: PlacementNameSchema }),
+  /**
+   * The host does not own the VM. With `forget` it also drops its outdated record, because the owner is known to store
+   * a newer one.
+   */
+  z.object({
+    kind: z.literal("destroy"),
+    vm: VmIdSchema,
+    owner: NodeIdSchema.nullable(),
+    forget: z.boolean(),
+  }),
+  /**
+   * The host prepares a paused, gated target for a live migration under this placement. It owns the VM only after a
+   * `run` order.
+   */
+  z.object({
+    kind: z.literal("incoming"),
+    vm: VmIdSchema,
+    placement: PlacementNameSchema,
+    from: NodeIdSchema,
+    record: VmRecordSchema,
+  }),
+  /** The host owns the VM, and must migrate it live. If that fails, it remains the owner. */
+  z.object({
+    kind: z.literal("migrate"),
+    /** An operator's limit for this migration, which overrides `migration_bandwidth`. */
+    bandwidthMibPerS: MigrationBandwidthSchema.optional(),
+    vm: VmIdSchema,
+    placement: PlacementNameSchema,
+    to: NodeIdSchema,
+    target: PlacementNameSchema,
+  }),
+]);
+export type VmOrder = z.infer<typeof VmOrderSchema>;
+
+/**
+ * The orders of the master of `term` for one incarnation of one host. An assignment without orders only asks for a
+ * report.
+ */
+export const VmAssignmentSchema = z.object({
+  term: TermSchema,
+  view: ViewNameSchema,
+  /** Increases with every change of the orders for this host. */
+  number: z.int().min(0),
+  from: NodeIdSchema,
+  to: NodeIdSchema,
+  incarnation: z.int().min(0),
+  /** The master knows that the host is being stopped, and the orders cover every VM there. Older versions omit this. */
+  clears: z.boolean().optional(),
+  /** The marks that the host lacks, and those that a newer record has revoked. The host keeps all others. */
+  marks: z.object({ add: z.array(UnprotectedMarkSchema), remove: z.array(UnprotectedMarkSchema) }).optional(),
+  /** Sorted by VM, with at most one order per VM. */
+  orders: z.array(VmOrderSchema),
+});
+export type VmAssignment = z.infer<typeof VmAssignmentSchema>;
+
+/** One chunk of the connection between two hosts' libvirt during a live migration. Chunks are ordered by `number`. */
+export const VmTunnelSchema = z.object({
+  id: z.string(),
+  from: NodeIdSchema,
+  number: z.int().min(0),
+  /** The bytes in base64. Null means that the sender has closed the connection. */
+  data: z.string().nullable(),
+});
+export type VmTunnel = z.infer<typeof VmTunnelSchema>;

@@ -1,0 +1,242 @@
+/** Reason codes of the supervisor and of the journal, and those that any process may record. */
+import type { DecisionTable } from "./table.ts";
+
+export const SUPERVISOR_DECISIONS = {
+  node_start: {
+    weight: "important",
+    rule: "`quorate node run` starts every process of the node that does not run yet.",
+    otherwise: "If it had not been started, the node would have stayed off.",
+  },
+  node_start_after_kill: {
+    weight: "important",
+    headline: 58,
+    rule: "All processes of this node had ended without a clean stop. It continues from what they had stored.",
+    otherwise: "After a clean stop the node would have started as usual.",
+  },
+  restart_ordered: {
+    weight: "important",
+    rule: "A restart replaces the processes one by one: nothing is handed over or stopped for it.",
+    otherwise: "`systemctl stop quorate` would have been a clean stop, with a hand-over.",
+  },
+  node_restart: {
+    weight: "important",
+    rule: "A new supervisor takes over the running processes. After a restart or an upgrade it replaces them one by one.",
+    otherwise: "Without a restart or an upgrade the old supervisor would have gone on.",
+  },
+  process_renewed: {
+    weight: "notable",
+    rule: "The new process loads while the old one still works, and takes over when the old one has certainly ended.",
+    otherwise: "Without a restart or an upgrade the old process would have gone on.",
+  },
+  processes_renewed: {
+    weight: "important",
+    rule: "After a restart or an upgrade the processes are replaced one by one, as long as the node stays healthy.",
+    otherwise: "Without a restart or an upgrade the old processes would have gone on.",
+  },
+  renewal_ended: {
+    weight: "important",
+    rule: "If a process is not healthy after its replacement, the others are not replaced.",
+    otherwise:
+      "If the new version had worked, all processes would have been replaced. `systemctl restart quorate` tries it again.",
+  },
+  supervisor_restarted: {
+    weight: "important",
+    headline: 54,
+    rule: "A new supervisor takes over the running processes; none of them is restarted for that.",
+    otherwise: "If the old supervisor had not ended, nothing would have changed.",
+  },
+  process_ended: {
+    weight: "important",
+    rule: "A process that ends is started again at once, and with growing pauses if it keeps ending.",
+    otherwise: "If the process had not ended, nothing would have been started.",
+  },
+  process_exit: {
+    weight: "important",
+    headline: 54,
+    rule: "A process that ends is started again at once, and with growing pauses if it keeps ending.",
+    otherwise: "If the process had not ended, nothing would have been started.",
+  },
+  signal: {
+    weight: "important",
+    rule: "A clean stop: the node hands over the master role, leaves the cluster, tells the other nodes and ends.",
+    otherwise: "If nobody had stopped the node, it would have gone on.",
+  },
+} as const satisfies DecisionTable;
+
+export const JOURNAL_DECISIONS = {
+  CONSOLE_LOGIN: {
+    weight: "notable",
+    rule: "Whoever wants to change something in the console logs in first, with a link that works once.",
+    otherwise: "Without the link that `quorate console` prints, nobody could have logged in.",
+  },
+  CONSOLE_ORDER: {
+    weight: "important",
+    rule: "What somebody does in the console is a command on that node, and the journal names who gave it.",
+    otherwise: "If nobody had given that command, nothing would have been changed.",
+  },
+  JOURNAL_SET_ASIDE: {
+    weight: "important",
+    headline: 52,
+    rule: "A journal that cannot be read is set aside and a new one begun, because the node must go on.",
+    otherwise: "If the file had been intact, the node would have kept its history.",
+  },
+  DECISIONS_LOST: {
+    weight: "notable",
+    rule: "Some decisions were lost before they could be written. The gap is reported, not hidden.",
+    otherwise: "If the journal, or the process that decided, had kept running, nothing would have been lost.",
+  },
+  CLOCK_STEPPED: {
+    weight: "important",
+    headline: 59,
+    rule: "Failover does not depend on the time of day. When the clock is set, only displayed times change.",
+    otherwise:
+      "If the clock had been adjusted gradually (chrony, ntpd), the times in the log would be continuous.",
+  },
+  HOST_WENT_DOWN: {
+    weight: "important",
+    headline: 59,
+    rule: "The host booted without a clean stop before: it had lost power, crashed or been reset.",
+    otherwise: "After `systemctl stop quorate` or a normal shutdown, this would have been a clean stop.",
+  },
+  DISK_REFUSED: {
+    weight: "important",
+    headline: 63,
+    rule: "What the disk refuses is kept in memory, as far as it fits, and written later.",
+    otherwise: "If the disk had accepted it, it would have been written at once.",
+  },
+  DISK_ACCEPTED: {
+    weight: "notable",
+    rule: "The disk accepts writes again, so what was kept in memory is written now.",
+    otherwise: "If the disk still refused writes, it would have stayed in memory.",
+  },
+  DISK_NEARLY_FULL: {
+    weight: "important",
+    headline: 58,
+    rule: "A full disk stops nothing at once. But a node that cannot store a vote cannot give one.",
+    otherwise: "With a megabyte of free space for the state folder, nothing would have been reported.",
+  },
+  DISK_HAS_ROOM: {
+    weight: "notable",
+    rule: "The disk has free space again. What waited for it is written, and nothing has to be restarted.",
+    otherwise: "If the disk were still full, it would go on waiting.",
+  },
+  SUPERVISOR_GONE: {
+    weight: "important",
+    headline: 58,
+    rule: "The processes run on without their supervisor, but one that ends now is not started again until there is a new supervisor.",
+    otherwise:
+      "If the supervisor had not ended, or systemd had started it again, nothing would have been reported.",
+  },
+} as const satisfies DecisionTable;
+
+export const SHARED_DECISIONS = {
+  STATE_MISSING: {
+    weight: "important",
+    rule: "A node without its state file may have voted and forgotten it, so it has no vote until the master takes it back.",
+    otherwise:
+      "If the state folder had been kept, the node would have kept its vote. A node that is really new is set up with `quorate init`.",
+  },
+  STATE_CORRUPT: {
+    weight: "important",
+    rule: "A state file with a wrong checksum is not used, and the node has no vote until the master takes it back.",
+    otherwise:
+      "If the disk had been intact, and nobody had edited or copied state files, the node would have kept its vote.",
+  },
+  DISARMED: {
+    weight: "notable",
+    rule: "While automatic failover is switched off, no other node takes over: only the last master, or a node that it names, may be master.",
+    otherwise: "After `quorate arm` another node could have taken over.",
+  },
+  STATE_TORN: {
+    weight: "important",
+    rule: "A state file that is cut off is not used, and the node has no vote until the master takes it back.",
+    otherwise: "If the disk had kept the whole file, the node would have kept its vote.",
+  },
+  STATE_FOREIGN: {
+    weight: "important",
+    rule: "A state file of another version or of another node is not used, and the node has no vote until the master takes it back.",
+    otherwise: "If this version and this node had written the file, the node would have kept its vote.",
+  },
+  PROCESS_FROZEN: {
+    weight: "important",
+    headline: 56,
+    rule: "A process that stood still notices it when it runs again. In the meantime the kernel closes in time what this host may no longer serve.",
+    otherwise:
+      "If nobody had stopped the process, and the host had not been overloaded, it would have run on.",
+  },
+  PROCESS_STARVED: {
+    weight: "important",
+    headline: 51,
+    rule: "A process that got no CPU time notices it when it runs again. In the meantime the kernel closes in time what this host may no longer serve.",
+    otherwise: "If the host had had enough CPU time for Quorate, the process would have run on.",
+  },
+  PROCESS_BUSY: {
+    weight: "notable",
+    rule: "A process that is busy with one task does nothing else. In the meantime the kernel closes in time what this host may no longer serve.",
+    otherwise: "With less to do at once, the process would have answered in time. Please report this.",
+  },
+  BUS_AWAY: {
+    weight: "important",
+    headline: 53,
+    rule: "The processes of a host talk to each other through its nats-server. Messages that it cannot deliver are dropped, never delivered late.",
+    otherwise: "If the local nats-server had answered, nothing would have been dropped.",
+  },
+  BUS_BACK: {
+    weight: "notable",
+    rule: "The local nats-server answers again, so everything that is current is sent again.",
+    otherwise: "If it had stayed away, the processes of this host would still not reach each other.",
+  },
+  CRASHED: {
+    weight: "important",
+    headline: 57,
+    rule: "A process that finds an error in its own state ends instead of going on, and is started again.",
+    otherwise: "Without this bug the process would have gone on. Please report it.",
+  },
+  TOOL_FAILED: {
+    weight: "important",
+    rule: "A step that failed is tried again; `quorate status` shows the reason.",
+    otherwise: "If the tool had worked, the step would have been done. Its own message says more.",
+  },
+  TOOL_MISSING: {
+    weight: "important",
+    rule: "A node that lacks this program cannot serve.",
+    otherwise: "With the Debian package that the message names, it could have served.",
+  },
+  NOT_ROOT: {
+    weight: "important",
+    rule: "Only root can manage the cluster address and the packet filter.",
+    otherwise: "If Quorate had been started as root, it would have worked.",
+  },
+  DISK_FULL: {
+    weight: "important",
+    headline: 63,
+    rule: "A node must store a vote before it gives it, so it has no vote while its disk is full.",
+    otherwise: "With free space for the state folder it would have been stored.",
+  },
+  CONFIG_INVALID: {
+    weight: "important",
+    rule: "A configuration that cannot work is refused. The running one stays in force.",
+    otherwise: "A correct file would have been accepted; `quorate config check FILE` finds the errors.",
+  },
+  CONFIG_SYNTAX: {
+    weight: "important",
+    rule: "A file that cannot be read is refused, with line and column. The running configuration stays in force.",
+    otherwise: "A correct file would have been accepted; `quorate config check FILE` finds the errors.",
+  },
+  CONFIG_STALE: {
+    weight: "notable",
+    rule: "A change must be based on the newest version of the configuration.",
+    otherwise: "The same change to the newest version would have been accepted.",
+  },
+  PORT_TAKEN: {
+    weight: "important",
+    rule: "Another program uses a port that Quorate needs; the message names it.",
+    otherwise:
+      "If that program had been stopped, or Quorate had other ports, the process would have started.",
+  },
+  SYMLINK_REFUSED: {
+    weight: "important",
+    rule: "Lock files are never written through a symbolic link.",
+    otherwise: "If there had been no link, the file would have been written.",
+  },
+} as const satisfies DecisionTable;

@@ -1,0 +1,155 @@
+/** The problems that `quorate status` reports. Here `otherwise` describes what resolves the problem. */
+import type { DecisionTable } from "./table.ts";
+
+export const STATUS_FINDINGS = {
+  amnesic: {
+    weight: "notable",
+    rule: "This node lost its stored votes, so it has no vote.",
+    otherwise: "It ends automatically: the master takes the node back when the other nodes have a quorum.",
+  },
+  suspended: {
+    weight: "notable",
+    rule: "This node has no quorum, or was removed from the cluster. It serves nothing.",
+    otherwise: "It ends when the node reaches a quorum and is taken back.",
+  },
+  no_master: {
+    weight: "notable",
+    rule: "No node is known to be master. Without a quorum none can be elected.",
+    otherwise: "It ends when enough hosts are up and reach each other.",
+  },
+  not_running: {
+    weight: "notable",
+    rule: "Quorate does not run on this host. What is shown comes from the state folder.",
+    otherwise: "`systemctl start quorate` starts it.",
+  },
+  bus_down: {
+    weight: "notable",
+    rule: "The local nats-server does not answer. What is shown comes from the state folder.",
+    otherwise: "It ends when the nats-server runs again; it is started automatically.",
+  },
+  service_silent: {
+    weight: "notable",
+    rule: "A process of this node does not answer.",
+    otherwise: "It ends when the process answers; one that has ended is started automatically.",
+  },
+  service_old: {
+    weight: "notable",
+    rule: "The last report of a process is older than two tokens (2 s by default).",
+    otherwise: "It ends with the next report.",
+  },
+  service_not_ready: {
+    weight: "notable",
+    rule: "The managed service does not answer on its ports yet, or is still being stopped.",
+    otherwise: "It ends when the service answers on all its ports, or has stopped.",
+  },
+  machines_unknown: {
+    weight: "notable",
+    rule: "What this host knows of its VMs cannot be read.",
+    otherwise: "It ends when the process failover-actuator answers.",
+  },
+  storage_gone: {
+    weight: "notable",
+    rule: "A storage that VMs need does not answer these hosts.",
+    otherwise: "It ends when the storage answers on its address and port.",
+  },
+  machine_waits: {
+    weight: "notable",
+    rule: "A VM that should run does not, for the reason given.",
+    otherwise: "It ends when that reason is gone.",
+  },
+  machine_keeps_ending: {
+    weight: "notable",
+    rule: "A VM has ended three times or more without running for a minute in between.",
+    otherwise: "It ends when the VM has run for a minute, or is stopped.",
+  },
+  host_lacks: {
+    weight: "notable",
+    rule: "A host lacks something that a VM which should run needs, such as a bridge, a secret or an emulator.",
+    otherwise: "It ends when the host has it, or no such VM needs it any more.",
+  },
+  group_broken: {
+    weight: "notable",
+    rule: "Members of an `apart` group run on different hosts, and those of a `together` group on one. A manual move or a new rule can break that.",
+    otherwise: "It ends when the VMs are moved or stopped, or the group is changed.",
+  },
+  peer_away: {
+    weight: "notable",
+    rule: "A host of the node list is not joined.",
+    otherwise: "It ends when heartbeats pass in both directions.",
+  },
+  witness_away: {
+    weight: "notable",
+    rule: "The witness of the cluster is not heard in both directions, or has not been taken in yet. Its vote is missing.",
+    otherwise: "It ends when heartbeats pass in both directions between the hosts and the witness.",
+  },
+  link_down: {
+    weight: "notable",
+    rule: "One of the links to a host does not work in both directions. If another one fails, the host may be cut off.",
+    otherwise: "It ends when the link works in both directions.",
+  },
+  "network-parted": {
+    weight: "notable",
+    rule: "Hosts do not reach each other on the network of a cluster address.",
+    otherwise: "It ends when all of them reach each other there.",
+  },
+  disarmed: {
+    weight: "notable",
+    rule: "Automatic failover is switched off until the time given.",
+    otherwise: "It ends at that time, or with `quorate arm`.",
+  },
+  unprotected: {
+    weight: "notable",
+    rule: "A VM that an operator left unprotected is not started elsewhere when its host fails.",
+    otherwise: "After `quorate vm protect` it would be.",
+  },
+  drained: {
+    weight: "notable",
+    rule: "A host is drained: it gets no VMs.",
+    otherwise: "It ends at the time that was given, or with `quorate node undrain`.",
+  },
+  journal_not_written: {
+    weight: "notable",
+    rule: "The disk refuses the journal. Decisions are kept in memory.",
+    otherwise: "It ends when the disk accepts writes; look for free space first.",
+  },
+  crash_recorded: {
+    weight: "notable",
+    rule: "A process ended because of a bug in Quorate. A recording that can be replayed was kept.",
+    otherwise: "It ends when you remove the recording. Please report the bug first.",
+  },
+  STATE_REFUSED: {
+    weight: "notable",
+    rule: "A state file was not as this node had written it. It was set aside, and the node goes on without it.",
+    otherwise: "It ends when you remove the copy. Check the disk first.",
+  },
+  file_differs: {
+    weight: "notable",
+    rule: "The configuration file of this host is not the one that is in force.",
+    otherwise: "`quorate config apply` puts the file in force; restoring the file ends it too.",
+  },
+  not_honoured: {
+    weight: "notable",
+    rule: "A key of the configuration has no effect here.",
+    otherwise: "It ends when the key is removed.",
+  },
+  CONFIG_FORK: {
+    weight: "notable",
+    rule: "Another node has different content under the same version of the configuration.",
+    otherwise: "It ends when both have been set up from one file.",
+  },
+  MASTER_UNABLE: {
+    weight: "notable",
+    rule: "The master cannot serve, and no other host can take over.",
+    otherwise: "It ends when one of the hosts can serve.",
+  },
+  JOINT: {
+    weight: "notable",
+    rule: "A change of nodes, votes or token is in progress. Until it is done, a quorum of the old and one of the new configuration are needed.",
+    otherwise: "It ends automatically when both have stored the change.",
+  },
+  NOT_COMMITTED: {
+    weight: "notable",
+    rule: "No quorum has stored the configuration since the last election.",
+    otherwise: "It ends when a quorum has stored it.",
+  },
+} as const satisfies DecisionTable;

@@ -1,0 +1,352 @@
+import type { DecisionTable } from "./table.ts";
+
+/**
+ * Reason codes of the failover-actuator for VMs: what a host does with its instances, and where the master places VMs.
+ */
+export const VM_DECISIONS = {
+  VM_REIGN: {
+    weight: "notable",
+    rule: "A new master first asks every node which VMs run there. It places VMs only after that.",
+    otherwise: "If the master had not changed or restarted, nobody would have been asked.",
+  },
+  VM_RECOGNISED: {
+    weight: "detail",
+    rule: "A VM stays where it is unless it was given to another node.",
+    otherwise:
+      "If a node had answered that the VM was given to another one since, it would not have stayed here.",
+  },
+  VM_PLACED: {
+    weight: "important",
+    rule: "A VM is given to a node only when every other node has said that it does not run the VM, or is fenced: it can certainly run nothing any more.",
+    otherwise: "If one node had neither answered nor been fenced, the VM would have waited.",
+  },
+  VM_STARTED: {
+    weight: "important",
+    rule: "A VM is started once for each order of the master, when that order is on disk, the VM's storage is reachable, and a quorum confirms this host.",
+    otherwise: "If the host had lost its quorum since the order, it would not have started the VM.",
+  },
+  VM_REACHABLE: {
+    weight: "notable",
+    rule: "A VM's network and storage are opened last, and only as long as a quorum confirms this host.",
+    otherwise: "If the host had lost its quorum, the kernel would have kept them closed.",
+  },
+  VM_LEASE_LAPSED: {
+    weight: "important",
+    rule: "On a host without a quorum no VM that Quorate manages runs on: the kernel cuts off its network and storage, and the VM is paused.",
+    otherwise: "If a quorum had confirmed this host in time, the VM would have run on.",
+  },
+  VM_GATE_LATE: {
+    weight: "notable",
+    rule: "A VM's network and storage stay open only while its host renews them, several times in a token.",
+    otherwise: "With a core to spare on that host, or a longer token, the VM would not have been cut off.",
+  },
+  VM_DISK_PAUSE: {
+    weight: "detail",
+    rule: "QEMU pauses a VM instead of showing its guest a disk error. Quorate resumes it, and the request is repeated.",
+    otherwise: "If its storage had answered every request, the VM would not have been paused.",
+  },
+  VM_ORDER_REFUSED: {
+    weight: "detail",
+    rule: "An order that is older than the last one this host accepted is not carried out.",
+    otherwise: "A current order would have been carried out. It is sent again automatically.",
+  },
+  VM_FOREIGN: {
+    weight: "notable",
+    rule: "A VM that Quorate did not start is left alone, unless it is known to belong to another node.",
+    otherwise: "`quorate vm define` would have let Quorate manage it.",
+  },
+  VM_CHANGED: {
+    weight: "important",
+    rule: "What runs decides: the next start of the VM uses the disks that it has now, whoever changed them.",
+    otherwise:
+      "If `quorate vm define` had named another disk since, that one would be used from the next start on.",
+  },
+  VM_REPLUGGED: {
+    weight: "notable",
+    rule: "When a bridge is created anew under its old name, for example by a restart of the host's network, its VMs are connected to it again.",
+    otherwise: "If somebody had disconnected the VM from an existing bridge, it would have been left alone.",
+  },
+  VM_PAUSED: {
+    weight: "notable",
+    rule: "A VM that somebody else paused stays paused until they resume it: a backup may be copying its disk.",
+    otherwise: "If Quorate had paused it, or a disk error had, it would be resumed automatically.",
+  },
+  VM_GUEST_FAILED: {
+    weight: "important",
+    rule: "A guest that has panicked, or that its watchdog has paused, is left as it is where its definition asks for that.",
+    otherwise:
+      "With `<on_crash>destroy</on_crash>` and `<watchdog action='reset'>` it would have been started again.",
+  },
+  VM_GUEST_RESET: {
+    weight: "important",
+    rule: "With `<on_crash>restart</on_crash>`, libvirt resets a guest that has panicked. Its process stays, so this is not an end.",
+    otherwise:
+      "With `<on_crash>destroy</on_crash>` Quorate would have started it again, and counted that as an end.",
+  },
+  VM_ENDED: {
+    weight: "notable",
+    rule: "A VM that should run is started again whenever it ends, whoever ended it: after a crash on the same host, the next time on another.",
+    otherwise: "After `quorate vm stop` it would have stayed off.",
+  },
+  VM_FAILED: {
+    weight: "important",
+    rule: "A VM that fails to start is tried on other hosts, with growing pauses, until it starts.",
+    otherwise: "If the start had succeeded, it would have stayed on that host.",
+  },
+  VM_OWNER_NOT_FENCED: {
+    weight: "important",
+    rule: "A VM of a lost node is started elsewhere only when it can certainly not run there any more. Normally that takes about a token (1 s by default).",
+    otherwise: "If that node had answered, or were fenced already, the VM would have been started at once.",
+  },
+  VM_WAITS_FOR_ANSWER: {
+    weight: "notable",
+    rule: "A node that has not answered the master yet may still run the VM. Silence does not mean no.",
+    otherwise: "If that node had answered, or had been removed and fenced, the VM would have been started.",
+  },
+  VM_WAITS_FOR_RECORDS: {
+    weight: "important",
+    rule: "A new master starts no VM before it has read the VM records from enough hosts to find every command that was acknowledged.",
+    otherwise:
+      "If enough hosts had answered, the VM would have been started, unless it was stopped meanwhile.",
+  },
+  VM_WAITS_FOR_PREDECESSOR: {
+    weight: "important",
+    rule: "A VM that took over the UUID or a disk of a forgotten or renamed VM starts only when that one runs on no host.",
+    otherwise:
+      "If the other VM's host had been fenced for it, or had confirmed its end, this VM would have been started.",
+  },
+  VM_BOOT_GRACE: {
+    weight: "notable",
+    rule: "After all hosts were off, a node that has not appeared yet gets some time (`boot_grace`) before its VMs are started elsewhere.",
+    otherwise: "If that node had appeared, or `boot_grace` were over, the VM would have been started.",
+  },
+  VM_WAITS_FOR_HOST: {
+    weight: "important",
+    rule: "A VM of a lost host is not started elsewhere until `relocate_after` has passed since that host's last heartbeat. If the host returns in time, the VM resumes with its memory.",
+    otherwise:
+      "If the host were known to be gone (it left, rebooted or is off), or `relocate_after` were 0, the VM would not have waited for it.",
+  },
+  VM_WAITS_FOR_RETURN: {
+    weight: "notable",
+    rule: "A VM that was left running on a host whose node is away for a moment is not started elsewhere for 90 seconds: that would end the running one.",
+    otherwise:
+      "If the node had not announced that it comes back, the VM would have been started elsewhere as soon as that node was fenced.",
+  },
+  VM_LOCAL_STORAGE: {
+    weight: "important",
+    rule: "A VM whose disks are on one host cannot run on another.",
+    otherwise: "With its disks on shared storage it could have been started on another host.",
+  },
+  VM_NEEDS_HUMAN: {
+    weight: "important",
+    rule: "This VM is unprotected, or Quorate cannot cut it off from all of its disks and networks, so it may still run on its silent host. Somebody has to make sure that this host is off.",
+    otherwise:
+      "After `quorate node confirm-off` it would have been started elsewhere. Protected, and with disks and networks that Quorate can cut off, nobody would have been needed.",
+  },
+  HOST_OFF_CONFIRMED: {
+    weight: "important",
+    headline: 64,
+    rule: "When an operator confirms that a silent host is off, its VMs may be started elsewhere. That holds until the host is heard again or another node becomes master.",
+    otherwise:
+      "If the host had still been a member, or had been heard, the confirmation would have been refused.",
+  },
+  VM_WAITS_FOR_DEVICE: {
+    weight: "important",
+    rule: "Quorate cannot cut this VM off from all of its disks and networks, so it waits until the power device of its silent host reports that the host is off.",
+    otherwise: "After that report, or after `quorate node confirm-off`, it would have been started.",
+  },
+  VM_WAITS_FOR_RESET: {
+    weight: "important",
+    rule: "Quorate cannot cut this VM off from all of its disks and networks, so it waits until the watchdog has certainly reset its silent host. That takes three times the watchdog's timeout and a token (1 s by default).",
+    otherwise:
+      "If the host had come back, its power device had reported it off, or you had confirmed that with `quorate node confirm-off`, the VM would have been started earlier.",
+  },
+  WATCHDOG_STARVES: {
+    weight: "important",
+    headline: 64,
+    rule: "A host without a quorum lets its watchdog reset it if it runs VMs that Quorate cannot cut off in another way. The other hosts rely on that.",
+    otherwise:
+      "If the host had had a quorum again before the watchdog's timeout, it would not have been reset.",
+  },
+  WATCHDOG_FED: {
+    weight: "important",
+    rule: "A host keeps its watchdog from resetting it while it has a quorum, or runs no VM that needs the watchdog.",
+    otherwise: "If it had had no quorum, and had run such a VM, it would have been reset.",
+  },
+  WATCHDOG_MISSING: {
+    weight: "important",
+    rule: "A VM that was once started under a watchdog is not started without one, because other hosts may still rely on it.",
+    otherwise: "On a host with a working watchdog the VM would have been started.",
+  },
+  WATCHDOG_LOST: {
+    weight: "important",
+    rule: "A VM that runs under a watchdog is ended when that watchdog no longer works, because other hosts rely on the reset.",
+    otherwise: "If the watchdog had worked again within three attempts, the VM would have run on.",
+  },
+  HOST_OFF_ORDERED: {
+    weight: "important",
+    headline: 63,
+    rule: "The master has a silent host switched off when a VM waits for that, could run on another host, and cannot be cut off in any other way.",
+    otherwise: "If that host had been heard, it would not have been switched off.",
+  },
+  HOST_OFF_PROVED: {
+    weight: "important",
+    headline: 64,
+    rule: "When the power device reports that a silent host is off, its VMs may be started elsewhere. That holds until the host is heard again or another node becomes master.",
+    otherwise:
+      "If the device had not answered, or had reported that the host was on, the VMs would have waited.",
+  },
+  HOST_OFF_FAILED: {
+    weight: "important",
+    headline: 62,
+    rule: "A power device that fails proves nothing, so the VMs of that host go on waiting. The device is asked again, with growing pauses.",
+    otherwise:
+      "If the device had answered, the VMs would have been started. Until it does, `quorate node confirm-off` helps.",
+  },
+  HOST_OFF_VOID: {
+    weight: "important",
+    headline: 64,
+    rule: "A host no longer counts as off when it is heard again, or when another node becomes master.",
+    otherwise:
+      "If the host had stayed silent, and the master had stayed the same, it would still count as off.",
+  },
+  VM_NO_ROOM: {
+    weight: "important",
+    rule: "A VM waits while no host has enough memory and CPUs for it, or while limits and groups exclude all hosts that have.",
+    otherwise:
+      "With more free memory and CPUs on a host, or other limits in the section `machines`, it would have been started.",
+  },
+  VM_STORAGE_GONE: {
+    weight: "important",
+    rule: "If no host reaches a VM's storage, the fault is in the storage or on the way to it. So the VM is neither moved nor ended.",
+    otherwise: "If the storage had answered one of the hosts, the VM would have been started there.",
+  },
+  STORAGE_GONE: {
+    weight: "important",
+    rule: "A host that gets no answer from a storage several times in a row gets no VMs that need it. Those that run there and are not served for `storage_patience` are started where the storage answers.",
+    otherwise: "If the storage had answered once, the host would have gone on getting such VMs.",
+  },
+  PORTAL_UNNAMED: {
+    weight: "notable",
+    rule: "An iSCSI target has redirected a VM to a portal that neither its definition nor the configuration names. The lease covers it, but no host probes it.",
+    otherwise: "It ends when `machines.storage` names the portal, or the VM no longer uses it.",
+  },
+  STORAGE_BACK: {
+    weight: "notable",
+    rule: "As soon as a storage answers, its host gets VMs again, and those that wait for the storage are resumed.",
+    otherwise: "If the storage had still been silent, the VMs would have gone on waiting.",
+  },
+  VM_MOVING: {
+    weight: "notable",
+    rule: "In a live move the VM's memory is copied to the other host while the VM runs. The other host takes over when this one has stopped the VM and written that down.",
+    otherwise:
+      "With `quorate vm policy --move restart` it would have been shut down and started again instead.",
+  },
+  VM_MOVE_WAITS: {
+    weight: "notable",
+    rule: "A host takes part in a limited number of live moves at a time. The other VMs run on until it is their turn. A drain waits ten minutes before it repeats a migration that was cancelled or made no progress.",
+    otherwise:
+      "With a higher `live_moves_per_node` in the section `machines` the VM would have been moved earlier.",
+  },
+  VM_MOVED: {
+    weight: "important",
+    rule: "A moved VM belongs to the other host as soon as its old host has stopped it and written that down.",
+    otherwise: "If the old host had still been running the VM, it would have kept it.",
+  },
+  VM_MOVE_STALLED: {
+    weight: "important",
+    rule: "A live migration is given up when four rounds and 20 s bring no progress although the guest is slowed down, or when nothing is sent for a minute. One that makes progress has no time limit.",
+    otherwise:
+      "With more bandwidth, or a guest that changes its memory more slowly, the migration would have gone on.",
+  },
+  VM_MOVE_CANCELLED: {
+    weight: "important",
+    rule: "An operator can cancel a live migration until the VM's memory is complete on the other host. The VM runs on where it is.",
+    otherwise: "Without `quorate vm cancel` the migration would have gone on.",
+  },
+  VM_MOVE_TAKEN_OVER: {
+    weight: "notable",
+    rule: "A new master continues a live migration that the source and the target report.",
+    otherwise: "If either host had lost its lease meanwhile, the migration would have been cancelled.",
+  },
+  VM_MOVE_FAILED: {
+    weight: "important",
+    rule: "If a live move fails, the VM stays where it is.",
+    otherwise:
+      "If both hosts had stayed up, and the VM's memory had been copied completely, it would have moved.",
+  },
+  HOST_LEAVING: {
+    weight: "important",
+    rule: "Before a host that is being stopped leaves the cluster, its VMs are moved live. Those that cannot be moved are shut down cleanly.",
+    otherwise: "During `systemctl restart quorate` they would have run on.",
+  },
+  HOST_STAYS: {
+    weight: "notable",
+    rule: "A host empties itself only while its stop goes on. If nothing is heard of the stop for ten seconds, the host stays in the cluster.",
+    otherwise: "If the stop had gone on, the host would have moved its VMs away and left the cluster.",
+  },
+  VM_STOPS_WITH_HOST: {
+    weight: "important",
+    rule: "A VM that cannot be moved live off a host that is being stopped is shut down. It is started on another host that has enough memory for it, or when its own host is back.",
+    otherwise:
+      "If another host had had enough memory and had reached its disk, and the live move had succeeded, the VM would have run on.",
+  },
+  VM_STAYS_BEHIND: {
+    weight: "important",
+    rule: "When a host's node is stopped only for a moment, as a container is for a new image, a VM that cannot be moved live is left running there. Until the node is back, it has no network and no shared storage.",
+    otherwise:
+      "If another host had had enough memory and had reached its disk, the VM would have been moved there live.",
+  },
+  VM_SHUTTING_DOWN: {
+    weight: "notable",
+    rule: "The guest is asked to shut down (ACPI) and gets `shutdown_grace` for it, or less if its host must stop sooner.",
+    otherwise: "If nobody had stopped the VM or its host, it would have run on.",
+  },
+  VM_ENDED_HARD: {
+    weight: "important",
+    rule: "A guest that has not shut down in time is ended, as if its power were cut.",
+    otherwise:
+      "If the guest had reacted to ACPI, or `shutdown_grace` were longer, it would have shut down cleanly.",
+  },
+  VM_STRANDED: {
+    weight: "important",
+    rule: "A VM whose storage has not served it on its host for `storage_patience`, and answers another host with room, is ended and started there. Its host closes its gates first, and confirms that nothing of it is left.",
+    otherwise:
+      "The storage answering its host in time, or answering no host: then the VM waits with its memory.",
+  },
+  VM_RESTARTING: {
+    weight: "notable",
+    rule: "A VM with `--move restart` is not moved live. It is shut down, and started on the other host when its own has written down that it stopped.",
+    otherwise: "With `quorate vm policy --move live` it would have been moved while it ran.",
+  },
+  VM_ORDERED: {
+    weight: "notable",
+    rule: "An operator decides which VMs Quorate looks after, and which of them run.",
+    otherwise: "Without that order the VM would have stayed as it was.",
+  },
+  VM_UNPROTECT_ORDERED: {
+    weight: "important",
+    rule: "An operator may let a running VM do without Quorate. First every host stores that, so that no master starts it a second time.",
+    otherwise: "Without that order the VM would have been cut off whenever its host has no quorum.",
+  },
+  VM_UNPROTECTED: {
+    weight: "important",
+    rule: "An unprotected VM keeps its network and its storage without a quorum and without Quorate. It is not moved, and it is started elsewhere only after `quorate node confirm-off`.",
+    otherwise: "If a host had not stored that within ten seconds, the VM would have stayed protected.",
+  },
+  VM_PROTECT_ORDERED: {
+    weight: "important",
+    rule: "An operator may have an unprotected VM protected again while it runs.",
+    otherwise: "Without that order it would have stayed unprotected until it ended.",
+  },
+  VM_PROTECTED: {
+    weight: "important",
+    rule: "A VM counts as protected when its network and its storage end with its host's lease.",
+    otherwise: "Until then no other host could have started it.",
+  },
+  VM_EDITED: {
+    weight: "detail",
+    rule: "An operator may change a VM's definition, priority and the way it is moved at any time. A running guest gets a new definition at its next start.",
+    otherwise: "Without that order the VM would have stayed as it was.",
+  },
+} as const satisfies DecisionTable;

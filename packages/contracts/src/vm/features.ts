@@ -1,0 +1,38 @@
+/**
+ * Features that hosts of an earlier version would break. Each switches on once all hosts report it, and `quorate upgrade`
+ * refuses a package that lacks one which is in use. A released name is never removed.
+ */
+import { z } from "zod";
+import type { NodeId } from "../cluster-config.ts";
+
+export const VM_FEATURES = [
+  /** A quorum stores the commands for VMs, and each host reads them from the cluster's records. */
+  "cluster-records",
+  "migration-control",
+  "open-vswitch-gate",
+  "relocate-after",
+  "names-with-blanks",
+  "confinement",
+  "boot-file-copies",
+  "firmware-state",
+] as const;
+export type VmFeature = (typeof VM_FEATURES)[number];
+
+export const FeatureInUseSchema = z.object({
+  /** A string, because a later version may name features that this one does not know. */
+  feature: z.string(),
+  /** A sentence that says what depends on the feature. */
+  message: z.string(),
+  /** How to stop using the feature. */
+  remedy: z.string(),
+});
+export type FeatureInUse = z.infer<typeof FeatureInUseSchema>;
+
+/** The hosts among `nodes` that have not reported the feature, including those that have sent no report. */
+export function hostsWithout(
+  feature: VmFeature,
+  nodes: readonly NodeId[],
+  reports: Readonly<Record<NodeId, { readonly features?: readonly string[] | undefined }>>,
+): NodeId[] {
+  return nodes.filter((node) => reports[node]?.features?.includes(feature) !== true);
+}

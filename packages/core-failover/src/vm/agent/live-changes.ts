@@ -1,0 +1,62 @@
+import type { VmId, VmRecord } from "@quorate/contracts";
+import type { VmContext } from "./state.ts";
+import { samePlacement } from "../placement.ts";
+
+/** A VM that was changed outside Quorate while it was running. */
+export interface RunningVm {
+  vm: VmId;
+  /** The definitions in the record that the running VM was compared with. */
+  seen: { definition: string; started: string | null };
+  /** The record's new values: `next` describes the next start, and `started` the running instance. */
+  next: Pick<VmRecord, "definition" | "storage" | "gated" | "storages" | "snapshot">;
+  started: NonNullable<VmRecord["started"]>;
+}
+
+/**
+ * Updates the record to match the running VM. It is then stored, and spreads with the next report. If the guest now
+ * writes to a file on this host only, no other host may start the VM, and it is restarted here from that file.
+ */
+export function followRunning(context: VmContext, { vm, seen, next, started }: RunningVm): void {
+  const facts = context.state.vms[vm];
+  const record = facts?.record ?? null;
+  if (facts === undefined || record === null || record.released !== null) return;
+  // The comparison is outdated if the VM was redefined, ended or given away meanwhile. It will be repeated.
+  if (record.definition !== seen.definition || (record.started?.definition ?? null) !== seen.started) return;
+  if (!samePlacement(facts.instance?.placement, record.placement)) return;
+  facts.record = { ...record, ...next, started, revision: record.revision + 1 };
+  const message = `${vm} was changed while it runs here: ${consequence(record, facts.record)}`;
+  context.recordReason("VM_CHANGED", message, { vm, snapshot: next.snapshot ?? null });
+}
+
+function consequence(before: VmRecord, after: VmRecord): string {
+  const snapshot = after.snapshot ?? null;
+  const given = after.started?.given ?? [];
+  if (JSON.stringify(given) !== JSON.stringify(before.started?.given ?? [])) {
+    const held =
+      after.started?.gated === false && after.gated
+        ? " Until it is restarted, Quorate cannot cut it off if its host falls silent."
+        : "";
+    return given.length === 0
+      ? `it has the devices of its definition again${before.started?.gated === false && after.started?.gated === true ? ", and Quorate can cut it off again" : ""}.`
+      : `it has ${given.join(", ")} now, which its definition lacks: a restart removes that.${held}`;
+  }
+  if (snapshot !== null)
+    return `it writes to a snapshot file on this host, ${snapshot}. Until the snapshot is merged, the VM cannot be started elsewhere.`;
+  if ((before.snapshot ?? null) !== null && after.storage === "shared")
+    return "its snapshot was merged, so it can be started elsewhere again.";
+  if (after.storage === "local" && before.storage === "shared")
+    return "one of its disks is on this host only now, so it cannot be started elsewhere.";
+  const size = after.started?.size;
+  if (JSON.stringify(size) !== JSON.stringify(before.started?.size)) {
+    return size === undefined
+      ? "it has the memory and CPUs of its definition again."
+      : `it has more memory or CPUs than its definition says (${size.memoryMib} MiB, CPUs: ${size.vcpus}), which is counted until it ends.`;
+  }
+  const { definition, gated } = before.started ?? before;
+  if (definition === after.started?.definition && gated !== after.started.gated) {
+    return gated
+      ? "Quorate cannot cut it off now if its host falls silent."
+      : "Quorate can cut it off again.";
+  }
+  return "it has other disks now, and will be started with them from now on.";
+}

@@ -1,0 +1,24 @@
+import type { NodeId, VmId } from "@quorate/contracts";
+import type { RelocatorState } from "./state.ts";
+import { silentHosts } from "./silent-hosts.ts";
+import { managedVms, forecastContext } from "./queries.ts";
+
+/**
+ * Returns the VMs that should run and are not known to: they wait for a host, have crashed, are paused or cut off, or
+ * their host does not report. Only the master knows this.
+ */
+export function vmsNotRunning(state: RelocatorState, nowUs: number): VmId[] {
+  const { masterState, quorumStatus, blocked } = state;
+  if (masterState === null || quorumStatus === null) return Object.keys(blocked);
+  const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
+  const silent = new Set(silentHosts(state, true, nowUs));
+  const isCurrent = (node: NodeId) => !silent.has(node) && state.reports[node]?.hypervisorSilent !== true;
+  const idle = managedVms(context).flatMap(({ entry: { vm, owner }, newest }) => {
+    const instance =
+      owner !== null && isCurrent(owner) ? context.known.at.get(owner)?.copies.get(vm) : undefined;
+    const isConnected = instance?.confirmed === true || instance?.unprotected === true;
+    const runs = instance?.state === "migrating" || (instance?.state === "running" && isConnected);
+    return newest.record.wanted === "running" && !runs ? vm : [];
+  });
+  return [...new Set([...Object.keys(blocked), ...idle])];
+}

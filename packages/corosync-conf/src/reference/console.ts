@@ -1,0 +1,39 @@
+import type { ReferenceKey } from "./types.ts";
+
+/** The keys of the `console` section, which controls remote access. */
+export const CONSOLE_KEYS: readonly ReferenceKey[] = [
+  {
+    section: "console",
+    key: "port",
+    type: { kind: "integer", minimum: 0, maximum: 65_535 },
+    use: "honoured",
+    defaultDescription: "with a `managed_service` 0; without one `port0` of `ihttpd`, or 7443",
+    description:
+      "TCP port on which the master serves the console on each cluster address, with HTTPS and a login. 0: only on the hosts' loopback addresses.",
+  },
+  {
+    section: "console.token",
+    key: "name",
+    type: { kind: "name" },
+    use: "honoured",
+    defaultDescription: "none: needed in each section",
+    description: "Whose token it is; the journal names that user with each command.",
+  },
+  {
+    section: "console.token",
+    key: "role",
+    type: { kind: "word", words: ["viewer", "operator"] },
+    use: "honoured",
+    default: "viewer",
+    description: "A `viewer` may only look; an `operator` may change things.",
+  },
+  {
+    section: "console.token",
+    key: "fingerprint",
+    type: { kind: "pattern", name: "a SHA-256", pattern: /^[0-9a-f]{64}$/, rule: "64 hexadecimal digits" },
+    use: "honoured",
+    defaultDescription: "none: needed in each section",
+    description:
+      "The token's SHA-256. Written by `quorate token create`; the token itself is stored nowhere.",
+  },
+];

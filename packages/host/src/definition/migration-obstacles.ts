@@ -1,0 +1,65 @@
+import { quotedForShell } from "@quorate/contracts";
+import { type Element } from "@xmldom/xmldom";
+import { isHostLocalDisk, parseDomain } from "./definition.ts";
+import { child, children } from "./disk-layers.ts";
+import { nameOfDevice } from "./host-differences.ts";
+import type { VmDefinition, VmDisk } from "../hypervisor/hypervisor.ts";
+
+export interface LiveObstacle {
+  readonly why: string;
+  readonly hint: string;
+}
+
+/**
+ * Lists what prevents a VM that was started outside Quorate from live-migrating into a process with its own user.
+ * `live` is its live XML, and `parsed` is the result of reading that.
+ */
+export function liveObstacles(live: string, parsed: VmDefinition): LiveObstacle[] {
+  const { name } = parsed;
+  const domain = parseDomain(live, name);
+  const devices = child(domain, "devices");
+  const restart = `virsh shutdown ${quotedForShell(name)}, then: quorate vm define --domain ${quotedForShell(name)}`;
+  return [
+    ...parsed.disks.flatMap((disk) => obstacleOfDisk(name, disk, restart)),
+    ...(devices === null ? [] : passthroughDevicesOf(devices)).map((why) => ({
+      why,
+      hint: `Detach the device (virsh detach-device), or ${restart}`,
+    })),
+  ];
+}
+
+/** Whether the guest sees this host's CPU unchanged, so that it can migrate only to an identical one. */
+export function needsSameProcessor(live: string): boolean {
+  const cpu = child(parseDomain(live, "the running VM"), "cpu");
+  return ["host-passthrough", "maximum"].includes(cpu?.getAttribute("mode") ?? "");
+}
+
+function obstacleOfDisk(name: string, disk: VmDisk, restart: string): LiveObstacle[] {
+  const { target, kind, source, snapshotOf, standsOn } = disk;
+  if (snapshotOf !== undefined) {
+    const why = `disk ${target} is written to a snapshot file on this host (${source})`;
+    return [
+      { why, hint: `Merge it first: virsh blockcommit ${quotedForShell(name)} ${target} --active --pivot` },
+    ];
+  }
+  if (isHostLocalDisk(disk)) {
+    const why = `disk ${target} counts as on this host only (${standsOn ?? source})`;
+    const hint = `Copy the disk to a storage that every host reaches (virsh blockcopy). To let Quorate manage the VM as it is: ${restart}`;
+    return [{ why, hint }];
+  }
+  if (kind !== "shared-mount") return [];
+  // Libvirt hands the file to the target process's user, and a file server may then refuse the source's remaining
+  // writes.
+  const why = `disk ${target} is a file (${source}), which only one of the two hosts can write to during a live move`;
+  return [{ why, hint: `Restart it: ${restart}` }];
+}
+
+function passthroughDevicesOf(devices: Element): string[] {
+  const cards = children(devices, "interface").filter((nic) => nic.getAttribute("type") === "hostdev");
+  const mediated = [...children(devices, "hostdev"), ...cards];
+  return [
+    ...mediated.map((device) => `it has ${nameOfDevice(device)} of this host`),
+    ...children(devices, "filesystem").map(() => "it has a folder of this host (<filesystem>)"),
+    ...children(devices, "shmem").map(() => "it shares memory with this host (<shmem>)"),
+  ];
+}

@@ -1,0 +1,48 @@
+/** Why a disk or a NIC keeps a VM from failing over, with the setting that would help. Only the definition is known here. */
+import { posix } from "node:path";
+import type { Element } from "@xmldom/xmldom";
+import { nameOfDevice } from "./host-differences.ts";
+import type { VmDisk, VmNic } from "../hypervisor/hypervisor.ts";
+
+/** The path that udev gives to a LUN of the kernel's iSCSI initiator. */
+const ISCSI_BY_PATH = /^\/dev\/disk\/by-path\/ip-\[?(.+?)\]?:(\d+)-iscsi-(.+)-lun-(\d+)$/;
+
+/** The wording is cautious, because a path does not reveal whether other hosts have it too. */
+export function obstacleOfPath({ target, source }: VmDisk): string {
+  const counts = `disk ${target} counts as on this host only (${source})`;
+  const [, address, port, name, lun] = ISCSI_BY_PATH.exec(source) ?? [];
+  if (lun !== undefined) {
+    const xml = `<source protocol='iscsi' name='${name}/${lun}'><host name='${address}' port='${port}'/></source>`;
+    return `${counts}, because this host's kernel connects to it. For a failover, make it a <disk type='network'> with ${xml}`;
+  }
+  if (source.startsWith("/dev/"))
+    return `${counts}. For a failover, make it a <disk type='network'> on NBD, iSCSI or Ceph`;
+  if (!source.startsWith("/")) return counts;
+  return `${counts}. If all hosts share ${posix.dirname(source)}, as over NFS, name it in machines.shared_mount`;
+}
+
+export function obstacleOfSharedFile({ target, source }: VmDisk): string {
+  return `disk ${target} is reached through this host's kernel (${source}), which cannot be cut off for one VM alone. A failover needs a power device or a watchdog (section fencing)`;
+}
+
+/** `hasOthers`: something else keeps the VM from failing over; `storage_network` is not applied then, even if it is set. */
+export function obstacleOfConnections({ target, source, endpoints }: VmDisk, hasOthers: boolean): string {
+  const disk = `disk ${target} (${source})`;
+  if (!source.startsWith("rbd:"))
+    return `${disk} uses connections that its definition does not name. Only NBD, iSCSI and Ceph with a <host> can be cut off`;
+  if (endpoints.length === 0)
+    return `${disk} names no monitor. Add a <host> for each, and name their network and that of the OSDs in machines.storage_network`;
+  if (hasOthers)
+    return `${disk} is cut off by machines.storage_network only once nothing else of this VM is in the way`;
+  const monitors = endpoints.map(({ address, port }) => `${address} port ${port}`).join(", ");
+  return `${disk} can be cut off only if machines.storage_network includes Ceph's OSDs and its monitors (${monitors})`;
+}
+
+export function obstacleOfNic({ kind, source }: VmNic, element: Element | undefined): string {
+  const hostdev = kind.startsWith("hostdev") && element !== undefined ? nameOfDevice(element) : null;
+  const place = hostdev === null ? (source === "" ? "" : ` on ${source}`) : ` (${hostdev})`;
+  const remedy = kind.endsWith("(openvswitch)")
+    ? "a port can if its bridge uses the kernel datapath without hardware offload, and the VM is then defined again and restarted"
+    : "an <interface type='bridge'> can";
+  return `the interface of type ${kind}${place} cannot be cut off; ${remedy}`;
+}

@@ -1,0 +1,162 @@
+import { QuorateError } from "@quorate/contracts";
+import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
+import { LeaseRule, type LeaseGateOptions, type LeaseRequest } from "../gate/lease-gate.ts";
+import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
+import { vmUser } from "../definition/vm-number.ts";
+import type { HostContext } from "../tools/host-context.ts";
+import {
+  type GatedResources,
+  hookedTapsOf,
+  type VmFilter,
+  type VmReading,
+  NOTHING_GATED,
+  type SelectedOpening,
+} from "./vm-filter.ts";
+import type { GatedVm, VmGate, VmGateInspection, VmOpening } from "./vm-gate.ts";
+import { checkVms } from "./vm-ruleset.ts";
+import type { VmSockets } from "./vm-sockets.ts";
+
+/** The VM gate. It applies the permit rule to the VMs' taps and users, and manages their storage connections. */
+export class LeaseVmGate implements VmGate {
+  readonly #rule: LeaseRule<GatedResources, SelectedOpening, VmReading>;
+  readonly #filter: VmFilter;
+  readonly #sockets: VmSockets;
+  #gated: GatedResources = NOTHING_GATED;
+  /** Incremented by `close` and `unload`, so that a load that began earlier does not bring the tables back. */
+  #generation = 0;
+
+  constructor(context: HostContext, filter: VmFilter, sockets: VmSockets, options: LeaseGateOptions = {}) {
+    this.#rule = new LeaseRule(context, filter, stillOpen, options);
+    this.#filter = filter;
+    this.#sockets = sockets;
+  }
+
+  warmUp(): Promise<void> {
+    return this.#rule.warmUp();
+  }
+
+  async load(
+    gatedVms: readonly GatedVm[],
+    storage: readonly StorageEndpoint[],
+    networks: readonly StorageNetwork[] = [],
+  ): Promise<VmGateInspection["open"] | null> {
+    const wanted = { gatedVms: [...gatedVms], storage: [...storage], networks: [...networks] };
+    checkVms(wanted);
+    const generation = this.#generation;
+    const unmanagedUsers = await this.#sockets.unmanagedUsers(wanted);
+    if (generation !== this.#generation) return null;
+    const gated = { ...wanted, unmanagedUsers };
+    this.#gated = gated;
+    // Adding one VM must not cancel the renewal of the others.
+    await this.#rule.loadAfterRenewal(gated, (before) =>
+      this.#filter.isDamaged ? undefined : inBoth(before, gated),
+    );
+    return this.#filter.found;
+  }
+
+  async hookPorts(gatedVms: readonly GatedVm[]): Promise<ReadonlyMap<string, QuorateError>> {
+    const failures = await this.#filter.hook(gatedVms.flatMap(hookedTapsOf));
+    return new Map(
+      gatedVms.flatMap((gatedVm) => {
+        const [error] = hookedTapsOf(gatedVm).flatMap((tap) => failures.get(tap) ?? []);
+        return error === undefined ? [] : [[gatedVm.vm, error] as const];
+      }),
+    );
+  }
+
+  get hasUnmanagedVms(): boolean {
+    return this.#gated.unmanagedUsers.length > 0;
+  }
+
+  renew(request: LeaseRequest & { readonly open: readonly VmOpening[] }): Promise<GateRenewal> {
+    const leased = request.open.filter(({ endless }) => endless !== true).map(({ vm }) => vm);
+    const closeIfLate = leased.length < request.open.length ? leased : undefined;
+    return this.#rule.renew({ ...request, closeIfLate }, (gated) => select(gated, request.open));
+  }
+
+  closeGate(vmNames?: readonly string[]): Promise<GateClosing> {
+    return this.#rule.closeGate(vmNames);
+  }
+
+  async inspect(): Promise<VmGateInspection> {
+    const { intact, differences, open } = await this.#rule.inspect();
+    return { intact, differences, open };
+  }
+
+  stats(): GateStats {
+    return this.#rule.stats();
+  }
+
+  async resetStorage(vm: string): Promise<void> {
+    const gated = this.#gated;
+    const gatedVm = vmNamed(gated.gatedVms, vm);
+    await this.#assertClosed(vm);
+    await this.#sockets.destroy(vmUser(gatedVm.number), gated);
+    // The gate is checked again, because `ss` runs outside the gate's queue so that it cannot delay the renewals of
+    // other VMs.
+    await this.#assertClosed(vm);
+  }
+
+  async served(storage: readonly StorageEndpoint[]): Promise<readonly string[]> {
+    const users = await this.#sockets.served(storage);
+    return this.#gated.gatedVms.filter(({ number }) => users.includes(vmUser(number))).map(({ vm }) => vm);
+  }
+
+  async ungatedPeers(): Promise<ReadonlyMap<string, readonly StorageEndpoint[]>> {
+    const gated = this.#gated;
+    const byUser = Map.groupBy(await this.#sockets.ungated(gated), ({ user }) => user);
+    return new Map(
+      gated.gatedVms.flatMap(({ vm, number }) => {
+        const peers = byUser.get(vmUser(number))?.map(({ address, port }) => ({ address, port }));
+        return peers === undefined ? [] : [[vm, peers] as const];
+      }),
+    );
+  }
+
+  close(): Promise<void> {
+    this.#generation += 1;
+    return this.#rule.close();
+  }
+
+  unload(): Promise<void> {
+    this.#generation += 1;
+    return this.#rule.unload();
+  }
+
+  async #assertClosed(vm: string): Promise<void> {
+    const { differences, open } = await this.#rule.inspect();
+    const isOpen = open.some((opening) => opening.vm === vm && opening.storage);
+    const why = isOpen ? `The storage gate of ${vm} is open.` : differences[0];
+    if (why === undefined) return;
+    throw new QuorateError("GATE_OPEN", `${vm} may connect to its storage: ${why}`, "Close the gate first.");
+  }
+}
+
+/**
+ * Returns the VMs that can still be renewed after a failed load: the kernel gates them already, and `closeGate` still knows
+ * them.
+ */
+function inBoth(before: GatedResources, wanted: GatedResources): GatedResources {
+  const numbers = new Map(before.gatedVms.map(({ vm, number }) => [vm, number]));
+  return { ...wanted, gatedVms: wanted.gatedVms.filter(({ vm, number }) => numbers.get(vm) === number) };
+}
+
+function stillOpen({ open, unknownOpen }: VmReading, vmNames?: readonly string[]): string | undefined {
+  if (vmNames === undefined) return open[0]?.vm ?? unknownOpen[0];
+  return open.find(({ vm }) => vmNames.includes(vm))?.vm;
+}
+
+function select({ gatedVms }: GatedResources, openings: readonly VmOpening[]): readonly SelectedOpening[] {
+  return openings.map(({ vm, network, storage, endless }) => ({
+    gatedVm: vmNamed(gatedVms, vm),
+    network,
+    storage,
+    endless: endless === true,
+  }));
+}
+
+function vmNamed(gatedVms: readonly GatedVm[], vm: string): GatedVm {
+  const gatedVm = gatedVms.find((each) => each.vm === vm);
+  if (gatedVm !== undefined) return gatedVm;
+  throw new QuorateError("USAGE", `The gate holds no machine ${vm}.`, "load() the machines before.");
+}

@@ -1,0 +1,324 @@
+import type { QuorateError } from "@quorate/contracts";
+import type { FilterAnswer, NewPermit } from "../gate/kernel-filter.ts";
+import { isVmUser } from "../definition/vm-number.ts";
+import { type ListedElement, splitListing } from "../gate/nft-listing.ts";
+import { NftTool } from "../gate/nft-tool.ts";
+import { TableVerifier } from "../gate/table-verifier.ts";
+import type { HostContext } from "../tools/host-context.ts";
+import { FLOW_SETS, type LeasedUsers, renderLeaseAddition, renderLeaseChange } from "./lease-ruleset.ts";
+import {
+  confinedUsersOf,
+  ENDLESS_DAYS,
+  type GatedResources,
+  hookedTapsOf,
+  leasedUsersOf,
+  type VmFilter,
+  type VmReading,
+  NOTHING_GATED,
+  readOpenings,
+  type SelectedOpening,
+  tapsOf,
+  userOf,
+} from "./vm-filter.ts";
+import {
+  expectedVmTable,
+  type VmTable,
+  renderVmRemoval,
+  renderVmTables,
+  renderStorageChange,
+  storageKeys,
+  TableVersion,
+} from "./vm-ruleset.ts";
+import {
+  needsNetworks,
+  type NetworkElements,
+  networkElements,
+  renderNetworkAddition,
+  renderNetworkChange,
+} from "./network-ruleset.ts";
+import { PortHooks } from "./port-hooks.ts";
+
+const FLUSH_ALL = ["flush set bridge quorate_machines tap", "flush set inet quorate_machines user"];
+/**
+ * Unmanaged VMs are not bound to a lease. They get a long timeout, because the set must have no element without one.
+ */
+const UNMANAGED_TIMEOUT = "365d";
+const REVOKE_PERMITS = "flush set bridge quorate_machines permit";
+
+interface Listing {
+  readonly skeleton: string;
+  readonly sets: ReadonlyMap<string, readonly ListedElement[]>;
+}
+
+/** The nftables implementation of the filter for VMs. */
+export class NftVmFilter implements VmFilter {
+  readonly #nft: NftTool;
+  readonly #hooks: PortHooks;
+  #gated: GatedResources = NOTHING_GATED;
+  #found: VmReading["open"] | null = null;
+  #isDamaged = false;
+  readonly #verifiers: Readonly<Record<TableVersion, TableVerifier<VmTable>>>;
+
+  constructor(context: HostContext, answerTimeoutMs: number) {
+    this.#nft = new NftTool(context, answerTimeoutMs);
+    this.#hooks = new PortHooks(context, this.#nft);
+    const verifierFor = (version: TableVersion) =>
+      new TableVerifier<VmTable>(this.#nft, "quorate_machines", (table) => expectedVmTable(table, version));
+    this.#verifiers = [
+      verifierFor(TableVersion.basic),
+      verifierFor(TableVersion.networks),
+      verifierFor(TableVersion.leases),
+    ];
+  }
+
+  get toolStarts(): number {
+    return this.#nft.starts;
+  }
+
+  get found(): VmReading["open"] | null {
+    return this.#found;
+  }
+
+  get isDamaged(): boolean {
+    return this.#isDamaged;
+  }
+
+  async warmUp(): Promise<void> {
+    await this.#list("bridge");
+    await this.#list("inet");
+  }
+
+  async load(gated: GatedResources): Promise<void> {
+    await this.#loadTables(gated);
+    await this.#hooks.adopt(gated.gatedVms.flatMap(hookedTapsOf));
+  }
+
+  hook(taps: readonly string[]): Promise<ReadonlyMap<string, QuorateError>> {
+    return this.#hooks.attach(taps);
+  }
+
+  async #loadTables(gated: GatedResources): Promise<void> {
+    this.#gated = gated;
+    this.#found = null;
+    const networks = gatedNetworks(gated);
+    const leased = leasedUsersOf(gated.gatedVms);
+    const version = versionFor(networks, leased);
+    const bridge = await this.#list("bridge");
+    const inet = await this.#list("inet");
+    this.#isDamaged = !(await this.#isOurs("bridge", bridge)) || !(await this.#isOurs("inet", inet));
+    if (this.#isDamaged) {
+      // Both tables are replaced together, so that a VM never stays open in one of them from an older renewal.
+      const tables = renderVmTables(gated.storage, networks, version);
+      await this.#nft.run(
+        `${[tables, ...renderLeaseChange([], leased), ...this.#allowUnmanaged()].join("\n")}\n`,
+      );
+      this.#isDamaged = false;
+      return;
+    }
+    const lines = [...renderStorageChange(storageIn(inet), storageKeys(gated.storage))];
+    const found = versionOf(inet);
+    if (found < TableVersion.networks && version >= TableVersion.networks)
+      lines.push(renderNetworkAddition());
+    if (found < TableVersion.leases && version >= TableVersion.leases) lines.push(renderLeaseAddition());
+    lines.push(
+      ...renderNetworkChange(networksIn(inet), networks),
+      ...renderLeaseChange(leasedIn(inet), leased),
+    );
+    // Quorate never adds an element without a timeout, so another program added this one.
+    if ([...elements(bridge, "tap"), ...elements(inet, "user")].some(isEndless))
+      lines.push(...FLUSH_ALL, ...this.#allowUnmanaged());
+    else {
+      const users = elements(inet, "user").map(({ key }) => Number(key));
+      const before = users.filter((user) => !isVmUser(user));
+      const gone = before.filter((user) => !gated.unmanagedUsers.includes(user));
+      if (gone.length > 0) lines.push(`delete element inet quorate_machines user { ${gone.join(", ")} }`);
+      lines.push(...this.#allowUnmanaged(before));
+    }
+    if (lines.length > 0) await this.#nft.run(`${lines.join("\n")}\n`);
+    else this.#found = this.#openings(bridge, inet).open;
+  }
+
+  permit(permit: NewPermit): Promise<FilterAnswer> {
+    return this.#nft.transact([createPermit(permit)]);
+  }
+
+  commit(
+    permitNumber: number,
+    openings: readonly SelectedOpening[],
+    timeoutMs: number,
+    next: NewPermit | null,
+  ): Promise<FilterAnswer> {
+    const open = (wanted: boolean, timeout: string): readonly string[] => {
+      const these = openings.filter(({ endless }) => endless === wanted);
+      const taps = these.filter(({ network }) => network).flatMap(({ gatedVm }) => tapsOf(gatedVm));
+      const users = these.filter(({ storage }) => storage).map(({ gatedVm }) => userOf(gatedVm));
+      return [...addOpen(taps, users, timeout), ...this.#hooks.open(taps, timeout)];
+    };
+    return this.#nft.transact([
+      `delete element bridge quorate_machines permit { ${permitNumber} }`,
+      ...(next === null ? [] : [createPermit(next)]),
+      ...FLUSH_ALL,
+      ...this.#hooks.flush(),
+      ...open(false, `${timeoutMs}ms`),
+      ...open(true, `${ENDLESS_DAYS}d`),
+      ...this.#allowUnmanaged(),
+    ]);
+  }
+
+  closeGate(vmNames?: readonly string[]): Promise<FilterAnswer> {
+    if (vmNames === undefined)
+      return this.#nft.transact([
+        ...FLUSH_ALL,
+        ...this.#hooks.flush(),
+        ...this.#allowUnmanaged(),
+        REVOKE_PERMITS,
+      ]);
+    const gatedVms = this.#gated.gatedVms.filter(({ vm }) => vmNames.includes(vm));
+    const taps = gatedVms.flatMap(tapsOf);
+    const users = gatedVms.map(userOf);
+    // nft cannot delete an element that may have expired, so it is added first. The transaction is atomic, so that
+    // opens nothing.
+    return this.#nft.transact([
+      ...addOpen(taps, users, "1s"),
+      ...this.#hooks.close(taps),
+      ...(taps.length === 0
+        ? []
+        : [`delete element bridge quorate_machines tap { ${quoted(taps).join(", ")} }`]),
+      ...(users.length === 0 ? [] : [`delete element inet quorate_machines user { ${users.join(", ")} }`]),
+      REVOKE_PERMITS,
+    ]);
+  }
+
+  async read(): Promise<VmReading> {
+    const bridge = await this.#list("bridge");
+    const inet = await this.#list("inet");
+    const ports = await this.#hooks.read();
+    const differences = [
+      ...ports.differences,
+      ...(await this.#differences("bridge", bridge)),
+      ...(await this.#differences("inet", inet)),
+    ];
+    const storage = storageKeys(this.#gated.storage);
+    if (inet !== undefined && storageIn(inet).join() !== storage.join()) {
+      differences.push("table inet quorate_machines does not hold exactly the storage");
+    }
+    if (inet !== undefined && renderNetworkChange(networksIn(inet), gatedNetworks(this.#gated)).length > 0) {
+      differences.push("table inet quorate_machines does not hold exactly the networks");
+    }
+    if (
+      inet !== undefined &&
+      renderLeaseChange(leasedIn(inet), leasedUsersOf(this.#gated.gatedVms)).length > 0
+    ) {
+      differences.push("table inet quorate_machines does not list exactly the VMs that need a lease");
+    }
+    const { isEndless: endless, ...openings } = this.#openings(bridge, inet, ports.open);
+    if (endless) differences.push("the gate of a VM is open without an end");
+    return { differences, ...openings };
+  }
+
+  #openings(bridge: Listing | undefined, inet: Listing | undefined, ports: readonly ListedElement[] = []) {
+    const taps = [...elements(bridge, "tap"), ...ports].map((tap) => ({
+      ...tap,
+      key: tap.key.replaceAll('"', ""),
+    }));
+    const { gatedVms, unmanagedUsers } = this.#gated;
+    const users = elements(inet, "user").filter(({ key }) => !unmanagedUsers.includes(Number(key)));
+    return { isEndless: [...taps, ...users].some(isEndless), ...readOpenings(gatedVms, { taps, users }) };
+  }
+
+  async unload(): Promise<void> {
+    await this.#nft.run(renderVmRemoval());
+    await this.#hooks.unload();
+  }
+
+  close(): Promise<void> {
+    return this.#nft.close();
+  }
+
+  /** Returns the commands that let unmanaged VMs through. Every renewal flushes the set, and so must add them again. */
+  #allowUnmanaged(known: readonly number[] = []): readonly string[] {
+    const users = this.#gated.unmanagedUsers.filter((user) => !known.includes(user));
+    return addOpen([], users.map(String), UNMANAGED_TIMEOUT);
+  }
+
+  async #differences(table: VmTable, listing: Listing | undefined): Promise<string[]> {
+    if (listing === undefined) return [`table ${table} quorate_machines is missing`];
+    if (await this.#isOurs(table, listing)) return [];
+    return [`table ${table} quorate_machines is not as it was written`];
+  }
+
+  async #isOurs(table: VmTable, listing: Listing | undefined): Promise<boolean> {
+    if (listing === undefined) return false;
+    return await this.#verifiers[versionOf(listing)].isOurs(table, listing.skeleton);
+  }
+
+  async #list(table: VmTable): Promise<Listing | undefined> {
+    const name = `${table} quorate_machines`;
+    const content =
+      table === "inet"
+        ? await this.#nft.listWithout(name, FLOW_SETS)
+        : await this.#nft.list(name).then((text) => (text === undefined ? undefined : splitListing(text)));
+    return content === undefined ? undefined : { skeleton: content.lines.join("\n"), sets: content.sets };
+  }
+}
+
+function createPermit({ number, timeoutMs }: NewPermit): string {
+  return `create element bridge quorate_machines permit { ${number} timeout ${timeoutMs}ms }`;
+}
+
+function addOpen(taps: readonly string[], users: readonly string[], timeout: string): readonly string[] {
+  const timed = (keys: readonly string[]): string =>
+    keys.map((key) => `${key} timeout ${timeout}`).join(", ");
+  return [
+    ...(taps.length === 0 ? [] : [`add element bridge quorate_machines tap { ${timed(quoted(taps))} }`]),
+    ...(users.length === 0 ? [] : [`add element inet quorate_machines user { ${timed(users)} }`]),
+  ];
+}
+
+function quoted(taps: readonly string[]): readonly string[] {
+  return taps.map((tap) => `"${tap}"`);
+}
+
+function elements(listing: Listing | undefined, set: string): readonly ListedElement[] {
+  return listing?.sets.get(set) ?? [];
+}
+
+function storageIn(inet: Listing | undefined): readonly string[] {
+  return [...elements(inet, "storage4"), ...elements(inet, "storage6")].map(({ key }) => key).sort();
+}
+
+/** A table never goes back to an earlier version; its sets are emptied instead. */
+function versionOf(listing: Listing | undefined): TableVersion {
+  if (listing?.skeleton.includes("set leased {") === true) return TableVersion.leases;
+  return listing?.skeleton.includes("set confined {") === true ? TableVersion.networks : TableVersion.basic;
+}
+
+function versionFor(networks: NetworkElements, { leased }: LeasedUsers): TableVersion {
+  if (leased.length > 0) return TableVersion.leases;
+  return needsNetworks(networks) ? TableVersion.networks : TableVersion.basic;
+}
+
+function leasedIn(inet: Listing | undefined): number[] {
+  return elements(inet, "leased").map(({ key }) => Number(key));
+}
+
+function gatedNetworks({ gatedVms, networks }: GatedResources): NetworkElements {
+  return networkElements(networks, confinedUsersOf(gatedVms));
+}
+
+function networksIn(inet: Listing | undefined): NetworkElements {
+  const keysOf = (set: string): string[] =>
+    elements(inet, set)
+      .map(({ key }) => key)
+      .sort();
+  return {
+    network4: keysOf("network4"),
+    network6: keysOf("network6"),
+    network_port: keysOf("network_port"),
+    confined: keysOf("confined"),
+  };
+}
+
+function isEndless({ remainingUs }: ListedElement): boolean {
+  return remainingUs === Number.POSITIVE_INFINITY;
+}

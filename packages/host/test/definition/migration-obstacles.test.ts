@@ -1,0 +1,44 @@
+import { expect, it } from "vitest";
+import { liveObstacles, needsSameProcessor, readDefinition } from "../../src/index.ts";
+import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
+
+const network = `<disk type='network' device='disk'><source protocol='nbd' name='a'><host name='10.0.0.1' port='10809'/>
+</source><target dev='vda'/></disk>`;
+const file = (path: string, below = "") =>
+  `<disk type='file' device='disk'><source file='${path}'/>${below}<target dev='vda'/></disk>`;
+
+function obstaclesOf(devices: string): [string, string][] {
+  const xml = definitionOf("a", 1, devices);
+  return liveObstacles(xml, readDefinition(xml, "a", ["/srv/nfs"])).map(({ why, hint }) => [why, hint]);
+}
+
+it("a VM on storage that every host reaches can be live-migrated", () => {
+  expect(obstaclesOf(network)).toEqual([]);
+});
+
+it.each([
+  [file("/var/a.raw"), "disk vda counts as on this host only (/var/a.raw)", "virsh blockcopy"],
+  [file("/srv/nfs/a.raw"), "disk vda is a file (/srv/nfs/a.raw)", "quorate vm define --domain a"],
+  [
+    file(
+      "/var/a.b1",
+      network.replace("disk type", "backingStore type").replace("</disk>", "</backingStore>"),
+    ),
+    "disk vda is written to a snapshot file on this host (/var/a.b1)",
+    "virsh blockcommit a vda --active --pivot",
+  ],
+  [
+    "<hostdev mode='subsystem' type='pci'><source><address domain='0x0000' bus='0x3b' slot='0x00' function='0x0'/></source></hostdev>",
+    "it has the PCI device 0000:3b:00:0 of this host",
+    "virsh detach-device",
+  ],
+  ["<filesystem type='mount'/>", "it has a folder of this host", "quorate vm define --domain a"],
+])("names the obstacle and its remedy: %s", (devices, why, hint) => {
+  expect(obstaclesOf(devices)).toEqual([[expect.stringContaining(why), expect.stringContaining(hint)]]);
+});
+
+it("a guest with a passed-through host CPU needs the same CPU on the target", () => {
+  const xml = definitionOf("a", 1);
+  expect(needsSameProcessor(xml)).toBe(false);
+  expect(needsSameProcessor(xml.replace("<devices>", "<cpu mode='host-passthrough'/><devices>"))).toBe(true);
+});

@@ -1,0 +1,193 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import {
+  createRealHypervisor,
+  followDisks,
+  hotpluggedDevices,
+  type Hypervisor,
+  liveObstacles,
+  vmNumber,
+  prepareDefinition,
+  readDefinition,
+  tapName,
+} from "../../src/index.ts";
+import { requirementsOf, resolveDefinition } from "../../src/resources.ts";
+import { runTool, runToolOrThrow } from "../../src/tools/run-tool.ts";
+import { definitionOf } from "./hypervisor-suite.ts";
+import { connect, type OwnLibvirtd, startLibvirtd } from "./isolated-libvirtd.ts";
+
+const TARGET = "iqn.2026-01.test:disks";
+const SECRET = "11111111-1111-4111-8111-111111111111";
+const CHAP = { user: "guest", password: "twelve-letters" };
+
+describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
+  const work = mkdtempSync(join(tmpdir(), "libvirt-objects-"));
+  const hosts: (OwnLibvirtd & { hypervisor: Hypervisor })[] = [];
+  const host = (index: number) => hosts[index] as (typeof hosts)[number];
+  const shell = (index: number, script: string) =>
+    runToolOrThrow(host(index).insideContext, ["sh", "-ec", script], { timeoutMs: 90_000 });
+  const create = (index: number, command: string, xml: string) => {
+    writeFileSync(join(work, "object.xml"), xml);
+    return shell(index, `virsh -q ${command} ${join(work, "object.xml")}`);
+  };
+  const defineSecret = (index: number, uuid: string, usage: string) =>
+    create(
+      index,
+      "secret-define",
+      `<secret private='yes'><uuid>${uuid}</uuid><usage type='iscsi'><target>${usage}</target></usage></secret>`,
+    );
+  const setSecret = (index: number, uuid: string) =>
+    shell(index, `virsh -q secret-set-value ${uuid} ${btoa(CHAP.password)}`);
+
+  beforeAll(async () => {
+    for (const own of await Promise.all([startLibvirtd(), startLibvirtd()]))
+      hosts.push({ ...own, hypervisor: createRealHypervisor(own.context, { uri: "qemu:///system" }) });
+    await connect(host(0), host(1));
+    await shell(1, "ip link add br7 type bridge; ip link set br7 up");
+    for (const [index, bridge] of ["vmbr0", "br7"].entries()) {
+      const group = "<portgroup name='web'/>";
+      await create(
+        index,
+        "net-create",
+        `<network><name>lan</name><forward mode='bridge'/><bridge name='${bridge}'/>${group}</network>`,
+      );
+      await defineSecret(index, SECRET, "san");
+      await setSecret(index, SECRET);
+    }
+  }, 120_000);
+  afterAll(async () => {
+    for (const each of hosts) await each.hypervisor.close();
+    await Promise.all(hosts.map((each) => each.end()));
+    rmSync(work, { recursive: true, force: true });
+  });
+
+  it("let a virt-install VM migrate to, and restart on, a host with another bridge and no pool", async () => {
+    const admin = "tgtadm --lld iscsi";
+    await shell(
+      0,
+      `truncate -s 8M ${work}/lun; tgtd --iscsi portal=10.77.0.1:3260 >/dev/null 2>&1
+      until ${admin} --op new --mode target --tid 1 -T ${TARGET} 2>/dev/null; do sleep 0.1; done
+      ${admin} --op new --mode logicalunit --tid 1 --lun 1 -b ${work}/lun
+      ${admin} --op new --mode account --user ${CHAP.user} --password ${CHAP.password}
+      ${admin} --op bind --mode account --tid 1 --user ${CHAP.user}
+      ${admin} --op bind --mode target --tid 1 -I ALL`,
+    );
+    await create(
+      0,
+      "pool-create",
+      `<pool type='iscsi-direct'><name>san</name><source><host name='10.77.0.1'/><device path='${TARGET}'/>
+      <auth type='chap' username='${CHAP.user}'><secret usage='san'/></auth>
+      <initiator><iqn name='iqn.2026-01.test:host'/></initiator></source></pool>`,
+    );
+    const disk = "source.pool=san,source.volume=unit:0:0:1";
+    await shell(
+      0,
+      `virt-install --import --name web1 --memory 64 --osinfo debian11 --graphics spice --noautoconsole \
+        --network network=lan,portgroup=web --disk ${disk} --check all=off`,
+    );
+    const [source, target] = [host(0).hypervisor, host(1).hypervisor];
+    const [domain] = await source.definitions();
+    const stored = await resolveDefinition(domain?.xml ?? "", "web1", source.resources);
+    const parsed = readDefinition(stored, "web1");
+    expect(parsed).toMatchObject({ obstacles: [], elsewhere: [], disks: [{ source: `iscsi:${TARGET}/1` }] });
+    const liveOn = async (hypervisor: Hypervisor) => (await hypervisor.live(["web1"]))[0]?.xml ?? "";
+    expect(liveObstacles(await liveOn(source), parsed)).toEqual([]);
+    expect(followDisks(stored, await liveOn(source), stored)).toBeNull();
+    const requirements = requirementsOf(stored);
+    const verdicts = [...(await target.resources.check(requirements)).values()];
+    expect(verdicts.filter(({ has }) => has)).toHaveLength(requirements.size);
+    expect(verdicts).toContainEqual({ has: true, bridge: "br7" });
+
+    const number = vmNumber(parsed.uuid);
+    const expectGated = async () => {
+      expect(await shell(1, "ip -o link show master br7")).toContain(` ${tapName(number, 0)}: `);
+      const live = await liveOn(target);
+      expect(live).toContain("portgroup='web'");
+      expect(hotpluggedDevices(live, stored)).toEqual({ names: [], bypassesGates: false });
+      expect(followDisks(stored, live, stored)).toBeNull();
+    };
+    await target.receive();
+    await source.migrate("web1", { address: "10.77.0.2", port: 16_509, socket: null });
+    await target.resume("web1");
+    await expectGated();
+    await target.destroy("web1");
+    await target.start("web1", prepareDefinition(stored, { number }));
+    await expectGated();
+    await target.destroy("web1");
+  });
+
+  it("are found missing exactly where libvirt refuses the start", async () => {
+    const other = "22222222-2222-4222-8222-222222222222";
+    await defineSecret(1, other, "no value");
+    await create(
+      1,
+      "net-define",
+      "<network><name>it's off</name><forward mode='bridge'/><bridge name='br7'/></network>",
+    );
+    const plain = definitionOf("a", 1);
+    const device = (xml: string) => definitionOf("a", 1, xml);
+    const setting = (xml: string) => plain.replace("<devices>", `${xml}<devices>`);
+    const nic = (type: string, inner: string) => device(`<interface type='${type}'>${inner}</interface>`);
+    const chap = (secret: string) =>
+      device(`<disk type='network'><source protocol='iscsi' name='${TARGET}/1'><host name='10.77.0.1'/>
+        <auth username='guest'><secret type='iscsi' ${secret}/></auth></source><target dev='vda'/></disk>`);
+    const cases: [lack: RegExp | null, xml: string][] = [
+      [null, setting("<cpu><model>qemu64</model></cpu><cputune><vcpupin vcpu='0' cpuset='0'/></cputune>")],
+      [
+        null,
+        device("<disk type='file' device='cdrom'><source file='/srv/none.iso'/><target dev='hda'/></disk>"),
+      ],
+      [null, device("<graphics type='vnc' autoport='yes' listen='10.77.0.2'/>")],
+      [/^the bridge br20$/, nic("bridge", "<source bridge='br20'/>")],
+      [/^the network interface eth9$/, nic("direct", "<source dev='eth9'/>")],
+      [/^the libvirt network none$/, nic("network", "<source network='none'/>")],
+      [/it's off \(it is not active/, nic("network", `<source network="it's off"/>`)],
+      [/^the nwfilter none$/, nic("bridge", "<source bridge='vmbr0'/><filterref filter='none'/>")],
+      [
+        /storage pool san$/,
+        device("<disk type='volume'><source pool='san' volume='a'/><target dev='vda'/></disk>"),
+      ],
+      [/^the libvirt secret for none$/, chap("usage='none'")],
+      [/^a value for the libvirt secret 2222/, chap(`uuid='${other}'`)],
+      [/^the emulator \/usr\/bin\/qemu-new$/, device("<emulator>/usr/bin/qemu-new</emulator>")],
+      [/^KVM$/, plain.replace("type='qemu'", "type='kvm'")],
+      [/^the machine type pc-q35-99$/, plain.replace("<type ", "<type machine='pc-q35-99' ")],
+      [/^the CPU model Icelake-Server$/, setting("<cpu check='full'><model>Icelake-Server</model></cpu>")],
+      [/^the CPU model None$/, setting("<cpu><model>None</model></cpu>")],
+      [/^the kernel \/srv\/vmlinuz$/, plain.replace("</os>", "<kernel>/srv/vmlinuz</kernel></os>")],
+      [/^the firmware \/srv\/code.fd$/, plain.replace("</os>", "<loader>/srv/code.fd</loader></os>")],
+      [/free hugepages/, setting("<memoryBacking><hugepages/></memoryBacking>").replace(">32<", ">4000000<")],
+      [/^the pinned CPUs 9000$/, setting("<cputune><vcpupin vcpu='0' cpuset='9000'/></cputune>")],
+      [/^the listen address 10.77.0.1$/, device("<graphics type='vnc' autoport='yes' listen='10.77.0.1'/>")],
+    ];
+    const { hypervisor } = host(1);
+    const verdicts = await hypervisor.resources.check(
+      new Map(cases.flatMap(([, xml]) => [...requirementsOf(xml)])),
+    );
+    const lacksOf = (xml: string) =>
+      [...requirementsOf(xml).keys()].flatMap((key) => {
+        const verdict = verdicts.get(key);
+        return verdict?.has === false ? verdict.what : [];
+      });
+    for (const [lack, xml] of cases) {
+      const starts = await hypervisor.start("a", prepareDefinition(xml, { number: 1 })).then(
+        () => true,
+        () => false,
+      );
+      await hypervisor.destroy("a");
+      const lacks = lack === null ? [] : [expect.stringMatching(lack)];
+      expect.soft({ xml, starts, lacks: lacksOf(xml) }).toEqual({ xml, starts: lack === null, lacks });
+    }
+  });
+
+  it("are unknown, not missing, while libvirtd is dead", async () => {
+    await runTool(host(0).insideContext, ["sh", "-c", "kill -9 $(cat /run/libvirtd.pid)"]);
+    const requirements = requirementsOf(
+      definitionOf("a", 1, "<interface type='network'><source network='lan'/></interface>"),
+    );
+    const verdicts = await host(0).hypervisor.resources.check(requirements);
+    expect([...verdicts.keys()].map((key) => requirements.get(key)?.kind)).toEqual(["bridge"]);
+  });
+});

@@ -1,0 +1,35 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { processorDifference } from "@quorate/contracts";
+import { expect, it, onTestFinished } from "vitest";
+import { hostProcessor } from "../../src/index.ts";
+
+async function processorOf(title: string, model: number, flags: string) {
+  const directory = mkdtempSync(join(tmpdir(), "cpuinfo-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const lines = [
+    "vendor_id\t: GenuineIntel",
+    "cpu family\t: 6",
+    `model\t\t: ${model}`,
+    `model name\t: ${title}`,
+  ];
+  writeFileSync(join(directory, "cpuinfo"), [...lines, `flags\t\t: ${flags}`, ""].join("\n"));
+  return await hostProcessor(join(directory, "cpuinfo"));
+}
+
+it("accepts a processor that has the same design and lacks no feature", async () => {
+  const own = await processorOf("Gold 6230", 85, "sse avx rtm");
+  const fits = async (...other: Parameters<typeof processorOf>) =>
+    processorDifference(own, await processorOf(...other)) === null;
+  expect(await fits("Gold 6248", 85, "rtm avx sse md_clear")).toBe(true);
+  expect(await fits("Gold 6230", 85, "sse avx")).toBe(false);
+  expect(await fits("Gold 6330", 106, "sse avx rtm")).toBe(false);
+});
+
+it("compares with a released version by name only, in the released format", async () => {
+  const own = await processorOf("Gold 6230", 85, "sse avx");
+  expect(own.name).toBe("Gold 6230, features fc397b9e");
+  expect(processorDifference(own, { name: own.name })).toBeNull();
+  expect(processorDifference({ name: "Gold 6230, features 00000000" }, own)).not.toBeNull();
+});

@@ -1,0 +1,194 @@
+import { MigrationProgressSchema } from "@quorate/contracts";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { z } from "zod";
+import { command } from "../../src/command.ts";
+import { DEFINITION_DIRECTORY, guestOf } from "../../src/guest/guests.ts";
+import { DEFAULT_TOPOLOGY } from "../../src/index.ts";
+import { ProductLab } from "../product-lab.ts";
+
+const POLL = { timeout: 90_000, interval: 500 };
+const ASK_VM1 = `curl --fail --max-time 2 http://${guestOf(1).address}/`;
+const MAC = "52:54:00:51:55:ee";
+
+/**
+ * A multiboot kernel: the header, then a loop that changes each page from 2 MiB to 3 MiB without a pause. It outruns 1 MiB/s
+ * however much it is throttled, and it never sends a frame.
+ */
+const BUSY_KERNEL = Buffer.from(
+  "02b0ad1b00000100fe4f51e4" +
+    "00001000000010000000000000000000" +
+    "20001000" +
+    "bf00002000ff0781c70010000081ff0000300072f0ebe9",
+  "hex",
+);
+
+const DEFINITION = `<domain type='qemu'>
+  <name>busy</name>
+  <memory unit='MiB'>16</memory>
+  <vcpu>1</vcpu>
+  <os><type arch='x86_64' machine='pc'>hvm</type><kernel>${DEFINITION_DIRECTORY}/busy.kernel</kernel></os>
+  <cpu mode='maximum'/>
+  <devices>
+    <interface type='bridge'>
+      <mac address='${MAC}'/><source bridge='vmbr0'/><model type='e1000'/><rom enabled='no'/>
+    </interface>
+    <controller type='usb' model='none'/><video><model type='none'/></video><memballoon model='none'/>
+  </devices>
+</domain>`;
+
+const VmListSchema = z.object({
+  machines: z.array(
+    z.object({
+      node: z.int().nullable(),
+      state: z.string(),
+      movingTo: z.int().nullable(),
+      migration: MigrationProgressSchema.optional(),
+    }),
+  ),
+  hosts: z.array(z.object({ memoryMib: z.int() })),
+});
+
+let product: ProductLab;
+
+describe.runIf(process.arch === "x64")("the live migration of a busy guest", { timeout: 180_000 }, () => {
+  beforeAll(async () => {
+    product = await ProductLab.up("migration", { ...DEFAULT_TOPOLOGY, guests: 1 });
+    const { master } = await product.converged();
+    for (const id of product.ids) {
+      await product.shell(
+        id,
+        `echo ${BUSY_KERNEL.toString("base64")} | base64 -d > ${DEFINITION_DIRECTORY}/busy.kernel`,
+      );
+      await product.shell(id, `cat > /tmp/busy.xml <<"END"\n${DEFINITION}\nEND`);
+    }
+    const ready = async () =>
+      (await list().catch(() => null))?.hosts.filter(({ memoryMib }) => memoryMib > 0);
+    await vi.waitUntil(async () => (await ready())?.length === product.ids.length, POLL);
+    await vi.waitFor(() => succeeds(master, "vm", "define", "/tmp/busy.xml"), POLL);
+    await vi.waitUntil(async () => (await busy()).state === "running", POLL);
+  }, 240_000);
+  afterAll(() => product.down());
+
+  it("shows its progress, outlasts a change of master, and is given up when it does not converge", async () => {
+    const { from, to, third } = await hosts();
+    const pid = await pidOn(from);
+    const { master } = await product.converged();
+    const moving = move(third, to, "--bandwidth", "1");
+    await untilInProgress(moving);
+    await succeeds(third, "master", "move", String(master === to ? from : to));
+    await expect.poll(async () => (await busy()).migration?.throttlePercent, POLL).toBeGreaterThan(30);
+    const { code, stdout, stderr } = await moving;
+    expect(code).not.toBe(0);
+    expect(stdout).toMatch(/MiB left at .*slowed down by 99 %/);
+    expect(stderr).toMatch(/faster than 1 MiB\/s.*--move live-or-restart/s);
+    expect(await busy()).toMatchObject({ node: from, state: "running", movingTo: null });
+    expect(await pidOn(from)).toBe(pid);
+  });
+
+  it("is cancelled from any host, and the VM runs on", async () => {
+    const { from, to, third } = await hosts();
+    const moving = move(to, to, "--bandwidth", "1");
+    await untilInProgress(moving);
+    expect(await succeeds(third, "vm", "list")).toMatch(/^busy: migrating .* MiB left/m);
+    await succeeds(third, "vm", "cancel", "busy");
+    expect((await moving).stderr).toContain("an operator cancelled it");
+    expect(await busy()).toMatchObject({ node: from, state: "running", movingTo: null });
+    await expect.poll(() => product.shell(to, "virsh list --all --name"), POLL).toBe("\n");
+    expect((await product.quorate(third, "vm", "cancel", "busy")).code).not.toBe(0);
+    expect(JSON.parse(await succeeds(from, "status", "--json"))).toMatchObject({ degraded: [] });
+  });
+
+  it("announces the new port of a silent guest with an e1000 to the switch", async () => {
+    const { from, to } = await hosts();
+    // Only the announcement after its start can have taught the switch this.
+    await expect.poll(portOfGuest, { timeout: 10_000 }).toMatch(new RegExp(`\\D${from}$`));
+    const port = (await portOfGuest())?.replace(/\d+$/, String(to)) ?? "";
+    // QEMU's own five frames begin while the gate is closed, so four of them at most can arrive.
+    const capture = ["timeout", "20", "tcpdump", "-Q", "in", "-i", port, "-c", "5", "ether", "src", MAC];
+    const [moved] = await Promise.all([move(to, to), inSwitch(capture)]);
+    expect([moved.code, await portOfGuest()]).toEqual([0, port]);
+  });
+
+  it("migrates a guest with a disk under a new master, with its memory", async () => {
+    const { master } = await product.converged();
+    const [from = 0, to = 0] = product.ids.filter((id) => id !== master);
+    await succeeds(from, "vm", "define", `${DEFINITION_DIRECTORY}/vm1.xml`, "--node", String(from));
+    const answer = async () => JSON.parse(await product.shell(master, ASK_VM1)) as { run: string };
+    const { run } = await vi.waitFor(answer, POLL);
+    const moving = product.quorate(from, "vm", "move", "vm1", String(to), "--bandwidth", "8");
+    await vi.waitUntil(async () => (await list()).machines[1]?.migration, POLL);
+    await succeeds(from, "master", "move", String(to));
+    expect(await moving).toMatchObject({ code: 0 });
+    expect(await vi.waitFor(answer, POLL)).toMatchObject({ run });
+    expect(await succeeds(to, "log", "-n", "200")).toContain("goes on under this master");
+    await succeeds(to, "vm", "stop", "vm1");
+  });
+
+  it("does not go to a host whose processor lacks a feature, and a drain chooses the other one", async () => {
+    const { from, to, third } = await hosts();
+    await product.shell(
+      to,
+      "sed 's/ sse2 / /' /proc/cpuinfo > /tmp/cpuinfo; mount --bind /tmp/cpuinfo /proc/cpuinfo",
+    );
+    await product.lab.signalNamed(to, "failover-actuator", "SIGKILL");
+    await product.converged();
+    const restarted = async () => (await product.quorate(to, "vm", "list")).code;
+    await expect.poll(restarted, POLL).toBe(0);
+    const { stderr } = await move(from, to);
+    expect(stderr).toContain("lacks the processor features sse2");
+    await succeeds(from, "node", "drain", String(from), "--for", "1h");
+    expect((await busy()).node).toBe(third);
+  });
+});
+
+async function succeeds(host: number, ...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await product.quorate(host, ...args);
+  if (code !== 0) throw new Error(`quorate ${args.join(" ")}: ${stderr || stdout}`);
+  return stdout;
+}
+
+function move(host: number, to: number, ...options: string[]) {
+  const argv = ["quorate", "vm", "move", "busy", String(to), ...options];
+  return product.lab.exec(host, argv, 150_000);
+}
+
+/** Fails with the command's output if it exits before the migration has made progress. */
+async function untilInProgress(moving: ReturnType<typeof move>): Promise<void> {
+  let ended: unknown = null;
+  void moving.then((result) => (ended = result));
+  await vi.waitUntil(async () => ended !== null || ((await busy()).migration?.round ?? 0) > 0, POLL);
+  expect(ended).toBeNull();
+}
+
+async function list() {
+  return VmListSchema.parse(JSON.parse(await succeeds(product.ids[0] ?? 0, "vm", "list", "--json")));
+}
+
+async function busy() {
+  const [line] = (await list()).machines;
+  if (line === undefined) throw new Error("the VM is not listed");
+  return line;
+}
+
+async function hosts(): Promise<{ from: number; to: number; third: number }> {
+  // A new migration is refused while the target of an abandoned one still has its instance.
+  const show = async () => JSON.parse(await succeeds(product.ids[0] ?? 0, "vm", "show", "busy", "--json"));
+  await expect.poll(async () => (await show()).copies, POLL).toHaveLength(1);
+  const from = (await busy()).node ?? 0;
+  const [to = 0, third = 0] = product.ids.filter((id) => id !== from);
+  return { from, to, third };
+}
+
+function pidOn(host: number): Promise<string> {
+  return product.shell(host, "cat /run/libvirt/qemu/busy.pid");
+}
+
+/** The port on which the lab's switch has learnt the guest's MAC address. */
+async function portOfGuest(): Promise<string | undefined> {
+  const table = await inSwitch(["bridge", "fdb", "show"]);
+  return new RegExp(`^${MAC} dev (\\S+)`, "m").exec(table)?.[1];
+}
+
+function inSwitch(argv: readonly string[]): Promise<string> {
+  return command(["nsenter", "-t", String(product.lab.switchPid()), "-n", ...argv]);
+}

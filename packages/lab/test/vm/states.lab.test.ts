@@ -1,0 +1,173 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { z } from "zod";
+import { DEFINITION_DIRECTORY, tinyDomainXml } from "../../src/guest/guests.ts";
+import { guestImageDirectory } from "../../src/host.ts";
+import { DEFAULT_TOPOLOGY } from "../../src/index.ts";
+import { LIMIT_MS, ProductLab } from "../product-lab.ts";
+
+const TINY = "Home Server 1";
+const POLL = { timeout: LIMIT_MS, interval: 300 };
+
+/** This VM has no guest. The test writes to its devices' I/O ports as a guest's drivers would. */
+const TINY_XML = tinyDomainXml("tiny", 2)
+  .replace("<name>tiny", `<name>${TINY}`)
+  .replace("<vcpu>1", "<maxMemory slots='2' unit='MiB'>1024</maxMemory><vcpu current='1'>2")
+  .replace("</cpu>", "<numa><cell id='0' cpus='0-1' memory='16' unit='MiB'/></numa></cpu>")
+  .replace("<on_crash>destroy", "<on_crash>preserve")
+  .replace("</devices>", "<panic model='isa'/><watchdog model='ib700' action='pause'/></devices>");
+const DIMM = "<memory model='dimm'><target><size unit='MiB'>128</size><node>0</node></target></memory>";
+
+const LineSchema = z.object({
+  vm: z.string(),
+  node: z.int().nullable(),
+  state: z.string(),
+  memoryMib: z.int(),
+  troubles: z.array(z.string()),
+  ends: z.int().optional(),
+  copies: z.array(z.object({ state: z.string() })),
+});
+
+let product: ProductLab;
+
+// The VM is an x86 PC.
+describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeout: 300_000 }, () => {
+  beforeAll(async () => {
+    product = await ProductLab.up("vm-states", { ...DEFAULT_TOPOLOGY, guests: 1 });
+    const images = guestImageDirectory(product.lab.record());
+    for (const [name, xml] of Object.entries({ tiny: TINY_XML, dimm: DIMM }))
+      writeFileSync(join(images, `${name}.xml`), xml);
+    await product.converged();
+    await product.shell(
+      2,
+      `truncate -s 1M ${DEFINITION_DIRECTORY}/tiny.raw && chmod 666 ${DEFINITION_DIRECTORY}/tiny.raw`,
+    );
+    await product.shell(2, "cd /var/lib/quorate-guests && quorate vm define tiny.xml");
+  });
+
+  afterAll(() => product.down());
+
+  it("are listed with the memory and CPUs that were added at run time", async () => {
+    await expect
+      .poll(() => lineOf(TINY), POLL)
+      .toMatchObject({ state: "running", memoryMib: 16, troubles: [] });
+    await product.shell(
+      2,
+      `virsh setvcpus '${TINY}' 2 --live && virsh attach-device '${TINY}' /var/lib/quorate-guests/dimm.xml --live`,
+    );
+    const troubles = [expect.stringContaining("memory (128 MiB)"), expect.stringContaining("a CPU")];
+    await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ memoryMib: 144, troubles });
+  });
+
+  it("stay crashed after a panic, and paused after their watchdog, until the hint is typed", async () => {
+    for (const [port, state, text, libvirt] of [
+      ["0x505 1", "crashed", "panicked", "crashed (panicked)"],
+      ["0x443 0xf", "paused", "<watchdog>", "paused (watchdog)"],
+    ] as const) {
+      await writePort(port);
+      await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state });
+      const problem = (await lineOf(TINY))?.troubles[0] ?? "";
+      expect(problem).toContain(text);
+      await product.until(8, ({ degraded }) =>
+        degraded.some(({ code, message }) => code === "machine_waits" && message.includes(text)),
+      );
+      expect(await product.shell(2, `virsh -q domstate '${TINY}' --reason`)).toContain(libvirt);
+      await product.shell(2, problem.slice(problem.indexOf("virsh ")));
+      await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running", memoryMib: 16 });
+    }
+  });
+
+  it("are stopped at once when they have crashed", async () => {
+    await writePort("0x505 1");
+    await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "crashed" });
+    await product.shell(4, `quorate vm stop '${TINY}'`);
+    await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "stopped" });
+  });
+
+  it("are reported as replaced by a definition with another UUID or disk", async () => {
+    const define = async (change: string) => {
+      const script = `sed '${change}' /var/lib/quorate-guests/tiny.xml > /tmp/other.xml && quorate vm define --stopped --json /tmp/other.xml`;
+      return z
+        .object({ replaces: z.array(z.string()).default([]) })
+        .parse(JSON.parse(await product.shell(2, script))).replaces;
+    };
+    const both = [expect.stringContaining("the UUID"), expect.stringContaining(".raw")];
+    expect(await define("s/preserve/restart/")).toEqual([]);
+    expect(await define("s/-a000-/-b000-/; s/tiny.raw/other.raw/")).toEqual(both);
+    expect(await define("")).toEqual(both);
+  });
+
+  it("are renamed in libvirt too, where it keeps their domain", async () => {
+    const inactiveDomains = () => product.shell(2, "virsh -q list --inactive --name");
+    await product.shell(2, "virsh define /var/lib/quorate-guests/tiny.xml");
+    for (const [from, to] of [
+      [TINY, "tiny"],
+      ["tiny", TINY],
+    ]) {
+      await product.shell(4, `quorate vm rename '${from}' '${to}'`);
+      expect((await inactiveDomains()).trim()).toBe(to);
+    }
+    await product.shell(2, `virsh undefine '${TINY}'`);
+  });
+
+  it.each([
+    ["restart", "VM_GUEST_RESET"],
+    ["destroy", "VM_(GUEST_RESET|ENDED)"],
+  ])("report a panic with on_crash restart and on_reboot %s", async (onReboot, code) => {
+    const change = `s/preserve/restart/; s/<on_reboot>[a-z]*/<on_reboot>${onReboot}/`;
+    await product.shell(
+      2,
+      `sed '${change}' /var/lib/quorate-guests/tiny.xml > /tmp/tiny.xml && quorate vm define /tmp/tiny.xml && quorate vm start '${TINY}'`,
+    );
+    await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running" });
+    const named = async () =>
+      Number(await product.shell(2, `quorate log --json | grep -cE '"code":"${code}".*panicked' || true`));
+    const before = await named();
+    await writePort("0x505 1");
+    await expect.poll(named, POLL).toBeGreaterThan(before);
+    await product.shell(2, `quorate vm stop '${TINY}'`);
+    // It has no guest that could shut down.
+    const destroyed = () => product.shell(2, `virsh destroy '${TINY}' || true`).then(() => lineOf(TINY));
+    await expect.poll(destroyed, POLL).toMatchObject({ state: "stopped" });
+  });
+
+  it("are started again after a panic that ends them, and stay degraded when that repeats", async () => {
+    await product.shell(
+      2,
+      `sed s/preserve/destroy/ /var/lib/quorate-guests/tiny.xml > /tmp/tiny.xml && quorate vm define /tmp/tiny.xml && quorate vm start '${TINY}'`,
+    );
+    const id = () => product.shell(2, `virsh -q domid '${TINY}' || true`);
+    for (let ends = 0; ends < 3; ends += 1) {
+      await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running" });
+      const before = await id();
+      await writePort("0x505 1");
+      await expect.poll(async () => ["", before.trim()].includes((await id()).trim()), POLL).toBe(false);
+    }
+    // An exit during the previous test may be counted too.
+    const ends = expect.toSatisfy((count: number) => count >= 3);
+    await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running", ends });
+    await product.until(8, ({ degraded }) => degraded.some(({ code }) => code === "machine_keeps_ending"));
+    expect(await product.shell(4, `quorate why '${TINY}'`)).toContain("panicked");
+  });
+
+  it("are unknown when an unfenced host dies, and down once it is confirmed off", async () => {
+    await product.lab.kill(2);
+    await expect
+      .poll(() => lineOf(TINY), POLL)
+      .toMatchObject({ state: "unknown", copies: [{ state: "unknown" }] });
+    await product.until(8, ({ degraded }) => degraded.some(({ code }) => code === "machine_waits"));
+    const confirmed = async () => (await product.quorate(4, "node", "confirm-off", "2", "--yes")).code;
+    await expect.poll(confirmed, POLL).toBe(0);
+    await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "down", copies: [{ state: "down" }] });
+  });
+});
+
+async function lineOf(vm: string) {
+  const { code, stdout } = await product.quorate(4, "vm", "show", vm, "--json");
+  return code === 0 ? LineSchema.parse(JSON.parse(stdout)) : null;
+}
+
+function writePort(portAndValue: string): Promise<string> {
+  return product.shell(2, `virsh qemu-monitor-command '${TINY}' --hmp 'o /b ${portAndValue}' || true`);
+}

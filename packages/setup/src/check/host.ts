@@ -1,0 +1,101 @@
+/** The checks that concern a single host of a running cluster. */
+import type { ErrorCode, NodeConfig } from "@quorate/contracts";
+import type { HostFacts } from "../inspect/facts.ts";
+import type { RunningCluster } from "../members.ts";
+import { hasLibvirt } from "../vm-management.ts";
+
+export interface InspectedHost {
+  node: NodeConfig;
+  host: string;
+  facts: HostFacts;
+}
+
+export type AddFinding = (code: ErrorCode, host: string | null, what: string, remedy: string) => void;
+
+/** The minimum free space. Logs and the journal grow by tens of megabytes, so this warns in good time. */
+const MINIMUM_FREE_KB = { "/var/lib": 256 * 1024, "/etc": 4 * 1024 };
+
+export function findHost(
+  cluster: RunningCluster,
+  member: InspectedHost,
+  fault: AddFinding,
+  note: AddFinding,
+): void {
+  const { host, facts } = member;
+  const quorate = facts.units["quorate"];
+  if (quorate?.isActive !== true) {
+    fault(
+      "STATE_MISSING",
+      host,
+      "does not run Quorate",
+      "systemctl start quorate; journalctl -u quorate -n 50",
+    );
+  } else if (facts.status === null) {
+    fault("BUS_UNREACHABLE", host, "runs Quorate, which does not answer", "Run there: quorate status");
+  }
+  if (quorate?.isEnabled !== true) {
+    const remedy = "systemctl enable quorate";
+    fault("STATE_MISSING", host, "would not start Quorate after a reboot", remedy);
+  }
+  if (
+    cluster.config.machines !== undefined &&
+    hasLibvirt(facts) &&
+    facts.units["quorate-gates"]?.isEnabled !== true
+  ) {
+    const what = "would start libvirt before the packet filter for VMs is loaded after a reboot";
+    note("STATE_MISSING", host, what, "systemctl enable quorate-gates");
+  }
+  for (const [directory, needed] of Object.entries(MINIMUM_FREE_KB)) {
+    const availableKb = facts.freeKb[directory] ?? Number.POSITIVE_INFINITY;
+    if (availableKb >= needed) continue;
+    const what = `has ${Math.floor(availableKb / 1024)} MB free in ${directory}: without free space it cannot vote`;
+    fault("DISK_FULL", host, what, `Free some space: df -h ${directory}`);
+  }
+  if (member.node.prio > 0) findEligibility(cluster, member, fault, note);
+}
+
+/** Checks what a host needs in order to be master. */
+function findEligibility(
+  { config }: RunningCluster,
+  { host, facts }: InspectedHost,
+  fault: AddFinding,
+  note: AddFinding,
+): void {
+  for (const device of new Set(config.clusterIps.map((ip) => ip.device))) {
+    const found = facts.interfaces.find(({ name }) => name === device);
+    const lack =
+      found === undefined
+        ? `has no interface ${device}`
+        : found.isUp && found.hasCarrier
+          ? null
+          : `has no link on ${device}`;
+    if (lack === null) continue;
+    const remedy = `Set up ${device} there as on the other hosts: ip link show ${device}`;
+    fault(
+      "INTERFACE_MISSING",
+      host,
+      `${lack}, the interface of the cluster address, so it cannot take over`,
+      remedy,
+    );
+  }
+  for (const unit of ["corosync", "keepalived"]) {
+    if (facts.units[unit]?.isActive !== true) continue;
+    const remedy = `Both would move addresses. Stop it: systemctl disable --now ${unit}`;
+    note("ADDRESS_IN_USE", host, `runs ${unit} beside Quorate`, remedy);
+  }
+  const { managedService } = config;
+  if (managedService.kind !== "unit") return;
+  const unit = facts.units[managedService.unit.replace(/\.service$/, "")];
+  if (unit?.isThere !== true) {
+    const what = `has no unit ${managedService.unit}, which runs on the master`;
+    fault("SERVICE_FAILED", host, what, "Install the service there.");
+  } else if (unit.isEnabled) {
+    const what = `starts ${managedService.unit} at every boot, even if it is not master`;
+    fault(
+      "SERVICE_FAILED",
+      host,
+      what,
+      `Let only Quorate start it: systemctl disable ${managedService.unit}`,
+    );
+  }
+}

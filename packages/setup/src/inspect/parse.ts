@@ -1,0 +1,224 @@
+/** Parses the output of `inspectionScript` into a host's facts. */
+import {
+  ConfigRefSchema,
+  EvaluatorStateSchema,
+  FeatureInUseSchema,
+  FencingNoteSchema,
+} from "@quorate/contracts";
+import { decodeText } from "@quorate/corosync-conf";
+import { z } from "zod";
+import type { ClusterStatus, HostFacts, Listener, NodeState, Unit } from "./facts.ts";
+import { readSshNames } from "../ssh-names.ts";
+
+const InterfacesSchema = z.array(
+  z.object({
+    ifname: z.string(),
+    mtu: z.number(),
+    flags: z.array(z.string()),
+    address: z.string().optional(),
+    addr_info: z.array(z.object({ local: z.string().optional(), prefixlen: z.number(), scope: z.string() })),
+  }),
+);
+
+const StatusSchema = z.object({
+  summary: z.string(),
+  cluster: z.string(),
+  node: z.object({ id: z.number() }),
+  leader: z.number().nullable(),
+  view: z.object({ members: z.array(z.number()) }).nullable(),
+  clusterIp: z.object({ state: z.string(), gate: z.string() }),
+  service: z.object({ state: z.string() }),
+  peers: z.array(z.object({ config: ConfigRefSchema.nullable() })).optional(),
+  machines: z
+    .object({
+      featuresInUse: z.array(FeatureInUseSchema).optional(),
+      fencingNotes: z.array(FencingNoteSchema).optional(),
+    })
+    .nullish(),
+  degraded: z.array(
+    z.object({
+      code: z.string(),
+      message: z.string(),
+      facts: z.object({ remedy: z.string().optional(), node: z.unknown().optional() }).optional(),
+    }),
+  ),
+});
+
+/**
+ * `nowMs` is the local time at which the output arrived. Returns null if the output is truncated or not from the
+ * script.
+ */
+export function readInspection(output: string, mark: string, nowMs: number): HostFacts | null {
+  const parts = new Map<string, string>();
+  for (const piece of output.split(`\n${mark} `).slice(1)) {
+    const [name = "", ...lines] = piece.split("\n");
+    parts.set(name, lines.join("\n").trim());
+  }
+  if (!parts.has("end")) return null;
+  const part = (name: string) => parts.get(name) ?? "";
+  const system = keyValues(part("system"));
+  const document = decoded(part("document"));
+  const nodeEnv = Number(/^QUORATE_NODE_ID=(\d+)$/m.exec(part("node-env"))?.[1] ?? Number.NaN) || null;
+  const kind = stateKind(part("state"), part("evaluator"));
+  const memory: NodeState = {
+    kind,
+    // A node that has run writes its state file in another layout, so its id is taken from its unit's environment.
+    node: kind === "used" ? nodeEnv : (evaluatorOf(part("evaluator"))?.node ?? null),
+    document,
+    ref: readJson(ConfigRefSchema, withoutDigestLine(part("ref"))),
+  };
+  return {
+    hostName: part("host-name"),
+    bootId: part("boot"),
+    system: {
+      id: system["ID"] ?? "",
+      version: system["VERSION_ID"] ?? "",
+      name: system["PRETTY_NAME"] ?? "",
+    },
+    architecture: part("architecture"),
+    clockAheadMs: Number(part("clock")) - nowMs,
+    interfaces: (readJson(InterfacesSchema, part("interfaces")) ?? []).map((each) => ({
+      name: each.ifname,
+      mtu: each.mtu,
+      isUp: each.flags.includes("UP"),
+      hasCarrier: each.flags.includes("LOWER_UP"),
+      mac: each.address ?? "",
+      addresses: each.addr_info
+        .filter(({ local, scope }) => local !== undefined && scope === "global")
+        .map(({ local = "", prefixlen }) => ({ address: local, prefixLength: prefixlen })),
+    })),
+    listeners: part("sockets").split("\n").flatMap(readSocket),
+    units: readUnits(part("units")),
+    freeKb: Object.fromEntries(
+      part("room")
+        .split("\n")
+        .slice(1)
+        .map((line) => /^\s*(\d+)\s+(.*)$/.exec(line))
+        .map((match) => [match?.[2] ?? "", Number(match?.[1])]),
+    ),
+    version: /^\d+\.\d+\S*$/.test(part("version")) ? part("version") : null,
+    isPackaged: part("is-packaged") === "yes",
+    packages: {
+      before: part("package-before") || null,
+      next: part("package-next") || null,
+      folder: part("folder-before") || null,
+    },
+    couldGoBackWithKeys: part("keys-before") === "yes",
+    featuresBefore: part("features-before").match(/\S+/g) ?? [],
+    oldPrograms: nonEmptyLines(part("old-programs")),
+    machines: nonEmptyLines(part("machines")),
+    keys: part("keys") || null,
+    clusterMark: part("cluster-mark") || null,
+    certificates: part("certificates"),
+    consoleCertificate: part("console-certificate"),
+    hostKeys: [...part("host-keys").matchAll(/^\S*\/node-(\d+)\.key:# (\S+)/gm)].map(([, node, key = ""]) => {
+      return { node: Number(node), key };
+    }),
+    nodeEnv,
+    memory,
+    nodeIds: (part("node-ids").match(/\d+/g) ?? []).map(Number),
+    file: decoded(part("file")),
+    hostsFile: decoded(part("hosts-file")) ?? "",
+    sshNames: readSshNames(part("ssh-names")),
+    claim: /\blladdr (\S+)/.exec(part("claim"))?.[1] ?? null,
+    status: readStatus(part("status")),
+  };
+}
+
+/**
+ * Determines whether the node has ever run. Only `quorate init` leaves a state without a boot id. Anything else counts
+ * as used, because a node must never forget its votes.
+ */
+function stateKind(listing: string, evaluator: string): NodeState["kind"] {
+  const files = listing.split("\n").filter((name) => name !== "");
+  if (files.length === 0) return "none";
+  // An interrupted `init` may leave only the configuration, or a temporary file that was not renamed yet.
+  if (files.some((name) => !/^(config|evaluator\.json|\.evaluator\.json\..*\.tmp)$/.test(name)))
+    return "used";
+  if (!files.includes("evaluator.json")) return "fresh";
+  const state = evaluatorOf(evaluator);
+  return state?.bootId === null && state.term === 0 ? "fresh" : "used";
+}
+
+function evaluatorOf(text: string) {
+  return readJson(EvaluatorStateSchema, withoutDigestLine(text));
+}
+
+/** Strips the first line of a state file, which holds the digest of the rest. */
+function withoutDigestLine(text: string): string {
+  return text.slice(text.indexOf("\n") + 1);
+}
+
+function readStatus(text: string): ClusterStatus | null {
+  const status = readJson(StatusSchema, text);
+  if (status === null) return null;
+  return {
+    summary: status.summary,
+    cluster: status.cluster,
+    node: status.node.id,
+    leader: status.leader,
+    members: status.view?.members ?? [],
+    holdsAddress: status.clusterIp.state === "present" && status.clusterIp.gate === "open",
+    service: status.service.state,
+    heard: (status.peers ?? []).flatMap(({ config }) => config ?? []),
+    featuresInUse: status.machines?.featuresInUse ?? [],
+    fencingNotes: status.machines?.fencingNotes ?? [],
+    degraded: status.degraded.map(({ code, message, facts }) => {
+      const about = typeof facts?.node === "number" ? { node: facts.node } : {};
+      return { code, message, remedy: facts?.remedy ?? null, ...about };
+    }),
+  };
+}
+
+function nonEmptyLines(text: string): string[] {
+  return text.split("\n").filter((line) => line !== "");
+}
+
+function readSocket(line: string): Listener[] {
+  const [, protocol, address = "", port, program] =
+    /^(tcp|udp)\s+\S+\s+\d+\s+\d+\s+(\S+):(\d+)\s+\S+\s*(?:users:\(\("([^"]*)")?/.exec(line) ?? [];
+  if (protocol !== "tcp" && protocol !== "udp") return [];
+  return [
+    {
+      protocol,
+      address: address.replace(/%.*$/, "").replace(/^\[(.*)\]$/, "$1"),
+      port: Number(port),
+      program: program ?? null,
+    },
+  ];
+}
+
+function readUnits(text: string): Record<string, Unit> {
+  return Object.fromEntries(
+    text.split("\n\n").map((block) => {
+      const values = keyValues(block);
+      const unit: Unit = {
+        isThere: values["LoadState"] === "loaded",
+        isActive: ["active", "activating", "reloading"].includes(values["ActiveState"] ?? ""),
+        isEnabled: (values["UnitFileState"] ?? "").startsWith("enabled"),
+      };
+      return [(values["Id"] ?? "").replace(/\.service$/, ""), unit];
+    }),
+  );
+}
+
+function keyValues(text: string): Record<string, string> {
+  return Object.fromEntries(
+    text.split("\n").map((line) => {
+      const at = line.indexOf("=");
+      return [line.slice(0, at), line.slice(at + 1).replace(/^"(.*)"$/, "$1")];
+    }),
+  );
+}
+
+function decoded(text: string): string | null {
+  return text === "" ? null : decodeText(Buffer.from(text, "base64"));
+}
+
+function readJson<Schema extends z.ZodType>(schema: Schema, text: string): z.infer<Schema> | null {
+  try {
+    return schema.safeParse(JSON.parse(text)).data ?? null;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,64 @@
+/**
+ * Interprets the hosts' probes of each other: where a firewall blocks traffic, and which token suits the measured
+ * delays.
+ */
+import { timingOf } from "@quorate/corosync-conf";
+import type { Probe } from "./link-probe.ts";
+import type { ClusterPorts } from "../ports.ts";
+import type { Finding } from "../spec.ts";
+
+export interface Probed {
+  host: string;
+  address: string;
+  probe: Probe;
+}
+
+/** Checks each direction separately, because a firewall may block only one. */
+export function linkFindings(probed: readonly Probed[], ports: ClusterPorts): Finding[] {
+  return probed.flatMap(({ host, probe }) =>
+    probe.peers.flatMap((peer): Finding[] => {
+      const from = probed.find(({ address }) => address === peer.address)?.host ?? peer.address;
+      const blocked = (what: string, port: string): Finding => ({
+        code: "HOST_UNREACHABLE",
+        host,
+        what,
+        remedy: `Open ${port} between all hosts. Look for a firewall on ${host}, on ${from} or between them: nft list ruleset`,
+        isFatal: true,
+      });
+      const heartbeats = `UDP ${ports.heartbeats}`;
+      const routes = `TCP ${ports.routes}`;
+      if (!peer.isHeard) return [blocked(`receives nothing from ${from} on ${heartbeats}`, heartbeats)];
+      if (!peer.connects) return [blocked(`cannot connect to ${from} on ${routes}`, routes)];
+      if (peer.isHeardFull) return [];
+      const remedy = "Give all hosts, bridges and switches of that network the same MTU.";
+      const what = `receives only small frames from ${from}, no full-sized ones`;
+      return [{ code: "HOST_UNREACHABLE", host, what, remedy, isFatal: true }];
+    }),
+  );
+}
+
+const TOKENS_MS = [300, 1000, 3000];
+/** The safety factor is large, because the probe measured idle hosts for seconds and they will be busy for years. */
+const MARGIN = 10;
+
+interface Lateness {
+  probe: { lateMs: number; peers: readonly { worstMs: number }[] };
+}
+
+/**
+ * Returns the shortest token whose slack is at least ten times the worst measured delay, or else the longest on offer.
+ */
+export function suggestedToken(probed: readonly Lateness[]): { tokenMs: number; worstMs: number } {
+  const worstMs = Math.max(
+    0,
+    ...probed.flatMap(({ probe }) => [probe.lateMs, ...probe.peers.map((peer) => peer.worstMs)]),
+  );
+  const hasEnoughSlack = (tokenMs: number) => slackMs(tokenMs) >= MARGIN * worstMs;
+  return { tokenMs: TOKENS_MS.find(hasEnoughSlack) ?? Math.max(...TOKENS_MS), worstMs };
+}
+
+/** Returns the largest delay that does not cost a lease. */
+export function slackMs(tokenMs: number): number {
+  const { leaseMs, leaseNeedMs } = timingOf(tokenMs);
+  return leaseMs - leaseNeedMs;
+}

@@ -1,0 +1,140 @@
+import { guards, seedsOf } from "./mutation.ts";
+
+const REPORT = "packages/core-failover/src/vm/agent/report.ts";
+const RELOCATE_AFTER = "packages/core-failover/src/vm/master/relocate-after.ts";
+const RECOGNISE = "packages/core-failover/src/vm/master/recognise.ts";
+
+/** Guards that keep a VM on its host when a relocation would do harm. */
+export const STAYING = guards({
+  "storage-has-its-time": {
+    rule: "A VM whose storage is gone on its host keeps its memory for `storage_patience`.",
+    edits: [
+      {
+        file: REPORT,
+        find: "  return context.nowUs >= endUs;",
+        replace: "  return context.nowUs >= sinceUs;",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-storage-away", 30)],
+  },
+  "announced-absence-is-waited-for": {
+    rule: "A VM that was left running on a host whose node comes back in a moment is started nowhere else meanwhile.",
+    edits: [
+      {
+        file: "packages/core-failover/src/vm/master/wait-reasons.ts",
+        find: "if (record.returns !== true || record.released !== null || atUs === null) return false;",
+        replace: "if (record.returns !== undefined || atUs === null) return false;",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-new-image", 40)],
+  },
+  "lost-host-keeps-its-vms": {
+    rule: "A VM is not started elsewhere within `relocate_after` of its host's last heartbeat.",
+    edits: [
+      {
+        file: RELOCATE_AFTER,
+        find: "if (waitsUntil(context, endUs)) return true;",
+        replace: "if (waitsUntil(context, 0)) return true;",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-lost-host", 20)],
+  },
+  "returning-host-keeps-its-vms": {
+    rule: "A host that is back in time keeps its VMs until it is readmitted.",
+    edits: [
+      {
+        file: RELOCATE_AFTER,
+        find: "if (returning === undefined || returning.sinceUs > endUs) return false;",
+        replace: "if (returning === undefined || returning.sinceUs > 0) return false;",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-blip", 150)],
+  },
+  "rebooted-host-is-not-awaited": {
+    rule: "Nobody waits for a host that has rebooted.",
+    edits: [
+      {
+        file: RELOCATE_AFTER,
+        find: "if (fence === undefined || isGone(context, fence, record)) return false;",
+        replace: "if (fence === undefined) return false;",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-lost-host", 40)],
+  },
+  "new-master-waits-too": {
+    rule: "A new master does not take a VM for ownerless while its host may return.",
+    edits: [
+      {
+        file: RECOGNISE,
+        find: "if (newest !== null && waitsForMemory(context, newest, best !== undefined && newer)) return null;",
+        replace: "",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-blip", 20)],
+  },
+  "dead-bystander-costs-no-memory": {
+    rule: "A VM whose host only this master has removed resumes, although another host is dead.",
+    edits: [
+      {
+        file: RECOGNISE,
+        find: "if (!masterState.isFirstOfTerm || instance.outInTerm !== masterState.term) return false;",
+        replace: "if (masterState.term > 0) return false;",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-blip", 40, { nodes: 5 })],
+  },
+  "removed-by-this-master": {
+    rule: "The copy of a host that an earlier master removed is not trusted while another host is silent.",
+    edits: [
+      {
+        file: RECOGNISE,
+        find: "fence.node === node && fence.removedInTerm === true",
+        replace: "fence.node === node",
+      },
+    ],
+    attempts: [seedsOf("machines-overtaken", 40)],
+  },
+  "what-cannot-move-stays": {
+    rule: "What could not be moved live in time is not shut down when its host's node comes back in a moment.",
+    edits: [
+      {
+        file: "packages/core-failover/src/vm/agent/host-stop.ts",
+        find: "if (!leaving.keepsLocal || context.nowUs < lastUs || mayNeedWatchdog(facts))",
+        replace: "if (leaving.keepsLocal || mayNeedWatchdog(facts))",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-new-image", 40)],
+  },
+  "served-is-not-stranded": {
+    rule: "A VM that the storage still serves is left alone, though that refuses new connections.",
+    edits: [
+      {
+        file: REPORT,
+        find: "  const sinceUs = unserved[vm];",
+        replace: "  const sinceUs = unserved[vm] ?? 0;",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-storage-away", 30)],
+  },
+  "back-for-all-is-no-reason": {
+    rule: "A VM is ended for its storage only when another host has reached that for as long as hosts take to notice.",
+    edits: [
+      {
+        file: "packages/core-failover/src/vm/master/stranded.ts",
+        find: "Math.max(masterState.sinceUs, lost[storage] ?? 0) >= STORAGE_KNOWN_US",
+        replace: "Math.max(masterState.sinceUs, lost[storage] ?? 0) >= 0",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-storage-away", 30)],
+  },
+});

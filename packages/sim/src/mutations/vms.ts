@@ -1,0 +1,386 @@
+import { guards, seedsOf } from "./mutation.ts";
+
+const SURVEY = "packages/core-failover/src/vm/master/queries.ts";
+const PLACEMENT = "packages/core-failover/src/vm/placement.ts";
+const HOST = "packages/core-failover/src/vm/agent/step.ts";
+const GATES = "packages/core-failover/src/vm/agent/gates.ts";
+const INSTANCES = "packages/core-failover/src/vm/agent/instances.ts";
+const APPLY = "packages/core-failover/src/vm/agent/apply.ts";
+const REPORT = "packages/core-failover/src/vm/agent/report.ts";
+const REVIEW = "packages/core-failover/src/vm/master/review.ts";
+const POWER_OFF = "packages/core-failover/src/vm/master/power-off-proofs.ts";
+const RUNNING = "packages/core-failover/src/vm/agent/live-changes.ts";
+const WATCHDOG = "packages/core-failover/src/vm/agent/watchdog.ts";
+const RECOGNISE = "packages/core-failover/src/vm/master/recognise.ts";
+
+const RUNS = [
+  seedsOf("machines-freeze-near-cut", 8),
+  seedsOf("machines-restart-near-cut", 8),
+  seedsOf("machines-reboot-near-cut", 8),
+  seedsOf("machines-trap-near-cut", 8),
+  seedsOf("machines-slow-orders-near-cut", 8),
+  seedsOf("machines-mixed", 40),
+] as const;
+
+/**
+ * Runs in core-failover's own VM test world, where a seed costs a tenth as much. It is for mutations that the full
+ * simulator has not caught.
+ */
+const OWN_WORLD = [seedsOf("machines", 1500)] as const;
+
+/** The same world with a VM that has no gate, and operators who confirm that hosts are off. */
+const OWN_WORLD_WITH_PROOFS = [seedsOf("machines-proofs", 60)] as const;
+
+/** The same world with watchdogs and without operators. */
+const OWN_WORLD_WITH_WATCHDOGS = [seedsOf("machines-watchdogs", 200)] as const;
+
+/** The same world with backups that take snapshots without Quorate's knowledge. */
+const OWN_WORLD_WITH_SNAPSHOTS = [seedsOf("machines-snapshots", 60)] as const;
+
+const STRAYS_COME_BACK = {
+  file: SURVEY,
+  find: "  if (masterState === null || quorumStatus === null) return [];",
+  replace: "  if (masterState !== undefined) return [];",
+};
+
+/** Guards for VMs: where one may start, what its gates pass, and which master's orders count. */
+export const VM_GUARDS = guards({
+  "every-other-node-answered-or-fenced": {
+    rule: "A VM is started only when every other node has answered under this term that it has no copy, or is fenced † (INV-4).",
+    edits: [
+      {
+        file: SURVEY,
+        find: "(node) => !holdsNone(context, node, vm) && !isFencedFor(context, node, record));",
+        replace:
+          "(node) => node < 0 && !holdsNone(context, node, vm) && !isFencedFor(context, node, record));",
+      },
+    ],
+    attempts: RUNS,
+  },
+  "silence-is-no-refusal": {
+    rule: "A VM is given to another node only after the owner refused, confirmed the stop, or is fenced; a timeout is none of these †.",
+    edits: [
+      {
+        file: RECOGNISE,
+        find: "const silent = open[0];",
+        replace: "const silent = nodes.length === 0 ? open[0] : undefined;",
+      },
+      {
+        file: SURVEY,
+        find: `  if (report === null || instanceAt(context, node, vm) !== null) return false;
+  const given`,
+        replace: `  if (report === null) return true;
+  if (instanceAt(context, node, vm) !== null) return false;
+  const given`,
+      },
+    ],
+    attempts: RUNS,
+  },
+  "statements-on-their-way-count": {
+    rule: "A statement on its way counts as carried out, until the host has taken its withdrawal (INV-4).",
+    edits: [
+      {
+        file: SURVEY,
+        find: "if (given === undefined) return true;",
+        replace: "if (given === undefined || report !== null) return true;",
+      },
+    ],
+    attempts: OWN_WORLD,
+    note: "Caught only in the world of core-failover's own random test: three hosts, a model of the quorum, and faults that the simulator's machines do not meet as often.",
+  },
+  "answers-under-this-term": {
+    rule: "Only what a host answered under this term counts (INV-4).",
+    edits: [
+      {
+        file: SURVEY,
+        find: "return adopted !== undefined && adopted.term === term && adopted.number >= startNumber;",
+        replace:
+          "return adopted !== undefined && (adopted.term !== term || adopted.number !== startNumber - 1);",
+      },
+    ],
+    attempts: [...RUNS, seedsOf("machines-restart-near-cut", 100), ...OWN_WORLD],
+  },
+  "order-is-not-older": {
+    rule: "Orders carry (term, view number, placement number); older than what the node has adopted: refused.",
+    edits: [
+      {
+        file: HOST,
+        find: "if (assignment.term < grant.term) return `it is from an earlier term than ${grant.term}, the present one`;",
+        replace: "",
+      },
+      {
+        file: HOST,
+        find: 'if (comparePlacements(assignment, adopted) < 0) return "there is a newer one";',
+        replace: "",
+      },
+      {
+        file: HOST,
+        find: 'if (compareViews(assignment.view, grant.view) < 0) return "it is based on an older list of members";',
+        replace: "",
+      },
+      {
+        file: HOST,
+        find: 'if (compareViews(assignment.view, state.adoptedView) < 0) return "it is based on an older list of members";',
+        replace: "",
+      },
+    ],
+    attempts: [seedsOf("machines-late-orders", 30)],
+  },
+  "order-for-this-life": {
+    rule: "A statement for an earlier life of the process is refused.",
+    edits: [
+      {
+        file: HOST,
+        find: 'if (assignment.incarnation !== state.incarnation) return "it was sent before this process was restarted";',
+        replace: "",
+      },
+    ],
+    attempts: RUNS,
+    settled:
+      "What was told to a host counts as given until the host has adopted a later number, in whichever life (`statements-on-their-way-count`), and statements of one master reach one host in order. Kept as a second belt: it makes an order's effect on a restarted process easy to reason about.",
+  },
+  "per-vm-gate-lease": {
+    rule: "VM gates are per VM and open on lease and placement under this term: the lease.",
+    edits: [
+      {
+        file: "packages/core-failover/src/vm/agent/state.ts",
+        find: "return grant.nodeLeaseEndUs;",
+        replace: "return grant.stampUs + 600 * state.config.tokenUs;",
+      },
+    ],
+    breaks: "any",
+    attempts: RUNS,
+  },
+  "per-vm-gate-placement": {
+    rule: "VM gates are per VM and open on lease and placement under this term: the placement.",
+    edits: [
+      {
+        file: GATES,
+        find: `  const { order } = held;
+  if (order.kind === "destroy"`,
+        replace: `  const { order } = held;
+  if (instance !== null) return { vm, network: true, storage: true };
+  if (order.kind === "destroy"`,
+      },
+    ],
+    attempts: RUNS,
+  },
+  "nothing-without-a-word": {
+    rule: "A returning node runs, resumes or ungates nothing until it has learnt the current term and placements (INV-7).",
+    edits: [
+      {
+        file: GATES,
+        find: '  if (!samePlacement(facts.confirmed, placement) || facts.storage === "dirty") return closed;',
+        replace: '  if (facts.storage === "dirty") return closed;',
+      },
+      {
+        file: INSTANCES,
+        find: "if (!samePlacement(facts.confirmed, order.placement)) return;\n  const { instance } = facts;",
+        replace: "const { instance } = facts;",
+      },
+    ],
+    attempts: RUNS,
+    note: "Two belts, removed together: the copy and its gate each wait for the word.",
+  },
+  "a-target-only-looks": {
+    rule: "The target of a live move reaches its storage, never the network, before it owns the machine (ADR 17).",
+    edits: [
+      {
+        file: GATES,
+        find: "  if (mayReadStorage(state, facts, order)) return { vm, network: false, storage: true };",
+        replace: "  if (mayReadStorage(state, facts, order)) return { vm, network: true, storage: true };",
+      },
+    ],
+    attempts: [seedsOf("machines-mixed", 40)],
+  },
+  "reset-of-storage-sockets": {
+    rule: "A shut storage gate resets TCP: bytes queued before the lease ended must never arrive later.",
+    edits: [
+      {
+        file: INSTANCES,
+        find: '  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm });',
+        replace: '  facts.storage = "clean";',
+      },
+    ],
+    attempts: [seedsOf("machines-away-and-back", 20)],
+  },
+  "storage-settle": {
+    rule: "A start waits storage_settle after the fence: what is already in the network or the array.",
+    edits: [
+      {
+        file: SURVEY,
+        find: "untilUs = Math.max(untilUs, sentUntilUs + context.state.config.storageSettleUs);",
+        replace: "untilUs = Math.max(untilUs, atUs);",
+      },
+      {
+        file: INSTANCES,
+        find: "if (facts.movedTo !== null || context.nowUs >= atUs) return true;",
+        replace: "if (facts.movedTo !== null || context.nowUs >= 0) return true;",
+      },
+    ],
+    attempts: RUNS,
+  },
+  "paused-may-have-run": {
+    rule: "Connections that were reset while a VM was paused are reset again when it has ended: anybody can have resumed it meanwhile.",
+    edits: [
+      {
+        file: APPLY,
+        find: '  if (facts.storage === "clean" && facts.instance?.state !== "running") facts.storage = "dirty";',
+        replace: "",
+      },
+    ],
+    attempts: [seedsOf("machines-paused", 40)],
+  },
+  "one-start-per-placement": {
+    rule: "A placement is one start: what was released under it is not started again.",
+    edits: [
+      {
+        file: INSTANCES,
+        find: '  if (order.kind !== "destroy" && isOver(facts, order.placement)) return;\n',
+        replace: "",
+      },
+      {
+        file: GATES,
+        find: "if (record === null || saved === null || record.released !== null || saved.released !== null) return false;",
+        replace: "if (record === null || saved === null) return false;",
+      },
+    ],
+    attempts: RUNS,
+    settled:
+      "The record, the gate and what this life remembers of its one start each forbid it; and a start of a released placement would have to come between the owner's word and the master's next statement, a few milliseconds, on a host that the master hears and that does not hear it. Belts, kept: they are what `holdsNone` relies on when it takes the record's word.",
+  },
+  "clean-before-the-return": {
+    rule: "It comes back only after it has destroyed every copy that the present placement does not give it †.",
+    edits: [
+      {
+        file: REPORT,
+        find: "return present.every((each) => isRetainedAndPaused(context, each)) ? grant.term : null;",
+        replace: "return grant.term;",
+      },
+      {
+        file: REPORT,
+        find: "if (state.adopted.term !== grant.term || compareViews(state.adoptedView, grant.view) < 0) return null;",
+        replace: "",
+      },
+      STRAYS_COME_BACK,
+    ],
+    attempts: [seedsOf("machines-away-and-back", 200), seedsOf("machines-mixed", 100)],
+  },
+  "no-return-with-anothers-copy": {
+    rule: "The present placement counts, not the one that it was clean under †.",
+    edits: [STRAYS_COME_BACK],
+    attempts: [seedsOf("machines-restart-near-cut", 600), seedsOf("machines-mixed", 1500)],
+  },
+  "owner-in-this-view": {
+    rule: "Only the word of a member of this very view says that its copy was never given away.",
+    edits: [
+      {
+        file: RECOGNISE,
+        find: "if (best !== undefined && newer && !best.instance.wasOut && hasAnsweredInView(context, best.node)) {",
+        replace: "if (best !== undefined && newer) {",
+      },
+    ],
+    attempts: OWN_WORLD,
+    note: "Caught only in the world of core-failover's own random test: three hosts, a model of the quorum, and faults that the simulator's machines do not meet as often.",
+  },
+  "migration-after-the-source-is-over": {
+    rule: "Ownership passes by a placement after A's gate is confirmed shut, then B's opens.",
+    edits: [
+      {
+        file: REVIEW,
+        find: "if (gone && holdsNone(context, owner, vm)) {",
+        replace:
+          "if (gone || holdsNone(context, owner, vm) || isSameInstance(instanceAt(context, moving.to, vm), moving.target)) {",
+      },
+      {
+        file: REVIEW,
+        find: `if (
+      samePlacement(source.released?.to ?? null, moving.target) &&
+      complete &&
+      !isFenced(context, moving.to)
+    ) {`,
+        replace: "if (complete && !isFenced(context, moving.to)) {",
+      },
+      {
+        file: REVIEW,
+        find: "const free = record !== null && isFreeBut(context, vm, record, [moving.to]);",
+        replace: "const free = record !== null && isFreeBut(context, vm, record, [moving.to, owner]);",
+      },
+    ],
+    attempts: [...RUNS, seedsOf("machines-mixed", 400), ...OWN_WORLD],
+  },
+  "proof-ends-with-the-return": {
+    rule: "A proof that a host is off ends with its return, and with any sign of life (ADR 18).",
+    edits: [
+      {
+        file: POWER_OFF,
+        find: "    if (why === null) continue;",
+        replace: "    if (why === null || node > 0) continue;",
+      },
+    ],
+    attempts: OWN_WORLD_WITH_PROOFS,
+    note: "That a proof ends with the mastership has no edit here: the reign that holds it is dropped whole, and the unit tests see to it.",
+  },
+  "what-was-started-counts": {
+    rule: "A machine is fenced by a lease alone when the gates hold what was started, not only what would be started next.",
+    edits: [
+      {
+        file: PLACEMENT,
+        find: "return gated && started?.gated !== false;",
+        replace: "return gated && started !== undefined ? true : gated;",
+      },
+    ],
+    attempts: OWN_WORLD_WITH_PROOFS,
+  },
+  "a-lease-alone-fences-no-ungated-machine": {
+    rule: "What passes by the gates is not fenced by a lapsed lease: a proof that the host is off is needed (ADR 18).",
+    edits: [
+      {
+        file: SURVEY,
+        find: "  if (isGated(record)) return true;",
+        replace: "  return true;",
+      },
+    ],
+    attempts: OWN_WORLD_WITH_PROOFS,
+  },
+  "watchdog-fed-under-the-lease-alone": {
+    rule: "A host with a machine that no gate holds feeds its watchdog while its lease runs, and not after that (ADR 21).",
+    edits: [
+      {
+        file: WATCHDOG,
+        find: 'isIdle || leaseVerdict(state, nowUs) === "yes";',
+        replace: "isIdle || nowUs > 0;",
+      },
+    ],
+    attempts: OWN_WORLD_WITH_WATCHDOGS,
+  },
+  "a-reset-is-waited-for-as-late-as-it-may-come": {
+    rule: "What fed a watchdog last may have done so when it was all but over, and the end of its process once more: T + 3 x its timeout (ADR 21).",
+    edits: [{ file: SURVEY, find: "tokenUs + 3 * (newest", replace: "tokenUs + 2 * (newest" }],
+    attempts: OWN_WORLD_WITH_WATCHDOGS,
+  },
+  "a-lost-watchdog-is-told-and-ends-its-machines": {
+    rule: "A machine that was promised a watchdog is ended while the lease runs when that cannot be had any more, and until then its host says that nobody may count on it (ADR 21).",
+    edits: [
+      {
+        file: WATCHDOG,
+        find: "export function isWatchdogLost(context: VmContext): boolean {",
+        replace: `export function isWatchdogLost(context: VmContext): boolean {
+  if (context.nowUs > 0) return false;`,
+      },
+      { file: SURVEY, find: "if (instance?.unguarded === true) return null;", replace: "" },
+    ],
+    attempts: OWN_WORLD_WITH_WATCHDOGS,
+  },
+  "what-runs-decides": {
+    rule: "A machine whose guest writes to a snapshot's file of its host is started from that file and on that host, or not at all.",
+    edits: [
+      {
+        file: RUNNING,
+        find: "facts.record = { ...record, ...next,",
+        replace: "facts.record = { ...record,",
+      },
+    ],
+    attempts: OWN_WORLD_WITH_SNAPSHOTS,
+  },
+});

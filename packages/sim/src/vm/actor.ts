@@ -1,0 +1,177 @@
+import type { NodeId } from "@quorate/contracts";
+import {
+  type Departure,
+  VmsLoop,
+  type VmsSettings,
+  type VmsDeps,
+  type PlacementName,
+  type VmOutcome,
+  type VmReport,
+  type VmAssignment,
+  type VmStep,
+} from "@quorate/core-failover";
+import { configOf } from "../world/config.ts";
+import type { Host } from "../host/host.ts";
+import type { LoopProcess } from "../processes/loop-process.ts";
+import { Hypervisor, type HypervisorWorld } from "./hypervisor.ts";
+import type { VmKernel } from "./kernel.ts";
+import { executeVmStep } from "./steps.ts";
+
+const STORAGE_SETTLE_MS = 500;
+const BOOT_GRACE_MS = 3000;
+const SHUTDOWN_GRACE_MS = 1000;
+/**
+ * How long a host tolerates lost storage. It is many times what simulated hosts need to learn which of them lack
+ * storage.
+ */
+export const STORAGE_TIMEOUT_US = 2_500_000;
+
+/** The actuator process that hosts the VM loop. */
+type Actuator = LoopProcess & {
+  cleanChanged(): void;
+  /** The actuator of another host. */
+  peer(node: NodeId): { deliverToVms(take: (actor: VmActor) => void): void } | undefined;
+};
+
+/** Runs the real VM loop on simulated drivers, for one incarnation of the actuator. The `VmKernel` outlives it. */
+export class VmActor {
+  private readonly host: Host;
+  private readonly actuator: Actuator;
+  private readonly world: HypervisorWorld;
+  private readonly hypervisor: Hypervisor;
+  readonly loop: VmsLoop;
+  /** The newest assignment that the host adopted, and the real time at which it did. The INV-7 check needs both. */
+  private lastAdopted: { adopted: PlacementName; atUs: number };
+
+  constructor(
+    actuator: Actuator,
+    kernel: VmKernel,
+    loopWorld: Pick<VmsDeps, "nowUs" | "suspendedUs">,
+    world: HypervisorWorld,
+  ) {
+    const { host } = actuator;
+    this.actuator = actuator;
+    this.host = host;
+    this.world = world;
+    this.hypervisor = new Hypervisor(host, kernel, world);
+    host.disk.vmIncarnation += 1;
+    const start = {
+      settings: this.settings(),
+      inventory: host.disk.vmInventory,
+      incarnation: host.disk.vmIncarnation,
+      bootedAtUs: host.bootedLocalUs,
+    };
+    this.loop = new VmsLoop(start, this.vmsWorld(loopWorld));
+    this.lastAdopted = { adopted: this.loop.host.adopted, atUs: Number.NEGATIVE_INFINITY };
+  }
+
+  leave(leftUs: number, keepsVms: boolean): Departure {
+    return this.loop.leave(leftUs, configOf(this.host.disk.revision.text), keepsVms);
+  }
+
+  configure(): void {
+    this.loop.configure(this.settings());
+  }
+
+  onReport(report: VmReport): void {
+    this.host.disk.vmReplica.set(report.node, report.records);
+    this.loop.toMaster({ kind: "report", report });
+  }
+
+  onAssignment(assignment: VmAssignment): void {
+    const before = this.loop.host.adopted;
+    this.loop.toHost({ kind: "statement", assignment });
+    this.noteAdopted();
+    if (this.loop.host.adopted !== before) this.world.vmChecker?.noteAccepted(this.host, assignment);
+  }
+
+  private vmsWorld(loopWorld: Pick<VmsDeps, "nowUs" | "suspendedUs">): VmsDeps {
+    const { host, actuator } = this;
+    const { incarnation } = actuator;
+    const wakes = { host: 0, master: 0 };
+    return {
+      ...loopWorld,
+      recorders: {
+        host: host.world.recorderOf("vm-host", host.id),
+        master: host.world.recorderOf("vm-master", host.id),
+      },
+      wakeAfter: (core, delayUs, wake) => {
+        const woken = actuator.asInput(wake);
+        const timerId = (wakes[core] += 1);
+        const waitUs = Math.max(1000, Math.ceil(delayUs / 1000) * 1000);
+        host.world.after(host.clock.realDurationUs(waitUs), () => {
+          if (wakes[core] === timerId) woken();
+        });
+      },
+      begin: (step, answer) => this.begin(step, answer),
+      publishReport: (report) =>
+        actuator.performIfAlive(incarnation, "vm-report", () => this.broadcast(report)),
+      publishAssignment: (assignment) => {
+        this.world.vmChecker?.noteAssignment(host, assignment);
+        actuator.performIfAlive(incarnation, "vm-statement", () =>
+          this.send(assignment.to, (actor) => actor.onAssignment(assignment)),
+        );
+      },
+      loadReplica: (answer) => {
+        const loaded = actuator.asInput(answer);
+        host.world.after(host.random("machines").between(2000, 30_000), () =>
+          loaded(
+            [...host.disk.vmReplica].flatMap(([node, list]) => list.map((record) => ({ node, record }))),
+          ),
+        );
+      },
+      // The VM loop is simulated without power devices.
+      switchOff: () => {},
+      notify: (reasons) => actuator.logReasons(reasons),
+      reportChanged: () => actuator.cleanChanged(),
+    };
+  }
+
+  private begin(step: VmStep, answer: (outcome: VmOutcome) => void): void {
+    const { host } = this;
+    // A new assignment may start or resume a VM in the same step that adopts it.
+    this.noteAdopted();
+    this.world.vmChecker?.noteStep(host, step, this.lastAdopted);
+    const isFirstListing = this.loop.host.instancesSeenAtUs === null;
+    executeVmStep(this.actuator, this.hypervisor, step, isFirstListing, this.actuator.asInput(answer));
+  }
+
+  private noteAdopted(): void {
+    const { adopted } = this.loop.host;
+    if (this.lastAdopted.adopted !== adopted) this.lastAdopted = { adopted, atUs: this.host.nowUs() };
+  }
+
+  private broadcast(report: VmReport): void {
+    for (const node of this.loop.relocator.config.nodes) this.send(node, (actor) => actor.onReport(report));
+  }
+
+  private send(to: NodeId, take: (actor: VmActor) => void): void {
+    const { host } = this;
+    const arrive = () => this.actuator.peer(to)?.deliverToVms(take);
+    if (to === host.id) host.world.after(host.random("machines").between(100, 900), arrive);
+    else host.world.routes.carry(host.id, to, arrive);
+  }
+
+  private settings(): VmsSettings {
+    const { host } = this;
+    const { nodes, tokenMs, machines } = configOf(host.disk.revision.text);
+    if (machines === undefined) throw new Error("the simulator's documents have machines");
+    return {
+      node: host.id,
+      nodes: nodes.map(({ id }) => id),
+      tokenUs: tokenMs * 1000,
+      machines: {
+        ...machines,
+        storageSettleMs: STORAGE_SETTLE_MS,
+        relocateAfterMs: this.world.relocateAfterUs / 1000,
+        bootGraceMs: BOOT_GRACE_MS,
+        shutdownGraceMs: SHUTDOWN_GRACE_MS,
+        storagePatienceMs: STORAGE_TIMEOUT_US / 1000,
+      },
+      blocked: [],
+      devices: [],
+      devicesKey: "",
+      watchdog: null,
+    };
+  }
+}

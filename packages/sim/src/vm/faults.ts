@@ -1,0 +1,101 @@
+import { assertNever } from "@quorate/contracts";
+import type { Node } from "../host/node.ts";
+import type { FaultKind, NodeRef } from "../schedule.ts";
+import { startGuestWrites } from "./hypervisor.ts";
+import type { World } from "../world/world.ts";
+
+type VmFault = Extract<
+  FaultKind,
+  { kind: "vm-end" | "vm-pause" | "vm-protection" | "vm-move" | "storage-gone" | "expect-started" }
+>;
+
+/** Applies one VM action. Returns false if the run has no VMs or the action had no target. */
+export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeRef) => Node | null): boolean {
+  if (world.vmChecker === null) return false;
+  switch (action.kind) {
+    case "vm-end": {
+      const host = world.all.find((each) => each.up && each.vmKernel?.instances.has(action.vm));
+      if (host === undefined) return false;
+      host.vmKernel?.instances.delete(action.vm);
+      host.actuator.vmsChanged();
+      return true;
+    }
+    case "vm-pause": {
+      const { vm } = action;
+      // The backup resumes the VM no later than the end of the fault phase.
+      const forUs = Math.min(action.forUs, Math.max(0, world.faultsEndUs - world.nowUs));
+      return world.all.some((host) => host.up && pauseByOthers(world, host, vm, forUs));
+    }
+    case "vm-protection": {
+      const input = { kind: "protection", vms: [action.vm], protected: action.protected, by: null } as const;
+      // Every host gets the request, and only the VM's owner acts on it.
+      for (const host of world.hosts.values())
+        host.actuator.deliverToVms((actor) => actor.loop.toHost(input));
+      return true;
+    }
+    case "vm-move": {
+      const target = resolve(action.to);
+      if (target === null) return false;
+      if (action.cancelAfterUs !== undefined)
+        world.after(action.cancelAfterUs, () => {
+          for (const host of world.hosts.values())
+            host.actuator.deliverToVms(({ loop }) => loop.toMaster({ kind: "cancel-move", vm: action.vm }));
+        });
+      // Every host gets the request, and only the master acts on it.
+      for (const host of world.hosts.values())
+        host.actuator.deliverToVms(({ loop }) =>
+          loop.toMaster({ kind: "move", vm: action.vm, to: target.id }),
+        );
+      return true;
+    }
+    case "storage-gone": {
+      const affected = action.node === "all" ? world.all : [resolve(action.node)];
+      const { refuses = false } = action;
+      for (const host of affected) if (host !== null) setStorage(host, refuses ? "refuses" : "silent");
+      world.after(action.forUs, () => {
+        for (const host of affected) if (host !== null) setStorage(host, null);
+      });
+      return true;
+    }
+    case "expect-started": {
+      const { vm, times, withinUs } = action;
+      const started = world.storage.startsSince(vm, world.nowUs - withinUs);
+      const served = world.all.filter((host) => host.serves(vm) && host.storageGone !== "silent");
+      if (started !== times || served.length !== 1)
+        world.checker.violate(
+          "LIVENESS",
+          `${vm} should have been started ${times} times by now and be served; it was started ${started} times, and is served on ${served.length} nodes`,
+        );
+      return true;
+    }
+    default:
+      return assertNever(action);
+  }
+}
+
+export function healVms(world: World): void {
+  for (const host of world.hosts.values()) if (host.storageGone !== null) setStorage(host, null);
+}
+
+function setStorage(host: Node, gone: Node["storageGone"]): void {
+  host.storageGone = gone;
+  host.actuator.storageChanged();
+}
+
+/** Pauses a running VM with the hypervisor's own tools and resumes it later, as a backup does. */
+function pauseByOthers(world: World, host: Node, vm: string, forUs: number): boolean {
+  const { vmKernel: kernel } = host;
+  const instance = kernel?.instances.get(vm);
+  if (kernel === null || instance?.state !== "running" || instance.migration !== null) return false;
+  instance.state = "paused";
+  host.actuator.vmsChanged();
+  host.inThisBoot(forUs, () => {
+    if (kernel.instances.get(vm) !== instance || instance.state !== "paused" || kernel.pausedByUs.has(vm))
+      return;
+    instance.state = "running";
+    world.vmChecker?.noteActing(host, vm);
+    startGuestWrites(host, kernel, vm);
+    host.actuator.vmsChanged();
+  });
+  return true;
+}

@@ -1,0 +1,164 @@
+import type { NodeId } from "@quorate/contracts";
+import type { VmOutcome, VmStep } from "@quorate/core-failover";
+import type { Host } from "../host/host.ts";
+import type { Network } from "../world/network.ts";
+import type { ClusterSetup } from "../options.ts";
+import type { Timeline } from "../world/timeline.ts";
+import type { VmChecker } from "../checkers/vm-checker.ts";
+import type { VmKernel } from "./kernel.ts";
+import type { SharedStorage } from "./storage.ts";
+
+const WRITE_MIN_US = 15_000;
+const WRITE_MAX_US = 45_000;
+
+/** The target host of a live migration. */
+type Target = Host & { readonly actuator: { vmsChanged(): void } };
+
+export type HypervisorWorld = Timeline & {
+  readonly cluster: ClusterSetup;
+  readonly hosts: ReadonlyMap<NodeId, Target>;
+  readonly network: Network;
+  readonly storage: SharedStorage;
+  readonly vmChecker: VmChecker | null;
+  readonly relocateAfterUs: number;
+};
+
+/** Simulates libvirt and QEMU for one boot of a host. The caller models their delays. */
+export class Hypervisor {
+  readonly kernel: VmKernel;
+  private readonly host: Host;
+  private readonly world: HypervisorWorld;
+
+  constructor(host: Host, kernel: VmKernel, world: HypervisorWorld) {
+    this.host = host;
+    this.kernel = kernel;
+    this.world = world;
+  }
+
+  execute(step: VmStep): VmOutcome {
+    const { kernel, host } = this;
+    if (!("vm" in step)) return failed("NO_SUCH_MACHINE");
+    const { vm } = step;
+    const instance = kernel.instances.get(vm);
+    switch (step.kind) {
+      case "start-copy": {
+        if (instance !== undefined) return failed("EXISTS");
+        if (host.storageGone !== null || !kernel.isOpen(vm, "storage")) return failed("STORAGE_GONE");
+        const execution = this.world.storage.begin(vm, host.nowUs());
+        kernel.instances.set(vm, { state: "running", execution, migration: null });
+        this.world.vmChecker?.noteActing(host, vm);
+        this.world.log(() => `node ${host.id} execution ${execution.id} of ${vm} runs`);
+        startGuestWrites(host, kernel, vm);
+        return { kind: "done" };
+      }
+      case "receive-copy":
+        // The target instance is created only when the source begins to send.
+        return instance === undefined ? { kind: "done" } : failed("EXISTS");
+      case "pause-copy":
+        if (instance?.state !== "running") return failed("NOT_RUNNING");
+        instance.state = "paused";
+        return { kind: "done" };
+      case "resume-copy":
+        // As with the real driver, resuming a running instance succeeds.
+        if (instance?.state === "running") return { kind: "done" };
+        if (instance?.state !== "paused" && instance?.state !== "incoming-complete")
+          return failed("NOT_PAUSED");
+        instance.state = "running";
+        this.world.vmChecker?.noteActing(host, vm);
+        startGuestWrites(host, kernel, vm);
+        return { kind: "done" };
+      case "destroy-copy":
+      case "shutdown-copy":
+        kernel.instances.delete(vm);
+        return { kind: "done" };
+      case "migrate-copy":
+        return this.migrated(vm, step.to);
+      default:
+        return failed("NOT_HERE");
+    }
+  }
+
+  /** Returns the target host of a live migration, or null if it is off or unreachable. */
+  private targetOf(to: NodeId): Target | null {
+    const { world } = this;
+    const other = world.hosts.get(to);
+    return other?.up === true && world.network.connects(this.host.id, to, world.cluster) ? other : null;
+  }
+
+  /** Begins a live migration. An instance is created on the target if the VM's disks can be opened there. */
+  migrationBegins(vm: string, to: NodeId): void {
+    const source = this.kernel.instances.get(vm);
+    const other = this.targetOf(to);
+    const kernel = other?.vmKernel;
+    if (source?.state !== "running" || other === null || kernel === undefined || kernel === null) return;
+    if (other.storageGone !== null || !kernel.isOpen(vm, "storage") || kernel.instances.has(vm)) return;
+    kernel.instances.set(vm, { state: "incoming", execution: null, migration: null });
+    source.migration = { to, cancelled: false };
+    other.actuator.vmsChanged();
+  }
+
+  /**
+   * As in QEMU, a migration hangs on its last writes until the storage responds or the connection is reset, even if it
+   * was cancelled.
+   */
+  migrationHangs(vm: string): boolean {
+    const migration = this.kernel.instances.get(vm)?.migration ?? null;
+    return migration !== null && migration.lostStorage !== true && this.host.storageGone === "silent";
+  }
+
+  /**
+   * Ends a live migration. On success the target has the whole state and stays paused; on failure the source keeps
+   * running.
+   */
+  private migrated(vm: string, to: NodeId): VmOutcome {
+    const { host, kernel } = this;
+    const source = kernel.instances.get(vm);
+    const migration = source?.migration ?? null;
+    if (source !== undefined) source.migration = null;
+    const other = this.targetOf(to);
+    const target = other?.vmKernel?.instances.get(vm);
+    // All of the guest's writes must be acknowledged first, so the source needs its storage.
+    const ready =
+      source?.state === "running" && kernel.isOpen(vm, "storage") && host.storageGone !== "silent";
+    if (!ready || migration === null || migration.cancelled || target?.state !== "incoming") {
+      // The receiving QEMU exits when the migration fails. A real one behind a cut would notice that later.
+      const there = this.world.hosts.get(to)?.vmKernel?.instances;
+      if (migration !== null && there?.get(vm)?.state === "incoming") there.delete(vm);
+      return failed("MIGRATION_FAILED");
+    }
+    source.state = "moved-out";
+    target.state = "incoming-complete";
+    target.execution = source.execution;
+    for (const execution of kernel.flush(vm)) this.world.storage.arrive(execution, `node ${host.id}`);
+    this.world.countFault("vm-moved");
+    other?.actuator.vmsChanged();
+    return { kind: "done" };
+  }
+}
+
+/**
+ * Makes the guest write continuously, whatever happens to Quorate's processes. Each write is sent or stays queued in a
+ * socket.
+ */
+export function startGuestWrites(host: Host, kernel: VmKernel, vm: string): void {
+  const { boot } = host;
+  const instance = kernel.instances.get(vm);
+  const random = host.random("guests");
+  const write = () => {
+    if (
+      host.boot !== boot ||
+      !host.up ||
+      kernel.instances.get(vm) !== instance ||
+      instance?.state !== "running"
+    )
+      return;
+    if (instance.execution !== null) kernel.queue(vm, instance.execution);
+    host.flushSockets(kernel, vm);
+    host.world.after(random.between(WRITE_MIN_US, WRITE_MAX_US), write);
+  };
+  host.world.after(random.between(0, WRITE_MIN_US), write);
+}
+
+export function failed(code: string): VmOutcome {
+  return { kind: "failed", error: { code, message: code, hint: "It is tried again." } };
+}

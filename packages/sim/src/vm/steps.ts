@@ -1,0 +1,166 @@
+import { assertNever, KERNEL_TICK_US } from "@quorate/contracts";
+import type { VmOutcome, VmStep } from "@quorate/core-failover";
+import type { LoopProcess } from "../processes/loop-process.ts";
+import { failed, type Hypervisor } from "./hypervisor.ts";
+import type { VmKernel } from "./kernel.ts";
+
+const DONE: VmOutcome = { kind: "done" };
+const LIBVIRT_MIN_US = 20_000;
+const LIBVIRT_MAX_US = 60_000;
+const START_MIN_US = 60_000;
+const START_MAX_US = 200_000;
+const MIGRATE_MIN_US = 150_000;
+const MIGRATE_MAX_US = 900_000;
+const POLL_US = 20_000;
+
+type Answer = (outcome: VmOutcome) => void;
+
+/** The simulated VM drivers. This executes one step and answers later, or never if the process dies. */
+export function executeVmStep(
+  actuator: LoopProcess,
+  hypervisor: Hypervisor,
+  step: VmStep,
+  isFirstListing: boolean,
+  answer: Answer,
+): void {
+  const { host, incarnation } = actuator;
+  const { kernel } = hypervisor;
+  const random = host.random("machines");
+  const command = (act: () => VmOutcome) => actuator.sendCommand(incarnation, step.kind, act, answer);
+  switch (step.kind) {
+    case "inspect-copies":
+      return inspect(actuator, kernel, isFirstListing, answer);
+    case "inspect-gates":
+      return command(() => ({ kind: "gates-seen", open: kernel.readGates() }));
+    case "renew-gates":
+      return renew(actuator, kernel, step, answer);
+    case "shut-gates":
+      return command(() => {
+        kernel.closeGates(step.vms);
+        return DONE;
+      });
+    case "reset-storage":
+      return command(() => (kernel.resetStorage(step.vm) ? DONE : failed("GATE_OPEN")));
+    case "save-records":
+      return actuator.performIfAlive(incarnation, step.kind, () => {
+        host.world.after(host.writeCostUs(), () => {
+          // The file is replaced atomically, so a write that a crash interrupts has no effect.
+          if (actuator.incarnation !== incarnation) return;
+          if (host.disk.isFull) return answer(failed("DISK_FULL"));
+          host.disk.vmInventory = step;
+          answer(DONE);
+        });
+      });
+    case "start-copy":
+    case "receive-copy":
+    case "pause-copy":
+    case "resume-copy":
+    case "destroy-copy":
+    case "shutdown-copy":
+    case "migrate-copy": {
+      const [minUs, maxUs] = durationRangeUs(step);
+      const { boot } = host;
+      const finish: Answer = (outcome) => {
+        if (host.boot === boot) kernel.pending -= 1;
+        if (actuator.incarnation !== incarnation) return;
+        if (step.kind === "resume-copy" && outcome.kind === "done") kernel.pausedByUs.delete(step.vm);
+        answer(outcome);
+      };
+      // libvirt completes the command even if the actuator dies. Only the answer depends on this incarnation.
+      return actuator.performIfAlive(incarnation, step.kind, () => {
+        if (step.kind === "pause-copy") kernel.pausedByUs.add(step.vm);
+        if (step.kind === "start-copy") kernel.pausedByUs.delete(step.vm);
+        kernel.pending += 1;
+        const fromUs = host.nowUs() + host.commandUs();
+        if (step.kind === "migrate-copy")
+          host.world.at(fromUs, () => {
+            if (host.up && host.boot === boot) hypervisor.migrationBegins(step.vm, step.to);
+          });
+        const end = (): void => {
+          if (!host.up || host.boot !== boot) return;
+          if (step.kind === "migrate-copy" && hypervisor.migrationHangs(step.vm))
+            host.world.after(POLL_US, end);
+          else finish(hypervisor.execute(step));
+        };
+        host.world.at(fromUs + random.between(minUs, maxUs), end);
+      });
+    }
+    case "cancel-migration":
+      return command(() => {
+        const migration = kernel.instances.get(step.vm)?.migration;
+        if (migration !== null && migration !== undefined) migration.cancelled = true;
+        return DONE;
+      });
+    case "announce-copy":
+      // The simulated network has no learning switches, so the announcement has no effect.
+      return host.world.after(0, () => actuator.incarnation === incarnation && answer(DONE));
+    case "adopt-watchdog":
+      return command(() => DONE);
+    case "arm-watchdog":
+    case "feed-watchdog":
+    case "disarm-watchdog":
+      // All VMs here are fenced by gates. Watchdogs are simulated in core-failover's own test world.
+      return command(() => failed("WATCHDOG_MISSING"));
+    default:
+      return assertNever(step);
+  }
+}
+
+function durationRangeUs(step: VmStep): [number, number] {
+  if (step.kind === "start-copy") return [START_MIN_US, START_MAX_US];
+  if (step.kind === "migrate-copy") return [MIGRATE_MIN_US, MIGRATE_MAX_US];
+  return [LIBVIRT_MIN_US, LIBVIRT_MAX_US];
+}
+
+/** Lists all instances. The first listing waits until the commands of the previous incarnation have completed. */
+function inspect(actuator: LoopProcess, kernel: VmKernel, isFirst: boolean, answer: Answer): void {
+  const { host, incarnation } = actuator;
+  const poll = () => {
+    if (actuator.incarnation !== incarnation) return;
+    if (isFirst && kernel.pending > 0) return host.world.after(POLL_US, poll);
+    const instances = [...kernel.instances].map(([vm, { state }]) => ({
+      ...{ vm, state },
+      ...(state === "paused" && !kernel.pausedByUs.has(vm) ? { held: true as const } : {}),
+    }));
+    actuator.sendCommand(
+      incarnation,
+      "inspect-copies",
+      () => ({ kind: "copies-seen" as const, copies: instances }),
+      answer,
+    );
+  };
+  actuator.performIfAlive(incarnation, "inspect-copies-wait", poll);
+}
+
+/**
+ * Models a renewal that has no permit prepared: two transactions, with the clock read between them. The real code
+ * (host/gate/lease-gate.ts), which prepares a permit for the next renewal, runs in the simulator only for the cluster
+ * address.
+ */
+function renew(
+  actuator: LoopProcess,
+  kernel: VmKernel,
+  step: VmStep & { kind: "renew-gates" },
+  answer: Answer,
+): void {
+  const { host, incarnation } = actuator;
+  const number = host.random("machines").between(1, 2 ** 30);
+  actuator.sendCommand(
+    incarnation,
+    "vm-permit",
+    () => kernel.permit(number, step.permitUs),
+    () => {
+      const remainingUs = step.leaseEndUs - host.localUs() - step.permitUs - 2 * KERNEL_TICK_US;
+      if (remainingUs < KERNEL_TICK_US) return answer(failed("GATE_LATE"));
+      actuator.sendCommand(
+        incarnation,
+        "vm-commit",
+        () => kernel.commit(number, step.open, remainingUs),
+        (committed) => {
+          if (!committed) return answer(failed("GATE_LATE"));
+          answer({ kind: "renewed", leaseEndUs: step.leaseEndUs });
+        },
+      );
+    },
+  );
+}

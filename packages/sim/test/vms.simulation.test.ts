@@ -1,0 +1,68 @@
+import { describe, expect, it } from "vitest";
+import { vmGenerators } from "../src/generators/vms.ts";
+import { runSeed } from "../src/run.ts";
+import { QUIET, type Schedule } from "../src/schedule.ts";
+import { shrink } from "../src/shrink.ts";
+
+const SEEDS = 2;
+
+describe("virtual machines in the simulated world", () => {
+  it.each(vmGenerators.map(({ name }) => name))(
+    "%s: INV-3, INV-4 and INV-7 hold, and every VM runs exactly once in the end",
+    async (generator) => {
+      const counts = { starts: 0, resumes: 0 };
+      for (let seed = 1; seed <= SEEDS; seed += 1) {
+        const { violations, faults } = await runSeed({ seed, generator });
+        expect(violations, `seed ${seed}`).toEqual([]);
+        counts.starts += faults["vm-start-copy"] ?? 0;
+        counts.resumes += faults["vm-resume-copy"] ?? 0;
+      }
+      // Each run starts three VMs at the beginning. Without further starts the faults would have tested nothing.
+      expect(counts.starts).toBeGreaterThan(3 * SEEDS);
+      expect(counts.resumes).toBeGreaterThan(0);
+    },
+    120_000,
+  );
+
+  it.each(["machines-unprotected", "machines-unprotected-unheard"])(
+    "%s: an unprotected VM keeps running, and never runs twice",
+    async (generator) => {
+      const { violations, faults } = await runSeed({ seed: 1, generator });
+      expect(violations).toEqual([]);
+      expect(faults["vm-protection"]).toBeGreaterThan(0);
+    },
+    120_000,
+  );
+
+  it.each([
+    ["machines-blip", 3],
+    ["machines-blip", 5],
+    ["machines-lost-host", 3],
+  ])(
+    "%s with %d nodes: VMs wait for a lost host as long as relocate_after says",
+    async (generator, nodes) => {
+      for (let seed = 1; seed <= SEEDS; seed += 1) {
+        const { violations, faults } = await runSeed({ seed, generator, nodes });
+        expect(violations, `seed ${seed}`).toEqual([]);
+        expect(faults["expect-started"]).toBeGreaterThan(0);
+      }
+    },
+    120_000,
+  );
+
+  it("shrinking keeps the VMs of a run that fails because of them", async () => {
+    const wrong = { atUs: 4_000_000, kind: "expect-started", vm: "vm1", times: 9, withinUs: 1 } as const;
+    const idle = { atUs: 3_000_000, kind: "vm-end", vm: "vm2" } as const;
+    const schedule: Schedule = { noise: QUIET, machines: 2, actions: [idle, wrong] };
+    const options = { seed: 1, schedule, faultUs: 5_000_000 };
+    const shortest = await shrink(options, await runSeed(options));
+    expect([shortest.schedule.actions, shortest.violations.length]).toEqual([[wrong], 1]);
+  });
+
+  it("replays a seed with VMs bit for bit", async () => {
+    const once = await runSeed({ seed: 3, generator: "machines-mixed" });
+    const again = await runSeed({ seed: 3, generator: "machines-mixed" });
+    expect(again.digest).toBe(once.digest);
+    expect(again.faults).toEqual(once.faults);
+  }, 120_000);
+});

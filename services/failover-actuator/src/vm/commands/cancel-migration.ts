@@ -1,0 +1,31 @@
+import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
+import { masterTerm } from "./confirm-off.ts";
+import type { VmComponents } from "../components.ts";
+
+/** Cancels a VM's live migration, or a pending request for one. This runs on the master. */
+export function cancelMigration(
+  components: VmComponents,
+  { vm, by }: { vm: VmId; by?: Issuer | undefined },
+): { from: NodeId; to: NodeId } {
+  masterTerm(components);
+  const { masterState, reports } = components.vmLoop.relocator;
+  const entry = masterState?.table[vm];
+  const from = entry?.owner ?? null;
+  const to = entry?.moving?.to ?? masterState?.moves[vm]?.to;
+  if (from === null || to === undefined) {
+    const isRestarting = (entry?.leavingFor ?? null) !== null;
+    const message = isRestarting
+      ? `${vm} is being moved by a restart, and its guest was already asked to shut down.`
+      : `${vm} is not being migrated.`;
+    throw new QuorateError("MACHINE_BUSY", message, "See: quorate vm list");
+  }
+  if (reports[from]?.leaving === true) {
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `Node ${from} is being stopped, so ${vm} cannot stay there.`,
+      `Let the migration go on, or shut the VM down: quorate vm stop ${quotedForShell(vm)}`,
+    );
+  }
+  components.vmLoop.toMaster({ kind: "cancel-move", vm, by });
+  return { from, to };
+}

@@ -1,0 +1,207 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
+import { compareRecords, isGivenUp } from "@quorate/core-failover";
+import { type VmDefinition, vmNumber } from "@quorate/host";
+import { refuseBlanksTooEarly } from "../compat/blank-names.ts";
+import type { VmComponents } from "../components.ts";
+import type { StoredRecord } from "../inventory/inventory.ts";
+import { diskOfBoth } from "./disk-clash.ts";
+
+/** How many times to poll for the record to reach the disk. That takes two tokens at most. */
+const DISK_POLLS = 40;
+/**
+ * Caps the poll interval, because the operator is waiting and a long token does not make the disk or the bus slower.
+ */
+const MAX_POLL_MS = 100;
+const MAX_REPORT_WAIT_MS = 2000;
+const FETCH_CONCURRENCY = 8;
+const HINT = "Give it its own name and UUID, or remove the other VM: quorate vm list";
+
+/**
+ * Throws MACHINE_EXISTS if another VM, stopped or running, has the name, the UUID, a MAC address or a disk. Returns the
+ * last record of a forgotten VM of this name on another node, or null. `replica` supplies the records of nodes that
+ * have not reported to this process.
+ */
+export async function refuseClash(
+  components: VmComponents,
+  parsed: VmDefinition,
+  replica: readonly StoredRecord[],
+): Promise<VmRecord | null> {
+  const vm = parsed.name;
+  refuseUnmanaged(components, vm);
+  const { node } = components.vmLoop.host.config;
+  const stored = components.inventory.all(replica);
+  const same = stored.find(({ record }) => record.vm === vm);
+  const after = same === undefined || same.node === node ? null : requireForgotten(same);
+  const others = stored.filter(({ record }) => record.vm !== vm && !isGivenUp(record));
+  await refuseOthers(components, { node, parsed }, others);
+  return after;
+}
+
+/** A definition, and the host on which its local disks are. */
+interface Candidate {
+  readonly node: NodeId;
+  readonly parsed: VmDefinition;
+}
+
+/** Throws QuorateError if a host cannot accept the name, or another one runs an unmanaged VM under it. */
+export function refuseUnmanaged(components: VmComponents, vm: string): void {
+  refuseBlanksTooEarly(vm, components.vmLoop.relocator, components.inventory);
+  const own = components.vmLoop.host.config.node;
+  for (const { node, copies } of components.inventory.reports) {
+    if (node === own || !copies.some((instance) => instance.vm === vm && instance.placement === null))
+      continue;
+    const message = `A VM with the name ${vm} already runs on node ${node}, and Quorate does not manage it.`;
+    throw new QuorateError("MACHINE_EXISTS", message, HINT);
+  }
+}
+
+/** Throws QuorateError if one of these VMs has the UUID, a MAC address or a disk of the definition. */
+export async function refuseOthers(
+  components: VmComponents,
+  candidate: Candidate,
+  others: readonly StoredRecord[],
+) {
+  // Definitions are fetched a few at a time, because parsing blocks the event loop, which also renews the leases.
+  for (let at = 0; at < others.length; at += FETCH_CONCURRENCY) {
+    await Promise.all(
+      others.slice(at, at + FETCH_CONCURRENCY).map((other) => refuseCommon(components, candidate, other)),
+    );
+  }
+}
+
+/** Checks against the other VM's next definition and its running one. An unavailable definition is skipped. */
+export async function refuseCommon(components: VmComponents, candidate: Candidate, other: StoredRecord) {
+  const { parsed } = candidate;
+  const { node, record } = other;
+  const digests = new Set([record.definition, record.started?.definition ?? record.definition]);
+  for (const digest of digests) {
+    const known = await components.definitions.get(digest, [node]).catch(() => null);
+    if (known === null) continue;
+    if (record.wanted !== "undefined") {
+      refuseNumber(parsed, other, known.parsed);
+      refuseMac(parsed, other, known.parsed);
+    }
+    refuseDisk(components, candidate, other, known.parsed);
+  }
+}
+
+/** Two UUIDs that map to the same number would share the user by which the kernel recognises a VM's connections. */
+function refuseNumber({ uuid }: VmDefinition, { node, record }: StoredRecord, other: VmDefinition) {
+  if (vmNumber(other.uuid) !== vmNumber(uuid)) return;
+  const which = other.uuid === uuid ? `the UUID ${uuid}` : `a UUID that counts as the same as ${uuid}`;
+  throw new QuorateError("MACHINE_EXISTS", `${record.vm} of node ${node} has ${which}.`, HINT);
+}
+
+/** Two NICs with the same MAC address on one bridge would steal each other's frames. */
+function refuseMac(parsed: VmDefinition, { node, record }: StoredRecord, other: VmDefinition) {
+  const both = parsed.nics.find(({ source, mac }) =>
+    other.nics.some((their) => their.source === source && their.mac === mac),
+  );
+  if (both === undefined) return;
+  throw new QuorateError(
+    "MACHINE_EXISTS",
+    `${record.vm} of node ${node} has the MAC address ${both.mac} on ${both.source} too, so neither could be reached reliably.`,
+    `Take <mac address='${both.mac}'/> out of the new definition. It then gets its own one, which stays the same.`,
+  );
+}
+
+/** Most clones start as a copy of the XML, which still names the original's disk. */
+function refuseDisk(
+  components: VmComponents,
+  candidate: Candidate,
+  { node, record }: StoredRecord,
+  other: VmDefinition,
+) {
+  const clash = diskOfBoth(candidate, { node, parsed: other });
+  // If the host with the overlay file is lost, the operator may define a new VM on the base image.
+  if (clash === null || (clash.above === "other" && isOut(components, node))) return;
+  const { source, target, above } = clash;
+  const [name, whose] = [`${record.vm} of node ${node}`, `${candidate.parsed.name}'s ${target}`];
+  const what =
+    above === "other"
+      ? `${name} uses an image that is based on the disk ${source}, which is ${whose}`
+      : `${name} has the disk ${source}, ${above === "one" ? `on which an image of ${whose} is based` : `which is ${whose}`}`;
+  if (record.wanted === "undefined") {
+    const hint = `Try again in a moment; if node ${node} is away, when it is back.`;
+    throw new QuorateError("MACHINE_BUSY", `${what}, which is being removed.`, hint);
+  }
+  const ways = `Give it its own disk, remove ${record.vm} (quorate vm forget ${quotedForShell(record.vm)})`;
+  throw above === null
+    ? new QuorateError(
+        "MACHINE_EXISTS",
+        `${what}: two VMs that write to the same disk destroy it.`,
+        `${ways}, or, if the guests share it, add <shareable/> to both definitions.`,
+      )
+    : new QuorateError(
+        "MACHINE_EXISTS",
+        `${what}: writing to the base of an image destroys the image.`,
+        above === "one" ? `${ways}.` : `${ways}, or merge the image first (virsh blockcommit).`,
+      );
+}
+
+function isOut({ vmLoop }: VmComponents, node: NodeId): boolean {
+  const members = vmLoop.relocator.quorumStatus?.members;
+  return members !== undefined && !members.includes(node);
+}
+
+/**
+ * Returns the record if the other node has forgotten the VM and its instance has ended. Otherwise it throws
+ * QuorateError.
+ */
+function requireForgotten({ node, record }: StoredRecord): VmRecord {
+  const { vm } = record;
+  if (isGivenUp(record)) return record;
+  if (record.wanted === "undefined") {
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `${vm} is being removed from node ${node}, which has not finished yet.`,
+      `Try again in a moment; if node ${node} is away, when it is back.`,
+    );
+  }
+  throw new QuorateError(
+    "MACHINE_EXISTS",
+    `${vm} belongs to node ${node} already.`,
+    `To change it: quorate vm define FILE --node ${node}. A different VM needs its own name and UUID.`,
+  );
+}
+
+/** Throws MACHINE_EXISTS if another node took the new VM's name while this definition was being processed. */
+export function refuseLateName(components: VmComponents, vm: string): void {
+  const same = components.inventory.all().find(({ record }) => record.vm === vm);
+  if (same !== undefined && same.node !== components.vmLoop.host.config.node) requireForgotten(same);
+}
+
+/**
+ * Resolves the race in which two nodes define the same name before either has the other's report. Once this record is
+ * on disk and reports have had half a token to arrive, both nodes see both records. As on the master, the newer record
+ * wins, and a tie goes to the lower node id. The loser withdraws its record and throws MACHINE_EXISTS.
+ */
+export async function refuseRival(components: VmComponents, vm: string, definition: string): Promise<void> {
+  if (components.otherNodes().length === 0) return;
+  const { tokenUs } = components.vmLoop.host.config;
+  const isSaved = () => components.vmLoop.host.vms[vm]?.saved?.definition === definition;
+  for (let polls = 0; !isSaved() && polls < DISK_POLLS; polls += 1)
+    await delay(Math.min(tokenUs / 20_000, MAX_POLL_MS));
+  await delay(Math.min(tokenUs / 2000, MAX_REPORT_WAIT_MS));
+  const rival = rivalOf(components, vm, definition);
+  if (rival === null) return;
+  components.vmLoop.toHost({ kind: "withdraw", vm, definition });
+  throw new QuorateError(
+    "MACHINE_EXISTS",
+    `${vm} was defined on node ${rival.node} at the same time, with different content. That definition is used, not this one.`,
+    `See: quorate vm show ${quotedForShell(vm)}. A different VM needs its own name and UUID.`,
+  );
+}
+
+function rivalOf(components: VmComponents, vm: string, definition: string): StoredRecord | null {
+  const { host } = components.vmLoop;
+  const { node } = host.config;
+  const own = { node, records: [host.vms[vm]?.record ?? []].flat() };
+  const others = components.inventory.reports.filter((report) => report.node !== node);
+  const [newest] = [own, ...others]
+    .flatMap(({ node: recordHolder, records }) => records.map((record) => ({ node: recordHolder, record })))
+    .filter(({ record }) => record.vm === vm && !isGivenUp(record))
+    .sort((left, right) => compareRecords(right.record, left.record) || left.node - right.node);
+  return newest === undefined || newest.record.definition === definition ? null : newest;
+}

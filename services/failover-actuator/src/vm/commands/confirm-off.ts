@@ -1,0 +1,84 @@
+import { type Issuer, type NodeId, QuorateError } from "@quorate/contracts";
+import { whyNotOff } from "@quorate/core-failover";
+import { type Bus, monotonicUs } from "@quorate/runtime";
+import type { VmComponents } from "../components.ts";
+
+/** How long to wait for each other host to say whether it still receives the node's heartbeats. */
+const REQUEST_TIMEOUT_MS = 800;
+
+export function masterTerm(components: VmComponents): number {
+  const { masterState } = components.vmLoop.relocator;
+  if (masterState !== null) return masterState.term;
+  throw new QuorateError("NOT_MASTER", "This node is not the master.", "Ask the master: quorate nodes");
+}
+
+/**
+ * Accepts an operator's confirmation that a host is off, unless there is evidence that it is on. Returns which of its
+ * VMs were placed elsewhere and which are still blocked.
+ */
+export async function confirmOff(
+  bus: Bus,
+  components: VmComponents,
+  { node, by }: { node: NodeId; by?: Issuer | undefined },
+) {
+  const term = masterTerm(components);
+  refuseUnlessOff(components, node);
+  await refuseIfHeard(bus, components, node);
+  // During those requests this node may have lost the mastership, or received a heartbeat from the host.
+  if (masterTerm(components) !== term) throw mayBeOn(node, "Another node became master meanwhile.");
+  refuseUnlessOff(components, node);
+  const waited = Object.entries(components.vmLoop.relocator.blocked).filter(([, reason]) =>
+    isAbout(reason, node),
+  );
+  components.vmLoop.toMaster({ kind: "confirm-off", node, by });
+  const { masterState, blocked } = components.vmLoop.relocator;
+  const placed: { vm: string; to: NodeId }[] = [];
+  const left: { vm: string; reason: NonNullable<(typeof blocked)[string]> }[] = [];
+  for (const [vm] of waited) {
+    const reason = blocked[vm];
+    const to = masterState?.table[vm]?.owner ?? null;
+    if (reason !== undefined) left.push({ vm, reason });
+    else if (to !== null && to !== node) placed.push({ vm, to });
+  }
+  return { term, placed, left };
+}
+
+function isAbout({ facts }: { facts?: Record<string, unknown> | undefined }, node: NodeId): boolean {
+  return facts?.["node"] === node;
+}
+
+function refuseUnlessOff(components: VmComponents, node: NodeId): void {
+  const why = whyNotOff(components.vmLoop.relocator, node, monotonicUs());
+  if (why !== null) throw mayBeOn(node, why);
+}
+
+/**
+ * Refuses if the node answers, or if any other host receives its heartbeats: it may be cut off from the master only.
+ * Silence proves nothing, so in that case the operator's confirmation decides.
+ */
+async function refuseIfHeard(bus: Bus, components: VmComponents, node: NodeId): Promise<void> {
+  await Promise.all(
+    components.otherNodes().map(async (other) => {
+      const peers = await bus
+        .request("membership", "status", other, {}, REQUEST_TIMEOUT_MS)
+        .then((answer) => answer.peers.peers)
+        .catch((error: unknown) => {
+          if (error instanceof QuorateError) return null;
+          throw error;
+        });
+      if (peers === null) return;
+      if (other === node) throw mayBeOn(node, `Node ${node} still answers, so it is on.`);
+      const state = peers.find((peer) => peer.node === node)?.state;
+      if (state === "joined" || state === "suspect" || state === "one-way")
+        throw mayBeOn(node, `Node ${other} still hears node ${node}, so it is on.`);
+    }),
+  );
+}
+
+function mayBeOn(node: NodeId, why: string): QuorateError {
+  return new QuorateError(
+    "NODE_MAY_BE_ON",
+    why,
+    `Switch off the power of the host, not its network, and try again when \`quorate status\` shows it as fenced. If the host runs, it comes back automatically, and so do the VMs of node ${node}.`,
+  );
+}

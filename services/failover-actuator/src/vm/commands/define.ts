@@ -1,0 +1,412 @@
+import { randomUUID } from "node:crypto";
+import { setImmediate as yieldToEventLoop, setTimeout as delay } from "node:timers/promises";
+import { type FirmwareContent, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
+import { desiredOf } from "@quorate/core-failover";
+import { hotpluggedDevices, keepSnapshots, type VmDefinition, ownUserWarnings } from "@quorate/host";
+import { resolveDefinition } from "@quorate/host/resources";
+import { decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
+import {
+  type KnownDefinition,
+  settingsOfDefinition,
+  type StagedDefinition,
+} from "../inventory/definitions.ts";
+import type { StoredRecord } from "../inventory/inventory.ts";
+import type { VmComponents } from "../components.ts";
+import { basisOf, confirmation, recordCommand, requireRecords } from "./record-command.ts";
+import { refuseClash, refuseLateName, refuseRival } from "./clashes.ts";
+import { withGatedPorts } from "../gates/port-marks.ts";
+
+/** How long a definition waits for this host to finish with an unmanaged domain that has just ended. */
+const ENDED_WAIT_MS = 3000;
+const ENDED_POLL_MS = 20;
+
+interface DefineRequest extends DefinitionCommand {
+  readonly running?: boolean | undefined;
+  readonly firmware?: readonly FirmwareContent[] | undefined;
+}
+
+/** The data that a definition needs from libvirt and from other hosts. It is fetched before the serialised section. */
+interface Prefetched {
+  readonly autostarting: readonly string[];
+  readonly replica: readonly StoredRecord[];
+}
+
+interface Staged extends StagedDefinition {
+  /** The digest of the VM's definition from which this one took its UUID and snapshots. */
+  readonly completedBy: string | undefined;
+}
+
+/**
+ * Handles `vm define`. Only the check for clashes and the resulting write are serialised. The waits for the disk,
+ * libvirt and other processes overlap, so that many commands can run at once.
+ */
+export class Definer {
+  readonly #components: VmComponents;
+  readonly #parseQueue = serialQueue();
+  readonly #commitQueue = serialQueue();
+  readonly #prefetch: () => Promise<Prefetched>;
+
+  constructor(components: VmComponents) {
+    this.#components = components;
+    this.#prefetch = coalesced(async () => {
+      const [autostarting, replica] = await Promise.all([
+        components.hypervisor.autostarting(),
+        components.replicas.records(),
+      ]);
+      return { autostarting, replica: replica ?? [] };
+    });
+  }
+
+  /**
+   * Resolves when a quorum has stored the definition. Without the cluster's records, it resolves when the definition is
+   * on this host's disk and has been reported to the others.
+   * Throws QuorateError, and nothing has changed then: no file is left, and the packet filter and libvirt's autostart
+   * are as before.
+   */
+  async define(request: DefineRequest) {
+    const components = this.#components;
+    const isShared = await components.records.prepare();
+    if (request.node !== undefined || request.restored !== undefined) requireRecords(isShared);
+    const { vms } = components.vmLoop.host;
+    const staged: StagedDefinition[] = [];
+    const stage = async () => {
+      const definition = await this.#stage(request.xml, request.running === true);
+      staged.push(definition);
+      return definition;
+    };
+    try {
+      const [prefetched, first] = await bothSettled(this.#prefetch(), stage());
+      const { name: vm } = first.parsed;
+      await untilEndedIsGone(components, vm);
+      if (isShared && request.running !== true) return await this.#record(request, prefetched, first, stage);
+      const hasAutostart = prefetched.autostarting.includes(vm);
+      const { digest, xml, parsed, isNew } = await this.#commitQueue(async () => {
+        // The VM may have been redefined or snapshotted since this definition was completed, which makes it stale.
+        const isOld = components.vmLoop.host.vms[vm]?.record?.definition !== vms[vm]?.record?.definition;
+        const known = isOld ? await stage() : first;
+        return { ...known, isNew: await defineLocally(components, request, known, prefetched) };
+      });
+      if (isNew)
+        await restoringAutostart(components, vm, hasAutostart, () => refuseRival(components, vm, digest));
+      staged.pop()?.settle(true);
+      await gateAcceptedVm(components, vm, parsed);
+      // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
+      if (isShared) await recordAdopted(components, vm);
+      return await answerFor({ xml, parsed });
+    } finally {
+      for (const each of staged) each.settle(isReferenced(components, each.digest));
+    }
+  }
+
+  /**
+   * Commits the definition to a quorum. The VM's host applies it from the cluster's records, even if that is this host.
+   */
+  async #record(
+    request: DefineRequest,
+    { autostarting, replica }: Prefetched,
+    first: Staged,
+    stage: () => Promise<Staged>,
+  ) {
+    const components = this.#components;
+    const { name: vm } = first.parsed;
+    const hasAutostart = autostarting.includes(vm);
+    let known = first;
+    let isAutostartOff = false;
+    const decide = async () => {
+      if (knownRecord(components, vm)?.definition !== known.completedBy) known = await stage();
+      const before = knownRecord(components, vm);
+      const write = await decideDefinition(components, request, known, replica);
+      const instance = components.vmLoop.host.vms[vm]?.instance ?? null;
+      const isNew = before === null || before.wanted === "undefined";
+      if (isNew && instance !== null) throw unmanagedError(vm, before === null);
+      if (!isNew && before.released === null) await refuseAnotherUser(components, before, known.parsed.uuid);
+      components.ruleset.check(vm, known.parsed);
+      // A host whose packet filter does not work accepts no VM.
+      await components.ruleset.load();
+      // Autostart is turned off before the record is written, or a crash could leave a managed VM that libvirt starts
+      // at boot.
+      isAutostartOff ||= hasAutostart;
+      if (hasAutostart) await components.hypervisor.setAutostart(vm, false);
+      // The firmware state is stored after all checks but before the record, because the VM may start on another host
+      // at once.
+      if (request.restored !== undefined)
+        await components.firmware.restore(known.xml, request.firmware ?? []);
+      else if (isNew && write.desired.node === components.vmLoop.host.config.node)
+        await components.firmware.adopt(known.xml);
+      return [write] as const;
+    };
+    const [entry] = await this.#commitQueue(() => recordCommand(components, "definition", decide)).catch(
+      (error: unknown) => restoringAutostart(components, vm, isAutostartOff, () => Promise.reject(error)),
+    );
+    const { parsed } = known;
+    const recorded = await confirmation(components, entry);
+    if (entry.node === components.vmLoop.host.config.node) await gateAcceptedVm(components, vm, parsed);
+    return { ...(await answerFor(known)), recorded };
+  }
+
+  /** Completes the definition and writes it to disk. */
+  async #stage(request: string, isRunning: boolean): Promise<Staged> {
+    const { definitions } = this.#components;
+    const before = this.#components.records.desired;
+    const { xml, parsed } = await this.#parseQueue(async () => {
+      // Parsing blocks the event loop, which also renews the leases, so it yields before each definition.
+      await yieldToEventLoop();
+      const resolved = await resolveDefinition(
+        request,
+        "the definition",
+        this.#components.hypervisor.resources,
+      );
+      const marked = await withGatedPorts(resolved, this.#components, isRunning);
+      const complete = await definitions.complete(marked, "the definition", (name) =>
+        uuidOf(this.#components, name),
+      );
+      const whole = definitions.addStorageNetworks(complete);
+      const read = definitions.read(whole, "the definition");
+      const followed = await withSnapshots(this.#components, read.name, whole);
+      if (followed === null) return { xml: whole, parsed: read };
+      const xml = definitions.addStorageNetworks(followed);
+      return { xml, parsed: definitions.read(xml, "the definition") };
+    });
+    // If the record changed during the completion, the empty digest forces another completion.
+    const isSame =
+      desiredOf(before, parsed.name) === desiredOf(this.#components.records.desired, parsed.name);
+    const completedBy = isSame ? knownRecord(this.#components, parsed.name)?.definition : "";
+    return { ...(await definitions.stage(xml, parsed)), completedBy };
+  }
+}
+
+async function answerFor({ xml, parsed }: Pick<KnownDefinition, "xml" | "parsed">) {
+  const warnings = await ownUserWarnings(xml, parsed);
+  return {
+    ...{ vm: parsed.name, obstacles: [...parsed.obstacles], elsewhere: [...parsed.elsewhere] },
+    ...(warnings.length === 0 ? {} : { warnings }),
+  };
+}
+
+/**
+ * Like `Promise.all`, but waits for both even if one rejects, so that nothing is written after the command has failed.
+ */
+async function bothSettled<First, Second>(first: Promise<First>, second: Promise<Second>) {
+  await Promise.allSettled([first, second]);
+  return await Promise.all([first, second]);
+}
+
+function isReferenced({ inventory }: VmComponents, digest: string): boolean {
+  return inventory
+    .all()
+    .some(({ record }) => record.definition === digest || record.started?.definition === digest);
+}
+
+async function untilEndedIsGone({ vmLoop }: VmComponents, vm: string): Promise<void> {
+  const endMs = performance.now() + ENDED_WAIT_MS;
+  const hasJustEnded = () => {
+    const instance = vmLoop.host.vms[vm]?.instance;
+    return instance?.state === "ended" && instance.placement === null;
+  };
+  while (hasJustEnded() && performance.now() < endMs) await delay(ENDED_POLL_MS);
+}
+
+/**
+ * The record is written by now, so a failure is only logged. The VM's start loads the filter again and reports any
+ * error.
+ */
+async function gateAcceptedVm({ ruleset, logFailure }: VmComponents, vm: string, parsed: VmDefinition) {
+  try {
+    ruleset.addVm(vm, parsed);
+    await ruleset.load();
+  } catch (error) {
+    logFailure(error, `${vm} is not in the packet filter yet`);
+  }
+}
+
+/** Turns libvirt's autostart on again if `act` refuses the command and the domain had it. */
+async function restoringAutostart<Result>(
+  { hypervisor, logFailure }: VmComponents,
+  vm: string,
+  hadAutostart: boolean,
+  act: () => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await act();
+  } catch (error) {
+    if (hadAutostart)
+      await hypervisor
+        .setAutostart(vm, true)
+        .catch((failure: unknown) =>
+          logFailure(failure, `the autostart of ${vm} could not be turned on again`),
+        );
+    throw error;
+  }
+}
+
+/**
+ * Defines the VM in this host's own records. Returns whether it is new, and so must be checked against other hosts'
+ * records.
+ */
+async function defineLocally(
+  components: VmComponents,
+  { prio, wanted, running: isRunning, anywhere, by }: DefineRequest,
+  { digest, xml, parsed }: KnownDefinition,
+  { autostarting, replica }: Prefetched,
+): Promise<boolean> {
+  const { name: vm, uuid } = parsed;
+  const after = await refuseClash(components, parsed, replica);
+  const { record = null, instance: instance = null } = components.vmLoop.host.vms[vm] ?? {};
+  // A forgotten VM that is defined again counts as new.
+  const known = record?.wanted === "undefined" ? null : record;
+  if (known !== null && instance !== null) await refuseAnotherUser(components, known, uuid);
+  const isAdopted = isRunning === true && record === null && after === null && instance?.state === "running";
+  if (known === null && instance !== null && !isAdopted)
+    throw unmanagedError(vm, record === null && after === null);
+  components.ruleset.check(vm, parsed);
+  // A host whose packet filter does not work accepts no VM.
+  await components.ruleset.load();
+  if (known === null) await components.firmware.adopt(xml, { isRunning: isAdopted });
+  const running = isAdopted ? await adoptedInstance(components, vm, { digest, xml }) : undefined;
+  const hasAutostart = autostarting.includes(vm);
+  await restoringAutostart(components, vm, hasAutostart, async () => {
+    // Autostart is turned off before the record is written, or a crash could leave a managed VM that libvirt starts at
+    // boot.
+    if (hasAutostart) await components.hypervisor.setAutostart(vm, false);
+    // There is no await between this check and the record, so another host's record cannot arrive in between.
+    if (known === null && after === null) refuseLateName(components, vm);
+    components.vmLoop.toHost({
+      kind: "define",
+      after,
+      ...(running === undefined ? {} : { running }),
+      record: {
+        vm,
+        ...settingsOfDefinition({ digest, xml, parsed }),
+        prio: prio ?? known?.prio ?? 0,
+        wanted: wanted ?? known?.wanted ?? "running",
+        ...(known === null && !isAdopted && anywhere !== true
+          ? { firstNode: components.vmLoop.host.config.node }
+          : {}),
+      },
+      by: by ?? null,
+    });
+    if (after !== null && components.vmLoop.host.vms[vm]?.record?.definition !== digest) {
+      const message = `${vm} was not accepted yet: this host is still busy with an earlier command for it.`;
+      throw new QuorateError("MACHINE_BUSY", message, "Try again in a moment.");
+    }
+  });
+  return known === null;
+}
+
+function unmanagedError(vm: string, canBeAdopted: boolean): QuorateError {
+  const name = quotedForShell(vm);
+  return new QuorateError(
+    "MACHINE_BUSY",
+    `${vm} runs here, but was not started by Quorate, which therefore cannot cut it off.`,
+    canBeAdopted
+      ? `To manage it without a restart: quorate vm adopt ${name}. Or shut it down (virsh shutdown ${name}) and define it again; then it is started.`
+      : `Shut it down (virsh shutdown ${name}) and define it again; then it is started.`,
+  );
+}
+
+/** The record that a new definition of this name changes. Without the cluster's records that is only ever this host's. */
+function knownRecord(components: VmComponents, vm: string): VmRecord | null {
+  const record = components.records.isInUse
+    ? basisOf(components, vm, []).current?.record
+    : components.vmLoop.host.vms[vm]?.record;
+  return record ?? null;
+}
+
+/** Describes an adopted instance for its record. It is not gated until it is live-migrated or restarted. */
+async function adoptedInstance(
+  { hypervisor }: VmComponents,
+  vm: string,
+  { digest, xml }: { digest: string; xml: string },
+): Promise<NonNullable<VmRecord["started"]>> {
+  const [live] = await hypervisor.live([vm]);
+  if (live === undefined)
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `${vm} has just ended.`,
+      "Define it (quorate vm define); then it is started.",
+    );
+  return { definition: digest, gated: false, given: [...hotpluggedDevices(live.xml, xml).names] };
+}
+
+/** Returns the UUID for a definition that has none: the VM's current UUID, or a random one for a new VM. */
+async function uuidOf(components: VmComponents, vm: string): Promise<string> {
+  const record = knownRecord(components, vm);
+  if (record === null || record.wanted === "undefined") return randomUUID();
+  const { started, definition } = record;
+  const known = await components.definitions.find(definition, components.otherNodes());
+  if (known.parsed !== null) return known.parsed.uuid;
+  return (await components.definitions.get(started?.definition ?? definition, components.otherNodes())).parsed
+    .uuid;
+}
+
+/**
+ * Carries the VM's snapshot overlays over to a new definition, whose file may predate them. Returns null if there are
+ * none.
+ * The current definition is the source, not the record: a record names only snapshots that are local to this host, and
+ * none at all once a master of the released version has issued an order from it.
+ */
+async function withSnapshots(components: VmComponents, vm: string, xml: string): Promise<string | null> {
+  const record = knownRecord(components, vm);
+  if (record === null || record.wanted === "undefined") return null;
+  try {
+    const known = await components.definitions.find(record.definition, components.otherNodes());
+    return keepSnapshots(xml, known.xml);
+  } catch (error) {
+    // A definition that no host has any more is replaced by the new one, unless the record shows a snapshot overlay.
+    const isLost = error instanceof QuorateError && error.code === "DEFINITION_MISSING";
+    if (!isLost || (record.snapshot ?? null) !== null) throw error;
+    return null;
+  }
+}
+
+/**
+ * Refuses to change a running VM's UUID. The UUID determines the user by which the kernel recognises the VM's
+ * connections, so a change would cut them off.
+ */
+async function refuseAnotherUser(
+  components: VmComponents,
+  { vm, definition, started }: VmRecord,
+  uuid: string,
+) {
+  const { parsed } = await components.definitions.find(
+    started?.definition ?? definition,
+    components.otherNodes(),
+  );
+  // No instance can have been started from an unreadable definition.
+  if (parsed === null || parsed.uuid === uuid) return;
+  throw new QuorateError(
+    "MACHINE_BUSY",
+    `${vm} runs with the UUID ${parsed.uuid}, not ${uuid}, which cannot change while it runs.`,
+    `Keep the UUID, or stop it first: quorate vm stop ${quotedForShell(vm)}`,
+  );
+}
+
+/**
+ * Returns a function that runs actions one at a time. Two concurrent definitions would not be checked against each
+ * other.
+ */
+function serialQueue() {
+  let last: Promise<unknown> = Promise.resolve();
+  return <Answer>(act: () => Promise<Answer>): Promise<Answer> => {
+    const queued = last.then(act);
+    last = queued.catch(() => undefined);
+    return queued;
+  };
+}
+
+/**
+ * Coalesces calls: all calls made while a request is running share the next request, so no caller gets a stale result.
+ */
+function coalesced<Answer>(ask: () => Promise<Answer>): () => Promise<Answer> {
+  let running: Promise<unknown> = Promise.resolve();
+  let next: Promise<Answer> | null = null;
+  return () => {
+    next ??= running.then(() => {
+      next = null;
+      const answer = ask();
+      running = answer.catch(() => undefined);
+      return answer;
+    });
+    return next;
+  };
+}

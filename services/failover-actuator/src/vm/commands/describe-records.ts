@@ -1,0 +1,35 @@
+import type { FeatureInUse } from "@quorate/contracts";
+import { isDone, withDesired } from "@quorate/core-failover";
+import type { VmComponents } from "../components.ts";
+
+/** The VMs that the cluster's records show differently from the hosts' reports. Undefined: the records are not in use. */
+export function recordedVms({ records, inventory }: VmComponents) {
+  if (!records.isInUse) return undefined;
+  const all = inventory.ofHosts("saved");
+  return Object.entries(records.desired).flatMap(([vm, desired]) => {
+    const stored = all.get(vm);
+    const current = withDesired(stored, desired);
+    return current === stored ? [] : [{ ...current, isDone: isDone(stored, desired) }];
+  });
+}
+
+/**
+ * Lists what prevents a downgrade. An earlier version reads only the hosts' own records, so it would lose the commands
+ * that they lack. A command that is applied but unconfirmed would be applied again after the next upgrade, and
+ * overwrite later changes.
+ */
+export function recordsInUse({ records, inventory, vmLoop }: VmComponents): FeatureInUse[] {
+  const all = inventory.ofHosts("saved");
+  const { nodes } = vmLoop.relocator.config;
+  const open = Object.entries(records.desired).flatMap(([vm, desired]) => {
+    const stored = all.get(vm);
+    // A host that was removed never confirms anything, and an earlier version does not start the VMs that it alone can run.
+    const isWaiting = !desired.isConfirmed && nodes.includes(withDesired(stored, desired).node);
+    return isWaiting ? [vm] : [];
+  });
+  if (open.length === 0) return [];
+  const names =
+    open.length > 5 ? `${open.slice(0, 5).join(", ")} and ${open.length - 5} more` : open.join(", ");
+  const message = `Commands for ${names} are recorded, but not yet confirmed, and an earlier version would lose or repeat them.`;
+  return [{ feature: "cluster-records", message, remedy: "Bring all hosts back. See: quorate vm list" }];
+}

@@ -1,0 +1,154 @@
+import type { Reason } from "@quorate/contracts";
+import { forgottenVms, silentHosts, vmsDownWithHost, vmsWithoutOtherHost } from "@quorate/core-failover";
+import { monotonicUs } from "@quorate/runtime";
+import { blanksInUse, tableForAllHosts } from "../compat/blank-names.ts";
+import { recordedVms, recordsInUse } from "./describe-records.ts";
+import { firmwareInUse } from "../firmware/commands.ts";
+import type { VmComponents } from "../components.ts";
+import { NEWEST_STATE } from "../offers/offer-watch.ts";
+import { gatedPortsInUse } from "../gates/port-marks.ts";
+import { webServersInUse } from "../compat/web-servers.ts";
+
+/** Answers the `machines` request: the VMs, their owners, and their problems as this host sees them. */
+export function describe(components: VmComponents) {
+  const { host, relocator } = components.vmLoop;
+  const own = relocator.reports[host.config.node] ?? null;
+  const notes = definitionNotes(components);
+  const nowUs = monotonicUs();
+  const hasLease = (host.grant?.nodeLeaseEndUs ?? 0) > nowUs;
+  return {
+    silent: silentHosts(relocator, hasLease, nowUs),
+    down: vmsDownWithHost(relocator, nowUs),
+    // A VM whose newest firmware state is on a host of an older version is still started, and is shown as unknown.
+    noOtherHost: vmsWithoutOtherHost(relocator, nowUs, ({ what }) => what !== NEWEST_STATE),
+    forgotten: forgottenVms(
+      components.records.desired,
+      components.inventory.ofHosts("saved"),
+      relocator.config.nodes,
+    ),
+    report: host.instancesSeenAtUs === null ? null : own,
+    reports: components.inventory.reports,
+    offers: components.offers.summary(),
+    recorded: recordedVms(components),
+    table: tableForAllHosts(Object.values(relocator.masterState?.table ?? {}), components.inventory).map(
+      ({ vm, owner, placement, moving, leavingFor, moveFailure, ends }) => ({
+        vm,
+        owner,
+        placement,
+        ...(ends === undefined ? {} : { ends }),
+        // A VM that is shut down with its host has no target yet, because it goes to any host with capacity.
+        movingTo: moving?.to ?? (leavingFor === owner ? null : leavingFor),
+        ...(moveFailure === null ? {} : { moveFailure: { ...moveFailure, agoMs: agoMs(moveFailure.atUs) } }),
+      }),
+    ),
+    blocked: Object.entries(relocator.blocked).map(([vm, reason]) => ({ vm, reason })),
+    refusedMoves: Object.entries(relocator.masterState?.refusals ?? {}).map(([vm, { to, why }]) => ({
+      vm,
+      to,
+      why,
+    })),
+    obstacles: notes.flatMap(({ vm, obstacles }) =>
+      obstacles.length === 0 ? [] : { vm, obstacles: [...obstacles] },
+    ),
+    elsewhere: notes.flatMap(({ vm, elsewhere }) =>
+      elsewhere.length === 0 ? [] : { vm, notes: [...elsewhere] },
+    ),
+    groups: { together: relocator.config.policy.together, apart: relocator.config.policy.apart },
+    powerDevices: components.devices.configured.map((device) => device.node),
+    offProofs: Object.entries(relocator.masterState?.proofs ?? {}).map(([node, { source, atUs }]) => ({
+      node: Number(node),
+      witness: source,
+      agoMs: agoMs(atUs),
+    })),
+    offAttempts: Object.entries(relocator.masterState?.attempts ?? {})
+      .filter(([, { isStatusOnly }]) => isStatusOnly !== true)
+      .map(([node, { failures, why }]) => ({ node: Number(node), failures, why })),
+    watchdog: watchdogOf(components),
+    fencingNotes: components.portals.notes,
+    featuresInUse: [
+      ...blanksInUse(components.inventory),
+      ...recordsInUse(components),
+      ...gatedPortsInUse(components),
+      ...webServersInUse(components),
+      ...firmwareInUse(components.firmware, components.inventory),
+    ],
+    problems: [
+      ...problemsOf(components),
+      ...watchdogProblems(components),
+      ...components.storages.problems,
+      ...components.firmware.problems,
+      ...components.portals.problems(),
+      ...runningProblems(components),
+      ...components.running.portProblems,
+      ...deviceProblems(components),
+    ],
+  };
+}
+
+/** The failover obstacles and notes of each VM's newest definition, for the VMs of all hosts. */
+function definitionNotes({ inventory, definitions, offers }: VmComponents) {
+  return inventory.all().flatMap(({ record: { vm, definition, wanted, gated, storage } }) => {
+    const notes = definitions.peek(definition)?.parsed ?? offers.notesOf(definition);
+    if (notes === undefined || wanted === "undefined") return [];
+    // The master acts on the record, which a host of an older version may have written, so the record takes precedence.
+    return { vm, obstacles: gated && storage !== "local" ? [] : notes.obstacles, elsewhere: notes.elsewhere };
+  });
+}
+
+function agoMs(atUs: number): number {
+  return Math.max(0, Math.round((monotonicUs() - atUs) / 1000));
+}
+
+function watchdogOf({ vmLoop: { host }, watchdog }: VmComponents) {
+  const { timeoutMs } = watchdog;
+  if (host.watchdog === null && timeoutMs !== null && watchdog.problem() !== null)
+    return { timeoutMs, state: "missing" as const };
+  const timeoutUs = host.watchdog?.timeoutUs ?? host.config.watchdogUs;
+  if (timeoutUs === null) return null;
+  const state = host.starving ? ("starving" as const) : ("armed" as const);
+  return { timeoutMs: timeoutUs / 1000, state: host.watchdog === null ? ("idle" as const) : state };
+}
+
+function watchdogProblems({ watchdog, vmLoop: { host } }: VmComponents): Reason[] {
+  const problem = watchdog.problem();
+  // If arming was attempted, the failed operation already reports the problem.
+  const isTried = Object.keys(host.failedSteps).some((name) => name.startsWith("watchdog/"));
+  if (problem === null || isTried) return [];
+  return [
+    { code: problem.code, message: `${problem.message} ${problem.hint}`, facts: { subject: "watchdog" } },
+  ];
+}
+
+/** While this problem lasts, a new snapshot goes unnoticed, and a restart could roll the VM's disk back. */
+function runningProblems({ running: { problem } }: VmComponents): Reason[] {
+  if (problem === null || problem.code === "HYPERVISOR_DOWN") return [];
+  const message = `It is not known which VMs run here: ${problem.message} ${problem.hint}`;
+  return [{ code: problem.code, message, facts: { subject: "running" } }];
+}
+
+/** The operations that are currently failing, sorted by key. */
+function problemsOf(components: VmComponents): Reason[] {
+  return Object.entries(components.vmLoop.host.failedSteps)
+    .sort(([left], [right]) => (left < right ? -1 : 1))
+    .map(([subject, { error, failures }]) => ({
+      code: error.code,
+      message: `${vmOf(subject)}${error.message} ${error.hint}`,
+      facts: { subject, failures },
+    }));
+}
+
+/** Returns the name of the VM in an operation's key as a message prefix, or an empty string. */
+function vmOf(subject: string): string {
+  const vm = /^(?:copy|storage|cancel):([^/]+)\//.exec(subject)?.[1];
+  return vm === undefined ? "" : `${vm}: `;
+}
+
+/** The power devices that this host could not use as master. They are reported before a host has to be fenced. */
+function deviceProblems(components: VmComponents): Reason[] {
+  return components.devices.configured.flatMap((device) => {
+    const error = components.devices.problemOf(device);
+    if (error === null) return [];
+    const message = `The power device of node ${device.node} cannot be used from here: ${error.message} ${error.hint}`;
+    return [{ code: error.code, message, facts: { subject: `power-device/${device.node}` } }];
+  });
+}

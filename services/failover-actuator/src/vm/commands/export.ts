@@ -1,0 +1,43 @@
+import { QuorateError, type VmId } from "@quorate/contracts";
+import type { VmDefinition } from "@quorate/host";
+import { withLibvirtNetworks } from "@quorate/host/resources";
+import { exportFirmware } from "../firmware/commands.ts";
+import type { VmComponents } from "../components.ts";
+import { replicaIfNeeded } from "./record-command.ts";
+
+/** Returns a VM's newest record and the text of its definition, from any owner, even one that has failed. */
+export async function exportVm(components: VmComponents, vm: VmId, withFirmware?: "newest" | "stored") {
+  const replica = await replicaIfNeeded(components);
+  const stored = components.inventory.all(replica).find(({ record }) => record.vm === vm);
+  if (stored === undefined || stored.record.wanted === "undefined")
+    throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
+  const { node, record } = stored;
+  const { xml, parsed } = await components.definitions.find(record.definition, [
+    ...new Set([node, ...components.otherNodes()]),
+  ]);
+  return {
+    node,
+    record,
+    xml: withLibvirtNetworks(xml),
+    ...(withFirmware !== undefined && parsed !== null
+      ? { firmware: await exportFirmware(components.firmware, xml, withFirmware) }
+      : {}),
+    ...(parsed === null ? {} : { parts: partsOf(parsed) }),
+  };
+}
+
+function partsOf({ uuid, disks }: VmDefinition) {
+  const written = disks.filter(({ writing }) => writing !== "none");
+  return [
+    { name: `the UUID ${uuid}`, keys: [uuid] },
+    ...written.map(({ source, images }) => ({
+      name: `the disk ${source}`,
+      // An image's name is unique only on its server, so the key includes the server.
+      keys: images.flatMap((image) =>
+        image.endpoints.length === 0
+          ? image.source
+          : image.endpoints.map(({ address, port }) => `${image.source} ${address} ${port}`),
+      ),
+    })),
+  ];
+}

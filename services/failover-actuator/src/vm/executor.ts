@@ -1,0 +1,254 @@
+import { assertNever, type NodeId, QuorateError, VmIdSchema, type VmRecord } from "@quorate/contracts";
+import { isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-failover";
+import { type Hypervisor, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
+import { refuseUngatedNetworks } from "@quorate/host/resources";
+import { type Definitions, addRecordToRuleset } from "./inventory/definitions.ts";
+import type { ConfiguredWatchdog } from "./fencing/configured-watchdog.ts";
+import type { FirmwareSync } from "./firmware/firmware-sync.ts";
+import type { GateRuleset } from "./gates/ruleset.ts";
+import type { OwnPauses } from "./pause-markers.ts";
+import type { Migrations } from "./migration/migrations.ts";
+import type { RecordStore } from "./inventory/record-store.ts";
+import { hasGatedPorts, refuseBypassedPorts } from "./gates/open-vswitch.ts";
+
+export interface VmDeps {
+  readonly hypervisor: Hypervisor;
+  readonly gate: VmGate;
+  readonly ruleset: GateRuleset;
+  readonly store: RecordStore;
+  readonly definitions: Definitions;
+  readonly watchdog: ConfiguredWatchdog;
+  readonly pauses: OwnPauses;
+  readonly migrations: Pick<Migrations, "send" | "checkArrival" | "cancel">;
+  firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
+  /** The nodes that may have a record's definition, the most likely first. */
+  likelyHolders(): readonly NodeId[];
+  /** A VM's record, from any source that this host knows. */
+  recordOf(vm: string): VmRecord | null;
+  /** Whether a VM may be running on this host, according to the observed instances or the stored records. */
+  mayHaveVms(): boolean;
+  /**
+   * False while a host runs an earlier version, which cannot receive a VM that boots from private copies of its boot
+   * files.
+   */
+  allCopyBootFiles(): boolean;
+  /** Logs a failure that does not fail the step. */
+  logFailure(error: unknown, what: string): void;
+  /** Logs an unexpected exception in a step. */
+  unexpected(step: VmStep, error: unknown): void;
+}
+
+const DONE: VmOutcome = { kind: "done" };
+
+/** Executes one step. It never throws: a failure is returned as an outcome. */
+export async function executeVmStep(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
+  try {
+    return await perform(step, deps);
+  } catch (error) {
+    if (error instanceof QuorateError) {
+      const { code, message, hint } = error;
+      return { kind: "failed", error: { code, message, hint } };
+    }
+    deps.unexpected(step, error);
+    const message = error instanceof Error ? error.message : String(error);
+    return failed(
+      "TOOL_FAILED",
+      message,
+      "See `quorate log failover-actuator`. It is tried again automatically.",
+    );
+  }
+}
+
+async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
+  const { hypervisor, gate, ruleset, store } = deps;
+  switch (step.kind) {
+    case "inspect-copies": {
+      // A host that never reports blocks every start in the cluster and is never readmitted, so a host without libvirt
+      // reports no instances. A host that may have a VM waits for libvirt itself, because a container may merely lack
+      // libvirt's directory.
+      const hasNone = !deps.mayHaveVms() && (await hypervisor.isAbsent());
+      // A domain whose name no managed VM can have would make this host's whole report invalid.
+      const seen = (hasNone ? [] : await hypervisor.inspect()).filter(
+        ({ name }) => VmIdSchema.safeParse(name).success,
+      );
+      const gone = step.vms.filter((vm) => !seen.some(({ name }) => name === vm));
+      const ends = Object.fromEntries(
+        gone.flatMap((vm) => {
+          const how = hypervisor.endOf(vm);
+          return how === null ? [] : [[vm, how] as const];
+        }),
+      );
+      const copies = seen.map(({ name, state, held, pausedBy }) => {
+        const byOthers = held === true && !deps.pauses.has(name);
+        return { vm: name, state, ...(byOthers ? { held } : {}), ...(pausedBy && { pausedBy }) };
+      });
+      return { kind: "copies-seen", copies, ends };
+    }
+    case "inspect-gates": {
+      await ruleset.load();
+      const open = ruleset.takeOpenGates() ?? (await gate.inspect()).open;
+      return { kind: "gates-seen", open: open.map((each) => ({ ...each })) };
+    }
+    case "renew-gates":
+      return await renew(step, deps);
+    case "shut-gates": {
+      ruleset.takeOpenGates();
+      const closing = await gate.closeGate(step.vms);
+      if (closing.outcome === "confirmed") return DONE;
+      // If the tables were deleted, all traffic passes. They are therefore recreated, with all gates closed.
+      ruleset.invalidate();
+      await ruleset.load();
+      return failed(
+        "TOOL_FAILED",
+        `${step.vms.join(", ")} could not be cut off from network and storage: ${closing.message}`,
+        "It is tried again. The kernel does it automatically when this host's lease expires.",
+      );
+    }
+    case "reset-storage": {
+      // This is the first step of a start, so the VM may not be in the ruleset yet.
+      const record = deps.recordOf(step.vm);
+      if (record !== null && !isGivenUp(record)) await addToRuleset(record, deps);
+      // An unmanaged domain has no user of its own, and so no connections that could be reset.
+      if (!ruleset.has(step.vm)) return DONE;
+      await ruleset.load();
+      await gate.resetStorage(step.vm);
+      return DONE;
+    }
+    case "save-records":
+      await store.writeRecords(step);
+      return DONE;
+    case "start-copy":
+    case "receive-copy":
+      return await start(step, deps);
+    case "pause-copy":
+      try {
+        deps.pauses.add(step.vm);
+      } catch (error) {
+        // The VM is paused regardless. Its record also shows that Quorate paused it, unless that write failed too.
+        deps.unexpected(step, error);
+      }
+      await hypervisor.pause(step.vm);
+      return DONE;
+    case "resume-copy":
+      // The guest's memory exists only here, so it resumes even if hooking fails. Its record then marks it as not
+      // gated.
+      await ruleset
+        .hookPorts(step.vm)
+        .catch((error: unknown) => deps.logFailure(error, "a port is not gated"));
+      await resume(step.vm, deps);
+      return DONE;
+    case "destroy-copy":
+      await hypervisor.destroy(step.vm);
+      await deps.firmware().captureLast(step.vm);
+      return DONE;
+    case "shutdown-copy": {
+      const isInTime = await hypervisor.shutDown(step.vm, Math.round(step.graceUs / 1000));
+      return isInTime ? DONE : { kind: "done", forced: true };
+    }
+    case "migrate-copy":
+      await deps.migrations.send(step);
+      return DONE;
+    case "cancel-migration":
+      await deps.migrations.cancel(step.vm);
+      return DONE;
+    case "announce-copy":
+      await hypervisor.announce(step.vm);
+      return DONE;
+    case "adopt-watchdog": {
+      const timeoutMs = await deps.watchdog.adopt();
+      return timeoutMs === null ? DONE : { kind: "armed", timeoutUs: timeoutMs * 1000 };
+    }
+    case "arm-watchdog":
+      return {
+        kind: "armed",
+        timeoutUs: (await deps.watchdog.arm(Math.floor(step.timeoutUs / 1000))) * 1000,
+      };
+    case "feed-watchdog":
+      deps.watchdog.feed();
+      return DONE;
+    case "disarm-watchdog":
+      await deps.watchdog.disarm();
+      return DONE;
+    default:
+      return assertNever(step);
+  }
+}
+
+async function renew(step: VmStep & { kind: "renew-gates" }, deps: VmDeps): Promise<VmOutcome> {
+  const { gate, ruleset } = deps;
+  const { leaseEndUs, permitUs } = step;
+  const logFailure = (error: unknown) =>
+    deps.logFailure(error, "the packet filter for VMs is not up to date");
+  // A VM whose definition is missing stays cut off, and the other gates are renewed without it.
+  const held = step.open.filter(({ vm }) => ruleset.has(vm));
+  if (held.length === 0 || !held.every(({ vm }) => ruleset.isLoaded(vm))) {
+    await ruleset.load().catch((error: unknown) => {
+      if (!held.some(({ vm }) => ruleset.isLoaded(vm))) throw error;
+      logFailure(error);
+    });
+  }
+  const open = held.filter(({ vm }) => ruleset.isLoaded(vm));
+  ruleset.takeOpenGates();
+  const renewal = await gate.renew({ open, leaseEndUs, permitUs });
+  if (renewal.outcome === "open") {
+    // Other changes are loaded after the renewal, because a load may be slow, or fail because of another VM.
+    void ruleset.load().catch(logFailure);
+    return { kind: "renewed", leaseEndUs: renewal.leaseEndUs };
+  }
+  if (renewal.refusal === "not-loaded" || renewal.refusal === "tool-failed") ruleset.invalidate();
+  const message = `The network and storage of the VMs here could not be kept open: ${renewal.message}`;
+  return failed("TOOL_FAILED", message, "It is tried again automatically.");
+}
+
+async function start(
+  step: VmStep & { kind: "start-copy" | "receive-copy" },
+  deps: VmDeps,
+): Promise<VmOutcome> {
+  // The VM must be in the gate's tables before its instance exists. A live migration creates the target instance
+  // itself.
+  await addToRuleset(step.record, deps);
+  await deps.ruleset.load();
+  const { resources } = deps.hypervisor;
+  if (step.kind === "receive-copy") {
+    const runs = deps.definitions.peek(step.record.started?.definition ?? step.record.definition);
+    if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
+    if (runs !== undefined) await refuseBypassedPorts(runs.parsed, deps.hypervisor);
+    await deps.migrations.checkArrival(step.record, step.from);
+    if (runs !== undefined) await deps.firmware().expectArrival(runs.xml);
+    await deps.hypervisor.receive();
+    if (runs !== undefined) await deps.hypervisor.copyBootFiles(step.vm, runs.xml);
+    return DONE;
+  }
+  const { xml, parsed } = await deps.definitions.get(step.record.definition, deps.likelyHolders());
+  await refuseUngatedNetworks(xml, resources);
+  await refuseBypassedPorts(parsed, deps.hypervisor);
+  await deps.firmware().install(xml, step.record.placement);
+  const number = vmNumber(parsed.uuid);
+  const prepared = prepareDefinition(xml, { number });
+  const own = deps.allCopyBootFiles() ? await deps.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
+  // The tap of an Open vSwitch port can be gated only once it exists, so the guest starts paused.
+  const paused = hasGatedPorts(parsed);
+  if (paused) deps.pauses.add(step.vm);
+  else deps.pauses.delete(step.vm);
+  await deps.hypervisor.start(step.vm, own, { paused });
+  if (!paused) return DONE;
+  await deps.ruleset.hookPorts(step.vm);
+  await resume(step.vm, deps);
+  return DONE;
+}
+
+async function resume(vm: string, { hypervisor, pauses }: VmDeps): Promise<void> {
+  await hypervisor.resume(vm);
+  pauses.delete(vm);
+}
+
+async function addToRuleset(
+  record: VmRecord,
+  { definitions, likelyHolders, ruleset }: VmDeps,
+): Promise<void> {
+  await addRecordToRuleset(record, ruleset, (digest) => definitions.find(digest, likelyHolders()));
+}
+
+function failed(code: string, message: string, hint: string): VmOutcome {
+  return { kind: "failed", error: { code, message, hint } };
+}

@@ -1,0 +1,245 @@
+import { QuorateError } from "@quorate/contracts";
+import {
+  checkVms,
+  type GatedVm,
+  hasUnnamedServers,
+  isWithin,
+  type VmDefinition,
+  type VmGate,
+  type VmGateInspection,
+  vmNumber,
+  type StorageEndpoint,
+  type StorageNetwork,
+} from "@quorate/host";
+import { endpointsOf, gatedVm, type KnownDefinition, networksOf } from "../inventory/definitions.ts";
+
+type OpenGates = VmGateInspection["open"];
+
+/**
+ * The desired content of the VM gate's nftables tables: every VM that this process knows of, and every storage and
+ * network that a VM or the configuration names. Each VM is validated before it is added, so that it cannot make the
+ * load fail for the others. A storage is never removed while the process runs, because a leftover instance could then
+ * reach it.
+ */
+export class GateRuleset {
+  readonly #gate: VmGate;
+  readonly #isInUse: (vm: string) => boolean;
+  readonly #vms = new Map<string, GatedVm>();
+  readonly #namesByNumber = new Map<number, string>();
+  /** The storage endpoints, keyed by address and port. */
+  readonly #storage = new Map<string, StorageEndpoint>();
+  readonly #networks = new Map<string, StorageNetwork>();
+  /** The numbers of the confined VMs, which can reach only the storages and networks in the ruleset. */
+  readonly #confined = new Set<number>();
+  /**
+   * The numbers of the VMs whose instance has an ungated NIC. All other VMs' processes can send only under the lease.
+   */
+  readonly #exempt = new Set<number>();
+  /**
+   * The NICs that are or were Open vSwitch ports, by VM number. None is removed, because an instance may still use it.
+   */
+  readonly #hooked = new Map<number, number[]>();
+  #configured: readonly StorageEndpoint[] = [];
+  #loaded = "";
+  /** The VMs with such ports at the last attempt to hook them, as JSON. It is empty when another attempt is due. */
+  #hookedLast = "";
+  #unhooked: ReadonlyMap<string, QuorateError> = new Map();
+  #hooking: Promise<void> = Promise.resolve();
+  /** The VMs of the last successful load, or null if the tables may have been deleted. */
+  #inKernel: ReadonlyMap<string, GatedVm> | null = null;
+  #found: { readonly open: OpenGates; readonly atMs: number } | null = null;
+  #loading: Promise<void> = Promise.resolve();
+
+  /** A VM for which `isInUse` is false gives up its number to another VM that needs it, for example after a rename. */
+  constructor(gate: VmGate, isInUse: (vm: string) => boolean) {
+    this.#gate = gate;
+    this.#isInUse = isInUse;
+  }
+
+  /** Throws QuorateError if `addVm` would, but changes nothing. */
+  check(vm: string, parsed: VmDefinition): void {
+    const vmEntry = gatedVm(vm, parsed);
+    checkVms({ gatedVms: [vmEntry], storage: endpointsOf(parsed), networks: networksOf(parsed) });
+    const other = this.#namesByNumber.get(vmEntry.number);
+    if (other === undefined || other === vm || !this.#isInUse(other)) return;
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `${other} is still active on this host, with the UUID of ${vm} or one that counts as the same.`,
+      `Wait until it has ended (quorate vm list), or give ${vm} another UUID.`,
+    );
+  }
+
+  /** Throws QuorateError, and changes nothing, if this VM cannot be gated. */
+  addVm(vm: string, parsed: VmDefinition): void {
+    this.check(vm, parsed);
+    const { number, nicCount } = gatedVm(vm, parsed);
+    const before = this.#vms.get(vm);
+    if (before !== undefined) this.#namesByNumber.delete(before.number);
+    this.#vms.delete(this.#namesByNumber.get(number) ?? vm);
+    // A running VM keeps the NICs that its new definition lacks.
+    const nicsBefore = before?.number === number ? before.nicCount : 0;
+    this.#vms.set(vm, { vm, number, nicCount: Math.max(nicCount, nicsBefore) });
+    this.#namesByNumber.set(number, vm);
+    this.addStorage(parsed);
+  }
+
+  has(vm: string): boolean {
+    return this.#vms.has(vm);
+  }
+
+  /** Whether the kernel's tables have this VM in its current form, so that its gate can be renewed without a load. */
+  isLoaded(vm: string): boolean {
+    const [wanted, loaded] = [this.#vms.get(vm), this.#inKernel?.get(vm)];
+    return wanted !== undefined && wanted.number === loaded?.number && wanted.nicCount === loaded.nicCount;
+  }
+
+  /** Adds only the storages of a definition, for a running VM whose disks have changed. Throws like `addVm`. */
+  addStorage(parsed: VmDefinition): void {
+    const [storage, networks] = [endpointsOf(parsed), networksOf(parsed)];
+    checkVms({ gatedVms: [], storage, networks });
+    for (const each of storage) this.#storage.set(`${each.address} ${each.port}`, each);
+    this.#addNetworks(networks);
+  }
+
+  /** Sets the definition from which the VM's instance was started, or is about to be. */
+  setRunningDefinition({ xml, parsed }: KnownDefinition): void {
+    const number = vmNumber(parsed.uuid);
+    const networks = networksOf(parsed);
+    // A VM with an iSCSI portal or a web server is not confined, since those may be anywhere. The lease still covers
+    // them.
+    if (networks.length > 0 && !hasUnnamedServers(xml)) this.#confined.add(number);
+    else this.#confined.delete(number);
+    this.#addNetworks(networks);
+    const hooked = parsed.nics
+      .filter(({ gated }) => gated)
+      .flatMap((nic, index) => (nic.hooked === true ? index : []));
+    if (hooked.length > 0)
+      this.#hooked.set(number, [...new Set([...(this.#hooked.get(number) ?? []), ...hooked])]);
+    // With user-mode networking, the guest's connections belong to the QEMU process, and closing them would lose data.
+    if (parsed.nics.every(({ gated }) => gated)) this.#exempt.delete(number);
+    else this.#exempt.add(number);
+  }
+
+  configure(storage: readonly StorageEndpoint[], networks: readonly StorageNetwork[] = []): void {
+    this.#configured = storage;
+    this.#addNetworks(networks);
+  }
+
+  #addNetworks(networks: readonly StorageNetwork[]): void {
+    for (const each of networks) this.#networks.set(`${each.network} ${each.ports}`, each);
+  }
+
+  /**
+   * Call this when an unmanaged VM may have ended. The next load then checks whether its user must still be let
+   * through.
+   */
+  recheckOutsiders(): void {
+    if (this.#gate.hasUnmanagedVms) this.#loaded = "";
+  }
+
+  /** Call this when a tap may have been created. Open vSwitch ports are then hooked again after the next load. */
+  recheckPorts(): void {
+    this.#hookedLast = "";
+  }
+
+  /** Resolves when the VM's Open vSwitch ports, if it has any, are behind the gate. Throws QuorateError. */
+  async hookPorts(vm: string): Promise<void> {
+    if (!this.#hooked.has(this.#vms.get(vm)?.number ?? -1)) return;
+    this.recheckPorts();
+    const problem = (await this.unhookedPorts()).get(vm);
+    if (problem !== undefined) throw problem;
+  }
+
+  /** Returns the VMs with an Open vSwitch port that is not behind the gate, after retrying earlier failures. */
+  async unhookedPorts(): Promise<ReadonlyMap<string, QuorateError>> {
+    if (this.#unhooked.size > 0) this.recheckPorts();
+    await this.#hook();
+    return this.#unhooked;
+  }
+
+  #hook(): Promise<void> {
+    const queued = this.#hooking.then(() => this.#hookNow());
+    this.#hooking = queued.catch(() => this.recheckPorts());
+    return queued;
+  }
+
+  async #hookNow(): Promise<void> {
+    const vms = [...this.#vms.values()].flatMap((vmEntry) => {
+      const hookedNics = this.#hooked.get(vmEntry.number);
+      return hookedNics === undefined ? [] : { ...vmEntry, hookedNics };
+    });
+    const wanted = JSON.stringify(vms);
+    if (wanted === this.#hookedLast) return;
+    this.#hookedLast = wanted;
+    const failures = [...(await this.#gate.hookPorts(vms))];
+    this.#unhooked = new Map(failures.map(([vm, error]) => [vm, unhookedError(vm, error)]));
+  }
+
+  /** Forces the next load, because the tables may have been deleted. */
+  invalidate(): void {
+    this.#loaded = "";
+    this.#inKernel = null;
+    this.recheckPorts();
+  }
+
+  /**
+   * Returns, once, the gates that the last load found open, or null. After a restart that saves an inspection while the
+   * leases are running out. Code that opens or closes a gate must call this first, to discard the stale result.
+   */
+  takeOpenGates(): OpenGates | null {
+    const found = this.#found;
+    this.#found = null;
+    if (found === null) return null;
+    const pastUs = (performance.now() - found.atMs) * 1000;
+    return found.open
+      .map((each) => ({ ...each, remainingUs: each.remainingUs - pastUs }))
+      .filter(({ remainingUs }) => remainingUs > 0);
+  }
+
+  /**
+   * Loads the ruleset into the kernel, unless it is unchanged. Throws QuorateError. Open vSwitch ports are hooked
+   * afterwards, so that no renewal or start waits for the port of another VM.
+   */
+  load(): Promise<void> {
+    const queued = this.#loading.then(() => this.#loadNow());
+    this.#loading = queued.catch(() => undefined);
+    if (this.#hooked.size > 0) void queued.then(() => this.#hook()).catch(() => undefined);
+    return queued;
+  }
+
+  async #loadNow(): Promise<void> {
+    const vms = [...this.#vms.values()]
+      .map((vmEntry) => ({
+        ...vmEntry,
+        ...(this.#confined.has(vmEntry.number) ? { confined: true as const } : {}),
+        ...(this.#hooked.has(vmEntry.number) ? { hookedNics: this.#hooked.get(vmEntry.number) ?? [] } : {}),
+        ...(this.#exempt.has(vmEntry.number) ? {} : { leased: true as const }),
+      }))
+      .sort((left, right) => left.number - right.number);
+    const storage = new Map(this.#storage);
+    for (const each of this.#configured) storage.set(`${each.address} ${each.port}`, each);
+    const networks = [...this.#networks.keys()].sort().flatMap((key) => this.#networks.get(key) ?? []);
+    const endpoints = [...storage.keys()]
+      .sort()
+      .flatMap((key) => storage.get(key) ?? [])
+      // An endpoint inside a storage network is covered by that network's rule, which allows for users other than VMs.
+      .filter((endpoint) => !isWithin(endpoint, networks));
+    const wanted = JSON.stringify([vms, endpoints, networks]);
+    if (wanted === this.#loaded) return;
+    const atMs = performance.now();
+    const open = await this.#gate.load(vms, endpoints, networks);
+    this.#found = open === null ? null : { open, atMs };
+    this.#loaded = wanted;
+    // The load may have found the ports' table changed, and only hooking them again repairs it.
+    this.recheckPorts();
+    this.#inKernel = new Map(vms.map((vmEntry) => [vmEntry.vm, vmEntry]));
+  }
+}
+
+function unhookedError(vm: string, { code, message, hint }: QuorateError): QuorateError {
+  return new QuorateError(
+    code,
+    `The Open vSwitch port of ${vm} cannot be cut off on this host: ${message}`,
+    hint,
+  );
+}

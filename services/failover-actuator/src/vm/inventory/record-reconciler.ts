@@ -1,0 +1,132 @@
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
+import type { NodeId, VmRecord, VmAssignment } from "@quorate/contracts";
+import type { VmsLoop, VmHostState } from "@quorate/core-failover";
+import {
+  type Definitions,
+  addRecordToRuleset,
+  type KnownDefinition,
+  recordsToGate,
+  relocatabilityOf,
+} from "./definitions.ts";
+import type { GateRuleset } from "../gates/ruleset.ts";
+
+const UPDATE_RETRY_MS = 10_000;
+
+export interface RecordReconcilerOptions {
+  readonly vmLoop: Pick<VmsLoop, "host" | "toHost">;
+  readonly definitions: Definitions;
+  readonly ruleset: GateRuleset;
+  likelyHolders(): readonly NodeId[];
+  logFailure(error: unknown, what: string): void;
+}
+
+/** Whether the VM has a process on this host, or may be about to get one. */
+export function isActive({ vms, orders }: Readonly<VmHostState>, vm: string): boolean {
+  const { instance: instance = null, record = null } = vms[vm] ?? {};
+  const kind = orders[vm]?.order.kind;
+  return instance !== null || record?.released === null || kind === "run" || kind === "incoming";
+}
+
+/**
+ * Keeps the gate's ruleset in line with this host's records, and the records in line with the current configuration.
+ */
+export class RecordReconciler {
+  readonly #options: RecordReconcilerOptions;
+  /** The earliest time for the next update of storage networks. It is infinite while an update is running. */
+  #nextUpdateAtMs = 0;
+
+  constructor(options: RecordReconcilerOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Gates all recorded VMs at startup, whatever their desired state. It uses only local definitions, as no peer can be
+   * asked yet.
+   */
+  async gateRecordedVms(): Promise<void> {
+    const { vmLoop, definitions, ruleset, logFailure } = this.#options;
+    for (const record of recordsToGate(Object.values(vmLoop.host.vms).flatMap((vm) => vm.record ?? []))) {
+      try {
+        await addRecordToRuleset(record, ruleset, (digest) => definitions.find(digest, []));
+      } catch (error) {
+        logFailure(error, `${record.vm} is not in the packet filter`);
+      }
+    }
+    await ruleset
+      .load()
+      .catch((error: unknown) => logFailure(error, "the packet filter for VMs is not loaded"));
+  }
+
+  /**
+   * Prefetches the definitions that the orders need, and adds them to the ruleset before the core acts on the orders.
+   */
+  fetchFor({ orders }: VmAssignment): void {
+    const { vmLoop, definitions, ruleset, likelyHolders, logFailure } = this.#options;
+    for (const order of orders) {
+      if (order.kind !== "run" && order.kind !== "incoming") continue;
+      const { vm, definition } = order.record;
+      // A VM that is about to start may have been redefined on another host since it was added to the ruleset.
+      const runsHere = (vmLoop.host.vms[vm]?.instance ?? null) !== null;
+      if (runsHere && ruleset.has(vm) && definitions.peek(definition) !== undefined) continue;
+      const find = (digest: string) => definitions.find(digest, likelyHolders());
+      void addRecordToRuleset(order.record, ruleset, find).catch((error: unknown) =>
+        logFailure(error, `${vm} is not in the packet filter yet`),
+      );
+    }
+  }
+
+  /** Updates the records, because whether a VM's disks allow a failover also depends on the configuration. */
+  review(): void {
+    for (const { record, known } of this.#own()) {
+      const { storage, gated } = record;
+      const relocatability = relocatabilityOf(known.parsed);
+      if (!this.#options.definitions.hasStorageNetworks(known)) void this.#updateStorageNetworks();
+      else if (relocatability.storage !== storage || relocatability.gated !== gated)
+        this.#define(record, relocatability);
+    }
+  }
+
+  /**
+   * Rewrites definitions to name the currently configured storage networks, with effect from each VM's next start. It
+   * yields before each one, because parsing blocks the event loop, which also renews the leases.
+   */
+  async #updateStorageNetworks(): Promise<void> {
+    const { definitions, logFailure } = this.#options;
+    if (performance.now() < this.#nextUpdateAtMs) return;
+    this.#nextUpdateAtMs = Number.POSITIVE_INFINITY;
+    let hasFailed = false;
+    for (const { record, known } of this.#own()) {
+      if (definitions.hasStorageNetworks(known)) continue;
+      await yieldToEventLoop();
+      try {
+        const xml = definitions.updateStorageNetworks(known);
+        if (xml === null) continue;
+        const { digest, parsed } = await definitions.add(xml);
+        const now = this.#own().find((each) => each.record.vm === record.vm)?.record;
+        if (now?.definition === known.digest)
+          this.#define(now, { ...relocatabilityOf(parsed), definition: digest });
+      } catch (error) {
+        hasFailed = true;
+        logFailure(error, `the definition of ${record.vm} does not name the networks of its storage yet`);
+      }
+    }
+    this.#nextUpdateAtMs = hasFailed ? performance.now() + UPDATE_RETRY_MS : 0;
+  }
+
+  /** The records that this host may write, with their parsed definitions. */
+  #own(): { readonly record: VmRecord; readonly known: KnownDefinition }[] {
+    const { vmLoop, definitions } = this.#options;
+    return Object.values(vmLoop.host.vms).flatMap(({ record }) => {
+      const known = record === null ? undefined : definitions.peek(record.definition);
+      if (record === null || known === undefined) return [];
+      // The VM was forgotten, or handed over to another host.
+      const isOver = record.wanted === "undefined" || (record.released?.to ?? null) !== null;
+      return isOver ? [] : [{ record, known }];
+    });
+  }
+
+  #define(record: VmRecord, change: Partial<VmRecord>): void {
+    const { placement: _, revision: __, released: ___, ...settings } = record;
+    this.#options.vmLoop.toHost({ kind: "define", record: { ...settings, ...change } });
+  }
+}

@@ -1,0 +1,34 @@
+import { randomUUID } from "node:crypto";
+import type { NodeId } from "@quorate/contracts";
+import { completeDefinition, isHostLocalDisk } from "@quorate/host";
+import { resolveDefinition } from "@quorate/host/resources";
+import type { Bus, BusSubscription } from "@quorate/runtime";
+import type { VmComponents } from "../components.ts";
+
+export function serveOffers(bus: Bus, components: VmComponents): BusSubscription[] {
+  const service = "failover-actuator";
+  return [
+    bus.serve(service, "machine-offer", async ({ xml }) => ({
+      offer: await components.offers.offerFor(xml),
+    })),
+    bus.serve(service, "machine-needs", async ({ xml }) => ({ offers: await offersFor(components, xml) })),
+  ];
+}
+
+/** Which hosts could start a VM that is defined with this XML on this host. */
+async function offersFor(
+  { hypervisor, definitions, inventory, vmLoop, offers }: VmComponents,
+  asked: string,
+) {
+  const resolved = await resolveDefinition(asked, "the definition", hypervisor.resources);
+  const xml = await completeDefinition(resolved, "the definition", () => Promise.resolve(randomUUID()));
+  const { name: vm, disks } = definitions.read(xml, "the definition");
+  const node: NodeId =
+    inventory.all().find(({ record }) => record.vm === vm)?.node ?? vmLoop.host.config.node;
+  const runs = inventory.reports.find(({ copies }) => copies.some((instance) => instance.vm === vm));
+  return await offers.summaryFor(xml, {
+    vm,
+    home: disks.some(isHostLocalDisk) ? node : null,
+    runsOn: runs?.node ?? null,
+  });
+}

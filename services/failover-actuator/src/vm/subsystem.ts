@@ -1,0 +1,163 @@
+import type { ClusterConfig } from "@quorate/contracts";
+import type { VmsLoop } from "@quorate/core-failover";
+import type { BusSubscription } from "@quorate/runtime";
+import { subscribeComponents } from "./subscriptions.ts";
+import { learnCapacity } from "./offers/capacity.ts";
+import { createComponents, type VmComponents, type VmSubsystemOptions } from "./components.ts";
+import { RecordStore } from "./inventory/record-store.ts";
+import { serveVms } from "./commands/serve.ts";
+import { settingsOf } from "./settings.ts";
+
+const RENEWAL_TIMEOUT_MS = 1000;
+
+/**
+ * Starts and stops the components that manage VMs on this node. It exists while the section `machines` is configured.
+ */
+export class VmSubsystem {
+  readonly components: VmComponents;
+  readonly #stopping = new AbortController();
+  #config: ClusterConfig;
+  #subscriptions: BusSubscription[] = [];
+  #gatesRenewed: Promise<void> = Promise.resolve();
+
+  private constructor(config: ClusterConfig, assemble: (newest: () => ClusterConfig) => VmComponents) {
+    this.#config = config;
+    this.components = assemble(() => this.#config);
+  }
+
+  /**
+   * Loads the stored records, closes the gates of unknown VMs, and starts. `replayLeases` is called as soon as the loop
+   * can act, to pass it the grant and quorum state that arrived meanwhile.
+   */
+  static async open(
+    options: VmSubsystemOptions,
+    config: ClusterConfig,
+    replayLeases: (vmLoop: VmsLoop) => void,
+  ): Promise<VmSubsystem> {
+    const { context, logger } = options;
+    const settings = settingsOf(config, context.nodeId, Date.now());
+    if (settings === null) throw new Error("a machine room without the section machines");
+    const store = new RecordStore(context.stateDir);
+    const { written, ...incarnationState } = store.beginIncarnation(logger);
+    const start = { settings, gate: options.drivers.gate(), store, ...incarnationState };
+    const subsystem = new VmSubsystem(config, (newest) => createComponents(options, newest, start));
+    // The gates are loaded during the disk write, because the predecessor's leases are running out.
+    const gatesLoaded = subsystem.components.recordReconciler.gateRecordedVms();
+    try {
+      await written;
+    } catch (error) {
+      await gatesLoaded;
+      await subsystem.close();
+      throw error;
+    }
+    await subsystem.#begin(options, replayLeases, gatesLoaded);
+    return subsystem;
+  }
+
+  async #begin(
+    { bus, context }: VmSubsystemOptions,
+    replayLeases: (vmLoop: VmsLoop) => void,
+    gatesLoaded: Promise<void>,
+  ): Promise<void> {
+    const { vmLoop, settingsWatch } = this.components;
+    this.components.records.requireBeforePlacing();
+    vmLoop.start();
+    await gatesLoaded;
+    settingsWatch.follow(this.#config);
+    // The leases come first, so that the gates are inspected while the rest starts.
+    replayLeases(vmLoop);
+    const here = { node: context.nodeId, clusterName: this.#config.clusterName };
+    this.#subscriptions = [
+      ...subscribeComponents(bus, here, this.components),
+      ...serveVms(bus, this.components),
+    ];
+    this.#gatesRenewed = this.#untilGatesRenewed();
+    void this.#gatesRenewed.then(() => this.#startBackgroundTasks());
+  }
+
+  /**
+   * Waits until the gates that a predecessor left open are renewed, which the first inspection of the instances shows.
+   * Spawning other processes before then could delay the renewal.
+   */
+  async #untilGatesRenewed(): Promise<void> {
+    const endMs = performance.now() + RENEWAL_TIMEOUT_MS;
+    while (this.vmLoop.host.instancesSeenAtUs === null && performance.now() < endMs)
+      await new Promise((resolve) => setTimeout(resolve, 10));
+  }
+
+  /** Starts the background tasks, which are less urgent than the gates. */
+  #startBackgroundTasks(): void {
+    if (this.#stopping.signal.aborted) return;
+    const { vmLoop, storages, running, devices, hypervisor, logFailure } = this.components;
+    storages.start();
+    this.components.offers.start();
+    this.components.firmware.start();
+    running.start();
+    this.components.portals.start();
+    devices.start();
+    void learnCapacity(
+      hypervisor,
+      (capacity) => vmLoop.onCapacity(capacity),
+      (error) => logFailure(error, "what this host has for VMs is not known yet"),
+      this.#stopping.signal,
+    );
+  }
+
+  /** Resolves when the gates inherited from a predecessor are renewed, or after a timeout. */
+  get gatesRenewed(): Promise<void> {
+    return this.#gatesRenewed;
+  }
+
+  get vmLoop(): VmsLoop {
+    return this.components.vmLoop;
+  }
+
+  /** The recent inputs and decisions of the VM cores, for `quorate record`. */
+  get recorders(): { dump(): Promise<Uint8Array> }[] {
+    return [...Object.values(this.components.shell.recorders), this.components.storages.recorder];
+  }
+
+  /** Switches to a new config revision, which must also have the section `machines`. */
+  configure(config: ClusterConfig): void {
+    this.#config = config;
+    this.components.settingsWatch.follow(config);
+  }
+
+  async #stopVms(): Promise<void> {
+    this.vmLoop.stop();
+    await this.components.shell.end();
+  }
+
+  /** Stops without touching the VMs. Their gates close when the lease ends, unless a successor renews them. */
+  async close(): Promise<void> {
+    const { settingsWatch, devices, served, tunnels, storages, running, watchdog, hypervisor, gate } =
+      this.components;
+    this.#stopping.abort();
+    settingsWatch.close();
+    this.components.offers.close();
+    this.components.firmware.close();
+    for (const each of this.#subscriptions.splice(0)) each.unsubscribe();
+    devices.close();
+    served.close();
+    this.components.portals.close();
+    this.components.records.close();
+    this.components.desiredReconciler.close();
+    await this.#stopVms();
+    tunnels.close();
+    await Promise.all([storages.close(), running.close()]);
+    watchdog.close();
+    await Promise.allSettled([hypervisor.close(), gate.close()]);
+  }
+
+  /**
+   * Ends VM management after the section `machines` was deleted. The watchdog and the gates are removed, and the VMs
+   * run on.
+   */
+  async disable(): Promise<void> {
+    // The loop is stopped first, so that it cannot arm the watchdog or load a gate again.
+    await this.#stopVms();
+    await this.components.watchdog.disarm();
+    await this.components.gate.unload();
+    await this.close();
+  }
+}

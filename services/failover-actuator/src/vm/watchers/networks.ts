@@ -1,0 +1,126 @@
+import {
+  largerPartition,
+  BRIDGES_MAX,
+  type ClusterConfig,
+  type Network,
+  type NodeId,
+  type PeersMessage,
+} from "@quorate/contracts";
+import type { VmsLoop } from "@quorate/core-failover";
+import type { VmDefinition } from "@quorate/host";
+import type { Definitions } from "../inventory/definitions.ts";
+
+export interface NetworksOptions {
+  readonly vmLoop: Pick<VmsLoop, "host" | "relocator" | "toHost">;
+  readonly definitions: Pick<Definitions, "peek">;
+  config(): ClusterConfig;
+  /** The bridge that a libvirt network uses on a host, if that is known. */
+  bridgeOf?(network: string, node: NodeId): string | undefined;
+  /** Has the membership service measure reachability between the hosts on exactly these additional bridges. */
+  watch(devices: readonly string[]): void;
+}
+
+/** Tracks which networks this host has lost and which VMs that affects, and chooses the ring for live migrations. */
+export class Networks {
+  readonly #options: NetworksOptions;
+  /** The input that was last sent to the host's core, as JSON. */
+  #lastSent = "[[],{},null,[]]";
+  /** For each host, the lowest ring that works in both directions. */
+  readonly #rings = new Map<NodeId, number>();
+
+  constructor(options: NetworksOptions) {
+    this.#options = options;
+  }
+
+  /** Handles a `peers` message. These arrive every token, so the host's core is notified only of changes. */
+  onPeers({ peers, networks }: PeersMessage): void {
+    for (const { node, links } of peers) {
+      const ring = links.find(({ hears, heard }) => hears && heard)?.ring;
+      if (ring !== undefined) this.#rings.set(node, ring);
+    }
+    const { vmLoop } = this.#options;
+    const lost = (networks ?? []).filter((each) => largerPartition(each, vmLoop.host.config.node) !== null);
+    const gone = lost.map(({ device }) => device);
+    const { cutOff, cutOffAs, used } = this.#bridges(lost);
+    // The membership service of an earlier version does not report networks.
+    if (networks !== undefined) this.#watch(networks, used);
+    const serialised = JSON.stringify([gone, cutOff, cutOffAs, used]);
+    if (serialised === this.#lastSent) return;
+    this.#lastSent = serialised;
+    vmLoop.toHost({ kind: "network", gone, cutOff, cutOffAs, used });
+  }
+
+  /**
+   * Watches the bridges of all hosts' VMs, because a probe is answered only where the other hosts listen too. The
+   * request is repeated until the membership service complies, since that process may have restarted.
+   */
+  #watch(networks: NonNullable<PeersMessage["networks"]>, used: readonly string[]): void {
+    const reports = Object.values(this.#options.vmLoop.relocator.reports);
+    const all = new Set([...used, ...reports.flatMap(({ bridges = [] }) => bridges)]);
+    for (const { device, addresses } of networks) if (addresses.length > 0) all.delete(device);
+    const wanted = [...all].sort().slice(0, BRIDGES_MAX);
+    const watched = networks.filter(({ addresses }) => addresses.length === 0).map(({ device }) => device);
+    if (wanted.join() !== watched.join()) this.#options.watch(wanted);
+  }
+
+  /** The address at which another node receives live migrations, or null if it is not in the node list. */
+  migrationTarget(node: NodeId): { address: string; port: number } | null {
+    const { nodes, machines } = this.#options.config();
+    const addresses = nodes.find(({ id }) => id === node)?.addresses ?? [];
+    const address = addresses[this.#rings.get(node) ?? 0] ?? addresses[0];
+    return address === undefined || machines === undefined ? null : { address, port: machines.migrationPort };
+  }
+
+  /**
+   * Computes how the loss of these devices affects a VM on `node`.
+   * - `used`: the VM's bridges on that host.
+   * - `cutOff`: the bridges on which it counts as unreachable.
+   * - `cutOffAs`: the equivalent bridges on hosts that map its libvirt networks differently.
+   */
+  lossFor(nics: VmDefinition["nics"], node: NodeId, lost: readonly Network[]) {
+    const bridgeAt = ({ source, network }: VmDefinition["nics"][number], at: NodeId) =>
+      network === undefined ? source : this.#options.bridgeOf?.(network, at);
+    const bridgesAt = (these: typeof nics, at: NodeId) => [
+      ...new Set(these.flatMap((nic) => bridgeAt(nic, at) ?? [])),
+    ];
+    const bridged = nics.filter(({ kind }) => kind === "bridge");
+    const unreached = bridged.filter((nic) => {
+      const seen = lost.find(({ device }) => device === bridgeAt(nic, node));
+      return seen !== undefined && (nic.network === undefined || this.#isLostFor(nic.network, node, seen));
+    });
+    const cutOff = bridgesAt(unreached, node);
+    const others = (unreached.length === 0 ? [] : this.#options.config().nodes).flatMap(({ id }) => {
+      const isOther = unreached.some((nic) => ![undefined, bridgeAt(nic, node)].includes(bridgeAt(nic, id)));
+      return isOther ? [[id, bridgesAt(unreached, id)] as const] : [];
+    });
+    const cutOffAs = others.length === 0 ? undefined : Object.fromEntries(others);
+    return { used: bridgesAt(bridged, node), cutOff, cutOffAs };
+  }
+
+  #bridges(lost: readonly Network[]) {
+    const { vmLoop, definitions } = this.#options;
+    const cutOff: Record<string, string[]> = {};
+    let cutOffAs: Record<string, Record<string, string[]>> | undefined;
+    const used = new Set<string>();
+    for (const { vm, record } of Object.values(vmLoop.host.vms)) {
+      if (record === null || record.released !== null) continue;
+      const nics = definitions.peek(record.started?.definition ?? record.definition)?.parsed.nics ?? [];
+      const loss = this.lossFor(nics, vmLoop.host.config.node, lost);
+      for (const bridge of loss.used) used.add(bridge);
+      if (loss.cutOff.length > 0) cutOff[vm] = loss.cutOff;
+      if (loss.cutOffAs !== undefined) (cutOffAs ??= {})[vm] = loss.cutOffAs;
+    }
+    return { cutOff, cutOffAs, used: [...used].sort() };
+  }
+
+  /**
+   * Reachability is measured by device name. On a host that maps the libvirt network to another bridge, a device of this
+   * name may lead anywhere, so only hosts that are known to use the same bridge count as better placed.
+   */
+  #isLostFor(network: string, host: NodeId, seen: Network): boolean {
+    const { bridgeOf } = this.#options;
+    const [largest = [], ...rest] = seen.sides;
+    const alike = largest.filter((node) => bridgeOf?.(network, node) === seen.device);
+    return largerPartition({ ...seen, sides: [alike, ...rest] }, host) !== null;
+  }
+}

@@ -1,0 +1,255 @@
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
+import { type NodeId, QuorateError, type Reason, type VmRecord } from "@quorate/contracts";
+import type { RunningVm, VmHostState } from "@quorate/core-failover";
+import { followDisks, hotpluggedDevices, type Hypervisor, runningDisks } from "@quorate/host";
+import { type Definitions, relocatabilityOf, storagesOf } from "../inventory/definitions.ts";
+import type { GateRuleset } from "../gates/ruleset.ts";
+import { hasGatedPorts } from "../gates/open-vswitch.ts";
+
+export interface RunningWatchOptions {
+  readonly hypervisor: Hypervisor;
+  readonly definitions: Definitions;
+  readonly ruleset: GateRuleset;
+  host(): Readonly<VmHostState>;
+  likelyHolders(): readonly NodeId[];
+  found(running: RunningVm): void;
+  logReason(reason: Reason): void;
+  logFailure(error: unknown): void;
+}
+
+/** The interval of the fallback poll. Normally libvirt's events trigger a poll. */
+const POLL_MS = 5000;
+
+interface Comparison {
+  /** What the last comparison saw: libvirt's change mark, the live XML, and the record's digests. */
+  readonly mark: string | null;
+  readonly xml: string;
+  readonly basis: string;
+}
+
+/**
+ * Compares this host's running VMs with their records. While nothing changes, a poll costs one stat per VM. libvirt is
+ * queried only for the VMs whose state file has changed.
+ */
+export class RunningWatch {
+  readonly #options: RunningWatchOptions;
+  readonly #compared = new Map<string, Comparison>();
+  #timer: NodeJS.Timeout | undefined;
+  #pending: Promise<void> | null = null;
+  #isPollDue = false;
+  /** Why the running VMs cannot be compared at present, or null if they can. */
+  #problem: QuorateError | null = null;
+  /** The problems of individual VMs, which do not affect the others. */
+  readonly #problems = new Map<string, QuorateError>();
+  /** The VMs whose NICs have been checked since the last link change, which may have recreated a bridge. */
+  #plugged = new Set<string>();
+  /** The running VMs with an Open vSwitch port that is not behind the gate. */
+  #unhooked: ReadonlyMap<string, QuorateError> = new Map();
+  #closed = false;
+
+  constructor(options: RunningWatchOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => this.poll(), POLL_MS);
+    this.poll();
+  }
+
+  get problem(): QuorateError | null {
+    return this.#problem ?? [...this.#problems.values()][0] ?? null;
+  }
+
+  get portProblems(): Reason[] {
+    return [...this.#unhooked].map(([vm, { code, message }]) => ({
+      code,
+      message: `${message} The VM keeps running, but a failover waits for a proof that this host is off. It is tried again automatically.`,
+      facts: { subject: `ports/${vm}`, vm },
+    }));
+  }
+
+  /** Requests a poll. Polls never overlap, and a request during one causes another. */
+  poll(): void {
+    this.#logResets();
+    this.#isPollDue = true;
+    if (this.#closed || this.#pending !== null) return;
+    this.#pending = this.#pollUntilSettled().finally(() => {
+      this.#pending = null;
+    });
+  }
+
+  /** Called when the kernel reports a change of this host's links. */
+  onLinksChanged(): void {
+    this.#plugged = new Set();
+    this.#options.ruleset.recheckPorts();
+    this.poll();
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    clearInterval(this.#timer);
+    await this.#pending;
+  }
+
+  /**
+   * Logs guests that were reset after a panic. They keep their process and run again at once, so no poll would notice.
+   */
+  #logResets(): void {
+    const { hypervisor, host, logReason } = this.#options;
+    const names = hypervisor.takeResets();
+    for (const vm of names.filter((name) => runningRecords(host()).has(name))) {
+      const message = `${vm} crashed: its guest panicked, and was reset in its process.`;
+      logReason({ code: "VM_GUEST_RESET", message, facts: { vm } });
+    }
+  }
+
+  async #pollUntilSettled(): Promise<void> {
+    while (this.#isPollDue && !this.#closed) {
+      this.#isPollDue = false;
+      try {
+        await this.#pollOnce();
+        await this.#replug();
+        this.#problem = null;
+      } catch (error) {
+        // The VMs are not marked as compared, so the next poll tries again.
+        const problem = error instanceof QuorateError ? error : null;
+        const isKnown = problem !== null && problem.message === this.#problem?.message;
+        this.#problem = problem;
+        if (!this.#closed && !isKnown) this.#options.logFailure(error);
+      }
+    }
+  }
+
+  async #pollOnce(): Promise<void> {
+    const { hypervisor, host, ruleset } = this.#options;
+    const unhooked = await ruleset.unhookedPorts();
+    const records = runningRecords(host());
+    for (const vm of records.keys())
+      if (unhooked.has(vm) !== this.#unhooked.has(vm)) this.#compared.delete(vm);
+    this.#unhooked = new Map([...unhooked].filter(([vm]) => records.has(vm)));
+    for (const each of [this.#compared, this.#problems])
+      for (const vm of each.keys()) if (!records.has(vm)) each.delete(vm);
+    const marks = new Map<string, string | null>();
+    for (const [vm, record] of records) {
+      const mark = await hypervisor.liveStamp(vm);
+      const known = this.#compared.get(vm);
+      const isAsBefore = mark !== null && known?.mark === mark && known.basis === basisOf(record);
+      if (!isAsBefore) marks.set(vm, mark);
+    }
+    if (marks.size === 0) return;
+    for (const { name, xml } of await hypervisor.live([...marks.keys()])) {
+      const record = records.get(name);
+      if (record === undefined || this.#closed) continue;
+      const known = this.#compared.get(name);
+      const basis = basisOf(record);
+      if (known?.xml !== xml || known.basis !== basis) {
+        const isCompared = await this.#compareOne(record, xml);
+        // Parsing XML blocks the event loop, which also renews the leases.
+        await yieldToEventLoop();
+        if (!isCompared) continue;
+      }
+      this.#compared.set(name, { mark: marks.get(name) ?? null, xml, basis });
+    }
+  }
+
+  async #replug(): Promise<void> {
+    const plugged = this.#plugged;
+    const names = [...runningRecords(this.#options.host()).keys()].filter((vm) => !plugged.has(vm));
+    if (names.length === 0) return;
+    for (const vm of await this.#options.hypervisor.replug(names)) {
+      const message = `${vm} was cut off when a bridge of this host was created again, and is connected to it again.`;
+      this.#options.logReason({ code: "VM_REPLUGGED", message, facts: { vm } });
+    }
+    for (const vm of names) plugged.add(vm);
+  }
+
+  /** Returns whether the comparison succeeded. If not, the next poll repeats it. */
+  async #compareOne(record: VmRecord, live: string): Promise<boolean> {
+    const { vm } = record;
+    let problem: QuorateError | null = null;
+    let isCompared = true;
+    try {
+      problem = await this.#compare(record, live);
+    } catch (error) {
+      // Whatever goes wrong with one VM, the others are still compared.
+      problem =
+        error instanceof QuorateError
+          ? error
+          : new QuorateError("TOOL_FAILED", String(error), "It is tried again automatically.");
+      isCompared = false;
+    }
+    const before = this.#problems.get(vm);
+    this.#problems.delete(vm);
+    if (problem === null) return isCompared;
+    const named = new QuorateError(problem.code, `${vm}: ${problem.message}`, problem.hint);
+    this.#problems.set(vm, named);
+    if (before?.message !== named.message) this.#options.logFailure(named);
+    return isCompared;
+  }
+
+  /** Returns the reason why the VM could not be restarted from its current state, or null if it could. */
+  async #compare(record: VmRecord, live: string): Promise<QuorateError | null> {
+    const { definitions, ruleset, likelyHolders, found } = this.#options;
+    const ran = await definitions.find(record.started?.definition ?? record.definition, likelyHolders());
+    const next = await definitions.find(record.definition, likelyHolders());
+    // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
+    const before = next.parsed === null ? next.xml : ran.xml;
+    const [runs, starts] = [runningDisks(ran.xml, live), followDisks(next.xml, live, before)];
+    const given = hotpluggedDevices(live, next.xml, ran.xml);
+    const isGiven =
+      given.names.join() === (record.started?.given ?? []).join() &&
+      JSON.stringify(given.size) === JSON.stringify(record.started?.size);
+    const isBound = record.started?.gated === false;
+    const hasPorts = ran.parsed !== null && hasGatedPorts(ran.parsed);
+    if (runs === null && starts === null && isGiven && !hasPorts)
+      return next.parsed === null ? next.problem : null;
+    const [running, following] = [
+      runs === null ? ran : await definitions.addLive(runs),
+      starts === null ? next : await definitions.addLive(starts),
+    ];
+    // The gates use the last readable definition.
+    const held = running.parsed === null ? ran : running;
+    const problem = following.parsed === null ? following.problem : null;
+    // XML that differs only in spelling, such as a storage given by name, completes to the same digest.
+    const isSame = held.digest === ran.digest && following.digest === next.digest;
+    const isBypassed = given.bypassesGates || this.#unhooked.has(record.vm);
+    const gated = running.parsed !== null && relocatabilityOf(running.parsed).gated && !isBypassed;
+    const isGatedAsBefore = !hasPorts || gated === (record.started?.gated ?? record.gated);
+    if (isGiven && isSame && isGatedAsBefore && (running.parsed !== null || isBound)) return problem;
+    // The next lease renewal loads these storages into the kernel.
+    for (const { parsed } of [running, following]) if (parsed !== null) ruleset.addStorage(parsed);
+    const { parsed } = following;
+    const relocatability =
+      parsed === null
+        ? { storage: "local" as const, gated: false, snapshot: null, storages: record.storages }
+        : { ...relocatabilityOf(parsed), storages: storagesOf(parsed) };
+    found({
+      vm: record.vm,
+      seen: { definition: record.definition, started: record.started?.definition ?? null },
+      next: { definition: following.digest, ...relocatability },
+      started: {
+        definition: held.digest,
+        gated,
+        ...(given.names.length === 0 ? {} : { given: [...given.names] }),
+        ...(given.size === undefined ? {} : { size: given.size }),
+      },
+    });
+    return problem;
+  }
+}
+
+/** The records of the VMs that run on this host under the placement that their record names. */
+function runningRecords({ vms }: Readonly<VmHostState>): Map<string, VmRecord> {
+  const found = new Map<string, VmRecord>();
+  for (const { vm, record, instance } of Object.values(vms)) {
+    if (record === null || record.released !== null) continue;
+    if (instance?.state !== "running" && instance?.state !== "paused") continue;
+    const { term, number } = record.placement;
+    if (instance.placement?.term === term && instance.placement.number === number) found.set(vm, record);
+  }
+  return found;
+}
+
+function basisOf({ definition, started }: VmRecord): string {
+  return `${definition} ${started?.definition ?? ""}`;
+}

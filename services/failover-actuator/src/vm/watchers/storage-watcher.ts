@@ -1,0 +1,124 @@
+import { isIP } from "node:net";
+import { type StepArguments, type NodeId, QuorateError, type Reason } from "@quorate/contracts";
+import {
+  createStorageWatch,
+  STORAGE_PROBE_TIMEOUT_US,
+  stepStorageWatch,
+  storagesGone,
+  type StorageProbeResult,
+  type StorageWatchInput,
+  type StorageWatchState,
+} from "@quorate/core-failover";
+import type { StorageEndpoint, StorageProbe } from "@quorate/host";
+import type { InputRecorder } from "@quorate/runtime";
+import { recorderFor } from "../recorder.ts";
+
+export interface StorageWatcherOptions {
+  readonly node: NodeId;
+  readonly probe: StorageProbe;
+  /** The names of the storages that VMs need. It is called at every tick. */
+  names(): readonly string[];
+  nowUs(): number;
+  goneChanged(gone: readonly string[]): void;
+  onReasons(reasons: readonly Reason[]): void;
+}
+
+/** The storages of new VMs are noticed within this time. */
+const REFRESH_MS = 1000;
+
+/**
+ * The shell of the core that tracks which storages this host can reach. Only storages with an IP address are probed.
+ */
+export class StorageWatcher {
+  readonly recorder: InputRecorder<StorageWatchState, StepArguments<StorageWatchInput>>;
+  readonly #options: StorageWatcherOptions;
+  #state: StorageWatchState = createStorageWatch();
+  #gone = "";
+  #timer: NodeJS.Timeout | undefined;
+  #closed = false;
+
+  constructor(options: StorageWatcherOptions) {
+    this.#options = options;
+    this.recorder = recorderFor(options.node, "vm-storage");
+  }
+
+  start(): void {
+    this.#input({
+      kind: "storages",
+      names: this.#options.names().filter((name) => endpointOf(name) !== null),
+    });
+  }
+
+  get reached(): [storage: string, answers: boolean][] {
+    return Object.entries(this.#state.storages).map(([storage, { gone }]) => [storage, !gone]);
+  }
+
+  /** The failures of storages or of their probes, sorted by storage name. */
+  get problems(): Reason[] {
+    return Object.entries(this.#state.storages)
+      .sort(([left], [right]) => (left < right ? -1 : 1))
+      .flatMap(([storage, { problem, failures }]) =>
+        problem === null
+          ? []
+          : [
+              {
+                code: problem.code,
+                message: `${problem.message} ${problem.hint}`,
+                facts: { subject: `storage:${storage}`, failures },
+              },
+            ],
+      );
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    clearTimeout(this.#timer);
+    this.recorder.forget();
+    await this.#options.probe.close();
+  }
+
+  #input(input: StorageWatchInput): void {
+    if (this.#closed) return;
+    const nowUs = this.#options.nowUs();
+    const { state, effects, reasons, wakeAtUs } = this.recorder.run(this.#state, { input, nowUs }, () =>
+      stepStorageWatch(this.#state, input, nowUs),
+    );
+    this.#state = state;
+    for (const { name } of effects) void this.#poll(name);
+    if (reasons.length > 0) this.#options.onReasons(reasons);
+    const gone = storagesGone(state);
+    if (gone.join(" ") !== this.#gone) {
+      this.#gone = gone.join(" ");
+      this.#options.goneChanged(gone);
+    }
+    clearTimeout(this.#timer);
+    const delayMs = Math.min(REFRESH_MS, Math.max(1, Math.ceil((wakeAtUs - nowUs) / 1000)));
+    this.#timer = setTimeout(() => this.start(), delayMs);
+  }
+
+  async #poll(name: string): Promise<void> {
+    this.#input({ kind: "seen", name, look: await this.#probe(name) });
+  }
+
+  async #probe(name: string): Promise<StorageProbeResult> {
+    const endpoint = endpointOf(name);
+    try {
+      if (endpoint !== null)
+        return await this.#options.probe.check(endpoint, STORAGE_PROBE_TIMEOUT_US / 1000);
+      throw new Error(`no endpoint: ${name}`);
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      const { code, message, hint } = error;
+      return { kind: "unknown", error: { code, message, hint } };
+    }
+  }
+}
+
+/**
+ * Parses a storage name such as `10.0.9.1:10809`. Returns null for a name that is no address, such as a path or a Ceph
+ * pool.
+ */
+export function endpointOf(name: string): StorageEndpoint | null {
+  const [, address = "", port] = /^(.+):(\d+)$/.exec(name) ?? [];
+  return isIP(address) === 0 ? null : { address, port: Number(port) };
+}

@@ -1,0 +1,41 @@
+import { QuorateError } from "@quorate/contracts";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { configFor, VmSite } from "./support/vm-site.ts";
+
+let site: VmSite;
+beforeEach(async () => {
+  site = new VmSite();
+  await site.start();
+});
+afterEach(() => site.remove());
+
+/** Node 2 has just enabled VM management. Node 4 has the cluster's records, and only it answers a read. */
+async function startSlave() {
+  const config = configFor([2, 4]);
+  const [slave, master] = [await site.host(2, config), await site.host(4, config)];
+  const ref = { term: 1, version: 1, writer: "master" };
+  master.bus.serve("config-distributor", "records-read", () => ({
+    term: 1,
+    delta: { ref, origin: null, since: null, entries: [] },
+  }));
+  slave.bus.serve("config-distributor", "records-read", () => {
+    throw new QuorateError("NOT_MASTER", "Node 2 is not the master.", "");
+  });
+  // The server handles one connection's messages in order, so an answer proves that the subscription is in place.
+  await master.bus.request("config-distributor", "records-read", 4, { since: null }, 20_000);
+  return slave;
+}
+
+describe("a command that comes before the quorum-evaluator has published its state", () => {
+  it("goes to the master that the evaluator names when asked", async () => {
+    const slave = await startSlave();
+    slave.answerStatus({ term: 1, number: 1, leader: 4, members: [2, 4], fenced: [], out: false });
+    await expect(slave.components.records.prepare()).resolves.toBe(true);
+    expect(slave.components.records.leader).toBe(4);
+  });
+
+  it("is refused if the evaluator does not answer", async () => {
+    const slave = await startSlave();
+    await expect(slave.components.records.prepare()).rejects.toMatchObject({ code: "NOT_QUORATE" });
+  });
+});

@@ -1,0 +1,291 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { DEFINITION_LIMIT_BYTES } from "@quorate/contracts";
+import { until } from "@quorate/testing";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import {
+  configFor,
+  definitionOf,
+  localDefinitionOf,
+  VMS_CONFIG,
+  type VmHost,
+  VmSite,
+  uuidOf,
+} from "./support/vm-site.ts";
+import { definitionDigest } from "../../src/vm/inventory/record-store.ts";
+
+let site: VmSite;
+beforeEach(async () => {
+  site = new VmSite();
+  await site.start();
+});
+afterEach(() => site.remove());
+
+describe("a definition that is too large", () => {
+  it("is refused without being parsed, so that leases are still renewed", async () => {
+    const host = await site.host(4, configFor([4]));
+    const filled = (content: string) =>
+      definitionOf("vm1", 1).replace("<devices>", `<metadata>${content}</metadata><devices>`);
+    await expect(host.define("vm1", 1, filled("<a/>".repeat(5000)))).rejects.toMatchObject({
+      code: "DEFINITION_BROKEN",
+      message: expect.stringContaining("more than 4000 tags"),
+    });
+    await expect(host.define("vm1", 1, filled("ä".repeat(DEFINITION_LIMIT_BYTES / 2)))).rejects.toMatchObject(
+      {
+        code: "DEFINITION_BROKEN",
+        message: expect.stringContaining("256 KiB at most"),
+      },
+    );
+    // The request's schema has the same limit, so the bus rejects this one.
+    await expect(host.define("vm1", 1, filled("x".repeat(DEFINITION_LIMIT_BYTES)))).rejects.toMatchObject({
+      code: "MESSAGE_INVALID",
+    });
+  });
+});
+
+describe("a VM with another VM's UUID", () => {
+  it("is refused, however the UUID is written", async () => {
+    const host = await site.host(4, configFor([4]));
+    await host.define("vm1", 1);
+    const bare = definitionOf("vm2", 1).replace(uuidOf(1), uuidOf(1).replaceAll("-", ""));
+    await expect(host.define("vm2", 1, bare)).rejects.toMatchObject({
+      code: "MACHINE_EXISTS",
+      message: `vm1 of node 4 has the UUID ${uuidOf(1)}.`,
+    });
+  });
+});
+
+describe("a definition without a UUID", () => {
+  it("gets one, which the VM keeps", async () => {
+    const host = await site.host(4, configFor([4]));
+    const bare = definitionOf("vm1", 1).replace(/<uuid>.*<\/uuid>/, "");
+    const uuid = () => {
+      const { definition = "" } = host.components.vmLoop.host.vms["vm1"]?.record ?? {};
+      return host.components.definitions.peek(definition)?.parsed.uuid;
+    };
+    await host.define("vm1", 1, bare);
+    const first = uuid();
+    expect(first).toMatch(/^[\da-f-]{36}$/);
+    await host.define("vm1", 1, bare.replace("<vcpu>1<", "<vcpu>2<"));
+    expect(uuid()).toBe(first);
+  });
+
+  it("gets only one when it is defined twice at the same moment", async () => {
+    const host = await site.host(4, configFor([4]));
+    const bare = definitionOf("vm1", 1).replace(/<uuid>.*<\/uuid>/, "");
+    await Promise.all([
+      host.define("vm1", 1, bare),
+      host.define("vm1", 1, bare.replace("<vcpu>1<", "<vcpu>2<")),
+    ]);
+    const { definition = "" } = host.components.vmLoop.host.vms["vm1"]?.record ?? {};
+    const last = host.components.definitions.peek(definition);
+    const directory = join(host.stateDir, "machines", "definitions");
+    const stored = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
+    const first = stored.find((xml) => !xml.includes(`<vcpu>${last?.parsed.vcpus}<`));
+    expect(first).toContain(`<uuid>${last?.parsed.uuid}</uuid>`);
+  });
+});
+
+describe("a VM with another VM's MAC address", () => {
+  it("is refused on the same bridge, on whichever node", async () => {
+    const config = configFor([2, 4]);
+    const [two, four] = [await site.host(2, config), await site.host(4, config)];
+    const withMac = (index: number, bridge = "vmbr0") =>
+      definitionOf(`vm${index}`, index).replace(
+        /<source bridge='\w+'\/>/,
+        `<source bridge='${bridge}'/><mac address='52:54:00:AA:00:01'/>`,
+      );
+    await two.define("vm1", 1, withMac(1));
+    await until("node 4 knows", () => four.components.inventory.all().length > 0);
+    await expect(four.define("vm2", 2, withMac(2))).rejects.toMatchObject({
+      code: "MACHINE_EXISTS",
+      message: expect.stringContaining("vm1 of node 2 has the MAC address 52:54:00:aa:00:01 on vmbr0 too"),
+    });
+    await four.define("vm2", 2, withMac(2, "vmbr1"));
+    await four.define("vm3", 3);
+  });
+});
+
+/** There is no master unless a test sends grants, so a defined VM stays where it is. */
+describe("a VM with another VM's disk", () => {
+  const DISK = "<target dev='vda'/>";
+  /** Clones vm1's XML as vm2, with its own name and UUID but vm1's disk. */
+  const cloned = (xml: string) => xml.replace("<name>vm1<", "<name>vm2<").replace(uuidOf(1), uuidOf(2));
+  const ofVm1 = (node: number, disk: string) => ({
+    code: "MACHINE_EXISTS",
+    message: `vm1 of node ${node} has the disk ${disk}, which is vm2's vda: two VMs that write to the same disk destroy it.`,
+    hint: expect.stringContaining("quorate vm forget vm1"),
+  });
+
+  it("is refused where both write, on whichever node, stopped or running", async () => {
+    const config = configFor([2, 4]);
+    const two = await site.host(2, config);
+    const four = await site.host(4, config);
+    const xml = definitionOf("vm1", 1);
+    await two.define("vm1", 1);
+    await until("node 4 knows", () => four.components.inventory.all().length > 0);
+    await expect(four.define("vm2", 2, cloned(xml))).rejects.toMatchObject(ofVm1(2, "nbd:vm1"));
+    await expect(two.define("vm2", 2, cloned(xml))).rejects.toMatchObject(ofVm1(2, "nbd:vm1"));
+    const shared = cloned(xml).replace(DISK, `${DISK}<shareable/>`);
+    await expect(four.define("vm2", 2, shared)).rejects.toMatchObject(ofVm1(2, "nbd:vm1"));
+    expect(Object.keys(four.components.vmLoop.host.vms)).not.toContain("vm2");
+    // A disk on another server, or a read-only one, is no conflict.
+    await four.define("vm2", 2, cloned(xml).replace("10.99.0.1", "10.99.0.2"));
+    await four.define("vm2", 2, cloned(xml).replace(DISK, `${DISK}<readonly/>`));
+    await expect(four.define("vm2", 2, cloned(xml))).rejects.toMatchObject(ofVm1(2, "nbd:vm1"));
+  });
+
+  it("is refused for one of them where both are defined at once", async () => {
+    const host = await site.host(4, configFor([4]));
+    const xml = definitionOf("vm1", 1);
+    const both = await Promise.allSettled([host.define("vm1", 1), host.define("vm2", 2, cloned(xml))]);
+    // Disk timing decides which definition is stored first, and therefore which one is refused.
+    const stored = Object.keys(host.components.vmLoop.host.vms);
+    expect(stored).toHaveLength(1);
+    expect(both.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
+    expect(both.find(({ status }) => status === "rejected")).toMatchObject({
+      reason: {
+        code: "MACHINE_EXISTS",
+        message: expect.stringContaining(`${stored[0]} of node 4 has the disk nbd:vm1, which is `),
+      },
+    });
+  });
+
+  it("is accepted if both mark the disk as shareable", async () => {
+    const host = await site.host(4, configFor([4]));
+    const xml = definitionOf("vm1", 1).replace(DISK, `${DISK}<shareable/>`);
+    await host.define("vm1", 1, xml);
+    await host.define("vm2", 2, cloned(xml));
+  });
+
+  it("is refused for the same path on one host, and under a shared mount on any host", async () => {
+    const machines = { ...VMS_CONFIG, sharedMounts: ["/srv/machines"] };
+    const config = configFor([2, 4], { machines });
+    const two = await site.host(2, config);
+    const four = await site.host(4, config);
+    const own = localDefinitionOf("vm1", 1);
+    const shared = own.replace("/var/lib/vm/", "/srv/machines/");
+    await two.define("vm1", 1, own);
+    await until("node 4 knows", () => four.components.inventory.all().length > 0);
+    const folded = "/var/lib/other/../vm/vm1";
+    await expect(two.define("vm2", 2, cloned(own).replace("/var/lib/vm/vm1", folded))).rejects.toMatchObject(
+      ofVm1(2, folded),
+    );
+    await four.define("vm2", 2, cloned(own));
+    await two.define("vm1", 1, shared);
+    const digest = () => two.components.vmLoop.host.vms["vm1"]?.record?.definition;
+    await until("node 4 knows that too", () =>
+      four.components.inventory
+        .all()
+        .some(({ record }) => record.vm === "vm1" && record.definition === digest()),
+    );
+    await expect(four.define("vm2", 2, cloned(shared))).rejects.toMatchObject(ofVm1(2, "/srv/machines/vm1"));
+  });
+
+  it("is refused while the other VM still runs on the disk, although its next start would not use it", async () => {
+    const host = await site.host(4, configFor([4]));
+    host.publishQuorum({});
+    const xml = definitionOf("vm1", 1);
+    await host.define("vm1", 1);
+    await until("it runs", () => host.isOpen(1));
+    await host.define("vm1", 1, xml.replace("name='vm1'", "name='new'"));
+    await expect(host.define("vm2", 2, cloned(xml))).rejects.toMatchObject(ofVm1(4, "nbd:vm1"));
+  });
+
+  it("is refused if one VM writes to the backing image of the other", async () => {
+    const config = configFor([2, 4]);
+    const [two, four] = [await site.host(2, config), await site.host(4, config)];
+    const xml = definitionOf("vm1", 1);
+    const onTop = xml
+      .replace("type='network'", "type='file'")
+      .replace(/<source.*<.source>/s, "<source file='/b1'/><backingStore type='network'>$&</backingStore>");
+    await two.define("vm1", 1, onTop);
+    await until("node 4 knows", () => four.components.inventory.all().length > 0);
+    const refused = (message: string) => ({
+      code: "MACHINE_EXISTS",
+      message: expect.stringContaining(message),
+    });
+    const snapshot = "vm1 of node 2 uses an image that is based on the disk nbd:vm1, which is vm2's vda: ";
+    await expect(four.define("vm2", 2, cloned(xml))).rejects.toMatchObject(refused(snapshot));
+    // Two overlays on an image that no VM writes to are allowed.
+    await two.define("vm2", 2, cloned(onTop).replace("/b1", "/b2"));
+    await two.define("vm3", 3, definitionOf("vm3", 3));
+    const overThird = onTop
+      .replace("<name>vm1", "<name>vm4")
+      .replace(uuidOf(1), uuidOf(4))
+      .replace("='vm1'", "='vm3'");
+    await expect(two.define("vm4", 4, overThird.replace("/b1", "/b4"))).rejects.toMatchObject(
+      refused("vm3 of node 2 has the disk nbd:vm3, on which an image of vm4's vda is based: "),
+    );
+    // Once the overlay's host is lost, the base image may be reused.
+    four.publishQuorum({ members: [4], leader: 8 });
+    await until("node 2 is out", () => four.components.vmLoop.relocator.quorumStatus?.members.length === 1);
+    await four.define("vm5", 5, definitionOf("vm5", 5).replace("name='vm5'", "name='vm1'"));
+  });
+
+  it("is refused until the forgotten VM has ended", async () => {
+    const host = await site.host(4, configFor([4], { machines: { ...VMS_CONFIG, shutdownGraceMs: 1000 } }));
+    host.publishQuorum({});
+    const xml = definitionOf("deaf1", 1);
+    const clone = xml.replace("<name>deaf1<", "<name>vm2<").replace(uuidOf(1), uuidOf(2));
+    await host.define("deaf1", 1);
+    await until("it runs", () => host.isOpen(1));
+    await host.setDesired("deaf1", "undefined");
+    await expect(host.define("vm2", 2, clone)).rejects.toMatchObject({
+      code: "MACHINE_BUSY",
+      message: expect.stringContaining("is being removed"),
+    });
+    await until("it is over", () => host.components.vmLoop.host.vms["deaf1"]?.saved?.released != null);
+    await host.define("vm2", 2, clone);
+  });
+});
+
+describe("VMs of the same name that are defined on several nodes at once", () => {
+  const NODES = [2, 4, 8];
+
+  async function definedAtOnce(hasMaster: boolean) {
+    const hosts: VmHost[] = [];
+    // A definition waits half a token for competing reports, which a busy computer does not deliver in 200 ms.
+    const config = configFor(NODES, { tokenMs: 3000 });
+    for (const id of NODES) hosts.push(await site.host(id, config));
+    if (hasMaster) for (const host of hosts) host.publishQuorum({ members: NODES, leader: 4 });
+    const everybodyHeard = () =>
+      hosts.every(({ components }) => components.inventory.reports.length === NODES.length);
+    await until("everybody has heard of everybody", everybodyHeard);
+    const xmls = hosts.map(({ id }) => definitionOf("vm1", id));
+    const ends = await Promise.allSettled(
+      hosts.map((host, index) => host.define("vm1", host.id, xmls[index])),
+    );
+    const digests = xmls.map((xml) => definitionDigest(xml));
+    return { hosts, ends, digests };
+  }
+
+  it("yield one VM without a master: the lowest node wins a tie, and the others are refused and store nothing", async () => {
+    const { hosts, ends, digests } = await definedAtOnce(false);
+    const counting = ends.findIndex(({ status }) => status === "fulfilled");
+    const reasons = ends.flatMap((end) => (end.status === "rejected" ? [String(end.reason)] : []));
+    expect(reasons, reasons.join("\n")).toHaveLength(2);
+    if (reasons.every((reason) => reason.includes("at the same time"))) expect(counting).toBe(0);
+    for (const [index, host] of hosts.entries()) {
+      await until(
+        "all know one",
+        () => host.components.inventory.all()[0]?.record.definition === digests[counting],
+      );
+      if (index === counting) continue;
+      expect(ends[index]).toMatchObject({ reason: { code: "MACHINE_EXISTS" } });
+      await until("it is taken back", () => host.components.vmLoop.host.vms["vm1"]?.saved == null);
+    }
+  });
+
+  it("yield one VM with a master too, and the accepted definition is the one that runs", async () => {
+    const { hosts, ends, digests } = await definedAtOnce(true);
+    const counting = ends.flatMap(({ status }, index) => (status === "fulfilled" ? digests[index] : []));
+    expect(counting).toHaveLength(1);
+    await until("it runs", () => hosts.some((host) => host.state("vm1") === "running"));
+    const [two] = hosts;
+    await until(
+      "all know that one",
+      () => two?.components.inventory.all()[0]?.record.definition === counting[0],
+    );
+  });
+});

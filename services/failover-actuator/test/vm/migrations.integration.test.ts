@@ -1,0 +1,72 @@
+import type { Processor, VmRecord, VmReport } from "@quorate/contracts";
+import { hostProcessor, vmNumber, prepareDefinition } from "@quorate/host";
+import { createFakeHypervisor, FakeVms } from "@quorate/host/fakes";
+import { describe, expect, it } from "vitest";
+import { Migrations, type MigrationsOptions } from "../../src/vm/migration/migrations.ts";
+import { definitionOf, uuidOf } from "./support/vm-site.ts";
+
+const PLAIN = definitionOf("vm1", 1);
+const PASSTHROUGH = PLAIN.replace("<devices>", "<cpu mode='host-passthrough'/><devices>");
+const OWN = await hostProcessor();
+
+/** Node 8 either reports its processor, names it only on request (as a released version does), or does not answer. */
+type Peer = { reports: Processor } | { answers: string } | "silent";
+
+async function hostWith(xml: string, peer: Peer) {
+  const [here, there] = [new FakeVms(), new FakeVms()];
+  here.others.set("there", there);
+  const hypervisor = createFakeHypervisor(here);
+  await hypervisor.start("vm1", prepareDefinition(xml, { number: vmNumber(uuidOf(1)) }));
+  const request = async () => {
+    if (peer === "silent" || !("answers" in peer)) throw new Error("no answer");
+    return { domains: [], processor: peer.answers };
+  };
+  const known = { xml };
+  const migrations = new Migrations({
+    bus: { nodeId: 4, request },
+    hypervisor,
+    definitions: { peek: () => known, find: async () => known },
+    tunnels: { open: async () => null, cancel: () => {} },
+    targetOf: () => ({ address: "there", port: 1 }),
+    reportOf: () =>
+      peer !== "silent" && "reports" in peer ? ({ processor: peer.reports } as VmReport) : undefined,
+    bandwidthMibPerS: () => undefined,
+    progressed: () => {},
+  } as unknown as MigrationsOptions);
+  return { migrations, there };
+}
+
+const isAccepted = (act: Promise<void>) =>
+  act.then(
+    () => true,
+    (error: { code?: string }) => (error.code === "MIGRATION_REFUSED" ? false : error),
+  );
+
+describe("a host compares processors itself, whatever the master has ordered", () => {
+  const older: [string, Peer, boolean][] = [
+    [PASSTHROUGH, { answers: OWN.name }, true],
+    [PASSTHROUGH, { answers: "another" }, false],
+    [PASSTHROUGH, "silent", false],
+    [PLAIN, "silent", true],
+  ];
+
+  it("as the source", async () => {
+    const newer: typeof older = [
+      [PASSTHROUGH, { reports: OWN }, true],
+      [PASSTHROUGH, { reports: { name: "another" } }, false],
+    ];
+    for (const [xml, peer, isSent] of [...newer, ...older]) {
+      const { migrations, there } = await hostWith(xml, peer);
+      const sent = await isAccepted(migrations.send({ kind: "migrate-copy", vm: "vm1", to: 8 }));
+      expect([sent, there.guests.has("vm1")], JSON.stringify(peer)).toEqual([isSent, isSent]);
+    }
+  });
+
+  it("as the target of an older source", async () => {
+    for (const [xml, peer, isReceived] of older) {
+      const { migrations } = await hostWith(xml, peer);
+      const record = { vm: "vm1", definition: "digest" } as VmRecord;
+      expect(await isAccepted(migrations.checkArrival(record, 8)), JSON.stringify(peer)).toBe(isReceived);
+    }
+  });
+});

@@ -1,0 +1,162 @@
+import { type HostOffer, HostOfferSchema } from "@quorate/contracts";
+import type { HostResources, Verdict } from "@quorate/host/resources";
+import { until } from "@quorate/testing";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { indexOffer, summariseOffers } from "../../src/vm/offers/offer-summary.ts";
+import { OwnOffer } from "../../src/vm/offers/own-offer.ts";
+import {
+  configFor,
+  definitionOf,
+  localDefinitionOf,
+  VMS_CONFIG,
+  type VmHost,
+  VmSite,
+} from "./support/vm-site.ts";
+
+describe("three hosts", () => {
+  let site: VmSite;
+  let hosts: [VmHost, VmHost, VmHost];
+  beforeEach(async () => {
+    site = new VmSite();
+    await site.start();
+    const config = configFor([2, 4, 8]);
+    hosts = [await site.host(2, config), await site.host(4, config), await site.host(8, config)];
+    for (const host of hosts) host.publishQuorum({ leader: 4, members: [2, 4, 8] });
+    await until("all have reported", () =>
+      hosts.every(
+        ({ components }) =>
+          components.inventory.reports.filter(({ memoryMib }) => memoryMib > 0).length === 3,
+      ),
+    );
+  });
+  afterEach(() => site.remove());
+
+  it("keep reporting what they lack for another host's VM, and every host's core knows it", async () => {
+    const [two, four, eight] = hosts;
+    two.libvirt.resources.missing.add("vmbr0");
+    eight.libvirt.resources.unknown.add("vmbr0");
+    await four.define("vm1", 1);
+    await until("node 8 knows it", () => eight.components.vmLoop.relocator.lacks?.["vm1"] !== undefined);
+    expect(eight.components.vmLoop.relocator.lacks).toEqual({
+      vm1: [{ what: "the bridge vmbr0", nodes: [2] }],
+    });
+    await expect
+      .poll(async () => (await four.ask()).offers, { timeout: 10_000 })
+      .toMatchObject({
+        hosts: [2, 4, 8],
+        lacking: [{ kind: "bridge", nodes: [2], vms: ["vm1"] }],
+        unchecked: [{ nodes: [8], vms: ["vm1"] }],
+      });
+    two.libvirt.resources.missing.clear();
+    two.components.offers.own.linksChanged();
+    await until("the master knows it", () => four.components.vmLoop.relocator.lacks?.["vm1"] === undefined);
+  });
+
+  it("all report the failover obstacles of a third host's VM, under the current configuration", async () => {
+    const [two, , eight] = hosts;
+    const named = async () => (await eight.ask()).obstacles;
+    const { obstacles } = await two.define("vm1", 1, localDefinitionOf("vm1", 1));
+    expect(obstacles).toHaveLength(1);
+    await expect.poll(named, { timeout: 20_000 }).toEqual([{ vm: "vm1", obstacles }]);
+    const digest = eight.components.inventory.recordOf("vm1")?.definition ?? "";
+    expect(eight.components.definitions.peek(digest)).toBeUndefined();
+    await eight.controller.configure(
+      configFor([2, 4, 8], { machines: { ...VMS_CONFIG, sharedMounts: ["/var/lib/vm"] } }),
+    );
+    await until("it is read again", () => eight.components.offers.notesOf(digest) !== undefined);
+    expect(eight.components.offers.notesOf(digest)?.obstacles).not.toEqual(obstacles);
+  });
+
+  it("report at once what they lack for a VM that is not managed yet", async () => {
+    const [two, four] = hosts;
+    two.libvirt.resources.missing.add("vmbr0");
+    const body = { xml: definitionOf("vm1", 1) };
+    const { offers } = await four.bus.request("failover-actuator", "machine-needs", 4, body, 5000);
+    expect(offers).toMatchObject({ lacking: [{ nodes: [2], vms: ["vm1"] }], unchecked: [] });
+  });
+});
+
+describe("the bridge of a libvirt network", () => {
+  it("is offered while it exists, and remembered when it is deleted", async () => {
+    let verdict: Verdict = { has: true, bridge: "br7" };
+    const none = async () => null;
+    const resources: HostResources = {
+      ...{ network: none, pool: none, volumePath: none, changeStamp: async () => "" },
+      check: async () => new Map([["key", verdict]]),
+    };
+    const own = new OwnOffer(resources);
+    own.add(new Map([["key", { kind: "network", name: "lan", resolvedAs: "bridge", portgroup: "" }]]));
+    const known = async () => {
+      own.linksChanged();
+      await own.refresh();
+      return [own.bridgeOf("lan"), indexOffer(HostOfferSchema.parse(own.offer)).bridges.get("lan")];
+    };
+    expect(await known()).toEqual(["br7", "br7"]);
+    const { digest } = own.offer;
+    verdict = { has: true, bridge: "br8" };
+    expect(await known()).toEqual(["br8", "br8"]);
+    expect(own.offer.digest).not.toBe(digest);
+    verdict = { has: false, what: "the bridge br8", remedy: "" };
+    expect(await known()).toEqual(["br8", undefined]);
+  });
+});
+
+describe("the summary of offers", () => {
+  const offer = (has: string[], lacks: Record<string, string> = {}): HostOffer => ({
+    digest: "",
+    has,
+    lacks: Object.entries(lacks).map(([key, kind]) => ({ key, kind, what: key, remedy: "" })),
+  });
+  const needs = { keys: ["a"], home: null, runsOn: null };
+
+  it("names a bridge that 2000 VMs need on 49 hosts once", () => {
+    const nodes = Array.from({ length: 50 }, (_, index) => index + 1);
+    const offers = new Map(
+      nodes.map((node) => [node, indexOffer(node === 1 ? offer(["a"]) : offer([], { a: "bridge" }))]),
+    );
+    const vms = Array.from({ length: 2000 }, (_, index) => ({ ...needs, vm: `vm${index}` }));
+    const { lacking, unchecked } = summariseOffers(vms, offers);
+    expect([lacking.length, lacking[0]?.nodes.length, lacking[0]?.vms.length, unchecked]).toEqual([
+      1,
+      49,
+      2000,
+      [],
+    ]);
+  });
+
+  it("treats a host without an offer, and a VM without its definition, as unchecked", () => {
+    const offers = new Map([
+      [1, indexOffer(offer(["a"]))],
+      [2, undefined],
+    ]);
+    const { lacking, unchecked } = summariseOffers(
+      [
+        { ...needs, vm: "x" },
+        { ...needs, vm: "y", keys: null },
+      ],
+      offers,
+    );
+    expect([lacking, unchecked]).toEqual([
+      [],
+      [
+        { nodes: [2], vms: ["x"] },
+        { nodes: [1, 2], vms: ["y"] },
+      ],
+    ]);
+  });
+
+  it("leaves out the hugepages that a VM uses itself, and hosts that do not have its disk", () => {
+    const offers = new Map([1, 2].map((node) => [node, indexOffer(offer([], { a: "hugepages" }))]));
+    const { lacking } = summariseOffers(
+      [
+        { ...needs, vm: "x", runsOn: 1 },
+        { ...needs, vm: "y", home: 1 },
+      ],
+      offers,
+    );
+    expect(lacking).toMatchObject([
+      { nodes: [2], vms: ["x"] },
+      { nodes: [1], vms: ["y"] },
+    ]);
+  });
+});

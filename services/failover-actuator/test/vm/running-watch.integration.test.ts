@@ -1,0 +1,275 @@
+import { mkdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { until } from "@quorate/testing";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import {
+  configFor,
+  definitionOf,
+  localDefinitionOf,
+  VMS_CONFIG,
+  type VmHost,
+  VmSite,
+} from "./support/vm-site.ts";
+
+let site: VmSite;
+beforeEach(async () => {
+  site = new VmSite();
+  await site.start();
+});
+afterEach(() => site.remove());
+
+const OVERLAY = "/var/lib/libvirt/snap/o.qcow2";
+
+async function running(config = configFor([2]), xml = definitionOf("vm1", 1)): Promise<VmHost> {
+  const host = await site.host(2, config);
+  host.publishQuorum({ leader: 2 });
+  await host.define("vm1", 1, xml);
+  await until("vm1 is reachable", () => host.isOpen(1) && host.state("vm1") === "running");
+  return host;
+}
+
+/** Simulates a backup's virsh snapshot: the disk becomes the backing image of a local overlay file. */
+function snapshot(host: VmHost, vm = "vm1"): void {
+  const edit = (xml: string) =>
+    xml
+      .replace(/<disk type="network"/, '<disk type="file"')
+      .replace(/<source protocol[^]*?<.source>/, (base) => {
+        const below = `<backingStore type='network'><format type='raw'/>${base}</backingStore>`;
+        return `<source file='${OVERLAY}'/>${below}`;
+      });
+  change(host, edit, vm);
+}
+
+function change(host: VmHost, edit: (xml: string) => string, vm = "vm1"): void {
+  const guest = host.libvirt.guests.get(vm);
+  if (guest === undefined) throw new Error(`${vm} does not run`);
+  const xml = edit(guest.xml);
+  expect(xml).not.toBe(guest.xml);
+  guest.xml = xml;
+  host.libvirt.changed();
+}
+
+const recordOf = (host: VmHost, vm = "vm1") => host.components.vmLoop.host.vms[vm]?.saved ?? null;
+
+describe("a running VM that was switched to a disk which cannot be gated", () => {
+  const led = async () => {
+    const host = await running();
+    await host.define("vm2", 2);
+    await until("vm2 is reachable", () => host.isOpen(2) && host.state("vm2") === "running");
+    const plain = host.libvirt.guests.get("vm1")?.xml ?? "";
+    const socket = `<source protocol='nbd' name='x'><host transport='unix' socket='/run/x.sock'/></source>`;
+    change(host, (xml) => xml.replace(/<source protocol[^]*?<.source>/, socket));
+    await until("it is bound to its host", () => recordOf(host)?.storage === "local");
+    return { host, plain };
+  };
+
+  it("does not affect other VMs, keeps its gates across a restart of the process, and reports why it could not be started", async () => {
+    const { host } = await led();
+    expect(recordOf(host)?.started?.gated).toBe(false);
+    snapshot(host, "vm2");
+    await until("vm2's snapshot is on disk", () => recordOf(host, "vm2")?.snapshot === OVERLAY);
+    await host.restart();
+    await until(
+      "the gates were renewed",
+      () => host.components.vmLoop.host.vms["vm1"]?.open.storage === true,
+    );
+    // The gates are closed first, so that the check does not rely on the previous incarnation's lease.
+    host.publishQuorum({ out: true });
+    await until("it is shut", () => !host.isOpen(1));
+    host.publishQuorum({ out: false });
+    await until("it is reachable again", () => host.isOpen(1) && host.state("vm1") === "running");
+    await until("it is told", () => host.components.running.problem?.message.startsWith("vm1: ") === true);
+    expect((await host.ask()).problems).toMatchObject([{ code: "DEFINITION_BROKEN" }]);
+  });
+
+  it("recovers once it is switched back", async () => {
+    const { host, plain } = await led();
+    change(host, () => plain);
+    await until("it is free", () => recordOf(host)?.storage === "shared");
+    expect(recordOf(host)).toMatchObject({ gated: true, started: { gated: true } });
+    expect(host.components.running.problem).toBeNull();
+  });
+
+  it("is not started from an older definition unless it is defined again", async () => {
+    const { host } = await led();
+    await host.setDesired("vm1", "stopped");
+    await until("it is down", () => host.state("vm1") === "none" && recordOf(host)?.released != null);
+    await host.setDesired("vm1", "running");
+    const failedSteps = () => Object.values(host.components.vmLoop.host.failedSteps);
+    await until("it is refused", () => failedSteps().some(({ error }) => error.code === "DEFINITION_BROKEN"));
+    expect(host.state("vm1")).toBe("none");
+    await host.define("vm1", 1);
+    await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
+    expect(recordOf(host)).toMatchObject({ storage: "shared", gated: true });
+  });
+});
+
+describe("a VM whose bridge was recreated", () => {
+  it("is reconnected, even if libvirt does not answer at first, and that is logged", async () => {
+    const host = await running();
+    host.libvirt.isDown = true;
+    host.libvirt.unplugged.add("vm1");
+    host.components.running.onLinksChanged();
+    await until("libvirt was asked", () => host.components.running.problem !== null);
+    host.libvirt.isDown = false;
+    host.libvirt.changed();
+    await until("it is told", () => host.logged.join("\n").includes("VM_REPLUGGED"));
+    expect(host.libvirt.unplugged.size).toBe(0);
+  });
+
+  it("is also reconnected if that happened while Quorate was not running", async () => {
+    const host = await running();
+    host.libvirt.unplugged.add("vm1");
+    await host.restart();
+    await until("it is told", () => host.logged.join("\n").includes("VM_REPLUGGED"));
+  });
+});
+
+describe("a VM with a hot-plugged device", () => {
+  it("cannot be fenced by its lease alone while it has an ungated device", async () => {
+    const host = await running();
+    const nic = `<interface type='bridge'><mac address='52:54:00:a1:3d:f9'/><source bridge='vmbr0'/><target dev='vnet0'/></interface>`;
+    change(host, (xml) => xml.replace("</devices>", `${nic}</devices>`));
+    await until("that is on disk", () => recordOf(host)?.started?.gated === false);
+    expect(recordOf(host)).toMatchObject({
+      ...{ gated: true, storage: "shared" },
+      started: { given: ["interface vnet0 (52:54:00:a1:3d:f9)"] },
+    });
+    change(host, (xml) =>
+      xml.replace(
+        /<interface[^>]*><mac address="52[^]*?<.interface>|<interface type='bridge'><mac[^]*?<.interface>/,
+        "",
+      ),
+    );
+    await until("that is on disk", () => recordOf(host)?.started?.gated === true);
+    expect(recordOf(host)?.started).not.toHaveProperty("given");
+  });
+
+  it("gets a new disk's storage gated, and its record lists the disk as one that a restart loses", async () => {
+    const host = await running();
+    const other = { address: "10.99.0.7", port: 10_809 };
+    const disk = `<disk type='network' device='disk'><source protocol='nbd' name='more'><host name='${other.address}' port='${other.port}'/></source><target dev='vdb'/></disk>`;
+    change(host, (xml) => xml.replace("</devices>", `${disk}</devices>`));
+    await until("others are kept from it", () => !host.kernel.passesStorage(null, other));
+    await until("that is on disk", () => recordOf(host)?.started?.given !== undefined);
+    expect(recordOf(host)?.started).toMatchObject({ gated: true, given: ["disk vdb (nbd:more)"] });
+    expect(host.isOpen(1)).toBe(true);
+  });
+});
+
+describe("a VM with a backup's snapshot", () => {
+  it("is bound to its host exactly as long as it writes to the overlay file", async () => {
+    const config = configFor([2, 4]);
+    const two = await site.host(2, config);
+    const four = await site.host(4, config);
+    for (const host of [two, four]) host.publishQuorum({ members: [2, 4], leader: 4 });
+    await two.define("vm1", 1);
+    await until("it runs", () => two.isOpen(1));
+    const plain = two.libvirt.guests.get("vm1")?.xml ?? "";
+    const heard = () => four.components.vmLoop.relocator.reports[2]?.records[0];
+    snapshot(two);
+    await until("the master knows", () => heard()?.snapshot === OVERLAY);
+    expect(heard()).toMatchObject({ storage: "local", gated: false, started: { gated: false } });
+    const plan = () => four.bus.request("failover-actuator", "machine-plan", 4, { down: [2] }, 2000);
+    expect((await plan()).left).toMatchObject([
+      { vm: "vm1", reason: { code: "VM_LOCAL_STORAGE", message: expect.stringContaining(OVERLAY) } },
+    ]);
+    await until("it is told", () => two.logged.join("\n").includes("VM_CHANGED"));
+    change(two, () => plain);
+    await until("the master knows that it is merged", () => heard()?.storage === "shared");
+    expect(heard()).toMatchObject({ gated: true, snapshot: null, started: { gated: true } });
+    expect((await plan()).placed).toMatchObject([{ vm: "vm1", from: 2, to: 4 }]);
+    expect(two.isOpen(1)).toBe(true);
+  });
+
+  it("is next started from the overlay file, even if it is redefined from an older XML file", async () => {
+    const host = await running();
+    snapshot(host);
+    await until("that is on disk", () => recordOf(host)?.snapshot === OVERLAY);
+    await host.setDesired("vm1", "stopped");
+    await until("it is down", () => host.state("vm1") === "none" && recordOf(host)?.released != null);
+    const { obstacles } = await host.define("vm1", 1, definitionOf("vm1", 1).replace("'>96<", "'>128<"));
+    expect(obstacles).toEqual([expect.stringContaining(OVERLAY)]);
+    await host.setDesired("vm1", "running");
+    await until("it runs again", () => host.isOpen(1));
+    expect(host.libvirt.guests.get("vm1")?.xml).toContain(OVERLAY);
+    expect(recordOf(host)).toMatchObject({ memoryMib: 128, snapshot: OVERLAY });
+  });
+
+  it.each([
+    ["on a disk of its host", [], ""],
+    ["on a mount that all hosts have", ["/var/lib/vm"], ""],
+    ["on a mount, over a disk of its host", ["/mnt/snap"], "/mnt/snap"],
+  ])("%s too", async (_where, sharedMounts, directory) => {
+    const config = configFor([2], { machines: { ...VMS_CONFIG, sharedMounts } });
+    const host = await running(config, localDefinitionOf("vm1", 1));
+    const file = `${directory === "" ? "/var/lib/vm" : directory}/vm1.b1`;
+    const old = recordOf(host)?.definition;
+    change(host, (xml) =>
+      xml.replace(/<source file="([^"]*)"\/>/, (base) => {
+        const below = `<backingStore type='file'><format type='raw'/>${base}</backingStore>`;
+        return `<source file='${file}'/>${below}`;
+      }),
+    );
+    await until("that is on disk", () => recordOf(host)?.definition !== old);
+    expect(recordOf(host)?.storage).toBe(sharedMounts[0] === "/var/lib/vm" ? "shared" : "local");
+    await host.setDesired("vm1", "stopped");
+    await until("it is down", () => host.state("vm1") === "none" && recordOf(host)?.released != null);
+    await host.define("vm1", 1, localDefinitionOf("vm1", 1).replace("'>96<", "'>128<"));
+    await host.setDesired("vm1", "running");
+    await until("it runs again", () => host.isOpen(1) && host.state("vm1") === "running");
+    expect(host.libvirt.guests.get("vm1")?.xml).toContain(file);
+    expect(recordOf(host)).toMatchObject({ memoryMib: 128 });
+  });
+
+  it("keeps the overlay after a crash of its host or of the process", async () => {
+    const host = await running();
+    await host.controller.close();
+    // The snapshot is taken while the process is not running.
+    snapshot(host);
+    await host.open();
+    await until("it is seen", () => recordOf(host)?.snapshot === OVERLAY);
+    await host.controller.close();
+    host.libvirt.end("vm1");
+    await host.open();
+    await until("it runs again", () => host.isOpen(1) && host.state("vm1") === "running");
+    expect(host.libvirt.guests.get("vm1")?.xml).toContain(OVERLAY);
+  });
+});
+
+describe("a guest that is paused for lack of a lease while records cannot be written", () => {
+  it("is resumed by the next incarnation of the process, once it has a lease", async () => {
+    const host = await running();
+    const file = join(host.stateDir, "machines", "records.state");
+    renameSync(file, `${file}.kept`);
+    // A directory in the file's place makes every write fail.
+    mkdirSync(file);
+    host.publishQuorum({ out: true });
+    await until("it is paused", () => host.state("vm1") === "paused");
+    await host.controller.close();
+    rmdirSync(file);
+    renameSync(`${file}.kept`, file);
+    await host.open();
+    await until(
+      "it was looked at",
+      () => host.components.vmLoop.host.vms["vm1"]?.instance?.state === "paused",
+    );
+    expect(recordOf(host)?.suspended).toBe(false);
+    expect(host.state("vm1")).toBe("paused");
+    host.publishQuorum({ out: false });
+    await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
+  });
+});
+
+describe("a VM whose definition is lost on all hosts", () => {
+  it("can be defined again", async () => {
+    const host = await running();
+    await host.setDesired("vm1", "stopped");
+    await until("it is down", () => host.state("vm1") === "none" && recordOf(host)?.released != null);
+    await host.controller.close();
+    rmSync(join(host.stateDir, "machines", "definitions"), { recursive: true });
+    await host.open();
+    await host.define("vm1", 1, definitionOf("vm1", 1).replace("'>96<", "'>128<"));
+    await until("that is on disk", () => recordOf(host)?.memoryMib === 128);
+  });
+});

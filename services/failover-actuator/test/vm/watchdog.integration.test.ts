@@ -1,0 +1,134 @@
+import { until } from "@quorate/testing";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { configFor, definitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
+
+const TIMEOUT_MS = 2000;
+const CONFIG = configFor([4], {
+  watchdog: { device: "/dev/watchdog", timeoutMs: TIMEOUT_MS, softdog: false },
+});
+/** A definition whose NIC is attached directly to the host's, and so cannot be gated. */
+const UNGATED = definitionOf("vm1", 1).replace(
+  "<interface type='bridge'><source bridge='vmbr0'/>",
+  "<interface type='direct'><source dev='eth0'/>",
+);
+
+let site: VmSite;
+beforeEach(async () => {
+  site = new VmSite();
+  await site.start();
+});
+afterEach(() => site.remove());
+
+async function running(): Promise<VmHost> {
+  const host = await site.host(4, CONFIG);
+  host.publishQuorum({});
+  await host.define("vm1", 1, UNGATED);
+  await until("vm1 runs", () => host.state("vm1") === "running");
+  return host;
+}
+
+describe("a host's watchdog", () => {
+  it("is armed when the VM starts, fed while there is a lease, and disarmed when the VM has stopped", async () => {
+    const host = await running();
+    const { watchdog } = host;
+    expect(watchdog).toMatchObject({ isArmed: true, timeoutMs: TIMEOUT_MS });
+    expect((await host.ask()).watchdog).toEqual({ timeoutMs: TIMEOUT_MS, state: "armed" });
+    expect(host.components.vmLoop.host.vms["vm1"]?.saved).toMatchObject({ watchdogUs: TIMEOUT_MS * 1000 });
+    const { feeds } = watchdog;
+    await until("it is fed again", () => watchdog.feeds > feeds + 1);
+    await host.setDesired("vm1", "stopped");
+    await until("it is disarmed", () => !watchdog.isArmed);
+  });
+
+  it("stays armed across a restart of the process, which adopts it only with a lease", async () => {
+    const host = await running();
+    const { watchdog } = host;
+    host.publishQuorum(null);
+    await host.restart();
+    expect(watchdog).toMatchObject({ isArmed: true, holder: null });
+    const { feeds } = watchdog;
+    host.publishQuorum({});
+    await until("it is fed again", () => watchdog.holder !== null && watchdog.feeds > feeds);
+    expect(watchdog.isArmed).toBe(true);
+  });
+
+  it("is no longer fed when the lease expires, which is logged before it fires", async () => {
+    const host = await running();
+    const { watchdog } = host;
+    host.publishQuorum(null);
+    await until("it is said", () => host.logged.some((line) => line.includes("WATCHDOG_STARVES")));
+    expect((await host.ask()).watchdog).toMatchObject({ state: "starving" });
+    const { feeds } = watchdog;
+    await until("the machine is suspended", () => host.state("vm1") === "paused");
+    expect(watchdog).toMatchObject({ isArmed: true, feeds });
+    host.publishQuorum({});
+    await until("it is fed again", () => watchdog.feeds > feeds);
+  });
+
+  it("is adopted although its section was deleted meanwhile", async () => {
+    const host = await running();
+    const { watchdog } = host;
+    const { watchdog: _, ...config } = CONFIG;
+    host.publishQuorum(null);
+    host.config = config;
+    await host.restart();
+    host.publishQuorum({});
+    await until("it is held again", () => watchdog.holder !== null);
+    const { feeds } = watchdog;
+    await until("it is fed again", () => watchdog.feeds > feeds + 1);
+    await host.setDesired("vm1", "stopped");
+    await until("it is disarmed", () => !watchdog.isArmed);
+  });
+
+  it("that was left armed but is not needed is disarmed by the next process, even without a lease", async () => {
+    const host = await running();
+    const { watchdog } = host;
+    await host.setDesired("vm1", "stopped");
+    await until("it is disarmed", () => !watchdog.isArmed);
+    host.publishQuorum(null);
+    watchdog.isArmed = true;
+    await host.restart();
+    await until("it is disarmed again", () => !watchdog.isArmed);
+  });
+
+  it("that cannot be disarmed when VM management is disabled is retried until it can", async () => {
+    const host = await running();
+    const { watchdog } = host;
+    watchdog.ignoresDisarm = true;
+    const { machines: _, ...config } = CONFIG;
+    await host.controller.configure(config);
+    expect(watchdog.isArmed).toBe(true);
+    watchdog.ignoresDisarm = false;
+    await until("it is disarmed", () => !watchdog.isArmed);
+  });
+
+  it("that is lost stops the VM, and the master knows why", async () => {
+    const host = await running();
+    host.watchdog.isMissing = true;
+    await until("it is ended", () => host.state("vm1") !== "running");
+    await until("it is told", () => host.logged.some((line) => line.includes("WATCHDOG_LOST")));
+    const why = () => host.components.vmLoop.relocator.blocked["vm1"];
+    await until("it waits", () => why()?.code === "VM_FAILED");
+    expect(why()?.message).toContain("s, and this host has none");
+  });
+
+  it("is disarmed when VM management is disabled, and the VM keeps running", async () => {
+    const host = await running();
+    const { machines: _, ...config } = CONFIG;
+    await host.controller.configure(config);
+    expect(host.watchdog.isArmed).toBe(false);
+    expect(host.state("vm1")).toBe("running");
+  });
+
+  it("that is missing is reported, and the VM runs without relying on it", async () => {
+    const host = await site.host(4, CONFIG);
+    host.watchdog.isMissing = true;
+    host.publishQuorum({});
+    await host.define("vm1", 1, UNGATED);
+    await until("vm1 runs", () => host.state("vm1") === "running");
+    expect(host.components.vmLoop.host.vms["vm1"]?.saved?.watchdogUs).toBeUndefined();
+    const { problems } = await host.ask();
+    expect(problems).toMatchObject([{ code: "WATCHDOG_MISSING" }]);
+    expect((await host.ask()).watchdog).toEqual({ timeoutMs: TIMEOUT_MS, state: "missing" });
+  });
+});
