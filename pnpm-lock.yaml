@@ -57,29 +57,8 @@ importers:
         specifier: 5.1.1
         version: 5.1.1(@opentelemetry/api@1.10.0)(@types/node@26.6.6)(vite@8.3.8(@types/node@26.6.6)(jiti@2.7.0)(yaml@2.9.1))
 
-  packages/answers:
-    dependencies:
-      '@quorate/contracts':
-        specifier: workspace:*
-        version: link:../contracts
-      '@quorate/corosync-conf':
-        specifier: workspace:*
-        version: link:../corosync-conf
-      '@quorate/journal-file':
-        specifier: workspace:*
-        version: link:../journal-file
-      '@quorate/runtime':
-        specifier: workspace:*
-        version: link:../runtime
-      zod:
-        specifier: 'catalog:'
-        version: 4.6.7
-
   packages/cli:
     dependencies:
-      '@quorate/answers':
-        specifier: workspace:*
-        version: link:../answers
       '@quorate/contracts':
         specifier: workspace:*
         version: link:../contracts
@@ -95,21 +74,30 @@ importers:
       '@quorate/core-quorum':
         specifier: workspace:*
         version: link:../core-quorum
+      '@quorate/core-vm':
+        specifier: workspace:*
+        version: link:../core-vm
       '@quorate/corosync-conf':
         specifier: workspace:*
         version: link:../corosync-conf
       '@quorate/journal-file':
         specifier: workspace:*
         version: link:../journal-file
+      '@quorate/provision':
+        specifier: workspace:*
+        version: link:../provision
+      '@quorate/queries':
+        specifier: workspace:*
+        version: link:../queries
       '@quorate/runtime':
         specifier: workspace:*
         version: link:../runtime
-      '@quorate/setup':
-        specifier: workspace:*
-        version: link:../setup
       '@quorate/sim':
         specifier: workspace:*
         version: link:../sim
+      '@quorate/supervisor':
+        specifier: workspace:*
+        version: link:../supervisor
       commander:
         specifier: 'catalog:'
         version: 15.1.0
@@ -126,12 +114,12 @@ importers:
       '@preact/signals':
         specifier: ^2.11.4
         version: 2.11.4(preact@11.3.0)
-      '@quorate/answers':
-        specifier: workspace:*
-        version: link:../answers
       '@quorate/journal-file':
         specifier: workspace:*
         version: link:../journal-file
+      '@quorate/queries':
+        specifier: workspace:*
+        version: link:../queries
       preact:
         specifier: ^11.3.0
         version: 11.3.0
@@ -139,6 +127,37 @@ importers:
       playwright-core:
         specifier: 1.64.1
         version: 1.64.1
+
+  packages/console-server:
+    dependencies:
+      '@quorate/contracts':
+        specifier: workspace:*
+        version: link:../contracts
+      '@quorate/journal-file':
+        specifier: workspace:*
+        version: link:../journal-file
+      '@quorate/queries':
+        specifier: workspace:*
+        version: link:../queries
+      '@quorate/runtime':
+        specifier: workspace:*
+        version: link:../runtime
+      fastify:
+        specifier: 'catalog:'
+        version: 5.12.8
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
+    devDependencies:
+      '@seriousme/openapi-schema-validator':
+        specifier: 2.11.0
+        version: 2.11.0
+      ajv:
+        specifier: ^8.20.0
+        version: 8.20.0
+      zod-openapi:
+        specifier: 6.0.3
+        version: 6.0.3(zod@4.6.7)
 
   packages/contracts:
     dependencies:
@@ -164,10 +183,9 @@ importers:
       '@quorate/contracts':
         specifier: workspace:*
         version: link:../contracts
-    devDependencies:
-      '@quorate/testing':
+      '@quorate/core-step':
         specifier: workspace:*
-        version: link:../testing
+        version: link:../core-step
 
   packages/core-membership:
     dependencies:
@@ -180,6 +198,25 @@ importers:
       '@quorate/contracts':
         specifier: workspace:*
         version: link:../contracts
+
+  packages/core-step:
+    dependencies:
+      '@quorate/contracts':
+        specifier: workspace:*
+        version: link:../contracts
+
+  packages/core-vm:
+    dependencies:
+      '@quorate/contracts':
+        specifier: workspace:*
+        version: link:../contracts
+      '@quorate/core-step':
+        specifier: workspace:*
+        version: link:../core-step
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
 
   packages/core-witness:
     dependencies:
@@ -248,6 +285,50 @@ importers:
         specifier: 1.64.1
         version: 1.64.1
 
+  packages/provision:
+    dependencies:
+      '@quorate/contracts':
+        specifier: workspace:*
+        version: link:../contracts
+      '@quorate/corosync-conf':
+        specifier: workspace:*
+        version: link:../corosync-conf
+      '@quorate/queries':
+        specifier: workspace:*
+        version: link:../queries
+      '@quorate/runtime':
+        specifier: workspace:*
+        version: link:../runtime
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
+
+  packages/queries:
+    dependencies:
+      '@quorate/contracts':
+        specifier: workspace:*
+        version: link:../contracts
+      '@quorate/corosync-conf':
+        specifier: workspace:*
+        version: link:../corosync-conf
+      '@quorate/journal-file':
+        specifier: workspace:*
+        version: link:../journal-file
+      '@quorate/runtime':
+        specifier: workspace:*
+        version: link:../runtime
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
+
   packages/runtime:
     dependencies:
       '@quorate/contracts':
@@ -267,18 +348,6 @@ importers:
         specifier: workspace:*
         version: link:../testing
 
-  packages/setup:
-    dependencies:
-      '@quorate/contracts':
-        specifier: workspace:*
-        version: link:../contracts
-      '@quorate/corosync-conf':
-        specifier: workspace:*
-        version: link:../corosync-conf
-      zod:
-        specifier: 'catalog:'
-        version: 4.6.7
-
   packages/sim:
     dependencies:
       '@quorate/contracts':
@@ -296,6 +365,9 @@ importers:
       '@quorate/core-quorum':
         specifier: workspace:*
         version: link:../core-quorum
+      '@quorate/core-vm':
+        specifier: workspace:*
+        version: link:../core-vm
       '@quorate/core-witness':
         specifier: workspace:*
         version: link:../core-witness
@@ -308,6 +380,25 @@ importers:
       zod:
         specifier: 'catalog:'
         version: 4.6.7
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
+
+  packages/supervisor:
+    dependencies:
+      '@quorate/contracts':
+        specifier: workspace:*
+        version: link:../contracts
+      '@quorate/corosync-conf':
+        specifier: workspace:*
+        version: link:../corosync-conf
+      '@quorate/queries':
+        specifier: workspace:*
+        version: link:../queries
+      '@quorate/runtime':
+        specifier: workspace:*
+        version: link:../runtime
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*
@@ -348,6 +439,9 @@ importers:
       '@quorate/core-failover':
         specifier: workspace:*
         version: link:../../packages/core-failover
+      '@quorate/core-vm':
+        specifier: workspace:*
+        version: link:../../packages/core-vm
       '@quorate/corosync-conf':
         specifier: workspace:*
         version: link:../../packages/corosync-conf
@@ -364,15 +458,18 @@ importers:
 
   services/journal:
     dependencies:
-      '@quorate/answers':
+      '@quorate/console-server':
         specifier: workspace:*
-        version: link:../../packages/answers
+        version: link:../../packages/console-server
       '@quorate/contracts':
         specifier: workspace:*
         version: link:../../packages/contracts
       '@quorate/journal-file':
         specifier: workspace:*
         version: link:../../packages/journal-file
+      '@quorate/queries':
+        specifier: workspace:*
+        version: link:../../packages/queries
       '@quorate/runtime':
         specifier: workspace:*
         version: link:../../packages/runtime
@@ -386,15 +483,6 @@ importers:
       '@quorate/testing':
         specifier: workspace:*
         version: link:../../packages/testing
-      '@seriousme/openapi-schema-validator':
-        specifier: 2.11.0
-        version: 2.11.0
-      ajv:
-        specifier: ^8.20.0
-        version: 8.20.0
-      zod-openapi:
-        specifier: 6.0.3
-        version: 6.0.3(zod@4.6.7)
 
   services/membership:
     dependencies:

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 const root = process.env.QUORATE_ROOT ?? dirname(dirname(import.meta.dirname));
 
 const own = (...names: readonly string[]) => names.map((packageDirectory) => `@quorate/${packageDirectory}`);
-const cores = own("core-config", "core-failover", "core-membership", "core-quorum");
+const cores = own("core-config", "core-failover", "core-membership", "core-quorum", "core-vm");
 const shellKit = ["zod", "nats", "fastify", "@fastify/", "pino", "tinyexec"];
 const serviceKit = [...own("contracts", "corosync-conf", "host", "runtime"), "zod"];
 
@@ -15,29 +15,45 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   "packages/contracts": ["zod"],
   "packages/corosync-conf": own("contracts"),
   "packages/core-config": own("contracts"),
-  "packages/core-failover": own("contracts"),
+  "packages/core-failover": own("contracts", "core-step"),
   "packages/core-membership": own("contracts"),
   "packages/core-quorum": own("contracts"),
+  "packages/core-step": own("contracts"),
+  "packages/core-vm": own("contracts", "core-step"),
   "packages/core-witness": own("contracts", "core-membership", "core-quorum"),
   "packages/runtime": [...own("contracts"), ...shellKit],
   // libvirt's definitions are XML.
   "packages/host": [...own("contracts"), ...shellKit, "@xmldom/"],
-  "packages/answers": [...own("contracts", "corosync-conf", "journal-file", "runtime"), "zod"],
+  "packages/queries": [...own("contracts", "corosync-conf", "journal-file", "runtime"), "zod"],
   "packages/cli": [
-    ...own("answers", "contracts", "corosync-conf", "journal-file", "runtime", "setup", "sim"),
+    ...own(
+      "contracts",
+      "corosync-conf",
+      "journal-file",
+      "provision",
+      "queries",
+      "runtime",
+      "sim",
+      "supervisor",
+    ),
     ...cores,
     ...["commander", "@bomb.sh/tab", "zod"],
   ],
-  "packages/console": [...own("answers", "journal-file"), "preact", "@preact/"],
+  "packages/console": [...own("journal-file", "queries"), "preact", "@preact/"],
+  "packages/console-server": [...own("contracts", "journal-file", "queries", "runtime"), "fastify", "zod"],
   "packages/journal-file": [...own("contracts"), "zod"],
   "packages/lab": [...own("contracts", "corosync-conf", "runtime"), "commander", "tinyexec", "zod"],
-  "packages/setup": [...own("contracts", "corosync-conf"), "zod"],
+  "packages/provision": [...own("contracts", "corosync-conf", "queries", "runtime"), "zod"],
   "packages/sim": [...own("contracts", "core-witness", "corosync-conf", "host"), ...cores, "zod"],
+  "packages/supervisor": own("contracts", "corosync-conf", "queries", "runtime"),
   "packages/testing": [],
   "services/config-distributor": [...serviceKit, ...own("core-config", "journal-file")],
-  "services/failover-actuator": [...serviceKit, ...own("core-failover")],
-  // The journal needs `answers` because it serves the console.
-  "services/journal": [...own("answers", "contracts", "journal-file", "runtime"), "fastify", "zod"],
+  "services/failover-actuator": [...serviceKit, ...own("core-failover", "core-vm")],
+  "services/journal": [
+    ...own("console-server", "contracts", "journal-file", "queries", "runtime"),
+    "fastify",
+    "zod",
+  ],
   // This package also contains the witness, which votes and therefore needs core-quorum.
   "services/membership": [...serviceKit, ...own("core-membership", "core-quorum", "core-witness")],
   "services/quorum-evaluator": [...serviceKit, ...own("core-quorum")],

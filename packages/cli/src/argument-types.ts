@@ -1,4 +1,4 @@
-import { parseMoment } from "@quorate/answers";
+import { parseMoment } from "@quorate/queries";
 import { NodeIdSchema, RELOCATE_AFTER_MAXIMUM_MS } from "@quorate/contracts";
 import { spanMs } from "@quorate/corosync-conf";
 import { InvalidArgumentError, Option } from "commander";

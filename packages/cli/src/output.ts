@@ -1,4 +1,4 @@
-import { failureJson } from "@quorate/answers";
+import { failureJson } from "@quorate/queries";
 import { EXIT_CODES, printable, QuorateError } from "@quorate/contracts";
 import { type Colors, PLAIN } from "./commands/status/status-text.ts";
 

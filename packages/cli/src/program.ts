@@ -20,7 +20,7 @@ import { addMastership } from "./program/mastership.ts";
 import { addNodes } from "./program/nodes.ts";
 import { type CommonOptions, withNodeOptions, type SetAction } from "./program/registration.ts";
 import { addWitness } from "./program/witness.ts";
-import { withCommandLine } from "./issuer.ts";
+import { withCommandLine } from "@quorate/runtime";
 import { refuseInContainer } from "./needs-package.ts";
 import { newProgram, runProgram } from "./run-program.ts";
 import { showTop } from "./commands/top/top.ts";

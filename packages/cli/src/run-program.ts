@@ -1,4 +1,4 @@
-import { failureJson } from "@quorate/answers";
+import { failureJson } from "@quorate/queries";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { QUORATE_VERSION } from "@quorate/runtime";
 import { Command, CommanderError } from "commander";

@@ -1,10 +1,10 @@
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseConfiguration } from "@quorate/answers";
+import { parseConfiguration } from "@quorate/queries";
 import { renameGroupMember, withMissingSettings } from "@quorate/corosync-conf";
 import { afterAll, expect, it } from "vitest";
 import { readBackup, writeBackup } from "../src/commands/backup/backup-file.ts";
-import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
+import { temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
 
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));

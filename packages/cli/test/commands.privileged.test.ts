@@ -1,18 +1,17 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { chmodSync, copyFileSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseConfiguration } from "@quorate/answers";
+import { parseConfiguration } from "@quorate/queries";
 import { type ConfigRef, type EventEnvelope, QuorateError, type QuorumMessage } from "@quorate/contracts";
 import { revisionDigest, readClusterConfig, setConfigVersion, printDocument } from "@quorate/corosync-conf";
 import { Bus, createLogger, EventPublisher, readBusCredentials } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
-import { until } from "@quorate/testing";
+import { until, temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { eventLine } from "../src/commands/history/events.ts";
 import { initNode } from "../src/commands/node/init.ts";
 import { logLine } from "../src/commands/history/process-log.ts";
 import { quorumWarningWithout } from "../src/commands/node/drain.ts";
-import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 import { runProgramAs } from "./run-program.ts";
 
 const MAIN = join(import.meta.dirname, "../src/main.ts");

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { commitDoubts, versionList } from "@quorate/answers";
+import { commitDoubts, versionList } from "@quorate/queries";
 import { findVersion } from "../src/commands/config/restore-version.ts";
 
 const refs = (...names: readonly string[]) =>

@@ -1,13 +1,12 @@
 import { appendFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
-import { type Drill, storeDrill, storedDrills } from "@quorate/answers";
-import { until } from "@quorate/testing";
+import { type Drill, storeDrill, storedDrills } from "@quorate/queries";
+import { until, temporaryDirectory } from "@quorate/testing";
 import { afterEach, describe, expect, it } from "vitest";
 import { handOverLine } from "../src/commands/drill/drill-text.ts";
 import { PortProbe } from "../src/commands/drill/port-probe.ts";
 import { ResponseLog } from "../src/commands/drill/response-log.ts";
-import { temporaryDirectory } from "./fixture.ts";
 
 function heardAt(...times: number[]): ResponseLog {
   const responses = new ResponseLog();

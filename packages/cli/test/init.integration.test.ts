@@ -3,12 +3,11 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EvaluatorStateSchema, QuorateError } from "@quorate/contracts";
-import { lockDirectory, readStateFile, writeStateFileSync } from "@quorate/runtime";
+import { lockDirectory, readStateFile, writeStateFileSync, checkClusterKeys } from "@quorate/runtime";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { initNode } from "../src/commands/node/init.ts";
 import { revisionDigest } from "@quorate/corosync-conf";
-import { checkClusterKeys } from "../src/keys/cluster-keys.ts";
-import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
+import { temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
 
 let directory: string;
 let options: { config: string; nodeId: number; stateDir: string; keysDir: string; force: boolean };

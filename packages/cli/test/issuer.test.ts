@@ -1,6 +1,6 @@
 import { issuerOf } from "@quorate/contracts";
 import { expect, it } from "vitest";
-import { commandText, issuer, person } from "../src/issuer.ts";
+import { commandText, issuer, person } from "@quorate/runtime";
 
 it("formats a command for the shell, without path options and secrets", () => {
   const paths = ["--run-dir", "/a", "--state-dir=/b"];

@@ -1,10 +1,10 @@
 import { rmSync } from "node:fs";
-import { parseConfiguration } from "@quorate/answers";
+import { parseConfiguration } from "@quorate/queries";
 import { setHostKeys } from "@quorate/corosync-conf";
 import { afterAll, describe, expect, it } from "vitest";
 import { nextText } from "../src/commands/config/change.ts";
 import { acceptKey, ownKey } from "../src/commands/cluster/keys.ts";
-import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
+import { temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
 
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true, force: true }));

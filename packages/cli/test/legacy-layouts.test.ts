@@ -1,4 +1,4 @@
-import type { NodeLine } from "@quorate/answers";
+import type { NodeLine } from "@quorate/queries";
 import { describe, expect, it } from "vitest";
 import { membershipInformation, nodeList, quorumInformation } from "../src/commands/status/legacy-layouts.ts";
 

@@ -1,4 +1,4 @@
-import { linksOf } from "@quorate/answers";
+import { linksOf } from "@quorate/queries";
 import { expect, it } from "vitest";
 import { linksText } from "../src/commands/status/links.ts";
 

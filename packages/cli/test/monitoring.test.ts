@@ -1,6 +1,6 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Status } from "@quorate/answers";
+import type { Status } from "@quorate/queries";
 import { describe, expect, it } from "vitest";
 import { mergedMetrics, showMetrics } from "../src/commands/status/metrics.ts";
 import { nagiosResult } from "../src/commands/status/nagios.ts";

@@ -7,7 +7,7 @@ const read = (file: string) => readFileSync(join(root, file), "utf8");
 
 /** The source files that define the codes of degraded states, each with a pattern that finds them. */
 const sources: readonly { file: string; from?: string; pattern: RegExp }[] = [
-  { file: "packages/answers/src/status/degradation.ts", pattern: /\badd\("([a-z_-]+)"|code: "([a-z_-]+)"/g },
+  { file: "packages/queries/src/status/degradation.ts", pattern: /\badd\("([a-z_-]+)"|code: "([a-z_-]+)"/g },
   { file: "services/membership/src/problems.ts", pattern: /code: "([A-Z_]+)"/g },
   { file: "services/membership/src/net/ring-set.ts", pattern: /(?<=code: .*)"([A-Z_]+)"/g },
   {

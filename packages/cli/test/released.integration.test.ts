@@ -7,7 +7,7 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { breakingChanges } from "@quorate/contracts";
 import { beforeAll, describe, expect, it } from "vitest";
-import { temporaryDirectory } from "./fixture.ts";
+import { temporaryDirectory } from "@quorate/testing";
 import { helpAsData } from "./help-as-data.ts";
 import { runProgram } from "./run-program.ts";
 

@@ -1,9 +1,9 @@
-import { parseConfiguration, type ServiceReply, type Snapshot, statusOf } from "@quorate/answers";
+import { parseConfiguration, type ServiceReply, type Snapshot, statusOf } from "@quorate/queries";
 import type { PeersMessage, QuorumMessage, ReportMessage } from "@quorate/contracts";
 import { initialState } from "@quorate/core-quorum";
 import { describe, expect, it } from "vitest";
 import { statusText } from "../src/commands/status/status-text.ts";
-import { CLUSTER_CONF } from "./fixture.ts";
+import { CLUSTER_CONF } from "@quorate/testing";
 
 const NOW_US = 100_000_000;
 const ref = { term: 7, version: 3, digest: "ab".repeat(32) };

@@ -1,4 +1,4 @@
-import type { VmLine, VmList, Status } from "@quorate/answers";
+import type { VmLine, VmList, Status } from "@quorate/queries";
 import { describe, expect, it } from "vitest";
 import { PLAIN } from "../src/commands/status/status-text.ts";
 import type { TopEvent } from "../src/commands/top/event-lines.ts";

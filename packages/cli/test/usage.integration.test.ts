@@ -1,4 +1,4 @@
-import { parseDuration, parseMoment } from "@quorate/answers";
+import { parseDuration, parseMoment } from "@quorate/queries";
 import { Command } from "commander";
 import { expect, test, vi } from "vitest";
 import { choicesOption, collectList } from "../src/argument-types.ts";

@@ -1,5 +1,5 @@
 /** A synthetic cluster of any size, in the format of the console's API. */
-import type { VmLine, VmList, NodeLine, Status } from "@quorate/answers";
+import type { VmLine, VmList, NodeLine, Status } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 
 export interface Size {

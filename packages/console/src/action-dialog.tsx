@@ -1,4 +1,4 @@
-import type { ActionPreview, Status } from "@quorate/answers";
+import type { ActionPreview, Status } from "@quorate/queries";
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { queryOf, useAnswer } from "./api.ts";

@@ -1,4 +1,4 @@
-import type { HostVersion, VmLine, NodeLine, Status } from "@quorate/answers";
+import type { HostVersion, VmLine, NodeLine, Status } from "@quorate/queries";
 import { useAnswer } from "./api.ts";
 import { freshness, linesByHost, machines } from "./feed.ts";
 import { Mark, type Tone } from "./mark.tsx";

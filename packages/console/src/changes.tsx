@@ -1,4 +1,4 @@
-import type { Drill, HandOver, Status } from "@quorate/answers";
+import type { Drill, HandOver, Status } from "@quorate/queries";
 import { useAnswer } from "./api.ts";
 import { type Failover, failoversOf, type Step } from "./failovers.ts";
 import { decisions } from "./feed.ts";

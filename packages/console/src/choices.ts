@@ -1,5 +1,5 @@
 /** The actions on offer for a host, a VM or the cluster, and the input that each one needs. */
-import type { VmLine, Status } from "@quorate/answers";
+import type { VmLine, Status } from "@quorate/queries";
 
 export interface Field {
   name: string;

@@ -1,4 +1,4 @@
-import type { Status, VersionLine } from "@quorate/answers";
+import type { Status, VersionLine } from "@quorate/queries";
 import { queryOf, useAnswer } from "./api.ts";
 import { differenceOf } from "./difference.ts";
 import { at, linkTo } from "./route.ts";

@@ -1,5 +1,5 @@
 /** The page's live data and its age. It all comes from one stream of server-sent events. */
-import type { VmLine, VmList, Status } from "@quorate/answers";
+import type { VmLine, VmList, Status } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 import { computed, signal } from "@preact/signals";
 

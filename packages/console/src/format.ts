@@ -1,4 +1,4 @@
-import type { VmLine, NodeLine } from "@quorate/answers";
+import type { VmLine, NodeLine } from "@quorate/queries";
 import type { Tone } from "./mark.tsx";
 
 export function toneOfNode({ state }: NodeLine): Tone {

@@ -1,4 +1,4 @@
-import type { Status, Tolerance as Answer } from "@quorate/answers";
+import type { Status, Tolerance as Answer } from "@quorate/queries";
 import { useAnswer } from "./api.ts";
 import { freshness, heardAt } from "./feed.ts";
 import { Mark, type Tone } from "./mark.tsx";

@@ -1,4 +1,4 @@
-import type { Direction, Links as AllLinks, NodeLine, Status } from "@quorate/answers";
+import type { Direction, Links as AllLinks, NodeLine, Status } from "@quorate/queries";
 import { useAnswer } from "./api.ts";
 import { freshness } from "./feed.ts";
 import { Mark, type Tone } from "./mark.tsx";

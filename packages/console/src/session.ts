@@ -1,5 +1,5 @@
 /** The login session. On the host itself, viewing needs no login, but changing anything does. */
-import type { Session } from "@quorate/answers";
+import type { Session } from "@quorate/queries";
 import { signal } from "@preact/signals";
 import { ask, type Failure } from "./api.ts";
 import { at, go } from "./route.ts";

@@ -1,4 +1,4 @@
-import type { Status } from "@quorate/answers";
+import type { Status } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";

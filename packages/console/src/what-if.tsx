@@ -1,4 +1,4 @@
-import type { Loss, VmPlan } from "@quorate/answers";
+import type { Loss, VmPlan } from "@quorate/queries";
 import { useSignal } from "@preact/signals";
 import { queryOf, useAnswer } from "./api.ts";
 import { machines } from "./feed.ts";

@@ -1,4 +1,4 @@
-import type { WhyJson } from "@quorate/answers";
+import type { WhyJson } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 import { queryOf, useAnswer } from "./api.ts";
 import { Command, Dialog } from "./dialog.tsx";

@@ -15,10 +15,13 @@ const root = join(import.meta.dirname, "../../..");
 const SOURCES: Record<string, string[]> = {
   membership: ["packages/core-membership/src/*.ts", "services/membership/src/**/*.ts"],
   "quorum-evaluator": ["packages/core-quorum/src/*.ts", "services/quorum-evaluator/src/*.ts"],
-  "failover-actuator": ["packages/core-failover/src/**/*.ts", "services/failover-actuator/src/**/*.ts"],
+  "failover-actuator": [
+    "packages/core-{failover,step,vm}/src/**/*.ts",
+    "services/failover-actuator/src/**/*.ts",
+  ],
   "config-distributor": ["packages/core-config/src/*.ts", "services/config-distributor/src/*.ts"],
-  supervisor: ["packages/cli/src/node-run/*.ts"],
-  journal: ["services/journal/src/**/*.ts"],
+  supervisor: ["packages/supervisor/src/*.ts"],
+  journal: ["services/journal/src/**/*.ts", "packages/console-server/src/*.ts"],
 };
 
 /** Codes that a service only returns to a caller or shows in `status`. They are not decisions, so they need no rule. */
@@ -104,18 +107,22 @@ describe("the decision rules", () => {
   }
 
   it("include no shared code that is unused", () => {
-    const everything = ["packages/{core-*,runtime,host,contracts}/src/**/*.ts", "services/*/src/**/*.ts"]
+    const everything = [
+      "packages/{core-*,console-server,runtime,host,contracts}/src/**/*.ts",
+      "services/*/src/**/*.ts",
+    ]
       .flatMap((pattern) => globSync(pattern, { cwd: root }))
-      .filter((file) => !file.includes("decision-rules"))
+      .filter((file) => !file.includes("contracts/src/reasons/"))
       .map((file) => readFileSync(join(root, file), "utf8"))
       .join("\n");
     expect(Object.keys(SHARED_DECISIONS).filter((code) => !everything.includes(`"${code}"`))).toEqual([]);
   });
 
   it("include no status finding that is never reported", () => {
-    const sources = ["degradation", "status-machines", "vm-offers"]
-      .map((name) => `packages/answers/src/${name}.ts`)
-      .concat("packages/core-quorum/src/outgoing.ts");
+    const sources = globSync(
+      ["packages/queries/src/{status,vm}/*.ts", "packages/core-quorum/src/outgoing.ts"],
+      { cwd: root },
+    );
     const everything = sources.map((file) => readFileSync(join(root, file), "utf8")).join("\n");
     expect(Object.keys(STATUS_FINDINGS).filter((code) => !everything.includes(`"${code}"`))).toEqual([]);
   });
@@ -146,5 +153,5 @@ function eligibilityCodes(): string[] {
 
 /** The distributor forwards the CLI's reason for a proposed change. */
 function operatorCodes(): string[] {
-  return [...codesIn(["packages/cli/src/commands/*.ts"])];
+  return [...codesIn(["packages/cli/src/commands/**/*.ts"])];
 }

@@ -1,4 +1,4 @@
-import type { Timing } from "./config.ts";
+import type { Timing } from "@quorate/core-step";
 import type { AddressFacts, FailoverContext } from "./state.ts";
 
 /**

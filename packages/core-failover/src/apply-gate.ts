@@ -1,7 +1,7 @@
 import { assertNever } from "@quorate/contracts";
 import { pushReason, type FailoverContext, emitEvent, type FailoverOperation } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
-import { clearFailure, count, noteFailure } from "./step-context.ts";
+import { clearFailure, count, noteFailure } from "@quorate/core-step";
 
 export function applyLoaded(context: FailoverContext, loadedFor: string): void {
   const { gate } = context.state;

@@ -11,9 +11,16 @@ import {
   emitEvent,
   type FailoverOperation,
 } from "./state.ts";
-import type { Carrier, FileName, FileState, StepError, StepOutcome } from "./step.ts";
+import type { Carrier, FileName, FileState, StepOutcome } from "./step.ts";
+import {
+  type StepError,
+  clearFailure,
+  count,
+  noteFailure,
+  failureOf,
+  completeOperation,
+} from "@quorate/core-step";
 import type { Verdict } from "./grant.ts";
-import { clearFailure, count, noteFailure, failureOf, completeOperation } from "./step-context.ts";
 
 type Outcome<Kind> = StepOutcome & { kind: Kind };
 

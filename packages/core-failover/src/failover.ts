@@ -26,7 +26,7 @@ import {
   FailoverContext,
 } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
-import { count, isEmpty, sortedValues, wakeAt } from "./step-context.ts";
+import { count, isEmpty, sortedValues, wakeAt } from "@quorate/core-step";
 
 export type FailoverInput =
   | { kind: "tick" }

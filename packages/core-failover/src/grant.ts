@@ -1,9 +1,8 @@
 import { compareViews, type GrantMessage, type Reason } from "@quorate/contracts";
 import { announceNow } from "./announcing.ts";
-import { renewalOf, timingOf } from "./config.ts";
+import { renewalOf, timingOf, count } from "@quorate/core-step";
 import { compareGrantNames } from "./step.ts";
 import type { FailoverState, FailoverContext } from "./state.ts";
-import { count } from "./step-context.ts";
 
 /**
  * The role that the newest grant requires at this instant.

@@ -10,7 +10,7 @@ import {
   sortedAddresses,
   type FailoverContext,
 } from "./state.ts";
-import { clearFailure, hasFailed, orderStep, sortedKeys, waitsUntil, wakeAt } from "./step-context.ts";
+import { clearFailure, hasFailed, orderStep, sortedKeys, waitsUntil, wakeAt } from "@quorate/core-step";
 
 export function planAddresses(context: FailoverContext, verdict: Verdict): void {
   planCarriers(context, verdict);

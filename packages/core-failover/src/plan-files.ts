@@ -3,7 +3,7 @@ import type { Verdict } from "./grant.ts";
 import { isOpenFor } from "./plan-gate.ts";
 import { areAddressesGone, type FailoverState, isPollDue, type FailoverContext } from "./state.ts";
 import type { FileName, FileState } from "./step.ts";
-import { clearFailure, hasFailed, orderStep } from "./step-context.ts";
+import { clearFailure, hasFailed, orderStep } from "@quorate/core-step";
 
 /** Whether this node serves a cluster address, or none is configured. The later stages of a takeover wait for this. */
 export function isServing(state: FailoverState, nowUs: number): boolean {

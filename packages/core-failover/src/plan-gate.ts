@@ -1,4 +1,4 @@
-import { renewalOf } from "./config.ts";
+import { renewalOf, clearFailure, isEmpty, orderStep, failureOf, wakeAt } from "@quorate/core-step";
 import type { Verdict } from "./grant.ts";
 import {
   type AddressFacts,
@@ -14,7 +14,6 @@ import {
   emitEvent,
 } from "./state.ts";
 import { compareGrantNames } from "./step.ts";
-import { clearFailure, isEmpty, orderStep, failureOf, wakeAt } from "./step-context.ts";
 
 /** Returns the gate's state at `nowUs`. An opening whose end has passed has been closed by the kernel. */
 export function gateNow(state: FailoverState, nowUs: number): "unknown" | "shut" | "open" {

@@ -1,6 +1,6 @@
 import type { ClusterIp } from "@quorate/contracts";
 import type { FailoverState, FailoverContext } from "./state.ts";
-import { hasFailed, orderStep, sortedKeys, wakeAt } from "./step-context.ts";
+import { hasFailed, orderStep, sortedKeys, wakeAt } from "@quorate/core-step";
 
 /** A ping target that has been silent for this many tokens counts as unreachable. */
 const SILENT_TOKENS = 1;

@@ -1,7 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import type { FailoverState, FailoverContext } from "./state.ts";
-import { orderStep, wakeAt } from "./step-context.ts";
-import { SECOND_US } from "./config.ts";
+import { orderStep, wakeAt, SECOND_US } from "@quorate/core-step";
 
 /** The polling interval while a proof is wanted. BMCs are slow, and some allow only a few sessions. */
 const ASK_AGAIN_US = SECOND_US;

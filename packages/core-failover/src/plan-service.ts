@@ -16,7 +16,7 @@ import {
   type FailoverContext,
   emitEvent,
 } from "./state.ts";
-import { clearFailure, orderStep, wakeAt } from "./step-context.ts";
+import { clearFailure, orderStep, wakeAt } from "@quorate/core-step";
 
 function isLeft(service: ServiceFacts): boolean {
   return service.seen === "running" || (service.seen === "failed" && !service.cleanedUp);

@@ -6,7 +6,7 @@ import { SLOW_START_REMEDY } from "./plan-service.ts";
 import { silentPingTarget } from "./plan-ping-target.ts";
 import { compareGrantNames } from "./step.ts";
 import { areAddressesGone, type FailoverState, guardedIps, sortedAddresses } from "./state.ts";
-import { hasFailed, sortedValues, failureOf } from "./step-context.ts";
+import { hasFailed, sortedValues, failureOf } from "@quorate/core-step";
 
 type Eligibility = ReportMessage["able"];
 type Guarantees = ReportMessage["guarantees"];

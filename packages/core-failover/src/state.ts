@@ -19,7 +19,7 @@ import {
   type StepLedger,
   type OrderedStep,
   wakeAt,
-} from "./step-context.ts";
+} from "@quorate/core-step";
 
 /** What is known of the kernel's packet filter. Outdated knowledge becomes `unknown`, never a guess. */
 export interface GateFacts {

@@ -1,4 +1,5 @@
 import type { ClusterIp, NodeId } from "@quorate/contracts";
+import type { StepError } from "@quorate/core-step";
 
 /** Identifies one decision of the quorum-evaluator. Grant names only ever increase. */
 export interface GrantName {
@@ -49,13 +50,6 @@ export type Step =
   | { kind: "ask-power"; node: NodeId }
   | { kind: "cut-power"; node: NodeId }
   | { kind: "check-readiness"; targets: { address: string; port: number }[]; timeoutUs: number };
-
-/** A QuorateError as plain data. */
-export interface StepError {
-  code: string;
-  message: string;
-  hint: string;
-}
 
 export type Carrier = "up" | "down" | "missing";
 

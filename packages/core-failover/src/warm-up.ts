@@ -3,7 +3,7 @@ import type { FailoverConfig } from "./config.ts";
 import { type FailoverInput, step } from "./failover.ts";
 import { createFailoverState, type FailoverEvent } from "./state.ts";
 import type { FileName, FileState, Step, StepOutcome } from "./step.ts";
-import type { OrderedStep } from "./step-context.ts";
+import type { OrderedStep } from "@quorate/core-step";
 
 type Host = { isPresent: boolean; isServing: boolean; files: Map<FileName, FileState> };
 type EventListener = (event: FailoverEvent) => void;

@@ -1,12 +1,6 @@
 import { describe, expect, it, test } from "vitest";
-import {
-  createFailoverState,
-  type FailoverInput,
-  type OrderedStep,
-  type Step,
-  type StepOutcome,
-  step,
-} from "../src/index.ts";
+import { createFailoverState, type FailoverInput, type Step, type StepOutcome, step } from "../src/index.ts";
+import type { OrderedStep } from "@quorate/core-step";
 import { CONFIG, grantOf, granting, master, VIP, World } from "./world.ts";
 
 describe("becoming master", () => {

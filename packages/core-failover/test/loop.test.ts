@@ -1,6 +1,5 @@
-import type { VmsConfig } from "@quorate/contracts";
 import { beforeEach, expect, it } from "vitest";
-import { createFailoverState, FailoverLoop, type FailoverDeps, VmsLoop, type VmsDeps } from "../src/index.ts";
+import { createFailoverState, FailoverLoop, type FailoverDeps } from "../src/index.ts";
 import { CONFIG } from "./world.ts";
 
 let nowUs: number;
@@ -35,42 +34,6 @@ function failoverLoop(): FailoverLoop {
   return new FailoverLoop(createFailoverState(CONFIG, nowUs, null), deps);
 }
 
-const vmsConfig: VmsConfig = {
-  hypervisor: "test:///default",
-  migrationPort: 16_509,
-  storageSettleMs: 0,
-  bootGraceMs: 0,
-  shutdownGraceMs: 0,
-  memoryPercent: 100,
-  vcpuPercent: 100,
-  maximumPerNode: null,
-  liveMovesPerNode: 1,
-  storage: [],
-  sharedMounts: [],
-  together: [],
-  apart: [],
-};
-
-function vmsLoop(): VmsLoop {
-  const deps: VmsDeps = {
-    ...clocks,
-    recorders: { host: recorder, master: recorder },
-    wakeAfter: () => undefined,
-    begin: () => undefined,
-    publishReport: () => undefined,
-    publishAssignment: () => undefined,
-    loadReplica: () => undefined,
-    switchOff: () => undefined,
-    notify: () => undefined,
-    reportChanged: () => undefined,
-  };
-  const settings = {
-    ...{ node: 1, nodes: [1, 2, 3], tokenUs: 1_000_000, machines: vmsConfig, blocked: [], devices: [] },
-    ...{ devicesKey: "", watchdog: null },
-  };
-  return new VmsLoop({ settings, inventory: { records: [] }, incarnation: 1, bootedAtUs: 0 }, deps);
-}
-
 beforeEach(() => {
   nowUs = 10_000_000;
   suspendedForUs = 0;
@@ -86,26 +49,9 @@ it("the failover loop reports a suspend to its core before any other input", () 
   expect(given).toEqual(["tick", "clock-jumped", "changed"]);
 });
 
-it("the VM loop reports a suspend to its core before any other input", () => {
-  const loop = vmsLoop();
-  loop.start();
-  suspendedForUs = 500_000;
-  nowUs += 100_000;
-  loop.toHost({ kind: "changed" });
-  expect(given).toEqual(["tick", "clock-jumped", "changed"]);
-});
-
-it("a stopped loop takes no input, and releases the callers that wait for a relocation", () => {
-  const [loop, ofVms] = [failoverLoop(), vmsLoop()];
-  let isDone = false;
-  ofVms.whenRelocated(3, () => {
-    isDone = true;
-  });
-  expect(isDone).toBe(false);
+it("a stopped loop takes no input", () => {
+  const loop = failoverLoop();
   loop.stop();
-  ofVms.stop();
   loop.input({ kind: "tick" });
-  ofVms.toMaster({ kind: "tick" });
   expect(given).toEqual([]);
-  expect(isDone).toBe(true);
 });

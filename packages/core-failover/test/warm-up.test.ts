@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { warmUpRestart, warmUpTakeOvers } from "../src/index.ts";
+import { warmUpTakeOvers } from "../src/index.ts";
 
 test("the warm-up takes the address over and releases it", () => {
   const warmUp = warmUpTakeOvers();
@@ -7,8 +7,4 @@ test("the warm-up takes the address over and releases it", () => {
   while (slice.done !== true) slice = warmUp.next();
   const wanted = ["gate_opened", "gate_shut", "address_added", "address_removed", "service_ready"];
   expect([...slice.value].filter((name) => wanted.includes(name)).sort()).toEqual(wanted.sort());
-});
-
-test("the warm-up for a restart renews the gates that it finds open", () => {
-  expect(warmUpRestart()).toBeGreaterThan(3);
 });

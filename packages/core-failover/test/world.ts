@@ -7,11 +7,11 @@ import {
   type FailoverInput,
   type FailoverState,
   type GrantName,
-  type OrderedStep,
   type Step,
   type StepOutcome,
   step,
 } from "../src/index.ts";
+import type { OrderedStep } from "@quorate/core-step";
 
 export const VIP: ClusterIp = { address: "10.0.0.100", family: 4, device: "vmbr0", prefixLength: 24 };
 export const VIP6: ClusterIp = { address: "fd00::100", family: 6, device: "vmbr0", prefixLength: 64 };

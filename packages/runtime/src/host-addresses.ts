@@ -1,4 +1,5 @@
 import { execFile, execFileSync } from "node:child_process";
+import { networkInterfaces } from "node:os";
 import { promisify } from "node:util";
 
 /** One address of this host. */
@@ -49,4 +50,19 @@ export async function allAddresses(): Promise<HostAddress[]> {
 /** Like `allAddresses`, but blocking. It is meant for CLI commands. */
 export function allAddressesSync(): HostAddress[] {
   return parseAddresses(execFileSync("ip", COMMAND, { encoding: "utf8", timeout: LIMIT_MS }));
+}
+
+/**
+ * Returns this host's addresses, sorted. Without the `ip` tool it finds only those of interfaces that have a carrier.
+ */
+export function hostAddresses(): string[] {
+  return everyAddress().sort();
+}
+
+function everyAddress(): string[] {
+  try {
+    return allAddressesSync().map(({ address }) => address);
+  } catch {
+    return Object.values(networkInterfaces()).flatMap((list) => (list ?? []).map(({ address }) => address));
+  }
 }

@@ -101,3 +101,6 @@ export { allAddresses, allAddressesSync, type HostAddress } from "./host-address
 
 // Identifying the person behind a process or a signal.
 export { issuerOfProcess, issuerFromEnvironment, responsibleUser, processFacts } from "./process/issuer.ts";
+export { hostAddresses } from "./host-addresses.ts";
+export { checkClusterKeys, createClusterKeys, newClusterKeys } from "./pki/cluster-keys.ts";
+export { commandText, issuer, person, withCommandLine } from "./process/command-issuer.ts";

@@ -1,3 +1,5 @@
 export { memoryDirectory } from "./memory-directory.ts";
 export { SEED, seriesLength } from "./series.ts";
 export { until } from "./until.ts";
+export { CLUSTER_CONF } from "./cluster-conf.ts";
+export { temporaryDirectory } from "./temporary-directory.ts";

@@ -1,10 +1,5 @@
-import {
-  type FailoverEvent,
-  type FailoverLoop,
-  type VmsLoop,
-  runsUnprotected,
-  vmsNotRunning,
-} from "@quorate/core-failover";
+import type { FailoverEvent, FailoverLoop } from "@quorate/core-failover";
+import { type VmsLoop, runsUnprotected, vmsNotRunning } from "@quorate/core-vm";
 import type { Gate } from "@quorate/host";
 import { type Metrics, monotonicUs } from "@quorate/runtime";
 

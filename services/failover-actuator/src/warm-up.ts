@@ -1,7 +1,8 @@
 import { getPriority, setPriority } from "node:os";
 import type { ClusterConfig } from "@quorate/contracts";
 import { decodeText, encodeText, hostConfig } from "@quorate/corosync-conf";
-import { warmUpRestart, warmUpTakeOvers } from "@quorate/core-failover";
+import { warmUpRestart } from "@quorate/core-vm";
+import { warmUpTakeOvers } from "@quorate/core-failover";
 import { readDefinition } from "@quorate/host";
 import { Bus, readRunningConf, type ServiceContext } from "@quorate/runtime";
 import type { Drivers } from "./drivers.ts";

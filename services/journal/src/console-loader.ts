@@ -3,11 +3,10 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type Decision, DEFINITION_LIMIT_BYTES } from "@quorate/contracts";
 import type { FastifyInstance } from "fastify";
-import type { ListenerKind } from "./console/actions.ts";
-import type { Console, ConsoleDeps } from "./console/main.ts";
+import type { ListenerKind, Console, ConsoleDeps } from "@quorate/console-server";
 
 /** The console's entry point, relative to this file: in the bundle, and in a checkout that is not built. */
-const PROGRAMS = ["console.js", "console/main.ts"];
+const PROGRAMS = ["console.js", "console-main.ts"];
 
 /** This fits a VM's definition even if JSON escapes each of its characters as two. */
 const BODY_BYTES_LIMIT = 2 * DEFINITION_LIMIT_BYTES + 1024;

@@ -12,7 +12,7 @@ import {
   type Journal,
   incidentViews,
   withoutGuesses,
-} from "@quorate/answers";
+} from "@quorate/queries";
 
 /** What a host records later than this belongs to another incident, except for its boot after a failure. */
 const SAME_INCIDENT_MS = 15 * 60_000;

@@ -1,5 +1,5 @@
 /** Renders one incident as text, Markdown or self-contained HTML. This module does no I/O. */
-import { type Outage, outageText, clock, day } from "@quorate/answers";
+import { type Outage, outageText, clock, day } from "@quorate/queries";
 import type { NodeId } from "@quorate/contracts";
 
 export interface IncidentPage {

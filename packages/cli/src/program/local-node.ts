@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { nodeId } from "../argument-types.ts";
 import { beginCluster } from "../commands/cluster/first-host.ts";
 import { initNode } from "../commands/node/init.ts";
-import { loadGates } from "../node-run/load-gates.ts";
+import { loadGates } from "../commands/node/load-gates.ts";
 import type { Output } from "../output.ts";
 import { addNodeRun, type LocalNodeOptions, withLocalNodeOptions } from "./node-run.ts";
 import type { SetAction } from "./registration.ts";

@@ -1,5 +1,5 @@
 /** Registers the commands that move the master role, test a failover, and switch automatic failover off and on. */
-import { parseDuration } from "@quorate/answers";
+import { parseDuration } from "@quorate/queries";
 import type { Command } from "commander";
 import { arm, disarm, moveMaster } from "../commands/config/change.ts";
 import { terminalPrompt } from "../commands/node/confirm-off.ts";

@@ -10,7 +10,7 @@ import {
 } from "@quorate/runtime";
 import type { Command } from "commander";
 import { nodeId, wholeNumber } from "../argument-types.ts";
-import { runNode } from "../node-run/supervisor.ts";
+import { runNode } from "@quorate/supervisor";
 
 /** The options that identify the local node and its files. */
 export interface LocalNodeOptions {

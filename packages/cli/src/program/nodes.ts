@@ -1,4 +1,4 @@
-import { parseDuration } from "@quorate/answers";
+import { parseDuration } from "@quorate/queries";
 import { PRIO_MAXIMUM } from "@quorate/contracts";
 import type { Command } from "commander";
 import { collectList, wholeNumber } from "../argument-types.ts";

@@ -1,4 +1,4 @@
-import type { DesiredState } from "@quorate/answers";
+import type { DesiredState } from "@quorate/queries";
 import {
   MIGRATION_BANDWIDTH_MAXIMUM,
   PRIO_MAXIMUM,

@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
 import type { StepResult } from "@quorate/contracts";
 import { replayTools, stepConfigStore, type ToolAnswer } from "@quorate/core-config";
-import { step, stepRelocator, stepStorageWatch, stepVmHost } from "@quorate/core-failover";
+import { step } from "@quorate/core-failover";
+import { stepRelocator, stepStorageWatch, stepVmHost } from "@quorate/core-vm";
 import { stepMembership } from "@quorate/core-membership";
 import { stepQuorum } from "@quorate/core-quorum";
 import { encodeTagged, type VmCore, type RecordedService } from "@quorate/runtime";

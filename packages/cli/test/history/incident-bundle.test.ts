@@ -5,7 +5,18 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { afterAll, describe, expect, it } from "vitest";
 import { writeBundle } from "../../src/incident/bundle.ts";
 import { runProgram } from "../run-program.ts";
-import { A, decisions, link, LOST, M, MASTER, peer, SLAVE, WALL_MS, WON } from "../journal-fixture.ts";
+import {
+  A,
+  decisions,
+  link,
+  LOST,
+  M,
+  MASTER,
+  peer,
+  SLAVE,
+  WALL_MS,
+  WON,
+} from "@quorate/queries/test/journal-fixture";
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-bundle-"));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { incidentsOf } from "../../src/incident/incidents.ts";
 import { type IncidentPage, renderPage } from "../../src/incident/page.ts";
-import { A, decisions, M, peer, rowsOf, S, SLAVE, WALL_MS, WON } from "../journal-fixture.ts";
+import { A, decisions, M, peer, rowsOf, S, SLAVE, WALL_MS, WON } from "@quorate/queries/test/journal-fixture";
 
 const OPENED = { event: "failover.gate_opened", old: "shut", new: "open" };
 

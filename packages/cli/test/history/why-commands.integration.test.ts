@@ -1,14 +1,14 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseConfiguration } from "@quorate/answers";
+import { parseConfiguration } from "@quorate/queries";
 import { type EvaluatorState, JOURNAL_FILE, votersOf } from "@quorate/contracts";
 import { revisionDigest } from "@quorate/corosync-conf";
 import { initialState } from "@quorate/core-quorum";
 import { JournalStore } from "@quorate/journal-file";
 import { writeStateFileSync } from "@quorate/runtime";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { CLUSTER_CONF, temporaryDirectory } from "../fixture.ts";
-import { M, SLAVE, WON, decisions, peer } from "../journal-fixture.ts";
+import { temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
+import { M, SLAVE, WON, decisions, peer } from "@quorate/queries/test/journal-fixture";
 import { runProgram } from "../run-program.ts";
 
 describe("the commands, on a node that does not run", () => {

@@ -1,4 +1,4 @@
-import { outageText, whyFrom } from "@quorate/answers";
+import { outageText, whyFrom } from "@quorate/queries";
 import { describe, expect, it } from "vitest";
 import { incidentsOf } from "../../src/incident/incidents.ts";
 import {
@@ -15,7 +15,7 @@ import {
   S,
   type JournalEntry,
   WALL_MS,
-} from "../journal-fixture.ts";
+} from "@quorate/queries/test/journal-fixture";
 
 const OPENED = { event: "failover.gate_opened", old: "shut", new: "open" };
 const CLOSED = { event: "failover.gate_shut", old: "open", new: "shut" };

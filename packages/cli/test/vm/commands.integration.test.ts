@@ -2,19 +2,17 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { vmLines, vmTable } from "@quorate/answers";
+import { vmLines, vmTable } from "@quorate/queries";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { revisionDigest } from "@quorate/corosync-conf";
-import { Bus, createLogger } from "@quorate/runtime";
+import { Bus, createLogger, person } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
-import { until } from "@quorate/testing";
+import { until, temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { DOMAINS, HUGE_DOMAIN, RUNNING_DOMAINS } from "./domain-fixture.ts";
-import { person } from "../../src/issuer.ts";
 import { confirmOff } from "../../src/commands/node/confirm-off.ts";
 import { initNode } from "../../src/commands/node/init.ts";
-import { CLUSTER_CONF, temporaryDirectory } from "../fixture.ts";
-import { GIVEN, known, record, report, WAITS } from "../vm-fixture.ts";
+import { GIVEN, known, record, report, WAITS } from "@quorate/queries/test/vm-fixture";
 import { runProgram } from "../run-program.ts";
 
 describe("the VM commands", () => {

@@ -4,7 +4,7 @@ import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { readDefinitionFile } from "../../src/commands/vm/definition-file.ts";
 import { failureText } from "../../src/output.ts";
-import { temporaryDirectory } from "../fixture.ts";
+import { temporaryDirectory } from "@quorate/testing";
 import { runProgram } from "../run-program.ts";
 
 let directory: string;

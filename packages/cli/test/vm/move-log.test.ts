@@ -1,7 +1,7 @@
-import { vmLines } from "@quorate/answers";
+import { vmLines } from "@quorate/queries";
 import { describe, expect, it } from "vitest";
 import { MoveLog } from "../../src/commands/vm/move-log.ts";
-import { known } from "../vm-fixture.ts";
+import { known } from "@quorate/queries/test/vm-fixture";
 
 const [web] = vmLines(known(), known()).filter(({ vm }) => vm === "web");
 if (web === undefined) throw new Error("the fixture has no VM web");

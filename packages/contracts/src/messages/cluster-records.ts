@@ -1,6 +1,6 @@
 /**
  * The cluster's records are a key-value store that the master writes and a quorum stores. They hold each VM's desired
- * state. See docs/adr/0051-a-quorum-stores-what-the-operator-wants.md.
+ * state. See docs/adr/0051-commit-vm-commands-by-quorum.md.
  */
 import { z } from "zod";
 import { TermSchema } from "./voter-state.ts";

@@ -1,7 +1,7 @@
 /**
  * The messages between the master and the hosts about VMs. Each carries the sender's complete current state and is
  * repeated until it is acknowledged, so the next message makes up for a lost one. See
- * docs/adr/0013-placements-live-with-the-owner.md.
+ * docs/adr/0013-store-placements-on-the-owner.md.
  */
 import { z } from "zod";
 import { TermSchema } from "./voter-state.ts";

@@ -26,7 +26,7 @@ export function decisionsMarkdown(): string {
   return [
     "# Decisions and their rules",
     "",
-    "<!-- Generated from packages/contracts/src/decision-rules*.ts (`npm run generate` there); do not edit. -->",
+    "<!-- Generated from packages/contracts/src/reasons (`npm run generate` there); do not edit. -->",
     "",
     "Each decision of a node's processes has a code. `quorate log` prints it in parentheses, and an event has it as `reason`.",
     "`quorate why` prints the rule that was applied, and what would have led to another outcome. What *token*, *quorum*,",

@@ -1,4 +1,4 @@
-/** A VM's UEFI variables and TPM state. See docs/adr/0053-firmware-state-travels-with-the-vm.md. */
+/** A VM's UEFI variables and TPM state. See docs/adr/0053-replicate-uefi-and-tpm-state.md. */
 import { z } from "zod";
 import { NodeIdSchema } from "../cluster-config.ts";
 import { PlacementNameSchema, VmIdSchema } from "../messages/vm.ts";

@@ -1,6 +1,6 @@
 /**
  * What hosts report about live migrations and about their processors. See
- * docs/adr/0049-live-migration-is-safe-and-ends.md.
+ * docs/adr/0049-bound-live-migration-and-gate-ovs-ports.md.
  */
 import { z } from "zod";
 

@@ -5,7 +5,7 @@ import { expectation } from "../values/value-types.ts";
 
 const INTRODUCTION = `# Configuration reference
 
-<!-- Made from packages/corosync-conf/src/reference*.ts by \`node packages/corosync-conf/src/generate.ts\`. Change it there. -->
+<!-- Made from packages/corosync-conf/src/reference by \`node packages/corosync-conf/src/generate.ts\`. Change it there. -->
 
 One file, \`/etc/quorate/cluster.conf\`, the same on every node, in the grammar of corosync.conf. A corosync.conf
 works as it is; so does the original's file. Everything has a default, save who the nodes are.

@@ -1,5 +1,5 @@
-import type { NodeId } from "@quorate/contracts";
-import type { VmAssignment, VmStep } from "@quorate/core-failover";
+import type { NodeId, VmAssignment } from "@quorate/contracts";
+import type { VmStep } from "@quorate/core-vm";
 import type { Checker } from "./checker.ts";
 import type { Host } from "../host/host.ts";
 import type { Timeline } from "../world/timeline.ts";

@@ -1,5 +1,5 @@
-import type { EvaluatorState, NodeId } from "@quorate/contracts";
-import type { FileName, FileState, GrantName, VmInventory, VmRecord } from "@quorate/core-failover";
+import type { EvaluatorState, NodeId, VmInventory, VmRecord } from "@quorate/contracts";
+import type { FileName, FileState, GrantName } from "@quorate/core-failover";
 import type { StoredRevision } from "@quorate/core-config";
 import type { BootState } from "@quorate/core-quorum";
 import type { Random } from "../random.ts";

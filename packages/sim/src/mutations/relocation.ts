@@ -1,8 +1,8 @@
 import { guards, seedsOf } from "./mutation.ts";
 
-const REPORT = "packages/core-failover/src/vm/agent/report.ts";
-const RELOCATE_AFTER = "packages/core-failover/src/vm/master/relocate-after.ts";
-const RECOGNISE = "packages/core-failover/src/vm/master/recognise.ts";
+const REPORT = "packages/core-vm/src/agent/report.ts";
+const RELOCATE_AFTER = "packages/core-vm/src/master/relocate-after.ts";
+const RECOGNISE = "packages/core-vm/src/master/recognise.ts";
 
 /** Guards that keep a VM on its host when a relocation would do harm. */
 export const STAYING = guards({
@@ -22,7 +22,7 @@ export const STAYING = guards({
     rule: "A VM that was left running on a host whose node comes back in a moment is started nowhere else meanwhile.",
     edits: [
       {
-        file: "packages/core-failover/src/vm/master/wait-reasons.ts",
+        file: "packages/core-vm/src/master/wait-reasons.ts",
         find: "if (record.returns !== true || record.released !== null || atUs === null) return false;",
         replace: "if (record.returns !== undefined || atUs === null) return false;",
       },
@@ -105,7 +105,7 @@ export const STAYING = guards({
     rule: "What could not be moved live in time is not shut down when its host's node comes back in a moment.",
     edits: [
       {
-        file: "packages/core-failover/src/vm/agent/host-stop.ts",
+        file: "packages/core-vm/src/agent/host-stop.ts",
         find: "if (!leaving.keepsLocal || context.nowUs < lastUs || mayNeedWatchdog(facts))",
         replace: "if (leaving.keepsLocal || mayNeedWatchdog(facts))",
       },
@@ -129,7 +129,7 @@ export const STAYING = guards({
     rule: "A VM is ended for its storage only when another host has reached that for as long as hosts take to notice.",
     edits: [
       {
-        file: "packages/core-failover/src/vm/master/stranded.ts",
+        file: "packages/core-vm/src/master/stranded.ts",
         find: "Math.max(masterState.sinceUs, lost[storage] ?? 0) >= STORAGE_KNOWN_US",
         replace: "Math.max(masterState.sinceUs, lost[storage] ?? 0) >= 0",
       },

@@ -1,6 +1,6 @@
 import { guards, seedsOf } from "./mutation.ts";
 
-const VM = "packages/core-failover/src/vm";
+const VM = "packages/core-vm/src";
 const UNHEARD = [seedsOf("machines-unprotected-unheard", 150), seedsOf("machines-mixed-unprotected", 100)];
 
 /** Guards for unprotected VMs, which keep running without a lease. */

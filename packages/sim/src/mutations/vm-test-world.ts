@@ -16,7 +16,7 @@ type Schedules = Record<(typeof RUNS)[Name], (seed: number) => VmTestWorld> & {
   hasConverged(world: VmTestWorld): boolean;
 };
 
-const SCHEDULES = "packages/core-failover/test/vm/support/schedule.ts";
+const SCHEDULES = "packages/core-vm/test/support/schedule.ts";
 
 export function isVmWorld(name: string): name is Name {
   return name in RUNS;

@@ -1,17 +1,17 @@
 import { guards, seedsOf } from "./mutation.ts";
 
-const SURVEY = "packages/core-failover/src/vm/master/queries.ts";
-const PLACEMENT = "packages/core-failover/src/vm/placement.ts";
-const HOST = "packages/core-failover/src/vm/agent/step.ts";
-const GATES = "packages/core-failover/src/vm/agent/gates.ts";
-const INSTANCES = "packages/core-failover/src/vm/agent/instances.ts";
-const APPLY = "packages/core-failover/src/vm/agent/apply.ts";
-const REPORT = "packages/core-failover/src/vm/agent/report.ts";
-const REVIEW = "packages/core-failover/src/vm/master/review.ts";
-const POWER_OFF = "packages/core-failover/src/vm/master/power-off-proofs.ts";
-const RUNNING = "packages/core-failover/src/vm/agent/live-changes.ts";
-const WATCHDOG = "packages/core-failover/src/vm/agent/watchdog.ts";
-const RECOGNISE = "packages/core-failover/src/vm/master/recognise.ts";
+const SURVEY = "packages/core-vm/src/master/queries.ts";
+const PLACEMENT = "packages/core-vm/src/placement.ts";
+const HOST = "packages/core-vm/src/agent/step.ts";
+const GATES = "packages/core-vm/src/agent/gates.ts";
+const INSTANCES = "packages/core-vm/src/agent/instances.ts";
+const APPLY = "packages/core-vm/src/agent/apply.ts";
+const REPORT = "packages/core-vm/src/agent/report.ts";
+const REVIEW = "packages/core-vm/src/master/review.ts";
+const POWER_OFF = "packages/core-vm/src/master/power-off-proofs.ts";
+const RUNNING = "packages/core-vm/src/agent/live-changes.ts";
+const WATCHDOG = "packages/core-vm/src/agent/watchdog.ts";
+const RECOGNISE = "packages/core-vm/src/master/recognise.ts";
 
 const RUNS = [
   seedsOf("machines-freeze-near-cut", 8),
@@ -143,7 +143,7 @@ export const VM_GUARDS = guards({
     rule: "VM gates are per VM and open on lease and placement under this term: the lease.",
     edits: [
       {
-        file: "packages/core-failover/src/vm/agent/state.ts",
+        file: "packages/core-vm/src/agent/state.ts",
         find: "return grant.nodeLeaseEndUs;",
         replace: "return grant.stampUs + 600 * state.config.tokenUs;",
       },

@@ -8,7 +8,6 @@ import {
 } from "@quorate/contracts";
 import {
   createFailoverState,
-  type Departure,
   type FailoverConfig,
   type FailoverInput,
   FailoverLoop,
@@ -16,6 +15,7 @@ import {
   failoverConfigOf,
   isTakenDown,
 } from "@quorate/core-failover";
+import type { Departure } from "@quorate/core-vm";
 import { LeaseGate } from "@quorate/host";
 import { CLUSTER_IP, configOf } from "../world/config.ts";
 import type { Host } from "../host/host.ts";

@@ -1,15 +1,12 @@
-import type { NodeId } from "@quorate/contracts";
+import type { NodeId, PlacementName, VmReport, VmAssignment } from "@quorate/contracts";
 import {
   type Departure,
   VmsLoop,
   type VmsSettings,
   type VmsDeps,
-  type PlacementName,
   type VmOutcome,
-  type VmReport,
-  type VmAssignment,
   type VmStep,
-} from "@quorate/core-failover";
+} from "@quorate/core-vm";
 import { configOf } from "../world/config.ts";
 import type { Host } from "../host/host.ts";
 import type { LoopProcess } from "../processes/loop-process.ts";

@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import type { VmOutcome, VmStep } from "@quorate/core-failover";
+import type { VmOutcome, VmStep } from "@quorate/core-vm";
 import type { Host } from "../host/host.ts";
 import type { Network } from "../world/network.ts";
 import type { ClusterSetup } from "../options.ts";

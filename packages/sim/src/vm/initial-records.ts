@@ -1,4 +1,4 @@
-import type { VmRecord } from "@quorate/core-failover";
+import type { VmRecord } from "@quorate/contracts";
 
 export function vmNames(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `vm${index + 1}`);

@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import type { GateOpening, SeenInstance } from "@quorate/core-failover";
+import type { GateOpening, SeenInstance } from "@quorate/core-vm";
 import type { Execution } from "./storage.ts";
 
 export type GuestInstance = {

@@ -1,5 +1,5 @@
 import { assertNever, KERNEL_TICK_US } from "@quorate/contracts";
-import type { VmOutcome, VmStep } from "@quorate/core-failover";
+import type { VmOutcome, VmStep } from "@quorate/core-vm";
 import type { LoopProcess } from "../processes/loop-process.ts";
 import { failed, type Hypervisor } from "./hypervisor.ts";
 import type { VmKernel } from "./kernel.ts";

@@ -11,10 +11,16 @@ import {
   VmReportSchema,
   VmAssignmentSchema,
 } from "@quorate/contracts";
-import { VmsLoop, type VmsSettings, type FailoverEvent } from "@quorate/core-failover";
+import { VmsLoop, type VmsSettings } from "@quorate/core-vm";
+import type { FailoverEvent } from "@quorate/core-failover";
 import type { VmGate } from "@quorate/host";
-import type { Bus, Logger, ServiceContext } from "@quorate/runtime";
-import { BoottimeJumpDetector, monotonicUs } from "@quorate/runtime";
+import {
+  type Bus,
+  type Logger,
+  type ServiceContext,
+  BoottimeJumpDetector,
+  monotonicUs,
+} from "@quorate/runtime";
 import type { VmDrivers } from "../drivers.ts";
 import { reportForAllHosts } from "./compat/blank-names.ts";
 import { executeVmStep, type VmDeps } from "./executor.ts";

@@ -1,5 +1,5 @@
 import { assertNever, type NodeId, QuorateError, VmIdSchema, type VmRecord } from "@quorate/contracts";
-import { isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-failover";
+import { isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-vm";
 import { type Hypervisor, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
 import { refuseUngatedNetworks } from "@quorate/host/resources";
 import { type Definitions, addRecordToRuleset } from "./inventory/definitions.ts";

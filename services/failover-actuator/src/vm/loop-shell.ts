@@ -1,4 +1,4 @@
-import type { StepArguments, NodeId, Reason } from "@quorate/contracts";
+import type { StepArguments, NodeId, Reason, VmRecord } from "@quorate/contracts";
 import type {
   VmsDeps,
   RelocatorInput,
@@ -6,9 +6,8 @@ import type {
   VmHostInput,
   VmHostState,
   VmOutcome,
-  VmRecord,
   VmStep,
-} from "@quorate/core-failover";
+} from "@quorate/core-vm";
 import { ReportQueue, type InputRecorder, LoopClock, monotonicUs } from "@quorate/runtime";
 import { recorderFor } from "./recorder.ts";
 

@@ -1,5 +1,5 @@
 import { type ClusterConfig, drainLeftMs, type NodeId } from "@quorate/contracts";
-import type { VmsSettings } from "@quorate/core-failover";
+import type { VmsSettings } from "@quorate/core-vm";
 
 /** A step of the wall clock is noticed within this time. */
 const POLL_MS = 60_000;

@@ -5,7 +5,7 @@ import {
   type QuorumMessage,
   type ReportMessage,
 } from "@quorate/contracts";
-import type { Departure } from "@quorate/core-failover";
+import type { Departure } from "@quorate/core-vm";
 import type { BridgeFilter } from "@quorate/host";
 import type { BusSubscription } from "@quorate/runtime";
 import { BridgeFilterWatch } from "./watchers/bridge-filter-watch.ts";

@@ -1,5 +1,5 @@
 import type { ClusterConfig } from "@quorate/contracts";
-import type { VmsLoop } from "@quorate/core-failover";
+import type { VmsLoop } from "@quorate/core-vm";
 import type { BusSubscription } from "@quorate/runtime";
 import { subscribeComponents } from "./subscriptions.ts";
 import { learnCapacity } from "./offers/capacity.ts";

@@ -1,4 +1,4 @@
-import { ASK_LIMIT_MS, fetchVmKnowledge, vmLines, parseConfiguration, type NodeDirs } from "@quorate/answers";
+import { ASK_LIMIT_MS, fetchVmKnowledge, vmLines, parseConfiguration, type NodeDirs } from "@quorate/queries";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { type SavedVm, writeBackup } from "./backup-file.ts";

@@ -7,12 +7,11 @@ import {
   vmLines,
   parseConfiguration,
   type NodeDirs,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { type ClusterConfig, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import { withMissingSettings } from "@quorate/corosync-conf";
-import type { Bus } from "@quorate/runtime";
+import { type Bus, issuer } from "@quorate/runtime";
 import { readBackup, type SavedVm } from "./backup-file.ts";
-import { issuer } from "../../issuer.ts";
 import { failureText, type CommandResult } from "../../output.ts";
 import { propose, withBus } from "../config/change.ts";
 import { notesText } from "../vm/definition-notes.ts";

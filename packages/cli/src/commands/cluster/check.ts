@@ -10,10 +10,11 @@ import {
   readConnectProbe,
   readVmPlan,
   type Unanswered,
-} from "@quorate/setup";
+  findMembers,
+  type Members,
+} from "@quorate/provision";
 import type { Output, CommandResult } from "../../output.ts";
-import { findMembers, type Members } from "../../remote/members.ts";
-import { withSession } from "../../remote/session.ts";
+import { withSession } from "../../ssh-session.ts";
 
 /** Inspects all hosts of a running cluster for anything that would break the next failover. Changes nothing. */
 export async function check(

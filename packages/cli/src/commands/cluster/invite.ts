@@ -1,9 +1,9 @@
 /** `quorate invite`: lets a new host join without ssh, by one command that is run on that host. */
-import { findNode, takeSnapshot } from "@quorate/answers";
+import { findNode, takeSnapshot } from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
-import { createInvitation } from "../../invitation/listener.ts";
+import { createInvitation } from "@quorate/provision";
 import { failureText, type Output, type CommandResult } from "../../output.ts";
-import type { SessionOptions } from "../../remote/session.ts";
+import type { SessionOptions } from "../../ssh-session.ts";
 import { changeNodes } from "../node/add-remove.ts";
 
 export interface InviteOptions extends Pick<SessionOptions, "yes" | "json"> {

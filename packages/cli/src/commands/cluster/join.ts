@@ -4,10 +4,17 @@
 import { spawn } from "node:child_process";
 import { connect, type TLSSocket } from "node:tls";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
-import { InviterMessageSchema, readMessages, send, keepAlive } from "../../invitation/protocol.ts";
-import { fingerprintOf, readTicket, type Ticket } from "../../invitation/ticket.ts";
+import {
+  InviterMessageSchema,
+  readMessages,
+  send,
+  keepAlive,
+  fingerprintOf,
+  readTicket,
+  type Ticket,
+  outputOf,
+} from "@quorate/provision";
 import type { Output, CommandResult } from "../../output.ts";
-import { outputOf } from "../../remote/ssh.ts";
 
 const CONNECT_LIMIT_MS = 10_000;
 

@@ -1,6 +1,6 @@
 /** `quorate keys`: shows the hosts' keys, and rotates them while the cluster runs. */
 import { setTimeout } from "node:timers/promises";
-import { findNode, parseConfiguration, type NodeDirs } from "@quorate/answers";
+import { findNode, parseConfiguration, type NodeDirs } from "@quorate/queries";
 import {
   type ClusterConfig,
   COMMON_KEY,
@@ -19,10 +19,9 @@ import {
   makeHostKey,
   readHostKeys,
 } from "@quorate/runtime";
-import { shellWord } from "@quorate/setup";
+import { shellWord, scriptError } from "@quorate/provision";
 import type { Output, CommandResult } from "../../output.ts";
-import { scriptError } from "../../remote/host-set.ts";
-import { withSession, type SessionOptions } from "../../remote/session.ts";
+import { withSession, type SessionOptions } from "../../ssh-session.ts";
 import { formatTable } from "../../table.ts";
 import { propose, withBus } from "../config/change.ts";
 

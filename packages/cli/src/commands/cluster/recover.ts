@@ -8,14 +8,16 @@ import {
   recoverScript,
   START_SCRIPT,
   STOP_SCRIPT,
-} from "@quorate/setup";
-import { refusalError } from "../../finding-text.ts";
+  refusalError,
+  executePlan,
+  type Batch,
+  type StepLabels,
+  HostSet,
+  findMembers,
+  waitForCluster,
+} from "@quorate/provision";
 import type { Output, CommandResult } from "../../output.ts";
-import { executePlan, type Batch, type StepLabels } from "../../remote/execute-plan.ts";
-import { HostSet } from "../../remote/host-set.ts";
-import { findMembers } from "../../remote/members.ts";
-import { withSession, type SessionOptions } from "../../remote/session.ts";
-import { waitForCluster } from "../../remote/wait-for-cluster.ts";
+import { withSession, type SessionOptions } from "../../ssh-session.ts";
 import { formatTable } from "../../table.ts";
 import { terminalPrompt } from "../node/confirm-off.ts";
 

@@ -1,8 +1,8 @@
 import { isIP } from "node:net";
-import { loadConfiguration, refuseDangerous } from "@quorate/answers";
+import { loadConfiguration, refuseDangerous } from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
-import { type GivenFile, portsOf, DEFAULT_CLUSTER_PORTS, type ClusterSpec } from "@quorate/setup";
-import type { SessionOptions } from "../../remote/session.ts";
+import { type GivenFile, portsOf, DEFAULT_CLUSTER_PORTS, type ClusterSpec } from "@quorate/provision";
+import type { SessionOptions } from "../../ssh-session.ts";
 
 export interface UpOptions extends SessionOptions {
   address?: string;

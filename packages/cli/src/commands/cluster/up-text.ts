@@ -1,5 +1,12 @@
-import type { Cluster, Finding, HostFacts, Hosts, Step, ClusterSpec } from "@quorate/setup";
-import { noteLine } from "../../finding-text.ts";
+import {
+  type Cluster,
+  type Finding,
+  type HostFacts,
+  type Hosts,
+  type Step,
+  type ClusterSpec,
+  noteLine,
+} from "@quorate/provision";
 import { formatTable } from "../../table.ts";
 
 export interface UpPlanView {

@@ -12,18 +12,21 @@ import {
   startScript,
   stepsLeft,
   type ClusterSpec,
-} from "@quorate/setup";
-import { refusalError } from "../../finding-text.ts";
-import { newClusterKeys } from "../../keys/cluster-keys.ts";
+  refusalError,
+  executePlan,
+  type Batch,
+  type StepLabels,
+  HostSet,
+  choosePackages,
+  sendPackage,
+  type PackageFile,
+  storeSshNames,
+  waitForCluster,
+} from "@quorate/provision";
+import { newClusterKeys } from "@quorate/runtime";
 import type { Output, CommandResult } from "../../output.ts";
-import { executePlan, type Batch, type StepLabels } from "../../remote/execute-plan.ts";
-import { HostSet } from "../../remote/host-set.ts";
-import { choosePackages, sendPackage } from "../../remote/install.ts";
-import { connectToNewHosts } from "../../remote/new-host-keys.ts";
-import type { PackageFile } from "../../remote/package-file.ts";
-import { withSession } from "../../remote/session.ts";
-import { storeSshNames } from "../../remote/ssh-names.ts";
-import { waitForCluster } from "../../remote/wait-for-cluster.ts";
+import { connectToNewHosts } from "./new-host-keys.ts";
+import { withSession } from "../../ssh-session.ts";
 import { upPlanText } from "./up-text.ts";
 import { type UpOptions, clusterSpecOf } from "./up-spec.ts";
 

@@ -1,5 +1,5 @@
 /** `quorate upgrade`: installs another version on all hosts of a running cluster, one host at a time. */
-import { findNode } from "@quorate/answers";
+import { findNode } from "@quorate/queries";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import {
   UPLOAD_PACKAGE_SCRIPT,
@@ -21,16 +21,22 @@ import {
   type HealthBaseline,
   healthBaseline,
   findRegression,
-} from "@quorate/setup";
-import { refusalError } from "../../finding-text.ts";
+  refusalError,
+  executePlan,
+  type Batch,
+  type StepLabels,
+  scriptError,
+  HostSet,
+  choosePackages,
+  sendPackage,
+  findMembers,
+  type PackageFile,
+  readPackage,
+  type HostShell,
+  type ShellResult,
+} from "@quorate/provision";
 import type { Output, CommandResult } from "../../output.ts";
-import { executePlan, type Batch, type StepLabels } from "../../remote/execute-plan.ts";
-import { scriptError, HostSet } from "../../remote/host-set.ts";
-import { choosePackages, sendPackage } from "../../remote/install.ts";
-import { findMembers } from "../../remote/members.ts";
-import { type PackageFile, readPackage } from "../../remote/package-file.ts";
-import { withSession, type SessionOptions } from "../../remote/session.ts";
-import type { HostShell, ShellResult } from "../../remote/ssh.ts";
+import { withSession, type SessionOptions } from "../../ssh-session.ts";
 import { formatTable } from "../../table.ts";
 
 export interface UpgradeOptions extends SessionOptions {

@@ -15,7 +15,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { findNode, parseConfiguration, takeSnapshot } from "@quorate/answers";
+import { findNode, parseConfiguration, takeSnapshot } from "@quorate/queries";
 import {
   type ClusterConfig,
   EXIT_CODES,
@@ -26,11 +26,16 @@ import {
 } from "@quorate/contracts";
 import { setWitness, witnessText } from "@quorate/corosync-conf";
 import { makeHostKey, writeStateFileSync } from "@quorate/runtime";
-import { createInvitation } from "../../invitation/listener.ts";
-import { InviterMessageSchema, readMessages, send } from "../../invitation/protocol.ts";
-import { readTicket, type Ticket } from "../../invitation/ticket.ts";
+import {
+  createInvitation,
+  InviterMessageSchema,
+  readMessages,
+  send,
+  readTicket,
+  type Ticket,
+} from "@quorate/provision";
 import { failureText, type Output, type CommandResult } from "../../output.ts";
-import { SMALL_HEAPS, serviceDirectory } from "../../node-run/programs.ts";
+import { SMALL_HEAPS, serviceDirectory } from "@quorate/supervisor";
 import { propose, withBus } from "../config/change.ts";
 import { connected } from "./join.ts";
 

@@ -9,7 +9,7 @@ import {
   parseConfiguration,
   type NodeDirs,
   refuseDangerous,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import {
   type ClusterConfig,
   type ConfigRef,
@@ -27,8 +27,7 @@ import {
   setNodePrio,
   withHostKeysOf,
 } from "@quorate/corosync-conf";
-import type { Bus } from "@quorate/runtime";
-import { issuer } from "../../issuer.ts";
+import { type Bus, issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { retryTransient } from "../../retry.ts";
 

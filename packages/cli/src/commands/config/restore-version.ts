@@ -6,7 +6,7 @@ import {
   type VersionLine,
   versionList,
   versionText,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
 import type { CommandResult } from "../../output.ts";
 import { propose } from "./change.ts";

@@ -10,7 +10,7 @@ import {
   takeSnapshot,
   versionList,
   type Versions,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { readHostConfig, renderCheck, renderShow, shownValues } from "@quorate/corosync-conf";
 import { DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";

@@ -1,7 +1,6 @@
-import { consoleAddresses, createLogin, type NodeDirs, runningConfiguration } from "@quorate/answers";
+import { consoleAddresses, createLogin, type NodeDirs, runningConfiguration } from "@quorate/queries";
 import { HEALTH_PORTS, QuorateError } from "@quorate/contracts";
-import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
-import { person } from "../../issuer.ts";
+import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile, person } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 
 const ANSWER_LIMIT_MS = 2000;

@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import { locateNode, type NodeDirs, runningConfiguration } from "@quorate/answers";
+import { locateNode, type NodeDirs, runningConfiguration } from "@quorate/queries";
 import { type ConsoleToken, QuorateError } from "@quorate/contracts";
 import { addConsoleToken, removeConsoleToken } from "@quorate/corosync-conf";
 import type { CommandResult } from "../../output.ts";

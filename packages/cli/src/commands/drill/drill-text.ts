@@ -1,4 +1,4 @@
-import type { Drill, HandOver } from "@quorate/answers";
+import type { Drill, HandOver } from "@quorate/queries";
 
 function time(ms: number): string {
   return ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`;

@@ -8,7 +8,7 @@ import {
   type NodeDirs,
   statusOf,
   takeSnapshot,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { type ClusterConfig, EXIT_CODES, type NodeId, QuorateError, type Reason } from "@quorate/contracts";
 import { drillLines, handOverLine } from "./drill-text.ts";
 import { DrillMonitor } from "./monitor.ts";

@@ -11,16 +11,13 @@ import {
   type Snapshot,
   statusOf,
   takeSnapshot,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { type ClusterConfig, type NodeId, QuorateError, type QuorumMessage } from "@quorate/contracts";
-import { cutScript, UNCUT_SCRIPT } from "@quorate/setup";
+import { cutScript, UNCUT_SCRIPT, scriptError, sshNameOf, type HostShell } from "@quorate/provision";
 import { handOverLine } from "./drill-text.ts";
 import { DrillMonitor } from "./monitor.ts";
 import type { Output, CommandResult } from "../../output.ts";
-import { scriptError } from "../../remote/host-set.ts";
-import { sshNameOf } from "../../remote/members.ts";
-import { withSession } from "../../remote/session.ts";
-import type { HostShell } from "../../remote/ssh.ts";
+import { withSession } from "../../ssh-session.ts";
 import { withBus } from "../config/change.ts";
 import type { Prompt } from "../node/confirm-off.ts";
 import { nextMasterAfter, quorumWarningWithout } from "../node/drain.ts";

@@ -1,5 +1,5 @@
 import { setTimeout } from "node:timers/promises";
-import type { HandOver } from "@quorate/answers";
+import type { HandOver } from "@quorate/queries";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import { PROBE_EVERY_MS, PortProbe } from "./port-probe.ts";
 import type { ResponseLog } from "./response-log.ts";

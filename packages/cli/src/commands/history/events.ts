@@ -1,4 +1,4 @@
-import { locateNode, openBus, type NodeDirs } from "@quorate/answers";
+import { locateNode, openBus, type NodeDirs } from "@quorate/queries";
 import {
   EVENT_DOMAINS,
   type EventDomain,

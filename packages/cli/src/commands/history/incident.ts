@@ -16,7 +16,7 @@ import {
   runningText,
   peerLogs,
   whyOf,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { type Decision, type DecisionWeight, decisionWeight, type NodeId } from "@quorate/contracts";
 import { QUORATE_VERSION } from "@quorate/runtime";
 import { writeBundle } from "../../incident/bundle.ts";

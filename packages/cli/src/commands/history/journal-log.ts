@@ -7,7 +7,7 @@ import {
   peerOf,
   type NodeDirs,
   runningConfiguration,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import type { DecisionWeight } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { type Output, colorsFor } from "../../output.ts";

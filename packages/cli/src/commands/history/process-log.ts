@@ -1,9 +1,9 @@
 import { closeSync, existsSync, fstatSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { locateNode, type NodeDirs } from "@quorate/answers";
+import { locateNode, type NodeDirs } from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
 import type { Output } from "../../output.ts";
-import { RETAINED_LOGS } from "../../node-run/log-file.ts";
+import { RETAINED_LOGS } from "@quorate/supervisor";
 
 /** At most this much is read from the end of each file. */
 const TAIL_BYTES = 4 * 1024 * 1024;

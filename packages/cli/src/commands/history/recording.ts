@@ -1,4 +1,4 @@
-import { snapshotOver, findNode, locateNode, openBus, type NodeDirs } from "@quorate/answers";
+import { snapshotOver, findNode, locateNode, openBus, type NodeDirs } from "@quorate/queries";
 import { EXIT_CODES, type NodeId, QuorateError } from "@quorate/contracts";
 import {
   type Bus,
@@ -7,7 +7,7 @@ import {
   RECORDED_SERVICES,
   type RecordedService,
 } from "@quorate/runtime";
-import { serviceEntry } from "../../node-run/programs.ts";
+import { serviceEntry } from "@quorate/supervisor";
 import type { CommandResult } from "../../output.ts";
 import {
   type Missing,

@@ -1,4 +1,4 @@
-import { accountText, outageText, clock, day, type WhyAnswer } from "@quorate/answers";
+import { accountText, outageText, clock, day, type WhyAnswer } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 import type { Colors } from "../status/status-text.ts";
 

@@ -7,7 +7,7 @@ import {
   whyFrom,
   whyJson,
   whyOf,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import { asRows, inOrder } from "@quorate/journal-file";
 import { type Bundle, readBundle } from "../../incident/bundle.ts";

@@ -1,6 +1,12 @@
-import type { ChangeStep, Finding, Hosts, Member, NodeChange } from "@quorate/setup";
-import { noteLine } from "../../finding-text.ts";
-import type { StepLabels } from "../../remote/execute-plan.ts";
+import {
+  type ChangeStep,
+  type Finding,
+  type Hosts,
+  type Member,
+  type NodeChange,
+  noteLine,
+  type StepLabels,
+} from "@quorate/provision";
 import { formatTable } from "../../table.ts";
 
 export interface ChangePlanView {

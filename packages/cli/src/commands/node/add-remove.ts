@@ -1,6 +1,6 @@
 /** `quorate node add`, `remove` and `replace`: these change one node of a running cluster at a time. */
 import { randomUUID } from "node:crypto";
-import { findNode } from "@quorate/answers";
+import { findNode } from "@quorate/queries";
 import { type ClusterConfig, haveOwnKeys, QuorateError } from "@quorate/contracts";
 import {
   acceptKeyScript,
@@ -28,18 +28,23 @@ import {
   type SecretFile,
   startScript,
   STOP_SCRIPT,
-} from "@quorate/setup";
-import { refusalError } from "../../finding-text.ts";
+  refusalError,
+  executePlan,
+  type Batch,
+  scriptError,
+  HostSet,
+  inspectHost,
+  choosePackages,
+  sendPackage,
+  type PackageFile,
+  findMembers,
+  storeSshNames,
+  type HostShell,
+  type ShellResult,
+} from "@quorate/provision";
 import type { Output, CommandResult } from "../../output.ts";
-import { executePlan, type Batch } from "../../remote/execute-plan.ts";
-import { scriptError, HostSet, inspectHost } from "../../remote/host-set.ts";
-import { choosePackages, sendPackage } from "../../remote/install.ts";
-import type { PackageFile } from "../../remote/package-file.ts";
-import { findMembers } from "../../remote/members.ts";
-import { withSession, type SessionOptions } from "../../remote/session.ts";
-import { connectToNewHosts } from "../../remote/new-host-keys.ts";
-import { storeSshNames } from "../../remote/ssh-names.ts";
-import type { HostShell, ShellResult } from "../../remote/ssh.ts";
+import { withSession, type SessionOptions } from "../../ssh-session.ts";
+import { connectToNewHosts } from "../cluster/new-host-keys.ts";
 import { CHANGE_STEP_LABELS, changePlanText } from "./add-remove-text.ts";
 
 export interface ChangeOptions extends SessionOptions {

@@ -6,10 +6,9 @@ import {
   offWarning,
   parseConfiguration,
   type NodeDirs,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { type ClusterConfig, type NodeId, QuorateError } from "@quorate/contracts";
-import type { Answer, Bus } from "@quorate/runtime";
-import { issuer } from "../../issuer.ts";
+import { type Answer, type Bus, issuer } from "@quorate/runtime";
 import type { Output, CommandResult } from "../../output.ts";
 import { withBus } from "../config/change.ts";
 

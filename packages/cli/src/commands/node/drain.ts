@@ -7,7 +7,7 @@ import {
   vmLines,
   parseConfiguration,
   type NodeDirs,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { type ClusterConfig, type NodeId, QuorateError, quotedForShell, votersOf } from "@quorate/contracts";
 import { setMaintenanceUntil } from "@quorate/corosync-conf";
 import { MoveLog } from "../vm/move-log.ts";

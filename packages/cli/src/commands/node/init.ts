@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { findNode, loadConfiguration, refuseDangerous } from "@quorate/answers";
+import { findNode, loadConfiguration, refuseDangerous } from "@quorate/queries";
 import {
   type ConfigRef,
   ConfigRefSchema,
@@ -10,9 +10,14 @@ import {
 } from "@quorate/contracts";
 import { initialState } from "@quorate/core-quorum";
 import { revisionDigest, encodeText } from "@quorate/corosync-conf";
-import { lockDirectory, readStateFile, writeFileDurablySync, writeStateFileSync } from "@quorate/runtime";
-import { hostAddresses } from "../../host-addresses.ts";
-import { createClusterKeys } from "../../keys/cluster-keys.ts";
+import {
+  lockDirectory,
+  readStateFile,
+  writeFileDurablySync,
+  writeStateFileSync,
+  hostAddresses,
+  createClusterKeys,
+} from "@quorate/runtime";
 
 export interface InitOptions {
   config: string;

@@ -1,4 +1,4 @@
-import type { NodeLine } from "@quorate/answers";
+import type { NodeLine } from "@quorate/queries";
 import type { ClusterConfig, NodeId } from "@quorate/contracts";
 
 /** Aligns the text to the right. Text that is too long gets one leading space and shifts the rest of its line. */

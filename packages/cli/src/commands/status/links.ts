@@ -5,7 +5,7 @@ import {
   linksOf,
   type NodeDirs,
   runningConfiguration,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import type { NodeId } from "@quorate/contracts";
 import type { CommandResult } from "../../output.ts";
 import { formatTable } from "../../table.ts";

@@ -1,4 +1,4 @@
-import { failureJson, locateNode, type NodeDirs } from "@quorate/answers";
+import { failureJson, locateNode, type NodeDirs } from "@quorate/queries";
 import { EXIT_CODES, HEALTH_PORTS, QuorateError } from "@quorate/contracts";
 import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
 import { failureText, type CommandResult } from "../../output.ts";

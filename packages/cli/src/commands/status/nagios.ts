@@ -1,4 +1,4 @@
-import { type NodeDirs, type Status, statusOf, takeSnapshot } from "@quorate/answers";
+import { type NodeDirs, type Status, statusOf, takeSnapshot } from "@quorate/queries";
 import { printable } from "@quorate/contracts";
 import type { CommandResult } from "../../output.ts";
 

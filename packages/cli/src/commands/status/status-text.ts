@@ -1,4 +1,4 @@
-import { vmStatusRows, networkRows, type Status } from "@quorate/answers";
+import { vmStatusRows, networkRows, type Status } from "@quorate/queries";
 import { nodeList } from "./legacy-layouts.ts";
 
 /** Colours text. Without colour support the text is returned unchanged. */

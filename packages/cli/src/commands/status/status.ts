@@ -1,4 +1,4 @@
-import { type NodeDirs, statusOf, takeSnapshot } from "@quorate/answers";
+import { type NodeDirs, statusOf, takeSnapshot } from "@quorate/queries";
 import { EXIT_CODES } from "@quorate/contracts";
 import { membershipInformation, nodeList, quorumInformation } from "./legacy-layouts.ts";
 import { type Output, colorsFor, type CommandResult } from "../../output.ts";

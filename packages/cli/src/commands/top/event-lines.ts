@@ -1,4 +1,4 @@
-import { clock } from "@quorate/answers";
+import { clock } from "@quorate/queries";
 
 export interface TopEvent {
   wallMs: number;

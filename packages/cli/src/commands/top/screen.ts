@@ -1,4 +1,4 @@
-import type { VmLine, VmList, NodeLine, Status } from "@quorate/answers";
+import type { VmLine, VmList, NodeLine, Status } from "@quorate/queries";
 import { printable } from "@quorate/contracts";
 import type { Colors } from "../status/status-text.ts";
 import { formatTable } from "../../table.ts";

@@ -6,7 +6,7 @@ import {
   openBus,
   type NodeDirs,
   statusOf,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { EVENT_DOMAINS, EventEnvelopeSchema, eventSubject } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { type Output, colorsFor } from "../../output.ts";

@@ -5,7 +5,7 @@ import {
   vmLines,
   parseConfiguration,
   type NodeDirs,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import {
   EXIT_CODES,
   type NodeId,
@@ -15,8 +15,7 @@ import {
   QuorateError,
   quotedForShell,
 } from "@quorate/contracts";
-import type { Answer, Bus } from "@quorate/runtime";
-import { issuer } from "../../issuer.ts";
+import { type Answer, type Bus, issuer } from "@quorate/runtime";
 import type { Output, CommandResult } from "../../output.ts";
 import { terminalPrompt } from "../node/confirm-off.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";

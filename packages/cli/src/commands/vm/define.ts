@@ -1,6 +1,6 @@
-import { failureJson, type NodeDirs } from "@quorate/answers";
+import { failureJson, type NodeDirs } from "@quorate/queries";
 import { type NodeId, QuorateError } from "@quorate/contracts";
-import type { Bus } from "@quorate/runtime";
+import { type Bus, issuer } from "@quorate/runtime";
 import { readDefinitionFile, refuseTooLarge, withDefinitionSource } from "./definition-file.ts";
 import {
   type FirstStart,
@@ -10,7 +10,6 @@ import {
   STOPPED,
   UNKNOWN,
 } from "./first-start.ts";
-import { issuer } from "../../issuer.ts";
 import { failureText, type CommandResult } from "../../output.ts";
 import { type DefinitionNotes, notesText } from "./definition-notes.ts";
 import { unmetNeeds } from "./unmet-needs.ts";

@@ -1,4 +1,4 @@
-import { lackWithRemedy } from "@quorate/answers";
+import { lackWithRemedy } from "@quorate/queries";
 import type { UnmetRequirement } from "@quorate/contracts";
 
 /** What an administrator should know about a definition that was accepted. */

@@ -1,4 +1,4 @@
-import { fetchVmKnowledge, vmLines, type NodeDirs } from "@quorate/answers";
+import { fetchVmKnowledge, vmLines, type NodeDirs } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
 import { lineOf, withVms } from "./vms.ts";

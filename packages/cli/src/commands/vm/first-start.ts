@@ -1,6 +1,6 @@
 /** The master decides where a VM starts, so `vm define` names a node only after it has seen the VM run there. */
 import { setTimeout as delay } from "node:timers/promises";
-import { fetchVmKnowledge, type VmLine, vmLines } from "@quorate/answers";
+import { fetchVmKnowledge, type VmLine, vmLines } from "@quorate/queries";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 

@@ -1,4 +1,4 @@
-import { type KnownVms, type VmLine, migrationText } from "@quorate/answers";
+import { type KnownVms, type VmLine, migrationText } from "@quorate/queries";
 import { printable } from "@quorate/contracts";
 
 const PROGRESS_EVERY_MS = 5000;

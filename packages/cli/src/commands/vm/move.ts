@@ -6,10 +6,9 @@ import {
   fetchVmKnowledge,
   vmLines,
   type NodeDirs,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
-import type { Bus } from "@quorate/runtime";
-import { issuer } from "../../issuer.ts";
+import { type Bus, issuer } from "@quorate/runtime";
 import { MoveLog } from "./move-log.ts";
 import type { CommandResult } from "../../output.ts";
 import { lineOf, nodeNamed, withVms } from "./vms.ts";

@@ -1,4 +1,4 @@
-import { ASK_LIMIT_MS } from "@quorate/answers";
+import { ASK_LIMIT_MS } from "@quorate/queries";
 import type { NodeId } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 

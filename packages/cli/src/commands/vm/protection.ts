@@ -1,7 +1,6 @@
-import { ASK_LIMIT_MS, fetchVmKnowledge, vmLines, type NodeDirs, unprotectedOf } from "@quorate/answers";
+import { ASK_LIMIT_MS, fetchVmKnowledge, vmLines, type NodeDirs, unprotectedOf } from "@quorate/queries";
 import { type NodeId, QuorateError } from "@quorate/contracts";
-import type { Bus } from "@quorate/runtime";
-import { issuer } from "../../issuer.ts";
+import { type Bus, issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { lineOf, withVms } from "./vms.ts";
 

@@ -5,10 +5,10 @@ import {
   matchName,
   parseConfiguration,
   type NodeDirs,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { QuorateError, quotedForShell, VmIdSchema } from "@quorate/contracts";
 import { renameGroupMember } from "@quorate/corosync-conf";
-import { issuer } from "../../issuer.ts";
+import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { propose } from "../config/change.ts";
 import { lineOf, withVms } from "./vms.ts";

@@ -1,7 +1,7 @@
 /**
  * A new definition with the name of a stopped VM replaces that VM. The only sign of this is a different UUID or disk.
  */
-import { ASK_LIMIT_MS } from "@quorate/answers";
+import { ASK_LIMIT_MS } from "@quorate/queries";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 

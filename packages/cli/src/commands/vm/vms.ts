@@ -28,12 +28,11 @@ import {
   unlessVmsOff,
   VmStates,
   type DesiredState,
-} from "@quorate/answers";
+} from "@quorate/queries";
 import { type NodeId, printable, QuorateError, type Reason, type VmMove } from "@quorate/contracts";
 import { nearestWord } from "@quorate/corosync-conf";
-import type { Bus } from "@quorate/runtime";
+import { type Bus, issuer } from "@quorate/runtime";
 import { domainTable } from "./domain-table.ts";
-import { issuer } from "../../issuer.ts";
 import type { CommandResult } from "../../output.ts";
 import { relocateAfterText, requireRelocateAfter } from "./relocate-after.ts";
 import { withBus } from "../config/change.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
-import { compareRecords, isGivenUp } from "@quorate/core-failover";
+import { compareRecords, isGivenUp } from "@quorate/core-vm";
 import { type VmDefinition, vmNumber } from "@quorate/host";
 import { refuseBlanksTooEarly } from "../compat/blank-names.ts";
 import type { VmComponents } from "../components.ts";

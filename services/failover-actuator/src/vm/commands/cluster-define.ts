@@ -13,7 +13,7 @@ import {
   isGivenUp,
   shadowedRecords,
   waitingSuccessors,
-} from "@quorate/core-failover";
+} from "@quorate/core-vm";
 import type { VmDefinition } from "@quorate/host";
 import type { DesiredWrite } from "../inventory/cluster-records.ts";
 import { type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";

@@ -1,5 +1,5 @@
 import { type Issuer, type NodeId, QuorateError } from "@quorate/contracts";
-import { whyNotOff } from "@quorate/core-failover";
+import { whyNotOff } from "@quorate/core-vm";
 import { type Bus, monotonicUs } from "@quorate/runtime";
 import type { VmComponents } from "../components.ts";
 

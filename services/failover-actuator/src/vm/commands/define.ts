@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { setImmediate as yieldToEventLoop, setTimeout as delay } from "node:timers/promises";
 import { type FirmwareContent, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
-import { desiredOf } from "@quorate/core-failover";
+import { desiredOf } from "@quorate/core-vm";
 import { hotpluggedDevices, keepSnapshots, type VmDefinition, ownUserWarnings } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import { decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";

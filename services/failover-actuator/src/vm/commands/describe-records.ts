@@ -1,5 +1,5 @@
 import type { FeatureInUse } from "@quorate/contracts";
-import { isDone, withDesired } from "@quorate/core-failover";
+import { isDone, withDesired } from "@quorate/core-vm";
 import type { VmComponents } from "../components.ts";
 
 /** The VMs that the cluster's records show differently from the hosts' reports. Undefined: the records are not in use. */

@@ -1,5 +1,5 @@
 import type { Reason } from "@quorate/contracts";
-import { forgottenVms, silentHosts, vmsDownWithHost, vmsWithoutOtherHost } from "@quorate/core-failover";
+import { forgottenVms, silentHosts, vmsDownWithHost, vmsWithoutOtherHost } from "@quorate/core-vm";
 import { monotonicUs } from "@quorate/runtime";
 import { blanksInUse, tableForAllHosts } from "../compat/blank-names.ts";
 import { recordedVms, recordsInUse } from "./describe-records.ts";

@@ -1,5 +1,5 @@
 import { type Issuer, QuorateError, quotedForShell, type VmId, type VmRecord } from "@quorate/contracts";
-import { afterCommand } from "@quorate/core-failover";
+import { afterCommand } from "@quorate/core-vm";
 import { missingText } from "../inventory/desired-state-reconciler.ts";
 import type { VmComponents } from "../components.ts";
 import { basisOf, confirmation, recordCommand, replicaIfNeeded } from "./record-command.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type DesiredVm, type NodeId, QuorateError, type VmId } from "@quorate/contracts";
-import { desiredOf, isDone, withDesired } from "@quorate/core-failover";
+import { desiredOf, isDone, withDesired } from "@quorate/core-vm";
 import type { DesiredWrite } from "../inventory/cluster-records.ts";
 import { commandReason } from "../inventory/command-reason.ts";
 import type { StoredRecord } from "../inventory/inventory.ts";

@@ -1,5 +1,5 @@
 import { type Issuer, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
-import { afterCommand, afterCreation } from "@quorate/core-failover";
+import { afterCommand, afterCreation } from "@quorate/core-vm";
 import { renameDefinition } from "@quorate/host";
 import { isShuttingDown, refuseTaken } from "./cluster-define.ts";
 import { settingsOfDefinition } from "../inventory/definitions.ts";

@@ -1,5 +1,5 @@
 import { type Issuer, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
-import { planArrival, planCutOff, planWithout, refusalsToUnprotect } from "@quorate/core-failover";
+import { planArrival, planCutOff, planWithout, refusalsToUnprotect } from "@quorate/core-vm";
 import { type Bus, type BusSubscription, monotonicUs } from "@quorate/runtime";
 import { confirmOff, masterTerm } from "./confirm-off.ts";
 import { Definer } from "./define.ts";

@@ -12,7 +12,7 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import { isGivenUp, type RelocatorState } from "@quorate/core-failover";
+import { isGivenUp, type RelocatorState } from "@quorate/core-vm";
 import type { Inventory } from "../inventory/inventory.ts";
 
 type Cluster = Pick<RelocatorState, "config" | "reports">;

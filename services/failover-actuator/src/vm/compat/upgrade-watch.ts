@@ -1,5 +1,5 @@
 import { hostsWithout, type NodeId } from "@quorate/contracts";
-import type { RelocatorState } from "@quorate/core-failover";
+import type { RelocatorState } from "@quorate/core-vm";
 
 /** `quorate upgrade` waits this long for a host to be healthy. */
 const LAST_HOST_MS = 120_000;

@@ -13,7 +13,7 @@ import {
   type Reason,
   type VmReport,
 } from "@quorate/contracts";
-import { comparePlacements, FIRST_PLACEMENT, type VmsLoop, samePlacement } from "@quorate/core-failover";
+import { comparePlacements, FIRST_PLACEMENT, type VmsLoop, samePlacement } from "@quorate/core-vm";
 import { type FirmwareDisk, firmwareOf, type VmFirmware, withoutSharedFiles } from "@quorate/host/resources";
 import type { Bus } from "@quorate/runtime";
 import type { StoredRecord } from "../inventory/inventory.ts";
@@ -62,7 +62,7 @@ interface Source {
 
 /**
  * Saves the UEFI variables and TPM state of this host's VMs, fetches those of the others, and installs the newest before a
- * start. See docs/adr/0053-firmware-state-travels-with-the-vm.md.
+ * start. See docs/adr/0053-replicate-uefi-and-tpm-state.md.
  */
 export class FirmwareSync {
   readonly store: FirmwareStore;

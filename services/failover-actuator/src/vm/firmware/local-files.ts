@@ -8,7 +8,7 @@ import {
   QuorateError,
   quotedForShell,
 } from "@quorate/contracts";
-import { FIRST_PLACEMENT, samePlacement } from "@quorate/core-failover";
+import { FIRST_PLACEMENT, samePlacement } from "@quorate/core-vm";
 import { type FirmwareDisk, firmwareFileError, type VmFirmware } from "@quorate/host/resources";
 import { contentFor, merged, nextVersion } from "./rules.ts";
 import type { FirmwareStore } from "./store.ts";

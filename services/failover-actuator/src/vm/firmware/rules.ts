@@ -15,7 +15,7 @@ import {
   isGivenUp,
   samePlacement,
   type VmHostState,
-} from "@quorate/core-failover";
+} from "@quorate/core-vm";
 
 type Instance = VmHostState["vms"][string]["instance"];
 

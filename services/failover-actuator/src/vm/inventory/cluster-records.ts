@@ -11,7 +11,7 @@ import {
   type RecordWrite,
   type VmId,
 } from "@quorate/contracts";
-import { desiredOf, type DesiredVms, type VmsLoop } from "@quorate/core-failover";
+import { desiredOf, type DesiredVms, type VmsLoop } from "@quorate/core-vm";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 
 const SERVICE = "config-distributor";

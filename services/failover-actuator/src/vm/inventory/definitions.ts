@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import { type NodeId, QuorateError, type VmRecord } from "@quorate/contracts";
-import { isGivenUp } from "@quorate/core-failover";
+import { isGivenUp } from "@quorate/core-vm";
 import {
   completeDefinition,
   type GatedVm,

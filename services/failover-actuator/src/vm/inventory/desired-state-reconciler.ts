@@ -8,7 +8,7 @@ import {
   type VmsLoop,
   recordChange,
   settingsAfter,
-} from "@quorate/core-failover";
+} from "@quorate/core-vm";
 import { type Hypervisor, keepSnapshots } from "@quorate/host";
 import type { ClusterRecords, DesiredWrite } from "./cluster-records.ts";
 import { type Definitions, settingsOfDefinition } from "./definitions.ts";

@@ -1,5 +1,5 @@
 import { type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
-import type { DesiredVms } from "@quorate/core-failover";
+import type { DesiredVms } from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
 import type { Definitions } from "./definitions.ts";
 

@@ -1,5 +1,5 @@
 import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
-import { compareRecords, type VmsLoop, withDesired } from "@quorate/core-failover";
+import { compareRecords, type VmsLoop, withDesired } from "@quorate/core-vm";
 
 export interface StoredRecord {
   readonly node: NodeId;

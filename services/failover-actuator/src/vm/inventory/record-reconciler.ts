@@ -1,6 +1,6 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { NodeId, VmRecord, VmAssignment } from "@quorate/contracts";
-import type { VmsLoop, VmHostState } from "@quorate/core-failover";
+import type { VmsLoop, VmHostState } from "@quorate/core-vm";
 import {
   type Definitions,
   addRecordToRuleset,

@@ -12,7 +12,7 @@ import {
   type VmRecord,
   type WatchdogConfig,
 } from "@quorate/contracts";
-import { comparePlacements, FIRST_PLACEMENT } from "@quorate/core-failover";
+import { comparePlacements, FIRST_PLACEMENT } from "@quorate/core-vm";
 import {
   type Logger,
   readStateFile,

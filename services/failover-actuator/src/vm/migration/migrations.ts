@@ -10,7 +10,7 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import type { VmStep } from "@quorate/core-failover";
+import type { VmStep } from "@quorate/core-vm";
 import { hostProcessor, type Hypervisor, needsSameProcessor } from "@quorate/host";
 import type { Bus } from "@quorate/runtime";
 import type { Definitions } from "../inventory/definitions.ts";

@@ -6,7 +6,7 @@ import {
   QuorateError,
   type VmReport,
 } from "@quorate/contracts";
-import type { VmsLoop } from "@quorate/core-failover";
+import type { VmsLoop } from "@quorate/core-vm";
 import type { VmDefinition } from "@quorate/host";
 import { firmwareOf, type HostResources, requirementsOf, type VmFirmware } from "@quorate/host/resources";
 import type { Definitions } from "../inventory/definitions.ts";

@@ -6,7 +6,7 @@ import {
   type NodeId,
   type PeersMessage,
 } from "@quorate/contracts";
-import type { VmsLoop } from "@quorate/core-failover";
+import type { VmsLoop } from "@quorate/core-vm";
 import type { VmDefinition } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 

@@ -6,7 +6,7 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import type { VmsLoop } from "@quorate/core-failover";
+import type { VmsLoop } from "@quorate/core-vm";
 import { couldBePortal, type VmGate, usesIscsi } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { Inventory } from "../inventory/inventory.ts";

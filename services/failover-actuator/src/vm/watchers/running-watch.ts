@@ -1,6 +1,6 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type NodeId, QuorateError, type Reason, type VmRecord } from "@quorate/contracts";
-import type { RunningVm, VmHostState } from "@quorate/core-failover";
+import type { RunningVm, VmHostState } from "@quorate/core-vm";
 import { followDisks, hotpluggedDevices, type Hypervisor, runningDisks } from "@quorate/host";
 import { type Definitions, relocatabilityOf, storagesOf } from "../inventory/definitions.ts";
 import type { GateRuleset } from "../gates/ruleset.ts";

@@ -1,4 +1,4 @@
-import type { VmsLoop } from "@quorate/core-failover";
+import type { VmsLoop } from "@quorate/core-vm";
 import type { VmGate } from "@quorate/host";
 import { endpointOf } from "./storage-watcher.ts";
 

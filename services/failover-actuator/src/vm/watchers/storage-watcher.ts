@@ -8,7 +8,7 @@ import {
   type StorageProbeResult,
   type StorageWatchInput,
   type StorageWatchState,
-} from "@quorate/core-failover";
+} from "@quorate/core-vm";
 import type { StorageEndpoint, StorageProbe } from "@quorate/host";
 import type { InputRecorder } from "@quorate/runtime";
 import { recorderFor } from "../recorder.ts";

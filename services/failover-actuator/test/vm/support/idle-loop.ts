@@ -1,5 +1,5 @@
 import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
-import { VmsLoop } from "@quorate/core-failover";
+import { VmsLoop } from "@quorate/core-vm";
 import { VMS_CONFIG } from "./vm-site.ts";
 
 /** Returns node 2's VM loop with these records. Its dependencies are stubs, so no operation ever completes. */

@@ -1,0 +1,68 @@
+import { randomBytes } from "node:crypto";
+import { describe, expect, it } from "vitest";
+import { accept } from "../src/commands/cluster/join.ts";
+import { type Invitation, createInvitation, formatTicket, readTicket } from "@quorate/provision";
+
+const LIMIT_MS = 30_000;
+
+async function invited(): Promise<Invitation> {
+  return await createInvitation("127.0.0.1", 0, LIMIT_MS);
+}
+
+function silent() {
+  const printed: string[] = [];
+  const write = (text: string) => void printed.push(text);
+  return { printed, output: { write, writeError: write, isTerminal: false } };
+}
+
+describe("an invitation", () => {
+  it("admits one host, which runs the scripts and prints the progress", async () => {
+    const { ticket, invitee } = await invited();
+    const { printed, output } = silent();
+    const joining = accept(readTicket(ticket), output);
+    const host = await invitee;
+    const [first, second] = await Promise.all([
+      host.run("printf 'a\\nb'; echo c >&2; exit 3"),
+      host.run("cat; echo d"),
+    ]);
+    expect(first).toEqual({ code: 3, stdout: "a\nb", stderr: "c\n" });
+    expect(second).toEqual({ code: 0, stdout: "d\n", stderr: "" });
+    host.print("Half done…\n");
+    await host.end("Done.\n", true);
+    expect(await joining).toMatchObject({ text: "Done.\n", exit: 0 });
+    expect(printed).toEqual(["Half done…\n"]);
+    await expect(accept(readTicket(ticket), output)).rejects.toThrow("does not answer on TCP port");
+  });
+
+  it("rejects a wrong secret, and keeps waiting", async () => {
+    const { ticket, invitee } = await invited();
+    const guess = { ...readTicket(ticket), secret: randomBytes(16) };
+    await expect(accept(guess, silent().output)).rejects.toThrow("closed the connection");
+    const joining = accept(readTicket(ticket), silent().output);
+    await (await invitee).end("Done.\n", true);
+    expect((await joining).exit).toBe(0);
+  });
+
+  it("sends nothing to a host with another certificate", async () => {
+    const { ticket, invitee } = await invited();
+    const other = { ...readTicket(ticket), fingerprint: randomBytes(16) };
+    await expect(accept(other, silent().output)).rejects.toThrow("is not the host that made this invitation");
+    const joining = accept(readTicket(ticket), silent().output);
+    await (await invitee).end("No.\n", false);
+    expect((await joining).exit).toBe(1);
+  });
+
+  it("expires", async () => {
+    const { invitee } = await createInvitation("127.0.0.1", 0, 20);
+    await expect(invitee).rejects.toThrow("it has expired");
+  });
+
+  it("has a ticket that round-trips, and is refused when truncated", () => {
+    for (const address of ["10.0.0.1", "fd00::1"]) {
+      const ticket = { address, port: 5408, secret: randomBytes(16), fingerprint: randomBytes(16) };
+      const text = formatTicket(ticket);
+      expect(readTicket(text)).toEqual(ticket);
+      expect(() => readTicket(text.slice(0, -3))).toThrow("This is not an invitation");
+    }
+  });
+});

@@ -1,0 +1,2 @@
+export type { ListenerKind } from "./actions.ts";
+export { Console, type ConsoleDeps } from "./console.ts";

@@ -1,0 +1,98 @@
+import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { runningConfiguration, type Session, SessionSchema, consumeLogin } from "@quorate/queries";
+import { type ConsoleToken, QuorateError } from "@quorate/contracts";
+
+interface Deps {
+  runDir: string;
+  stateDir: string;
+  authkeyFile: string;
+  cluster: string;
+}
+
+const VALID_MS = 12 * 3_600_000;
+const MAX_FAILED_LOGINS = 10;
+const FAILED_LOGIN_WINDOW_MS = 60_000;
+
+/**
+ * Login sessions. A session is a cookie signed with a key that all nodes share, so the server stores nothing. It is
+ * valid on every node and across restarts, and changing the cluster's keys invalidates it.
+ */
+export class Sessions {
+  readonly #runDir: string;
+  readonly #stateDir: string;
+  readonly #authkeyFile: string;
+  readonly #cookie: string;
+  #failedAtMs: number[] = [];
+
+  constructor({ runDir, stateDir, authkeyFile, cluster }: Deps) {
+    this.#runDir = runDir;
+    this.#stateDir = stateDir;
+    this.#authkeyFile = authkeyFile;
+    // Browsers share cookies between all ports of a host. A name per cluster keeps tunnels to two clusters from logging
+    // each other out.
+    this.#cookie = `quorate-${createHmac("sha256", "cookie").update(cluster).digest("hex").slice(0, 12)}`;
+  }
+
+  /** Throws QuorateError LOGIN_REFUSED. */
+  login(secret: string): { session: Session; cookie: string } {
+    const now = Date.now();
+    this.#failedAtMs = this.#failedAtMs.filter((atMs) => atMs > now - FAILED_LOGIN_WINDOW_MS);
+    if (this.#failedAtMs.length >= MAX_FAILED_LOGINS) {
+      throw new QuorateError("LOGIN_REFUSED", "Too many failed logins.", "Try again in a minute.");
+    }
+    const user = this.#authenticate(secret);
+    if (user === null) {
+      this.#failedAtMs.push(now);
+      const hint = "Run `quorate console` on the host, and open the link that it prints.";
+      throw new QuorateError("LOGIN_REFUSED", "This link was used already, or has expired.", hint);
+    }
+    const session: Session = { ...user, untilMs: now + VALID_MS };
+    const body = Buffer.from(JSON.stringify(session)).toString("base64url");
+    return { session, cookie: this.#setCookie(`${body}.${this.#sign(body)}`, VALID_MS / 1000) };
+  }
+
+  /** Returns the Set-Cookie value that deletes the session. */
+  logout(): string {
+    return this.#setCookie("", 0);
+  }
+
+  /** Returns the session, or null if the cookies contain no valid one. */
+  read(cookies: string | undefined): Session | null {
+    const start = `${this.#cookie}=`;
+    const value = cookies
+      ?.split("; ")
+      .find((each) => each.startsWith(start))
+      ?.slice(start.length);
+    const [body = "", signature = ""] = value?.split(".") ?? [];
+    if (body === "") return null;
+    const [given, expected] = [Buffer.from(signature), Buffer.from(this.#sign(body))];
+    if (given.length !== expected.length || !timingSafeEqual(given, expected)) return null;
+    const session = SessionSchema.parse(JSON.parse(Buffer.from(body, "base64url").toString()));
+    const { token, untilMs } = session;
+    const isRevoked = token !== null && !this.#tokens().some(({ fingerprint }) => fingerprint === token);
+    return isRevoked || untilMs <= Date.now() ? null : session;
+  }
+
+  /** Accepts a one-time login that was created on this host, or an access token that is in the configuration. */
+  #authenticate(secret: string): Omit<Session, "untilMs"> | null {
+    const by = consumeLogin(this.#runDir, secret);
+    if (by !== null) return { by, role: "operator", token: null };
+    const token = createHash("sha256").update(secret).digest("hex");
+    const known = this.#tokens().find(({ fingerprint }) => fingerprint === token);
+    return known === undefined ? null : { by: known.name, role: known.role, token };
+  }
+
+  #tokens(): readonly ConsoleToken[] {
+    return runningConfiguration(this.#stateDir)?.console?.tokens ?? [];
+  }
+
+  #sign(body: string): string {
+    const key = createHmac("sha256", readFileSync(this.#authkeyFile)).update("console session").digest();
+    return createHmac("sha256", key).update(body).digest("base64url");
+  }
+
+  #setCookie(value: string, seconds: number): string {
+    return `${this.#cookie}=${value}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict`;
+  }
+}

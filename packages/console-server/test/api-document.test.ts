@@ -1,0 +1,30 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { breakingChanges } from "@quorate/contracts";
+import { Validator } from "@seriousme/openapi-schema-validator";
+import { Ajv2020 } from "ajv/dist/2020.js";
+import { describe, expect, it } from "vitest";
+import { apiDocument } from "../src/api-document.ts";
+
+describe("the console's OpenAPI document", () => {
+  it("is valid OpenAPI 3.1, and each of its schemas compiles", async () => {
+    const document = apiDocument() as { components: { schemas: object } };
+    expect(await new Validator().validate(structuredClone(document))).toEqual({ valid: true });
+    const ajv = new Ajv2020({ strict: false, validateFormats: false });
+    ajv.addSchema(document, "api");
+    for (const name of Object.keys(document.components.schemas)) {
+      expect(ajv.getSchema(`api#/components/schemas/${name}`)).toBeTypeOf("function");
+    }
+  });
+
+  it("has every route and field that was released", () => {
+    const file = "../../contracts/test/released/7f31c106/surface/openapi.json";
+    // A VM's name may have blanks now. Every name that was allowed still is.
+    const text = readFileSync(join(import.meta.dirname, file), "utf8");
+    const released = JSON.parse(
+      text.replaceAll("[A-Za-z0-9_.+-]{0,62}$", "(?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$$"),
+    );
+    const now = JSON.parse(JSON.stringify(apiDocument()));
+    expect(breakingChanges(released, now, new Set(["description", "title", "summary"]))).toEqual([]);
+  });
+});

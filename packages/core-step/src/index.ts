@@ -1,0 +1,22 @@
+export {
+  clearFailure,
+  completeOperation,
+  copyEach,
+  count,
+  emptyStepLedger,
+  failureOf,
+  hasFailed,
+  isEmpty,
+  noteFailure,
+  type Operation,
+  type OrderedStep,
+  orderStep,
+  sortedKeys,
+  sortedValues,
+  StepContext,
+  type StepError,
+  type StepLedger,
+  waitsUntil,
+  wakeAt,
+} from "./step-context.ts";
+export { backOffUs, renewalOf, repeatUs, SECOND_US, type Timing, timingOf } from "./timing.ts";

@@ -1,0 +1,178 @@
+import { compareViews, type InstanceReport, VM_FEATURES, type VmReport } from "@quorate/contracts";
+import {
+  isGateClosed,
+  isToBegin,
+  isUnmanaged,
+  isUnprotected,
+  INSPECT_KEY,
+  RELAPSE_RESET_US,
+  runsUnprotected,
+  type VmFacts,
+  type VmContext,
+} from "./state.ts";
+import { staysBehind } from "./host-stop.ts";
+import { isUnguarded } from "./watchdog.ts";
+import { isGated, samePlacement } from "../placement.ts";
+import { repeatUs, hasFailed, sortedValues, waitsUntil, wakeAt } from "@quorate/core-step";
+import { migrationReport } from "./migration.ts";
+
+const SILENT_AFTER_US = 3_000_000;
+
+/**
+ * Reports this host's instances and records, on every change and every T/2. Nothing is sent before the first
+ * inspection, because a report counts as the host's answer to the master. Records are reported as they are on disk,
+ * never with unsaved changes (INV-6).
+ */
+export function planReport(context: VmContext): void {
+  const { state, nowUs } = context;
+  if (state.instancesSeenAtUs === null) return;
+  const content = bodyOf(context);
+  const previous = state.lastReport;
+  const text = JSON.stringify(content);
+  const { piggybackUs, timerUs } = repeatUs(state.config.tokenUs);
+  if (previous?.content === text && nowUs < previous.atUs + piggybackUs)
+    return wakeAt(context, previous.atUs + timerUs);
+  state.sequence += 1;
+  state.lastReport = { content: text, atUs: nowUs };
+  wakeAt(context, nowUs + timerUs);
+  context.effects.push({ kind: "report", report: { ...content, sequence: state.sequence } });
+}
+
+function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
+  const { state } = context;
+  const all = sortedValues(state.vms);
+  return {
+    node: state.config.node,
+    incarnation: state.incarnation,
+    adopted: state.adopted,
+    view: state.adoptedView,
+    copies: all.map((facts) => instanceReportOf(context, facts)).filter((instance) => instance !== null),
+    records: all.map(({ saved }) => saved).filter((saved) => saved !== null),
+    ...(state.savedMarks.length === 0 ? {} : { marks: [...state.savedMarks] }),
+    failures: all.map(({ failure }) => failure).filter((failure) => failure !== null),
+    memoryMib: state.config.memoryMib,
+    vcpus: state.config.vcpus,
+    storageGone: state.storageGone,
+    ...(state.network.gone.length === 0 ? {} : { networkGone: [...state.network.gone] }),
+    ...(state.network.used.length === 0 ? {} : { bridges: [...state.network.used] }),
+    watchdogUs: state.config.watchdogUs,
+    ...(isHypervisorSilent(context) ? { hypervisorSilent: true } : {}),
+    ...(state.leaving === null ? {} : { leaving: true }),
+    ...(state.leaving?.keepsLocal === true ? { keepsLocal: true } : {}),
+    features: [...VM_FEATURES],
+  };
+}
+
+function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | null {
+  const { state, nowUs } = context;
+  const { vm, instance, saved, wasOut, relapses } = facts;
+  if (instance === null) {
+    if (saved === null || saved.released !== null) return null;
+    const { placement } = saved;
+    // The instance is gone, but its writes may still be in transit, or the release is not yet on disk.
+    if (!isToBegin(facts, placement)) return { vm, state: "ended", placement, confirmed: false, wasOut };
+    // The gate opens before the start, and from then on any new master must see an instance here.
+    return isGateClosed(facts, nowUs) ? null : { vm, state: "starting", placement, confirmed: false, wasOut };
+  }
+  const confirmed = samePlacement(facts.confirmed, instance.placement) && isReceptive(facts);
+  const report: InstanceReport = {
+    vm,
+    state: instance.state,
+    placement: instance.placement,
+    confirmed,
+    wasOut,
+  };
+  const cutOff = state.network.cutOff[vm] ?? [];
+  if (wasOut && facts.outInTerm !== null) report.outInTerm = facts.outInTerm;
+  if (isUnguarded(context, facts)) report.unguarded = true;
+  if (instance.held === true) report.held = true;
+  if (instance.pausedBy !== undefined) report.pausedBy = instance.pausedBy;
+  if (cutOff.length > 0) report.cutOff = [...cutOff];
+  const cutOffAs = cutOff.length > 0 ? state.network.cutOffAs?.[vm] : undefined;
+  if (cutOffAs !== undefined) report.cutOffAs = cutOffAs;
+  if (isStranded(context, facts)) report.stranded = true;
+  if (staysBehind(state, facts)) report.stays = true;
+  if (runsUnprotected(facts)) report.unprotected = true;
+  if (
+    relapses !== null &&
+    relapses.times >= 2 &&
+    relapses.isExpected !== true &&
+    nowUs < relapses.atUs + RELAPSE_RESET_US
+  )
+    report.relapses = relapses.times;
+  return Object.assign(report, migrationReport(facts));
+}
+
+/** Whether the inspection of instances fails or is slow. Any order to the hypervisor would be just as slow. */
+function isHypervisorSilent(context: VmContext): boolean {
+  if (hasFailed(context.state, INSPECT_KEY, "inspect-copies")) return true;
+  const operation = context.state.operations[INSPECT_KEY];
+  return operation !== undefined && !waitsUntil(context, operation.startedAtUs + SILENT_AFTER_US);
+}
+
+/**
+ * Whether the VM's disk has stalled here for so long that a restart elsewhere is worth the loss of its memory. This
+ * excludes VMs that are not gated or are unprotected, and a VM that was redefined while running, whose record does not
+ * list the storages that it uses.
+ */
+function isStranded(context: VmContext, { vm, record }: VmFacts): boolean {
+  const { config, storageGone, unserved } = context.state;
+  const sinceUs = unserved[vm];
+  if (record === null || sinceUs === undefined || config.storageTimeoutUs === null) return false;
+  if (!isGated(record) || record.unprotected !== undefined) return false;
+  if ((record.started?.definition ?? record.definition) !== record.definition) return false;
+  if (!record.storages.some((storage) => storageGone.includes(storage))) return false;
+  const endUs = sinceUs + config.storageTimeoutUs;
+  if (context.nowUs < endUs) wakeAt(context, endUs);
+  return context.nowUs >= endUs;
+}
+
+/** The source of a live migration may begin to send only when the target can read its storage. */
+function isReceptive({ instance, open }: VmFacts): boolean {
+  return instance?.state !== "incoming" || open.storage;
+}
+
+/**
+ * Returns the term under which this host, while out of the view, holds nothing that the placements do not give it, or
+ * null. That requires closed gates, relocated instances destroyed, retained instances paused, and old connections
+ * reset.
+ */
+export function cleanUnderTerm(context: VmContext): number | null {
+  const { state, nowUs } = context;
+  const { grant } = state;
+  if (grant === null || !grant.out || state.instancesSeenAtUs === null) return null;
+  // An unprotected VM is exempt: either it was given to no other host, or the master lists this host among the strays.
+  const facts = Object.values(state.vms).filter((each) => !isUnprotected(each));
+  if (!facts.every((each) => isGateClosed(each, nowUs))) return null;
+  const isBusy = Object.entries(state.operations).some(
+    ([key, { step }]) => key === "gates" || (key.startsWith("copy:") && step.kind !== "pause-copy"),
+  );
+  if (isBusy) return null;
+  const present = facts.filter((each) => each.instance !== null && !isUnmanaged(state, each));
+  if (present.length === 0) return grant.term;
+  if (state.adopted.term !== grant.term || compareViews(state.adoptedView, grant.view) < 0) return null;
+  return present.every((each) => isRetainedAndPaused(context, each)) ? grant.term : null;
+}
+
+function isRetainedAndPaused(context: VmContext, facts: VmFacts): boolean {
+  const order = context.state.orders[facts.vm]?.order;
+  if (order === undefined || order.kind === "destroy" || order.kind === "incoming") return false;
+  if (!samePlacement(facts.instance?.placement, order.placement)) return false;
+  if (facts.instance?.state === "running") return isPauseBlocked(context, facts);
+  return facts.instance?.state === "paused" && facts.storage === "clean";
+}
+
+/**
+ * QEMU completes a pause only when the guest's requests are done, and its iSCSI client retries them for as long as the gate
+ * is closed. The gate opens only after the host is readmitted, so readmission cannot wait for such a pause. Safety rests on
+ * the gate, which opens after the old connections are reset, as for any other VM.
+ */
+function isPauseBlocked(context: VmContext, { vm }: VmFacts): boolean {
+  const { state } = context;
+  if (hasFailed(state, `copy:${vm}`, "pause-copy")) return true;
+  const operation = state.operations[`copy:${vm}`];
+  return (
+    operation?.step.kind === "pause-copy" &&
+    !waitsUntil(context, operation.startedAtUs + state.config.tokenUs)
+  );
+}

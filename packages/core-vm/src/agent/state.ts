@@ -1,0 +1,440 @@
+import type {
+  InstanceFailure,
+  InstanceReport,
+  InstanceState,
+  NodeId,
+  PlacementName,
+  UnprotectedMark,
+  ViewName,
+  VmId,
+  VmInventory,
+  VmOrder,
+  VmRecord,
+  VmReport,
+} from "@quorate/contracts";
+import {
+  type StepError,
+  copyEach,
+  type StepContext,
+  emptyStepLedger,
+  type Operation,
+  type StepLedger,
+  type OrderedStep,
+} from "@quorate/core-step";
+import { samePlacement } from "../placement.ts";
+import type { ProgressHistory } from "./migration-progress.ts";
+
+/** The traffic that one VM's gate passes. */
+export interface GateOpening {
+  vm: VmId;
+  network: boolean;
+  storage: boolean;
+  /** The opening outlasts the lease, until a later renewal or a close replaces it. */
+  endless?: true;
+}
+
+/** An operation for the shell to perform. The shell returns one outcome for each, in any order. */
+export type VmStep =
+  /**
+   * Lists all instances on this host, managed or not. It completes only when no operation of an earlier incarnation is
+   * in flight.
+   */
+  | { kind: "inspect-copies"; vms: VmId[] }
+  | { kind: "inspect-gates" }
+  /** Opens exactly these gates until the lease ends, under a permit, and closes all others. */
+  | { kind: "renew-gates"; open: GateOpening[]; leaseEndUs: number; permitUs: number }
+  /**
+   * Closes the gates and reads them back from the kernel. A closed storage gate resets the connections that reach it.
+   */
+  | { kind: "shut-gates"; vms: VmId[] }
+  /** Completes when none of the VM's earlier connections, and no bytes queued in one, remain on this host. */
+  | { kind: "reset-storage"; vm: VmId }
+  /** Writes all records of this host, atomically and durably. */
+  | ({ kind: "save-records" } & VmInventory)
+  | { kind: "start-copy"; vm: VmId; record: VmRecord }
+  | { kind: "pause-copy"; vm: VmId }
+  | { kind: "resume-copy"; vm: VmId }
+  /** Also succeeds if there is no instance. */
+  | { kind: "destroy-copy"; vm: VmId }
+  /** Asks the guest to shut down, and destroys it after the grace period. It completes when the instance has ended. */
+  | { kind: "shutdown-copy"; vm: VmId; graceUs: number }
+  /** Completes when a paused target is waiting for the migration. */
+  | { kind: "receive-copy"; vm: VmId; record: VmRecord; from: NodeId }
+  /** On success the source has stopped for good and the target is complete. On failure the source keeps running. */
+  | { kind: "migrate-copy"; vm: VmId; to: NodeId; bandwidthMibPerS?: number | undefined }
+  | { kind: "cancel-migration"; vm: VmId }
+  /** Sends a frame from each of the VM's MAC addresses, so that the switches learn its port. */
+  | { kind: "announce-copy"; vm: VmId }
+  /**
+   * Takes over and feeds a watchdog that an earlier incarnation left armed. The outcome is `done` if there was none.
+   */
+  | { kind: "adopt-watchdog" }
+  /** Arms and feeds the watchdog. The outcome has the actual timeout, which is never longer than the requested one. */
+  | { kind: "arm-watchdog"; timeoutUs: number }
+  | { kind: "feed-watchdog" }
+  | { kind: "disarm-watchdog" };
+
+export type VmOutcome =
+  /** `forced` means that the guest did not shut down in time and was destroyed. */
+  | { kind: "done"; forced?: boolean }
+  | { kind: "failed"; error: StepError }
+  /** `ends` tells how the instances that are gone have ended, where that is known. */
+  | { kind: "copies-seen"; copies: SeenInstance[]; ends?: Readonly<Record<VmId, InstanceEnd>> }
+  | { kind: "gates-seen"; open: (GateOpening & { remainingUs: number })[] }
+  | { kind: "renewed"; leaseEndUs: number }
+  | { kind: "armed"; timeoutUs: number };
+
+export type InstanceEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked";
+
+export interface SeenInstance {
+  vm: VmId;
+  state: "running" | "paused" | "incoming" | "incoming-complete" | "migrating" | "moved-out";
+  /** The VM was paused deliberately and, as far as the shell knows, not by Quorate. */
+  held?: true;
+  /** The guest has panicked, or its watchdog has paused it. */
+  pausedBy?: GuestFault;
+}
+
+type GuestFault = NonNullable<InstanceReport["pausedBy"]>;
+
+/** The node lease, as this host's quorum-evaluator reports it. */
+export interface VmGrant {
+  stampUs: number;
+  term: number;
+  view: ViewName;
+  nodeLeaseEndUs: number;
+  /**
+   * This host was removed from the view and is not yet readmitted, or is amnesic. The caller must pass on every such
+   * period.
+   */
+  out: boolean;
+  /**
+   * With `out`: the quorum-evaluator's term when it reported that. `term` comes from another message and may be older.
+   */
+  outInTerm?: number;
+}
+
+export interface VmHostConfig {
+  node: NodeId;
+  tokenUs: number;
+  /** The host's capacity, for the planner. */
+  memoryMib: number;
+  vcpus: number;
+  /** How long a guest may take to shut down. */
+  shutdownGraceUs: number;
+  /** How long traffic that was sent before a gate closed may still take to reach the storage. */
+  storageSettleUs: number;
+  /** The watchdog resets the host when it has not been fed for this long. Null if none is configured. */
+  watchdogUs: number | null;
+  /** How long a VM waits on this host for a storage that does not serve it. Null means no limit. */
+  storageTimeoutUs: number | null;
+}
+
+export type VmOperation = Operation<VmStep>;
+
+export const WATCHDOG_KEY = "watchdog";
+/** A VM that has run for this long counts as recovered from whatever paused it. */
+export const RELAPSE_RESET_US = 60_000_000;
+/** The end time of an opening that has no end. */
+export const ENDLESS_US = Number.MAX_SAFE_INTEGER;
+export const INSPECT_KEY = "copies-look";
+const INSPECT_MIN_US = 5_000_000;
+const FORGOTTEN_AFTER_US = 30_000_000;
+
+export interface HeldOrder {
+  order: VmOrder;
+  /** The earliest time at which the VM may be started. */
+  notBeforeUs: number;
+}
+
+/** Everything that this host knows about one VM. */
+export interface VmFacts {
+  vm: VmId;
+  record: VmRecord | null;
+  /** The record as it is on disk. */
+  saved: VmRecord | null;
+  instance: {
+    state: InstanceState;
+    placement: PlacementName | null;
+    sinceUs: number;
+    held?: boolean;
+    pausedBy?: GuestFault;
+  } | null;
+  /** The placement that a master confirmed during the current lease. It becomes null as soon as the lease lapses. */
+  confirmed: PlacementName | null;
+  /** The host was, or may have been, out of the view since the instance was last confirmed. */
+  wasOut: boolean;
+  /** The term in which `wasOut` became true. Null if `wasOut` is false or the term is unknown. */
+  outInTerm: number | null;
+  /** The latest time until which the gate may be open. It is 0 once the gate was read back as closed. */
+  openUntilUs: number;
+  /** Until this time, an endless opening that was ordered may still take effect. */
+  endlessDueUs: number;
+  /** When an operator asked this incarnation to make the VM unprotected. */
+  unprotectAtUs: number | null;
+  /** What the last renewal opened. The gate is certain to stay so until `renewedUntilUs`. */
+  open: { network: boolean; storage: boolean };
+  renewedUntilUs: number;
+  /** The last opening has no end. */
+  isEndless: boolean;
+  /** Since when the gate has passed nothing. Earlier traffic has settled `storageSettleUs` later. */
+  quietSinceUs: number;
+  /** The state of the storage connections. `dirty` ones may hold bytes from before the gate closed. */
+  storage: "dirty" | "clean" | "in-use";
+  /** The placement that this incarnation claimed, and whether its one start was ordered. */
+  begun: { placement: PlacementName; started: boolean } | null;
+  /**
+   * The target placements of the last outgoing and incoming migrations that this incarnation tried. Each is tried only
+   * once.
+   */
+  migrationTried: PlacementName | null;
+  receiveTried: PlacementName | null;
+  /** The outgoing live migration in progress. `cancelled` says why this host is cancelling it. */
+  migration: {
+    to: NodeId;
+    target: PlacementName;
+    history: ProgressHistory;
+    cancelled: StepError | null;
+  } | null;
+  /** The VM was started or resumed, and its MAC addresses have not been announced to the switches since. */
+  unannounced: boolean;
+  failure: InstanceFailure | null;
+  /** How many times in a row QEMU was found to have paused the VM by itself, and when it last did. */
+  relapses: { times: number; atUs: number; isExpected?: boolean } | null;
+  /** Until this time QEMU may still be reconnecting to its storage, because the gate was closed while it ran. */
+  reconnectsUntilUs?: number;
+  /** The instance was destroyed, and only its connections may remain. */
+  destroyed: boolean;
+  /** The placement to which a live migration took the VM. */
+  movedTo: PlacementName | null;
+}
+
+/** The state of a host that an operator is stopping. */
+interface Leaving {
+  sinceUs: number;
+  /** The deadline by which the last guest must have ended. */
+  endUs: number;
+  /** The stop is abandoned unless the request is repeated by this time. */
+  expiresAtUs: number;
+  /** When a master last acknowledged the stop. */
+  acknowledgedAtUs: number;
+  /** The node will come back, so VMs that cannot be migrated live keep running. */
+  keepsLocal: boolean;
+  /** The time for migrations is over, and the VMs that still run here stay behind. */
+  leavesRest?: boolean;
+}
+
+/** The core's whole state between two calls. It is plain data, and opaque outside this package. */
+export interface VmHostState extends StepLedger<VmStep> {
+  config: VmHostConfig;
+  incarnation: number;
+  startedAtUs: number;
+  grant: VmGrant | null;
+  /** Grants stamped up to this time are void. */
+  voidUntilUs: number;
+  adopted: PlacementName;
+  adoptedView: ViewName;
+  orders: Record<VmId, HeldOrder>;
+  vms: Record<VmId, VmFacts>;
+  /**
+   * The marks of all hosts' unprotected VMs, sorted: `marks` as masters sent them, and `savedMarks` as they are on
+   * disk.
+   */
+  marks: readonly UnprotectedMark[];
+  savedMarks: readonly UnprotectedMark[];
+  instancesSeenAtUs: number | null;
+  gatesSeen: boolean;
+  instancesStale: boolean;
+  storageGone: string[];
+  /** For each VM that an unreachable storage does not serve, the time when that began. */
+  unserved: Readonly<Record<VmId, number>>;
+  /**
+   * `gone` lists the devices on which other hosts reach each other but not this one. `cutOff` lists those of them that
+   * each VM's NICs are on, and `used` all devices that any VM is on.
+   */
+  network: {
+    gone: readonly string[];
+    cutOff: Readonly<Record<VmId, readonly string[]>>;
+    cutOffAs?: Readonly<Record<VmId, InstanceReport["cutOffAs"]>> | undefined;
+    used: readonly string[];
+  };
+  leaving: Leaving | null;
+  /** Whether this incarnation has checked for a watchdog that an earlier one left armed. */
+  watchdogChecked: boolean;
+  /** The armed watchdog that this incarnation holds. */
+  watchdog: { timeoutUs: number; fedAtUs: number } | null;
+  /** The watchdog is armed and not being fed. The flag ensures that this is recorded only once. */
+  starving: boolean;
+  sequence: number;
+  lastReport: { content: string; atUs: number } | null;
+  /**
+   * The term under which this host, while out of the view, holds nothing that the placements do not give it; otherwise
+   * null. It is combined with the address core's value in the report to the quorum-evaluator.
+   */
+  cleanUnderTerm: number | null;
+}
+
+export type VmHostEffect =
+  | OrderedStep<VmStep>
+  /** The report is published for the master and any other listener. */
+  | { kind: "report"; report: VmReport };
+
+/**
+ * Creates the state of a new incarnation from the stored records. `incarnation` must be higher than all earlier ones on
+ * this host, and must be on disk before the first step.
+ */
+export function createVmHostState(
+  config: VmHostConfig,
+  { records, marks = [] }: Readonly<VmInventory>,
+  incarnation: number,
+  nowUs: number,
+): VmHostState {
+  const state: VmHostState = {
+    config,
+    incarnation,
+    startedAtUs: nowUs,
+    grant: null,
+    voidUntilUs: nowUs,
+    adopted: { term: 0, number: 0 },
+    adoptedView: { term: 0, number: 0 },
+    orders: {},
+    vms: {},
+    marks,
+    savedMarks: marks,
+    instancesSeenAtUs: null,
+    gatesSeen: false,
+    instancesStale: false,
+    storageGone: [],
+    unserved: {},
+    network: { gone: [], cutOff: {}, used: [] },
+    leaving: null,
+    watchdogChecked: false,
+    watchdog: null,
+    starving: false,
+    ...emptyStepLedger(),
+    sequence: 0,
+    lastReport: null,
+    cleanUnderTerm: null,
+  };
+  for (const record of records) {
+    const facts = Object.assign(factsFor(state, record.vm), { record, saved: record });
+    if (record.unprotected !== undefined && record.unprotected.stage !== "asked")
+      facts.openUntilUs = ENDLESS_US;
+  }
+  return state;
+}
+
+/** Returns the facts about a VM, and creates them if there are none yet. */
+export function factsFor(state: VmHostState, vm: VmId): VmFacts {
+  state.vms[vm] ??= {
+    vm,
+    record: null,
+    saved: null,
+    instance: null,
+    confirmed: null,
+    wasOut: false,
+    outInTerm: null,
+    // An earlier incarnation may have opened the gate, but no lease is longer than a token.
+    openUntilUs: state.startedAtUs + state.config.tokenUs,
+    endlessDueUs: state.startedAtUs + state.config.tokenUs,
+    unprotectAtUs: null,
+    quietSinceUs: state.startedAtUs,
+    open: { network: false, storage: false },
+    renewedUntilUs: 0,
+    isEndless: false,
+    storage: "dirty",
+    begun: null,
+    migrationTried: null,
+    receiveTried: null,
+    migration: null,
+    unannounced: false,
+    failure: null,
+    relapses: null,
+    destroyed: false,
+    movedTo: null,
+  };
+  return state.vms[vm];
+}
+
+export type VmContext = StepContext<VmHostState, VmHostEffect>;
+
+/** Copies the parts that a step modifies in place. */
+export function copyHostState(state: VmHostState): VmHostState {
+  return {
+    ...state,
+    operations: copyEach(state.operations),
+    failedSteps: { ...state.failedSteps },
+    vms: copyEach(state.vms),
+    orders: { ...state.orders },
+    watchdog: state.watchdog === null ? null : { ...state.watchdog },
+  };
+}
+
+/**
+ * Whether the node lease is valid. `pending` means that no grant has arrived since the start, so the previous
+ * incarnation's lease may still be valid.
+ */
+export function leaseVerdict(state: VmHostState, nowUs: number): "yes" | "no" | "pending" {
+  const { grant } = state;
+  if (grant === null) {
+    const settling = nowUs < state.startedAtUs + state.config.tokenUs;
+    return settling && state.voidUntilUs <= state.startedAtUs ? "pending" : "no";
+  }
+  return leaseEndUs(state) > nowUs ? "yes" : "no";
+}
+
+/** Returns the end of the node lease, or 0 if there is none. */
+export function leaseEndUs(state: VmHostState): number {
+  const { grant } = state;
+  if (grant === null || grant.out || grant.stampUs <= state.voidUntilUs) return 0;
+  return grant.nodeLeaseEndUs;
+}
+
+/**
+ * Drops failures of steps that were not retried long after they could have been, since they are no longer wanted.
+ * Watchdog failures are left to `forgetWatchdogFailures`.
+ */
+export function forgetOldFailures({ state, nowUs }: VmContext): void {
+  for (const [name, { retryAtUs }] of Object.entries(state.failedSteps)) {
+    const key = name.slice(0, name.lastIndexOf("/"));
+    const isOver = state.operations[key] === undefined && nowUs > retryAtUs + FORGOTTEN_AFTER_US;
+    if (isOver && key !== WATCHDOG_KEY) delete state.failedSteps[name];
+  }
+}
+
+/** Notes in the record whether Quorate paused the VM, so that the next incarnation knows. */
+export function setSuspended(facts: VmFacts, suspended: boolean): void {
+  const { record } = facts;
+  if (record !== null && record.released === null && record.suspended !== suspended)
+    facts.record = { ...record, suspended };
+}
+
+/** Whether this incarnation has claimed the placement and has not yet ordered its one start. */
+export function isToBegin({ begun }: VmFacts, placement: PlacementName): boolean {
+  return begun !== null && !begun.started && samePlacement(begun.placement, placement);
+}
+
+/** Whether this is a domain that Quorate did not start, that no order names, and that has no record in force here. */
+export function isUnmanaged({ orders }: VmHostState, { vm, record, instance }: VmFacts): boolean {
+  const isWanted = record !== null && (record.released === null || record.wanted === "running");
+  return !isWanted && instance?.placement === null && orders[vm] === undefined;
+}
+
+export function isGateClosed(facts: VmFacts, nowUs: number): boolean {
+  return nowUs >= facts.openUntilUs;
+}
+
+/** Whether the VM needs no lease. All hosts have stored its mark, and the stage is on disk for the next incarnation. */
+export function isUnprotected({ record, saved }: VmFacts): boolean {
+  return record?.unprotected?.stage === "open" && saved?.unprotected?.stage === "open";
+}
+
+/** Whether the VM's gates are open without an end, so that it would not notice if Quorate stopped. */
+export function runsUnprotected(facts: VmFacts): boolean {
+  return facts.isEndless && isUnprotected(facts);
+}
+
+/** The interval between inspections of the instances. It is the fallback for a missed change notification. */
+export function inspectEveryUs(tokenUs: number): number {
+  return Math.max(INSPECT_MIN_US, 5 * tokenUs);
+}

@@ -1,0 +1,327 @@
+import {
+  assertNever,
+  compareViews,
+  type Issuer,
+  type MigrationProgress,
+  type StepResult,
+  type VmId,
+  type VmRecord,
+  type VmAssignment,
+} from "@quorate/contracts";
+import { takeVmOutcome } from "./apply.ts";
+import { planInstances, planInspection } from "./instances.ts";
+import { noteLapses, planGates } from "./gates.ts";
+import { cleanUnderTerm, planReport } from "./report.ts";
+import {
+  copyHostState,
+  ENDLESS_US,
+  factsFor,
+  forgetOldFailures,
+  leaseVerdict,
+  type VmFacts,
+  type VmGrant,
+  type VmHostConfig,
+  type VmHostEffect,
+  type VmHostState,
+  type VmOutcome,
+  type VmContext,
+} from "./state.ts";
+import { beginToLeave, endLeaving } from "./host-stop.ts";
+import { type ProtectionRequest, takeMarks, takeProtectionRequest } from "./protection.ts";
+import { followRunning, type RunningVm } from "./live-changes.ts";
+import { planWatchdog } from "./watchdog.ts";
+import {
+  comparePlacements,
+  compareRecords,
+  FIRST_PLACEMENT,
+  isGivenUp,
+  shorterGuarantee,
+  samePlacement,
+} from "../placement.ts";
+import { StepContext, count, wakeAt } from "@quorate/core-step";
+import { retainedIncomingOrders, takeProgress } from "./migration.ts";
+
+/**
+ * A new record, or new settings for an existing one. It comes from an operator's command or from a VM found on its
+ * host.
+ */
+interface Definition {
+  record: Omit<VmRecord, "placement" | "revision" | "released" | "started">;
+  /** The last record of another host that has given the VM up. The new record succeeds it. */
+  after?: VmRecord | null;
+  /** What the VM runs with, if it is already running here and was started outside Quorate. */
+  running?: NonNullable<VmRecord["started"]>;
+  /** The operator who gave the command. Null if the operator is unknown, and absent if this is not a command. */
+  by?: Issuer | null;
+}
+
+export type VmHostInput =
+  | { kind: "tick" }
+  | { kind: "grant"; grant: VmGrant }
+  | { kind: "statement"; assignment: VmAssignment }
+  | { kind: "done"; id: number; outcome: VmOutcome }
+  /** A hint that the instances may have changed. It triggers an inspection and is not trusted by itself. */
+  | { kind: "changed" }
+  | ({ kind: "define" } & Definition)
+  /** Takes back a new record that lost against one which another host created at the same moment. */
+  | { kind: "withdraw"; vm: VmId; definition: string }
+  | ({ kind: "protection" } & ProtectionRequest)
+  /** A running VM was found to differ from its record. */
+  | { kind: "runs"; running: RunningVm }
+  /** A sample of libvirt's statistics for an outgoing live migration. */
+  | { kind: "migration"; vm: VmId; progress: MigrationProgress }
+  | { kind: "storage"; gone: readonly string[] }
+  /** The VMs whose own connections show that an unreachable storage does not serve them. */
+  | { kind: "unserved"; vms: readonly VmId[] }
+  /** The devices on which other hosts reach each other but not this one, and which of them each VM's NICs are on. */
+  | ({ kind: "network" } & Pick<VmHostState["network"], "gone" | "cutOff" | "cutOffAs"> &
+      Partial<Pick<VmHostState["network"], "used">>)
+  /** This host is being stopped and has `leftUs` left to do so. The caller repeats this input throughout the stop. */
+  | { kind: "leave"; leftUs: number; keepsLocal?: boolean }
+  | { kind: "config"; config: VmHostConfig }
+  /** The host was suspended (CLOCK_BOOTTIME advanced without CLOCK_MONOTONIC), which voids all earlier leases. */
+  | { kind: "clock-jumped" };
+
+/**
+ * The core that runs on every host and carries out the master's orders for VMs. It does not modify `before`.
+ *
+ * Guarantees (INV-3, INV-7): a VM's gate is opened, and the VM is started or resumed, only
+ * - while the node lease is valid,
+ * - after a master, in a term that this incarnation accepts, has confirmed the placement since the last lapse,
+ * - for the instance of that placement,
+ * - with its record on disk and all older connections to its storage reset.
+ *
+ * When an instance is removed, its gate is closed first. The one exception to these rules is the gate of a VM that an
+ * operator has made unprotected (see `planProtection`).
+ */
+export function stepVmHost(
+  before: VmHostState,
+  input: VmHostInput,
+  nowUs: number,
+): StepResult<VmHostState, VmHostEffect> {
+  const context: VmContext = new StepContext(copyHostState(before), nowUs);
+  noteLapses(context);
+  take(context, input);
+  noteLapses(context);
+  endLeaving(context);
+  planInstances(context);
+  planWatchdog(context);
+  planGates(context);
+  planInspection(context);
+  context.state.cleanUnderTerm = cleanUnderTerm(context);
+  forgetOldFailures(context);
+  planReport(context);
+  const { state } = context;
+  if (state.grant === null) wakeAt(context, state.startedAtUs + state.config.tokenUs);
+  return context.result();
+}
+
+function take(context: VmContext, input: VmHostInput): void {
+  const { state, nowUs } = context;
+  switch (input.kind) {
+    case "tick":
+      return;
+    case "grant":
+      return takeGrant(context, input.grant);
+    case "statement":
+      return takeAssignment(context, input.assignment);
+    case "done":
+      return takeVmOutcome(context, input.id, input.outcome);
+    case "changed":
+      state.instancesStale = true;
+      return;
+    case "define": {
+      const before = state.vms[input.record.vm]?.record ?? null;
+      define(context, input);
+      return recordCommand(context, before, input);
+    }
+    case "withdraw":
+      return withdraw(context, input.vm, input.definition);
+    case "protection":
+      return takeProtectionRequest(context, input);
+    case "runs":
+      return followRunning(context, input.running);
+    case "migration":
+      return takeProgress(context, input.vm, input.progress);
+    case "storage":
+      state.storageGone = [...input.gone].sort();
+      // The cause of the VMs' pauses may be gone, so their back-off is reset.
+      for (const facts of Object.values(state.vms)) facts.relapses = null;
+      return;
+    case "unserved":
+      state.unserved = Object.fromEntries(input.vms.map((vm) => [vm, state.unserved[vm] ?? nowUs]));
+      return;
+    case "network":
+      state.network = {
+        gone: [...input.gone].sort(),
+        cutOff: input.cutOff,
+        cutOffAs: input.cutOffAs,
+        used: input.used ?? [],
+      };
+      return;
+    case "leave":
+      return beginToLeave(context, input.leftUs, input.keepsLocal);
+    case "config":
+      state.config = input.config;
+      return;
+    case "clock-jumped":
+      state.voidUntilUs = nowUs;
+      for (const facts of Object.values(state.vms)) {
+        // After the jump it is unknown when the kernel will close the gate.
+        if (facts.openUntilUs !== ENDLESS_US) facts.openUntilUs = nowUs + state.config.tokenUs;
+        facts.endlessDueUs = nowUs + state.config.tokenUs;
+      }
+      return;
+    default:
+      assertNever(input);
+  }
+}
+
+function takeGrant(context: VmContext, grant: VmGrant): void {
+  const { state, nowUs, timing } = context;
+  const known = state.grant;
+  const stale = nowUs - grant.stampUs > timing.messageAgeLimitUs || grant.stampUs > nowUs;
+  const older = known !== null && (grant.stampUs < known.stampUs || grant.term < known.term);
+  if (stale || older || grant.stampUs <= state.voidUntilUs) return count(context, "grants_dropped");
+  // No valid lease is longer than one token from its timestamp. The cap uses the token of this moment, as `capLease`
+  // does.
+  state.grant = { ...grant, nodeLeaseEndUs: Math.min(grant.nodeLeaseEndUs, grant.stampUs + timing.tokenUs) };
+}
+
+/** Accepts a master's assignment, or refuses it if it is for another incarnation or older than what this host knows. */
+function takeAssignment(context: VmContext, assignment: VmAssignment): void {
+  const { state, nowUs } = context;
+  const objection = objectionTo(state, assignment);
+  if (objection !== null) {
+    count(context, "statements_refused");
+    const { term, number } = assignment;
+    const message = `An order from node ${assignment.from} was not carried out: ${objection}.`;
+    context.recordReason("VM_ORDER_REFUSED", message, { term, number, from: assignment.from });
+    return;
+  }
+  const lease = leaseVerdict(state, nowUs) === "yes";
+  state.adopted = { term: assignment.term, number: assignment.number };
+  state.adoptedView = assignment.view;
+  if (state.leaving !== null && assignment.clears === true)
+    state.leaving = { ...state.leaving, acknowledgedAtUs: nowUs };
+  takeMarks(state, assignment);
+  // An assignment without orders asks for a report, which is due even if nothing has changed.
+  if (assignment.orders.length === 0) state.lastReport = null;
+  const orders = retainedIncomingOrders(state);
+  for (const order of assignment.orders) {
+    const known = state.orders[order.vm];
+    let notBeforeUs = nowUs;
+    if (order.kind === "run") {
+      notBeforeUs = nowUs + order.waitUs;
+      const same = known?.order.kind === "run" && samePlacement(known.order.placement, order.placement);
+      if (same) notBeforeUs = Math.min(notBeforeUs, known.notBeforeUs);
+    }
+    orders[order.vm] = { order, notBeforeUs };
+    const facts = factsFor(state, order.vm);
+    if (order.kind === "destroy") {
+      if (order.forget && facts.instance === null && facts.record?.released !== null) facts.record = null;
+      continue;
+    }
+    if (!lease) continue;
+    facts.confirmed = order.placement;
+    if (samePlacement(facts.instance?.placement, order.placement)) facts.wasOut = false;
+  }
+  state.orders = orders;
+}
+
+function objectionTo(state: VmHostState, assignment: VmAssignment): string | null {
+  const { grant, adopted } = state;
+  if (assignment.to !== state.config.node) return "it is for another host";
+  if (assignment.incarnation !== state.incarnation) return "it was sent before this process was restarted";
+  if (grant === null) return "this host does not know the present term yet";
+  if (assignment.term < grant.term) return `it is from an earlier term than ${grant.term}, the present one`;
+  if (comparePlacements(assignment, adopted) < 0) return "there is a newer one";
+  if (compareViews(assignment.view, grant.view) < 0) return "it is based on an older list of members";
+  if (compareViews(assignment.view, state.adoptedView) < 0) return "it is based on an older list of members";
+  return null;
+}
+
+function define(context: VmContext, { record: requested, after = null, running }: Definition): void {
+  const { state } = context;
+  const facts = factsFor(state, requested.vm);
+  const { record } = facts;
+  if (after !== null) {
+    if (!maySucceed(context, facts, after)) return;
+    // The record reuses the released placement, under which nothing starts again. It thus outranks the other host's
+    // record, but not a placement that a master gives later. It retains the watchdog guarantee, which a host that was
+    // away may still rely on for this VM name.
+    facts.record = {
+      ...requested,
+      ...shorterGuarantee(after.watchdogUs, requested.watchdogUs),
+      placement: after.placement,
+      revision: after.revision + 1,
+      released: after.released,
+    };
+    return;
+  }
+  if (record === null) {
+    const placement = FIRST_PLACEMENT;
+    const started = running === undefined ? {} : { started: running };
+    facts.record = { ...requested, ...started, placement, revision: 1, released: null };
+    // The instance was running before it had a placement. It belongs to the first one, which no master can have given
+    // away.
+    if (facts.instance !== null && facts.instance.placement === null) {
+      facts.instance = { ...facts.instance, placement };
+      facts.wasOut = state.grant?.out === true;
+    }
+    return;
+  }
+  facts.record = { ...record, ...requested, revision: record.revision + 1 };
+}
+
+/** Records what an operator's command changed. Nothing is recorded if the command was not applied. */
+function recordCommand(
+  context: VmContext,
+  before: VmRecord | null,
+  { record: { vm }, by }: Definition,
+): void {
+  const now = context.state.vms[vm]?.record ?? null;
+  if (by === undefined || now === null || now === before) return;
+  const isNew = before === null || (before.wanted === "undefined" && now.wanted !== "undefined");
+  const orders = {
+    running: `An operator ordered that ${vm} runs.`,
+    stopped: `An operator ordered that ${vm} is stopped.`,
+    undefined: `An operator ordered that Quorate no longer looks after ${vm}.`,
+  };
+  const facts = { vm, wanted: now.wanted };
+  if (!isNew && now.wanted === before.wanted) {
+    context.recordReason(
+      "VM_EDITED",
+      `An operator changed the definition or the policy of ${vm}.`,
+      facts,
+      by,
+    );
+  } else {
+    const message = isNew ? `An operator put ${vm} under Quorate's care.` : orders[now.wanted];
+    context.recordReason("VM_ORDERED", message, facts, by);
+  }
+}
+
+/**
+ * A record cannot be withdrawn once a master has placed the VM here. The master's placements then decide between the
+ * two records.
+ */
+function withdraw({ state }: VmContext, vm: VmId, definition: string): void {
+  const facts = state.vms[vm];
+  const order = state.orders[vm]?.order;
+  if (facts === undefined || facts.record === null || facts.record.definition !== definition) return;
+  const isNew = samePlacement(facts.record.placement, FIRST_PLACEMENT) && facts.record.revision === 1;
+  const isUntouched = facts.instance === null && facts.begun === null;
+  if (isNew && isUntouched && (order === undefined || order.kind === "destroy")) facts.record = null;
+}
+
+/**
+ * Whether this host may succeed the released record. That record will then assert for this host too that nothing runs,
+ * or will run, under its placement or an older one.
+ */
+function maySucceed({ state }: VmContext, { vm, record, instance }: VmFacts, after: VmRecord): boolean {
+  if (!isGivenUp(after) || instance !== null) return false;
+  const order = state.orders[vm]?.order;
+  if (order !== undefined && order.kind !== "destroy") return false;
+  return record === null || (record.released !== null && compareRecords(after, record) > 0);
+}

@@ -1,0 +1,149 @@
+import { assertNever, type Reason, type StepResult } from "@quorate/contracts";
+import { type StepError, copyEach, sortedKeys, sortedValues, backOffUs } from "@quorate/core-step";
+
+/**
+ * The interval between probes of a storage that answers. Its loss is known some three seconds after the next probe
+ * begins.
+ */
+const PROBE_EVERY_US = 2_000_000;
+/**
+ * The kernel retransmits a lost packet after a second. With a shorter timeout, one lost packet would fail the probe.
+ */
+export const STORAGE_PROBE_TIMEOUT_US = 1_200_000;
+/** A storage counts as gone after this many consecutive failed probes, since a single one may fail by chance. */
+const GONE_AFTER = 3;
+const RETRY_US = 250_000;
+const BACK_OFF_FIRST_US = 500_000;
+const BACK_OFF_MOST_US = 5_000_000;
+/** Within this time every running host has noticed and reported that a storage is gone, or back. */
+export const STORAGE_KNOWN_US = 7_000_000;
+/** The limit on concurrent probes. On a host with more storages, the others queue. */
+const CONCURRENT_PROBES = 16;
+
+/**
+ * The result of one probe. `unknown` means that the probe itself could not run, which says nothing about the storage.
+ */
+export type StorageProbeResult =
+  | { kind: "answers" }
+  | { kind: "refused" | "silent"; message: string }
+  | { kind: "unknown"; error: StepError };
+
+export interface SeenStorage {
+  probing: boolean;
+  /** The number of consecutive probes that failed or were inconclusive. */
+  failures: number;
+  /** The storage does not answer this host. */
+  gone: boolean;
+  /** The error of the last probe that was inconclusive or found the storage gone. Null again once it answers. */
+  problem: StepError | null;
+  probeAtUs: number;
+}
+
+type Storages = Record<string, SeenStorage>;
+
+/** Tracks which of the VMs' storages answer this host. It is plain data. */
+export interface StorageWatchState {
+  storages: Storages;
+}
+
+export type StorageWatchInput =
+  | { kind: "tick" }
+  /** The names of all storages that VMs need. Any other storage is forgotten. */
+  | { kind: "storages"; names: readonly string[] }
+  | { kind: "seen"; name: string; look: StorageProbeResult };
+
+/** Probes a storage now. The shell answers exactly once, with a `seen` input. */
+export type StorageWatchEffect = { kind: "look"; name: string };
+
+export function createStorageWatch(): StorageWatchState {
+  return { storages: {} };
+}
+
+/**
+ * The core that probes storages. It does not modify `before`. A storage is gone after several consecutive failures, and
+ * back after one answer.
+ */
+export function stepStorageWatch(
+  before: StorageWatchState,
+  input: StorageWatchInput,
+  nowUs: number,
+): StepResult<StorageWatchState, StorageWatchEffect> {
+  const storages = copyEach(before.storages);
+  const reasons: Reason[] = [];
+  take(storages, input, nowUs, reasons);
+  const names = sortedKeys(storages);
+  const idle = sortedValues(storages).filter(({ probing }) => !probing);
+  const free = Math.max(0, CONCURRENT_PROBES - (names.length - idle.length));
+  // The storage that has waited longest goes first, or the first names would starve the others.
+  idle.sort((left, right) => left.probeAtUs - right.probeAtUs);
+  for (const seen of idle.slice(0, free)) seen.probing = seen.probeAtUs <= nowUs;
+  const wakeAtUs = idle.find(({ probeAtUs }) => probeAtUs > nowUs)?.probeAtUs ?? Number.MAX_SAFE_INTEGER;
+  const effects = names
+    .filter((name) => storages[name]?.probing === true && before.storages[name]?.probing !== true)
+    .map((name): StorageWatchEffect => ({ kind: "look", name }));
+  return { state: { storages }, effects, reasons, wakeAtUs };
+}
+
+/** Returns the storages that do not answer this host, sorted. */
+export function storagesGone({ storages }: StorageWatchState): string[] {
+  return sortedKeys(storages).filter((name) => storages[name]?.gone === true);
+}
+
+function take(storages: Storages, input: StorageWatchInput, nowUs: number, reasons: Reason[]): void {
+  switch (input.kind) {
+    case "tick":
+      return;
+    case "storages": {
+      const wanted = new Set(input.names);
+      for (const name of Object.keys(storages)) if (!wanted.has(name)) delete storages[name];
+      for (const name of wanted) storages[name] ??= newStorage(nowUs);
+      return;
+    }
+    case "seen": {
+      const seen = storages[input.name];
+      if (seen?.probing !== true) return;
+      seen.probing = false;
+      return applyProbe(seen, input.name, input.look, nowUs, reasons);
+    }
+    default:
+      assertNever(input);
+  }
+}
+
+function newStorage(nowUs: number): SeenStorage {
+  return { probing: false, failures: 0, gone: false, problem: null, probeAtUs: nowUs };
+}
+
+function applyProbe(
+  seen: SeenStorage,
+  name: string,
+  probe: StorageProbeResult,
+  nowUs: number,
+  reasons: Reason[],
+): void {
+  if (probe.kind === "answers") {
+    if (seen.gone) {
+      const message = `Storage ${name} answers this host again.`;
+      reasons.push({ code: "STORAGE_BACK", message, facts: { storage: name } });
+    }
+    Object.assign(seen, { failures: 0, gone: false, problem: null, probeAtUs: nowUs + PROBE_EVERY_US });
+    return;
+  }
+  seen.failures += 1;
+  const beyond = seen.failures - GONE_AFTER;
+  seen.probeAtUs = nowUs + (beyond < 0 ? RETRY_US : backOffUs(BACK_OFF_FIRST_US, BACK_OFF_MOST_US, beyond));
+  if (probe.kind === "unknown") {
+    const facts = { storage: name, remedy: probe.error.hint };
+    if (seen.problem?.code !== probe.error.code)
+      reasons.push({ code: probe.error.code, message: probe.error.message, facts });
+    seen.problem = probe.error;
+    return;
+  }
+  const message = `Storage ${name} does not answer this host: ${probe.message}.`;
+  const hint = "Check the storage and the network to it.";
+  const isGone = seen.gone || seen.failures >= GONE_AFTER;
+  if (isGone && !seen.gone)
+    reasons.push({ code: "STORAGE_GONE", message, facts: { storage: name, remedy: hint } });
+  seen.gone = isGone;
+  if (isGone) seen.problem = { code: "STORAGE_GONE", message, hint };
+}

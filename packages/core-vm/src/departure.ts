@@ -1,0 +1,98 @@
+import type { ClusterConfig, InstanceReport, NodeId, VmId } from "@quorate/contracts";
+import { STOP_RETRY_US } from "./master/review.ts";
+import { isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
+import type { VmFacts, VmHostState } from "./agent/state.ts";
+import type { RelocatorState } from "./master/state.ts";
+import { isLeaving } from "./master/queries.ts";
+import { samePlacement } from "./placement.ts";
+import { hasFailed, sortedValues } from "@quorate/core-step";
+
+export interface Departure {
+  /** The VMs that the host still waits for, and what is happening to each. */
+  left: { vm: VmId; now: string }[];
+  /** What the host waits for once its own VMs are gone. Null if there is nothing to name. */
+  waits: string | null;
+  mayGo: boolean;
+}
+
+/**
+ * An operator who stops all hosts stops them a moment apart. A stopping host therefore waits this long for hosts that
+ * would lose their quorum without it, in case they are stopped next.
+ */
+const OTHERS_WAIT_US = 10_000_000;
+
+/**
+ * Decides whether a stopping host may leave the view. It may not while it has VMs to move or shut down, nor while other
+ * stopping hosts need its vote: without a quorum a guest cannot reach its disk, and so cannot shut down.
+ */
+export function departureOf(
+  host: VmHostState,
+  relocator: RelocatorState,
+  { nodes, quorumVotes }: Pick<ClusterConfig, "nodes" | "quorumVotes">,
+  nowUs: number,
+): Departure {
+  const { leaving, config } = host;
+  const all = sortedValues(host.vms);
+  const here = all.filter((facts) => isStillHere(facts) && !mayStay(host, facts, nowUs));
+  const left = here.map((facts) => ({ vm: facts.vm, now: progressOf(host, facts) }));
+  for (const facts of all) {
+    const node = arrivingAt(relocator, facts);
+    if (node !== undefined) left.push({ vm: facts.vm, now: `arrives at node ${node}` });
+  }
+  if (leaving === null) return { left, waits: null, mayGo: false };
+  if (isLeftBehind({ state: host, nowUs })) return { left, waits: null, mayGo: true };
+  if (left.length > 0) return { left, waits: null, mayGo: false };
+  const members = (relocator.quorumStatus?.members ?? []).filter((node) => node !== config.node);
+  const busy = members.filter((node) => hasVms(relocator, node));
+  if (busy.length === 0) return { left, waits: null, mayGo: true };
+  // Within a token, hosts that were stopped at the same moment have reported that too.
+  if (nowUs < leaving.sinceUs + config.tokenUs) return { left, waits: null, mayGo: false };
+  const staying = members.filter((node) => !isLeaving({ state: relocator }, node));
+  const votes = nodes.filter(({ id }) => staying.includes(id)).reduce((sum, each) => sum + each.votes, 0);
+  if (votes >= quorumVotes) return { left, waits: null, mayGo: true };
+  const isNext = nowUs < leaving.sinceUs + OTHERS_WAIT_US;
+  const dependent = busy.filter((node) => isNext || !staying.includes(node));
+  if (dependent.length === 0) return { left, waits: null, mayGo: true };
+  const waits = `waits for the VMs of node ${dependent.join(", node ")}, which needs this node's vote until they are stopped`;
+  return { left, waits, mayGo: false };
+}
+
+/**
+ * A VM may stay behind once its record says on disk that the node will return. A disk that fails or hangs does not
+ * block the stop.
+ */
+function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
+  const hangs = nowUs - (host.operations["records"]?.startedAtUs ?? nowUs) > STOP_RETRY_US;
+  const isRefused = hangs || hasFailed(host, "records", "save-records");
+  // The VM is shut down, but that cannot be stored. It can start elsewhere only after this node has left and is fenced.
+  if (isRefused && facts.instance === null && facts.record?.released?.to === null) return true;
+  if (!staysBehind(host, facts)) return false;
+  const isNoted = facts.record?.returns !== true || facts.saved?.returns === true;
+  return isNoted || isRefused;
+}
+
+/**
+ * Returns the node on which a VM that migrated from here is still paused. The master that must resume it may be this
+ * very node.
+ */
+function arrivingAt({ reports }: RelocatorState, { vm, record }: VmFacts): NodeId | undefined {
+  const target = record?.released?.to;
+  const isThere = (instance: InstanceReport) =>
+    instance.vm === vm && samePlacement(instance.placement, target) && instance.state.startsWith("incoming");
+  return Object.values(reports).find(({ copies }) => copies.some(isThere))?.node;
+}
+
+function hasVms({ reports }: RelocatorState, node: NodeId): boolean {
+  return reports[node]?.copies.some(({ placement, stays }) => placement !== null && stays !== true) === true;
+}
+
+function progressOf({ orders, operations }: VmHostState, { vm, instance, movedTo }: VmFacts): string {
+  const order = orders[vm]?.order;
+  const step = operations[`copy:${vm}`]?.step;
+  if (step?.kind === "shutdown-copy") return `is shut down, up to ${Math.round(step.graceUs / 1_000_000)} s`;
+  if (instance?.state === "migrating" && order?.kind === "migrate") return `moves to node ${order.to}`;
+  if (instance?.state === "incoming") return "was being moved here";
+  if (instance?.state === "moved-out" || movedTo !== null) return "has moved";
+  if (instance === null || instance.state === "ended") return "has ended";
+  return instance.state === "running" ? "waits for its move" : `is ${instance.state}`;
+}

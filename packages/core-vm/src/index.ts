@@ -1,0 +1,55 @@
+export type { RunningVm } from "./agent/live-changes.ts";
+export { refusalsToUnprotect } from "./agent/protection.ts";
+export {
+  createVmHostState,
+  type GateOpening,
+  type InstanceEnd,
+  runsUnprotected,
+  type SeenInstance,
+  type VmHostState,
+  type VmOutcome,
+  type VmStep,
+} from "./agent/state.ts";
+export { stepVmHost, type VmHostInput } from "./agent/step.ts";
+export {
+  createStorageWatch,
+  stepStorageWatch,
+  STORAGE_PROBE_TIMEOUT_US,
+  type StorageProbeResult,
+  storagesGone,
+  type StorageWatchInput,
+  type StorageWatchState,
+} from "./agent/storage-watch.ts";
+export { warmUpRestart } from "./agent/warm-up.ts";
+export { type Departure, departureOf } from "./departure.ts";
+export {
+  afterCommand,
+  afterCreation,
+  desiredOf,
+  type DesiredVms,
+  followingRecord,
+  isDone,
+  isOfPredecessor,
+  recordChange,
+  settingsAfter,
+  withDesired,
+} from "./desired.ts";
+export { forgottenVms, shadowedRecords, waitingSuccessors } from "./forgotten.ts";
+export { type VmsDeps, VmsLoop, type VmsSettings } from "./loop.ts";
+export { vmsNotRunning } from "./master/not-running.ts";
+export { isOffWanted } from "./master/power-device.ts";
+export { whyNotOff } from "./master/power-off-proofs.ts";
+export { type RelocatorInput, stepRelocator } from "./master/relocator.ts";
+export { silentHosts, vmsDownWithHost } from "./master/silent-hosts.ts";
+export {
+  createRelocatorState,
+  type RelocatorConfig,
+  type RelocatorState,
+  type VmQuorumStatus,
+} from "./master/state.ts";
+export { comparePlacements, compareRecords, FIRST_PLACEMENT, isGivenUp, samePlacement } from "./placement.ts";
+export { vmsWithoutOtherHost } from "./planner/other-hosts.ts";
+export { type Arrival, planArrival } from "./planner/plan-arrival.ts";
+export { planCutOff } from "./planner/plan-cut-off.ts";
+export { planWithout } from "./planner/plan-without.ts";
+export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./planner/planner.ts";

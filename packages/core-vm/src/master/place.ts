@@ -1,0 +1,263 @@
+import { CLOCK_RATE_ERROR, type NodeId, type VmId, type VmRecord } from "@quorate/contracts";
+import { waitsForDesired } from "./desired-holds.ts";
+import { lacksOf, planWithFallback, withoutLacks } from "./requirements.ts";
+import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "../planner/planner.ts";
+import { waitForHost } from "./relocate-after.ts";
+import { block, type VmEntry, type StoredRecord, type RelocatorContext } from "./state.ts";
+import {
+  managedVms,
+  instanceAt,
+  possibleHolders,
+  holdsNone,
+  isFenced,
+  isFencedFor,
+  isLeaving,
+  mayBeBooting,
+  newestRecord,
+  reportOf,
+  settledAtUs,
+} from "./queries.ts";
+import { waitFor, waitForHolders, waitForDiskHost, waitForReturn } from "./wait-reasons.ts";
+import { reliesOnWatchdog, nameOf } from "../placement.ts";
+import { waitsUntil } from "@quorate/core-step";
+
+/**
+ * Places every VM that should run, and of which no unfenced instance can remain, on the best host. With `isForecast`,
+ * hosts that lack something are not used as a fallback: a real start there is tried, but cannot be predicted to work.
+ */
+export function placeAll(context: RelocatorContext, isForecast = false): void {
+  const { masterState, quorumStatus, state } = context;
+  const waiting: PlanVm[] = [];
+  for (const { entry, newest } of managedVms(context)) {
+    const { vm } = entry;
+    if (!needsPlace(context, entry, newest.record)) {
+      const gone = entry.owner !== null && !quorumStatus.members.includes(entry.owner);
+      if (newest.record.wanted === "running" && gone) waitFor(context, vm, entry.owner ?? 0, false);
+      else delete state.blocked[vm];
+      continue;
+    }
+    if (mayBePlaced(context, entry, newest)) waiting.push(planVmOf(context, entry, newest));
+  }
+  if (waiting.length === 0) return;
+  if (quorumStatus.disarmed) {
+    for (const { vm } of waiting) block(context, vm, "DISARMED", `${vm} waits: automatic failover is off.`);
+    return;
+  }
+  const { placed, left } = isForecast
+    ? planFor(context, waiting)
+    : planWithFallback(context, waiting, (vms) => planFor(context, vms));
+  for (const vm of [...waiting].sort(comparePriority)) {
+    const entry = masterState.table[vm.vm];
+    const node = placed.get(vm.vm);
+    const reason = left.get(vm.vm);
+    if (entry === undefined) continue;
+    if (node !== undefined) assignOwner(context, entry, node);
+    else if (reason !== undefined) block(context, vm.vm, ...explainNoHost(context, vm.vm, reason.message));
+  }
+}
+
+/** Whether the VM should run and has no owner, or a fenced one. */
+function needsPlace(context: RelocatorContext, entry: VmEntry, record: VmRecord): boolean {
+  if (record.wanted !== "running") return false;
+  return entry.owner === null || isFenced(context, entry.owner);
+}
+
+function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRecord): boolean {
+  const { state, masterState } = context;
+  const { vm } = entry;
+  const hasLocalDisk = newest.record.storage === "local";
+  const isAway = reportOf(context, newest.node) === null || isFenced(context, newest.node);
+  if (hasLocalDisk && (isAway || isLeaving(context, newest.node))) {
+    waitForDiskHost(context, vm, newest.node);
+    return false;
+  }
+  // The newest record may be that of a host to which the VM was migrating, so the owner's own record is preferred.
+  const own = entry.owner === null ? undefined : context.known.at.get(entry.owner)?.records.get(vm);
+  const stored = entry.owner === null || own === undefined ? newest : { node: entry.owner, record: own };
+  if (waitForReturn(context, stored)) return false;
+  const holders = possibleHolders(context, vm, newest.record);
+  if (holders.length > 0) {
+    waitForHolders(context, vm, holders);
+    return false;
+  }
+  if (newest.node !== state.config.node && mayBeBooting(context, newest.node)) {
+    const message = `${vm} was on node ${newest.node}, which has not appeared since this host was started.`;
+    block(context, vm, "VM_BOOT_GRACE", message, newest.node);
+    return false;
+  }
+  if (entry.owner !== null && waitForHost(context, entry.owner, newest.record)) return false;
+  if (waitsForDesired(context, vm)) return false;
+  return masterState.replica !== "asked" && !waitsUntil(context, entry.retryAtUs);
+}
+
+/** Returns the members that have answered, are neither fenced nor stopping, and have a working hypervisor and disk. */
+export function candidateNodes(context: RelocatorContext): PlanNode[] {
+  return context.quorumStatus.members.flatMap((node) => {
+    const report = reportOf(context, node);
+    if (report === null || report.hypervisorSilent === true || isFenced(context, node)) return [];
+    if (isLeaving(context, node) || lacksDisk(context, node)) return [];
+    return [{ node, memoryMib: report.memoryMib, vcpus: report.vcpus }];
+  });
+}
+
+/** Plans where these VMs would go, beside all VMs that are already placed. */
+export function planFor(
+  context: RelocatorContext,
+  vms: readonly PlanVm[],
+  nodes = candidateNodes(context),
+  policy = context.state.config.policy,
+): Plan {
+  return plan(nodes, [...fixedVms(context, vms), ...vms], policy);
+}
+
+/** Returns the VMs that are already placed and use capacity. A migrating VM counts on both hosts. */
+export function fixedVms(context: RelocatorContext, waiting: readonly PlanVm[]): PlanVm[] {
+  const fixed: PlanVm[] = [];
+  for (const { entry, newest } of managedVms(context)) {
+    const { vm, prio, wanted, started } = newest.record;
+    const { memoryMib, vcpus } = started?.size ?? newest.record;
+    if (waiting.some((other) => other.vm === vm)) continue;
+    const demand = { memoryMib, vcpus, prio, only: null, avoid: [] };
+    // Affinity and anti-affinity groups apply to the target of a migration, so the source is listed under another name.
+    if (entry.moving !== null) fixed.push({ ...demand, vm, at: entry.moving.to });
+    const name = entry.moving === null ? vm : `${vm} (leaving)`;
+    if (entry.owner !== null && wanted === "running") fixed.push({ ...demand, vm: name, at: entry.owner });
+  }
+  return fixed;
+}
+
+/**
+ * Describes a VM for the planner. `isRestart` means that it will be restarted even if its policy allows a live
+ * migration.
+ */
+export function planVmOf(
+  context: RelocatorContext,
+  entry: VmEntry,
+  newest: StoredRecord,
+  isRestart = false,
+): PlanVm {
+  const { record } = newest;
+  const { nodes } = context;
+  const reach = nodes.filter(
+    (node) =>
+      !lacksStorage(context, node, record) &&
+      !lacksWatchdog(context, node, record) &&
+      !lacksNetwork(context, node, entry),
+  );
+  const only = record.storage === "local" ? reach.filter((node) => node === newest.node) : reach;
+  // A live migration carries over the memory and CPUs that were added at run time; a restart does not.
+  const isLive =
+    !isRestart &&
+    entry.owner !== null &&
+    !isFenced(context, entry.owner) &&
+    record.move !== "restart" &&
+    !entry.moveBroken;
+  const size = (isLive ? record.started?.size : undefined) ?? record;
+  const vm: PlanVm = {
+    lacks: lacksOf(context, entry.vm, isLive),
+    vm: entry.vm,
+    memoryMib: size.memoryMib,
+    vcpus: size.vcpus,
+    prio: record.prio,
+    at: null,
+    only: only.length === nodes.length ? null : only,
+    unwell: (context.quorumStatus.unwell ?? []).map(({ node }) => node),
+    preferred: entry.owner === null ? record.firstNode : undefined,
+    ignoresGroupsOn: entry.isMovedByHand === true ? (entry.leavingFor ?? undefined) : undefined,
+    avoid:
+      entry.leavingFor === null
+        ? [...entry.tries, ...entry.refusedBy]
+        : nodes.filter((node) => node !== entry.leavingFor),
+  };
+  // Lacks are only a preference for the VM of a stopping host. It would otherwise be shut down, perhaps because of a
+  // wrong offer.
+  return entry.owner !== null && !isFenced(context, entry.owner) && isLeaving(context, entry.owner)
+    ? withoutLacks(vm)
+    : vm;
+}
+
+/** Whether the host's disk takes no writes, so that it can store neither a claim nor a release. */
+export function lacksDisk({ quorumStatus }: RelocatorContext, node: NodeId | null): boolean {
+  return quorumStatus.unwell?.some((host) => host.node === node && !host.writes) === true;
+}
+
+export function lacksStorage(context: RelocatorContext, node: NodeId, record: VmRecord): boolean {
+  const gone = reportOf(context, node)?.storageGone ?? [];
+  return record.storages.some((storage) => gone.includes(storage));
+}
+
+/** Whether this host is cut off too, on its own bridge for a network that the VM has lost on its current host. */
+export function lacksNetwork(context: RelocatorContext, node: NodeId, { vm, owner }: VmEntry): boolean {
+  const instance = owner === null ? null : instanceAt(context, owner, vm);
+  const needed = instance?.cutOffAs?.[node] ?? instance?.cutOff ?? [];
+  return needed.some((device) => reportOf(context, node)?.networkGone?.includes(device) === true);
+}
+
+/** Whether the host would refuse the VM, because it has no watchdog as short as the VM's guarantee requires. */
+export function lacksWatchdog(context: RelocatorContext, node: NodeId, record: VmRecord): boolean {
+  const ownUs = reportOf(context, node)?.watchdogUs;
+  if (ownUs === undefined || record.watchdogUs === undefined || !reliesOnWatchdog(record)) return false;
+  return ownUs === null || ownUs > record.watchdogUs;
+}
+
+/**
+ * Returns the code and message for a VM that fits nowhere. If no candidate reaches its storage, they name the storage,
+ * not the hosts.
+ */
+export function explainNoHost(context: RelocatorContext, vm: VmId, message: string): [string, string] {
+  const candidates = candidateNodes(context).map(({ node }) => node);
+  const record = newestRecord(context, vm)?.record;
+  const without = candidates.filter((node) => record !== undefined && lacksStorage(context, node, record));
+  if (record !== undefined && candidates.length > 0 && without.length === candidates.length)
+    return ["VM_STORAGE_GONE", `${vm} waits: no host reaches its storage (${record.storages.join(", ")}).`];
+  const { members } = context.quorumStatus;
+  const silent = members.filter((node) => reportOf(context, node)?.hypervisorSilent === true);
+  const diskless = members.filter((node) => lacksDisk(context, node));
+  const unwatched = candidates.filter((node) => record !== undefined && lacksWatchdog(context, node, record));
+  const notes = [
+    ...without.map((node) => `Node ${node} does not reach its storage.`),
+    ...silent.map((node) => `The hypervisor of node ${node} does not answer.`),
+    ...diskless.map((node) => `The disk of node ${node} takes no writes.`),
+    ...members.filter((node) => isLeaving(context, node)).map((node) => `Node ${node} is being stopped.`),
+    ...unwatched.map((node) => `Node ${node} lacks the watchdog that it needs.`),
+  ];
+  return ["VM_NO_ROOM", [message, ...notes].join(" ")];
+}
+
+/** Creates a new placement, which allows one start on this host. */
+function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): void {
+  const { masterState, nowUs, state } = context;
+  masterState.counter += 1;
+  entry.owner = node;
+  entry.placement = { term: masterState.term, number: masterState.counter };
+  entry.moving = null;
+  entry.leavingFor = null;
+  entry.isMovedByHand = false;
+  entry.isStranded = false;
+  entry.moveBroken = false;
+  entry.refusedBy = [];
+  entry.givenAtUs = nowUs;
+  // The host measures the wait on its own clock, which may run faster.
+  const waitUs = Math.max(0, settledAtUs(context, entry.vm) - nowUs);
+  entry.notBeforeUs = nowUs + Math.ceil(waitUs * (1 + 2 * CLOCK_RATE_ERROR));
+  delete state.blocked[entry.vm];
+  const message = `${entry.vm} is started on node ${node}. It is certain that it runs on no other host.`;
+  context.recordReason("VM_PLACED", message, {
+    vm: entry.vm,
+    node,
+    placement: nameOf(entry.placement),
+    waitUs,
+  });
+}
+
+/** Whether every host outside `but` is known to hold no instance of the VM, or is fenced for it. */
+export function isFreeBut(
+  context: RelocatorContext,
+  vm: VmId,
+  record: VmRecord,
+  but: readonly NodeId[],
+): boolean {
+  return context.nodes.every(
+    (node) => but.includes(node) || holdsNone(context, node, vm) || isFencedFor(context, node, record),
+  );
+}

@@ -1,0 +1,349 @@
+import type {
+  InstanceReport,
+  Issuer,
+  NodeId,
+  PlacementName,
+  QuorumMessage,
+  Reason,
+  UnprotectedMark,
+  ViewName,
+  VmId,
+  VmOrder,
+  VmRecord,
+  VmReport,
+  VmAssignment,
+} from "@quorate/contracts";
+import type { DesiredVms } from "../desired.ts";
+import type { PlanPolicy } from "../planner/planner.ts";
+import { copyEach, StepContext } from "@quorate/core-step";
+
+export interface RelocatorConfig {
+  node: NodeId;
+  /** The node list, sorted, including this node. */
+  nodes: NodeId[];
+  tokenUs: number;
+  /** How long after a host is fenced its earlier traffic may still reach the storage. */
+  storageSettleUs: number;
+  /** How long after its last heartbeat a lost host keeps those VMs that do not set their own `relocate_after`. */
+  relocateAfterUs: number;
+  /** How long after this host's boot the master waits for hosts that it has not yet heard. */
+  bootGraceUs: number;
+  /** When this host's kernel started, on its CLOCK_MONOTONIC. */
+  bootedAtUs: number;
+  /** Hosts that a power device can switch off. */
+  devices: readonly NodeId[];
+  /** A string that changes whenever any setting of a power device changes. */
+  devicesKey: string;
+  policy: PlanPolicy;
+}
+
+export type Fence = QuorumMessage["fences"][number] & {
+  /** Set when heartbeats pass both ways again: since when, and the earliest time of the host's readmission. */
+  returning?: { sinceUs: number; admissionUs: number };
+};
+
+/** The part of the quorum-evaluator's status that concerns VMs. */
+export interface VmQuorumStatus {
+  stampUs: number;
+  term: number;
+  master: boolean;
+  masterLeaseEndUs: number;
+  view: ViewName;
+  members: NodeId[];
+  /** The hosts outside the view. A fence's `atUs` stays the same until the host is a member again. */
+  fences: Fence[];
+  /** Automatic failover is off, so no new placement is made. */
+  disarmed: boolean;
+  /** Hosts that are short of disk, memory or CPU time. */
+  unwell?: { node: NodeId; writes: boolean }[];
+}
+
+/** A live migration in progress, as the master tracks it. `target` is the placement that it goes to. */
+export interface Migration {
+  to: NodeId;
+  target: PlacementName;
+  sinceUs: number;
+  /** When the master first saw that the source had released the VM. Null until then. */
+  leftAtUs: number | null;
+  /**
+   * The migration is being cancelled, so the source is ordered to keep the VM. It ends when the source reports that it
+   * has kept the VM, or that the migration completed first.
+   */
+  cancelled: boolean;
+  /** An operator cancelled the migration. */
+  byOperator?: boolean;
+  /** The migration was taken over from an earlier master, and its target has not answered this one yet. */
+  awaitsTarget?: boolean;
+  /** An operator's bandwidth limit for this migration. */
+  bandwidthMibPerS?: number | undefined;
+  /** The elapsed time in the source's latest progress report. `sinceUs` is when that report arrived. */
+  reportedMs?: number;
+}
+
+/**
+ * What the master knows and intends for one VM. A VM gets an entry only once its owner, or that it has none, is
+ * certain.
+ */
+export interface VmEntry {
+  vm: VmId;
+  owner: NodeId | null;
+  /** The newest placement that this master created or recognised. */
+  placement: PlacementName;
+  moving: Migration | null;
+  /**
+   * The VM is being shut down, to be started on this host if that is still possible. It is the owner itself if the
+   * owner is stopping, which leaves the choice to the planner.
+   */
+  leavingFor: NodeId | null;
+  /** An operator chose `leavingFor`. */
+  isMovedByHand?: boolean;
+  /** The VM keeps running on its host during a brief stop of the node, because it cannot be migrated live. */
+  staysBehind: boolean;
+  /** The VM's disk has stalled on its host, so it is destroyed there without a shutdown. */
+  isStranded: boolean;
+  /** Live migration has failed for this VM, so it is moved by a restart where that is allowed. */
+  moveBroken: boolean;
+  /** The hosts to which a live migration failed while the owner was being drained or stopped. */
+  refusedBy: NodeId[];
+  /** Why the last live migration failed. */
+  moveFailure: { to: NodeId; why: string; hint?: string | undefined; atUs: number } | null;
+  /** A drain does not migrate the VM before this time. */
+  drainPausedUntilUs: number;
+  givenAtUs: number;
+  /** The owner must not start the VM before this time, on the master's clock. */
+  notBeforeUs: number;
+  /** The hosts to avoid for the next start, usually because the VM failed there, newest last. */
+  tries: NodeId[];
+  failures: number;
+  /** How many of those failures were ends of a guest that had started. Absent means none. */
+  ends?: number;
+  retryAtUs: number;
+}
+
+export type OwnedEntry = VmEntry & { owner: NodeId };
+
+export function isOwned(entry: VmEntry): entry is OwnedEntry {
+  return entry.owner !== null;
+}
+
+/**
+ * A placement that was sent to a host. The host may act on it until it is known to have accepted the assignment
+ * `withdrawnBy`.
+ */
+export interface SentPlacement {
+  placement: PlacementName;
+  withdrawnBy: number | null;
+}
+
+/** The last assignment that was sent to a host. `key` is its content, for detecting changes. */
+export interface SentAssignment {
+  key: string;
+  number: number;
+  incarnation: number;
+  view: ViewName;
+  sentAtUs: number;
+  orders: VmOrder[];
+  given: Record<VmId, SentPlacement>;
+}
+
+/**
+ * An operator's or a power device's assurance that a fenced host is off. It holds for this mastership, while the host
+ * stays out of the view and is not heard.
+ */
+export interface OffProof {
+  source: "operator" | "device";
+  atUs: number;
+  /** Identifies the removal. A host that came back and was removed again has a different fence time. */
+  fencedAtUs: number;
+}
+
+/** The state of the requests to one host's power device. */
+export interface OffAttempt {
+  /** The id of the attempt in flight. Null between attempts. */
+  id: number | null;
+  failures: number;
+  retryAtUs: number;
+  /** The message of the device's last failure. */
+  why: string | null;
+  /** The device is only polled for the host's state, because a VM still waits for that host. */
+  isStatusOnly?: true;
+}
+
+/**
+ * The master's state within one term and one incarnation. None of it is stored; a new master rebuilds it from the
+ * hosts' reports.
+ */
+export interface MasterState {
+  term: number;
+  /** A report counts as an answer once the host has accepted an assignment with this number or a higher one. */
+  startNumber: number;
+  counter: number;
+  sinceUs: number;
+  /**
+   * Nothing was placed in this term before, either by an earlier incarnation or by this one before it dropped its
+   * table.
+   */
+  isFirstOfTerm: boolean;
+  table: Record<VmId, VmEntry>;
+  lastSent: Record<NodeId, SentAssignment>;
+  /** The moves that were requested and have not begun. */
+  moves: Record<
+    VmId,
+    { to: NodeId; askedAtUs: number; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined }
+  >;
+  /** Why the last requested move of each VM was refused or failed. */
+  refusals: Record<VmId, { to: NodeId; why: string }>;
+  /** The hosts that are proven off, and so are fenced even for VMs that are not gated. */
+  proofs: Record<NodeId, OffProof>;
+  /** The stopping hosts, each with the time when this master learnt of it. */
+  stoppingHosts: Record<NodeId, number>;
+  /** The hosts whose disk takes no writes, and since when. */
+  diskless: Record<NodeId, number>;
+  attempts: Record<NodeId, OffAttempt>;
+  replica: "asked" | "here" | "none";
+  /** The first placement pass of this mastership is complete. */
+  relocated: boolean;
+}
+
+/** Something that a VM needs, and the hosts that report that they lack it. */
+export interface VmLack {
+  what: string;
+  nodes: NodeId[];
+  /** Set if the VM was redefined while running, and needs this only for its next start or only for a live migration. */
+  only?: "start" | "live";
+}
+
+export interface RelocatorState {
+  config: RelocatorConfig;
+  quorumStatus: VmQuorumStatus | null;
+  /** The newest report of each host, from any term. */
+  reports: Record<NodeId, VmReport>;
+  /** The hosts' records, as the replica has them. */
+  replica: StoredRecord[];
+  /**
+   * The cluster's committed records, as the master of `term` provided them. Absent if the shell does not supply them.
+   */
+  desired?: { vms: DesiredVms; term: number };
+  /** The hosts that have been heard since this host's kernel started. */
+  seen: NodeId[];
+  /** When each host's newest report arrived, on this host's clock. */
+  reportedAtUs: Record<NodeId, number>;
+  /** When each host last reported each storage as unreachable, on this host's clock. */
+  storageLostAtUs: Record<NodeId, Readonly<Record<string, number>>>;
+  /** When each host was last heard, by heartbeat or by report, on this host's clock. */
+  heardAtUs: Record<NodeId, number>;
+  /** What hosts lack for each VM. A host that has made no offer counts as lacking nothing. */
+  lacks?: Readonly<Record<VmId, readonly VmLack[]>>;
+  masterState: MasterState | null;
+  /** The newest term in which this host may have placed VMs. Null until the first quorum status. */
+  usedTerm: number | null;
+  /** Since when this node's own host has been stopping. */
+  ownLeavingSinceUs: number | null;
+  /** For each VM that should run or move and cannot, the reason why. */
+  blocked: Record<VmId, Reason>;
+}
+
+export type RelocatorEffect =
+  | { kind: "statement"; assignment: VmAssignment }
+  /** Fetches the newest replica of all hosts' records. The `replica` input answers it. */
+  | { kind: "load-replica"; term: number }
+  /**
+   * Has the host's power device switch it off, provided that `isOffWanted` still holds. The `power-off` input answers
+   * it.
+   */
+  | { kind: "power-off"; node: NodeId; attempt: number }
+  /** Asks the host's power device whether it is off, without switching anything. The `power-off` input answers it. */
+  | { kind: "power-status"; node: NodeId; attempt: number }
+  /** The new master has ordered all relocations that it can, so the `relocated` marker may be written. */
+  | { kind: "relocated"; term: number };
+
+/** A record and the host that stores it. */
+export interface StoredRecord {
+  node: NodeId;
+  record: VmRecord;
+}
+
+/**
+ * An index of the reports and the replica by VM, because each call of the core looks up every one of thousands of VMs.
+ */
+export interface RecordIndex {
+  /** The newest record of each VM, from the reports and the replica, with the operator's commands applied. */
+  newest: ReadonlyMap<VmId, StoredRecord>;
+  /** The names of those VMs, sorted. */
+  names: readonly VmId[];
+  at: ReadonlyMap<NodeId, HostIndex>;
+  /** The marks of the VMs that may run without a lease. */
+  marks: ReadonlyMap<VmId, UnprotectedMark>;
+}
+
+export interface HostIndex {
+  records: ReadonlyMap<VmId, VmRecord>;
+  copies: ReadonlyMap<VmId, InstanceReport>;
+  marks: ReadonlyMap<VmId, UnprotectedMark>;
+}
+
+export class RelocatorContext extends StepContext<RelocatorState, RelocatorEffect> {
+  readonly known: RecordIndex;
+  readonly masterState: MasterState;
+  readonly quorumStatus: VmQuorumStatus;
+  /**
+   * All hosts that may have an instance, sorted: the node list, and those that the quorum-evaluator counts while the
+   * list changes.
+   */
+  readonly nodes: NodeId[];
+
+  constructor(state: ActiveMasterState, known: RecordIndex, nodes: NodeId[], nowUs: number) {
+    super(state, nowUs);
+    this.known = known;
+    this.masterState = state.masterState;
+    this.quorumStatus = state.quorumStatus;
+    this.nodes = nodes;
+  }
+}
+
+/** The relocator's state on a node that is master. */
+export type ActiveMasterState = RelocatorState & { masterState: MasterState; quorumStatus: VmQuorumStatus };
+
+export function createRelocatorState(config: RelocatorConfig): RelocatorState {
+  return {
+    config,
+    quorumStatus: null,
+    reports: {},
+    replica: [],
+    seen: [],
+    reportedAtUs: {},
+    storageLostAtUs: {},
+    heardAtUs: {},
+    masterState: null,
+    usedTerm: null,
+    ownLeavingSinceUs: null,
+    blocked: {},
+  };
+}
+
+/** Copies the parts that a step modifies in place. */
+export function copyMasterState(masterState: MasterState): MasterState {
+  return {
+    ...masterState,
+    table: copyEach(masterState.table),
+    lastSent: { ...masterState.lastSent },
+    moves: { ...masterState.moves },
+    refusals: { ...masterState.refusals },
+    proofs: { ...masterState.proofs },
+    attempts: { ...masterState.attempts },
+  };
+}
+
+/** Notes why a VM waits. The reason is recorded once, and again whenever it changes. */
+export function block(
+  context: RelocatorContext,
+  vm: VmId,
+  code: string,
+  message: string,
+  node?: NodeId,
+): void {
+  const known = context.state.blocked[vm];
+  const reason = { code, message, facts: node === undefined ? { vm } : { vm, node } };
+  context.state.blocked[vm] = reason;
+  if (known?.code !== code || known.message !== message) context.reasons.push(reason);
+}

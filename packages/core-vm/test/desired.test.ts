@@ -1,0 +1,221 @@
+import { type DesiredVm, VM_FEATURES, type VmRecord } from "@quorate/contracts";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import {
+  afterCommand,
+  afterCreation,
+  followingRecord,
+  isDone,
+  isOfPredecessor,
+  recordChange,
+  shadowedRecords,
+  waitingSuccessors,
+  withDesired,
+} from "../src/index.ts";
+import { instance, MasterBench, OLD, record, withRunningVm } from "./support/master-bench.ts";
+
+const at = (node: number, change: Partial<VmRecord> = {}) => ({ node, record: record(change) });
+const command = (settings: Partial<VmRecord>, stored = at(2), before?: DesiredVm) =>
+  afterCommand(stored, before, { by: null, settings });
+const writer = (node: number) => ({ node, nodes: [1, 2, 3], isMaster: node === 1 });
+
+function created(
+  change: Partial<VmRecord>,
+  replaces: string[],
+  stored?: ReturnType<typeof at>,
+  before?: DesiredVm,
+) {
+  const { placement: _p, revision: _r, released: _e, ...settings } = record(change);
+  return afterCreation(stored, before, { by: null, settings, node: 1, replaces });
+}
+
+function give(master: MasterBench, ...changed: DesiredVm[]): void {
+  master.input({ kind: "desired", changed, isComplete: false, term: master.term });
+}
+
+/** Returns the record of the host that starts the VM after its record holder, node 2, has died. */
+function placedAfterFailover(stored: ReturnType<typeof at>, entry: DesiredVm | undefined) {
+  const master = new MasterBench();
+  for (const node of [1, 3])
+    master.hosts.set(node, { copies: [], records: [], change: { features: [...VM_FEATURES] } });
+  master.fence(2);
+  master.replica([stored]);
+  give(master, ...(entry === undefined ? [] : [entry]));
+  master.advance([1, 3], 2_000_000);
+  const [node = 0] = master.runsAt();
+  const order = master.orderTo(node);
+  if (order?.kind !== "run") throw new Error("the VM was not started");
+  return { node, record: { ...order.record, placement: order.placement } };
+}
+
+describe("the master", () => {
+  it("starts nothing before it has read the records of its term, and then obeys a stop that the owner never received", () => {
+    const master = new MasterBench();
+    master.input({ kind: "desired", changed: [], isComplete: true, term: 0 });
+    master.fence(2);
+    master.replica([at(2)]);
+    master.advance([1, 3], 2_000_000);
+    expect([master.runsAt(), master.blockedFor()]).toEqual([[], "VM_WAITS_FOR_RECORDS"]);
+    const stopped = command({ wanted: "stopped" });
+    give(master, stopped);
+    master.advance([1, 3]);
+    expect([master.runsAt(), master.blockedFor()]).toEqual([[], undefined]);
+    give(master, command({ wanted: "running", prio: 7 }, at(2), stopped));
+    master.advance([1, 3]);
+    expect(master.orderTo(master.runsAt()[0] ?? 0)).toMatchObject({ record: { prio: 7, applied: 2 } });
+  });
+
+  it("starts a VM of which no host has a record", () => {
+    const master = new MasterBench();
+    master.replica();
+    give(master, created({}, []));
+    master.advance([1, 2, 3]);
+    expect(master.runsAt()).toHaveLength(1);
+  });
+
+  it("starts a renamed VM only once the old one is fenced, and never resumes the old one", () => {
+    const old = { vm: "old", gated: false };
+    const master = new MasterBench();
+    master.hosts.set(2, { copies: [instance({ vm: "old" })], records: [record(old)], change: {} });
+    master.replica();
+    master.advance([1, 2, 3]);
+    master.fence(2);
+    give(master, command({ wanted: "undefined" }, at(2, old)), created({}, ["old"]));
+    master.advance([1, 3], 2_000_000);
+    expect([master.runsAt(), master.blockedFor()]).toEqual([[], "VM_WAITS_FOR_PREDECESSOR"]);
+    master.advance([1, 2, 3]);
+    expect([master.runsAt(), master.assignments.get(2)?.orders]).toMatchObject([
+      [],
+      [{ vm: "old", kind: "destroy" }],
+    ]);
+    master.hosts.set(2, { copies: [], records: [record({ ...old, released: { to: null } })], change: {} });
+    master.advance([1, 2, 3]);
+    expect(master.runsAt()).toHaveLength(1);
+  });
+
+  it("destroys the instance of a forgotten VM whose name was given to a new one", () => {
+    const master = withRunningVm();
+    master.fence(2);
+    give(master, created({ wanted: "stopped" }, [], at(2), command({ wanted: "undefined" })));
+    master.advance([1, 2, 3]);
+    expect(master.orderTo(2)?.kind).toBe("destroy");
+  });
+
+  it.each([
+    ["has no entry yet", false],
+    ["has an entry", true],
+  ])("places a VM of an earlier version that %s so that it cannot undo a later stop", (_, hasEntry) => {
+    const taken = followingRecord(at(2), undefined, () => false) ?? undefined;
+    const entry = hasEntry ? taken : undefined;
+    const unheard = placedAfterFailover(at(2), entry);
+    // The old host is back and confirms the stop, while the host with the newer placement is not heard.
+    const done = at(2, { applied: 1, revision: 2, wanted: "stopped" });
+    const stop = followingRecord(done, command({ wanted: "stopped" }, at(2), entry), () => false);
+    expect(stop?.isConfirmed).toBe(true);
+    expect(stop && withDesired(unheard, stop).record.wanted).toBe("stopped");
+  });
+
+  it("places a VM so that an earlier version's changes since the last command are retained", () => {
+    const entry = followingRecord(at(2, { applied: 1, prio: 3 }), command({ prio: 3 }), () => false);
+    const placed = placedAfterFailover(at(2, { revision: 5, prio: 9 }), entry ?? undefined);
+    expect(entry && withDesired(placed, entry).record.prio).toBe(9);
+  });
+
+  it("leaves a running VM alone whose record an earlier version has written since", () => {
+    const done = at(2, { applied: 1 });
+    const confirmed = followingRecord(done, created({}, []), () => false) ?? undefined;
+    const stripped = at(2, { revision: 2, prio: 9 });
+    const next = command({ move: "restart" }, stripped, confirmed);
+    expect(isOfPredecessor(stripped.record, next)).toBe(false);
+    expect(withDesired(stripped, next).record).toMatchObject({ prio: 9, move: "restart" });
+  });
+});
+
+describe("a forgotten VM whose host is silent", () => {
+  const [ungated, gated] = [at(2, { vm: "old", gated: false }), at(2, { vm: "old" })];
+
+  it("keeps its name while another VM waits for its end, unless the lease fences it", () => {
+    const desired = { new: created({ vm: "new" }, ["old"]) };
+    expect([ungated, gated].map((stored) => waitingSuccessors(stored, desired))).toEqual([["new"], []]);
+  });
+
+  it("keeps its disks after its name was given to another VM, unless the lease fences it", () => {
+    const shadowed = [ungated, gated].map((stored) => {
+      const old = created({ vm: "old" }, [], stored, command({ wanted: "undefined" }, stored));
+      return shadowedRecords([stored], { old });
+    });
+    expect(shadowed).toEqual([[ungated], []]);
+  });
+});
+
+describe("a record", () => {
+  it("of a newer placement does not undo a stop that the previous owner has confirmed", () => {
+    const before = at(2, { applied: 4 });
+    const done = at(2, { applied: 5, revision: 2, wanted: "stopped" });
+    const stop = followingRecord(done, command({ wanted: "stopped" }, before), () => false);
+    const unheard = at(3, { applied: 4, placement: { term: 9, number: 1 } });
+    expect(stop?.isConfirmed).toBe(true);
+    expect(stop && withDesired(unheard, stop).record.wanted).toBe("stopped");
+  });
+
+  it("keeps a snapshot that a new definition lacks, and takes the new policies", () => {
+    const desired = command({ definition: "new", storage: "shared", snapshot: null, prio: 3 });
+    const onSnapshot = at(2, { revision: 2, definition: "top", storage: "local", snapshot: "/top.qcow2" });
+    expect(withDesired(onSnapshot, desired).record).toMatchObject({
+      definition: "top",
+      storage: "local",
+      prio: 3,
+    });
+  });
+
+  it("stays ungated for the running instance when the next definition is gated", () => {
+    const desired = command({ definition: "new", gated: true }, at(2, { gated: false }));
+    expect(withDesired(at(2, { gated: false }), desired).record.started?.gated).toBe(false);
+  });
+
+  it("is changed only by its holder, or by the master once the holder has left the cluster", () => {
+    const desired = command({ wanted: "stopped" });
+    expect([1, 2, 3].map((node) => recordChange(at(2), desired, writer(node)) !== null)).toEqual([
+      false,
+      true,
+      false,
+    ]);
+    const without = { node: 1, nodes: [1, 3], isMaster: true };
+    expect(recordChange(at(2), desired, without)).toMatchObject({ after: { placement: OLD } });
+    const ungated = at(2, { gated: false });
+    expect(recordChange(ungated, command({ wanted: "stopped" }, ungated), without)).toBeNull();
+  });
+
+  it("shows the last command for each field, however commands, confirmations, failovers and old replicas interleave", () => {
+    const steps = fc.array(fc.tuple(fc.nat(5), fc.nat(50)), { minLength: 30 });
+    const check = (all: [number, number][]) => {
+      const history = [at(2)];
+      const owner = () => history.at(-1) ?? at(2);
+      const expected: Partial<VmRecord> = {};
+      let desired: DesiredVm | undefined;
+      for (const [kind, value] of all) {
+        const stale = history[value % history.length] ?? owner();
+        const { node, record: own } = owner();
+        if (kind < 2) {
+          const settings = kind === 0 ? { prio: value } : { relocateAfterMs: value };
+          Object.assign(expected, settings);
+          desired = command(settings, stale, desired);
+        } else if (kind === 2 && desired !== undefined) {
+          const change = recordChange(owner(), desired, writer(node));
+          if (change !== null)
+            history.push({ node, record: { ...own, ...change.record, revision: own.revision + 1 } });
+          expect([isDone(owner(), desired), owner().record]).toMatchObject([true, expected]);
+        } else if (kind === 3) desired = followingRecord(stale, desired, () => false) ?? desired;
+        else if (kind === 4) {
+          const given = desired === undefined ? stale : withDesired(stale, desired);
+          const placement = { term: 2, number: history.length };
+          history.push({ node: (value % 3) + 1, record: { ...given.record, placement } });
+        }
+        if (desired === undefined) continue;
+        for (const stored of [undefined, ...history])
+          expect(withDesired(stored, desired).record).toMatchObject(expected);
+      }
+    };
+    fc.assert(fc.property(steps, check), { numRuns: 50 });
+  });
+});

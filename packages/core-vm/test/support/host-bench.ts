@@ -1,0 +1,181 @@
+import type { Reason, PlacementName, VmOrder, VmRecord, VmReport, VmAssignment } from "@quorate/contracts";
+import {
+  type InstanceEnd,
+  createVmHostState,
+  stepVmHost,
+  type VmHostInput,
+  type VmHostState,
+  type VmOutcome,
+  type VmStep,
+} from "../../src/index.ts";
+import { failed, recordOf } from "./model.ts";
+
+const TOKEN_US = 1_000_000;
+const START_US = 100_000_000;
+export const OURS: PlacementName = { term: 1, number: 10 };
+
+/** Drives one host's core. Its steps succeed at once, unless their kind is held or set to fail. */
+export class HostBench {
+  nowUs = START_US;
+  wakeAtUs = START_US;
+  state: VmHostState;
+  steps: { id: number; step: VmStep }[] = [];
+  done: VmStep[] = [];
+  reports: VmReport[] = [];
+  reasons: string[] = [];
+  messages: string[] = [];
+  recorded: Reason[] = [];
+  clean: number | null = null;
+  /** What the fake hypervisor and kernel report when they are inspected. */
+  copies: {
+    vm: string;
+    state: "running" | "paused" | "incoming-complete";
+    held?: true;
+    pausedBy?: "panic" | "watchdog";
+  }[] = [];
+  ends: Record<string, InstanceEnd> = {};
+  open: { vm: string; network: boolean; storage: boolean; remainingUs: number }[] = [];
+  /** The timeout of the watchdog that an earlier incarnation left armed. */
+  armedUs: number | null = null;
+  /** The kinds of step that get no outcome for now. */
+  readonly held = new Set<VmStep["kind"]>();
+  /** The kinds of step that fail. */
+  readonly failing = new Set<VmStep["kind"]>();
+  number = 0;
+  term = 1;
+
+  constructor(records: VmRecord[] = [], incarnation = 1, watchdogUs: number | null = null) {
+    const config = {
+      node: 1,
+      tokenUs: TOKEN_US,
+      memoryMib: 1000,
+      vcpus: 4,
+      shutdownGraceUs: 1_000_000,
+      storageSettleUs: 100_000,
+      watchdogUs,
+      storageTimeoutUs: 30_000_000,
+    };
+    this.state = createVmHostState(config, { records }, incarnation, this.nowUs);
+  }
+
+  input(input: VmHostInput): void {
+    const result = stepVmHost(this.state, input, this.nowUs);
+    this.state = result.state;
+    this.wakeAtUs = result.wakeAtUs;
+    this.clean = result.state.cleanUnderTerm;
+    this.reasons.push(...result.reasons.map(({ code }) => code));
+    this.messages.push(...result.reasons.map(({ message }) => message));
+    this.recorded.push(...result.reasons);
+    for (const effect of result.effects) {
+      if (effect.kind === "report") this.reports.push(effect.report);
+      else this.steps.push(effect);
+    }
+  }
+
+  /** Advances the clock, with a grant every T/10, and completes the steps that are ordered. */
+  run(us: number, grants: "lease" | "none" | "out" = "lease"): void {
+    const endUs = this.nowUs + us;
+    while (this.nowUs < endUs) {
+      this.nowUs += 10_000;
+      if (grants !== "none" && this.nowUs % 100_000 === 0) this.grant(grants);
+      this.input({ kind: "tick" });
+      this.answerAll();
+    }
+  }
+
+  /** Sends a grant. One for a host that is out carries the view that removed it. */
+  grant(kind: "lease" | "out"): void {
+    const nodeLeaseEndUs = kind === "lease" ? this.nowUs + 990_000 : 0;
+    const grant = {
+      stampUs: this.nowUs,
+      term: this.term,
+      view: { term: this.term, number: kind === "out" ? 2 : 1 },
+      nodeLeaseEndUs,
+      out: kind === "out",
+    };
+    this.input({ kind: "grant", grant });
+    this.answerAll();
+  }
+
+  assign(orders: VmOrder[], change: Partial<VmAssignment> = {}): void {
+    this.number += 1;
+    const view = { term: this.term, number: 1 };
+    const { incarnation } = this.state;
+    this.input({
+      kind: "statement",
+      assignment: {
+        term: this.term,
+        view,
+        number: this.number,
+        from: 2,
+        to: 1,
+        incarnation,
+        orders,
+        ...change,
+      },
+    });
+    this.answerAll();
+  }
+
+  answerAll(): void {
+    for (;;) {
+      const index = this.steps.findIndex(({ step }) => !this.held.has(step.kind));
+      const next = this.steps[index];
+      if (next === undefined) return;
+      this.steps.splice(index, 1);
+      this.done.push(next.step);
+      this.input({ kind: "done", id: next.id, outcome: this.#outcome(next.step) });
+    }
+  }
+
+  #outcome(step: VmStep): VmOutcome {
+    if (this.failing.has(step.kind)) return failed("TOOL_FAILED");
+    switch (step.kind) {
+      case "inspect-copies":
+        return { kind: "copies-seen", copies: this.copies, ends: this.ends };
+      case "inspect-gates":
+        return { kind: "gates-seen", open: this.open };
+      case "renew-gates":
+        return { kind: "renewed", leaseEndUs: step.leaseEndUs };
+      case "adopt-watchdog":
+        return this.armedUs === null ? { kind: "done" } : { kind: "armed", timeoutUs: this.armedUs };
+      case "arm-watchdog":
+        return { kind: "armed", timeoutUs: step.timeoutUs };
+      case "start-copy":
+      case "resume-copy":
+        this.copies = [{ vm: step.vm, state: "running" }];
+        return { kind: "done" };
+      case "pause-copy":
+        this.copies = [{ vm: step.vm, state: "paused", held: true }];
+        return { kind: "done" };
+      case "destroy-copy":
+        this.copies = [];
+        return { kind: "done" };
+      default:
+        return { kind: "done" };
+    }
+  }
+
+  kinds(): string[] {
+    const inspections: readonly string[] = ["inspect-copies", "inspect-gates", "adopt-watchdog"];
+    return this.done.map(({ kind }) => kind).filter((kind) => !inspections.includes(kind));
+  }
+}
+
+export function run(placement: PlacementName = OURS, waitUs = 0): VmOrder {
+  return { kind: "run", vm: "a", placement, record: recordAt(placement), waitUs };
+}
+
+export function recordAt(placement: PlacementName): VmRecord {
+  return { ...recordOf("a"), placement, revision: 1, released: null };
+}
+
+/** Returns a host on which the VM runs under a lease. */
+export function running(): HostBench {
+  const bench = new HostBench();
+  bench.run(1_200_000);
+  bench.assign([run()]);
+  bench.run(300_000);
+  bench.done = [];
+  return bench;
+}

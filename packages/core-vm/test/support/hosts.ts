@@ -1,0 +1,39 @@
+/** The hosts of `VmWorld`: their initial state, and the part of a report that a released version understands. */
+import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
+import { createRelocatorState, createVmHostState } from "../../src/index.ts";
+import { type Host, hostConfig, relocatorConfig } from "./model.ts";
+
+export function newHost(
+  world: { random(): number; watchdogUs(node: NodeId): number | null },
+  node: NodeId,
+  boot: number,
+  disk: VmRecord[],
+): Host {
+  const offsetUs = Math.floor(world.random() * 1_000_000_000);
+  return {
+    node,
+    boot,
+    offsetUs,
+    copies: new Map(),
+    gates: new Map(),
+    sockets: new Map(),
+    disk,
+    incarnation: 0,
+    alive: false,
+    pausedUntilUs: 0,
+    inbox: [],
+    vms: createVmHostState(hostConfig(node, world.watchdogUs(node)), { records: [] }, 0, 0),
+    relocator: createRelocatorState(relocatorConfig(node, 0)),
+    clean: null,
+    pendingInstanceSteps: 0,
+    storageGone: false,
+    migrating: new Map(),
+    watchdog: null,
+    isWatchdogDead: false,
+    grainUs: world.random() * 1_000_000,
+  };
+}
+
+export function asReleased(report: VmReport): VmReport {
+  return { ...report, copies: report.copies.map(({ migration: _unknown, ...instance }) => instance) };
+}

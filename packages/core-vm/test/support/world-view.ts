@@ -1,0 +1,22 @@
+import type { NodeId } from "@quorate/contracts";
+import type { RunningVm } from "../../src/index.ts";
+import type { Host } from "./model.ts";
+import type { Oracle } from "./oracle.ts";
+
+/** The view of `VmWorld` that its helper modules get. */
+export interface WorldView {
+  readonly nowUs: number;
+  readonly hosts: readonly Host[];
+  readonly oracle: Oracle;
+  /** The VMs that bypass all gates. */
+  readonly ungated: ReadonlySet<string>;
+  /** For each VM, the execution that its disk currently belongs to. */
+  readonly disks: ReadonlyMap<string, number>;
+  readonly violations: string[];
+  readonly counts: { starts: number; resumes: number };
+  readonly random: () => number;
+  at(delayUs: number, act: () => void): void;
+  trace(text: string): void;
+  /** Tells the host's process what a VM really runs with. */
+  reportRunning(node: NodeId, running: RunningVm): void;
+}

@@ -1,0 +1,195 @@
+import { execFile } from "node:child_process";
+import { createServer } from "node:net";
+import { promisify } from "node:util";
+import { describe, expect, it } from "vitest";
+import {
+  connectProbeScript,
+  checkCluster,
+  clusterOf,
+  hostOf,
+  type Member,
+  readConnectProbe,
+  readVmPlan,
+} from "../src/index.ts";
+import type { HostFacts } from "../src/plan/inspect/facts.ts";
+import { runningHosts } from "./hosts.ts";
+
+type Checked = Parameters<typeof checkCluster>[0];
+
+/** A certificate that expired on the first day of 2020. */
+const ENDED = `-----BEGIN CERTIFICATE-----
+MIIBUjCCAQSgAwIBAgIQc4WmMdZONi4pbv7K+Wk5VDAFBgMrZXAwEjEQMA4GA1UE
+AwwHYyBob3N0czAeFw03MDAxMDEwMDAwMDBaFw0yMDAxMDEwMDAwMDBaMAwxCjAI
+BgNVBAMMAWMwKjAFBgMrZXADIQDoKY/hIZiLF0+KtJ4G5zP+PRy4nC+GtoE4g+ls
+5iDM66N2MHQwDAYDVR0TAQH/BAIwADAOBgNVHQ8BAf8EBAMCB4AwHQYDVR0lBBYw
+FAYIKwYBBQUHAwEGCCsGAQUFBwMCMB8GA1UdIwQYMBaAFBtmZ6zc1VzE9TbsOfvL
+hvEySByaMBQGA1UdEQQNMAuCCWxvY2FsaG9zdDAFBgMrZXADQQBLbGKB6ZEPed5U
+alsZLipuYuLYeUTSE7aDhuplWUSXq9QDMvdbIFTWYBrAoMnHp0euI+RKuJDfItDZ
+kyLjZ9gJ
+-----END CERTIFICATE-----
+`;
+
+/** Returns the input of the check for a three-host cluster after `change`. */
+function checkedAfter(change: (hosts: Map<string, HostFacts>) => void = () => undefined): Checked {
+  const hosts = runningHosts();
+  change(hosts);
+  const cluster = clusterOf(hosts);
+  if ("isFatal" in cluster) throw new Error(cluster.what);
+  const members = cluster.config.nodes.map((node): Member => {
+    const host = hostOf(cluster, node, hosts);
+    const facts = hosts.get(host ?? "") ?? null;
+    return { node, host: host ?? `10.0.0.${node.id}`, facts, problem: facts === null ? "no route" : null };
+  });
+  return { cluster, members, calls: new Map(), plans: [] };
+}
+
+function edited(name: string, change: (facts: HostFacts) => Partial<HostFacts>) {
+  return (hosts: Map<string, HostFacts>) => {
+    const facts = hosts.get(name);
+    if (facts !== undefined) hosts.set(name, { ...facts, ...change(facts) });
+  };
+}
+
+describe("the check of a running cluster", () => {
+  it("finds nothing in a healthy cluster", () => {
+    expect(checkCluster(checkedAfter())).toEqual([]);
+  });
+
+  it.each<[string, (hosts: Map<string, HostFacts>) => void]>([
+    [
+      "b has no link on vmbr0",
+      edited("b", ({ interfaces }) => ({
+        interfaces: interfaces.map((each) => ({ ...each, hasCarrier: false })),
+      })),
+    ],
+    ["b has no interface vmbr0", edited("b", () => ({ interfaces: [] }))],
+    ["c has 100 MB free in /var/lib", edited("c", () => ({ freeKb: { "/var/lib": 100 * 1024 } }))],
+    [
+      "a would not start Quorate after a reboot",
+      edited("a", ({ units }) => ({
+        units: { ...units, quorate: { isThere: true, isActive: true, isEnabled: false } },
+      })),
+    ],
+    [
+      "b starts vmmgr.service at every boot",
+      edited("b", ({ units }) => ({
+        units: { ...units, vmmgr: { isThere: true, isActive: false, isEnabled: true } },
+      })),
+    ],
+    ["b has other keys than a", edited("b", () => ({ keys: "others" }))],
+    [
+      "b finds that a machine with the MAC address 02:00:00:00:00:99",
+      edited("b", () => ({ claim: "02:00:00:00:00:99" })),
+    ],
+    [
+      "a says: Ring 1 is down",
+      edited("a", ({ status }) => ({
+        status:
+          status === null
+            ? null
+            : {
+                ...status,
+                degraded: [{ code: "link_down", message: "Ring 1 is down.", remedy: "its cable" }],
+              },
+      })),
+    ],
+  ])("names the host and what is wrong: %s", (what, change) => {
+    const [finding, ...more] = checkCluster(checkedAfter(change));
+    expect(`${finding?.host} ${finding?.what}`).toContain(what);
+    expect(finding).toMatchObject({ isFatal: true, remedy: expect.stringMatching(/./) });
+    expect(more).toEqual([]);
+  });
+
+  it("notes on which hosts the console certificate has expired or is missing", () => {
+    const checked = checkedAfter((hosts) => {
+      edited("a", () => ({ consoleCertificate: ENDED }))(hosts);
+      edited("b", () => ({ consoleCertificate: ENDED }))(hosts);
+    });
+    expect(checkCluster(checked).map(({ host, what, isFatal }) => [host, what, isFatal])).toEqual([
+      ["a", "has a certificate of the console that has expired", false],
+      ["b", "has a certificate of the console that has expired", false],
+      ["c", "lacks the certificate that the console has on other hosts", false],
+    ]);
+  });
+
+  it("reports that one more failure would stop the cluster when a host is down", () => {
+    const checked = checkedAfter((hosts) => {
+      hosts.delete("c");
+      for (const [name, facts] of hosts) {
+        if (facts.status !== null)
+          hosts.set(name, { ...facts, status: { ...facts.status, members: [1, 2] } });
+      }
+    });
+    expect(checkCluster(checked).map(({ what }) => what)).toEqual([
+      "(node 3) could not be checked: no route",
+      "If one more host fails, everything stops: 2 of 3 votes are present and 2 are needed.",
+    ]);
+  });
+
+  it("passes on a gap in a VM's fencing once, whether it is listed as degraded already or not", () => {
+    const gap = { vm: "web", message: "web uses a portal.", remedy: "Name it." };
+    const reporting = (name: string, degraded: boolean) =>
+      edited(name, ({ status }) => ({
+        status: status && {
+          ...status,
+          fencingNotes: [gap],
+          degraded: degraded ? [{ code: "X", ...gap }] : [],
+        },
+      }));
+    const checked = checkedAfter((hosts) => {
+      reporting("a", false)(hosts);
+      reporting("b", true)(hosts);
+    });
+    expect(checkCluster(checked)).toMatchObject([{ host: "a, b", remedy: gap.remedy, isFatal: true }]);
+  });
+
+  it("counts what could not be checked as a fault", () => {
+    const unreached = checkCluster(checkedAfter((hosts) => hosts.delete("c")));
+    expect(unreached).toMatchObject([{ code: "HOST_UNREACHABLE", host: "10.0.0.3", isFatal: true }]);
+    const unanswered = [{ host: "b", node: 2, question: "plan" as const }];
+    expect(checkCluster({ ...checkedAfter(), unanswered })).toMatchObject([{ host: "b", isFatal: true }]);
+  });
+
+  it("reports a closed port with its direction, and a token that is too short", () => {
+    const peers = [{ address: "10.0.0.1", connects: false, worstMs: 700 }];
+    const calls = new Map([["b", { lateMs: 1, peers }]]);
+    expect(checkCluster({ ...checkedAfter(), calls }).map(({ what }) => what)).toEqual([
+      "cannot connect to a on TCP 5407",
+      expect.stringContaining("The token of 1000 ms is too short for these hosts"),
+    ]);
+  });
+
+  it("names a VM that could not run elsewhere only once", () => {
+    const text = JSON.stringify({
+      down: [1],
+      left: [{ vm: "web", reason: { code: "VM_LOCAL_STORAGE", message: "Its disk lies there." } }],
+    });
+    const plans = ["a", "b"].flatMap((host) => readVmPlan(host, text) ?? []);
+    expect(checkCluster({ ...checkedAfter(), plans })).toMatchObject([
+      { host: "a", what: "has web, which could not run elsewhere: Its disk lies there" },
+    ]);
+  });
+});
+
+describe("the connection probe between running hosts", () => {
+  it("distinguishes an open port from a closed one, with real connections", async () => {
+    const server = createServer((socket) => socket.destroy());
+    const port = await new Promise<number>((resolve) => {
+      server.listen(0, "127.0.83.1", () => {
+        const address = server.address();
+        resolve(typeof address === "object" ? (address?.port ?? 0) : 0);
+      });
+    });
+    const script = connectProbeScript("mark", { address: "127.0.83.2", port }, ["127.0.83.1", "127.0.83.3"], {
+      leastMs: 100,
+      mostMs: 600,
+      everyMs: 100,
+    });
+    const { stdout } = await promisify(execFile)("sh", ["-c", script]);
+    server.close();
+    expect(readConnectProbe(stdout, "mark")?.peers).toMatchObject([
+      { address: "127.0.83.1", connects: true },
+      { address: "127.0.83.3", connects: false },
+    ]);
+  });
+});

@@ -1,0 +1,458 @@
+import { describe, expect, it } from "vitest";
+import {
+  A,
+  LOST,
+  M,
+  MASTER,
+  Q,
+  S,
+  SLAVE,
+  WON,
+  link,
+  peer,
+  role,
+  why,
+  type JournalEntry,
+} from "./journal-fixture.ts";
+
+describe("quorate why names the cause", () => {
+  const cases: Array<[what: string, entries: JournalEntry[], kind: string, sentence: RegExp]> = [
+    [
+      "the old master fell silent",
+      [
+        ...SLAVE,
+        [60_500, M, "link-silent", "Node 2 on ring 0 is not heard.", link(2, 0)],
+        [60_950, M, "silent", "Node 2 has been silent.", peer(2, "failed", { silentMs: 1000 })],
+        ...WON,
+      ],
+      "peer-silent",
+      /^At 10:01:01\.021 node 4 became master of term 2 because node 2 fell silent: last heard 10:00:59\.950 on ring 0; its host is dead, or its network is gone/,
+    ],
+    [
+      "others still heard it",
+      [
+        ...SLAVE,
+        [60_950, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000, heardBy: "8" })],
+        ...WON,
+      ],
+      "peer-silent",
+      /node 8 still heard it then, so its host lived and the path between the two is cut/,
+    ],
+    [
+      "the old master said goodbye",
+      [
+        ...SLAVE,
+        [60_900, M, "goodbye", "Node 2 was stopped and has left the cluster.", peer(2, "left")],
+        ...WON,
+      ],
+      "peer-left",
+      /stopped in good order/,
+    ],
+    [
+      "the old master handed over",
+      [...SLAVE, [60_990, Q, "STANDING", "Standing.", { facts: { term: 2, releasedBy: 2 } }], ...WON],
+      "handed-over",
+      /node 2 released the term in its favour/,
+    ],
+    [
+      "the last other one was stopped by somebody",
+      [
+        ...MASTER,
+        [1500, "journal", "HOST_WENT_DOWN", "This host went down."],
+        [30_000, M, "silent", "Node 8 has been silent.", peer(8, "failed", { silentMs: 1000 })],
+        [60_000, M, "goodbye", "Node 2 was stopped and has left the cluster.", peer(2, "left")],
+        ...LOST,
+      ],
+      "peer-left",
+      /lost the mastership of term 1 and was suspended because node 2 was stopped in good order/,
+    ],
+    [
+      "the old master hears nobody",
+      [...SLAVE, [60_900, M, "not-heard-by-peer", "One way.", peer(2, "one-way")], ...WON],
+      "one-way",
+      /frames from here to there are lost/,
+    ],
+    [
+      "its loss is long ago",
+      [...SLAVE, [40_000, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000 })], ...WON],
+      "peer-silent",
+      /node 2 fell silent/,
+    ],
+    [
+      "this node was cut off",
+      [
+        ...MASTER,
+        [60_950, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000 })],
+        [60_960, M, "silent", "Silent.", peer(8, "failed", { silentMs: 1000 })],
+        ...LOST,
+      ],
+      "cut-off",
+      /lost the mastership of term 1 and was suspended because it heard none of the others any more \(nodes 2 and 8; last 10:00:59\.960\)/,
+    ],
+    [
+      "this node is not heard",
+      [
+        ...MASTER,
+        [60_950, M, "not-heard-by-peer", "One way.", peer(2, "one-way")],
+        [60_960, M, "not-heard-by-peer", "One way.", peer(8, "one-way")],
+        ...LOST,
+      ],
+      "one-way",
+      /node 2 and 8 are heard but do not hear node 4: what node 4 sends is lost/,
+    ],
+    [
+      "no carrier",
+      [
+        ...MASTER,
+        [60_500, A, "CARRIER", "The link of vmbr0 is down."],
+        [60_500, A, "NO_CARRIER", "The network interface vmbr0 has no link."],
+        [60_950, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000 })],
+        [60_960, M, "silent", "Silent.", peer(8, "failed", { silentMs: 1000 })],
+        ...LOST,
+      ],
+      "no-carrier",
+      /the link of vmbr0 is down since 10:01:00\.500/,
+    ],
+    [
+      "a master that others do not reach on the network of the address",
+      [
+        ...MASTER,
+        [60_500, M, "network-parted", "On vmbr0 nodes 2 8 and node 4 do not reach each other."],
+        [
+          60_500,
+          Q,
+          "NOT_REACHED",
+          "This master hands over to node 2: On vmbr0 nodes 2 8 reach each other, but not this node.",
+        ],
+        ...LOST,
+      ],
+      "not-reached",
+      /because on vmbr0 .* \(cable, switch port, VLAN or a firewall\)/,
+    ],
+    [
+      "no such interface",
+      [
+        ...SLAVE,
+        [61_000, A, "CARRIER", "vmbr9: carrier missing."],
+        [
+          61_010,
+          A,
+          "INTERFACE_MISSING",
+          "The network interface vmbr9 does not exist.",
+          { event: "failover.ability_changed", old: "able", new: "unable" },
+        ],
+      ],
+      "no-carrier",
+      /became unable to serve because vmbr9: carrier missing since 10:01:01\.000 \(is CloudIpDev right\?\)/,
+    ],
+    [
+      "a stall that began after the decision is not its cause",
+      [
+        ...MASTER,
+        [60_950, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000 })],
+        [60_960, M, "silent", "Silent.", peer(8, "failed", { silentMs: 1000 })],
+        ...LOST,
+        [62_400, Q, "PROCESS_STARVED", "Starved.", { facts: { lateMs: 700 } }],
+      ],
+      "cut-off",
+      /because it heard none of the others any more/,
+    ],
+    [
+      "a process was killed after the cable had been plugged in again",
+      [
+        ...MASTER,
+        [57_000, A, "CARRIER", "The link of vmbr0 is down."],
+        [58_000, A, "CARRIER", "The link of vmbr0 is up."],
+        ...LOST,
+        [
+          61_200,
+          S,
+          "process_exit",
+          "quorum-evaluator ended.",
+          { facts: { process: Q, how: "killed by SIGKILL" } },
+        ],
+      ],
+      "process-killed",
+      /quorum-evaluator of node 4 was killed by SIGKILL/,
+    ],
+    [
+      "a cable that had been plugged in again, when nothing else explains it",
+      [
+        ...MASTER,
+        [57_000, A, "CARRIER", "The link of vmbr0 is down."],
+        [58_000, A, "CARRIER", "The link of vmbr0 is up."],
+        ...LOST,
+      ],
+      "no-carrier",
+      /the link of vmbr0 is down since 10:00:57/,
+    ],
+    [
+      "a process was killed seconds after an address was missing",
+      [
+        ...MASTER,
+        [57_000, M, "ADDRESS_MISSING", "No address of this host fits ring 0."],
+        ...LOST,
+        [
+          61_200,
+          S,
+          "process_exit",
+          "quorum-evaluator ended.",
+          { facts: { process: Q, how: "killed by SIGKILL" } },
+        ],
+      ],
+      "process-killed",
+      /killed by SIGKILL/,
+    ],
+    [
+      "all processes were frozen, noticed after the fact",
+      [
+        ...MASTER,
+        ...LOST,
+        [61_050, M, "PROCESS_FROZEN", "Stopped.", { facts: { lateMs: 2000 } }],
+        [61_060, Q, "PROCESS_FROZEN", "Stopped.", { facts: { lateMs: 1900 } }],
+      ],
+      "processes-frozen",
+      /the processes of node 4 \(membership and quorum-evaluator\) were frozen for 2\.0 s from 10:00:59\.050 on \(SIGSTOP/,
+    ],
+    [
+      "the host was overloaded",
+      [
+        ...MASTER,
+        ...LOST,
+        [61_050, Q, "PROCESS_STARVED", "Starved.", { facts: { lateMs: 1200, cpuPressurePercent: 93.5 } }],
+      ],
+      "host-overloaded",
+      /got no CPU for 1\.2 s .* the host is overloaded; pressure on the host: CPU 94 %/,
+    ],
+    [
+      "it gave the role away for DISK_SLOW",
+      [...MASTER, [58_000, Q, "DISK_SLOW", "The disk hangs."], ...LOST],
+      "disk-slow",
+      /because the disk hangs/,
+    ],
+    [
+      "it gave the role away for MEMORY_LOW",
+      [...MASTER, [58_000, Q, "MEMORY_LOW", "The memory is used up."], ...LOST],
+      "memory-low",
+      /because the memory is used up/,
+    ],
+    [
+      "it gave the role away for CPU_SHORT",
+      [...MASTER, [58_000, Q, "CPU_SHORT", "The CPU is taken."], ...LOST],
+      "host-overloaded",
+      /because the CPU is taken/,
+    ],
+    [
+      "it gave the role away for SERVICE_SLOW",
+      [...MASTER, [58_000, A, "SERVICE_SLOW", "The start outlasts start_timeout."], ...LOST],
+      "service-slow",
+      /because the start outlasts start_timeout/,
+    ],
+    [
+      "the kernel stood still",
+      [...MASTER, [60_900, Q, "HOST_WAS_SUSPENDED", "Suspended.", { facts: { pauseMs: 7000 } }], ...LOST],
+      "kernel-paused",
+      /the kernel of node 4 stood still for 7\.0 s/,
+    ],
+    [
+      "the disk refused",
+      [
+        ...MASTER,
+        [60_500, Q, "DISK_REFUSED", "The disk refuses to store this node's votes: no space left."],
+        ...LOST,
+      ],
+      "disk-refused",
+      /the disk refuses to store node 4's votes: no space left/,
+    ],
+    [
+      "nats-server killed and kept down",
+      [
+        ...MASTER,
+        [
+          59_500,
+          S,
+          "process_exit",
+          "nats-server ended.",
+          { facts: { process: "nats-server", how: "killed by SIGKILL" } },
+        ],
+        [59_600, Q, "BUS_AWAY", "The local NATS server does not answer."],
+        ...LOST,
+      ],
+      "process-killed",
+      /nats-server of node 4 was killed by SIGKILL at 10:00:59\.500/,
+    ],
+    [
+      "the bus is away and nobody says why",
+      [...MASTER, [59_600, Q, "BUS_AWAY", "Away."], ...LOST],
+      "bus-away",
+      /local NATS server stopped answering/,
+    ],
+    [
+      "the node was stopped in good order, its message server too",
+      [
+        ...MASTER,
+        [59_500, S, "signal", "Node 4 is being stopped (SIGTERM).", { event: "node.node_stopped" }],
+        [59_600, Q, "BUS_AWAY", "Away."],
+        ...LOST,
+      ],
+      "operator",
+      /node 4 is being stopped/i,
+    ],
+    [
+      "an operator moved it",
+      [
+        ...MASTER,
+        [
+          60_900,
+          Q,
+          "MOVE_ORDERED",
+          "An operator ordered that node 2 becomes master.",
+          { event: "quorum.handover_started", old: 4, new: 2, facts: { node: 2, term: 1 } },
+        ],
+        [60_910, Q, "SLAVE", "In the view.", role("master", "slave", 1)],
+      ],
+      "operator",
+      /gave the mastership of term 1 up because an operator ordered that node 2 becomes master/,
+    ],
+    [
+      "an operator gave another node a higher priority",
+      [
+        ...MASTER,
+        [60_800, "config-distributor", "operator_prio", "Node 2 got the priority 200 (anna on alpha: …)."],
+        [60_900, Q, "PRIO_RAISED", "Node 2 was given a higher prio.", { facts: { node: 2 } }],
+        [60_910, Q, "SLAVE", "In the view.", role("master", "slave", 1)],
+      ],
+      "operator",
+      /anna on alpha/,
+    ],
+    [
+      "the ruleset was flushed",
+      [
+        ...MASTER,
+        [
+          61_000,
+          A,
+          "TABLES_LOST",
+          "Somebody changed the packet filter rules of the gate: table ip quorate is missing.",
+        ],
+        [
+          61_200,
+          A,
+          "REPAIRED",
+          "The packet filter rules of the gate had been removed. They are loaded again, and the gate is closed.",
+          { event: "failover.repaired", old: "missing", new: "loaded" },
+        ],
+      ],
+      "ruleset-flushed",
+      /Somebody changed the packet filter rules of the gate: table ip quorate is missing/,
+    ],
+    [
+      "a foreign machine",
+      [
+        ...MASTER,
+        [
+          61_000,
+          A,
+          "ADDRESS_IN_USE",
+          "aa:bb claims 10.0.0.1, which this node holds.",
+          { event: "failover.foreign_claim_seen", new: "aa:bb" },
+        ],
+      ],
+      "foreign-claim",
+      /on node 4: aa:bb claims 10\.0\.0\.1, which node 4 holds\.$/,
+    ],
+    [
+      "the clock was set",
+      [
+        ...SLAVE,
+        [
+          61_000,
+          "journal",
+          "CLOCK_STEPPED",
+          "The wall clock of this host was set forward by 1.00 h.",
+          { facts: { stepMs: 3_600_000 } },
+        ],
+      ],
+      "clock-stepped",
+      /wall clock of node 4 was set forward by 1\.00 h/,
+    ],
+    [
+      "the wall clock was stepped while the host was busy",
+      [
+        ...SLAVE,
+        [60_900, Q, "PROCESS_STARVED", "Late.", { facts: { lateMs: 1800 } }],
+        [61_000, "journal", "CLOCK_STEPPED", "The wall clock of this host was set back by 1.00 h."],
+      ],
+      "clock-stepped",
+      /^At 10:01:01\.000 on node 4: The wall clock of node 4 was set back by 1\.00 h\.$/,
+    ],
+    [
+      "the disk is full and nobody had to write",
+      [
+        ...SLAVE,
+        [60_900, Q, "PROCESS_FROZEN", "Late.", { facts: { lateMs: 1800 } }],
+        [61_000, "journal", "DISK_NEARLY_FULL", "The file system of /state is full: it has 0 KB left."],
+        [66_000, "journal", "DISK_HAS_ROOM", "The file system of /state has room again: 60000 KB."],
+      ],
+      "disk-full",
+      /^At 10:01:01\.000 on node 4: The file system of \/state is full: it has 0 KB left\.$/,
+    ],
+    [
+      "the disk is full and refused the journal",
+      [
+        ...SLAVE,
+        [60_900, Q, "PROCESS_STARVED", "Late.", { facts: { lateMs: 1800 } }],
+        [61_000, "journal", "DISK_NEARLY_FULL", "The file system of /state is full: it has 0 KB left."],
+        [61_500, "journal", "DISK_REFUSED", "The disk refuses the journal: database or disk is full."],
+      ],
+      "disk-refused",
+      /The disk refuses the journal: database or disk is full\.$/,
+    ],
+    [
+      "a service ended by an error of its own",
+      [
+        ...SLAVE,
+        [60_990, Q, "CRASHED", "This must not be: {}", { facts: { recording: "/state/crash/q.gz" } }],
+        [61_000, S, "process_exit", "quorum-evaluator ended.", { facts: { process: Q, how: "exit code 1" } }],
+      ],
+      "service-crashed",
+      /^At 10:01:00\.990 on node 4: quorum-evaluator ended by an error of its own: This must not be: \{\}\.$/,
+    ],
+    [
+      "a process was killed and nothing came of it",
+      [
+        ...SLAVE,
+        [
+          61_000,
+          S,
+          "process_exit",
+          "membership ended.",
+          { facts: { process: "membership", how: "killed by SIGKILL" } },
+        ],
+        [
+          61_020,
+          S,
+          "process_ended",
+          "membership (pid 5) had ended (killed by SIGKILL) and was started again (pid 9).",
+          { event: "node.process_restarted", old: 5, new: 9, facts: { process: "membership" } },
+        ],
+      ],
+      "process-killed",
+      /membership of node 4 was killed by SIGKILL/,
+    ],
+    [
+      "the cluster just started",
+      MASTER,
+      "started",
+      /became master of term 1 because the node was started at 10:00:00\.000 and nobody was master/,
+    ],
+  ];
+  for (const [what, entries, kind, sentence] of cases) {
+    it(what, () => {
+      const explanation = why(entries);
+      expect(explanation?.sentence).toMatch(sentence);
+      expect(explanation?.cause?.kind).toBe(kind);
+      expect(explanation?.rule).toBeTypeOf("string");
+    });
+  }
+});

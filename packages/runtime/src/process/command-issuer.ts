@@ -1,0 +1,44 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+import { hostname } from "node:os";
+import { type Issuer, issuerOf, quotedForShell } from "@quorate/contracts";
+import { issuerFromEnvironment, responsibleUser, processFacts } from "./issuer.ts";
+
+/** The commands whose arguments are secret. */
+const WITH_SECRETS: readonly string[] = ["quorate join", "quorate witness join"];
+/** These options only locate the node, so they are left out of the recorded command. */
+const PATH_OPTIONS: readonly string[] = ["--run-dir", "--state-dir"];
+
+const commandLine = new AsyncLocalStorage<readonly string[]>();
+
+/** Runs `act` with `args` as the command line that `issuer` reports. */
+export function withCommandLine<Result>(
+  args: readonly string[],
+  act: () => Promise<Result>,
+): Promise<Result> {
+  return commandLine.run(args, act);
+}
+
+/** Returns who issued the current command or, for a command run remotely, on whose behalf it runs. */
+export function issuer(environment: NodeJS.ProcessEnv = process.env): Issuer {
+  const given = issuerFromEnvironment(environment);
+  if (given !== null) return given;
+  const command = commandText(commandLine.getStore() ?? []);
+  return issuerOf({ user: person(environment), host: hostname(), command });
+}
+
+export function person(environment: NodeJS.ProcessEnv = process.env): string {
+  const { login = null, account = "?" } = processFacts("self") ?? {};
+  return responsibleUser({ environment, login, account });
+}
+
+/** Formats the command line so that it could be typed again, with secrets masked. */
+export function commandText(args: readonly string[]): string {
+  const parts = ["quorate"];
+  for (let index = 0; index < args.length; index++) {
+    const arg = args[index] ?? "";
+    if (PATH_OPTIONS.includes(arg)) index += 1;
+    else if (PATH_OPTIONS.every((option) => !arg.startsWith(`${option}=`)))
+      parts.push(WITH_SECRETS.includes(parts.join(" ")) ? "…" : quotedForShell(arg));
+  }
+  return parts.join(" ");
+}

@@ -1,0 +1,266 @@
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { randomBytes } from "node:crypto";
+import { dirname, join } from "node:path";
+import { findNode, loadConfiguration, parseConfiguration, refuseDangerous } from "@quorate/queries";
+import {
+  type ClusterConfig,
+  HEALTH_PORTS,
+  type NodeConfig,
+  type NodeId,
+  QuorateError,
+  SERVICES,
+} from "@quorate/contracts";
+import { decodeText, encodeText } from "@quorate/corosync-conf";
+import {
+  BusCredentialsSchema,
+  DEFAULT_HEALTH_BASE,
+  type NodeFile,
+  lockDirectory,
+  type ProcessIdentity,
+  pidFilePath,
+  type RunningRevision,
+  readHostKeys,
+  readPidFile,
+  readRunFile,
+  readRunningRevision,
+  writeRunFileSync,
+  hostAddresses,
+  checkClusterKeys,
+} from "@quorate/runtime";
+import { nodePrograms, type Program } from "./programs.ts";
+import { findRunning } from "./supervised-process.ts";
+
+export interface NodeRunOptions {
+  config: string;
+  nodeId: NodeId;
+  stateDir: string;
+  runDir: string;
+  keysDir: string;
+  busPort: number;
+  healthBase: number;
+  /**
+   * When the node stops, VMs on this host's local disks keep running, behind closed gates. Commander derives this name
+   * from `--keep-local-machines`.
+   */
+  keepLocalMachines?: boolean;
+}
+
+export interface Preflight {
+  config: ClusterConfig;
+  programs: Program[];
+  /** The processes that a previous supervisor left running, by program name. */
+  running: Map<string, ProcessIdentity>;
+  /** Problems that were not fatal, for example because the node's processes are running already. */
+  warnings: string[];
+}
+
+/**
+ * Checks everything that can be checked before any process starts. If a previous supervisor left processes running,
+ * problems that only affect a start become warnings, so that those processes are not abandoned.
+ */
+export async function preflight(options: NodeRunOptions): Promise<Preflight> {
+  if (process.getuid?.() !== 0) {
+    throw new QuorateError(
+      "NOT_ROOT",
+      "`quorate node run` sets addresses and kernel filters and needs root.",
+      "Run it as root, or start its systemd unit: systemctl start quorate",
+    );
+  }
+  refuseSecond(options.runDir);
+  await holdRunDirectory(options.runDir);
+  const programs = nodePrograms(options);
+  const running = findRunning(programs, options.runDir);
+  const warnings: string[] = [];
+  const attempt = async (check: () => void | Promise<void>, isHarmless = running.size > 0) => {
+    try {
+      await check();
+    } catch (error) {
+      if (!isHarmless || !(error instanceof QuorateError)) throw error;
+      warnings.push(`${error.message} ${error.hint}`);
+    }
+  };
+  const runningConf = join(options.stateDir, "config", "running.conf");
+  const revision = readRunning(options);
+  // A committed configuration takes precedence: a half-edited file must not keep a rebooted host from rejoining.
+  const isCommitted = (revision.ref?.term ?? 0) > 0;
+  await attempt(
+    () => {
+      const { config } = loadConfiguration(options.config);
+      refuseDangerous(config, options.config);
+      findNode(config, String(options.nodeId));
+    },
+    running.size > 0 || isCommitted,
+  );
+  if (revision.refused !== null) warnings.push(`${revision.refused.message} ${revision.refused.hint}`);
+  if (!existsSync(join(options.stateDir, "evaluator.json"))) {
+    warnings.push(
+      "evaluator.json is missing: the node has no vote until a master that was elected without it takes it back.",
+    );
+  }
+  const { config } = parseConfiguration(decodeText(revision.bytes), runningConf);
+  await attempt(() => refuseDangerous(config, runningConf));
+  const self = findNode(config, String(options.nodeId));
+  await attempt(() => checkClusterKeys(options.keysDir));
+  await attempt(() => void readHostKeys(options.keysDir, options.nodeId));
+  await attempt(() => refuseForeignAddress(self));
+  if (!running.has("nats-server")) {
+    await refuseTaken("127.0.0.1", options.busPort, "the local NATS server", "--bus-port");
+    await attempt(() =>
+      refuseTaken(self.addresses[0] ?? "", config.routePort, "the bus between nodes", "another route port"),
+    );
+  }
+  for (const service of SERVICES) {
+    // The journal service listens on the health ports of all services.
+    if (running.has(service) || running.has("journal") || options.healthBase === 0) continue;
+    const port = HEALTH_PORTS[service] - DEFAULT_HEALTH_BASE + options.healthBase;
+    await refuseTaken("127.0.0.1", port, `${service}'s health port`, "--health-base");
+  }
+  return { config, programs, running, warnings };
+}
+
+function refuseSecond(runDir: string): void {
+  const other = readPidFile(pidFilePath(runDir, "supervisor"));
+  if (other === null) return;
+  throw new QuorateError(
+    "ALREADY_RUNNING",
+    `Process ${other.pid} runs this node already (run folder ${runDir}).`,
+    `Stop it first: kill ${other.pid}. A second node on the same host needs its own --run-dir, --state-dir and ports.`,
+  );
+}
+
+/**
+ * Locks the run directory. The pid file is only informative; this lock still works if that file is deleted, and in a
+ * container, where the other supervisor's processes are invisible.
+ */
+async function holdRunDirectory(runDir: string): Promise<void> {
+  makeDirectory(join(runDir, "pids"), 0o755);
+  try {
+    await lockDirectory(runDir);
+  } catch (error) {
+    if (!(error instanceof QuorateError) || error.code !== "ALREADY_RUNNING") throw error;
+    throw new QuorateError(
+      "ALREADY_RUNNING",
+      `Another process runs this node already (run folder ${runDir}).`,
+      "It is the host's own service or in another container: systemctl status quorate; docker ps. Stop it first, or this one.",
+      { cause: error },
+    );
+  }
+}
+
+function readRunning(options: NodeRunOptions): RunningRevision {
+  try {
+    return readRunningRevision({ stateDir: options.stateDir, configFile: options.config, encodeText });
+  } catch (error) {
+    throw error instanceof QuorateError && error.code === "STATE_MISSING" ? stateMissing(options) : error;
+  }
+}
+
+function stateMissing(options: NodeRunOptions): QuorateError {
+  return new QuorateError(
+    "STATE_MISSING",
+    `${options.stateDir} contains no state. If this node has run before, it may have voted, so it does not start as a new one.`,
+    `If the node is new: quorate init --config ${options.config} --node-id ${options.nodeId} ` +
+      `--state-dir ${options.stateDir} --keys-dir ${options.keysDir}. If it has run before, do not run init, and do not restore ` +
+      "an old copy, because it could vote twice: save the output of `quorate config show` on another node as " +
+      `${options.stateDir}/config/running.conf, and nothing else.`,
+  );
+}
+
+function refuseForeignAddress(self: NodeConfig): void {
+  const own = hostAddresses();
+  const ring0 = self.addresses[0] ?? "";
+  if (own.includes(ring0)) return;
+  throw new QuorateError(
+    "ADDRESS_MISSING",
+    `Node ${self.id} has the address ${ring0} in the configuration, but no interface of this host has it.`,
+    `Set the address (ip address add ${ring0}/… dev …), or correct ring0_addr or --node-id. ` +
+      `This host has: ${own.join(", ")}.`,
+  );
+}
+
+/** Throws QuorateError PORT_TAKEN. */
+async function refuseTaken(host: string, port: number, what: string, option: string): Promise<void> {
+  const server = createServer();
+  await new Promise<void>((resolve, reject) => {
+    server.once("error", (error: NodeJS.ErrnoException) => {
+      if (error.code !== "EADDRINUSE") resolve();
+      else {
+        reject(
+          new QuorateError(
+            "PORT_TAKEN",
+            `Another program listens on ${host} port ${port}, which ${what} needs.`,
+            `Find it: ss -ltnp 'sport = :${port}'. Stop it, or choose ${option}.`,
+          ),
+        );
+      }
+    });
+    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve()));
+  });
+}
+
+/** A file in the run directory, and the content that it must have. */
+interface RunFile {
+  path: string;
+  content: object;
+  mode: number;
+}
+
+/** Returns the files from which services and tools find the bus. Existing passwords are reused. */
+export function runFiles(options: NodeRunOptions, config: ClusterConfig): RunFile[] {
+  const node: NodeFile = {
+    nodeId: options.nodeId,
+    clusterName: config.clusterName,
+    stateDir: options.stateDir,
+    runDir: options.runDir,
+    keysDir: options.keysDir,
+    configFile: options.config,
+    busPort: options.busPort,
+    healthBase: options.healthBase,
+  };
+  const url = `nats://127.0.0.1:${options.busPort}`;
+  const credentials = (["service", "reader"] as const).map((user) => {
+    const path = join(options.runDir, user === "service" ? "bus.json" : "reader.json");
+    const password =
+      knownPassword(path) ?? servedPassword(options.runDir, user) ?? randomBytes(24).toString("base64url");
+    return { path, content: { url, user, password }, mode: 0o600 };
+  });
+  return [{ path: join(options.runDir, "node.json"), content: node, mode: 0o644 }, ...credentials];
+}
+
+/** Rewrites the files whose content differs, and leaves the others alone. Throws QuorateError DISK_FULL. */
+export function writeRunFiles(options: NodeRunOptions, files: readonly RunFile[]): void {
+  makeDirectory(join(options.stateDir, "log"), 0o750);
+  for (const { path, content, mode } of files) writeRunFileSync(path, content, mode);
+}
+
+function makeDirectory(path: string, mode: number): void {
+  try {
+    mkdirSync(path, { recursive: true, mode });
+  } catch (error) {
+    throw new QuorateError(
+      "DISK_FULL",
+      `Cannot make the folder ${path}: ${(error as Error).message}.`,
+      `Is its file system full, or mounted read-only? df -h ${dirname(path)}; findmnt -T ${dirname(path)}`,
+      { cause: error },
+    );
+  }
+}
+
+function knownPassword(path: string): string | undefined {
+  try {
+    return readRunFile(path, BusCredentialsSchema).password;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Recovers a password from nats-server's configuration, because the processes that are still running know no other. */
+function servedPassword(runDir: string, user: string): string | undefined {
+  try {
+    const text = readFileSync(join(runDir, "nats-server.conf"), "utf8");
+    return new RegExp(`user: "${user}", password: "([A-Za-z0-9_-]{32})"`).exec(text)?.[1];
+  } catch {
+    return undefined;
+  }
+}

@@ -1,8 +1,0 @@
-// A build step that writes dist/openapi.json, which the console serves as a static file.
-import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { apiDocument } from "./api-document.ts";
-
-const directory = join(import.meta.dirname, "../../dist");
-mkdirSync(directory, { recursive: true });
-writeFileSync(join(directory, "openapi.json"), `${JSON.stringify(apiDocument())}\n`);
