@@ -476,9 +476,6 @@ importers:
       fastify:
         specifier: 'catalog:'
         version: 5.12.8
-      zod:
-        specifier: 'catalog:'
-        version: 4.6.7
     devDependencies:
       '@quorate/testing':
         specifier: workspace:*

@@ -52,7 +52,6 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   "services/journal": [
     ...own("console-server", "contracts", "journal-file", "queries", "runtime"),
     "fastify",
-    "zod",
   ],
   // This package also contains the witness, which votes and therefore needs core-quorum.
   "services/membership": [...serviceKit, ...own("core-membership", "core-quorum", "core-witness")],

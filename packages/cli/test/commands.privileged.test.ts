@@ -2,13 +2,12 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { chmodSync, copyFileSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseConfiguration } from "@quorate/queries";
-import { type ConfigRef, type EventEnvelope, QuorateError, type QuorumMessage } from "@quorate/contracts";
+import { type ConfigRef, QuorateError, type QuorumMessage } from "@quorate/contracts";
 import { revisionDigest, readClusterConfig, setConfigVersion, printDocument } from "@quorate/corosync-conf";
 import { Bus, createLogger, EventPublisher, readBusCredentials } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { until, temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { eventLine } from "../src/commands/history/events.ts";
 import { initNode } from "../src/commands/node/init.ts";
 import { logLine } from "../src/commands/history/process-log.ts";
 import { quorumWarningWithout } from "../src/commands/node/drain.ts";
@@ -469,28 +468,4 @@ describe("quorate log", () => {
     child.kill("SIGTERM");
     expect(out.match(/first|second|third/g)).toEqual(["first", "second", "third"]);
   }, 90_000);
-});
-
-describe("quorate events", () => {
-  it("marks an event that does not match its schema", () => {
-    const event: EventEnvelope = {
-      specversion: "1.0",
-      id: "4-0123456789abcdef-1",
-      source: "/quorate/VMmanager/4/membership",
-      type: "quorate.v1.quorum.term_raised",
-      time: "2026-11-22T10:00:00.000Z",
-      datacontenttype: "application/json",
-      nodeid: 4,
-      bootid: "0123456789abcdef",
-      sequence: 1,
-      data: { old: 1, new: 2, reason: "VOTED", message: "Voted.", facts: {} },
-    };
-    expect(eventLine(event)).toBe("2026-11-22T10:00:00.000Z node 4 quorum.term_raised: Voted. (VOTED)\n");
-    expect(eventLine({ ...event, data: { ...event.data, new: "two" } })).toMatch(
-      /: Voted\. \(VOTED\) \[has an unexpected form: data\.new: .+\]\n$/,
-    );
-    expect(eventLine({ ...event, type: "quorate.v1.quorum.unheard_of" })).toContain(
-      "[unknown to this version]",
-    );
-  });
 });

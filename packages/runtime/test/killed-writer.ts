@@ -60,7 +60,7 @@ for (const name of ["open", "rename"]) watched(promises, name);
 syncBuiltinESMExports();
 
 const { writeStateFile, writeStateFileSync } = await import("../src/storage/state-file.ts");
-const { TwoSlotStateFile: TwoSlotStateFile } = await import("../src/storage/state-slots.ts");
+const { TwoSlotStateFile } = await import("../src/storage/state-slots.ts");
 const slots = new TwoSlotStateFile(path);
 if (kind === "slots") slots.write({ term: 1, note: "the old one" });
 armed = true;

@@ -14,10 +14,12 @@ const RETRY_MS = 300_000;
  * stay open for half a token after a crash, and on a busy host a cold start takes longer (ADR 15).
  */
 export async function keepStandby(
-  actuator: SupervisedProcess,
+  supervised: readonly SupervisedProcess[],
   { stateDir, logger }: { stateDir: string; logger: Logger },
   signal: AbortSignal,
 ): Promise<void> {
+  const actuator = supervised.find(({ program }) => program.name === "failover-actuator");
+  if (actuator === undefined) return;
   const managesVms = vmManagementOf(join(stateDir, "config", "running.conf"));
   let waitMs = POLL_MS;
   while (await sleep(waitMs, true, { signal }).catch(() => false)) {

@@ -129,14 +129,15 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   const restarting = restartOutdated(
     { node: options, clusterName, tokenMs, bus, adopted, isRestart: !wasKilled, recordReason },
     restartControl.signal,
-  ).then(async () => {
-    const actuator = supervised.find(({ program }) => program.name === "failover-actuator");
-    if (actuator !== undefined) await keepStandby(actuator, { ...options, logger }, restartControl.signal);
-  });
+  );
+  // A standby is not loaded during the rolling restart, which loads successors of its own.
+  const background = restarting.then(() =>
+    keepStandby(supervised, { ...options, logger }, restartControl.signal),
+  );
 
   const request = await stopRequested;
   restartControl.abort();
-  await restarting;
+  await background;
   clearInterval(rotation);
   const ended = request.issuer === null ? ` (${request.by})` : "";
   if (request.kind === "restart") {

@@ -9,7 +9,7 @@ export const UNPROTECTED = guards({
     rule: "An unprotected VM is not started elsewhere when its host's lease is over.",
     edits: [
       {
-        file: `${VM}/survey.ts`,
+        file: `${VM}/master/queries.ts`,
         find: "  if (unprotectedOn(context, record.vm) === node) return false;",
         replace: "",
       },
@@ -19,20 +19,24 @@ export const UNPROTECTED = guards({
   "marked-before-open": {
     rule: "A VM's gates lose their end only when every host has stored its mark.",
     edits: [
-      { file: `${VM}/marks.ts`, find: "nodes.every((node) =>", replace: "nodes.every((node) => true ||" },
+      {
+        file: `${VM}/master/unprotected-marks.ts`,
+        find: "nodes.every((node) =>",
+        replace: "nodes.every((node) => true ||",
+      },
     ],
     attempts: UNHEARD,
   },
   "marks-count": {
     rule: "A master goes by the hosts' marks where he has not heard the VM's own record.",
-    edits: [{ file: `${VM}/marks.ts`, find: "of report.marks ?? [])", replace: "of [])" }],
+    edits: [{ file: `${VM}/master/unprotected-marks.ts`, find: "of report.marks ?? [])", replace: "of [])" }],
     attempts: UNHEARD,
   },
   "end-before-protected": {
     rule: "A VM counts as protected again only when its gates have an end.",
     edits: [
       {
-        file: `${VM}/host-protection.ts`,
+        file: `${VM}/agent/protection.ts`,
         find: " || facts.openUntilUs === ENDLESS_US) return;",
         replace: ") return;",
       },
@@ -42,13 +46,15 @@ export const UNPROTECTED = guards({
   "settled-before-protected": {
     rule: "Nor before what passed until they were shut has reached the storage.",
     edits: [
-      { file: `${VM}/host-protection.ts`, find: "context.nowUs < settledUs", replace: "context.nowUs < 0" },
+      { file: `${VM}/agent/protection.ts`, find: "context.nowUs < settledUs", replace: "context.nowUs < 0" },
     ],
     attempts: [seedsOf("machines-mixed-unprotected", 200)],
   },
   "unprotected-is-not-overtaken": {
     rule: "An unprotected VM keeps its memory when its host comes back while another one is away.",
-    edits: [{ file: `${VM}/recognise.ts`, find: '?.stage === "open"', replace: '?.stage === "never"' }],
+    edits: [
+      { file: `${VM}/master/recognise.ts`, find: '?.stage === "open"', replace: '?.stage === "never"' },
+    ],
     breaks: "liveness",
     attempts: [seedsOf("machines-unprotected", 100)],
   },

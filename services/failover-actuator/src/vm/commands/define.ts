@@ -251,7 +251,7 @@ async function defineLocally(
 ): Promise<boolean> {
   const { name: vm, uuid } = parsed;
   const after = await refuseClash(components, parsed, replica);
-  const { record = null, instance: instance = null } = components.vmLoop.host.vms[vm] ?? {};
+  const { record = null, instance = null } = components.vmLoop.host.vms[vm] ?? {};
   // A forgotten VM that is defined again counts as new.
   const known = record?.wanted === "undefined" ? null : record;
   if (known !== null && instance !== null) await refuseAnotherUser(components, known, uuid);

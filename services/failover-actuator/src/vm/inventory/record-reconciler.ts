@@ -22,7 +22,7 @@ export interface RecordReconcilerOptions {
 
 /** Whether the VM has a process on this host, or may be about to get one. */
 export function isActive({ vms, orders }: Readonly<VmHostState>, vm: string): boolean {
-  const { instance: instance = null, record = null } = vms[vm] ?? {};
+  const { instance = null, record = null } = vms[vm] ?? {};
   const kind = orders[vm]?.order.kind;
   return instance !== null || record?.released === null || kind === "run" || kind === "incoming";
 }
