@@ -24,6 +24,7 @@ describe("the VM commands", () => {
   let own = known();
   let startsOn = 4;
   const requests: object[] = [];
+  const moveRequests: string[] = [];
 
   function serve(node: number, port: number): Bus {
     const bus = new Bus({
@@ -107,7 +108,10 @@ describe("the VM commands", () => {
         left: [{ vm: "db", reason: { code: "VM_NO_ROOM", message: WAITS } }],
       };
     });
-    bus.serve("failover-actuator", "machine-move", () => ({ term: 1 }));
+    bus.serve("failover-actuator", "machine-move", ({ vm }) => {
+      moveRequests.push(vm);
+      return { term: 1 };
+    });
     bus.serve("failover-actuator", "machine-discover", () => ({
       domains: [...DOMAINS, HUGE_DOMAIN, ...RUNNING_DOMAINS],
     }));
@@ -134,6 +138,7 @@ describe("the VM commands", () => {
     rmSync(directory, { recursive: true, force: true });
   });
   beforeEach(() => {
+    moveRequests.length = 0;
     leader = 4;
     own = known();
     requests.length = 0;
@@ -261,6 +266,12 @@ db: stays there, and cannot be reached. The disk of db is on node 2 only.
     const moved = await quorate("vm", "move", "web", "4");
     expect(moved.errors).toContain("web stays on node 2 and is not moved to node 4: that node is full.");
     expect(moved.code).not.toBe(0);
+  });
+
+  it.for(["old", "db"])("refuse to move %s, which runs on no host, without asking the master", async (vm) => {
+    const { out } = await quorate("vm", "move", vm, "2", "--json");
+    expect(JSON.parse(out)).toMatchObject({ error: { code: "MIGRATION_REFUSED" } });
+    expect(moveRequests).toEqual([]);
   });
 
   it("pass on the node's refusal of a definition", async () => {

@@ -4,6 +4,7 @@ import {
   groupWarnings,
   type KnownVms,
   fetchVmKnowledge,
+  type VmLine,
   vmLines,
   type NodeDirs,
 } from "@quorate/queries";
@@ -38,6 +39,7 @@ export async function moveVm(
     const known = await fetchVmKnowledge(bus, nodeId);
     const lines = vmLines(known.own, known.master);
     const { vm, node: from } = lineOf(lines, name);
+    refuseWithoutHost(lineOf(lines, name), known.master);
     const began = performance.now();
     let asked = await masterOf(bus, nodeId);
     if (bandwidth !== undefined)
@@ -74,6 +76,7 @@ export async function moveVm(
         const message = `${vm} stays on node ${line.node ?? "?"} and is not moved to node ${to}: ${refused.why}.`;
         throw new QuorateError("MIGRATION_REFUSED", message, entry?.moveFailure?.hint ?? show);
       }
+      if (!begun) refuseWithoutHost(line, master);
       if (line.migration !== undefined || line.blocked !== null) activeMs = nowMs;
       if (line.movingTo !== null) begun = true;
       else if (!begun && line.blocked === null && line.node !== to) {
@@ -100,6 +103,24 @@ export async function moveVm(
     }
     throw new QuorateError("REQUEST_TIMEOUT", `${vm} is not on node ${to} yet.`, show);
   });
+}
+
+/** The master neither starts nor refuses the move of a VM that has no host, so the command would wait for nothing. */
+function refuseWithoutHost({ vm, wanted, movingTo, blocked }: VmLine, master: KnownVms | null): void {
+  if (master?.table.find((each) => each.vm === vm)?.owner !== null || movingTo !== null) return;
+  const message = `${vm} runs on no host, so it cannot be moved.`;
+  if (wanted === "stopped")
+    throw new QuorateError(
+      "MIGRATION_REFUSED",
+      message,
+      `Start it first: quorate vm start ${quotedForShell(vm)}`,
+    );
+  if (blocked !== null)
+    throw new QuorateError(
+      "MIGRATION_REFUSED",
+      `${message} ${blocked}`,
+      `See: quorate vm show ${quotedForShell(vm)}`,
+    );
 }
 
 /** Cancels a VM's live migration, and waits until it is known on which host the VM continues. */
