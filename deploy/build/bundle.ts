@@ -7,6 +7,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "rolldown";
+import { embed } from "./embed.ts";
 import { leaveOut } from "./left-out.ts";
 
 const directory = process.cwd();
@@ -22,7 +23,7 @@ await build({
   cwd: directory,
   platform: "node",
   logLevel: "warn",
-  plugins: [leaveOut],
+  plugins: [embed, leaveOut],
   output: {
     file,
     format: "esm",

@@ -40,6 +40,7 @@ async function provide(needs: readonly Prerequisite[]): Promise<string | undefin
     await setup({
       onlyBuild: !needs.includes("programs"),
       alerts: needs.includes("alerts"),
+      scripts: needs.includes("scripts"),
       vms: needs.includes("machines") && hasGuests,
       firmware: needs.includes("firmware") && hasGuests,
       browser: needs.includes("browser"),

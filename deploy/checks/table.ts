@@ -13,6 +13,7 @@ export type Prerequisite =
   | "root"
   | "programs"
   | "alerts"
+  | "scripts"
   | "machines"
   | "browser"
   | "firmware"
@@ -147,6 +148,15 @@ export const checks: readonly Check[] = [
       "-c",
       "cd deploy/monitoring && tool=../../.toolchain/promtool && $tool check rules quorate.rules.yml && $tool test rules quorate.rules.test.yml",
     ],
+    timeoutMs: 2 * minuteMs,
+  },
+  {
+    kind: "program",
+    name: "scripts",
+    suite: "standard",
+    needs: ["scripts"],
+    description: "shellcheck and perl -wc: every shell script and Perl file",
+    command: ["node", "deploy/checks/scripts.ts"],
     timeoutMs: 2 * minuteMs,
   },
   {

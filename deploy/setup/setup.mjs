@@ -13,6 +13,7 @@ import {
   hostPackages,
   vmPackages,
   packagingPackages,
+  scriptPackages,
 } from "./steps/debian-packages.mjs";
 import { ensureDebianTrees } from "./steps/debian-trees.mjs";
 import { ensureGuestKernel } from "./steps/guest-kernel.mjs";
@@ -32,9 +33,10 @@ export const root = dirname(dirname(dirname(realpathSync(fileURLToPath(import.me
  * - `hosts`: the Debian systems from which tests boot whole hosts, and Quorate's package for them
  * - `containers`, `browser`, `ceph`: what the tests of containers, of the console and of Ceph need
  * - `alerts`: promtool, which checks the alert rules
+ * - `scripts`: the tools that check shell scripts and Perl files
  * - `packaging`: the tools that build Quorate's Debian package
  * `onlyBuild` skips the base list of Debian packages, which building and packaging do not need.
- * @param {{ vms?: boolean, hosts?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, alerts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
+ * @param {{ vms?: boolean, hosts?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, alerts?: boolean, scripts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
  */
 export async function setup({
   vms = false,
@@ -44,6 +46,7 @@ export async function setup({
   firmware = false,
   ceph = false,
   alerts = false,
+  scripts = false,
   packaging = false,
   onlyBuild = false,
 } = {}) {
@@ -52,6 +55,7 @@ export async function setup({
   const packages = new Set([
     ...(onlyBuild ? [] : debianPackages),
     ...(hosts || packaging ? packagingPackages : []),
+    ...(scripts ? scriptPackages : []),
     ...(vms ? vmPackages : []),
     ...(browser ? browserPackages : []),
     ...(firmware ? firmwarePackages : []),

@@ -85,6 +85,12 @@ export const cephPackages = [
   { name: "ceph-common", why: "makes images in it" },
 ];
 
+/** The packages for the check of shell scripts and Perl files. */
+export const scriptPackages = [
+  { name: "perl", why: "has the modules that the lab's Perl files load" },
+  { name: "shellcheck", why: "lints the shell scripts" },
+];
+
 /** The tools that `npm run package` needs besides dpkg. */
 export const packagingPackages = [{ name: "lowdown", why: "turns the manual into pages for `man`" }];
 

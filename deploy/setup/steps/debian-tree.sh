@@ -19,6 +19,7 @@ mv "$tree/etc/apt/apt.conf.d/99mmdebstrap" /mnt/
 : > "$tree/etc/machine-id"
 rm -f "$tree/etc/resolv.conf"
 ssh=$tree/root/.ssh
+# shellcheck disable=SC2174 # Only the last directory needs this mode.
 mkdir -m 700 -p "$ssh"
 ssh-keygen -q -t ed25519 -N '' -C root -f "$ssh/id_ed25519"
 cp "$ssh/id_ed25519.pub" "$ssh/authorized_keys"

@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process";
 import type { ClusterIp } from "@quorate/contracts";
 import { createIpTool, createRealAddress, createRealCarrier, createRealGate } from "../src/index.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
-import { LINK_HELPER_SOURCE } from "../src/announcer/link-helper-source.ts";
+import { LINK_HELPER_SOURCE } from "../src/scripts.embedded.ts";
 
 const DEVICE = "uplink.7";
 const VIP: ClusterIp = { address: "10.9.0.100", family: 4, device: DEVICE, prefixLength: 24 };

@@ -62,6 +62,7 @@ host() { # FOLDER NAME ADDRESS CHECKOUT
     mount --rbind "$folder" /mnt
     LAB_HOST_DIR=/mnt/$name LAB_GUEST_IMAGE=/mnt/guest-image LAB_IN_CONTAINER=yes
     scratch=$(mktemp -d "/mnt/$name/scratch-XXXXXX")
+    # shellcheck source=libvirt-host.sh
     . "$(dirname "$0")/libvirt-host.sh"
     mount --rbind /mnt "$folder"
   fi

@@ -1,4 +1,5 @@
 #!/bin/busybox sh
+# shellcheck shell=dash
 # PID 1 of a lab guest. It sets up the devices and the address, then execs the server. If the server exits, the kernel
 # panics and the VM ends.
 #

@@ -29,6 +29,7 @@ mount --bind "$LAB_HOST_DIR/etc" /etc/quorate
 mount --bind "$LAB_HOST_DIR/state" /var/lib/quorate
 
 if [ -n "${LAB_GUEST_IMAGE:-}" ]; then
+  # shellcheck source=libvirt-host.sh
   . "$LAB_ASSETS/libvirt-host.sh"
 fi
 

@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Sourced by the scripts that set up a host with guests, after the host's own /etc and /var/lib are mounted.
 #
 # Environment: LAB_HOST_DIR (its disk), LAB_GUEST_IMAGE (the guests' boot files), scratch (a directory in memory),
@@ -5,6 +6,7 @@
 
 # libvirt's directories are private to the host: its definitions and QEMU capability cache are on the host's disk. The
 # guests' boot files and console logs are at paths that all users can reach, because QEMU runs unprivileged.
+# shellcheck disable=SC2154 # The script that sources this file sets scratch.
 for volatile in cache log; do
   mkdir "$scratch/$volatile" "$scratch/$volatile-work"
   mount -t overlay overlay -o "lowerdir=/var/$volatile,upperdir=$scratch/$volatile,workdir=$scratch/$volatile-work" \

@@ -3,7 +3,6 @@ export { type ConnectProbe, connectProbeScript, readConnectProbe } from "./plan/
 export {
   acceptKeyScript,
   applyScript,
-  CHANGED_MEANWHILE,
   CLEAR_SCRIPT,
   readKeys,
   readKeysScript,
@@ -27,7 +26,7 @@ export { addressesFor, clusterOf, hostOf, type Member, type RunningCluster } fro
 export { type ChangePlan, type ChangeStep, type NodeChange, planChange } from "./plan/node-change.ts";
 export { interfaceWith } from "./plan/network.ts";
 export { type ClusterPorts, portsOf, DEFAULT_CLUSTER_PORTS } from "./plan/ports.ts";
-export { SHELL_START, shellVariables, shellWord } from "./plan/scripts/shell.ts";
+export { CHANGED_MEANWHILE, FAILURE_MARK, shellWord } from "./plan/scripts/shell.ts";
 export {
   UPLOAD_PACKAGE_SCRIPT,
   INSTALL_SCRIPT,
@@ -40,7 +39,6 @@ export { planRecovery, type Recovery, type RecoveryStep } from "./plan/recovery.
 export { hasAddressScript, sshNamesOf, storeSshNamesScript } from "./plan/ssh-names.ts";
 export { isBeingStarted, type Step, stepsLeft } from "./plan/steps.ts";
 export {
-  FAILURE_MARK,
   ownKeyScript,
   prepareScript,
   reviveScript,

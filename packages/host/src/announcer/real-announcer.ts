@@ -5,7 +5,7 @@ import { normaliseAddress } from "@quorate/contracts/addresses";
 import { PerlHelper } from "../tools/perl-helper.ts";
 import { toolFailed } from "../tools/run-tool.ts";
 import type { Announcer, ForeignClaim, ProbeResult } from "./announcer.ts";
-import { LINK_HELPER_SOURCE } from "./link-helper-source.ts";
+import { LINK_HELPER_SOURCE } from "../scripts.embedded.ts";
 
 const RETRY_MS = 1_000;
 const ANSWER_TIMEOUT_MS = 1_000;

@@ -8,7 +8,8 @@ import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { toolCommand, toolEnvironment, toolMissing } from "../tools/run-tool.ts";
 import type { ManagedService, ServiceState } from "./managed-service.ts";
-import { readPidFile, removePidFile, START_SCRIPT } from "./pid-file.ts";
+import { readPidFile, removePidFile } from "./pid-file.ts";
+import { START_SERVICE_SCRIPT } from "../scripts.embedded.ts";
 import { isGroupRunning, isRunning, type ProcessIdentity } from "./process-table.ts";
 import { ProcessWatch } from "./process-watch.ts";
 
@@ -105,7 +106,7 @@ class CommandService implements ManagedService {
     try {
       // Quorate's raised scheduling priority is meant for failovers, so the service must not inherit it.
       const nicer = String(Math.max(0, -getPriority()));
-      const script = ["sh", "-c", START_SCRIPT, "sh", pidFile, command, nicer];
+      const script = ["sh", "-c", START_SERVICE_SCRIPT, "sh", pidFile, command, nicer];
       const [file, rest] = toolCommand(this.#context, script);
       const child = spawn(file, rest, {
         detached: true,

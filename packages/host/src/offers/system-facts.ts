@@ -1,5 +1,6 @@
 /** Reads facts about the host's system. Each comes from a child process, so that a hung mount cannot block this one. */
 import { setTimeout as delay } from "node:timers/promises";
+import { KERNEL_FACTS_SCRIPT } from "../scripts.embedded.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool, runToolOrThrow } from "../tools/run-tool.ts";
 import type { KernelFacts, LinkFacts } from "./verdicts.ts";
@@ -7,16 +8,6 @@ import type { KernelFacts, LinkFacts } from "./verdicts.ts";
 /** A host with a thousand taps prints 2 MiB. */
 const LINKS_LIMIT_BYTES = 16_777_216;
 const FILES_LIMIT_MS = 2000;
-
-/**
- * Secrets are found by their files, because libvirt does not say whether a private one has a value, and Quorate must
- * not read values.
- */
-const KERNEL_SCRIPT = `grep -sH . /sys/kernel/mm/hugepages/*/free_hugepages /sys/devices/system/cpu/online \
-/sys/devices/system/cpu/possible /proc/sys/net/ipv[46]/ip_nonlocal_bind
-grep -s ^Hugepagesize: /proc/meminfo
-grep -qsE '^[[:space:]]*swtpm_group[[:space:]]*=[[:space:]]*.(kvm|[+])' /etc/libvirt/qemu.conf; echo "swtpm_group:$?"
-printf '%s\\n' /etc/libvirt/secrets/*`;
 
 /** Prints y, n or ? for each path. Only ENOENT and ENOTDIR mean that it is missing: NFS may refuse root. */
 const FILES_SCRIPT = String.raw`$/ = "\0"; while (<STDIN>) { chomp; print -e $_ ? "y" : $! == 2 || $! == 20 ? "n" : "?" }`;
@@ -44,7 +35,7 @@ export async function readLinkFacts(context: HostContext): Promise<LinkFacts> {
 }
 
 export async function readKernelFacts(context: HostContext): Promise<KernelFacts | null> {
-  const text = await runToolOrThrow(context, ["sh", "-c", KERNEL_SCRIPT]);
+  const text = await runToolOrThrow(context, ["sh", "-c", KERNEL_FACTS_SCRIPT]);
   const all = (pattern: RegExp) =>
     [...text.matchAll(pattern)].map(([, first = "", second = ""]) => [first, second] as const);
   const [onlineCpus, possibleCpus] = ["online", "possible"].map(

@@ -3,7 +3,7 @@ import { STORAGE_PROBE_USER } from "../definition/vm-number.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { PerlHelper } from "../tools/perl-helper.ts";
 import type { StorageProbe, StorageReachability } from "./storage-probe.ts";
-import { STORAGE_PROBE_SOURCE } from "./storage-probe-source.ts";
+import { STORAGE_PROBE_SOURCE } from "../scripts.embedded.ts";
 
 /** Probes through a long-lived helper process that runs as the probe's own user. */
 export function createRealStorageProbe(context: HostContext): StorageProbe {

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { command } from "../../src/command.ts";
 import { buildInitrd, KERNEL_FILE, kernelDirectory, requireGuestTools } from "../../src/guest/image.ts";
@@ -134,8 +134,15 @@ describe.runIf(process.arch === "x64")("a host with a kernel of its own", { time
 
 async function bundled(name: string): Promise<{ path: string; content: Buffer }> {
   const path = `${name}.mjs`;
-  const bundle = [join(ROOT, "node_modules/.bin/rolldown"), "--platform", "node", "--format", "esm"];
-  const source = join(ROOT, `packages/host/test/${name}-guest.ts`);
-  await command([...bundle, "--file", join(directory, path), source]);
-  return { path, content: readFileSync(join(directory, path)) };
+  const source = relative(directory, join(ROOT, `packages/host/test/${name}-guest.ts`));
+  await command([
+    "env",
+    "-C",
+    directory,
+    process.execPath,
+    join(ROOT, "deploy/build/bundle.ts"),
+    source,
+    path,
+  ]);
+  return { path, content: readFileSync(join(directory, "dist", path)) };
 }

@@ -1,5 +1,5 @@
 /** The file in which each host stores how ssh reached the nodes: one line for each, with its first address and the name. */
-import { SHELL_START, shellVariables } from "./scripts/shell.ts";
+import { shellScript } from "./scripts/shell.ts";
 import type { Hosts } from "./spec.ts";
 
 export const SSH_NAMES_FILE = "/etc/quorate/ssh-names";
@@ -31,12 +31,13 @@ export function sshNamesOf(
 
 export function storeSshNamesScript(names: ReadonlyMap<string, string>): string {
   const lines = [...names].map(([address, name]) => `${address} ${name}\n`).sort();
-  return `${SHELL_START}${shellVariables({ lines: lines.join(""), file: SSH_NAMES_FILE })}
-printf %s "$lines" > "$file.$$" && mv -f "$file.$$" "$file"
-`;
+  return shellScript(['printf %s "$lines" > "$file.$$" && mv -f "$file.$$" "$file"'], {
+    lines: lines.join(""),
+    file: SSH_NAMES_FILE,
+  });
 }
 
 /** Exits with 0 on the host that has this address. */
 export function hasAddressScript(address: string): string {
-  return `${SHELL_START}${shellVariables({ address })}[ -n "$(ip -o address show to "$address")" ]\n`;
+  return shellScript(['[ -n "$(ip -o address show to "$address")" ]'], { address });
 }

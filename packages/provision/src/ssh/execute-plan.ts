@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
-import { CHANGED_MEANWHILE } from "../plan/scripts/node-change.ts";
+import { CHANGED_MEANWHILE } from "../plan/scripts/shell.ts";
 import type { Hosts } from "../plan/spec.ts";
 import { scriptError } from "./host-set.ts";
 import type { ShellResult } from "./ssh.ts";

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import type { Cluster, Hosts } from "../plan/spec.ts";
-import { FAILURE_MARK } from "../plan/scripts/steps.ts";
+import { FAILURE_MARK } from "../plan/scripts/shell.ts";
 import type { HostFacts, HostInterface } from "../plan/inspect/facts.ts";
 import { interfaceWith } from "../plan/network.ts";
 import { isBeingStarted } from "../plan/steps.ts";

@@ -1,6 +1,6 @@
 import type { ClusterConfig } from "@quorate/contracts";
-import { SHELL_START } from "./shell.ts";
-import { LOCK } from "./steps.ts";
+import { cutNetwork } from "../../scripts/index.embedded.ts";
+import { lockedScript, shellScript } from "./shell.ts";
 
 const TABLE = "inet quorate_drill";
 
@@ -34,16 +34,13 @@ export function cutScript({ rings, routePort, clusterIps }: ClusterConfig, secon
     set("four", "ipv4_addr", addresses(4)),
     set("six", "ipv6_addr", addresses(6)),
   ];
-  return `${SHELL_START}${LOCK}
-said=$(nft -f - 2>&1 <<'END'
-add table ${TABLE}
+  const ruleset = `add table ${TABLE}
 delete table ${TABLE}
 table ${TABLE} {
 ${sets.join("")}${chain("input", "iifname", "daddr")}${chain("output", "oifname", "saddr")}}
-END
-) || fail "nft: $said"
 `;
+  return lockedScript([cutNetwork], { ruleset });
 }
 
 /** Removes the table. After the cut has expired, it only holds rules that match nothing. */
-export const UNCUT_SCRIPT = `${SHELL_START}nft delete table ${TABLE}\n`;
+export const UNCUT_SCRIPT = shellScript([`nft delete table ${TABLE}`]);

@@ -1,49 +1,48 @@
-/** Quotes any text as a single word for a POSIX shell. */
-export function shellWord(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`;
-}
+/** Assembles the scripts that run on hosts from the files in src/scripts. */
+import { common } from "../../scripts/index.embedded.ts";
 
-/** Returns shell lines that assign the variables for the script that follows. */
-export function shellVariables(values: Readonly<Record<string, string | number>>): string {
-  return Object.entries(values)
-    .map(([name, value]) => `${name}=${shellWord(String(value))}\n`)
-    .join("");
-}
+/** The prefix of an error line for the user. Only the first such line is reported. */
+export const FAILURE_MARK = "quorate-setup-failed: ";
 
-/** The preamble of every script. It sets PATH and the locale, because ssh provides a short PATH and locales differ. */
-export const SHELL_START = `set -u
-PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C
-export PATH LC_ALL
-`;
-
-/** A command, run in /etc/quorate, whose output identifies the cluster's keys without revealing them. */
-export const KEYS_DIGEST =
-  "sha256sum authkey route-password cluster.key ca.crt cluster.crt | sha256sum | cut -c1-16";
+/**
+ * A script exits with this code when its precondition no longer holds. The caller must then inspect the hosts again.
+ */
+export const CHANGED_MEANWHILE = 75;
 
 /** The directory in which an upgrade stores the next package, and the installed one for a rollback. */
 export const PACKAGE_CACHE_DIR = "/var/cache/quorate/packages";
 
-/**
- * Defines a shell function that lists, one per line, the node's processes that run a binary other than the installed
- * one.
- */
-export const OLD_PROGRAMS = `
-old_programs() {
-  [ -e /usr/lib/quorate/node ] || return 0
-  for name in supervisor membership quorum-evaluator failover-actuator config-distributor journal; do
-    read -r pid rest < "/run/quorate/pids/$name.pid" && [ -d "/proc/$pid" ] || continue
-    [ "/proc/$pid/exe" -ef /usr/lib/quorate/node ] || echo "$name"
-  done
+type Value = string | number;
+type Variables = Readonly<Record<string, Value>>;
+
+/** Quotes any text as a single word for a POSIX shell. */
+export function shellWord(value: Value): string {
+  return `'${String(value).replaceAll("'", `'\\''`)}'`;
 }
-`;
 
 /**
- * Defines shell functions that print the version of the old directory installation, and test whether the host ran from
- * it.
+ * Joins pieces of shell code into one script. Values reach the code only as quoted variables and as the arguments in
+ * "$@". Both are part of the script's text, so they do not appear in the arguments of a process.
  */
-export const DIRECTORY_INSTALL_FUNCTIONS = `
-folder_version() { sed -n 's/^ *"version": "\\(.*\\)".*/\\1/p' /opt/quorate/packages/cli/package.json; }
-ran_from_folder() {
-  grep -qs '^ExecStart=/opt/quorate/' /etc/systemd/system/quorate.service.before-package /etc/systemd/system/quorate.service
+export function shellScript(
+  pieces: readonly string[],
+  variables: Variables = {},
+  args: readonly Value[] = [],
+): string {
+  const assignments = Object.entries(variables).map(([name, value]) => `${name}=${shellWord(value)}`);
+  const setArguments = ["set --", ...args.map(shellWord)].join(" ");
+  return [common.environment, ...assignments, setArguments, ...pieces].join("\n");
 }
-`;
+
+/** Builds a script that changes a host. It takes the host's lock first, and its pieces may call `fail`. */
+export function lockedScript(
+  pieces: readonly string[],
+  variables: Variables = {},
+  args: readonly Value[] = [],
+): string {
+  return shellScript(
+    [common.fail, common.lock, ...pieces],
+    { failure_mark: FAILURE_MARK, changed_meanwhile: CHANGED_MEANWHILE, ...variables },
+    args,
+  );
+}

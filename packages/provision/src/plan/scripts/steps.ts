@@ -4,22 +4,8 @@
  */
 import type { NodeId } from "@quorate/contracts";
 import { encodeText } from "@quorate/corosync-conf";
-import { KEYS_DIGEST, SHELL_START, shellVariables, shellWord } from "./shell.ts";
-
-/** The prefix of an error line for the user. Only the first such line is reported. */
-export const FAILURE_MARK = "quorate-setup-failed: ";
-
-export const LOCK = `fail() { printf '${FAILURE_MARK}%s\\n' "$1" >&2; exit 1; }
-exec 9> /run/lock/quorate-setup.lock || fail "cannot write below /run/lock"
-flock -w 120 9 || fail "another set-up has been at work on this host for two minutes"
-`;
-
-/** Fails if the node has ever run. It may have voted then, and its votes must never be erased. */
-const NEVER_RAN = `for file in membership.state journal.sqlite log; do
-  [ ! -e "/var/lib/quorate/$file" ] || fail "this node has been started meanwhile"
-done
-systemctl --quiet is-active quorate && fail "Quorate runs here meanwhile"
-`;
+import { common, setup } from "../../scripts/index.embedded.ts";
+import { lockedScript } from "./shell.ts";
 
 export interface SecretFile {
   name: string;
@@ -36,9 +22,7 @@ interface Preparation {
 
 /** Generates the host's own key, unless it already has one for this node id. The private half never leaves the host. */
 export function ownKeyScript(node: NodeId): string {
-  return `${SHELL_START}${LOCK}${shellVariables({ node })}
-said=$(quorate keys make --node-id "$node" 2>&1) || fail "$(echo "$said" | tr '\\n' ' ')"
-`;
+  return lockedScript([setup.makeHostKey], { node });
 }
 
 /**
@@ -46,9 +30,7 @@ said=$(quorate keys make --node-id "$node" 2>&1) || fail "$(echo "$said" | tr '\
  * file that others can read.
  */
 export function prepareScript(preparation: Preparation): string {
-  return `${preparationStart(preparation)}
-said=$(quorate init --node-id "$node" 2>&1) || fail "quorate init: $said"
-`;
+  return preparationScript(preparation, setup.init);
 }
 
 /**
@@ -56,52 +38,32 @@ said=$(quorate init --node-id "$node" 2>&1) || fail "quorate init: $said"
  * until a master that was elected without it readmits it.
  */
 export function reviveScript(preparation: Preparation): string {
-  return `${preparationStart(preparation)}
-mkdir -p /var/lib/quorate/config && cd /var/lib/quorate/config && cp /etc/quorate/cluster.conf .running.new &&
-  sync .running.new && mv -f .running.new running.conf || fail "cannot write below /var/lib/quorate"
-`;
+  return preparationScript(preparation, setup.revive);
 }
 
-/** Writes each file atomically into the script's working directory. Otherwise a power cut could leave an empty file. */
-export function savedFiles(files: readonly SecretFile[]): string {
-  const saved = files.map(
-    ({ name, content, mode }) =>
-      `save ${shellWord(name)} ${mode.toString(8)} <<'END'\n${Buffer.from(content).toString("base64")}\nEND\n`,
-  );
-  return `umask 077
-save() {
-  base64 -d > ".$1.new" && chmod "$2" ".$1.new" && sync ".$1.new" && mv -f ".$1.new" "$1" ||
-    fail "cannot write /etc/quorate/$1"
-}
-${saved.join("")}`;
+/** Returns the arguments for the shell function `save_files`. */
+export function fileArguments(files: readonly SecretFile[]): string[] {
+  return files.flatMap(({ name, content, mode }) => [
+    name,
+    mode.toString(8),
+    Buffer.from(content).toString("base64"),
+  ]);
 }
 
-function preparationStart({ node, document, keys, service }: Preparation): string {
+function preparationScript({ node, document, keys, service }: Preparation, lastPiece: string): string {
   const files = [
     ...keys,
     { name: "cluster.conf", content: encodeText(document), mode: 0o644 },
     { name: "node.env", content: Buffer.from(`QUORATE_NODE_ID=${node}\n`), mode: 0o644 },
   ];
-  return `${SHELL_START}${LOCK}${NEVER_RAN}${shellVariables({ node, service: service ?? "" })}
-umask 077
-mkdir -p /etc/quorate && cd /etc/quorate || fail "cannot make /etc/quorate"
-if [ -e cluster.conf ] && [ ! -e cluster.conf.before-up ]; then cp -p cluster.conf cluster.conf.before-up; fi
-${savedFiles(files)}
-rm -rf /var/lib/quorate || fail "cannot empty /var/lib/quorate"
-[ -z "$service" ] || systemctl --quiet disable "$service" || fail "cannot disable $service"
-`;
+  return lockedScript(
+    [common.saveFiles, setup.prepare, lastPiece],
+    { node, service: service ?? "" },
+    fileArguments(files),
+  );
 }
 
 /** `keys` is the digest of the other hosts' keys. It is checked because a concurrent setup may have changed them. */
 export function startScript(keys: string): string {
-  return `${SHELL_START}${LOCK}${shellVariables({ keys })}
-cd /etc/quorate || fail "/etc/quorate is gone"
-[ "$(${KEYS_DIGEST})" = "$keys" ] ||
-  fail "somebody else has changed the keys of this host meanwhile"
-said=$(systemctl daemon-reload 2>&1) || fail "$said"
-if grep -Eq '^[[:space:]]*machines[[:space:]:]*[{]' cluster.conf; then
-  said=$(systemctl enable quorate-gates 2>&1) || fail "$said"
-fi
-said=$(systemctl enable --now quorate 2>&1) || fail "$said"
-`;
+  return lockedScript([common.keysDigest, setup.firstStart], { keys });
 }

@@ -1,19 +1,16 @@
-/**
- * The helper program that sends and receives ARP and NDP, because Node has no raw sockets. It is written in Perl
- * because every Debian host has perl-base (arping has no NDP, and ndsend is not packaged). It stays running, so an
- * announcement takes 0.1 ms instead of a process start.
- *
- * It reads one command per line and replies `ok ID`, `held ID` (a gate dropped the frame) or `failed ID MESSAGE`:
- * - `announce ID DEVICE ADDRESS` sends gratuitous ARP (request and reply), or an unsolicited neighbour advertisement.
- * - `ask ID DEVICE ADDRESS MS` sends an ARP probe or a neighbour solicitation, and replies after listening for MS.
- * - `watch ID [DEVICE,ADDRESS …]` replaces the list of watched addresses.
- *
- * It also prints `claim DEVICE ADDRESS MAC` when another host claims a watched address, and `lost DEVICE` when it can
- * no longer watch a device. A socket filter drops all other frames, so the helper sleeps until a claim arrives. It
- * exits when its standard input closes. Neighbour advertisements use an ICMPv6 socket, so they pass through the gate's
- * ip6 table.
- */
-export const LINK_HELPER_SOURCE = String.raw`
+# The helper program that sends and receives ARP and NDP, because Node has no raw sockets. It is written in Perl
+# because every Debian host has perl-base (arping has no NDP, and ndsend is not packaged). It stays running, so an
+# announcement takes 0.1 ms instead of a process start.
+#
+# It reads one command per line and replies `ok ID`, `held ID` (a gate dropped the frame) or `failed ID MESSAGE`:
+# - `announce ID DEVICE ADDRESS` sends gratuitous ARP (request and reply), or an unsolicited neighbour advertisement.
+# - `ask ID DEVICE ADDRESS MS` sends an ARP probe or a neighbour solicitation, and replies after listening for MS.
+# - `watch ID [DEVICE,ADDRESS ...]` replaces the list of watched addresses.
+#
+# It also prints `claim DEVICE ADDRESS MAC` when another host claims a watched address, and `lost DEVICE` when it can
+# no longer watch a device. A socket filter drops all other frames, so the helper sleeps until a claim arrives. It
+# exits when its standard input closes. Neighbour advertisements use an ICMPv6 socket, so they pass through the gate's
+# ip6 table.
 use strict;
 use warnings;
 use Socket qw(AF_INET AF_INET6 SOCK_DGRAM SOCK_RAW SOL_SOCKET inet_pton pack_sockaddr_in6);
@@ -24,12 +21,12 @@ $0 = "quorate-announcer";
 $| = 1;
 my ($ETH_ARP, $ETH_IPV6, $AF_PACKET, $ICMPV6) = (0x0806, 0x86dd, 17, 58);
 my %watching;
-my %asked;
+my %probe_timeouts;
 my $sender;
 my ($claim_second, $claims) = (0, 0);
-my %own;
+my %own_macs;
 
-sub device_of {
+sub index_and_mac {
   my ($name) = @_;
   socket(my $socket, AF_INET, SOCK_DGRAM, 0) or die "socket: $!\n";
   my $request = pack("a16 x24", $name);
@@ -52,22 +49,22 @@ sub bytes_of {
   return inet_pton(is_ipv6($address) ? AF_INET6 : AF_INET, $address) // die "no address: $address\n";
 }
 
-sub held { return $!{EPERM} || $!{ENOBUFS} }
+sub was_dropped { return $!{EPERM} || $!{ENOBUFS} }
 
 sub send_frame {
   my ($protocol, $index, $to, $frame) = @_;
-  # Kept open: closing a packet socket waits for the kernel's readers, some 10 ms.
+  # The socket stays open, because closing a packet socket waits about 10 ms for the kernel's readers.
   if (!$sender) {
     socket($sender, $AF_PACKET, SOCK_RAW, 0) or die "packet socket: $!\n";
   }
   return "ok" if defined send($sender, $frame, 0, link_address($protocol, $index, $to));
-  return "held" if held();
+  return "held" if was_dropped();
   die "send: $!\n";
 }
 
 sub send_arp {
   my ($device, $operation, $sender, $target_mac, $target) = @_;
-  my ($index, $mac) = device_of($device);
+  my ($index, $mac) = index_and_mac($device);
   my $broadcast = "\xff" x 6;
   $target_mac //= $mac;
   my $frame = $broadcast . $mac . pack("n", $ETH_ARP)
@@ -85,7 +82,7 @@ sub checksum {
 
 sub ask_ipv6 {
   my ($device, $target) = @_;
-  my ($index, $mac) = device_of($device);
+  my ($index, $mac) = index_and_mac($device);
   my $tail = substr($target, 13);
   my $group = "\xff\x02" . ("\0" x 9) . "\x01\xff" . $tail;
   my $source = "\0" x 16;
@@ -99,7 +96,7 @@ sub ask_ipv6 {
 
 sub announce_ipv6 {
   my ($device, $target) = @_;
-  my ($index, $mac) = device_of($device);
+  my ($index, $mac) = index_and_mac($device);
   my $router = 0;
   if (open(my $file, "<", "/proc/sys/net/ipv6/conf/$device/forwarding")) {
     $router = (readline($file) // 0) + 0;
@@ -110,9 +107,9 @@ sub announce_ipv6 {
   bind($socket, pack_sockaddr_in6(0, $target)) or die "the address is not on this host: $!\n";
   my $flags = 0x20000000 | ($router ? 0x80000000 : 0);
   my $body = pack("C C n N", 136, 0, 0, $flags) . $target . pack("C C", 2, 1) . $mac;
-  my $everybody = inet_pton(AF_INET6, "ff02::1");
-  return "ok" if defined send($socket, $body, 0, pack_sockaddr_in6(0, $everybody, $index));
-  return "held" if held();
+  my $all_nodes = inet_pton(AF_INET6, "ff02::1");
+  return "ok" if defined send($socket, $body, 0, pack_sockaddr_in6(0, $all_nodes, $index));
+  return "held" if was_dropped();
   die "send: $!\n";
 }
 
@@ -132,8 +129,8 @@ sub ask {
   return send_arp($device, 1, "\0" x 4, "\0" x 6, $bytes);
 }
 
-# Accepts frames in which the word at the offset is one of these, after the given tests.
-sub filter_of {
+# Builds a BPF program that accepts a frame if it passes the byte tests and has one of these words at the offset.
+sub build_filter {
   my ($tests, $offset, @words) = @_;
   my @program;
   for my $test (@$tests) {
@@ -155,7 +152,7 @@ sub attach {
 
 sub open_watch {
   my ($protocol, $index, $program) = @_;
-  # Bound to its protocol only once the filter is in place, so that nothing else ever gets in.
+  # The socket is bound to its protocol only after the filter is attached, so that it never receives other frames.
   socket(my $socket, $AF_PACKET, SOCK_RAW, 0) or die "packet socket: $!\n";
   attach($socket, $program);
   bind($socket, link_address($protocol, $index, "\0" x 6)) or die "bind: $!\n";
@@ -171,7 +168,7 @@ sub lost {
 
 sub watch_device {
   my ($device, @addresses) = @_;
-  my ($index) = device_of($device);
+  my ($index) = index_and_mac($device);
   my $watch = $watching{$device};
   $watch = $watching{$device} = { index => $index } if !$watch || $watch->{index} != $index;
   my %address_of = map { (bytes_of($_) => $_) } @addresses;
@@ -179,11 +176,11 @@ sub watch_device {
   my @ipv4 = map { unpack("N", $_) } grep { length == 4 } sort keys %address_of;
   my @ipv6 = map { unpack("x12 N", $_) } grep { length == 16 } sort keys %address_of;
   my %programs = (
-    $ETH_ARP => filter_of([], 28, @ipv4),
-    $ETH_IPV6 => filter_of([[20, $ICMPV6], [54, 136]], 74, @ipv6),
+    $ETH_ARP => build_filter([], 28, @ipv4),
+    $ETH_IPV6 => build_filter([[20, $ICMPV6], [54, 136]], 74, @ipv6),
   );
   for my $protocol ($ETH_ARP, $ETH_IPV6) {
-    # One that has nothing to watch any more is deaf, not closed: see send_frame.
+    # A socket with nothing left to watch gets a filter that drops everything, because closing it is slow.
     if (my $socket = $watch->{sockets}{$protocol}) { attach($socket, $programs{$protocol}) }
     elsif ($protocol == $ETH_ARP ? @ipv4 : @ipv6) {
       $watch->{sockets}{$protocol} = open_watch($protocol, $index, $programs{$protocol});
@@ -205,13 +202,13 @@ sub watch {
   return "ok";
 }
 
-# A second card of this host in the same network answers for all its addresses, with its own MAC.
-sub look_at_cards {
-  %own = ();
+# A second NIC of this host in the same network answers for all the host's addresses with its own MAC, which is no claim.
+sub read_own_macs {
+  %own_macs = ();
   open(my $file, "<", "/proc/net/dev") or return;
   while (defined(my $line = readline($file))) {
-    my (undef, $mac) = $line =~ /^\s*([^\s:]+):/ ? eval { device_of($1) } : ();
-    $own{$mac} = 1 if defined $mac;
+    my (undef, $mac) = $line =~ /^\s*([^\s:]+):/ ? eval { index_and_mac($1) } : ();
+    $own_macs{$mac} = 1 if defined $mac;
   }
 }
 
@@ -223,34 +220,34 @@ sub receive {
       lost($device) if !($!{EAGAIN} || $!{EINTR});
       return;
     }
-    # For another host, as the kernel marks what is tagged for a VLAN that has no interface here: another network's.
+    # The kernel marks a frame as PACKET_OTHERHOST if its VLAN has no interface here, so it belongs to another network.
     next if (unpack("S n i S C", $from))[4] == 3;
     my $address = $watching{$device}{addresses}{ substr($frame, $protocol == $ETH_ARP ? 28 : 62, $protocol == $ETH_ARP ? 4 : 16) };
     my $mac = substr($frame, $protocol == $ETH_ARP ? 22 : 6, 6);
     my @from = ($mac, substr($frame, 6, 6));
-    next if !defined $address || grep { $own{$_} } @from;
-    # A flood of claims is as good as twenty a second.
+    next if !defined $address || grep { $own_macs{$_} } @from;
+    # Claims are limited to twenty a second, because a flood carries no more information.
     my $second = time;
     ($claim_second, $claims) = ($second, 0) if $second != $claim_second;
     next if ++$claims > 20;
-    look_at_cards();
-    next if grep { $own{$_} } @from;
+    read_own_macs();
+    next if grep { $own_macs{$_} } @from;
     print "claim $device $address ", join(":", map { sprintf("%02x", $_) } unpack("C6", $mac)), "\n";
   }
 }
 
-sub obey {
+sub run_command {
   my ($verb, $id, @words) = split(/ /, $_[0]);
-  my $answer = eval {
+  my $reply = eval {
     $verb eq "announce" ? announce(@words) : $verb eq "ask" ? ask(@words) : $verb eq "watch" ? watch(@words) : die "what?\n";
   };
-  my $fault = $@;
-  chomp $fault;
-  if ($verb eq "ask" && ($answer // "") eq "ok") {
-    $asked{$id} = $words[2] / 1000;
+  my $error = $@;
+  chomp $error;
+  if ($verb eq "ask" && ($reply // "") eq "ok") {
+    $probe_timeouts{$id} = $words[2] / 1000;
     return;
   }
-  print defined $answer ? "$answer $id\n" : "failed $id $fault\n";
+  print defined $reply ? "$reply $id\n" : "failed $id $error\n";
 }
 
 my $pending = "";
@@ -263,21 +260,20 @@ while (1) {
     push @sockets, [$device, $_, $sockets->{$_}] for sort keys %$sockets;
   }
   vec($bits, fileno($_->[2]), 1) = 1 for @sockets;
-  # Waited for here and not by who asks: on a busy host he would wake once more, and count what we have not read yet.
-  my ($wait) = sort { $a <=> $b } map { $_ > 0 ? $_ : 0 } values %asked;
+  # The helper times each probe itself, because on a busy host the caller's timer could fire before a claim is read.
+  my ($wait) = sort { $a <=> $b } map { $_ > 0 ? $_ : 0 } values %probe_timeouts;
   my ($ready, $left) = select($bits, undef, undef, $wait);
   next if $ready < 0;
-  if (defined $wait) { $_ -= $wait - $left for values %asked }
+  if (defined $wait) { $_ -= $wait - $left for values %probe_timeouts }
   for my $entry (@sockets) {
     receive(@$entry) if vec($bits, fileno($entry->[2]), 1) && $watching{ $entry->[0] };
   }
-  for my $id (grep { $asked{$_} <= 0 } keys %asked) {
-    delete $asked{$id};
+  for my $id (grep { $probe_timeouts{$_} <= 0 } keys %probe_timeouts) {
+    delete $probe_timeouts{$id};
     print "ok $id\n";
   }
   next if !vec($bits, fileno(STDIN), 1);
   my $count = sysread(STDIN, $pending, 65536, length $pending);
   exit 0 if !$count;
-  obey($1) while $pending =~ s/^([^\n]*)\n//;
+  run_command($1) while $pending =~ s/^([^\n]*)\n//;
 }
-`;

@@ -1,0 +1,10 @@
+/** The text of this package's shell and Perl programs; deploy/build/embed.ts puts it into the bundles. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+
+const read = (path: string) => readFileSync(join(import.meta.dirname, path), "utf8");
+
+export const LINK_HELPER_SOURCE = read("announcer/link-helper.pl");
+export const STORAGE_PROBE_SOURCE = read("storage-probe/storage-probe.pl");
+export const START_SERVICE_SCRIPT = read("managed-service/start-service.sh");
+export const KERNEL_FACTS_SCRIPT = read("offers/kernel-facts.sh");

@@ -1,0 +1,2 @@
+# shellcheck shell=sh
+output=$(systemctl disable --now quorate 2>&1) || fail "$output"
