@@ -16,6 +16,7 @@ if [ ! -x "$node" ]; then
 fi
 mkdir -p "$target/deploy/setup" "$target/packages/cli"
 cp -L "$node" "$target/node"
+cp "$root/VERSION" "$target/"
 cp "$root/deploy/setup/launch" "$target/deploy/setup/"
 for program in packages/cli $(cd "$root" && echo services/*); do
   mkdir -p "$target/$program/dist"

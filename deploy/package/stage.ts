@@ -103,11 +103,11 @@ Description: high availability for virtual-machine hosts
 `;
 }
 
-function changelog({ version, commit, epoch }: Release): string {
+function changelog({ version, epoch }: Release): string {
   const date = new Date(epoch * 1000).toUTCString().replace("GMT", "+0000");
   return `quorate (${version}) stable; urgency=medium
 
-  * Made of commit ${commit}.
+  * Built from the sources that the version names.
 
  -- ${MAINTAINER}  ${date}
 `;

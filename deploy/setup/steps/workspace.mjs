@@ -16,6 +16,7 @@ import { join } from "node:path";
 import { lastLines, runQuietly } from "./process.mjs";
 import { SetupStop, log } from "./report.mjs";
 import { toolchainEnvironment, toolchainNode } from "./toolchain.mjs";
+import { buildVersion } from "./version.mjs";
 
 /**
  * Hashes every file that determines the contents of node_modules.
@@ -63,16 +64,23 @@ export async function ensureDependencies(root) {
 }
 
 /**
- * Builds the bundles in dist/ of each service and of the CLI. turbo skips those that are up to date.
+ * Builds the bundles in dist/ of each service and of the CLI. turbo skips those that are up to date. The bundles
+ * read their version from the file VERSION, which is written outside turbo so that it never comes from the cache.
  * @param {string} root
  */
 export async function ensureBuild(root) {
+  const versionFile = join(root, "VERSION");
+  const version = `${buildVersion(root)}\n`;
+  const isCurrent = existsSync(versionFile) && readFileSync(versionFile, "utf8") === version;
+  // A build that fails halfway leaves bundles of two versions, which must claim neither.
+  if (!isCurrent) rmSync(versionFile, { force: true });
   const env = toolchainEnvironment(root);
   const args = ["run", "build", "--output-logs=errors-only", "--ui=stream"];
   const result = await runQuietly("turbo", args, { cwd: root, env });
   if (result.exitCode !== 0) {
     throw new SetupStop(`the build failed (exit ${result.exitCode}):\n${lastLines(result.output, 60)}`);
   }
+  if (!isCurrent) writeFileSync(versionFile, version);
 }
 
 /**

@@ -112,9 +112,7 @@ describe("launch", () => {
     const directory = mkdtempSync(join(tmpdir(), "quorate-launch-"));
     try {
       symlinkSync(join(root, "packages/cli/bin/quorate"), join(directory, "corolistener"));
-      const { version } = JSON.parse(readFileSync(join(root, "packages/cli/package.json"), "utf8")) as {
-        version: string;
-      };
+      const version = readFileSync(join(root, "VERSION"), "utf8");
       const end = spawnSync(join(directory, "corolistener"), ["--version"], { encoding: "utf8" });
       expect(end.stdout + end.stderr).toContain(version);
     } finally {

@@ -17,7 +17,7 @@ export { StallWatch } from "./process/stall-watch.ts";
 export { warmUpWhenSettled } from "./process/warm-up.ts";
 export { ReportQueue } from "./telemetry/report-queue.ts";
 export { SUCCESSOR_VARIABLE, SUCCESSOR_READY, type TakeoverMessage } from "./process/successor.ts";
-export { QUORATE_VERSION } from "./version.ts";
+export { installedVersion, QUORATE_VERSION } from "./version.ts";
 
 // The bus: the connection to the local nats-server, its credentials, and events.
 export { Bus, type BusSubscription } from "./bus/bus.ts";
@@ -84,7 +84,7 @@ export {
 export { DecisionRecorder, DECISION_BUFFER_SIZE, recordBus } from "./telemetry/decision-recorder.ts";
 
 // Recordings of the cores' inputs and results, for replay.
-export { InputRecorder, programDigest } from "./recording/input-recorder.ts";
+export { InputRecorder } from "./recording/input-recorder.ts";
 export {
   VM_CORES,
   type VmCore,

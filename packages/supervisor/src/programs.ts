@@ -1,6 +1,7 @@
 import { accessSync, constants, existsSync, readdirSync, readFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { type NodeId, QuorateError, SERVICES, type ServiceName } from "@quorate/contracts";
+import { installedVersion } from "@quorate/runtime";
 
 /** One process of a node. A process without a pid file is recognised by its exact `args`. */
 export interface Program {
@@ -153,7 +154,8 @@ export function nodePrograms(paths: ProgramPaths): Program[] {
       },
       urgent: !BACKGROUND_SERVICES.includes(service),
       hasSuccessors: true,
-      content: () => [process.env["QUORATE_LOG_LEVEL"] ?? "", ...programFiles(entry)],
+      // A service whose bundle is unchanged is replaced too, because it would keep reporting the previous version.
+      content: () => [installedVersion(), process.env["QUORATE_LOG_LEVEL"] ?? "", ...programFiles(entry)],
     };
   });
   return [nats, ...services];

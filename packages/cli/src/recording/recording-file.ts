@@ -92,7 +92,7 @@ export function writeRecording(path: string, bytes: Uint8Array): void {
 export function readRecording(path: string, force: boolean): Recording {
   const lines = sealedLines(path, inflate(path));
   const header = parseLine(path, lines[0] ?? "", 1, HeaderSchema);
-  checkVersion(path, header, force);
+  checkVersion(path, "line 1", header, force);
   const services: ServiceRecording[] = [];
   let open: { head: Of<"service">; segments: RecordedSegment[] } | null = null;
   for (const [index, text] of lines.slice(1).entries()) {
@@ -102,6 +102,8 @@ export function readRecording(path: string, force: boolean): Recording {
     switch (line.kind) {
       case "service":
         if (open !== null) throw out("a service begins before the last one has ended");
+        // During an upgrade, a service may run another version than the command that wrote the header.
+        checkVersion(path, `line ${number} (${line.service} of node ${line.node})`, line, force);
         open = { head: line, segments: [] };
         break;
       case "segment":
@@ -182,19 +184,25 @@ function parseLine<Schema extends z.ZodType>(
   );
 }
 
-function checkVersion(path: string, header: RecordingHeader, force: boolean): void {
-  if (header.format !== RECORDING_FORMAT) {
+function checkVersion(
+  path: string,
+  place: string,
+  { format, version }: Pick<RecordingHeader, "format" | "version">,
+  force: boolean,
+): void {
+  const remedy = `Replay it with version ${version}. If its nodes run different versions, run \`quorate record\` on each.`;
+  if (format !== RECORDING_FORMAT) {
     throw invalid(
       path,
-      `line 1: it has format ${header.format}; this version reads ${RECORDING_FORMAT}.`,
-      `Replay it with version ${header.version} of Quorate.`,
+      `${place}: version ${version} recorded it in format ${format}; this version reads only format ${RECORDING_FORMAT}.`,
+      remedy,
     );
   }
-  if (header.version !== QUORATE_VERSION && !force) {
+  if (version !== QUORATE_VERSION && !force) {
     throw invalid(
       path,
-      `line 1: version ${header.version} recorded it, this is ${QUORATE_VERSION}, which may decide differently.`,
-      `Replay it with version ${header.version}, or add --force to see what this version would have decided.`,
+      `${place}: version ${version} recorded it, this is ${QUORATE_VERSION}, which may decide differently.`,
+      `${remedy} Or add --force to see what this version would have decided.`,
     );
   }
 }

@@ -1,5 +1,4 @@
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { QuorateError } from "@quorate/contracts";
 import { PackedList } from "./packed-list.ts";
@@ -158,7 +157,7 @@ function* linesOf(
     kind: "service",
     format: RECORDING_FORMAT,
     version: QUORATE_VERSION,
-    build: programDigest(process.argv[1] ?? ""),
+    build: QUORATE_VERSION,
     ...source,
     recordedAt: new Date().toISOString(),
   };
@@ -175,16 +174,4 @@ function* linesOf(
     }
   }
   yield `{"kind":"end","steps":${steps},"decisions":"${digest.digest("hex")}","state":${encodeTagged(last)}}`;
-}
-
-/**
- * Returns a digest of a bundled program, which tells two builds of one version apart, or "unknown" if it cannot be
- * read.
- */
-export function programDigest(path: string): string {
-  try {
-    return createHash("sha256").update(readFileSync(path)).digest("hex").slice(0, 12);
-  } catch {
-    return "unknown";
-  }
 }

@@ -3,11 +3,10 @@ import { EXIT_CODES, type NodeId, QuorateError } from "@quorate/contracts";
 import {
   type Bus,
   encodeTagged,
-  programDigest,
+  QUORATE_VERSION,
   RECORDED_SERVICES,
   type RecordedService,
 } from "@quorate/runtime";
-import { serviceEntry } from "@quorate/supervisor";
 import type { CommandResult } from "../../output.ts";
 import {
   type Missing,
@@ -119,9 +118,10 @@ function replayLines(replay: ServiceReplay): string[] {
     const equal = `${who}: ${what}: equal, digest ${digest.slice(0, 12)}`;
     return thrown === null ? [equal] : [equal, `  it crashed at the last step, here too: ${thrown}`];
   }
-  const here = programDigest(serviceEntry(replay.service));
   const other =
-    here === replay.build ? "" : ` (build ${replay.build} recorded it, ${here} is installed here)`;
+    replay.build === QUORATE_VERSION
+      ? ""
+      : ` (version ${replay.build} recorded it, this is ${QUORATE_VERSION})`;
   return [`${who}: NOT EQUAL at step ${difference.step}${other}`, ...differenceLines(difference)];
 }
 
