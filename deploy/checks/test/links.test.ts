@@ -24,7 +24,7 @@ function anchorsOf(path: string): string[] {
 }
 
 const pages = [
-  join(root, "README.md"),
+  ...["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"].map((name) => join(root, name)),
   ...markdownIn(join(root, "docs")),
   ...markdownIn(join(root, "deploy")),
 ];

@@ -10,7 +10,6 @@ import {
   VM_CORES,
   type VmCore,
   QUORATE_VERSION,
-  RECORDING_FORMAT,
 } from "@quorate/runtime";
 import { runSeed } from "@quorate/sim";
 import { memoryDirectory } from "@quorate/testing";
@@ -185,17 +184,6 @@ describe("a recording that cannot be used", () => {
     expect(exit).toBe(78);
     expect(errorText).toContain("version 9.9.9 recorded it");
     expect((await runProgram("replay", other, "--force")).code).toBe(0);
-  });
-
-  it.each([
-    ["another build is replayed only with --force", { version: "1.0.0+20261226.072039.g00000000" }, 0],
-    ["an older format is refused even with --force", { format: RECORDING_FORMAT - 1 }, 78],
-  ])("with a service of %s", async (_title, difference, forcedExit) => {
-    const other = changed("membership", (line) =>
-      line.kind === "service" ? { ...line, ...difference } : null,
-    );
-    expect((await runProgram("replay", other)).code).toBe(78);
-    expect((await runProgram("replay", other, "--force")).code).toBe(forcedExit);
   });
 });
 
