@@ -1,3 +1,4 @@
+import { receivedCode } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { commitDoubts, versionList } from "@quorate/queries";
 import { findVersion } from "../src/commands/config/restore-version.ts";
@@ -40,7 +41,7 @@ describe("the history of the configuration", () => {
       ref,
       storedAt: "",
       from: null,
-      reason: { code: "", message: "" },
+      reason: { code: receivedCode(""), message: "" },
     }));
     const versions = versionList({ entries, committed: null, elsewhere: [], leftOut: [] });
     const found = (wanted: string) => findVersion(versions, wanted).ref.digest;

@@ -1,5 +1,5 @@
 import { parseConfiguration, type ServiceReply, type Snapshot, statusOf } from "@quorate/queries";
-import type { PeersMessage, QuorumMessage, ReportMessage } from "@quorate/contracts";
+import { type PeersMessage, type QuorumMessage, receivedCode, type ReportMessage } from "@quorate/contracts";
 import { initialState } from "@quorate/core-quorum";
 import { describe, expect, it } from "vitest";
 import { statusText } from "../src/commands/status/status-text.ts";
@@ -7,7 +7,7 @@ import { CLUSTER_CONF } from "@quorate/testing";
 
 const NOW_US = 100_000_000;
 const ref = { term: 7, version: 3, digest: "ab".repeat(32) };
-const reason = { code: "MASTER", message: "Master of term 7, acknowledged by a quorum." };
+const reason = { code: "MASTER" as const, message: "Master of term 7, acknowledged by a quorum." };
 const bootId = "0123456789abcdef";
 
 function reply<Value>(value: Value, ageMs: number): ServiceReply<Value> {
@@ -55,7 +55,7 @@ const peers: PeersMessage = {
     incarnation: 3,
     config: ref,
     links: [{ ring: 0, hears: true, heard: true, lossPercent: 0 }],
-    reason: { code: "HEARD", message: "Heard in both directions." },
+    reason: { code: receivedCode("HEARD"), message: "Heard in both directions." },
   })),
   networks: [{ device: "vmbr0", addresses: ["172.31.223.100"], ring: 0, sides: [[2, 4, 8]], unknown: [] }],
 };
@@ -66,7 +66,7 @@ const report: ReportMessage = {
   generation: 1,
   gate: "open",
   shutConfirmed: null,
-  able: { ok: true, code: "", message: "" },
+  able: { ok: true, code: receivedCode(""), message: "" },
   cleanUnderTerm: 7,
   address: "present",
   service: "ready",
@@ -181,7 +181,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
       ...peer,
       state: "failed" as const,
       reason: {
-        code: "silent",
+        code: "silent" as const,
         message: `Node ${peer.node} has been silent for longer than the token of 1000 ms.`,
       },
     }));
@@ -337,7 +337,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
   });
 
   it("shows membership's problems and its counters of refused datagrams", () => {
-    const taken = { code: "PORT_TAKEN", message: "UDP port 5405 is taken.", facts: { ring: 0 } };
+    const taken = { code: "PORT_TAKEN" as const, message: "UDP port 5405 is taken.", facts: { ring: 0 } };
     const counters = { refused_replayed: 3, refused_foreign_key: 0, heartbeats_sent: 9 };
     const status = statusOf(snapshot({ peers: reply({ message: peers, counters, problems: [taken] }, 50) }));
     expect(status.degraded).toEqual([taken]);
@@ -347,9 +347,9 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
 
   it("merges duplicate problems into the one with a remedy, and keeps different ones with the same code", () => {
     const message = "vmbr0 has no link.";
-    const known = { code: "NO_CARRIER", message, facts: { remedy: "Check the cable." } };
-    const off = { code: "DISARMED", message: "Off.", facts: { remedy: "quorate arm" } };
-    const amnesic = { code: "AMNESIC", message: "This node lost its state." };
+    const known = { code: "NO_CARRIER" as const, message, facts: { remedy: "Check the cable." } };
+    const off = { code: "DISARMED" as const, message: "Off.", facts: { remedy: "quorate arm" } };
+    const amnesic = { code: "AMNESIC" as const, message: "This node lost its state." };
     const other = { ...known, message: "vmbr1 has no link." };
     const status = statusOf(
       snapshot({
@@ -376,7 +376,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
 
   it("does not claim that a master that cannot serve holds the address", () => {
     const message = "The master, node 4, cannot serve: The network interface vmbr9 does not exist.";
-    const problems = [{ code: "MASTER_UNABLE", message }];
+    const problems = [{ code: "MASTER_UNABLE" as const, message }];
     const asSlave = reply({ ...quorum, node: 2, role: "slave" as const, problems }, 100);
     const status = statusOf(snapshot({ nodeId: 2, quorum: asSlave }));
     expect(status.summary).toContain("is master of term 7 but cannot serve 172.31.223.100");
@@ -388,7 +388,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     expect(degraded).toMatchObject([
       { code: "DISK_FULL", message: expect.stringContaining("/state has only 4 KB left") },
     ]);
-    const problem = { code: "DISK_FULL", message: "The disk refuses it." };
+    const problem = { code: "DISK_FULL" as const, message: "The disk refuses it." };
     const own = snapshot({ stateFreeBytes: 0, quorum: reply({ ...quorum, problems: [problem] }, 0) });
     expect(statusOf(own).degraded).toEqual([problem]);
     expect(statusOf(snapshot({ stateFreeBytes: null })).degraded).toEqual([]);

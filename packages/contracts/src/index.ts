@@ -4,6 +4,8 @@ export * from "./cluster-config.ts";
 export * from "./messages/cluster-records.ts";
 export * from "./util/compiled.ts";
 export * from "./messages/journal.ts";
+export * from "./messages/reason.ts";
+export * from "./reasons/problems.ts";
 export * from "./reasons/rules.ts";
 export * from "./errors/errors.ts";
 export * from "./evaluator-state.ts";

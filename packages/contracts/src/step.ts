@@ -1,4 +1,4 @@
-import type { Reason } from "./messages/local.ts";
+import type { ReceivedReason } from "./messages/reason.ts";
 
 /**
  * The dependencies of every service's loop. The service supplies real ones. The simulator supplies ones that can inject
@@ -28,7 +28,7 @@ export interface StepResult<State, Effect> {
   /** What the shell must do, in this order. */
   readonly effects: readonly Effect[];
   /** What was decided and why, for the log and the journal. */
-  readonly reasons: readonly Reason[];
+  readonly reasons: readonly ReceivedReason[];
   /** The shell must call `step` again by this instant, with a `tick` if there is no other input. */
   readonly wakeAtUs: number;
 }

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { issuedBy, issuerOf, IssuerSchema, REQUESTS } from "../src/index.ts";
 
 const REASON = {
-  code: "operator_arm",
+  code: "operator_arm" as const,
   message: "Automation is on again. All nodes know it.",
   facts: { node: 2 },
 };

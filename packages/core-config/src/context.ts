@@ -1,4 +1,9 @@
-import { compareConfigRefs, type ConfigRef, type QuorumMessage, type Reason } from "@quorate/contracts";
+import {
+  compareConfigRefs,
+  type ConfigRef,
+  type QuorumMessage,
+  type ReceivedReason,
+} from "@quorate/contracts";
 import type { RevisionTools, StoredRevision } from "./revisions.ts";
 import type { ProposalResult, ConfigStoreEffect, ConfigStoreEvent, ConfigStoreState } from "./state.ts";
 
@@ -14,7 +19,7 @@ export function change(context: StepContext, part: Partial<ConfigStoreState>): v
   context.state = { ...context.state, ...part };
 }
 
-export function emitEvent(context: StepContext, event: ConfigStoreEvent, reason: Reason): void {
+export function emitEvent(context: StepContext, event: ConfigStoreEvent, reason: ReceivedReason): void {
   context.effects.push({ kind: "event", event, reason });
 }
 
@@ -63,7 +68,7 @@ export function refuse(
   context: StepContext,
   ref: ConfigRef,
   from: number | null,
-  reason: Reason,
+  reason: ReceivedReason,
   forUs: number,
 ): void {
   const known = context.state.refused;

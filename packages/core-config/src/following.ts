@@ -2,6 +2,7 @@ import {
   type ClusterConfig,
   compareConfigRefs,
   type ConfigRef,
+  type Problem,
   type QuorumMessage,
   type Reason,
 } from "@quorate/contracts";
@@ -84,7 +85,7 @@ export function follow(context: StepContext, quorum: QuorumMessage): void {
     return;
   }
   if (sameContent(wanted, stored.ref)) {
-    const reason = {
+    const reason: Reason = {
       code: "RESTAMPED",
       message: `Node ${leader}, master of term ${wanted.term}, goes on with version ${wanted.version} of the configuration unchanged.`,
       facts: refFacts(wanted),
@@ -145,7 +146,7 @@ export function repair(context: StepContext, quorum: QuorumMessage): void {
   });
 }
 
-function forked(ours: ConfigRef, theirs: ConfigRef): Reason {
+function forked(ours: ConfigRef, theirs: ConfigRef): Problem {
   return {
     code: "CONFIG_FORKED",
     message: `There are two different configurations with the same version ${theirs.version} and term ${theirs.term}. This node keeps its own.`,

@@ -1,4 +1,4 @@
-import { compareConfigRefs, type ConfigRef, type QuorumMessage } from "@quorate/contracts";
+import { compareConfigRefs, type ConfigRef, type QuorumMessage, type Reason } from "@quorate/contracts";
 import { objectionToChange } from "./change-rules.ts";
 import { formatRef, type StoredRevision, sameContent, sameRef } from "./revisions.ts";
 import {
@@ -68,7 +68,7 @@ function takeHighestPriority(context: StepContext, quorum: QuorumMessage): boole
   const edited = swapped.ok ? context.tools.withVersion(swapped.text, version) : swapped;
   const verdict = edited.ok ? context.tools.read(edited.text, `version ${version}`) : edited;
   if (!edited.ok || !verdict.ok) {
-    const reason = verdict.ok
+    const reason: Reason = verdict.ok
       ? { code: "STICKINESS_FAILED", message: "The priorities could not be swapped." }
       : verdict.reason;
     refuse(context, { ...stored.ref, version }, self, reason, REFUSED_FOR_US);

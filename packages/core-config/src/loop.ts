@@ -3,12 +3,12 @@ import {
   type ClusterConfig,
   compareConfigRefs,
   type ConfigRef,
+  type ReceivedReason,
   type StepArguments,
   type LoopDeps,
   type NodeId,
   type PeersMessage,
   type QuorumMessage,
-  type Reason,
   type StepRecorder,
 } from "@quorate/contracts";
 import type { RevisionTools, StoredRevision } from "./revisions.ts";
@@ -27,16 +27,16 @@ import { stepConfigStore } from "./step.ts";
 export type WriteResult =
   | { readonly ok: true }
   /** `surelyAbsent` means that the revision is certainly not on disk, so that no restart will find it. */
-  | { readonly ok: false; readonly surelyAbsent: boolean; readonly reason: Reason };
+  | { readonly ok: false; readonly surelyAbsent: boolean; readonly reason: ReceivedReason };
 
 export type FetchResult =
-  | { readonly ok: true; readonly ref: ConfigRef; readonly text: string; readonly reason: Reason }
-  | { readonly ok: false; readonly reason: Reason };
+  | { readonly ok: true; readonly ref: ConfigRef; readonly text: string; readonly reason: ReceivedReason }
+  | { readonly ok: false; readonly reason: ReceivedReason };
 
 export interface ProposalRequest {
   readonly base: ConfigRef;
   readonly text: string;
-  readonly reason: Reason;
+  readonly reason: ReceivedReason;
   /** The request was forwarded by another node's config-distributor, and must not be forwarded again. */
   readonly forwarded: boolean;
   /** Creates a new version even if the text is unchanged. */
@@ -68,7 +68,7 @@ export interface ConfigStoreDeps extends LoopDeps {
     limitMs: number,
     answer: (result: ProposalResult) => void,
   ): void;
-  publishEvent(event: ConfigStoreEvent, reason: Reason, revision: StoredRevision): void;
+  publishEvent(event: ConfigStoreEvent, reason: ReceivedReason, revision: StoredRevision): void;
   /** Called after each batch of steps. */
   stepped(): void;
 }
@@ -98,7 +98,7 @@ export class ConfigStoreLoop {
     return this.#state;
   }
 
-  problems(): Reason[] {
+  problems(): ReceivedReason[] {
     return configStoreProblems(this.#state, this.#deps.nowUs());
   }
 

@@ -1,4 +1,4 @@
-import type { ClusterConfig, ConfigRef, NodeId, Reason } from "@quorate/contracts";
+import type { ClusterConfig, ConfigRef, NodeId, Reason, ReceivedReason } from "@quorate/contracts";
 
 /** The result of parsing a revision: the configuration, or why it is unusable (`file:line:column: problem; remedy`). */
 export type RevisionVerdict = { ok: true; config: ClusterConfig } | { ok: false; reason: Reason };
@@ -28,7 +28,7 @@ export interface StoredRevision {
    * init`, a repair, or a fetch while no master was known.
    */
   readonly from: NodeId | null;
-  readonly reason: Reason;
+  readonly reason: ReceivedReason;
   /**
    * This node stamped the revision as the first of a mastership that it won, and has not yet taken the highest
    * priority. The flag is stored with the revision, so that a restart neither skips the swap nor repeats it. Repeating

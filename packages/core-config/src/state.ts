@@ -5,7 +5,7 @@ import type {
   NodeId,
   PeersMessage,
   QuorumMessage,
-  Reason,
+  ReceivedReason,
 } from "@quorate/contracts";
 import type { StoredRevision } from "./revisions.ts";
 
@@ -20,7 +20,7 @@ export interface Proposal {
   readonly id: number;
   readonly base: ConfigRef;
   readonly text: string;
-  readonly reason: Reason;
+  readonly reason: ReceivedReason;
   /** The proposal was forwarded by another node's config-distributor, and must not be forwarded again. */
   readonly forwarded: boolean;
   /** Creates a new version even if the text is unchanged. */
@@ -71,13 +71,17 @@ export interface ConfigStoreState {
   /** A revision whose write may or may not have succeeded. No other content may take its (term, version). */
   readonly persistAgain: StoredRevision | null;
   readonly persistNotBeforeUs: number;
-  readonly storeProblem: Reason | null;
+  readonly storeProblem: ReceivedReason | null;
   readonly fetching: Fetching | null;
   readonly fetchFailures: number;
   readonly fetchNotBeforeUs: number;
   readonly nextAttempt: number;
   /** The newest revision that was refused, and why. */
-  readonly refused: { readonly ref: ConfigRef; readonly reason: Reason; readonly untilUs: number } | null;
+  readonly refused: {
+    readonly ref: ConfigRef;
+    readonly reason: ReceivedReason;
+    readonly untilUs: number;
+  } | null;
   /** The waiting proposals, oldest first, at most `PROPOSALS_MAX`. */
   readonly proposals: readonly Proposal[];
   readonly inFlight: ProposalInFlight | null;
@@ -96,12 +100,12 @@ export type ConfigStoreInput =
       readonly attempt: number;
       readonly ref: ConfigRef;
       readonly text: string;
-      readonly reason: Reason;
+      readonly reason: ReceivedReason;
     }
   | {
       readonly kind: "fetch-failed";
       readonly attempt: number;
-      readonly reason: Reason;
+      readonly reason: ReceivedReason;
     }
   | { readonly kind: "persisted"; readonly ref: ConfigRef }
   | {
@@ -109,14 +113,14 @@ export type ConfigStoreInput =
       readonly ref: ConfigRef;
       /** False when the revision may be on disk and be read after a restart. */
       readonly surelyAbsent: boolean;
-      readonly reason: Reason;
+      readonly reason: ReceivedReason;
     }
   | {
       readonly kind: "propose";
       readonly id: number;
       readonly base: ConfigRef;
       readonly text: string;
-      readonly reason: Reason;
+      readonly reason: ReceivedReason;
       readonly forwarded: boolean;
       readonly renews?: boolean;
     };
@@ -141,7 +145,7 @@ export type ConfigStoreEffect =
     }
   | { readonly kind: "forward"; readonly id: number; readonly to: NodeId; readonly proposal: Proposal }
   | { readonly kind: "answer"; readonly id: number; readonly result: ProposalResult }
-  | { readonly kind: "event"; readonly event: ConfigStoreEvent; readonly reason: Reason };
+  | { readonly kind: "event"; readonly event: ConfigStoreEvent; readonly reason: ReceivedReason };
 
 export type ConfigStoreEvent =
   | { readonly type: "proposed"; readonly old: ConfigRef; readonly new: ConfigRef }

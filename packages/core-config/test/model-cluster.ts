@@ -3,7 +3,7 @@
  * heartbeats that lose, delay, duplicate and reorder messages; disks that fail; and processes that crash at any point.
  * It checks INV-5 as it runs, and throws on a violation.
  */
-import { compareConfigRefs, type ConfigRef, type NodeId } from "@quorate/contracts";
+import { compareConfigRefs, type ConfigRef, type NodeId, receivedCode } from "@quorate/contracts";
 import {
   createConfigStore,
   type ProposalResult,
@@ -200,7 +200,7 @@ export class ModelCluster {
           incarnation: null,
           config: hint.ref,
           links: [],
-          reason: { code: "TEST", message: "test" },
+          reason: { code: receivedCode("TEST"), message: "test" },
         }));
         this.#input(peer, {
           kind: "peers",
@@ -281,7 +281,7 @@ export class ModelCluster {
       id,
       base: base.ref,
       text,
-      reason: { code: "OPERATOR", message: "test" },
+      reason: { code: receivedCode("OPERATOR"), message: "test" },
       forwarded: false,
     });
   }
@@ -355,7 +355,7 @@ export class ModelCluster {
     if (this.#happens(this.#faults.diskFailure)) {
       const surelyAbsent = this.#happens(0.5);
       if (!surelyAbsent && this.#happens(0.5)) this.#write(node, revision);
-      const reason = { code: "DISK_FULL", message: "full" };
+      const reason = { code: "DISK_FULL" as const, message: "full" };
       this.#input(node, { kind: "persist-failed", ref, surelyAbsent, reason });
       return;
     }

@@ -1,5 +1,11 @@
 import { createHash } from "node:crypto";
-import { type ClusterConfig, type ConfigRef, type QuorumMessage, quorumOf } from "@quorate/contracts";
+import {
+  type ClusterConfig,
+  type ConfigRef,
+  type QuorumMessage,
+  quorumOf,
+  receivedCode,
+} from "@quorate/contracts";
 import type { RevisionTools, StoredRevision } from "../src/index.ts";
 
 /** A configuration in a minimal test grammar: `cluster NAME`, `version N`, `note TEXT`, `node ID PRIO VOTES`. */
@@ -130,7 +136,7 @@ export function quorumMessage(part: Partial<QuorumMessage> & Pick<QuorumMessage,
     disarmedUntil: null,
     readmit: [],
     problems: [],
-    reason: { code: "TEST", message: "test" },
+    reason: { code: receivedCode("TEST"), message: "test" },
     ...part,
   };
 }

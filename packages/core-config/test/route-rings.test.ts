@@ -1,4 +1,4 @@
-import type { Peer } from "@quorate/contracts";
+import { type Peer, receivedCode } from "@quorate/contracts";
 import { expect, it } from "vitest";
 import { chooseRings, type RouteRings } from "../src/index.ts";
 
@@ -7,7 +7,7 @@ const SECOND_US = 1_000_000;
 /** Node 4, with each ring working or not. */
 function peer(...alive: boolean[]): Peer {
   const links = alive.map((isAlive, ring) => ({ ring, hears: isAlive, heard: isAlive, lossPercent: 0 }));
-  const reason = { code: "heard", message: "" };
+  const reason = { code: receivedCode("heard"), message: "" };
   const rest = { sinceUs: 0, lastHeardUs: 0, bootId: null, incarnation: null, config: null, reason };
   return { node: 4, state: "joined", links, ...rest };
 }

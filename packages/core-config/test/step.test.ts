@@ -1,4 +1,4 @@
-import type { QuorumMessage } from "@quorate/contracts";
+import { type QuorumMessage, receivedCode } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import {
   createConfigStore,
@@ -55,7 +55,7 @@ class TestStore {
   }
 
   propose(id: number, text: string): readonly ConfigStoreEffect[] {
-    const reason = { code: "operator", message: "test" };
+    const reason = { code: receivedCode("operator"), message: "test" };
     return this.give({ kind: "propose", id, base: this.state.stored.ref, text, reason, forwarded: false });
   }
 }
@@ -139,7 +139,7 @@ describe("a master", () => {
     const store = master();
     const [effect] = store.propose(1, configText(1, nodes, "a"));
     if (effect?.kind !== "persist") throw new Error("no persist");
-    const reason = { code: "DISK_FULL", message: "full" };
+    const reason = { code: "DISK_FULL" as const, message: "full" };
     const { ref } = effect.revision;
     expect(store.give({ kind: "persist-failed", ref, surelyAbsent: false, reason })).toEqual([]);
     expect(configStoreProblems(store.state, store.nowUs)).toEqual([reason]);
@@ -202,7 +202,7 @@ describe("a follower", () => {
     const [asked] = store.quorum({ ...following, committed: refOf(3, text) });
     if (asked?.kind !== "fetch") throw new Error("no fetch");
     store.quorum({ role: "slave", leader: 3, term: 4 });
-    const reason = { code: "x", message: "x" };
+    const reason = { code: receivedCode("x"), message: "x" };
     expect(
       store.give({ kind: "fetched", attempt: asked.attempt, ref: refOf(3, text), text, reason }),
     ).toEqual([]);
@@ -231,7 +231,7 @@ describe("a follower", () => {
       incarnation: null,
       config: promised,
       links: [],
-      reason: { code: "x", message: "x" },
+      reason: { code: receivedCode("x"), message: "x" },
     };
     const message = {
       stampUs: 0,
@@ -244,7 +244,7 @@ describe("a follower", () => {
     const [asked] = store.give({ kind: "peers", message });
     if (asked?.kind !== "fetch") throw new Error("no fetch");
     expect(asked.from).toBe(3);
-    const reason = { code: "x", message: "x" };
+    const reason = { code: receivedCode("x"), message: "x" };
     store.persist(store.give({ kind: "fetched", attempt: asked.attempt, ref: promised, text, reason }));
     expect(store.state.persisting).toMatchObject({ ref: { term: 3, version: 4 }, from: 1 });
   });
@@ -277,7 +277,7 @@ describe("a node that knows no master", () => {
       incarnation: null,
       config: refOf(term, text),
       links: [],
-      reason: { code: "TEST", message: "test" },
+      reason: { code: receivedCode("TEST"), message: "test" },
     };
     const { self } = store.state;
     const message = {
@@ -305,7 +305,7 @@ describe("a node that knows no master", () => {
     const [fetch] = store.quorum(alone);
     expect(fetch).toMatchObject({ kind: "fetch", from: 3, ref: refOf(5, newest) });
     if (fetch?.kind !== "fetch") throw new Error("nothing was fetched");
-    const reason = { code: "TEST", message: "test" };
+    const reason = { code: receivedCode("TEST"), message: "test" };
     const taken = store.give({
       kind: "fetched",
       attempt: fetch.attempt,
@@ -344,7 +344,7 @@ describe("a node that knows no master", () => {
     text: string,
   ): readonly ConfigStoreEffect[] {
     if (fetch?.kind !== "fetch") throw new Error("nothing was fetched");
-    const reason = { code: "TEST", message: "test" };
+    const reason = { code: receivedCode("TEST"), message: "test" };
     return store.give({ kind: "fetched", attempt: fetch.attempt, ref: fetch.ref, text, reason });
   }
 
@@ -397,7 +397,7 @@ describe("a node that knows no master", () => {
     const [fetch] = store.quorum(alone);
     if (fetch?.kind !== "fetch") throw new Error("nothing was fetched");
     store.quorum({ role: "slave", leader: 1, term: 6 });
-    const reason = { code: "TEST", message: "test" };
+    const reason = { code: receivedCode("TEST"), message: "test" };
     const { attempt, ref } = fetch;
     expect(store.give({ kind: "fetched", attempt, ref, text: newest, reason })).toEqual([]);
   });

@@ -1,4 +1,4 @@
-import { assertNever } from "@quorate/contracts";
+import { assertNever, type Reason } from "@quorate/contracts";
 import { pushReason, type FailoverContext, emitEvent, type FailoverOperation } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
 import { clearFailure, count, noteFailure } from "@quorate/core-step";
@@ -114,7 +114,7 @@ export function applyClose(
   gate.openAddresses = [];
   gate.readBackFor = state.closed;
   if (was === "open") {
-    const reason = { code: "SHUT", message: "The gate was closed, and the kernel confirmed it." };
+    const reason: Reason = { code: "SHUT", message: "The gate was closed, and the kernel confirmed it." };
     emitEvent(context, { name: "gate_shut", old: was, new: "shut", reason });
   }
 }
@@ -123,7 +123,7 @@ function noteTablesLost(context: FailoverContext, differences: string[]): void {
   const { gate } = context.state;
   if (gate.tables === "missing") return;
   Object.assign(gate, { tables: "missing", open: "unknown", openUntilUs: 0, openAddresses: [] });
-  const reason = {
+  const reason: Reason = {
     code: "TABLES_LOST",
     message: `Somebody changed the packet filter rules of the gate: ${differences.join("; ")}`,
     facts: {

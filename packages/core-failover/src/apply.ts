@@ -185,7 +185,7 @@ function applyDone(context: FailoverContext, operation: FailoverOperation, relea
         ? `${step.ip.address} had been removed from ${step.ip.device} and was put back.`
         : `${step.ip.address} was put on ${step.ip.device}.`;
       const { address, device } = step.ip;
-      const reason = { code: again ? "REPAIRED" : "MASTER", message, facts: { address, device } };
+      const reason: Reason = { code: again ? "REPAIRED" : "MASTER", message, facts: { address, device } };
       if (again) emitEvent(context, { name: "repaired", old: "removed", new: address, reason });
       emitEvent(context, { name: "address_added", old: null, new: address, reason });
       return;
@@ -208,7 +208,7 @@ function applyDone(context: FailoverContext, operation: FailoverOperation, relea
       if (isRepeating(context, state.addresses[step.ip.address])) return;
       const { address, device } = step.ip;
       const message = `${address} was announced on ${device}.`;
-      const reason = { code: "ANNOUNCED", message, facts: { address, device } };
+      const reason: Reason = { code: "ANNOUNCED", message, facts: { address, device } };
       emitEvent(context, { name: "address_announced", old: null, new: address, reason });
       return;
     }
@@ -245,7 +245,7 @@ function applyDone(context: FailoverContext, operation: FailoverOperation, relea
     case "relocate": {
       if (state.holding !== null) state.holding.relocated = true;
       const message = "This node took over the role of master from another node.";
-      const reason = { code: "MOVED", message, facts: { term: step.term } };
+      const reason: Reason = { code: "MOVED", message, facts: { term: step.term } };
       emitEvent(context, { name: "relocated", old: null, new: "moved here", reason });
       return;
     }
@@ -255,7 +255,7 @@ function applyDone(context: FailoverContext, operation: FailoverOperation, relea
       Object.assign(service, { inspectedAtUs: nowUs, checkedAtUs: null, lastReadyAtUs: null });
       const again = service.streak > 0;
       const message = again ? "The managed service was started again." : "The managed service was started.";
-      const reason = { code: again ? "REPAIRED" : "MASTER", message };
+      const reason: Reason = { code: again ? "REPAIRED" : "MASTER", message };
       if (again) emitEvent(context, { name: "repaired", old: "ended", new: "managed service", reason });
       emitEvent(context, { name: "service_started", old: "stopped", new: "starting", reason });
       return;
@@ -357,7 +357,7 @@ export function emitForeignClaim(
   mac: string,
   message: string,
 ): void {
-  const reason = { code: "ADDRESS_IN_USE", message, facts: { address, mac } };
+  const reason: Reason = { code: "ADDRESS_IN_USE", message, facts: { address, mac } };
   emitEvent(context, { name: "foreign_claim_seen", old: null, new: mac, reason });
 }
 

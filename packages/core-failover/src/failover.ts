@@ -1,7 +1,7 @@
 import {
   assertNever,
   type GrantMessage,
-  type Reason,
+  type ReceivedReason,
   type ReportMessage,
   type StepResult,
 } from "@quorate/contracts";
@@ -236,7 +236,7 @@ function noteReported(context: FailoverContext, report: ReportMessage): void {
     });
   }
   if (report.problems.length === 0 && isEmpty(reported.problems)) return;
-  const found: Record<string, Reason> = {};
+  const found: Record<string, ReceivedReason> = {};
   for (const problem of report.problems) found[problem.code] ??= problem;
   for (const reason of sortedValues(found)) {
     if (reported.problems[reason.code] === undefined)

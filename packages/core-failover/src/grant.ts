@@ -1,4 +1,4 @@
-import { compareViews, type GrantMessage, type Reason } from "@quorate/contracts";
+import { compareViews, type GrantMessage, type Reason, type ReasonCode } from "@quorate/contracts";
 import { announceNow } from "./announcing.ts";
 import { renewalOf, timingOf, count } from "@quorate/core-step";
 import { compareGrantNames } from "./step.ts";
@@ -61,7 +61,7 @@ export function capLease(grant: GrantMessage, tokenUs: number): GrantMessage {
 export function evaluateGrant(state: FailoverState, nowUs: number): Verdict {
   const { grant, config } = state;
   const armed = !(grant ?? config).disarmed;
-  const release = (code: string, message: string, standing = false): Verdict => {
+  const release = (code: ReasonCode, message: string, standing = false): Verdict => {
     const reason: Reason = { code, message };
     if (grant !== null && !state.stopping) reason.facts = { term: grant.term, generation: grant.generation };
     return { kind: "release", armed, standing, reason };

@@ -1,8 +1,8 @@
 import {
+  type ReceivedReason,
   type StepArguments,
   isSameJson,
   type LeaseLoopDeps,
-  type Reason,
   type ReportMessage,
   type StepRecorder,
 } from "@quorate/contracts";
@@ -17,7 +17,7 @@ export interface FailoverDeps extends LeaseLoopDeps {
   begin(step: Step, answer: (outcome: StepOutcome) => void): void;
   publish(report: ReportMessage): void;
   /** Logs and publishes reasons and events for operators. */
-  notify(reasons: readonly Reason[], events: readonly FailoverEvent[]): void;
+  notify(reasons: readonly ReceivedReason[], events: readonly FailoverEvent[]): void;
 }
 
 /** Reading the second clock is expensive, so the check for a suspend runs at most this often. */

@@ -1,4 +1,4 @@
-import { memoized } from "@quorate/contracts";
+import { memoized, type Reason } from "@quorate/contracts";
 import {
   hungAfterUs,
   hungStartUs,
@@ -128,7 +128,7 @@ function planHung(context: FailoverContext): void {
 function noteSlowStart(context: FailoverContext, limitUs: number): void {
   context.state.service.slow = true;
   const message = `The managed service has not answered within ${seconds(limitUs)} of its start (start_timeout). It goes on starting.`;
-  const reason = { code: "SERVICE_SLOW", message, facts: { remedy: SLOW_START_REMEDY } };
+  const reason: Reason = { code: "SERVICE_SLOW", message, facts: { remedy: SLOW_START_REMEDY } };
   emitEvent(context, { name: "service_failed", old: "starting", new: "starting", reason });
 }
 
@@ -147,11 +147,11 @@ export function noteReadiness(context: FailoverContext, ready: boolean, message:
   if (service.ready === ready) return;
   service.ready = ready;
   if (ready) {
-    const reason = { code: "READY", message: "The managed service answers on all its ports." };
+    const reason: Reason = { code: "READY", message: "The managed service answers on all its ports." };
     emitEvent(context, { name: "service_ready", old: "starting", new: "ready", reason });
     return;
   }
-  const reason = { code: "NOT_READY", message: `The managed service stopped answering: ${message}` };
+  const reason: Reason = { code: "NOT_READY", message: `The managed service stopped answering: ${message}` };
   emitEvent(context, { name: "service_failed", old: "ready", new: "failing", reason });
 }
 
@@ -165,7 +165,7 @@ export function noteServiceFailure(context: FailoverContext, what: string, hopel
   service.restartAtUs = nowUs + serviceBackOffUs(service.streak);
   if (hopeless || recentFailures(context) >= SERVICE_FAILURES_LIMIT) service.unable = true;
   service.message = what;
-  const reason = {
+  const reason: Reason = {
     code: "SERVICE_FAILED",
     message: `The managed service failed: ${what}`,
     facts: {

@@ -1,4 +1,4 @@
-import type { Reason, ReportMessage } from "@quorate/contracts";
+import type { Problem, ProblemCode, ReceivedReason, ReportMessage } from "@quorate/contracts";
 import { CLAIM_MEMORY_US } from "./config.ts";
 import type { Verdict } from "./grant.ts";
 import { gateNow } from "./plan-gate.ts";
@@ -6,7 +6,7 @@ import { SLOW_START_REMEDY } from "./plan-service.ts";
 import { silentPingTarget } from "./plan-ping-target.ts";
 import { compareGrantNames } from "./step.ts";
 import { areAddressesGone, type FailoverState, guardedIps, sortedAddresses } from "./state.ts";
-import { hasFailed, sortedValues, failureOf } from "@quorate/core-step";
+import { hasFailed, sortedValues, failureOf, type StepError } from "@quorate/core-step";
 
 type Eligibility = ReportMessage["able"];
 type Guarantees = ReportMessage["guarantees"];
@@ -51,9 +51,10 @@ export function reportOf(state: FailoverState, verdict: Verdict, nowUs: number):
 const ELIGIBLE: Eligibility = { ok: true, code: "OK", message: "This node could serve as master." };
 
 function eligibilityOf(state: FailoverState, verdict: Verdict, nowUs: number): Eligibility {
-  const no = (code: string, message: string): Eligibility => ({ ok: false, code, message });
+  const no = (code: ProblemCode, message: string): Eligibility => ({ ok: false, code, message });
+  const failedWith = ({ code, message }: StepError): Eligibility => ({ ok: false, code, message });
   const load = failureOf(state, "gate", "load-gate");
-  if (load !== undefined && state.gate.tables !== "intact") return no(load.error.code, load.error.message);
+  if (load !== undefined && state.gate.tables !== "intact") return failedWith(load.error);
   if (state.gate.loadedFor === "" && guardedIps(state).length > 0) {
     return no("STARTING", "The packet filter rules of the gate have not been checked yet.");
   }
@@ -73,7 +74,7 @@ function eligibilityOf(state: FailoverState, verdict: Verdict, nowUs: number): E
       return no("ADDRESS_IN_USE", `${facts.foreign.mac} answers for ${address}.`);
     }
     const add = failureOf(state, `address:${address}`, "add-address");
-    if (add !== undefined && add.failures >= 3) return no(add.error.code, add.error.message);
+    if (add !== undefined && add.failures >= 3) return failedWith(add.error);
   }
   const silent = silentPingTarget(state, nowUs);
   if (silent !== null) {
@@ -149,15 +150,17 @@ function problemsOf(
   verdict: Verdict,
   eligibility: Eligibility,
   nowUs: number,
-): Reason[] {
-  const problems: Reason[] = [];
-  const add = (code: string, message: string, remedy: string) =>
+): ReceivedReason[] {
+  const problems: ReceivedReason[] = [];
+  const add = (code: ProblemCode, message: string, remedy: string) =>
     problems.push({ code, message, facts: { remedy } });
   if (state.config.clusterIps.length === 0) {
     add("NO_CLUSTER_IP", "The configuration names no cluster address.", "Add a cluster_ip section.");
   }
   const networkRemedy = NETWORK_REMEDIES.get(eligibility.code);
-  if (networkRemedy !== undefined) add(eligibility.code, eligibility.message, networkRemedy);
+  if (networkRemedy !== undefined) {
+    problems.push({ code: eligibility.code, message: eligibility.message, facts: { remedy: networkRemedy } });
+  }
   if (state.gate.tables === "missing") {
     add(
       "TABLES_LOST",
@@ -171,7 +174,7 @@ function problemsOf(
       const { mac, onProbe } = facts.foreign;
       const remedy = `Find that machine (arping -I ${device} ${address}) and remove the address from it.`;
       const message = `${mac} ${onProbe ? "answers for" : "claims"} ${address}.`;
-      problems.push({ code: "ADDRESS_IN_USE", message, facts: { address, mac, remedy } });
+      problems.push({ code: "ADDRESS_IN_USE", message, facts: { address, mac, remedy } } satisfies Problem);
     }
     const others = facts.devices.filter((name) => name !== device).join(", ");
     if (others !== "") {
@@ -186,7 +189,9 @@ function problemsOf(
   }
   for (const { error } of sortedValues(state.failedSteps)) {
     const { code, message, hint } = error;
-    if (!problems.some((known) => known.code === code && known.message === message)) add(code, message, hint);
+    if (!problems.some((known) => known.code === code && known.message === message)) {
+      problems.push({ code, message, facts: { remedy: hint } });
+    }
   }
   if (state.refusedGrant !== null) {
     const { term, generation } = state.refusedGrant.name;

@@ -4,7 +4,7 @@ import {
   type EventData,
   type EventName,
   type GrantMessage,
-  type Reason,
+  type ReceivedReason,
   type ReportMessage,
 } from "@quorate/contracts";
 import type { FailoverConfig } from "./config.ts";
@@ -142,7 +142,7 @@ export interface FailoverState extends StepLedger<Step> {
   /** The result of the last full step. Until `piggybackAtUs`, a grant that changes nothing needs no full step. */
   last: { report: ReportMessage; wakeAtUs: number; piggybackAtUs: number } | null;
   /** What the last report contained, so that changes can be emitted as events. */
-  reported: { able: boolean | null; problems: Record<string, Reason> };
+  reported: { able: boolean | null; problems: Record<string, ReceivedReason> };
 }
 
 type Name = EventName<"failover">;
@@ -154,7 +154,7 @@ export type FailoverEvent = {
     old: EventData<"failover", Each> extends { old: infer Old } ? Old : never;
     new: EventData<"failover", Each> extends { new: infer New } ? New : never;
     /** The reason also carries the event's facts. */
-    reason: Reason;
+    reason: ReceivedReason;
   };
 }[Name];
 
@@ -331,7 +331,7 @@ export function emitEvent(context: FailoverContext, event: FailoverEvent): void 
 }
 
 /** Like `recordReason`, for a reason that is already built. */
-export function pushReason(context: FailoverContext, reason: Reason): void {
+export function pushReason(context: FailoverContext, reason: ReceivedReason): void {
   context.reasons.push(reason);
 }
 

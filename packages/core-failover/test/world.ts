@@ -1,4 +1,10 @@
-import { type ClusterIp, EVENTS, type GrantMessage, type ReportMessage } from "@quorate/contracts";
+import {
+  type ClusterIp,
+  EVENTS,
+  type GrantMessage,
+  receivedCode,
+  type ReportMessage,
+} from "@quorate/contracts";
 import {
   compareGrantNames,
   createFailoverState,
@@ -463,7 +469,7 @@ export function grantOf(nowUs: number, options: GrantOptions = {}): GrantMessage
     close: options.close ?? false,
     view: { term: options.term ?? 1, number: options.view ?? 1 },
     disarmed: options.disarmed ?? false,
-    reason: { code: "TEST", message: "As the test says." },
+    reason: { code: receivedCode("TEST"), message: "As the test says." },
   };
 }
 

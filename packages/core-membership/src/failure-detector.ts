@@ -1,4 +1,4 @@
-import type { NodeId, PeerState, Reason } from "@quorate/contracts";
+import type { NodeId, PeerState, Reason, ReasonCode } from "@quorate/contracts";
 import type { Instant, LinkState, MembershipState, PeerRecord } from "./state.ts";
 
 /**
@@ -196,7 +196,7 @@ function withHints(
   state: MembershipState,
   peer: PeerRecord,
   nowUs: number,
-  code: string,
+  code: ReasonCode,
   message: string,
   facts: Record<string, string | number>,
 ): Reason {

@@ -1,8 +1,8 @@
 import {
   assertNever,
+  type ReceivedReason,
   type StepArguments,
   type LoopDeps,
-  type Reason,
   type StepRecorder,
   type StepResult,
 } from "@quorate/contracts";
@@ -33,7 +33,7 @@ export interface MembershipDeps extends LoopDeps {
   /** Seals one probe for the network of this interface, and sends it to these addresses on it. */
   probe(device: string, addresses: readonly string[]): void;
   perform(notice: MembershipNotice): void;
-  logDecision(reason: Reason): void;
+  logDecision(reason: ReceivedReason): void;
 }
 
 /** Ticks between two attempts to persist an incarnation that the disk refused. */

@@ -1,4 +1,5 @@
 import type {
+  Problem,
   VoterStateName,
   CarriedVoterState,
   ConfigRef,
@@ -120,7 +121,7 @@ export interface MembershipState {
   /** A fault of this node's sockets, which is added to the reason of every silent peer. Null when there is none. */
   readonly ownProblem: Reason | null;
   /** Set while another host uses this node's id. */
-  readonly identityProblem: Reason | null;
+  readonly identityProblem: Problem | null;
   readonly leaving: boolean;
   readonly counters: Counters;
 }

@@ -1,4 +1,4 @@
-import type { CarriedVoterState, NodeId, Reason, StepResult } from "@quorate/contracts";
+import type { CarriedVoterState, NodeId, Reason, ReasonCode, StepResult } from "@quorate/contracts";
 import { assertNever, compareConfigRefs } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
 import type { Envelope, Heartbeat, Observed, WitnessNote } from "./heartbeat.ts";
@@ -300,18 +300,19 @@ function evaluateLinks({ state, nowUs, effects }: StepContext, peer: PeerRecord)
 
 function linkReason(peer: PeerRecord, { ring, hears, heard, isOneWay }: LinkVerdict): Reason {
   const { node } = peer;
-  const say = (code: string, message: string): Reason => ({
+  const reasonOf = (code: ReasonCode, message: string): Reason => ({
     code,
     message,
     facts: { node, ring, hears, heard },
   });
-  if (hears && heard) return say("link-both-ways", `Ring ${ring} to node ${node} works in both directions.`);
+  if (hears && heard)
+    return reasonOf("link-both-ways", `Ring ${ring} to node ${node} works in both directions.`);
   if (isOneWay)
-    return say(
+    return reasonOf(
       "link-not-heard-by-peer",
       `Node ${node} is heard on ring ${ring}, but does not hear this node there.`,
     );
-  return say("link-silent", `Node ${node} is not heard on ring ${ring}.`);
+  return reasonOf("link-silent", `Node ${node} is not heard on ring ${ring}.`);
 }
 
 function evaluateState({ state, nowUs, effects, reasons }: StepContext, peer: PeerRecord): PeerRecord {

@@ -205,7 +205,7 @@ describe("failure detection", () => {
     world.input(1, { kind: "refused", node: 2, code: "refused_foreign_key" });
     world.run(T / 10);
     expect(world.host(1).state.peers[0]?.reason.facts?.["refused"]).toBe("refused_foreign_key");
-    const problem = { code: "ADDRESS_MISSING", message: "Ring 0 has no address." };
+    const problem = { code: "ADDRESS_MISSING" as const, message: "Ring 0 has no address." };
     world.input(1, { kind: "own-problem", problem });
     expect(world.seen(1, 2)).toEqual({ state: "failed", code: "ADDRESS_MISSING" });
   });
@@ -375,7 +375,7 @@ describe("configuration at run time", () => {
     const { state } = world.host(1);
     const outcome = stepMembership(
       state,
-      { kind: "own-problem", problem: { code: "x", message: "x" } },
+      { kind: "own-problem", problem: { code: "ADDRESS_MISSING", message: "x" } },
       world.nowUs,
     );
     expect(outcome.effects).toEqual([]);

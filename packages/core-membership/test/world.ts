@@ -1,4 +1,5 @@
 import {
+  receivedCode,
   type VoterState,
   type CarriedVoterState,
   carryVoterState,
@@ -53,7 +54,7 @@ export function voterStateOf(node: NodeId, atUs: number, more: Partial<VoterStat
     clean: null,
     stored: { term: 0, version: 1, digest: "a".repeat(64) },
     committed: null,
-    able: { ok: true, code: "able", message: "able" },
+    able: { ok: true, code: receivedCode("able"), message: "able" },
     amnesic: false,
     leaving: false,
     echoes: [],

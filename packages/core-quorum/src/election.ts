@@ -1,4 +1,11 @@
-import { type VoterState, compareConfigRefs, type NodeId, type Reason } from "@quorate/contracts";
+import {
+  type ReasonCode,
+  type ReceivedReason,
+  type VoterState,
+  compareConfigRefs,
+  type NodeId,
+  type Reason,
+} from "@quorate/contracts";
 import { DRAINED, mayPromise } from "./health.ts";
 import { isMember } from "./lease.ts";
 import { isFreeFor, promise, runningPromise } from "./promise.ts";
@@ -102,40 +109,42 @@ function isLastResort(code: string): boolean {
 }
 
 /** Why this node may not stand now, or null when it may. The delay for its rank is not considered here. */
-function findStandBlocker(state: QuorumState, nowUs: number): Reason | null {
+function findStandBlocker(state: QuorumState, nowUs: number): ReceivedReason | null {
   const { durable } = state;
   const own = votersEntry(durable.voters, durable.node);
-  const say = (code: string, message: string): Reason => ({ code, message });
+  const blockedBy = (code: ReasonCode, message: string): Reason => ({ code, message });
   if (!mayVote(state, nowUs))
-    return say(
+    return blockedBy(
       "SILENT",
       "This node does not vote yet: votes from before its start may still count, or its stored votes are lost.",
     );
-  if (own === undefined) return say("NOT_LISTED", "This node is not in the node list.");
-  if (own.prio === 0) return say("PRIO_ZERO", "A node with prio 0 votes, but never becomes master.");
+  if (own === undefined) return blockedBy("NOT_LISTED", "This node is not in the node list.");
+  if (own.prio === 0) return blockedBy("PRIO_ZERO", "A node with prio 0 votes, but never becomes master.");
   if (state.wonTerm !== null || state.candidacy !== null)
-    return say(
+    return blockedBy(
       "BUSY",
       state.wonTerm === null ? "This node is standing for election." : "This node is master.",
     );
-  if (state.leaving || state.closing !== null) return say("LEAVING", "This node is giving up its role.");
+  if (state.leaving || state.closing !== null)
+    return blockedBy("LEAVING", "This node is giving up its role.");
   const isLastMaster = () => durable.voters.nodes.toSorted(compareRank)[0]?.id === durable.node;
   if (state.disarmed && !isLastMaster() && namedSuccessor(state) !== durable.node) {
-    return say(
+    return blockedBy(
       "DISARMED",
       "Automatic failover is off: only the last master, or a node that it names, may become master.",
     );
   }
   const eligibility = ownEligibility(state, nowUs);
-  if (!eligibility.ok && !isLastResort(eligibility.code)) return say(eligibility.code, eligibility.message);
+  if (!eligibility.ok && !isLastResort(eligibility.code))
+    return { code: eligibility.code, message: eligibility.message };
   const promised = runningPromise(state, nowUs);
   if (promised !== null)
-    return say(
+    return blockedBy(
       "PROMISED",
       `This node has voted for node ${promised.to} and cannot vote for another one yet.`,
     );
   if (nowUs < state.standNotBeforeUs && namedSuccessor(state) !== durable.node)
-    return say(
+    return blockedBy(
       "WAITING",
       "This node waits a moment, because it has just lost an election or given up the role of master.",
     );
@@ -144,7 +153,7 @@ function findStandBlocker(state: QuorumState, nowUs: number): Reason | null {
     node === durable.node || (present(node) && state.peerStates.get(node)?.state === "joined");
   if (!isQuorum(electoratesOf(state), joined)) {
     const { present: votes, quorum } = countVotes(electoratesOf(state), joined);
-    return say(
+    return blockedBy(
       "NO_QUORUM",
       `Votes within reach: ${votes}, needed: ${quorum}. A node that has lost its stored votes has none.${whyNotAlone(state)}`,
     );
@@ -155,7 +164,7 @@ function findStandBlocker(state: QuorumState, nowUs: number): Reason | null {
     return peer !== null && compareConfigRefs(peer.ballot.stored, durable.stored) <= 0;
   };
   if (!isQuorum(electoratesOf(state), notNewer))
-    return say("CONFIG_OLD", "Other nodes have a newer configuration than this one.");
+    return blockedBy("CONFIG_OLD", "Other nodes have a newer configuration than this one.");
   return null;
 }
 

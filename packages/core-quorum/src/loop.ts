@@ -1,4 +1,5 @@
 import {
+  type ReceivedReason,
   type VoterState,
   type CarriedVoterState,
   type ClusterConfig,
@@ -8,7 +9,6 @@ import {
   type LeaseLoopDeps,
   type PeersMessage,
   type QuorumMessage,
-  type Reason,
   type ReportMessage,
   type StepRecorder,
   type StoredMessage,
@@ -36,7 +36,7 @@ export interface QuorumDeps extends LeaseLoopDeps {
   send(effect: Extract<QuorumEffect, { kind: "ballot" | "grant" }>): void;
   publish(message: QuorumMessage): void;
   /** Reports the status and the reasons behind it to logs, events and the journal. */
-  logDecision(message: QuorumMessage, reasons: readonly Reason[]): void;
+  logDecision(message: QuorumMessage, reasons: readonly ReceivedReason[]): void;
   /** Runs `work` as soon as the messages already sent have left. */
   soon(work: () => void): void;
   /** Runs `work` within 200 ms, after any work that was deferred earlier. */
@@ -74,7 +74,7 @@ export class QuorumLoop {
   #unsaved: EvaluatorState | null = null;
   /** The last state that was stored during this boot. */
   #saved: EvaluatorState | null;
-  #pendingReasons: Reason[] = [];
+  #pendingReasons: ReceivedReason[] = [];
   #drainedUs = 0;
   #isBarrierPending = false;
   #nextBarrierUs = 0;
@@ -151,7 +151,7 @@ export class QuorumLoop {
   }
 
   /** Runs one step. Returns why an operator's command was refused, or null. */
-  step(input: QuorumLoopInput): Reason | null {
+  step(input: QuorumLoopInput): ReceivedReason | null {
     const nowUs = this.#deps.nowUs();
     if (nowUs >= this.#suspendedCheckUs) {
       this.#suspendedCheckUs = nowUs + SUSPENDED_CHECK_US;
@@ -182,7 +182,7 @@ export class QuorumLoop {
     if (until !== this.#state.disarmedUntil) this.step({ kind: "disarmed", disarmed, until });
   }
 
-  #decide(input: QuorumLoopInput): Reason | null {
+  #decide(input: QuorumLoopInput): ReceivedReason | null {
     const nowUs = this.#deps.nowUs();
     const whole = { ...input, drainedUs: this.#drainedUs };
     const result = this.#deps.recorder.run(this.#state, { input: whole, nowUs }, () =>
@@ -200,7 +200,11 @@ export class QuorumLoop {
     else if (this.#saved !== null && this.#state.hostProblem?.refusesWrites !== true) {
       this.#unsaved = null;
       this.#pendingReasons.length = pendingCount;
-      const hostProblem = { code: "DISK_REFUSED", message: refusal.message, refusesWrites: true };
+      const hostProblem: HostProblem = {
+        code: "DISK_REFUSED",
+        message: refusal.message,
+        refusesWrites: true,
+      };
       this.#decide({ kind: "health", hostProblem, saved: this.#saved });
       return refused;
     } else this.#deps.onDiskError(refusal);

@@ -1,4 +1,5 @@
 import {
+  type ReceivedReason,
   type VoterState,
   compareConfigRefs,
   issuedBy,
@@ -216,7 +217,7 @@ function bestSuccessor(state: QuorumState, nowUs: number, accept: (node: NodeId)
 }
 
 /** Starts a handover. The next grant orders the actuator to close the gate, and the lease is no longer renewed. */
-export function startClosing(state: QuorumState, successor: NodeId | null, reason: Reason): void {
+export function startClosing(state: QuorumState, successor: NodeId | null, reason: ReceivedReason): void {
   updateDurable(state, { generation: state.durable.generation + 1 });
   state.closing = { successor, reason };
   state.masterLeaseEndUs = 0;
@@ -256,7 +257,11 @@ function release(state: QuorumState, nowUs: number, how: string): Reason {
  * Starts an automatic handover when another node's priority was raised above this master's, or this master is
  * ineligible.
  */
-export function considerHandOver(state: QuorumState, nowUs: number, drainedUs: number): Reason | null {
+export function considerHandOver(
+  state: QuorumState,
+  nowUs: number,
+  drainedUs: number,
+): ReceivedReason | null {
   const { durable } = state;
   if (state.wonTerm !== durable.term || state.closing !== null || state.disarmed) return null;
   if (nowUs >= state.masterLeaseEndUs) return null;
@@ -296,7 +301,7 @@ export function considerHandOver(state: QuorumState, nowUs: number, drainedUs: n
     (node) => mayTakeOver(node) && reached?.includes(node) !== false,
   );
   if (successor === null) return null;
-  const reason: Reason = {
+  const reason: ReceivedReason = {
     code: eligibility.code,
     message: `This master hands over to node ${successor}: ${eligibility.message}`,
     facts: { node: successor },

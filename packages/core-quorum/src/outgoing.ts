@@ -1,4 +1,7 @@
 import type {
+  Problem,
+  ReasonCode,
+  ReceivedReason,
   VoterState,
   VoterStateName,
   Echo,
@@ -150,7 +153,7 @@ export function isSameGrant(grant: GrantMessage, last: GrantMessage): boolean {
   );
 }
 
-export function roleReason(state: QuorumState, nowUs: number): Reason {
+export function roleReason(state: QuorumState, nowUs: number): ReceivedReason {
   const { durable } = state;
   switch (roleOf(state, nowUs)) {
     case "master":
@@ -197,7 +200,7 @@ function lapsed(term: number): Reason {
 }
 
 /** Describes the situation, and appends what keeps this node from standing for election. */
-function withStandBlocker({ standBlocker }: QuorumState, code: string, what: string): Reason {
+function withStandBlocker({ standBlocker }: QuorumState, code: ReasonCode, what: string): ReceivedReason {
   if (standBlocker === null) return { code, message: what };
   return { ...standBlocker, message: `${what} ${standBlocker.message}` };
 }
@@ -275,17 +278,18 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
   return message;
 }
 
-function problems(state: QuorumState, nowUs: number): Reason[] {
-  const list: Reason[] = [];
+function problems(state: QuorumState, nowUs: number): ReceivedReason[] {
+  const list: ReceivedReason[] = [];
+  const add = (problem: Problem) => list.push(problem);
   const { durable } = state;
   const eligibility = ownEligibility(state, nowUs);
   if (durable.amnesic)
-    list.push({
+    add({
       code: "AMNESIC",
       message: "This node has lost its stored votes. It has no vote until the master takes it back.",
     });
   if (state.forkedWith !== null) {
-    list.push({
+    add({
       code: "CONFIG_FORK",
       message: `Node ${state.forkedWith} has a different configuration with the same version number. Both nodes have to be set up from the same file.`,
       facts: { node: state.forkedWith },
@@ -293,14 +297,14 @@ function problems(state: QuorumState, nowUs: number): Reason[] {
   }
   const master = durable.follows === null ? undefined : state.peers.get(durable.follows)?.ballot;
   if (master?.master === true && compareConfigRefs(master.stored, durable.stored) > 0) {
-    list.push({
+    add({
       code: "CONFIG_OLD",
       message: `The master has version ${master.stored.version} of the configuration, this node still has version ${durable.stored.version}.`,
       facts: { master: master.node, version: durable.stored.version },
     });
   }
   if (master?.master === true && !master.able.ok && master.able.code !== DRAINED) {
-    list.push({
+    add({
       code: "MASTER_UNABLE",
       message: `The master, node ${master.node}, cannot serve: ${master.able.message}`,
       facts: { master: master.node, why: master.able.code },
@@ -309,22 +313,22 @@ function problems(state: QuorumState, nowUs: number): Reason[] {
   // A drain is deliberate. It is reported from the configuration instead, together with the way to end it.
   if (!eligibility.ok && eligibility.code !== DRAINED)
     list.push({ code: eligibility.code, message: eligibility.message });
-  if (state.rolledBackWitness !== null) list.push(rollbackReason(state.rolledBackWitness));
+  if (state.rolledBackWitness !== null) add(rollbackReason(state.rolledBackWitness));
   const cost = missingVotesProblem(state, nowUs);
-  if (cost !== null) list.push(cost);
+  if (cost !== null) add(cost);
   if (durable.jointWith.length > 0)
-    list.push({
+    add({
       code: "JOINT",
       message:
         "A change of nodes, votes or token is under way. Until it is complete, both the old and the new quorum have to agree.",
     });
   if (state.wonTerm !== null && state.committed === null)
-    list.push({
+    add({
       code: "NOT_COMMITTED",
       message: "The new master has not committed the configuration yet.",
     });
   if (!mayVote(state, nowUs))
-    list.push({
+    add({
       code: "SILENT",
       message: "This node does not vote yet: votes from before its start may still count.",
     });

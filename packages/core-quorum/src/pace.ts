@@ -1,4 +1,4 @@
-import { type VoterState, idleHeartbeatUsOf, type Reason } from "@quorate/contracts";
+import { type ReceivedReason, type VoterState, idleHeartbeatUsOf } from "@quorate/contracts";
 import { leaseTiming, listedNodes, promiseTiming, type QuorumState } from "./state.ts";
 import { type Timing, timingOf } from "./timing.ts";
 
@@ -30,7 +30,7 @@ const URGENT_PARTS = 4;
 
 const URGENT: readonly string[] = ["RELEASED", "STANDING", "VOTED"];
 
-export function noteUrgency(state: QuorumState, reasons: readonly Reason[], nowUs: number): void {
+export function noteUrgency(state: QuorumState, reasons: readonly ReceivedReason[], nowUs: number): void {
   if (!reasons.some(({ code }) => URGENT.includes(code))) return;
   state.urgentUntilUs = nowUs + promiseTiming(state).heartbeatUs;
 }

@@ -1,4 +1,6 @@
 import {
+  type Problem,
+  type ReceivedReason,
   type VoterState,
   type VoterStateName,
   type ClusterConfig,
@@ -20,7 +22,7 @@ import { electorateNodes, type Electorates, withoutOther } from "./quorum.ts";
 import { type Timing, timingOf } from "./timing.ts";
 
 /** A problem of this host that makes it ineligible: its disk, memory or CPU, or a drain. */
-export type HostProblem = Reason & {
+export type HostProblem = (Problem | (Reason & { code: "NODE_DRAINED" })) & {
   /** The disk takes no writes, so this node gives no new vote, adopts no view and accepts no config revision. */
   readonly refusesWrites: boolean;
 };
@@ -40,7 +42,7 @@ export type PeerRecord = {
 export type Closing = {
   /** Null when no successor is named, as in a clean stop with no eligible peer. */
   successor: NodeId | null;
-  reason: Reason;
+  reason: ReceivedReason;
 };
 
 export type Candidacy = {
@@ -165,9 +167,9 @@ export type QuorumState = {
   nextQuorumUs: number;
   random: number;
   /** Why this node cannot stand for election now. Null when it can. */
-  standBlocker: Reason | null;
+  standBlocker: ReceivedReason | null;
   /** The reason for the most recent transition. */
-  reason: Reason;
+  reason: ReceivedReason;
   /**
    * The nodes that were master before this one and handed over as ineligible. This keeps handovers from going in a
    * circle.
@@ -228,7 +230,7 @@ export type QuorumEffect =
   | { kind: "grant"; grant: GrantMessage }
   | { kind: "quorum"; message: QuorumMessage }
   /** The operator's command in this step's input is refused. */
-  | { kind: "refused"; reason: Reason };
+  | { kind: "refused"; reason: ReceivedReason };
 
 /** More elections than any node can have missed. */
 const TERMS_MISSED = 1000;

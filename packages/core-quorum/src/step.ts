@@ -1,9 +1,9 @@
 import {
   assertNever,
+  type ReceivedReason,
   type VoterState,
   compareConfigRefs,
   type GrantMessage,
-  type Reason,
   type ReportMessage,
   type StepResult,
 } from "@quorate/contracts";
@@ -79,8 +79,8 @@ export function stepQuorum(
 ): StepResult<QuorumState, QuorumEffect> {
   const state = { ...before };
   const durableBefore = state.durable;
-  const reasons: Reason[] = [];
-  let refusal: Reason | null = null;
+  const reasons: ReceivedReason[] = [];
+  let refusal: ReceivedReason | null = null;
   let answer = false;
 
   // Deadlines are handled first, so that a process that was frozen does not act on a lapsed lease or candidacy.
@@ -176,12 +176,12 @@ export function stepQuorum(
   return { state, effects, reasons, wakeAtUs: wakeAtUs(state, nowUs) };
 }
 
-function note(reasons: Reason[], reason: Reason | null): void {
+function note(reasons: ReceivedReason[], reason: ReceivedReason | null): void {
   if (reason !== null) reasons.push(reason);
 }
 
 /** The list is nearly always empty, and spreading an empty list still costs a call. */
-function noteAll(reasons: Reason[], more: readonly Reason[]): void {
+function noteAll(reasons: ReceivedReason[], more: readonly ReceivedReason[]): void {
   if (more.length > 0) reasons.push(...more);
 }
 
@@ -201,7 +201,7 @@ function takeVoterState(
   voterState: VoterState,
   receivedAtUs: number,
   nowUs: number,
-  reasons: Reason[],
+  reasons: ReceivedReason[],
 ): boolean {
   const timing = promiseTiming(state);
   const { node } = voterState;
@@ -310,7 +310,7 @@ function reconsiderPreVotes(state: QuorumState, nowUs: number): void {
  * Reconsiders recent vote requests, because one may have arrived before the release that ended this node's promise.
  * Otherwise the vote would wait for the candidate's next voter state, which packet loss may delay.
  */
-function reconsiderVotes(state: QuorumState, nowUs: number): Reason[] {
+function reconsiderVotes(state: QuorumState, nowUs: number): ReceivedReason[] {
   const { staleUs } = promiseTiming(state);
   const { durable } = state;
   for (const entry of durable.voters.nodes) {

@@ -1,4 +1,4 @@
-import type { NodeId, QuorumMessage, Reason } from "@quorate/contracts";
+import type { NodeId, Problem, QuorumMessage } from "@quorate/contracts";
 import { freshPeer } from "./election.ts";
 import { mayPromise } from "./health.ts";
 import { isQuorum } from "./quorum.ts";
@@ -45,7 +45,7 @@ export function isElectionPossible(state: QuorumState, nowUs: number): boolean {
 }
 
 /** Reports the hosts that cannot write, and how many more hosts may fail. Null when every present host can write. */
-export function missingVotesProblem(state: QuorumState, nowUs: number): Reason | null {
+export function missingVotesProblem(state: QuorumState, nowUs: number): Problem | null {
   const { voters } = state.durable;
   const refusing = voters.nodes.map(({ id }) => id).filter((id) => hasDiskProblem(state, id, nowUs));
   if (refusing.length === 0) return null;

@@ -1,15 +1,15 @@
 import type {
+  ReceivedReason,
   VoterState,
   ClusterConfig,
   NodeId,
   QuorumMessage,
-  Reason,
   ReportMessage,
 } from "@quorate/contracts";
 import { initialState, type QuorumLoopInput, type QuorumState, startQuorum } from "./state.ts";
 import { stepQuorum } from "./step.ts";
 
-type StatusListener = (message: QuorumMessage, reasons: readonly Reason[]) => void;
+type StatusListener = (message: QuorumMessage, reasons: readonly ReceivedReason[]) => void;
 
 interface WarmUpNode {
   readonly id: NodeId;

@@ -1,4 +1,5 @@
 import {
+  type Problem,
   type VoterState,
   compareConfigRefs,
   compareViews,
@@ -39,7 +40,7 @@ export function noteRollback(state: QuorumState, { node }: VoterState): Reason |
   return rollbackReason(node);
 }
 
-export function rollbackReason(node: NodeId): Reason {
+export function rollbackReason(node: NodeId): Problem {
   return {
     code: "WITNESS_SET_BACK",
     message: `Witness ${node} has lost its latest votes, as if it had been restored from a snapshot. It has no vote until the master has brought it up to date.`,

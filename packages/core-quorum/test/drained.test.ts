@@ -6,7 +6,11 @@ import { TestCluster } from "./test-cluster.ts";
 describe("a drained host", () => {
   let cluster: TestCluster;
   const drain = (node: number) => {
-    const hostProblem = { code: "NODE_DRAINED", message: `Node ${node} is drained.`, refusesWrites: false };
+    const hostProblem = {
+      code: "NODE_DRAINED" as const,
+      message: `Node ${node} is drained.`,
+      refusesWrites: false,
+    };
     cluster.give(node, { kind: "health", hostProblem });
   };
   beforeEach(() => {
@@ -48,7 +52,7 @@ describe("a drained host", () => {
   });
 
   it("is not reported as healthy again when the drain ends, because it was never unhealthy", () => {
-    const drained = { code: DRAINED, message: "Node 4 is drained.", refusesWrites: false };
+    const drained = { code: DRAINED, message: "Node 4 is drained.", refusesWrites: false } as const;
     expect(changeOfHealth(drained, null)?.message).toBe(
       "This host is no longer drained and may become master again.",
     );

@@ -1,4 +1,4 @@
-import type { ClusterConfig, PeersMessage, QuorumMessage } from "@quorate/contracts";
+import { type ClusterConfig, type PeersMessage, type QuorumMessage, receivedCode } from "@quorate/contracts";
 import { beforeEach, expect, it } from "vitest";
 import { initialState, QuorumLoop, type QuorumDeps, startQuorum } from "../src/index.ts";
 import { makeConfig, refOf } from "./test-cluster.ts";
@@ -74,7 +74,7 @@ function run(loop: QuorumLoop, forMs: number): void {
       generation: 0,
       gate: "shut",
       shutConfirmed: null,
-      able: { ok: true, code: "ABLE", message: "" },
+      able: { ok: true, code: receivedCode("ABLE"), message: "" },
       cleanUnderTerm: term,
       address: "absent",
       service: "none",

@@ -1,12 +1,13 @@
-import type {
-  VoterState,
-  ClusterConfig,
-  ConfigRef,
-  EvaluatorState,
-  GrantMessage,
-  NodeId,
-  Reason,
-  ReportMessage,
+import {
+  receivedCode,
+  type ReceivedReason,
+  type VoterState,
+  type ClusterConfig,
+  type ConfigRef,
+  type EvaluatorState,
+  type GrantMessage,
+  type NodeId,
+  type ReportMessage,
 } from "@quorate/contracts";
 import {
   initialState,
@@ -85,7 +86,7 @@ const DELAY_US = 1000;
  */
 export class TestCluster {
   nowUs = 10_000_000;
-  readonly reasons: { node: NodeId; atUs: number; reason: Reason }[] = [];
+  readonly reasons: { node: NodeId; atUs: number; reason: ReceivedReason }[] = [];
   readonly members = new Map<NodeId, Member>();
   config: ClusterConfig;
   /** Which nodes reach each other on the network of the cluster address, as every membership service sees it. */
@@ -153,7 +154,7 @@ export class TestCluster {
     member.heard = null;
   }
 
-  give(id: NodeId, input: QuorumLoopInput): Reason | null {
+  give(id: NodeId, input: QuorumLoopInput): ReceivedReason | null {
     const member = this.member(id);
     if (member.core === null) return null;
     const result = stepQuorum(member.core, { ...input, drainedUs: this.nowUs }, this.nowUs);
@@ -281,7 +282,7 @@ export class TestCluster {
         shutConfirmed: member.closed,
         able: {
           ok: member.able,
-          code: member.able ? "ABLE" : member.inability,
+          code: receivedCode(member.able ? "ABLE" : member.inability),
           message: member.able ? "" : "It cannot serve.",
         },
         cleanUnderTerm: (member.heard ?? member.report).term,

@@ -62,7 +62,7 @@ describe("two hosts without a third vote", () => {
     reportOff(cluster, 1);
     cluster.run(200);
     expect(cluster.core(1).committed?.version).toBe(3);
-    const hostProblem = { code: "DISK_REFUSED", message: "No space is left.", refusesWrites: true };
+    const hostProblem = { code: "DISK_REFUSED" as const, message: "No space is left.", refusesWrites: true };
     cluster.give(1, { kind: "health", hostProblem, saved });
     expect(cluster.core(1).committed?.version).not.toBe(3);
   });
@@ -220,7 +220,7 @@ describe("two hosts without a third vote", () => {
     const saved = cluster.core(2).durable;
     cluster.store(2, 2, configOf(2));
     expect(cluster.core(2).committed?.term).toBe(cluster.core(2).durable.term);
-    const hostProblem = { code: "DISK_REFUSED", message: "No space is left.", refusesWrites: true };
+    const hostProblem = { code: "DISK_REFUSED" as const, message: "No space is left.", refusesWrites: true };
     cluster.give(2, { kind: "health", hostProblem, saved });
     expect(cluster.core(2).committed).toBeNull();
   });

@@ -1,4 +1,10 @@
-import { issuedBy, type Issuer, type Reason, type StepResult } from "@quorate/contracts";
+import {
+  issuedBy,
+  type Issuer,
+  type ReceivedCode,
+  type ReceivedReason,
+  type StepResult,
+} from "@quorate/contracts";
 import { backOffUs, type Timing, timingOf } from "./timing.ts";
 
 /**
@@ -10,7 +16,7 @@ export class StepContext<State extends { config: { tokenUs: number } }, Effect> 
   readonly nowUs: number;
   readonly timing: Timing;
   readonly effects: Effect[] = [];
-  readonly reasons: Reason[] = [];
+  readonly reasons: ReceivedReason[] = [];
   wakeAtUs = Number.MAX_SAFE_INTEGER;
 
   constructor(state: State, nowUs: number) {
@@ -20,7 +26,12 @@ export class StepContext<State extends { config: { tokenUs: number } }, Effect> 
   }
 
   /** Records a decision that has no event of its own. `by` is the operator who caused it. */
-  recordReason(code: string, message: string, facts?: Reason["facts"], by?: Issuer | null): void {
+  recordReason(
+    code: ReceivedCode,
+    message: string,
+    facts?: ReceivedReason["facts"],
+    by?: Issuer | null,
+  ): void {
     this.reasons.push(issuedBy(facts === undefined ? { code, message } : { code, message, facts }, by));
   }
 
@@ -31,7 +42,7 @@ export class StepContext<State extends { config: { tokenUs: number } }, Effect> 
 
 /** A QuorateError as plain data. */
 export interface StepError {
-  code: string;
+  code: ReceivedCode;
   message: string;
   hint: string;
 }

@@ -2,10 +2,10 @@ import type {
   ClusterConfig,
   GrantMessage,
   LeaseLoopDeps,
+  ReceivedReason,
   VmsConfig,
   NodeId,
   QuorumMessage,
-  Reason,
   ReportMessage,
   StepRecorder,
   VmInventory,
@@ -68,7 +68,7 @@ export interface VmsDeps extends Pick<LeaseLoopDeps, "nowUs" | "suspendedUs"> {
    */
   switchOff(node: NodeId, isWanted: () => boolean, answer: (failure: string | null) => void): void;
   /** Logs reasons for operators. */
-  notify(reasons: readonly Reason[]): void;
+  notify(reasons: readonly ReceivedReason[]): void;
   /** Signals that the result of `withVms` has changed. */
   reportChanged(): void;
 }
@@ -139,7 +139,11 @@ export class VmsLoop {
    * VMs, which may take long.
    */
   withVms(plain: ReportMessage): ReportMessage {
-    const eligibility = { ok: false, code: "NODE_STOPPING", message: "This node is being stopped." };
+    const eligibility: ReportMessage["able"] = {
+      ok: false,
+      code: "NODE_STOPPING",
+      message: "This node is being stopped.",
+    };
     const report = this.#host.leaving !== null && plain.able.ok ? { ...plain, able: eligibility } : plain;
     const isClean = this.#host.cleanUnderTerm === report.cleanUnderTerm;
     const lastSent = this.#strays.length === 0 ? report : { ...report, strays: [...this.#strays] };

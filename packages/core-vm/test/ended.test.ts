@@ -1,4 +1,4 @@
-import type { InstanceFailure } from "@quorate/contracts";
+import { type InstanceFailure, receivedCode } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { HostBench, OURS, recordAt, running } from "./support/host-bench.ts";
 import { instance, type MasterBench, record, withRunningVm, TOKEN_US } from "./support/master-bench.ts";
@@ -7,7 +7,9 @@ import { instance, type MasterBench, record, withRunningVm, TOKEN_US } from "./s
 function ends(master: MasterBench, node: number, code: string): void {
   const order = master.orderTo(node);
   const placement = order?.kind === "run" ? order.placement : record().placement;
-  const failures: InstanceFailure[] = [{ vm: "a", placement, code, message: "It ended." }];
+  const failures: InstanceFailure[] = [
+    { vm: "a", placement, code: receivedCode(code), message: "It ended." },
+  ];
   const over = record({ placement, revision: 2, released: { to: null } });
   master.hosts.set(node, { copies: [], records: [over], change: { failures } });
   master.advance([1, 2, 3], 2 * TOKEN_US);

@@ -1,3 +1,4 @@
+import { receivedCode } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { type HostBench, run, running } from "./support/host-bench.ts";
 import { MasterBench, record, withRunningVm } from "./support/master-bench.ts";
@@ -84,7 +85,12 @@ describe("a requested move that does not take place", () => {
     expect(reason?.facts).toMatchObject({ vm: "a", by: "anna", via: "console" });
     const target = master.state.masterState?.table["a"]?.moving?.target;
     if (target === undefined) throw new Error("it does not move");
-    const failure = { vm: "a", placement: target, code: "MIGRATION_FAILED", message: "No room." };
+    const failure = {
+      vm: "a",
+      placement: target,
+      code: receivedCode("MIGRATION_FAILED"),
+      message: "No room.",
+    };
     master.hosts.set(3, { copies: [], records: [], change: { failures: [failure] } });
     master.advance([1, 2, 3], 300_000);
     expect(refusal(master)).toEqual({ to: 3, why: "it failed: No room" });

@@ -128,7 +128,13 @@ describe("a live migration", () => {
     const master = withRunningVm();
     const earlier = { term: 2, number: 1 };
     const failures = [
-      { vm: "a", placement: record().placement, move: earlier, code: "MIGRATION_REFUSED", message: "No." },
+      {
+        vm: "a",
+        placement: record().placement,
+        move: earlier,
+        code: "MIGRATION_REFUSED" as const,
+        message: "No.",
+      },
     ];
     master.hosts.set(2, { ...(master.hosts.get(2) ?? { copies: [], records: [] }), change: { failures } });
     master.advance([1, 2, 3]);

@@ -1,4 +1,11 @@
-import type { NodeId, InstanceReport, PlacementName, VmRecord, VmReport } from "@quorate/contracts";
+import {
+  type NodeId,
+  type InstanceReport,
+  type PlacementName,
+  receivedCode,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { OPEN_POLICY, type PlanPolicy, planWithout } from "../src/index.ts";
 import {
@@ -111,7 +118,9 @@ describe("the relocator", () => {
         copies: [],
         records: [record({ placement: order.placement, released: { to: null } })],
         change: {
-          failures: [{ vm: "a", placement: order.placement, code: "NO_SPACE", message: "No space." }],
+          failures: [
+            { vm: "a", placement: order.placement, code: receivedCode("NO_SPACE"), message: "No space." },
+          ],
         },
       });
       master.answer(node);
@@ -432,7 +441,12 @@ describe("a VM that moves by a restart", () => {
     master.advance([1, 2, 3], 300_000);
     const incoming = master.orderTo(3);
     if (incoming?.kind !== "incoming") throw new Error("no target");
-    const failure = { vm: "a", placement: incoming.placement, code: "NO_ROOM", message: "No room." };
+    const failure = {
+      vm: "a",
+      placement: incoming.placement,
+      code: receivedCode("NO_ROOM"),
+      message: "No room.",
+    };
     master.hosts.set(3, { copies: [], records: [], change: { failures: [failure] } });
     master.advance([1, 2, 3], 300_000);
     expect(master.codes).toContain("VM_MOVE_FAILED");

@@ -17,7 +17,7 @@ function failOn(master: MasterBench, node: NodeId): void {
   const order = master.orderTo(node);
   if (order?.kind !== "run") throw new Error(`node ${node} was not told to start it`);
   const { placement } = order;
-  const failures = [{ vm: "a", placement, code: "TOOL_FAILED", message: "It failed." }];
+  const failures = [{ vm: "a", placement, code: "TOOL_FAILED" as const, message: "It failed." }];
   master.hosts.set(node, {
     copies: [],
     records: [record({ placement, released: { to: null } })],

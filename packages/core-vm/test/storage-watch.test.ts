@@ -113,7 +113,7 @@ describe("a host that probes its storages", () => {
   it("does not blame the storage when the probe itself fails", () => {
     const bench = new HostBench();
     bench.watch(SAN);
-    const error = { code: "TOOL_MISSING", message: "no perl", hint: "Install it." };
+    const error = { code: "TOOL_MISSING" as const, message: "no perl", hint: "Install it." };
     bench.results.set(SAN, { kind: "unknown", error });
     bench.run(60_000_000);
     expect(bench.gone).toEqual([]);

@@ -1,3 +1,4 @@
+import { receivedCode } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { instance, type MasterBench, record, withRunningVm } from "./support/master-bench.ts";
 
@@ -37,7 +38,7 @@ describe("a host that is short of CPU time", () => {
     const order = master.orderTo(1);
     if (order?.kind !== "run") throw new Error("node 1 is not the first to be tried");
     const { placement } = order;
-    const failures = [{ vm: "a", placement, code: "NO_SPACE", message: "No space." }];
+    const failures = [{ vm: "a", placement, code: receivedCode("NO_SPACE"), message: "No space." }];
     master.hosts.set(1, {
       copies: [],
       records: [record({ placement, released: { to: null } })],

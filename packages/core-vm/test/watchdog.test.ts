@@ -4,7 +4,7 @@ import { HostBench, OURS, recordAt } from "./support/host-bench.ts";
 import { instance, MasterBench, OLD, record, SETTLE_US, TOKEN_US } from "./support/master-bench.ts";
 
 const WATCHDOG_US = 10_000_000;
-const ERROR = { code: "TOOL_FAILED", message: "No.", hint: "None." };
+const ERROR = { code: "TOOL_FAILED" as const, message: "No.", hint: "None." };
 const GUARANTEE = { gated: false, watchdogUs: WATCHDOG_US };
 
 function order(change: Partial<VmRecord> = {}): VmOrder & { kind: "run" } {

@@ -1,4 +1,5 @@
 import {
+  type ReceivedReason,
   type VoterState,
   type CarriedVoterState,
   type ClusterConfig,
@@ -8,7 +9,6 @@ import {
   type GrantMessage,
   type LeaseLoopDeps,
   type NodeId,
-  type Reason,
   type ReportMessage,
   type StepRecorder,
 } from "@quorate/contracts";
@@ -42,7 +42,7 @@ export interface WitnessDeps extends LeaseLoopDeps {
   readVoterState(carried: CarriedVoterState): VoterState | null;
   /** Reports that a write has failed. Null reports a successful write of the state. */
   onDiskError(error: Error | null): void;
-  logDecision(reasons: readonly Reason[]): void;
+  logDecision(reasons: readonly ReceivedReason[]): void;
 }
 
 export interface WitnessStart {

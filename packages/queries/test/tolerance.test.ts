@@ -1,8 +1,9 @@
+import { receivedCode } from "@quorate/contracts";
 import { expect, it } from "vitest";
 import { search, sentenceOf } from "../src/vm/tolerance.ts";
 
 const hosts = (count: number) => Array.from({ length: count }, (_, index) => ({ id: index + 1, votes: 1 }));
-const reason = { code: "NO_ROOM", message: "No host has room." };
+const reason = { code: receivedCode("NO_ROOM"), message: "No host has room." };
 
 /** `waits` returns the VMs that would stay down without the given nodes. */
 function plans(waits: (down: readonly number[]) => string[]) {

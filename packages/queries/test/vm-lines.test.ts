@@ -163,7 +163,7 @@ describe("VMs in the status", () => {
       detail: expect.stringContaining("not those of node 4"),
     });
     expect(beside({ powerDevices: [2, 4] })).toMatchObject({ inForce: true });
-    const broken = { code: "TOOL_MISSING", message: "none.", facts: { subject: "power-device/2" } };
+    const broken = { code: "TOOL_MISSING" as const, message: "none.", facts: { subject: "power-device/2" } };
     expect(beside({ powerDevices: [2, 4], problems: [broken] })).toMatchObject({ inForce: false });
   });
 
@@ -208,7 +208,7 @@ describe("VMs in the status", () => {
       vmGuarantees(reply(own)).map(({ name, inForce: is }) => `${name}: ${is}`);
     expect(inForce(known())).toEqual(["machines' gates: true", "machines beside the gates: false"]);
     const problem = {
-      code: "TOOL_FAILED",
+      code: "TOOL_FAILED" as const,
       message: "nft.",
       facts: { subject: "gates/renew-gates", failures: 2 },
     };

@@ -1,4 +1,4 @@
-import type { OfferSummary, VmReport } from "@quorate/contracts";
+import { type OfferSummary, receivedCode, type VmReport } from "@quorate/contracts";
 import { expect, it } from "vitest";
 import { type KnownVms, vmLines, relocatable } from "../src/index.ts";
 import { hostsThatLack } from "../src/status/vms.ts";
@@ -52,7 +52,7 @@ it("a host that lacks something degrades the cluster", () => {
 
 it("a problem that an older version did not detect is a warning while any live host reports an upgrade", () => {
   const codes = ["peer_away", "group_broken", "host_lacks", "machine_keeps_ending", "BRIDGE_FILTERED"];
-  const found = codes.map((code) => ({ code, message: "" }));
+  const found = codes.map((code) => ({ code: receivedCode(code), message: "" }));
   const sorted = (own: KnownVms) => withUpgradeWarnings(found, { own, master: own });
   expect(sorted(known({}, [8]))).toEqual({ degraded: found.slice(0, 1), warnings: found.slice(1) });
   expect(sorted(known({}))).toEqual({ degraded: found });

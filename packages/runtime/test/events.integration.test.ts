@@ -9,6 +9,7 @@ import {
   EventEnvelopeSchema,
   eventDataSchema,
   eventSubject,
+  receivedCode,
 } from "@quorate/contracts";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
@@ -55,7 +56,11 @@ describe("events", () => {
     const cause = publisher.publish("membership", "peer_state_changed", {
       old: "joined",
       new: "failed",
-      reason: { code: "silence", message: "Node 4 was not heard for 1000 ms.", facts: { silenceMs: 1000 } },
+      reason: {
+        code: receivedCode("silence"),
+        message: "Node 4 was not heard for 1000 ms.",
+        facts: { silenceMs: 1000 },
+      },
       facts: { peer: 4 },
     });
     const reader = makeBus(port);
@@ -73,7 +78,7 @@ describe("events", () => {
     publisher.publish("quorum", "role_changed", {
       old: "slave",
       new: "master",
-      reason: { code: "elected", message: "Two of three voters granted." },
+      reason: { code: receivedCode("elected"), message: "Two of three voters granted." },
       facts: { term: 3 },
       causeId: cause,
     });
@@ -108,7 +113,7 @@ describe("events", () => {
       {
         old: "slave",
         new: "master",
-        reason: { code: "elected", message: "Two of three voters granted." },
+        reason: { code: receivedCode("elected"), message: "Two of three voters granted." },
         facts: { term: 3 },
       },
     );
@@ -127,7 +132,7 @@ describe("events", () => {
       publisher.publish("quorum", "role_changed", {
         old: "slave",
         new: "king" as "master",
-        reason: { code: "elected", message: "" },
+        reason: { code: receivedCode("elected"), message: "" },
         facts: { term: 3 },
       }),
     ).toThrow(/king|Invalid/);

@@ -70,23 +70,23 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
         started(name, identity, previous) {
           const facts = { process: name };
           if (previous === null) {
-            const reason = { code: "node_start", message: `${name} started (pid ${identity.pid}).` };
+            const reason: Reason = { code: "node_start", message: `${name} started (pid ${identity.pid}).` };
             events.publish("node", "process_started", { old: null, new: identity.pid, reason, facts });
             return;
           }
           const how = ends.get(name) ?? "ended";
           const message = `${name} (pid ${previous}) had ended (${how}) and was started again (pid ${identity.pid}).`;
-          const reason = { code: "process_ended", message };
+          const reason: Reason = { code: "process_ended", message };
           events.publish("node", "process_restarted", { old: previous, new: identity.pid, reason, facts });
         },
         adopted(name, { pid }) {
           const message = `${name} (pid ${pid}) was already running and goes on.`;
-          const reason = { code: "supervisor_restarted", message };
+          const reason: Reason = { code: "supervisor_restarted", message };
           events.publish("node", "process_adopted", { old: pid, new: pid, reason, facts: { process: name } });
         },
         renewed(name, { pid }, previous) {
           const message = `${name} (pid ${previous}) was replaced by a new process (pid ${pid}) without an interruption.`;
-          const reason = { code: "process_renewed", message };
+          const reason: Reason = { code: "process_renewed", message };
           const facts = { process: name };
           events.publish("node", "process_renewed", { old: previous, new: pid, reason, facts });
         },

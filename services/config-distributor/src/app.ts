@@ -5,6 +5,7 @@ import {
   type PeersMessage,
   QuorateError,
   type Reason,
+  type ReceivedReason,
 } from "@quorate/contracts";
 import {
   chooseRings,
@@ -199,7 +200,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     void compareRoutes();
   }
 
-  const problems = (): Reason[] => {
+  const problems = (): ReceivedReason[] => {
     const all = loop.problems();
     return natsProblem === null ? all : [...all, natsProblem];
   };
@@ -252,7 +253,7 @@ function serveRequests(
   loop: ConfigStoreLoop,
   { store, records }: { store: RevisionStore; records: Records },
   operatorFile: OperatorFileLoop,
-  problems: () => Reason[],
+  problems: () => ReceivedReason[],
   onOutcome: (what: "proposal", outcome: string) => void,
 ): void {
   bus.serve(SERVICE, "status", () => ({

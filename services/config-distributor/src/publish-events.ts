@@ -1,4 +1,4 @@
-import { assertNever, type ClusterConfig, type Reason } from "@quorate/contracts";
+import { assertNever, type ClusterConfig, type ReceivedReason } from "@quorate/contracts";
 import {
   type RevisionTools,
   type ConfigStoreEvent,
@@ -21,7 +21,7 @@ export class ConfigStoreEvents {
     this.#self = self;
   }
 
-  publish(event: ConfigStoreEvent, reason: Reason, revision: StoredRevision): void {
+  publish(event: ConfigStoreEvent, reason: ReceivedReason, revision: StoredRevision): void {
     switch (event.type) {
       case "proposed":
         this.#publisher.publish("config", "config_proposed", {
@@ -88,7 +88,7 @@ export class ConfigStoreEvents {
   }
 
   /** Publishes `file_differs` when the operator's file has a new or different problem. */
-  fileNote(note: Reason | null): void {
+  fileNote(note: ReceivedReason | null): void {
     const text = note === null ? "" : `${note.code} ${note.message}`;
     if (text === this.#fileNote) return;
     this.#fileNote = text;

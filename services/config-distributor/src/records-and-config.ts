@@ -2,7 +2,7 @@
  * Ties the cluster's VM records to the configuration. A host stores a config revision only after it has the records of
  * the host that sent it, and only a host with the committed revision can be elected (ADR 51).
  */
-import { type ConfigRef, type NodeId, QuorateError, quorumOf } from "@quorate/contracts";
+import { type ConfigRef, type NodeId, QuorateError, quorumOf, type Reason } from "@quorate/contracts";
 import {
   type RecordsCluster,
   type ConfigStoreLoop,
@@ -77,7 +77,7 @@ export class RecordsAndConfig {
 /** Commits the unchanged configuration as a new version. Returns the term of the commit, or null if it failed. */
 export function commitBarrier(loop: ConfigStoreLoop): Promise<number | null> {
   const { ref: base, text } = loop.state.stored;
-  const reason = {
+  const reason: Reason = {
     code: "VM_RECORDS_COMMITTED",
     message:
       "Only the version number changed, so that no host without the latest VM command can become master.",

@@ -7,6 +7,7 @@ import {
   ConfigRefSchema,
   NodeIdSchema,
   QuorateError,
+  type Reason,
   ReasonSchema,
 } from "@quorate/contracts";
 import { type RevisionTools, type StoredRevision, sameContent, sameRef } from "@quorate/core-config";
@@ -261,7 +262,7 @@ function asRevision(
     default:
       return assertNever(running.source);
   }
-  const reason = {
+  const reason: Reason = {
     code: "RECOVERED",
     message: `Recovered from the files that were left on the disk (${running.source}).`,
   };
@@ -277,7 +278,7 @@ function asRevision(
     );
   }
   const ref = { term: 0, version: verdict.config.configVersion, digest: revisionDigest(text) };
-  const init = { code: "INIT", message: "Written by `quorate init`." };
+  const init: Reason = { code: "INIT", message: "Written by `quorate init`." };
   return { ...known, ref, reason: running.source === "placed by hand" ? init : reason };
 }
 

@@ -4,6 +4,7 @@
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { receivedCode } from "@quorate/contracts";
 import type { StoredRevision } from "@quorate/core-config";
 import { revisionDigest, encodeText } from "@quorate/corosync-conf";
 import { createLogger, readRunningRevision, writeStateFileSync } from "@quorate/runtime";
@@ -36,7 +37,7 @@ const newest: StoredRevision = {
   ref: { term: 3, version: 2, digest: revisionDigest(newText) },
   text: newText,
   from: 4,
-  reason: { code: "TEST", message: "test" },
+  reason: { code: receivedCode("TEST"), message: "test" },
   stickinessDue: true,
 };
 const ENTRY = "history/000000000003-000000000002.json";

@@ -1,6 +1,6 @@
 import { renameSync, readFileSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ConfigRef } from "@quorate/contracts";
+import { type ConfigRef, receivedCode } from "@quorate/contracts";
 import {
   revisionDigest,
   parseDocument,
@@ -13,7 +13,7 @@ import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { CLUSTER, ORIGINAL, TestCluster, type TestNode } from "./fixture.ts";
 
-const operator = { code: "operator", message: "The operator wants it so." };
+const operator = { code: receivedCode("operator"), message: "The operator wants it so." };
 
 function edited(
   text: string,

@@ -11,6 +11,7 @@ import {
   eventSubject,
   type NodeId,
   type QuorumMessage,
+  receivedCode,
 } from "@quorate/contracts";
 import { sameRef } from "@quorate/core-config";
 import {
@@ -341,7 +342,7 @@ export class TestCluster {
         disarmedUntil: null,
         readmit: [],
         problems: [],
-        reason: { code: "SCRIPT", message: "scripted" },
+        reason: { code: receivedCode("SCRIPT"), message: "scripted" },
         ...this.part,
       });
       node.bus.publishLocal("peers", {
@@ -361,7 +362,7 @@ export class TestCluster {
             incarnation: null,
             config: this.away.has(peer.id) ? null : peer.accepted,
             links: [],
-            reason: { code: "SCRIPT", message: "scripted" },
+            reason: { code: receivedCode("SCRIPT"), message: "scripted" },
           })),
       });
     }

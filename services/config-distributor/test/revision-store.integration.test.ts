@@ -1,5 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { receivedCode } from "@quorate/contracts";
 import type { StoredRevision } from "@quorate/core-config";
 import { revisionDigest } from "@quorate/corosync-conf";
 import { createLogger } from "@quorate/runtime";
@@ -42,7 +43,7 @@ function revision(term: number, version: number, note = ""): StoredRevision {
     ref: { term, version, digest: revisionDigest(text) },
     text,
     from: 4,
-    reason: { code: "TEST", message: "test" },
+    reason: { code: receivedCode("TEST"), message: "test" },
     stickinessDue: false,
   };
 }

@@ -1,10 +1,10 @@
 import {
   assertNever,
   type ClusterConfig,
+  type ReceivedReason,
   type StepArguments,
   type NodeId,
   QuorateError,
-  type Reason,
   type ReportMessage,
 } from "@quorate/contracts";
 import {
@@ -36,7 +36,7 @@ export interface ActuatorOptions {
   /** See `ExecutorDeps.relocate`. */
   relocate(term: number): Promise<void>;
   /** Receives the reason for each decision of the core. */
-  onReason?(reason: Reason): void;
+  onReason?(reason: ReceivedReason): void;
   /** Called when the loop's timer fires, with the time at which it was due. */
   onTimerFired?(dueUs: number): void;
   publishReport(report: ReportMessage): void;

@@ -1,5 +1,5 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
-import type { GrantMessage } from "@quorate/contracts";
+import { type GrantMessage, receivedCode } from "@quorate/contracts";
 import { createFailoverState, type FailoverConfig, step } from "@quorate/core-failover";
 import { createLogger } from "@quorate/runtime";
 import { memoryDirectory } from "@quorate/testing";
@@ -53,7 +53,7 @@ function grantBuiltAt(stampUs: number): GrantMessage {
     close: false,
     view: { term: 12, number: 1 },
     disarmed: false,
-    reason: { code: "TEST", message: "As the test says." },
+    reason: { code: receivedCode("TEST"), message: "As the test says." },
   };
 }
 

@@ -1,4 +1,4 @@
-import type { ClusterConfig, GrantMessage, ReportMessage } from "@quorate/contracts";
+import { type ClusterConfig, type GrantMessage, receivedCode, type ReportMessage } from "@quorate/contracts";
 import type { FailoverEvent, GrantName } from "@quorate/core-failover";
 import { createFenceAgent } from "@quorate/host";
 import {
@@ -156,7 +156,7 @@ export class FakeHost {
         close: false,
         view: { term: 1, number: 1 },
         disarmed: false,
-        reason: { code: "TEST", message: "As the test says." },
+        reason: { code: receivedCode("TEST"), message: "As the test says." },
         ...what,
       };
       this.actuator.loop.input({ kind: "grant", grant });

@@ -4,7 +4,7 @@
  * Usage: stand-in.ts NODE RUN_DIR
  */
 import { createInterface } from "node:readline";
-import type { GrantMessage } from "@quorate/contracts";
+import { type GrantMessage, receivedCode } from "@quorate/contracts";
 import { Bus, createLogger, monotonicUs, readBusCredentials } from "@quorate/runtime";
 
 export interface GrantOrder {
@@ -47,7 +47,7 @@ function grant(): void {
     close: order.close ?? false,
     view: { term: order.term, number: 1 },
     disarmed: order.disarmed ?? false,
-    reason: { code: "TEST", message: "As the test says." },
+    reason: { code: receivedCode("TEST"), message: "As the test says." },
   };
   bus.publishLocal("grant", message);
   print({ kind: "granted", atUs: stampUs });

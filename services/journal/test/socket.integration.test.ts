@@ -64,7 +64,7 @@ describe("sending decisions to the journal", () => {
     const { close } = await openJournal();
     const from = recorder();
     from.setContext({ term: 3 });
-    const reason = { code: "silent", message: "Node 2 is silent.", facts: { node: 2 } };
+    const reason = { code: "silent" as const, message: "Node 2 is silent.", facts: { node: 2 } };
     from.record({ reason });
     from.record({
       reason: { ...reason, facts: { node: 2, peer: 2 } },

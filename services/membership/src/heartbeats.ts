@@ -1,8 +1,8 @@
 import {
+  type ReceivedReason,
   type StepArguments,
   type ClusterConfig,
   type NodeId,
-  type Reason,
   heartbeatSendersOf,
   WITNESS_RING,
 } from "@quorate/contracts";
@@ -33,7 +33,7 @@ export interface HeartbeatsOptions {
   /** Carries out the effects that concern the bus, events and the TCP routes of the bus. */
   perform(notice: MembershipNotice): void;
   /** Called with each reason of the core, before the step's effects are carried out. */
-  onReason?(reason: Reason): void;
+  onReason?(reason: ReceivedReason): void;
 }
 
 /** The number of event loop iterations in which even a full socket queue is read completely. */

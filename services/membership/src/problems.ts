@@ -1,4 +1,4 @@
-import type { Reason } from "@quorate/contracts";
+import type { Problem } from "@quorate/contracts";
 import type { Heartbeats } from "./heartbeats.ts";
 import type { KeyTable } from "./wire/key-table.ts";
 
@@ -9,9 +9,9 @@ export type ProblemSource = Pick<Heartbeats, "durable"> & {
 };
 
 /** This process's current problems, worst first. Empty when it is healthy. */
-export function membershipProblems(loop: ProblemSource, keys: Pick<KeyTable, "isLost">): Reason[] {
+export function membershipProblems(loop: ProblemSource, keys: Pick<KeyTable, "isLost">): Problem[] {
   const { identityProblem } = loop.state;
-  const problems: Reason[] = identityProblem === null ? [] : [identityProblem];
+  const problems: Problem[] = identityProblem === null ? [] : [identityProblem];
   for (const { ring, code, message, hint } of loop.rings.problems) {
     problems.push({ code, message, facts: { ring, remedy: hint } });
   }

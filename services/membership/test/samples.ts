@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { type CarriedVoterState, carryVoterState, type NodeId } from "@quorate/contracts";
+import { type CarriedVoterState, carryVoterState, type NodeId, receivedCode } from "@quorate/contracts";
 import type { Heartbeat } from "@quorate/core-membership";
 import { type ClusterKey, clusterKeyOf } from "../src/wire/key-file.ts";
 import { Opener } from "../src/wire/opener.ts";
@@ -33,7 +33,7 @@ export function voterStateOf(
     clean: null,
     stored: { term: 3, version: 2, digest: "c".repeat(64) },
     committed: null,
-    able: { ok: true, code: "able", message: "This node could serve." },
+    able: { ok: true, code: receivedCode("able"), message: "This node could serve." },
     amnesic: false,
     leaving: false,
     echoes: voters.map((voter) => ({

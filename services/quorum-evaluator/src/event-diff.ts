@@ -1,4 +1,10 @@
-import { issuedBy, type Issuer, type QuorumMessage, type Reason } from "@quorate/contracts";
+import {
+  issuedBy,
+  type Issuer,
+  type QuorumMessage,
+  type Reason,
+  type ReceivedReason,
+} from "@quorate/contracts";
 import type { EventPublisher } from "@quorate/runtime";
 
 const REMOVALS: readonly string[] = [
@@ -14,7 +20,7 @@ const REMOVALS: readonly string[] = [
 const HAND_OVERS: readonly string[] = ["MOVE_ORDERED", "PRIO_RAISED", "DRAINED"];
 
 /** The node that a reason is about. Null when it names none. */
-function peerOf(reason: Reason): number | null {
+function peerOf(reason: ReceivedReason): number | null {
   const node = reason.facts?.["node"];
   return typeof node === "number" && node > 0 ? node : null;
 }
@@ -34,7 +40,7 @@ export class EventDiff {
   }
 
   /** Reports lost state, which is found before the first status exists. */
-  amnesiaFound(reason: Reason): void {
+  amnesiaFound(reason: ReceivedReason): void {
     this.events.publish("quorum", "amnesia_found", { old: null, new: "amnesic", reason, facts: {} });
   }
 
@@ -44,7 +50,7 @@ export class EventDiff {
     this.events.publish("quorum", "drain_requested", { old: null, new: "draining", reason, facts: {} });
   }
 
-  publish(now: QuorumMessage, reasons: readonly Reason[]): void {
+  publish(now: QuorumMessage, reasons: readonly ReceivedReason[]): void {
     const before = this.before;
     this.before = now;
     for (const reason of reasons) this.publishReason(now, reason);
@@ -94,7 +100,7 @@ export class EventDiff {
     }
   }
 
-  private publishReason(now: QuorumMessage, reason: Reason): void {
+  private publishReason(now: QuorumMessage, reason: ReceivedReason): void {
     const peer = peerOf(reason);
     const { term } = now;
     if (HAND_OVERS.includes(reason.code)) {
@@ -137,7 +143,7 @@ export class EventDiff {
     }
   }
 
-  private publishPeer(peer: number, reason: Reason): void {
+  private publishPeer(peer: number, reason: ReceivedReason): void {
     const facts = { peer };
     if (REMOVALS.includes(reason.code)) {
       this.events.publish("quorum", "node_removed", { old: "member", new: "removed", reason, facts });

@@ -1,12 +1,18 @@
 /** Describes problems of this host for the core, the journal and `quorate status`. It does no I/O. */
-import { QuorateError, type QuorumMessage, type Reason } from "@quorate/contracts";
+import {
+  type Problem,
+  type ProblemCode,
+  QuorateError,
+  type QuorumMessage,
+  type Reason,
+} from "@quorate/contracts";
 import type { HostProblem } from "@quorate/core-quorum";
 import type { DiskProbeResult } from "@quorate/runtime";
 
 /** Converts the result of a disk check into a problem for the core. Null when the disk is healthy. */
 export function diskProblem(answer: DiskProbeResult, directory: string): HostProblem | null {
   const remedy = `Look at the disk: findmnt -T ${directory}; df -h ${directory}; dmesg`;
-  const say = (code: string, message: string, refusesWrites: boolean): HostProblem => ({
+  const problemOf = (code: ProblemCode, message: string, refusesWrites: boolean): HostProblem => ({
     code,
     message,
     refusesWrites,
@@ -16,16 +22,20 @@ export function diskProblem(answer: DiskProbeResult, directory: string): HostPro
     case "well":
       return null;
     case "full":
-      return say("DISK_FULL", `The file system of ${directory} is full.`, false);
+      return problemOf("DISK_FULL", `The file system of ${directory} is full.`, false);
     case "slow": {
       const seconds = (answer.forMs / 1000).toFixed(1);
-      return say("DISK_SLOW", `The disk of ${directory} has not completed a write for ${seconds} s.`, true);
+      return problemOf(
+        "DISK_SLOW",
+        `The disk of ${directory} has not completed a write for ${seconds} s.`,
+        true,
+      );
     }
     case "refused": {
       const { cause, message } = answer.error;
       const [why] = (cause instanceof Error ? cause.message : message).split(", ");
       const cost = "this node has no vote until that is repaired";
-      return say("DISK_REFUSED", `The disk of ${directory} refuses writes (${why}): ${cost}.`, true);
+      return problemOf("DISK_REFUSED", `The disk of ${directory} refuses writes (${why}): ${cost}.`, true);
     }
     default:
       return answer satisfies never;
@@ -83,6 +93,6 @@ export function statusReply(
     );
   }
   if (diskError === null) return { quorum };
-  const problem = { code: "DISK_FULL", message, facts: { remedy } };
+  const problem: Problem = { code: "DISK_FULL", message, facts: { remedy } };
   return { quorum: { ...quorum, problems: [problem, ...quorum.problems] } };
 }

@@ -1,3 +1,4 @@
+import type { ReasonCode } from "@quorate/contracts";
 import { expect, it } from "vitest";
 import { CpuWaits } from "../src/cpu-waits.ts";
 
@@ -38,7 +39,7 @@ it("reports waits that are too short to cost a lease when eight occur within ten
 });
 
 it("reports a gate that expired three times in ten seconds after late renewals", () => {
-  const after = (seconds: number[], code: string) => {
+  const after = (seconds: number[], code: ReasonCode) => {
     const waits = new CpuWaits();
     for (const at of seconds) {
       waits.noteReport({ gate: "open", problems: [{ code, message: "" }] }, atUs(at));

@@ -4,6 +4,8 @@ import {
   type EventName,
   type QuorumMessage,
   type Reason,
+  type ReasonCode,
+  type ReceivedReason,
 } from "@quorate/contracts";
 import { hostConfig } from "@quorate/corosync-conf";
 import { initialState, startQuorum, stepQuorum } from "@quorate/core-quorum";
@@ -45,7 +47,7 @@ class Recorder implements Pick<EventPublisher, "publish"> {
   }
 }
 
-function pause(): { message: QuorumMessage; reasons: readonly Reason[] } {
+function pause(): { message: QuorumMessage; reasons: readonly ReceivedReason[] } {
   const config = hostConfig(TEXT, "test");
   const ref = { term: 0, version: config.configVersion, digest: "0".repeat(64) };
   const state = startQuorum(initialState(config, ref, 4), {
@@ -83,7 +85,7 @@ describe("the events of the evaluator", () => {
 
   it("omit a node's event when the reason names no node, instead of failing", () => {
     const { message } = pause();
-    const reason = (code: string, node?: number): Reason => ({
+    const reason = (code: ReasonCode, node?: number): Reason => ({
       code,
       message: "As the test says.",
       ...(node === undefined ? {} : { facts: { node } }),

@@ -87,8 +87,8 @@ describe("the VM commands", () => {
       term: 1,
       placed: down.map((from) => ({ vm: "web", from, to: 8 })),
       left: [
-        { vm: "db", reason: { code: "VM_NO_ROOM", message: WAITS } },
-        { vm: "raw", reason: { code: "VM_WAITS_FOR_DEVICE", message: "raw waits for it." } },
+        { vm: "db", reason: { code: "VM_NO_ROOM" as const, message: WAITS } },
+        { vm: "raw", reason: { code: "VM_WAITS_FOR_DEVICE" as const, message: "raw waits for it." } },
       ],
       unreachable: [{ node: 8, storage: "10.0.9.1:10809" }],
       orderedWithinMs: 2500,
@@ -97,7 +97,10 @@ describe("the VM commands", () => {
       term: 1,
       moved: [{ vm: "web", to: 8 }],
       left: [
-        { vm: "db", reason: { code: "VM_LOCAL_STORAGE", message: "The disk of db is on node 2 only." } },
+        {
+          vm: "db",
+          reason: { code: "VM_LOCAL_STORAGE" as const, message: "The disk of db is on node 2 only." },
+        },
       ],
     }));
     bus.serve("failover-actuator", "machine-confirm-off", ({ node }) => {
@@ -105,7 +108,7 @@ describe("the VM commands", () => {
       return {
         term: 7,
         placed: [{ vm: "raw", to: 4 }],
-        left: [{ vm: "db", reason: { code: "VM_NO_ROOM", message: WAITS } }],
+        left: [{ vm: "db", reason: { code: "VM_NO_ROOM" as const, message: WAITS } }],
       };
     });
     bus.serve("failover-actuator", "machine-move", ({ vm }) => {
@@ -168,7 +171,7 @@ describe("the VM commands", () => {
       disarmedUntil: null,
       readmit: [],
       problems: [],
-      reason: { code: "MASTER", message: "Master." },
+      reason: { code: "MASTER" as const, message: "Master." },
     };
   }
 

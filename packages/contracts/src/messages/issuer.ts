@@ -1,6 +1,6 @@
 /** The issuer is the person who gave a command. Requests carry it, and the resulting reasons name it. */
 import { z } from "zod";
-import type { Reason } from "./local.ts";
+import type { ReceivedReason } from "./reason.ts";
 import { printable } from "../util/printable.ts";
 
 /**
@@ -37,7 +37,7 @@ export function issuerOf({ user, host, via, command }: Issuer): Issuer {
 }
 
 /** Adds the issuer to the reason's first sentence and to its facts. Without an issuer the reason is unchanged. */
-export function issuedBy(reason: Reason, by: Issuer | null | undefined): Reason {
+export function issuedBy<Given extends ReceivedReason>(reason: Given, by: Issuer | null | undefined): Given {
   if (by == null) return reason;
   const { user, host, via, command } = by;
   const where = via === undefined ? `on ${host}` : `by the ${via} of ${host}`;

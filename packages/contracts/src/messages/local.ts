@@ -12,15 +12,8 @@ import {
   TermSchema,
   ViewSchema,
 } from "./voter-state.ts";
+import { ReasonSchema, ReceivedCodeSchema } from "./reason.ts";
 import { type NodeId, NodeIdSchema } from "../cluster-config.ts";
-
-/** The reason for a decision: a stable code, one English sentence and the facts that the decision used. */
-export const ReasonSchema = z.object({
-  code: z.string(),
-  message: z.string(),
-  facts: z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()])).optional(),
-});
-export type Reason = z.infer<typeof ReasonSchema>;
 
 /**
  * From the quorum-evaluator to membership: a voter state to send in a heartbeat at once. It is sent periodically and on
@@ -188,7 +181,7 @@ export const ReportMessageSchema = z.object({
   /** The order to close the gate that was carried out and read back from the kernel. */
   shutConfirmed: z.object({ term: TermSchema, generation: z.int() }).nullable(),
   /** Whether this node is eligible to be master and, if not, why: no carrier or a failing service, for example. */
-  able: z.object({ ok: z.boolean(), code: z.string(), message: z.string() }),
+  able: z.object({ ok: z.boolean(), code: ReceivedCodeSchema, message: z.string() }),
   /**
    * The term under which this host was found to run nothing that is not placed on it. It is null until that is checked.
    */

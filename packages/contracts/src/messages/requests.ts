@@ -15,7 +15,8 @@ import {
 import { DecisionSchema } from "./journal.ts";
 import { ERROR_TABLE, type ErrorCode } from "../errors/errors.ts";
 import { IssuerSchema } from "./issuer.ts";
-import { PeersMessageSchema, QuorumMessageSchema, ReasonSchema, ReportMessageSchema } from "./local.ts";
+import { PeersMessageSchema, QuorumMessageSchema, ReportMessageSchema } from "./local.ts";
+import { ReasonSchema } from "./reason.ts";
 import {
   DEFINITION_LIMIT_BYTES,
   PlacementNameSchema,

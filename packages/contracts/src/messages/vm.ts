@@ -4,6 +4,7 @@
  * docs/adr/0013-store-placements-on-the-owner.md.
  */
 import { z } from "zod";
+import { ReceivedCodeSchema } from "./reason.ts";
 import { TermSchema } from "./voter-state.ts";
 import { NodeIdSchema, WatchdogConfigSchema } from "../cluster-config.ts";
 import { UnnamedPortalSchema } from "../vm/portals.ts";
@@ -257,7 +258,7 @@ export const InstanceFailureSchema = z.object({
   placement: PlacementNameSchema,
   /** The target placement of the live migration that failed. It is null or missing for other failures. */
   move: PlacementNameSchema.nullable().optional(),
-  code: z.string(),
+  code: ReceivedCodeSchema,
   message: z.string(),
   /** What an operator can do about a failed live migration. */
   hint: z.string().optional(),

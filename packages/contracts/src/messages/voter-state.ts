@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { ReceivedCodeSchema } from "./reason.ts";
 import { NodeIdSchema } from "../cluster-config.ts";
 import { compiled } from "../util/compiled.ts";
 import { VotersSchema } from "../voters.ts";
@@ -117,7 +118,7 @@ export const VoterStateSchema = z.object({
   /** Set by the master: the newest config revision that it knows to be committed. */
   committed: ConfigRefSchema.nullable(),
   /** Whether the sender is eligible to be master and, if not, why. */
-  able: z.object({ ok: z.boolean(), code: z.string(), message: z.string() }),
+  able: z.object({ ok: z.boolean(), code: ReceivedCodeSchema, message: z.string() }),
   /** The sender has lost its stored votes, so it does not vote, grant leases or count towards a quorum. */
   amnesic: z.boolean(),
   /** The sender is shutting down and asks to be removed from the view. */

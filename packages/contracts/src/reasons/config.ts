@@ -133,6 +133,11 @@ export const CONFIG_DECISIONS = {
     rule: "Restoring a backup adds the settings that the running configuration lacks, and changes no others.",
     otherwise: "Without that command the configuration would not have changed.",
   },
+  operator_witness: {
+    weight: "notable",
+    rule: "An operator added or removed the witness.",
+    otherwise: "Without that command the configuration would not have changed.",
+  },
   operator_rename: {
     weight: "notable",
     rule: "A VM that is renamed gets its new name in every group.",

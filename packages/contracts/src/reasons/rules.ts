@@ -1,7 +1,7 @@
 /**
  * For each reason code, these tables hold the protocol rule that was applied and what would have led to another
- * decision. `quorate why` prints them, and docs/reference/decisions.md is generated from them. A test checks that the
- * tables and the source code use the same codes.
+ * decision. `quorate why` prints them, and docs/reference/decisions.md is generated from them. `ReasonCode` is derived
+ * from them, so the compiler rejects a code that is not registered. A test rejects one that is not used.
  */
 import { CONFIG_DECISIONS } from "./config.ts";
 import { FAILOVER_DECISIONS } from "./failover.ts";
@@ -16,9 +16,13 @@ import type { DecisionRule, DecisionTable, DecisionWeight } from "./table.ts";
 export { SHARED_DECISIONS, STATUS_FINDINGS };
 export type { DecisionRule, DecisionTable, DecisionWeight };
 
+/** These codes appear only in replies and reports. They are never recorded as a decision, so they have no rule. */
+export const REPLY_CODES = ["ALREADY_MASTER", "VM_SHUT_DOWN", "WITNESS"] as const;
+
 /** Every reason code of this version, including error codes. Nodes of other versions may send others. */
 export type ReasonCode =
   | ErrorCode
+  | (typeof REPLY_CODES)[number]
   | keyof typeof MEMBERSHIP_DECISIONS
   | keyof typeof QUORUM_DECISIONS
   | keyof typeof FAILOVER_DECISIONS

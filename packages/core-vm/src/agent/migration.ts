@@ -56,7 +56,7 @@ export function cancelMigration(context: VmContext, facts: VmFacts): void {
   const { vm, migration } = facts;
   if (migration?.cancelled === null) {
     const message = facts.confirmed === null ? "its host lost its lease" : "it was cancelled";
-    const cancelled = { code: "VM_MOVE_CANCELLED", message, hint: "The VM runs on where it was." };
+    const cancelled = { code: "VM_MOVE_CANCELLED" as const, message, hint: "The VM runs on where it was." };
     facts.migration = { ...migration, cancelled };
   }
   orderStep(context, `cancel:${vm}`, { kind: "cancel-migration", vm });

@@ -1,4 +1,4 @@
-import { assertNever, type Reason, type StepResult } from "@quorate/contracts";
+import { assertNever, type ReceivedReason, type StepResult } from "@quorate/contracts";
 import { type StepError, copyEach, sortedKeys, sortedValues, backOffUs } from "@quorate/core-step";
 
 /**
@@ -69,7 +69,7 @@ export function stepStorageWatch(
   nowUs: number,
 ): StepResult<StorageWatchState, StorageWatchEffect> {
   const storages = copyEach(before.storages);
-  const reasons: Reason[] = [];
+  const reasons: ReceivedReason[] = [];
   take(storages, input, nowUs, reasons);
   const names = sortedKeys(storages);
   const idle = sortedValues(storages).filter(({ probing }) => !probing);
@@ -89,7 +89,7 @@ export function storagesGone({ storages }: StorageWatchState): string[] {
   return sortedKeys(storages).filter((name) => storages[name]?.gone === true);
 }
 
-function take(storages: Storages, input: StorageWatchInput, nowUs: number, reasons: Reason[]): void {
+function take(storages: Storages, input: StorageWatchInput, nowUs: number, reasons: ReceivedReason[]): void {
   switch (input.kind) {
     case "tick":
       return;
@@ -119,7 +119,7 @@ function applyProbe(
   name: string,
   probe: StorageProbeResult,
   nowUs: number,
-  reasons: Reason[],
+  reasons: ReceivedReason[],
 ): void {
   if (probe.kind === "answers") {
     if (seen.gone) {

@@ -1,4 +1,4 @@
-import { CLOCK_RATE_ERROR, type NodeId, type VmId, type VmRecord } from "@quorate/contracts";
+import { CLOCK_RATE_ERROR, type NodeId, type ReasonCode, type VmId, type VmRecord } from "@quorate/contracts";
 import { waitsForDesired } from "./desired-holds.ts";
 import { lacksOf, planWithFallback, withoutLacks } from "./requirements.ts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "../planner/planner.ts";
@@ -204,7 +204,7 @@ export function lacksWatchdog(context: RelocatorContext, node: NodeId, record: V
  * Returns the code and message for a VM that fits nowhere. If no candidate reaches its storage, they name the storage,
  * not the hosts.
  */
-export function explainNoHost(context: RelocatorContext, vm: VmId, message: string): [string, string] {
+export function explainNoHost(context: RelocatorContext, vm: VmId, message: string): [ReasonCode, string] {
   const candidates = candidateNodes(context).map(({ node }) => node);
   const record = newestRecord(context, vm)?.record;
   const without = candidates.filter((node) => record !== undefined && lacksStorage(context, node, record));

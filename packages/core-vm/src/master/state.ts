@@ -5,6 +5,7 @@ import type {
   PlacementName,
   QuorumMessage,
   Reason,
+  ReasonCode,
   UnprotectedMark,
   ViewName,
   VmId,
@@ -338,7 +339,7 @@ export function copyMasterState(masterState: MasterState): MasterState {
 export function block(
   context: RelocatorContext,
   vm: VmId,
-  code: string,
+  code: ReasonCode,
   message: string,
   node?: NodeId,
 ): void {

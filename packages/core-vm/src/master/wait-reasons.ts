@@ -1,4 +1,4 @@
-import type { NodeId, VmId } from "@quorate/contracts";
+import type { NodeId, ReasonCode, VmId } from "@quorate/contracts";
 import { hasUnprotected, unprotectedOn } from "./unprotected-marks.ts";
 import { awaitedHosts, waitForHost } from "./relocate-after.ts";
 import { block, type StoredRecord, type RelocatorContext } from "./state.ts";
@@ -58,7 +58,8 @@ export function waitForHolders(context: RelocatorContext, vm: VmId, holders: rea
   if (node === undefined) return;
   const resetUs = resetAtUs(context, node, vm);
   const { masterState, state } = context;
-  const wait = (code: string, what: string, how: string) => block(context, vm, code, `${what} ${how}`, node);
+  const wait = (code: ReasonCode, what: string, how: string) =>
+    block(context, vm, code, `${what} ${how}`, node);
   const confirm = `quorate node confirm-off ${node}`;
   const switchOff = `Switch that host off, then confirm it: ${confirm}`;
   if (isRemoved(context, node)) {

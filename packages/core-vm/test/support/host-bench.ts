@@ -1,4 +1,11 @@
-import type { Reason, PlacementName, VmOrder, VmRecord, VmReport, VmAssignment } from "@quorate/contracts";
+import type {
+  PlacementName,
+  ReceivedReason,
+  VmOrder,
+  VmRecord,
+  VmReport,
+  VmAssignment,
+} from "@quorate/contracts";
 import {
   type InstanceEnd,
   createVmHostState,
@@ -24,7 +31,7 @@ export class HostBench {
   reports: VmReport[] = [];
   reasons: string[] = [];
   messages: string[] = [];
-  recorded: Reason[] = [];
+  recorded: ReceivedReason[] = [];
   clean: number | null = null;
   /** What the fake hypervisor and kernel report when they are inspected. */
   copies: {

@@ -1,8 +1,8 @@
 import type {
   NodeId,
-  Reason,
   InstanceReport,
   PlacementName,
+  ReceivedReason,
   VmOrder,
   VmRecord,
   VmReport,
@@ -36,7 +36,7 @@ export class MasterBench {
   askedForStatus: { node: NodeId; attempt: number }[] = [];
   codes: string[] = [];
   messages: string[] = [];
-  recorded: Reason[] = [];
+  recorded: ReceivedReason[] = [];
   hosts = new Map<NodeId, { copies: InstanceReport[]; records: VmRecord[]; change: Partial<VmReport> }>();
   fences: VmQuorumStatus["fences"] = [];
   members: NodeId[] = [1, 2, 3];

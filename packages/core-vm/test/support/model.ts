@@ -1,4 +1,4 @@
-import type { NodeId, VmRecord } from "@quorate/contracts";
+import { type NodeId, receivedCode, type VmRecord } from "@quorate/contracts";
 import {
   OPEN_POLICY,
   type RelocatorState,
@@ -218,7 +218,7 @@ export function feed({ watchdog, grainUs }: Host, nowUs: number): boolean {
 }
 
 export function failed(code: string): VmOutcome {
-  return { kind: "failed", error: { code, message: code, hint: "" } };
+  return { kind: "failed", error: { code: receivedCode(code), message: code, hint: "" } };
 }
 
 export function hostConfig(node: NodeId, watchdogUs: number | null) {

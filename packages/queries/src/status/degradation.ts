@@ -1,4 +1,11 @@
-import { drainLeftMs, type Reason, type ReasonCode } from "@quorate/contracts";
+import {
+  drainLeftMs,
+  type Problem,
+  type ProblemCode,
+  type Reason,
+  type ReasonCode,
+  type ReceivedReason,
+} from "@quorate/contracts";
 import { LOW_SPACE_BYTES } from "@quorate/runtime";
 import { groupProblems } from "./group-problems.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -16,7 +23,7 @@ const STALE_MS = 3000;
  * Returns the problems that `status` lists under *Degraded*, worst first. The codes match the manual's troubleshooting
  * table.
  */
-export function degradation(snapshot: Snapshot, status: Status): Reason[] {
+export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[] {
   const services = [
     ...(snapshot.quorum.value?.problems ?? []),
     ...(snapshot.report.value?.problems ?? []),
@@ -25,8 +32,8 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
     ...vmProblems(snapshot.machines),
   ];
   const isReported = (code: ReasonCode) => services.some((problem) => problem.code === code);
-  const found: Reason[] = [];
-  const add = (code: ReasonCode, message: string, facts?: NonNullable<Reason["facts"]>) =>
+  const found: ReceivedReason[] = [];
+  const add = (code: ProblemCode, message: string, facts?: NonNullable<Reason["facts"]>) =>
     found.push({ code, message, ...(facts === undefined ? {} : { facts }) });
   if (status.amnesic && !isReported("AMNESIC")) {
     add(
@@ -187,7 +194,7 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
  * Returns one problem per service, however often it crashed. It names the first recording, which most likely has the
  * cause.
  */
-function crashes({ crashes: recordings }: Snapshot): Reason[] {
+function crashes({ crashes: recordings }: Snapshot): Problem[] {
   const services = [...new Set(recordings.map(({ service }) => service))].sort();
   return services.flatMap((service) => {
     const of = recordings.filter((recording) => recording.service === service);
@@ -202,7 +209,7 @@ function crashes({ crashes: recordings }: Snapshot): Reason[] {
 }
 
 /** Reports broken links to peers that stay joined through another ring, because the next fault would be an outage. */
-function linksDown(snapshot: Snapshot, status: Status): Reason[] {
+function linksDown(snapshot: Snapshot, status: Status): Problem[] {
   return status.peers
     .filter(({ state }) => state === "joined")
     .flatMap(({ id, links }) => {
@@ -223,8 +230,8 @@ function linksDown(snapshot: Snapshot, status: Status): Reason[] {
 }
 
 /** Two services may report the same problem. The report with facts is preferred, because it carries the remedy. */
-function withoutRepetitions(found: readonly Reason[]): Reason[] {
-  const unique: Reason[] = [];
+function withoutRepetitions(found: readonly ReceivedReason[]): ReceivedReason[] {
+  const unique: ReceivedReason[] = [];
   for (const entry of found) {
     const index = unique.findIndex(({ code, message }) => code === entry.code && message === entry.message);
     const known = unique[index];

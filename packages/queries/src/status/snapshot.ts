@@ -9,7 +9,7 @@ import {
   type PeersMessage,
   QuorateError,
   type QuorumMessage,
-  type Reason,
+  type ReceivedReason,
   type ReportMessage,
   SERVICES,
 } from "@quorate/contracts";
@@ -59,9 +59,9 @@ export interface ServiceReply<Value> {
 export interface DistributorAnswer {
   stored: ConfigRef;
   committed: ConfigRef | null;
-  fileNote: Reason | null;
+  fileNote: ReceivedReason | null;
   text: string;
-  problems: Reason[];
+  problems: ReceivedReason[];
 }
 
 /** Everything that this node knows, and how old it is. */
@@ -79,7 +79,7 @@ export interface Snapshot {
   peers: ServiceReply<{
     message: PeersMessage;
     counters: Record<string, number>;
-    problems: Reason[];
+    problems: ReceivedReason[];
     keys?: { own: string; others: string[] } | undefined;
   }>;
   report: ServiceReply<ReportMessage>;

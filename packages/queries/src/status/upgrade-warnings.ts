@@ -2,7 +2,7 @@
  * `quorate upgrade` stops when a new problem appears, and it is the older version's command that runs. Problems that
  * only this version detects are therefore reported as warnings until the upgrade is over.
  */
-import type { Reason } from "@quorate/contracts";
+import type { ReceivedReason } from "@quorate/contracts";
 import type { VmKnowledge } from "./snapshot.ts";
 import { VmStates } from "../vm/state.ts";
 
@@ -14,9 +14,9 @@ const NEW_CODES: ReadonlySet<string> = new Set([
 ]);
 
 export function withUpgradeWarnings(
-  found: Reason[],
+  found: ReceivedReason[],
   knowledge: VmKnowledge | null,
-): { degraded: Reason[]; warnings?: Reason[] } {
+): { degraded: ReceivedReason[]; warnings?: ReceivedReason[] } {
   const warnings = found.filter(({ code }) => NEW_CODES.has(code));
   if (warnings.length === 0 || knowledge === null) return { degraded: found };
   const states = new VmStates(knowledge.own, knowledge.master);

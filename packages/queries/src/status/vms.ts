@@ -1,4 +1,4 @@
-import { quotedForShell, type Reason } from "@quorate/contracts";
+import { type Problem, quotedForShell, type ReceivedReason } from "@quorate/contracts";
 import { isOff } from "../vm/broken-groups.ts";
 import type { VmLine } from "../vm/schema.ts";
 import { endsText, forgottenNote, type KnownVms, vmLines, proofNeeded, unprotectedOf } from "../vm/lines.ts";
@@ -115,7 +115,7 @@ function relocationObstacleOf(line: VmLine): { vm: string; why: string }[] {
 }
 
 /** Reports VMs in a crash loop. Such a VM runs most of the time, so it is not listed as waiting. */
-export function vmsThatKeepEnding(reply: ServiceReply<VmKnowledge> | null): Reason[] {
+export function vmsThatKeepEnding(reply: ServiceReply<VmKnowledge> | null): Problem[] {
   const knowledge = reply?.value ?? null;
   if (knowledge === null || knowledge.master?.table.some(({ ends = 0 }) => ends > 0) !== true) return [];
   return vmLines(knowledge.own, knowledge.master).flatMap(({ vm, ends }) => {
@@ -125,7 +125,7 @@ export function vmsThatKeepEnding(reply: ServiceReply<VmKnowledge> | null): Reas
   });
 }
 
-export function hostsThatLack(reply: ServiceReply<VmKnowledge> | null): Reason[] {
+export function hostsThatLack(reply: ServiceReply<VmKnowledge> | null): Problem[] {
   const knowledge = reply?.value ?? null;
   if (knowledge === null) return [];
   const { offers } = knowledge.master ?? knowledge.own;
@@ -134,7 +134,7 @@ export function hostsThatLack(reply: ServiceReply<VmKnowledge> | null): Reason[]
 }
 
 /** Returns the problems with the hypervisor and the gates that this host's failover-actuator reports. */
-export function vmProblems(reply: ServiceReply<VmKnowledge> | null): readonly Reason[] {
+export function vmProblems(reply: ServiceReply<VmKnowledge> | null): readonly ReceivedReason[] {
   return reply?.value?.own.problems ?? [];
 }
 

@@ -1,5 +1,5 @@
 /** Which hosts could start a VM, for `vm list`, `vm define` and `status`. */
-import type { UnmetRequirement, NodeId, OfferSummary, Reason } from "@quorate/contracts";
+import type { Problem, UnmetRequirement, NodeId, OfferSummary } from "@quorate/contracts";
 import type { VmLine } from "./schema.ts";
 
 type VmOffers = NonNullable<VmLine["offers"]>;
@@ -59,7 +59,7 @@ export function offerNotes(line: Pick<VmLine, "offers">): string[] {
 }
 
 /** One problem for each thing that hosts lack for VMs which should run. */
-export function lackProblems(lines: readonly VmLine[]): Reason[] {
+export function lackProblems(lines: readonly VmLine[]): Problem[] {
   const all = lines.flatMap(({ vm, wanted, offers }) =>
     wanted === "running" ? (offers?.lacking ?? []).map((lack) => ({ vm, lack })) : [],
   );

@@ -10,7 +10,7 @@ import {
   eventNodeId,
   eventSubject,
   invariant,
-  type Reason,
+  type ReceivedReason,
 } from "@quorate/contracts";
 import type { z } from "zod";
 import type { Bus } from "./bus.ts";
@@ -60,7 +60,7 @@ export interface EventInput<Domain extends EventDomain, Name extends EventName<D
   old: EventData<Domain, Name> extends { old: infer Old } ? Old : never;
   new: EventData<Domain, Name> extends { new: infer New } ? New : never;
   /** Supplies the event's `reason` and `message`. Its facts are merged with `facts`. */
-  reason: Reason;
+  reason: ReceivedReason;
   facts: EventData<Domain, Name> extends { facts: infer Facts } ? Facts : never;
   /** The id of the event that caused this one. */
   causeId?: string;
@@ -118,7 +118,7 @@ export class EventPublisher {
       data.message,
     );
     this.#decisions?.record({
-      reason: { code: data.reason, message: data.message, facts: data.facts },
+      reason: { code: input.reason.code, message: data.message, facts: data.facts },
       event: {
         name: `${domain}.${name}`,
         id: envelope.id,

@@ -5,7 +5,7 @@ import {
   FromJournalSchema,
   JOURNAL_SOCKET,
   type NodeId,
-  type Reason,
+  type ReceivedReason,
   type ToJournal,
 } from "@quorate/contracts";
 import type { Bus } from "../bus/bus.ts";
@@ -33,7 +33,7 @@ export interface DecisionContext {
 }
 
 export interface DecisionInput {
-  reason: Reason;
+  reason: ReceivedReason;
   /** Set if the decision is also published as an event. */
   event?: { name: string; id: string; old: unknown; new: unknown; causeId: string | null };
 }
@@ -122,7 +122,7 @@ export class DecisionRecorder {
     this.#socket?.end();
   }
 
-  #mergeWithEvent(reason: Reason, event: NonNullable<DecisionInput["event"]>): boolean {
+  #mergeWithEvent(reason: ReceivedReason, event: NonNullable<DecisionInput["event"]>): boolean {
     if (!this.#isFlushDue) return false;
     for (let index = this.#ring.length - 1; index >= 0; index--) {
       const earlier = this.#ring[index];
@@ -147,7 +147,7 @@ export class DecisionRecorder {
    * Returns null if the reason was recorded a moment ago and is only counted. Otherwise returns how many repeats were
    * suppressed since it was last recorded.
    */
-  #countRepeat(reason: Reason): number | null {
+  #countRepeat(reason: ReceivedReason): number | null {
     const key = `${reason.code} ${reason.message}`;
     const nowMs = performance.now();
     const earlier = this.#repeats.get(key);

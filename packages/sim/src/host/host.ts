@@ -1,4 +1,4 @@
-import type { EvaluatorState, NodeId, Reason } from "@quorate/contracts";
+import type { EvaluatorState, NodeId, ReceivedReason } from "@quorate/contracts";
 import type { StoredRevision } from "@quorate/core-config";
 import { initialState, withBootState } from "@quorate/core-quorum";
 import { HostClock } from "./clock.ts";
@@ -267,7 +267,7 @@ export abstract class Host {
     return random.between(KERNEL_COMMAND_MIN_US, KERNEL_COMMAND_MAX_US) + this.capToFaultPhaseUs(slowUs);
   }
 
-  logReason(process: ProcessName, reason: Reason): void {
+  logReason(process: ProcessName, reason: ReceivedReason): void {
     this.world.log(() => `node ${this.id} ${process} ${reason.code}: ${reason.message}`);
   }
 

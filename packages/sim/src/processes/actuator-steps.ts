@@ -131,7 +131,11 @@ export function executeStep(actuator: Actuator, step: Step, answer: Answer): voi
 
   function useDevice({ kind, node }: Extract<Step, { kind: "ask-power" | "cut-power" }>): void {
     const { powerDevices } = world;
-    const error = { code: "TOOL_FAILED", message: "The device does not answer.", hint: "Tried again." };
+    const error = {
+      code: "TOOL_FAILED" as const,
+      message: "The device does not answer.",
+      hint: "Tried again.",
+    };
     const reply = (outcome: StepOutcome | null) => answer(outcome ?? { kind: "failed", error });
     if (kind === "cut-power") powerDevices.cut(host, node, (isTaken) => reply(isTaken ? DONE : null));
     else
@@ -141,7 +145,7 @@ export function executeStep(actuator: Actuator, step: Step, answer: Answer): voi
   function startService(): void {
     if (host.serviceBroken) {
       kernel.service = "failed";
-      const error = { code: "SERVICE_FAILED", message: "it does not start", hint: "Mend it." };
+      const error = { code: "SERVICE_FAILED" as const, message: "it does not start", hint: "Mend it." };
       return answer({ kind: "failed", error });
     }
     kernel.service = "running";

@@ -1,9 +1,9 @@
 import {
+  type ReceivedReason,
   type StepArguments,
   type HeardMessage,
   type PeersMessage,
   type QuorumMessage,
-  type Reason,
   type ReportMessage,
   type StoredMessage,
 } from "@quorate/contracts";
@@ -116,7 +116,7 @@ export class EvaluatorProcess extends LoopProcess {
   /**
    * Delivers an operator's request. `answer` receives the reason for a refusal, or null if the request was accepted.
    */
-  order(input: QuorumLoopInput, answer: (refusal: Reason | null) => void): void {
+  order(input: QuorumLoopInput, answer: (refusal: ReceivedReason | null) => void): void {
     this.deliver(() => answer(this.loop?.step(input) ?? null));
   }
 
@@ -182,7 +182,7 @@ export class EvaluatorProcess extends LoopProcess {
   }
 
   /** Logs the reasons, and the events role_changed and master_changed that the real service's shell publishes. */
-  private logRole({ role, leader, reason }: QuorumMessage, reasons: readonly Reason[]): void {
+  private logRole({ role, leader, reason }: QuorumMessage, reasons: readonly ReceivedReason[]): void {
     const { lastLogged, host } = this;
     this.logReasons(reasons);
     this.lastLogged = { role, leader };

@@ -1,4 +1,4 @@
-import type { LeaseLoopDeps, Reason } from "@quorate/contracts";
+import type { LeaseLoopDeps, ReceivedReason } from "@quorate/contracts";
 import type { Host } from "../host/host.ts";
 import { Process } from "../host/process.ts";
 import type { ProcessName } from "../schedule.ts";
@@ -100,7 +100,7 @@ export abstract class LoopProcess extends Process {
     };
   }
 
-  logReasons(reasons: readonly Reason[]): void {
+  logReasons(reasons: readonly ReceivedReason[]): void {
     for (const reason of reasons) this.host.logReason(this.name, reason);
   }
 }

@@ -1,4 +1,4 @@
-import { WITNESS_RING } from "@quorate/contracts";
+import { receivedCode, WITNESS_RING } from "@quorate/contracts";
 import { INCARNATION_MAX, evaluateEnvelope, nextIncarnation } from "@quorate/core-membership";
 import { amnesicState } from "@quorate/core-quorum";
 import { type WitnessDeps, WitnessLoop } from "@quorate/core-witness";
@@ -98,7 +98,7 @@ export class WitnessProcess extends LoopProcess {
       persistNote: ({ ref, text }) => {
         throwIfDiskFull();
         const write = () => {
-          const reason = { code: "TOLD", message: "The witness was told of it." };
+          const reason = { code: receivedCode("TOLD"), message: "The witness was told of it." };
           host.disk.revision = { ref, text, from: null, reason, stickinessDue: false };
         };
         this.act("persist", write, () => host.writeCostUs());

@@ -1,4 +1,4 @@
-import type { NodeId } from "@quorate/contracts";
+import { type NodeId, receivedCode } from "@quorate/contracts";
 import type { VmOutcome, VmStep } from "@quorate/core-vm";
 import type { Host } from "../host/host.ts";
 import type { Network } from "../world/network.ts";
@@ -160,5 +160,5 @@ export function startGuestWrites(host: Host, kernel: VmKernel, vm: string): void
 }
 
 export function failed(code: string): VmOutcome {
-  return { kind: "failed", error: { code, message: code, hint: "It is tried again." } };
+  return { kind: "failed", error: { code: receivedCode(code), message: code, hint: "It is tried again." } };
 }

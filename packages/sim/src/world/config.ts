@@ -3,6 +3,7 @@ import {
   type ClusterConfig,
   compareConfigRefs,
   type ConfigRef,
+  type Reason,
   type VmsConfig,
   type NodeId,
   quorumOf,
@@ -172,7 +173,7 @@ export function refOf(term: number, text: string): ConfigRef {
 
 /** The config revision that `quorate init` writes. */
 export function firstRevision(text: string): StoredRevision {
-  const reason = { code: "INIT", message: "Written by `quorate init`." };
+  const reason: Reason = { code: "INIT", message: "Written by `quorate init`." };
   return { ref: refOf(0, text), text, from: null, reason, stickinessDue: false };
 }
 

@@ -1,4 +1,4 @@
-import { compareConfigRefs, type NodeId } from "@quorate/contracts";
+import { compareConfigRefs, type NodeId, receivedCode } from "@quorate/contracts";
 import { configOf, withNode } from "./config.ts";
 import type { Node } from "../host/node.ts";
 import type { Timeline } from "./timeline.ts";
@@ -108,7 +108,7 @@ export class Operator {
         return made();
       if (text === asked.text) return world.after(RETRY_US, attempt);
       let answered = false;
-      const reason = { code: "OPERATOR", message: "An operator's change." };
+      const reason = { code: receivedCode("OPERATOR"), message: "An operator's change." };
       via.distributor.propose({ base: asked.ref, text, reason, forwarded: false }, (result) => {
         answered = true;
         world.log(

@@ -1,11 +1,11 @@
 import {
   type ClusterConfig,
   hostsWithout,
+  type ReceivedReason,
   vmSubject,
   type NodeId,
   type PlacementName,
   QuorateError,
-  type Reason,
   compiled,
   type VmFeature,
   VmReportSchema,
@@ -83,7 +83,7 @@ export function createComponents(
   const { nodeId } = context;
   /** Every other node of the node list. */
   const otherNodes = (): NodeId[] => config().nodes.flatMap(({ id }) => (id === nodeId ? [] : [id]));
-  const logReason = (reason: Reason): void => {
+  const logReason = (reason: ReceivedReason): void => {
     logger.info({ code: reason.code, ...reason.facts }, reason.message);
     context.decisions?.record({ reason });
   };

@@ -1,4 +1,11 @@
-import { assertNever, type NodeId, QuorateError, VmIdSchema, type VmRecord } from "@quorate/contracts";
+import {
+  assertNever,
+  type ErrorCode,
+  type NodeId,
+  QuorateError,
+  VmIdSchema,
+  type VmRecord,
+} from "@quorate/contracts";
 import { isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-vm";
 import { type Hypervisor, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
 import { refuseUngatedNetworks } from "@quorate/host/resources";
@@ -249,6 +256,6 @@ async function addToRuleset(
   await addRecordToRuleset(record, ruleset, (digest) => definitions.find(digest, likelyHolders()));
 }
 
-function failed(code: string, message: string, hint: string): VmOutcome {
+function failed(code: ErrorCode, message: string, hint: string): VmOutcome {
   return { kind: "failed", error: { code, message, hint } };
 }

@@ -1,4 +1,4 @@
-import type { StepArguments, NodeId, Reason, VmRecord } from "@quorate/contracts";
+import type { ReceivedReason, StepArguments, NodeId, VmRecord } from "@quorate/contracts";
 import type {
   VmsDeps,
   RelocatorInput,
@@ -16,7 +16,7 @@ export interface VmLoopShellOptions
   executeStep(step: VmStep): Promise<VmOutcome>;
   loadReplica(): Promise<{ node: NodeId; record: VmRecord }[] | null>;
   switchOff(node: NodeId, isWanted: () => boolean): Promise<string | null>;
-  logReason(reason: Reason): void;
+  logReason(reason: ReceivedReason): void;
 }
 
 /** The shell of the VM loop. It provides the timers and recorders, tracks operations in flight, and defers logging. */

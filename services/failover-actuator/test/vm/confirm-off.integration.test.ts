@@ -1,4 +1,4 @@
-import type { Peer } from "@quorate/contracts";
+import { type Peer, receivedCode } from "@quorate/contracts";
 import { monotonicUs } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
@@ -13,7 +13,7 @@ beforeEach(async () => {
 afterEach(() => site.remove());
 
 function peersMessage(node: number, peer: number, state: Peer["state"], lastHeardUs: number) {
-  const reason = { code: "TEST", message: "As the test says." };
+  const reason = { code: receivedCode("TEST"), message: "As the test says." };
   const bootId = "0123456789abcdef";
   return {
     stampUs: monotonicUs(),

@@ -1,4 +1,4 @@
-import type { Network, Peer } from "@quorate/contracts";
+import { type Network, type Peer, receivedCode } from "@quorate/contracts";
 import { readDefinition } from "@quorate/host";
 import { describe, expect, it } from "vitest";
 import { Networks } from "../../src/vm/watchers/networks.ts";
@@ -10,7 +10,7 @@ const peersWith = (networks: Network[], links: Peer["links"] = []) => ({
   peers: [
     {
       ...{ node: 4, state: "joined" as const, sinceUs: 1, lastHeardUs: 1, bootId: null, incarnation: 1 },
-      ...{ config: null, links, reason: { code: "JOINED", message: "" } },
+      ...{ config: null, links, reason: { code: receivedCode("JOINED"), message: "" } },
     },
   ],
 });

@@ -8,7 +8,13 @@ import {
   parseConfiguration,
   type NodeDirs,
 } from "@quorate/queries";
-import { type ClusterConfig, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import {
+  type ClusterConfig,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  type Reason,
+} from "@quorate/contracts";
 import { withMissingSettings } from "@quorate/corosync-conf";
 import { type Bus, issuer } from "@quorate/runtime";
 import { readBackup, type SavedVm } from "./backup-file.ts";
@@ -53,7 +59,7 @@ export async function restoreBackup(
         ...(fallback === null ? [] : ["--node", String(fallback)]),
       ]);
     if (added.length > 0) {
-      const reason = {
+      const reason: Reason = {
         code: "operator_restore_backup",
         message: `The operator restored settings from ${file}.`,
       };

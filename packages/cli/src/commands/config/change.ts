@@ -150,7 +150,7 @@ function committedResult(base: ConfigRef, ref: ConfigRef, reason: Reason): Comma
 export async function applyFile(paths: NodeDirs, file: string): Promise<CommandResult> {
   const { config, document, warnings } = loadConfiguration(file);
   refuseDangerous(config, file);
-  const reason = { code: "operator_apply", message: `The operator applied ${file}.` };
+  const reason: Reason = { code: "operator_apply", message: `The operator applied ${file}.` };
   const replaced: Edit = (current) => {
     const running = parseConfiguration(current.text, "running.conf").config;
     refuseDeadInterface(running, config);

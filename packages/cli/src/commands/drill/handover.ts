@@ -9,7 +9,13 @@ import {
   statusOf,
   takeSnapshot,
 } from "@quorate/queries";
-import { type ClusterConfig, EXIT_CODES, type NodeId, QuorateError, type Reason } from "@quorate/contracts";
+import {
+  type ClusterConfig,
+  EXIT_CODES,
+  type NodeId,
+  QuorateError,
+  type ReceivedReason,
+} from "@quorate/contracts";
 import { drillLines, handOverLine } from "./drill-text.ts";
 import { DrillMonitor } from "./monitor.ts";
 import type { CommandResult } from "../../output.ts";
@@ -113,7 +119,7 @@ interface DrillPlan {
   readonly config: ClusterConfig;
   readonly originalMaster: NodeId;
   readonly route: readonly NodeId[];
-  readonly degraded: readonly Reason[];
+  readonly degraded: readonly ReceivedReason[];
 }
 
 /** Describes the drill and asks for confirmation. Throws QuorateError USAGE unless the answer is yes. */

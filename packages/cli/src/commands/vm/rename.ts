@@ -6,7 +6,7 @@ import {
   parseConfiguration,
   type NodeDirs,
 } from "@quorate/queries";
-import { QuorateError, quotedForShell, VmIdSchema } from "@quorate/contracts";
+import { QuorateError, quotedForShell, type Reason, VmIdSchema } from "@quorate/contracts";
 import { renameGroupMember } from "@quorate/corosync-conf";
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
@@ -59,7 +59,10 @@ export async function renameVm(paths: NodeDirs, name: string, to: string): Promi
 }
 
 async function renameInGroups(paths: NodeDirs, vm: string, to: string): Promise<void> {
-  const reason = { code: "operator_rename", message: `The operator renamed ${vm} to ${to} in its groups.` };
+  const reason: Reason = {
+    code: "operator_rename",
+    message: `The operator renamed ${vm} to ${to} in its groups.`,
+  };
   try {
     await propose(paths, reason, ({ document }) => renameGroupMember(document, vm, to));
   } catch (error) {

@@ -29,7 +29,7 @@ import {
   VmStates,
   type DesiredState,
 } from "@quorate/queries";
-import { type NodeId, printable, QuorateError, type Reason, type VmMove } from "@quorate/contracts";
+import { type NodeId, printable, QuorateError, type ReceivedReason, type VmMove } from "@quorate/contracts";
 import { nearestWord } from "@quorate/corosync-conf";
 import { type Bus, issuer } from "@quorate/runtime";
 import { domainTable } from "./domain-table.ts";
@@ -249,7 +249,7 @@ function networkPlanResult(plan: NetworkPlan): CommandResult {
 }
 
 /** Whether the VM would wait for proof that its host is off, from a power device, a watchdog or an operator. */
-function wouldWait({ code }: Reason): boolean {
+function wouldWait({ code }: ReceivedReason): boolean {
   return code === "VM_NEEDS_HUMAN" || code === "VM_WAITS_FOR_DEVICE" || code === "VM_WAITS_FOR_RESET";
 }
 

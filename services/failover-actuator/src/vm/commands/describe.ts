@@ -1,4 +1,4 @@
-import type { Reason } from "@quorate/contracts";
+import type { Reason, ReceivedReason } from "@quorate/contracts";
 import { forgottenVms, silentHosts, vmsDownWithHost, vmsWithoutOtherHost } from "@quorate/core-vm";
 import { monotonicUs } from "@quorate/runtime";
 import { blanksInUse, tableForAllHosts } from "../compat/blank-names.ts";
@@ -127,7 +127,7 @@ function runningProblems({ running: { problem } }: VmComponents): Reason[] {
 }
 
 /** The operations that are currently failing, sorted by key. */
-function problemsOf(components: VmComponents): Reason[] {
+function problemsOf(components: VmComponents): ReceivedReason[] {
   return Object.entries(components.vmLoop.host.failedSteps)
     .sort(([left], [right]) => (left < right ? -1 : 1))
     .map(([subject, { error, failures }]) => ({

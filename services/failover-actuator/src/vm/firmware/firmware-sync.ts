@@ -120,11 +120,13 @@ export class FirmwareSync {
 
   get problems(): Reason[] {
     const due = [...this.#failing.values()].filter(({ reportAtMs }) => reportAtMs <= performance.now());
-    const failing = due.map(({ vm, error }) => ({
-      code: "FIRMWARE_STATE_UNAVAILABLE",
-      message: `${vm} would lose changes of its UEFI variables or TPM in a failover. ${error.message} ${error.hint}`,
-      facts: { subject: `firmware/${vm}` },
-    }));
+    const failing = due.map(
+      ({ vm, error }): Reason => ({
+        code: "FIRMWARE_STATE_UNAVAILABLE",
+        message: `${vm} would lose changes of its UEFI variables or TPM in a failover. ${error.message} ${error.hint}`,
+        facts: { subject: `firmware/${vm}` },
+      }),
+    );
     if (this.#fetchProblem === null) return failing;
     const { code, message, hint } = this.#fetchProblem;
     const text = `This host cannot store the UEFI variables and TPM state of other hosts' VMs. ${message} ${hint}`;

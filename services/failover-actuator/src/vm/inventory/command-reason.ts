@@ -19,7 +19,7 @@ export function commandReason({
       ? `An operator put ${vm} under Quorate's care.`
       : `An operator renamed ${renamedFrom} to ${vm}.`;
   const facts = { vm, wanted };
-  const reason =
+  const reason: Reason =
     createdBy === serial || setBy["wanted"] === serial
       ? { code: "VM_ORDERED", message: createdBy === serial ? created : orders[wanted], facts }
       : { code: "VM_EDITED", message: `An operator changed the definition or the policy of ${vm}.`, facts };

@@ -1,4 +1,4 @@
-import { QuorateError, type Reason } from "@quorate/contracts";
+import { type Problem, QuorateError } from "@quorate/contracts";
 import type { BridgeDrop, BridgeFilter } from "@quorate/host";
 
 const POLL_MS = 10_000;
@@ -13,7 +13,7 @@ export interface BridgeFilterWatchOptions {
   /** The bridges that managed VMs use. */
   devices(): readonly string[];
   /** Called when `problems` has changed. */
-  changed(problems: readonly Reason[]): void;
+  changed(problems: readonly Problem[]): void;
   failed(error: QuorateError): void;
 }
 
@@ -24,14 +24,14 @@ export interface BridgeFilterWatchOptions {
 export class BridgeFilterWatch {
   readonly #options: BridgeFilterWatchOptions;
   readonly #timer = setInterval(() => void this.#poll(), POLL_MS).unref();
-  #problems: readonly Reason[] = [];
+  #problems: readonly Problem[] = [];
   #lastFailure: string | null = null;
 
   constructor(options: BridgeFilterWatchOptions) {
     this.#options = options;
   }
 
-  get problems(): readonly Reason[] {
+  get problems(): readonly Problem[] {
     return this.#problems;
   }
 
@@ -55,7 +55,7 @@ export class BridgeFilterWatch {
   }
 }
 
-function problemOf({ bridges, chain }: BridgeDrop): Reason {
+function problemOf({ bridges, chain }: BridgeDrop): Problem {
   return {
     code: "BRIDGE_FILTERED",
     message: `This host's packet filter drops bridged IPv4 traffic on ${bridges.join(", ")} (chain ${chain}), so VMs there have no network. Docker sets it up that way by default.`,

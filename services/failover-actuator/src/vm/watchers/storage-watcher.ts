@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { type StepArguments, type NodeId, QuorateError, type Reason } from "@quorate/contracts";
+import { type ReceivedReason, type StepArguments, type NodeId, QuorateError } from "@quorate/contracts";
 import {
   createStorageWatch,
   STORAGE_PROBE_TIMEOUT_US,
@@ -20,7 +20,7 @@ export interface StorageWatcherOptions {
   names(): readonly string[];
   nowUs(): number;
   goneChanged(gone: readonly string[]): void;
-  onReasons(reasons: readonly Reason[]): void;
+  onReasons(reasons: readonly ReceivedReason[]): void;
 }
 
 /** The storages of new VMs are noticed within this time. */
@@ -54,7 +54,7 @@ export class StorageWatcher {
   }
 
   /** The failures of storages or of their probes, sorted by storage name. */
-  get problems(): Reason[] {
+  get problems(): ReceivedReason[] {
     return Object.entries(this.#state.storages)
       .sort(([left], [right]) => (left < right ? -1 : 1))
       .flatMap(([storage, { problem, failures }]) =>

@@ -2,15 +2,16 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type {
-  ClusterConfig,
-  GrantMessage,
-  VmsConfig,
-  NodeConfig,
-  NodeId,
-  PowerDeviceConfig,
-  QuorumMessage,
-  ReportMessage,
+import {
+  type ClusterConfig,
+  type GrantMessage,
+  receivedCode,
+  type VmsConfig,
+  type NodeConfig,
+  type NodeId,
+  type PowerDeviceConfig,
+  type QuorumMessage,
+  type ReportMessage,
 } from "@quorate/contracts";
 import { createFenceAgent, vmNumber, vmUser, tapName } from "@quorate/host";
 import {
@@ -250,7 +251,7 @@ export class VmHost {
       generation: 1,
       gate: "shut",
       shutConfirmed: null,
-      able: { ok: true, code: "", message: "" },
+      able: { ok: true, code: receivedCode(""), message: "" },
       cleanUnderTerm: term,
       address: "absent",
       service: "none",
@@ -337,7 +338,7 @@ export class VmHost {
     const role = leader === this.id ? ("master" as const) : ("slave" as const);
     const leaseEndUs = out ? 0 : stampUs + TOKEN_MS * 950;
     const view = { term, number };
-    const reason = { code: "TEST", message: "As the test says." };
+    const reason = { code: receivedCode("TEST"), message: "As the test says." };
     const grant: GrantMessage = {
       stampUs,
       term,
