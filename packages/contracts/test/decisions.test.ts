@@ -22,7 +22,8 @@ const TABLES = [...Object.values(DECISION_RULES), SHARED_DECISIONS, STATUS_FINDI
 describe("the decision rules", () => {
   it("include no code that the product does not use", () => {
     const codes = [...TABLES.flatMap((table) => Object.keys(table)), ...REPLY_CODES];
-    expect(codes.filter((code) => !SOURCE.includes(`"${code}"`))).toEqual([]);
+    const quoted = new Set(SOURCE.split('"'));
+    expect(codes.filter((code) => !quoted.has(code))).toEqual([]);
   });
 
   it("are whole sentences without the protocol's formulas and invariants", () => {
