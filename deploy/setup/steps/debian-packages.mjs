@@ -8,7 +8,7 @@ export const debianPackages = [
   { name: "iptables", why: "a test writes the rules by which Docker and others drop bridged traffic" },
   {
     name: "iputils-arping",
-    why: "finds the machine that has taken the cluster address, as a remedy of ours says",
+    why: "finds the computer that has taken the cluster address, as a remedy of ours says",
   },
   { name: "iputils-ping", why: "probes the cluster address in the lab" },
   { name: "libatomic1", why: "Node 24 and later link against it" },
@@ -27,8 +27,8 @@ export const debianPackages = [
  */
 export const vmPackages = [
   { name: "busybox-static", why: "what runs in the lab's guests before their server does" },
-  { name: "libvirt-clients", why: "virsh: how a host's machines are started, paused, moved and watched" },
-  { name: "libvirt-daemon", why: "libvirtd: one in each lab host, none on this machine" },
+  { name: "libvirt-clients", why: "virsh: how a host's VMs are started, paused, moved and watched" },
+  { name: "libvirt-daemon", why: "libvirtd: one in each lab host, none on this computer" },
   { name: "libvirt-daemon-driver-qemu", why: "libvirtd's part for QEMU" },
   {
     name: "libvirt-daemon-driver-storage-iscsi-direct",
@@ -36,13 +36,13 @@ export const vmPackages = [
   },
   {
     name: "openvswitch-switch",
-    why: "runs in a guest, where the gate holds its ports; never started on this machine",
+    why: "runs in a guest, where the gate holds its ports; never started on this computer",
   },
   { name: "qemu-block-extra", why: "QEMU's disks on iSCSI and in Ceph" },
   { name: "qemu-system-x86", why: "runs the guests, without KVM" },
   { name: "qemu-utils", why: "qemu-nbd: the disks in the lab's storage host" },
   { name: "systemd", why: "boots in a guest: the gates come before libvirt" },
-  { name: "tgt", why: "an iSCSI target that redirects logins; none runs on this machine" },
+  { name: "tgt", why: "an iSCSI target that redirects logins; none runs on this computer" },
   { name: "virtinst", why: "virt-install: defines a VM as administrators do" },
 ];
 
@@ -57,7 +57,7 @@ const mmdebstrap = {
  */
 export const containerPackages = [
   { name: "docker-compose", why: "starts a node as deploy/compose says, on the hosts of a test" },
-  { name: "docker.io", why: "Docker on these hosts; none runs on this machine" },
+  { name: "docker.io", why: "Docker on these hosts; none runs on this computer" },
   {
     name: "openipmi",
     why: "ipmi_sim: management boards, by which the image's fence agent switches these hosts off",

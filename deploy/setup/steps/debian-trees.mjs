@@ -27,7 +27,7 @@ export async function ensureDebianTrees(root) {
         const missing = found.filter(({ target }) => !existsSync(target));
         if (missing.length > 0) {
           log(
-            `making ${missing.map(({ suite }) => suite).join(" and ")} in ${cache}: minutes, once on this machine`,
+            `making ${missing.map(({ suite }) => suite).join(" and ")} in ${cache}: minutes, once on this computer`,
           );
           await Promise.all(missing.map(make));
         }
@@ -91,7 +91,7 @@ export function sources(suite) {
   const security = mirrors.find((match) => match[2] !== undefined)?.[1];
   if (mirror === undefined) {
     throw new SetupStop(
-      "apt on this machine knows no mirror of Debian.",
+      "apt on this computer knows no mirror of Debian.",
       "Name one in /etc/apt/sources.list, then: apt-get update",
     );
   }

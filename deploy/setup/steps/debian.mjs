@@ -123,7 +123,7 @@ export async function ensureDebianPackages(packages) {
 async function withSystemLock(work) {
   await withLock(
     "/run/lock/quorate-setup.lock",
-    () => log("waiting for another set-up on this machine"),
+    () => log("waiting for another set-up on this computer"),
     work,
   );
 }

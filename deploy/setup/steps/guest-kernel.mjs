@@ -19,7 +19,7 @@ export async function ensureGuestKernel(root) {
     return;
   }
   if (process.arch !== "x64") {
-    throw new SetupStop(`the lab's guests are for x64; this machine is ${process.arch}.`);
+    throw new SetupStop(`the lab's guests are for x64; this computer is ${process.arch}.`);
   }
   const name = await kernelPackage();
   log(`fetching ${name} for the lab's guests into .toolchain (unpacked, not installed)`);

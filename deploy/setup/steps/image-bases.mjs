@@ -53,7 +53,7 @@ function packagesOf(dockerfile) {
  * @param {string} packages
  */
 async function make(root, target, packages) {
-  log(`making the images' bases in ${cache}: a minute or two, once on this machine`);
+  log(`making the images' bases in ${cache}: a minute or two, once on this computer`);
   const next = `${target}.next`;
   rmSync(next, { recursive: true, force: true });
   // The script runs in its own mount namespace, so its mounts disappear when it exits.

@@ -101,7 +101,7 @@ export function beginQuietInstall(root = "/") {
     if (lstatSync(policy).isDirectory()) {
       unlinkSync(temporary);
       throw new SetupStop(
-        `${policy} is a folder`,
+        `${policy} is a directory`,
         "Remove it: package installation asks a program of this name.",
       );
     }

@@ -91,7 +91,7 @@ export function dropUnstored(context: StepContext, ref: ConfigRef, message: stri
     ok: false,
     code: "DISK_FULL",
     message: `The master could not store the change: ${message} Nothing was changed.`,
-    hint: `Free space in the state folder of node ${context.state.self}, then try again.`,
+    hint: `Free space in the state directory of node ${context.state.self}, then try again.`,
   });
 }
 

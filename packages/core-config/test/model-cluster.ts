@@ -188,7 +188,7 @@ export class ModelCluster {
     };
     for (const peer of this.nodes) {
       if (peer === node) continue;
-      this.#send(`ballot ${node.id} to ${peer.id}`, () => {
+      this.#send(`voter state ${node.id} to ${peer.id}`, () => {
         this.#hearVoterState(peer, node.id, voterState);
         const known = peer.store.hints.filter((hint) => hint.node !== node.id);
         const peers = [...known, { node: node.id, ref: voterState.stored }].map((hint) => ({

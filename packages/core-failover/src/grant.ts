@@ -77,7 +77,7 @@ export function evaluateGrant(state: FailoverState, nowUs: number): Verdict {
   if (grant.stampUs <= state.voidUntilUs) {
     return release(
       "LEASE_VOID",
-      "This host stood still for a while (suspended or paused), so its earlier lease no longer counts.",
+      "This host stalled for a while (suspended or paused), so its earlier lease no longer counts.",
     );
   }
   if (grant.close || compareGrantNames(grant, state.closed) <= 0) {

@@ -172,7 +172,7 @@ function problemsOf(
     const { address, device } = facts.ip;
     if (facts.foreign !== null && nowUs - facts.foreign.atUs < CLAIM_MEMORY_US) {
       const { mac, onProbe } = facts.foreign;
-      const remedy = `Find that machine (arping -I ${device} ${address}) and remove the address from it.`;
+      const remedy = `Find that computer (arping -I ${device} ${address}) and remove the address from it.`;
       const message = `${mac} ${onProbe ? "answers for" : "claims"} ${address}.`;
       problems.push({ code: "ADDRESS_IN_USE", message, facts: { address, mac, remedy } } satisfies Problem);
     }
@@ -199,7 +199,7 @@ function problemsOf(
     add(
       "GRANT_REFUSED",
       `The failover-actuator does not accept this node as master of term ${term} (generation ${generation}), because it knows a newer one: term ${known?.term ?? 0} (generation ${known?.generation ?? 0}).`,
-      "After a lost vote this passes automatically. If the run folder is from another cluster, remove failover-actuator.state there.",
+      "After a lost vote this passes automatically. If the run directory is from another cluster, remove failover-actuator.state there.",
     );
   }
   if (verdict.kind !== "pending" && !verdict.armed) {
@@ -251,7 +251,7 @@ function guaranteesOf(state: FailoverState): Guarantees {
       name: "duplicate probe",
       inForce: asked,
       detail:
-        "Before the address is taken, ARP or NDP asks once whether another machine has it. A machine that does not answer is not noticed.",
+        "Before the address is taken, ARP or NDP asks once whether another computer has it. A computer that does not answer is not noticed.",
     },
     {
       name: "closed stays closed",

@@ -59,9 +59,9 @@ export function* warmUpTakeOvers(onEvent: EventListener = () => {}): Generator<v
 const CONFIG: FailoverConfig = {
   nodeId: 1,
   tokenUs: TOKEN_US,
-  clusterIps: [{ address: "192.0.2.100", prefixLength: 24, family: 4, device: "rehearsal" }],
+  clusterIps: [{ address: "192.0.2.100", prefixLength: 24, family: 4, device: "warm-up" }],
   ports: [1500],
-  service: { identity: "rehearsed", startTimeoutUs: 30 * TOKEN_US, stopTimeoutUs: 30 * TOKEN_US },
+  service: { identity: "warm-up", startTimeoutUs: 30 * TOKEN_US, stopTimeoutUs: 30 * TOKEN_US },
   otherHost: null,
   disarmed: false,
 };
@@ -124,6 +124,6 @@ function grantOf(role: (typeof ROLES)[number], term: number, nowUs: number): Gra
     close: role === "closed",
     view: { term, number: 1 },
     disarmed: false,
-    reason: { code: "MASTER", message: "Rehearsed; nothing of this happens." },
+    reason: { code: "MASTER", message: "Warm-up; nothing of this happens." },
   };
 }

@@ -359,7 +359,7 @@ export function orderDrain(state: QuorumState, nowUs: number): Reason[] {
 /** Starts a handover when a stopping node is master, even if it became master after the order to stop. */
 export function considerLeaving(state: QuorumState, nowUs: number): Reason | null {
   if (!state.leaving || state.wonTerm !== state.durable.term || state.closing !== null) return null;
-  const reason: Reason = { code: "DRAINED", message: "This node was told to stop." };
+  const reason: Reason = { code: "DRAINED", message: "This node was asked to stop." };
   startClosing(
     state,
     bestSuccessor(state, nowUs, () => true),

@@ -147,7 +147,7 @@ function reportOf(member: WarmUpNode, stampUs: number): ReportMessage {
 
 function warmUpConfig(): ClusterConfig {
   return {
-    clusterName: "rehearsal",
+    clusterName: "warm-up",
     configVersion: 1,
     tokenMs: TOKEN_MS,
     transport: "udpu",

@@ -358,7 +358,7 @@ describe("the live migrations of one host", () => {
     const master = leaving();
     expect(underWay(master)).toEqual(["a", "b"]);
     expect(master.state.blocked["c"]?.code).toBe("VM_MOVE_WAITS");
-    expect(master.state.blocked["c"]?.message).toContain("node 2 has 2 live moves under way");
+    expect(master.state.blocked["c"]?.message).toContain("node 2 has 2 live migrations under way");
     master.advance([1, 2, 3], 30_000_000);
     expect(underWay(master)).toEqual(["a", "b"]);
   });

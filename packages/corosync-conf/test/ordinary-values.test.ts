@@ -92,7 +92,7 @@ describe("a group's members", () => {
 
   test("an impossible VM name gets a warning, because the rule would not apply to it", () => {
     expect(warnings(group("db1 db/2"))).toEqual([
-      expect.stringContaining('f:18:11: warning: "members" has "db/2", which no machine can be called'),
+      expect.stringContaining('f:18:11: warning: "members" has "db/2", which no VM can be called'),
     ]);
   });
 });

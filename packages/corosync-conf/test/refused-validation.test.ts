@@ -326,7 +326,7 @@ const VMS: readonly Case[] = [
     expected: ["f:16:2: the section machines.storage has no port; add port:"],
   },
   {
-    name: "the root folder as a shared mount",
+    name: "the root directory as a shared mount",
     text: section("machines", "shared_mount {", "path: /", "}"),
     expected: ['f:17:8: "path" cannot be "/"'],
   },
@@ -401,7 +401,7 @@ const FENCING: readonly Case[] = [
     expected: ['f:19:11: "timeout" must be a whole number, not "20s"; write 20000'],
   },
   {
-    name: "a secrets file that depends on the folder",
+    name: "a secrets file that depends on the directory",
     text: device("node: 1", "agent: fence_ipmilan", "secrets_file: keys/bmc"),
     expected: ['f:19:16: "secrets_file" cannot be'],
   },

@@ -174,7 +174,7 @@ describe("votes", () => {
       "f:3:11: warning: without node 1 the others have 2 of 5 votes, and the quorum is 3, so if it fails, everything stops; distribute the votes so that any one node may fail, or lower expected_votes",
     ]);
     expect(read(nodelist(2)).warnings.map(formatDiagnostic)).toContain(
-      "f:3:11: warning: there are two nodes and no third vote: if one fails, the other stops too; add a third vote: `quorate witness` makes one on any small machine, and a node with prio: 0 votes but never becomes master",
+      "f:3:11: warning: there are two nodes and no third vote: if one fails, the other stops too; add a third vote: `quorate witness` makes one on any small computer, and a node with prio: 0 votes but never becomes master",
     );
   });
 });

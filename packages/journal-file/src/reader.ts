@@ -25,7 +25,7 @@ export function readJournal(path: string, query: JournalQuery): JournalRow[] {
     throw new QuorateError(
       "JOURNAL_MISSING",
       `${path} does not exist, so this node has no journal yet.`,
-      "The journal is created when the node is started. If it runs already, name its state folder with --state-dir.",
+      "The journal is created when the node is started. If it runs already, name its state directory with --state-dir.",
     );
   }
   try {

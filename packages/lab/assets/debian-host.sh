@@ -1,8 +1,8 @@
 #!/bin/sh
 # A Debian host (src/debian/debian-host.ts): a root file system of its own with systemd as PID 1, in fresh namespaces.
-#   debian-host.sh hold FOLDER             holds a network and a tmpfs at FOLDER for the hosts' disks, says "ready"
-#   debian-host.sh boot FOLDER HOST …      in the mount namespace of the above: one boot of HOST; ends as its init does
-#   debian-host.sh sweep FOLDER PID        removes the control groups of the hosts that PID, or a dead process, started
+#   debian-host.sh hold DIRECTORY             holds a network and a tmpfs at DIRECTORY for the hosts' disks, says "ready"
+#   debian-host.sh boot DIRECTORY HOST …      in the mount namespace of the above: one boot of HOST; ends as its init does
+#   debian-host.sh sweep DIRECTORY PID        removes the control groups of the hosts that PID, or a dead process, started
 # A host shares the computer's kernel, clock and /proc/sys (read-only), except for /proc/sys/net.
 set -eu
 
@@ -27,14 +27,14 @@ sweep() {
   done
 }
 
-boot() { # FOLDER HOST ADDRESS TREE DISK_SIZE CHECKOUT|""
-  folder=$1 host=$2 size=$5
-  if [ ! -d "$folder/$host" ]; then
-    mkdir "$folder/$host"
-    mount -t tmpfs -o "mode=0755,size=$size" "$host" "$folder/$host"
-    mkdir "$folder/$host/upper" "$folder/$host/work"
+boot() { # DIRECTORY HOST ADDRESS TREE DISK_SIZE CHECKOUT|""
+  directory=$1 host=$2 size=$5
+  if [ ! -d "$directory/$host" ]; then
+    mkdir "$directory/$host"
+    mount -t tmpfs -o "mode=0755,size=$size" "$host" "$directory/$host"
+    mkdir "$directory/$host/upper" "$directory/$host/work"
   fi
-  group=$folder/cgroup/quorate-hosts-$PPID-$host
+  group=$directory/cgroup/quorate-hosts-$PPID-$host
   mkdir -p "$group"
   echo $$ > "$group/cgroup.procs"
   # The host's uptime starts at zero.
@@ -44,12 +44,12 @@ boot() { # FOLDER HOST ADDRESS TREE DISK_SIZE CHECKOUT|""
 }
 
 init() { # the arguments of boot
-  folder=$1 host=$2 address=$3 tree=$4 checkout=$6
+  directory=$1 host=$2 address=$3 tree=$4 checkout=$6
   read -r _ # the cable is plugged
   echo "$host" > /proc/sys/kernel/hostname
-  root=$folder/root
+  root=$directory/root
   mkdir -p "$root"
-  mount -t overlay "$host" -o "lowerdir=$tree,upperdir=$folder/$host/upper,workdir=$folder/$host/work" "$root"
+  mount -t overlay "$host" -o "lowerdir=$tree,upperdir=$directory/$host/upper,workdir=$directory/$host/work" "$root"
   if [ -n "$checkout" ]; then
     mkdir -p "$root/root/quorate"
     mount --rbind "$checkout" "$root/root/quorate"

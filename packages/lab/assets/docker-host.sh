@@ -1,12 +1,12 @@
 #!/bin/sh
 # Hosts that each run their own Docker (src/docker/docker-hosts.ts). They cannot see the computer's Docker, because its
 # socket, data and settings are hidden by other mounts.
-#   docker-host.sh site FOLDER                 holds a switch's network, a pid namespace and a tmpfs at FOLDER; says "ready".
+#   docker-host.sh site DIRECTORY                 holds a switch's network, a pid namespace and a tmpfs at DIRECTORY; says "ready".
 #                                              Ends with its stdin, and with it all that was started in there
-#   docker-host.sh host FOLDER NAME ADDRESS CHECKOUT
+#   docker-host.sh host DIRECTORY NAME ADDRESS CHECKOUT
 #                                              in the namespaces of a site: a host, with what its disk has by now; says "ready"
 #   docker-host.sh dockerd                     on a host: starts its Docker
-#   docker-host.sh machines                    the same for its libvirt, where FOLDER has what guests boot
+#   docker-host.sh machines                    the same for its libvirt, where DIRECTORY has what guests boot
 # Environment: QUORATE_LAB_COMPOSE, the program of a Compose 2. The hosts then have it and BuildKit, not Debian 12's defaults.
 set -eu
 
@@ -29,7 +29,7 @@ sweep() {
   done
 }
 
-hold() { # FOLDER GROUP
+hold() { # DIRECTORY GROUP
   mount -t tmpfs -o mode=0755 quorate-docker "$1"
   echo "$2" > "$1/group"
   # With cgroup v1, the cpu_shares in compose.yaml count only among the groups inside this one. This group therefore gets
@@ -43,8 +43,8 @@ hold() { # FOLDER GROUP
   exec cat > /dev/null
 }
 
-host() { # FOLDER NAME ADDRESS CHECKOUT
-  folder=$1 name=$2 address=$3 checkout=$4 disk=$1/$2
+host() { # DIRECTORY NAME ADDRESS CHECKOUT
+  directory=$1 name=$2 address=$3 checkout=$4 disk=$1/$2
   echo "$name" > /proc/sys/kernel/hostname
   # Changes made on the host are stored on its disk.
   for place in /etc /root /var/lib "$checkout"; do
@@ -57,14 +57,14 @@ host() { # FOLDER NAME ADDRESS CHECKOUT
   # Docker cannot store its layers on such a mount.
   mkdir -p "$disk/docker" /var/lib/docker /etc/docker
   mount --bind "$disk/docker" /var/lib/docker
-  if [ -d "$folder/guest-image" ]; then
+  if [ -d "$directory/guest-image" ]; then
     # The host gets its own /var/cache, in which the directory must stay visible.
-    mount --rbind "$folder" /mnt
+    mount --rbind "$directory" /mnt
     LAB_HOST_DIR=/mnt/$name LAB_GUEST_IMAGE=/mnt/guest-image LAB_IN_CONTAINER=yes
     scratch=$(mktemp -d "/mnt/$name/scratch-XXXXXX")
     # shellcheck source=libvirt-host.sh
     . "$(dirname "$0")/libvirt-host.sh"
-    mount --rbind /mnt "$folder"
+    mount --rbind /mnt "$directory"
   fi
   if [ "$name" != builder ]; then
     # A new network namespace inherits forwarding from the computer. Debian boots without it, and then applies sysctl.d.
@@ -76,8 +76,8 @@ host() { # FOLDER NAME ADDRESS CHECKOUT
   for command in docker ssh systemctl; do
     ln -s "$(dirname "$0")/docker-typed.sh" "/run/typed/$command"
   done
-  ln -s "$folder" /run/site
-  echo $$ > "$folder/$address.pid"
+  ln -s "$directory" /run/site
+  echo $$ > "$directory/$address.pid"
   echo ready
   exec sleep infinity
 }

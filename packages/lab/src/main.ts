@@ -17,7 +17,7 @@ import { areNodesRunning } from "./status.ts";
 const START_LIMIT_MS = 30_000;
 
 const program = new Command("quorate-lab")
-  .description("Three hosts on this machine, and everything that can happen to them. Needs root.")
+  .description("Three hosts on this computer, and everything that can happen to them. Needs root.")
   .option("--lab <name>", "which lab; several run side by side", "main")
   .enablePositionalOptions()
   .exitOverride()
@@ -51,7 +51,7 @@ addTopologyOptions(command("up", "build the lab and boot its hosts"), DEFAULT_TO
     print(labText(lab, null));
   });
 
-command("down", "end every process of the lab and remove its folders").action(() => Lab.down(labName));
+command("down", "end every process of the lab and remove its directories").action(() => Lab.down(labName));
 
 command("status", "hosts, cables, namespaces and pids")
   .option("--json", "print JSON")

@@ -28,7 +28,7 @@ export function addTopologyOptions(command: Command, defaults: LabTopology): Com
         .default(String(defaults.rings)),
     )
     .option("--ipv6", "a second cluster address, IPv6")
-    .option("--vms [count]", `virtual machines, ${DEFAULT_GUESTS} unless told`, upTo(1, MAX_GUESTS))
+    .option("--vms [count]", `virtual machines, ${DEFAULT_GUESTS} by default`, upTo(1, MAX_GUESTS))
     .option("--relocate-after <ms>", "machines.relocate_after (default: the product's)", wholeNumber);
 }
 

@@ -25,7 +25,7 @@ const stop = new AbortController();
 const interrupted = once(stop.signal, "abort").then(() => false as const);
 
 async function main(): Promise<number> {
-  const program = new Command("start").description("three hosts on this machine, described by one file");
+  const program = new Command("start").description("three hosts on this computer, described by one file");
   program.option("--lab <name>", "the lab's name", "main");
   program.option("--drill", "kill the master's host, show the failover, end");
   program.option("--json", "with --drill: the figures as the last line");

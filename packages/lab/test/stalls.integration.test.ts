@@ -11,8 +11,8 @@ import { Tally } from "../src/watch/tally.ts";
 import { parseStall } from "../src/watch/stall-detector.ts";
 
 const sample = (values: Record<string, number>) => ({ label: "x", load: 1, values });
-const fine = sample({ vip_gap_ms: 900, dual_ms: 0, stood_still_ms: 99 });
-const stalled = sample({ vip_gap_ms: 5000, dual_ms: 0, stood_still_ms: 100 });
+const fine = sample({ vip_gap_ms: 900, dual_ms: 0, stalled_ms: 99 });
+const stalled = sample({ vip_gap_ms: 5000, dual_ms: 0, stalled_ms: 100 });
 
 describe("a sample during which the computer stalled", () => {
   it("is set aside from a tenth of a token on, based only on the stall detector", () => {
@@ -20,7 +20,7 @@ describe("a sample during which the computer stalled", () => {
     expect(isSetAside(stalled, 1000)).toBe(true);
     expect(isSetAside(fine, 300)).toBe(true);
     expect(isSetAside(sample({ lateness_ms: 9000, vip_gap_ms: 9000 }), 1000)).toBe(false);
-    expect(stallText(stalled, 1000)).toBe("machine stood still 100 ms");
+    expect(stallText(stalled, 1000)).toBe("computer stalled 100 ms");
     expect(stallText(fine, 1000)).toBe("");
   });
 
@@ -38,7 +38,7 @@ describe("a sample during which the computer stalled", () => {
   });
 
   it("is never dropped, and a series with more than half set aside is not measured", () => {
-    const one = fc.record({ stood_still_ms: fc.nat(200), dual_ms: fc.nat(1) }).map(sample);
+    const one = fc.record({ stalled_ms: fc.nat(200), dual_ms: fc.nat(1) }).map(sample);
     fc.assert(
       fc.property(fc.array(one), (samples) => {
         const { counted, aside, isMeasured } = splitSamples(samples, 1000);
@@ -68,19 +68,19 @@ describe("the tally", () => {
   const windowFrom = (fromMs: number) => new Tally({ fromMs, holdMs: 20 });
 
   it("reports no stall figure without a stall detector", () => {
-    expect(windowFrom(0).report(10).stoodStillMs).toBeNull();
+    expect(windowFrom(0).report(10).stalledMs).toBeNull();
   });
 
   it("reports the longest stall, clipped to its window", () => {
     const tally = windowFrom(1000);
     tally.markStallDetectorRunning();
-    expect(tally.report(2000).stoodStillMs).toBe(0);
+    expect(tally.report(2000).stalledMs).toBe(0);
     tally.recordStall(100, 900);
-    expect(tally.report(2000).stoodStillMs).toBe(0);
+    expect(tally.report(2000).stalledMs).toBe(0);
     tally.recordStall(500, 1200);
     tally.recordStall(1500, 1550);
     tally.markStallDetectorRunning();
-    expect(tally.report(2000).stoodStillMs).toBe(200);
+    expect(tally.report(2000).stalledMs).toBe(200);
   });
 });
 

@@ -78,7 +78,7 @@ describe("the check of a running cluster", () => {
     ],
     ["b has other keys than a", edited("b", () => ({ keys: "others" }))],
     [
-      "b finds that a machine with the MAC address 02:00:00:00:00:99",
+      "b finds that a computer with the MAC address 02:00:00:00:00:99",
       edited("b", () => ({ claim: "02:00:00:00:00:99" })),
     ],
     [

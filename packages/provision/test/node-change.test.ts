@@ -150,7 +150,7 @@ class World {
       case "stop":
         return [() => this.change(host, { units: { ...this.hosts.get(host)?.units, quorate: OFF } })];
       case "clear":
-        must(this.hosts.get(host)?.units["quorate"] === OFF, "nobody forgets while he runs");
+        must(this.hosts.get(host)?.units["quorate"] === OFF, "nobody forgets while it runs");
         return [set(FORGOTTEN), set({ keys: null, clusterMark: null, nodeEnv: null, file: null })];
     }
   }

@@ -42,7 +42,10 @@ describe("the preflight checks", () => {
       `b: has ${ADDRESS} on vmbr0`,
       (b) => b.interfaces[0]?.addresses.push({ address: ADDRESS, prefixLength: 24 }),
     ],
-    [`b: finds that a machine with the MAC address 02:aa answers for ${ADDRESS}`, (b) => (b.claim = "02:aa")],
+    [
+      `b: finds that a computer with the MAC address 02:aa answers for ${ADDRESS}`,
+      (b) => (b.claim = "02:aa"),
+    ],
     [
       "b: has been a node of a cluster, but its configuration cannot be read",
       (b) => (b.memory = { kind: "used", node: 4, document: null, ref: null }),

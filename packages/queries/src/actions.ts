@@ -90,7 +90,7 @@ export const ActionPreviewSchema = z.object({
   effects: z.array(z.string()).describe("What it does, a sentence each."),
   obstacles: z
     .array(z.string())
-    .describe("What stands in its way, or will not be as wished. The command itself decides."),
+    .describe("What stands in its way, or will not be as requested. The command itself decides."),
   typed: z.string().nullable().describe("To be typed by who wants it in earnest; null: a click is enough."),
 });
 /** What the operator reads before confirming an action. */
@@ -252,9 +252,9 @@ function vmMovePreview(
 }
 
 const MOVES = {
-  live: "It is only moved live.",
+  live: "It is only live-migrated.",
   restart: "It is moved by shutting it down and starting it on the other host.",
-  "live-or-restart": "It is moved live, and by a restart where that fails.",
+  "live-or-restart": "It is live-migrated, and moved by a restart where that fails.",
 } as const;
 
 function policyText({ vm, prio, move }: Extract<Action, { action: "vm.policy" }>): string {

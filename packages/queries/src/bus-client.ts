@@ -56,7 +56,7 @@ export async function openBus(
   throw new QuorateError(
     "BUS_UNREACHABLE",
     `The local NATS server at ${credentials.url} does not answer.`,
-    "Check that the node runs: systemctl status quorate. If it does, see log/nats-server.log in its state folder.",
+    "Check that the node runs: systemctl status quorate. If it does, see log/nats-server.log in its state directory.",
   );
 }
 

@@ -88,7 +88,7 @@ export function readVersions(stateDir: string, limit: number): Versions {
     throw new QuorateError(
       "NOTHING_KNOWN",
       `There is no version of the configuration in ${stateDir} yet.`,
-      "The node stores one at its first start. Check that this is its state folder (--state-dir).",
+      "The node stores one at its first start. Check that this is its state directory (--state-dir).",
     );
   }
   entries.sort((left, right) => compareConfigRefs(right.ref, left.ref));

@@ -249,10 +249,10 @@ describe("quorate why names the cause", () => {
       /because the start outlasts start_timeout/,
     ],
     [
-      "the kernel stood still",
+      "the kernel stalled",
       [...MASTER, [60_900, Q, "HOST_WAS_SUSPENDED", "Suspended.", { facts: { pauseMs: 7000 } }], ...LOST],
       "kernel-paused",
-      /the kernel of node 4 stood still for 7\.0 s/,
+      /the kernel of node 4 stalled for 7\.0 s/,
     ],
     [
       "the disk refused",
@@ -347,7 +347,7 @@ describe("quorate why names the cause", () => {
       /Somebody changed the packet filter rules of the gate: table ip quorate is missing/,
     ],
     [
-      "a foreign machine",
+      "a foreign computer",
       [
         ...MASTER,
         [

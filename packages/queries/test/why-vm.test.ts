@@ -64,12 +64,12 @@ describe("why a VM", () => {
     const master = journal(4, [
       waits,
       found,
-      [61_020, A, "VM_MOVING", "vm1 is moved live, because it cannot be reached on vmbr0.", of("vm1")],
+      [61_020, A, "VM_MOVING", "vm1 is live-migrated, because it cannot be reached on vmbr0.", of("vm1")],
       [64_020, A, "VM_REACHABLE", "vm1 is reachable here.", of("vm1")],
     ]);
     const host = journal(2, [BEFORE]);
     expect(why(host, master)).toMatch(
-      /is moved live, because it cannot be reached on vmbr0\. vm1 runs on node 4/,
+      /is live-migrated, because it cannot be reached on vmbr0\. vm1 runs on node 4/,
     );
     expect(why(host, journal(4, [waits, found]))).not.toContain("waits");
     expect(why(host, journal(4, [waits]))).toContain("vm1 waits");
@@ -128,7 +128,7 @@ describe("why a VM", () => {
     expect(why(journal(4, [...entries, paused]))).toMatch(/vm1 was paused by somebody\. $/);
     const ended: JournalEntry = [904_000, A, "VM_ENDED", "vm1 was killed.", of("vm1")];
     expect(why(journal(4, [...entries, ended]))).not.toContain("runs on");
-    const moving: JournalEntry = [910_000, A, "VM_MOVING", "vm1 is moved live.", of("vm1", { to: 2 })];
+    const moving: JournalEntry = [910_000, A, "VM_MOVING", "vm1 is live-migrated.", of("vm1", { to: 2 })];
     const broken: JournalEntry = [
       911_000,
       A,

@@ -242,7 +242,7 @@ describe("why a VM is where it is", () => {
     ...MASTER,
     [10_000, A, "VM_PLACED", "web is given to node 2: …", { facts: { vm: "web", node: 2 } }],
     [11_000, A, "VM_PLACED", "db is given to node 8: …", { facts: { vm: "db", node: 8 } }],
-    [200_000, A, "VM_MOVING", "web is moved live from node 2 to node 8.", { facts: { vm: "web", to: 8 } }],
+    [200_000, A, "VM_MOVING", "web is live-migrated from node 2 to node 8.", { facts: { vm: "web", to: 8 } }],
     [201_000, A, "VM_MOVE_FAILED", "The move of web … was broken off: no room.", { facts: { vm: "web" } }],
     [300_000, A, "WATCHDOG_STARVES", "The watchdog is not fed any more …", { facts: { vms: "db raw" } }],
   ];

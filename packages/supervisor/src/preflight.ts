@@ -124,7 +124,7 @@ function refuseSecond(runDir: string): void {
   if (other === null) return;
   throw new QuorateError(
     "ALREADY_RUNNING",
-    `Process ${other.pid} runs this node already (run folder ${runDir}).`,
+    `Process ${other.pid} runs this node already (run directory ${runDir}).`,
     `Stop it first: kill ${other.pid}. A second node on the same host needs its own --run-dir, --state-dir and ports.`,
   );
 }
@@ -141,7 +141,7 @@ async function holdRunDirectory(runDir: string): Promise<void> {
     if (!(error instanceof QuorateError) || error.code !== "ALREADY_RUNNING") throw error;
     throw new QuorateError(
       "ALREADY_RUNNING",
-      `Another process runs this node already (run folder ${runDir}).`,
+      `Another process runs this node already (run directory ${runDir}).`,
       "It is the host's own service or in another container: systemctl status quorate; docker ps. Stop it first, or this one.",
       { cause: error },
     );
@@ -240,7 +240,7 @@ function makeDirectory(path: string, mode: number): void {
   } catch (error) {
     throw new QuorateError(
       "DISK_FULL",
-      `Cannot make the folder ${path}: ${(error as Error).message}.`,
+      `Cannot make the directory ${path}: ${(error as Error).message}.`,
       `Is its file system full, or mounted read-only? df -h ${dirname(path)}; findmnt -T ${dirname(path)}`,
       { cause: error },
     );

@@ -274,7 +274,7 @@ function asRevision(
     throw new QuorateError(
       verdict.reason.code === "CONFIG_SYNTAX" ? "CONFIG_SYNTAX" : "CONFIG_INVALID",
       `The configuration cannot be used: ${verdict.reason.message}`,
-      "Copy config/running.conf of another node into the state folder, and nothing else.",
+      "Copy config/running.conf of another node into the state directory, and nothing else.",
     );
   }
   const ref = { term: 0, version: verdict.config.configVersion, digest: revisionDigest(text) };

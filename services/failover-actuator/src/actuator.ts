@@ -114,7 +114,7 @@ export class Actuator {
     drivers.linkMonitor
       .start()
       .then(() => this.loop.input({ kind: "changed", what: "everything" }))
-      .catch(logFailure("changes of addresses and links are not told by the kernel"));
+      .catch(logFailure("changes of addresses and links are not reported by the kernel"));
     // The announcer is started in advance, because starting it during a failover would delay taking the address.
     drivers.announcer.watch([]).catch(logFailure("the announcer did not start"));
     this.loop.input({ kind: "tick" });

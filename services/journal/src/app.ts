@@ -101,7 +101,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
   lifecycle.onStop("journal", () => activeIntake.close());
   const socket = new JournalSocket(intake, logger);
   await socket.listen(join(runDir, JOURNAL_SOCKET));
-  lifecycle.onStop("door", () => socket.close());
+  lifecycle.onStop("listener", () => socket.close());
 
   const consoleLoader = new ConsoleLoader({ runDir, stateDir, authkeyFile: context.authkeyFile, record });
   const addressListener = new AddressListener(context, consoleLoader, logger);

@@ -26,7 +26,7 @@ export class ClockWatch {
     return {
       code: "CLOCK_STEPPED",
       message: this.#isStopped
-        ? "The wall clock of this host stands still."
+        ? "The wall clock of this host has stalled."
         : `The wall clock of this host was set ${direction} by ${formatDuration(Math.abs(stepMs))}.`,
       facts: { stepMs, wasMs: Math.round(wallMs - stepMs) },
     };

@@ -47,7 +47,7 @@ async function signerNow(): Promise<string> {
 }
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "quorate-address-door-"));
+  directory = mkdtempSync(join(tmpdir(), "quorate-address-listener-"));
   mkdirSync(join(directory, "run"));
   port = await freePort();
   writeRunFileSync(

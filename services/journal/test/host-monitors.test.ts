@@ -6,7 +6,7 @@ describe("the journal's host monitors", () => {
     const clock = new ClockWatch();
     expect([0, 2000, 4000].map((monoMs) => clock.check(1_000_000, monoMs)?.message)).toEqual([
       undefined,
-      "The wall clock of this host stands still.",
+      "The wall clock of this host has stalled.",
       undefined,
     ]);
     expect(clock.check(1_006_000, 6000)?.message).toContain("set forward by 4.0 s");

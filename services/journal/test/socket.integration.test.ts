@@ -16,7 +16,7 @@ let gaps: string[];
 const ends: Array<() => void> = [];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "journal-door-"));
+  directory = mkdtempSync(join(tmpdir(), "journal-listener-"));
   path = join(directory, "journal.sqlite");
   gaps = [];
 });

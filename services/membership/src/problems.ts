@@ -21,11 +21,11 @@ export function membershipProblems(loop: ProblemSource, keys: Pick<KeyTable, "is
     problems.push({ code: "KEY_INVALID", message, facts: { remedy } });
   }
   if (!loop.durable) {
-    const remedy = "Free space in the state folder. It is tried again automatically.";
+    const remedy = "Free space in the state directory. It is tried again automatically.";
     problems.push({
       code: "DISK_FULL",
       message:
-        "The state folder is full or refuses writes, so the membership service could not save its state.",
+        "The state directory is full or refuses writes, so the membership service could not save its state.",
       facts: { remedy },
     });
   }

@@ -23,7 +23,7 @@ describe("three real membership services, unicast over two rings", () => {
     const host = lab.host(2);
     const from = host.lines.length;
     const heard = () => host.lines.slice(from).filter((line) => line.kind === "heard" && line["from"] === 4);
-    await host.until("twenty ballots were heard", () => heard().length >= 20);
+    await host.until("twenty voter states were heard", () => heard().length >= 20);
     const names = heard().map((line) => line["name"] as number);
     expect(names).toEqual([...new Set(names)].sort((left, right) => left - right));
     const lateUs = heard()

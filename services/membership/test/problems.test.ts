@@ -12,7 +12,7 @@ describe("the problems that membership reports", () => {
   });
 
   it("include a duplicate node id, a ring that cannot be opened, and a disk that refuses writes", () => {
-    const twice = { code: "duplicate-node-id" as const, message: "Another machine uses node id 4." };
+    const twice = { code: "duplicate-node-id" as const, message: "Another computer uses node id 4." };
     const problems = membershipProblems(
       {
         durable: false,

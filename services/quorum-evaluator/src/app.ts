@@ -191,7 +191,7 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
   serveRequests(bus, loop, diff, () => diskError);
   metrics.total(
     "quorate_ballots_unreadable_total",
-    "Ballots in a form that this version does not know",
+    "Voter states in a form that this version does not know",
     [],
     (emit) => emit({}, unreadable),
   );

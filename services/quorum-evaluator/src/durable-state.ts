@@ -57,7 +57,7 @@ export function loadDurableState(
     const error = new QuorateError(
       "STATE_FOREIGN",
       `${path} belongs to node ${state.node}, this is node ${node}.`,
-      "Give each node its own state folder, and never copy one.",
+      "Give each node its own state directory, and never copy one.",
     );
     refused = setAside(path, error);
     state = null;

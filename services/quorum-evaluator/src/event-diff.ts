@@ -45,7 +45,7 @@ export class EventDiff {
   }
 
   drainRequested(by?: Issuer): void {
-    const message = "This node was told to stop: it hands over its role and leaves the cluster.";
+    const message = "This node was asked to stop: it hands over its role and leaves the cluster.";
     const reason = issuedBy({ code: "DRAIN_ORDERED", message }, by);
     this.events.publish("quorum", "drain_requested", { old: null, new: "draining", reason, facts: {} });
   }

@@ -27,7 +27,7 @@ export function addCheck(program: Command, output: Output, setAction: SetAction)
 export function addKeys(program: Command, output: Output, setAction: SetAction): void {
   const withViaOptions = (command: Command) =>
     command
-      .option("--via <host...>", "a host of the cluster, if this machine is not one", collectList)
+      .option("--via <host...>", "a host of the cluster, if this computer is not one", collectList)
       .option("--json", "print JSON");
   const keys = withViaOptions(program.command("keys"))
     .summary("show and change the hosts' keys")
@@ -64,7 +64,7 @@ export function addRecover(program: Command, output: Output, setAction: SetActio
     .command("recover")
     .summary("rebuild a cluster that lost most of its hosts")
     .description("rebuild the cluster from the remaining hosts, when more than half are gone for good")
-    .option("--via <host...>", "remaining hosts, if this machine is not one", collectList)
+    .option("--via <host...>", "remaining hosts, if this computer is not one", collectList)
     .option(
       "--off <node...>",
       "ids of nodes that are certainly switched off; asked for if omitted",
@@ -107,7 +107,7 @@ export function addUpgrade(program: Command, output: Output, setAction: SetActio
     .description("install another version on all hosts while the cluster runs; continues if interrupted")
     .argument("[file...]", "Quorate's Debian package; one for each architecture")
     .option("--back", "go back to the previous version, which each host has kept")
-    .option("--via <host...>", "hosts of the cluster, if this machine is not one", collectList)
+    .option("--via <host...>", "hosts of the cluster, if this computer is not one", collectList)
     .option("--without <node...>", "nodes that are down and will be upgraded later", collectList)
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation")

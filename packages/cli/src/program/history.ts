@@ -102,7 +102,7 @@ export function addRecording(program: Command, setAction: SetAction): void {
     .description(
       "save what this node's services received and decided in about the last minute, for a bug report",
     )
-    .option("--out <file>", "file to write (default: named after cluster and time, in this folder)")
+    .option("--out <file>", "file to write (default: named after cluster and time, in this directory)")
     .option("--node <node...>", "record these nodes instead: id, name or address", collectList);
   setAction(recording, (options) => record(options, recording.opts<{ out?: string; node?: string[] }>()));
   const replaying = program

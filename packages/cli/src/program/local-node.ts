@@ -32,7 +32,7 @@ export function addOwnNode(program: Command, node: Command, output: Output, setA
     .description("load the packet filter that cuts VMs off, before libvirt starts; run at boot")
     .requiredOption("--config <file>", "the configuration file", DEFAULT_CONFIG_FILE)
     .requiredOption("--node-id <id>", "this node's id in the node list", nodeId)
-    .option("--state-dir <dir>", "folder for state that survives a reboot", DEFAULT_STATE_DIR)
+    .option("--state-dir <dir>", "directory for state that survives a reboot", DEFAULT_STATE_DIR)
     .option("--json", "print JSON");
   setAction(gates, async () => {
     const options = gates.opts<{ config: string; nodeId: number; stateDir: string }>();

@@ -23,15 +23,15 @@ export interface LocalNodeOptions {
 export function withLocalNodeOptions(command: Command): Command {
   return command
     .requiredOption("--config <file>", "the configuration file", DEFAULT_CONFIG_FILE)
-    .option("--state-dir <dir>", "folder for state that survives a reboot", DEFAULT_STATE_DIR)
-    .option("--keys-dir <dir>", "folder with the cluster's keys and certificates", DEFAULT_KEYS_DIR);
+    .option("--state-dir <dir>", "directory for state that survives a reboot", DEFAULT_STATE_DIR)
+    .option("--keys-dir <dir>", "directory with the cluster's keys and certificates", DEFAULT_KEYS_DIR);
 }
 
 export function addNodeRun(node: Command): void {
   const run = withLocalNodeOptions(node.command("run"))
     .description("run this node in the foreground, until SIGTERM")
     .requiredOption("--node-id <id>", "this node's id in the node list", nodeId)
-    .option("--run-dir <dir>", "folder for state that is discarded at boot", DEFAULT_RUN_DIR)
+    .option("--run-dir <dir>", "directory for state that is discarded at boot", DEFAULT_RUN_DIR)
     .option("--bus-port <port>", "port of the local nats-server", wholeNumber(1, 65_535), BUS_CLIENT_PORT)
     .option(
       "--health-base <port>",
@@ -41,7 +41,7 @@ export function addNodeRun(node: Command): void {
     )
     .option(
       "--keep-local-machines",
-      "when the node stops, VMs that cannot be moved live run on, cut off until it is back",
+      "when the node stops, VMs that cannot be live-migrated run on, cut off until it is back",
     );
   run.action(async () => {
     const options = run.opts<

@@ -52,7 +52,7 @@ export function addNodes(program: Command, output: Output, setAction: SetAction)
 function addChanges(node: Command, output: Output, setAction: SetAction): void {
   const changing = (command: Command) =>
     command
-      .option("--via <host...>", "hosts of the cluster, if this machine is not one", collectList)
+      .option("--via <host...>", "hosts of the cluster, if this computer is not one", collectList)
       .option("--dry-run", "show what would be done, and change nothing")
       .option("--yes", "do not ask for confirmation, nor about a joining host's new ssh key")
       .option("--json", "print JSON");

@@ -15,8 +15,8 @@ export type SetAction = (command: Command, run: (options: CommonOptions) => Prom
 /** Adds the options that locate the node. The kind "act" also adds `--json`, and "show" adds `--json` and `--watch`. */
 export function withNodeOptions(command: Command, kind: "show" | "act" | "place" = "show"): Command {
   command
-    .option("--run-dir <dir>", `the node's run folder (default ${DEFAULT_RUN_DIR})`)
-    .option("--state-dir <dir>", `the node's state folder (default: the one that the running node uses)`);
+    .option("--run-dir <dir>", `the node's run directory (default ${DEFAULT_RUN_DIR})`)
+    .option("--state-dir <dir>", `the node's state directory (default: the one that the running node uses)`);
   if (kind === "place") return command;
   command.option("--json", "print JSON");
   return kind === "show" ? command.option("--watch", "refresh every second") : command;

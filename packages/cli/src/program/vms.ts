@@ -53,7 +53,7 @@ export function addVms(program: Command, output: Output, setAction: SetAction): 
   const adopting = withNodeOptions(vm.command("adopt"), "act")
     .summary("let Quorate manage VMs without a restart")
     .description(
-      "let Quorate manage running VMs of this host without a restart, by a live move to another host",
+      "let Quorate manage running VMs of this host without a restart, by a live migration to another host",
     )
     .argument("[name...]")
     .option("--all", "all VMs that Quorate does not manage yet")

@@ -255,7 +255,7 @@ Storage 10.0.9.1:10809 does not answer node 8, so VMs that need it are not start
     );
     expect((await quorate("plan", "--if", "node 2 loses vmbr0")).out).toBe(
       `If nobody reaches node 2 on vmbr0 while the others reach each other there:
-web: moves live to node 8
+web: live-migrates to node 8
 db: stays there, and cannot be reached. The disk of db is on node 2 only.
 `,
     );
@@ -331,7 +331,7 @@ huge: is left alone: huge: it is too large.
 odd: is left alone: odd:1:1: no memory. Give it some.
   what to do: See: virsh dumpxml odd
 old1: off; is taken over as it is
-web5: running; moves live to node 2
+web5: running; live-migrates to node 2
 Nothing was done (--dry-run).
 `,
     );

@@ -38,7 +38,7 @@ export const ERROR_TABLE = {
   },
   STATE_MISSING: {
     exit: EXIT_CODES.configuration,
-    meaning: "The state folder is empty. The node may have lost its votes, so it does not start.",
+    meaning: "The state directory is empty. The node may have lost its votes, so it does not start.",
   },
   STATE_CORRUPT: { exit: EXIT_CODES.error, meaning: "A state file is damaged: its checksum is wrong." },
   STATE_TORN: { exit: EXIT_CODES.error, meaning: "A state file is incomplete." },
@@ -67,7 +67,7 @@ export const ERROR_TABLE = {
     exit: EXIT_CODES.error,
     meaning: "This host has none of the addresses that the configuration gives it.",
   },
-  ADDRESS_IN_USE: { exit: EXIT_CODES.error, meaning: "Another machine answers for the address." },
+  ADDRESS_IN_USE: { exit: EXIT_CODES.error, meaning: "Another computer answers for the address." },
   PORT_TAKEN: { exit: EXIT_CODES.error, meaning: "Another program listens on the port." },
   SYMLINK_REFUSED: {
     exit: EXIT_CODES.error,
@@ -115,7 +115,7 @@ export const ERROR_TABLE = {
   NO_MEMORY: { exit: EXIT_CODES.error, meaning: "The host does not have enough memory for the VM." },
   MIGRATION_REFUSED: {
     exit: EXIT_CODES.error,
-    meaning: "A live move failed; the VM runs on where it was.",
+    meaning: "A live migration failed; the VM runs on where it was.",
   },
   NODE_MAY_BE_ON: {
     exit: EXIT_CODES.error,

@@ -7,7 +7,7 @@ const EXIT_MEANINGS: Record<keyof typeof EXIT_CODES, string> = {
   notQuorate: "This node has no quorum (as `corosync-quorumtool`).",
   usage: "The command line is wrong. Nothing was done.",
   unreachable: "The node, or another service that was asked, does not answer.",
-  configuration: "The configuration, a key or the state folder cannot be used.",
+  configuration: "The configuration, a key or the state directory cannot be used.",
   noSuchThing: "The node, VM, journal or scenario that was named does not exist.",
   unsafeWithoutForce: "It would be unsafe, so nothing was done.",
 };
@@ -21,7 +21,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   CONFIG_STALE:
     "Somebody else changed it meanwhile. Make the change again in the output of `quorate config show`, then apply it.",
   KEY_INVALID:
-    "Copy the keys folder from another node and keep the files' modes. Only the very first node creates keys: `quorate init`.",
+    "Copy the keys directory from another node and keep the files' modes. Only the very first node creates keys: `quorate init`.",
   KEY_MODE: "Run `chmod go=` on the file named. If others may have read it: `quorate keys rotate`.",
   NODE_UNKNOWN: "Name a node by its id, name or address, as `quorate nodes` lists them.",
   STATE_MISSING:
@@ -40,18 +40,18 @@ const REMEDIES: Record<ErrorCode, string> = {
   INTERFACE_MISSING: "Create the interface, or correct `CloudIpDev`.",
   ADDRESS_MISSING:
     "Set the address on the host, or correct `ringN_addr`, or start with the right `--node-id`.",
-  ADDRESS_IN_USE: "Find the machine by the MAC address in the message and take the address away from it.",
+  ADDRESS_IN_USE: "Find the computer by the MAC address in the message and take the address away from it.",
   PORT_TAKEN: "Find the program: `ss -lntup`. Stop it, or move the port.",
-  SYMLINK_REFUSED: "Remove the link, or choose a path in a folder that only root may write.",
-  SERVICE_FAILED: "Read the service's own log: `managed-service.log` in the log folder, or its journal.",
-  DISK_FULL: "Free space on the file system of the state folder. It is tried again automatically.",
+  SYMLINK_REFUSED: "Remove the link, or choose a path in a directory that only root may write.",
+  SERVICE_FAILED: "Read the service's own log: `managed-service.log` in the log directory, or its journal.",
+  DISK_FULL: "Free space on the file system of the state directory. It is tried again automatically.",
   HOST_UNREACHABLE: "Try `ssh HOST` as the same user; it says more.",
   BUS_UNREACHABLE:
-    "Check that the node runs: `quorate status`. If it does, look at `nats-server.log` in the log folder.",
+    "Check that the node runs: `quorate status`. If it does, look at `nats-server.log` in the log directory.",
   REQUEST_TIMEOUT:
     "`quorate status` shows which process or node does not answer. `quorate config log` shows whether a change was made.",
   MESSAGE_INVALID:
-    "Check that all nodes run the same version. A file in the run folder is written again at the next start.",
+    "Check that all nodes run the same version. A file in the run directory is written again at the next start.",
   NOT_MASTER:
     "Wait for the election (2 s by default), then try again. If there is still no master: `quorate status`.",
   NOT_QUORATE: "Bring back enough nodes; `quorate status` lists those that are missing.",
@@ -80,7 +80,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   POWER_STILL_ON: "Switch the host off by hand, then `quorate node confirm-off N`.",
   GATE_OPEN: "Close it first.",
   REPLICA_OFF: "Ask a node with `replication: on`.",
-  JOURNAL_MISSING: "Start the node once, or name its state folder with `--state-dir`.",
+  JOURNAL_MISSING: "Start the node once, or name its state directory with `--state-dir`.",
   JOURNAL_UNREADABLE: "Run the command as root. The message contains SQLite's own error.",
   NOTHING_KNOWN:
     "Ask another node, because each keeps only its own journal. `quorate log` shows what this one has.",

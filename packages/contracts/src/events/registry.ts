@@ -146,7 +146,7 @@ export const EVENTS = {
         facts: { term: TermSchema },
       }),
     ),
-    drain_requested: event("This node was told to leave the cluster cleanly.", () => ({
+    drain_requested: event("This node was asked to leave the cluster cleanly.", () => ({
       old: nothing,
       new: z.literal("draining"),
       facts: {},
@@ -165,7 +165,7 @@ export const EVENTS = {
       facts: {},
     })),
     kernel_paused: event(
-      "The whole host stood still for a while, so this node stopped serving until it is confirmed again.",
+      "The whole host stalled for a while, so this node stopped serving until it is confirmed again.",
       () => ({
         old: nothing,
         new: z.number(),
@@ -202,7 +202,7 @@ export const EVENTS = {
         facts: address,
       }),
     ),
-    foreign_claim_seen: event("Another machine answers for the cluster address.", () => ({
+    foreign_claim_seen: event("Another computer answers for the cluster address.", () => ({
       old: nothing,
       new: z.string(),
       facts: { address: z.string() },

@@ -9,8 +9,8 @@ export const CONFIG_DECISIONS = {
   },
   RECOVERED: {
     weight: "notable",
-    rule: "A node whose state folder is damaged runs on the files that are intact, and fetches the rest from other nodes.",
-    otherwise: "If the state folder had been intact, nothing would have been fetched.",
+    rule: "A node whose state directory is damaged runs on the files that are intact, and fetches the rest from other nodes.",
+    otherwise: "If the state directory had been intact, nothing would have been fetched.",
   },
   CAUGHT_UP: {
     weight: "notable",
@@ -101,7 +101,7 @@ export const CONFIG_DECISIONS = {
   FILE_NOT_WRITTEN: {
     weight: "notable",
     rule: "The file in /etc/quorate is kept up to date as long as nobody has edited it.",
-    otherwise: "If the folder had accepted the file, it would be up to date.",
+    otherwise: "If the directory had accepted the file, it would be up to date.",
   },
   STORE_RECOVERED: {
     weight: "notable",
@@ -155,7 +155,7 @@ export const CONFIG_DECISIONS = {
   },
   operator_token: {
     weight: "notable",
-    rule: "The configuration lists who may use the console from other machines. It has only a fingerprint of each access token.",
+    rule: "The configuration lists who may use the console from other computers. It has only a fingerprint of each access token.",
     otherwise: "Without that command the configuration would not have changed.",
   },
   operator_drain: {

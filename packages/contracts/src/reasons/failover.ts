@@ -96,19 +96,19 @@ export const FAILOVER_DECISIONS = {
   },
   ANNOUNCED: {
     weight: "detail",
-    rule: "A new holder announces the address several times and then every 8 s. It also does so at once after another machine claimed the address, the carrier was lost or a host came back.",
+    rule: "A new holder announces the address several times and then every 8 s. It also does so at once after another computer claimed the address, the carrier was lost or a host came back.",
     otherwise: "If this host did not hold the address, it would announce nothing.",
   },
   ADDRESS_IN_USE: {
     weight: "important",
-    rule: "If a machine outside the cluster answers for the cluster address, a host does not take it. A host that already holds it announces it again.",
-    otherwise: "If no other machine had answered for the address, it would have been taken.",
+    rule: "If a computer outside the cluster answers for the cluster address, a host does not take it. A host that already holds it announces it again.",
+    otherwise: "If no other computer had answered for the address, it would have been taken.",
   },
   CLAIMANT_KNOWN: {
     weight: "important",
     headline: 67,
-    rule: "When another machine answers for the address, all hosts are asked whether it is theirs.",
-    otherwise: "If no other machine had answered for the address, no host would have been asked.",
+    rule: "When another computer answers for the address, all hosts are asked whether it is theirs.",
+    otherwise: "If no other computer had answered for the address, no host would have been asked.",
   },
   ADDRESS_ELSEWHERE: {
     weight: "notable",

@@ -50,8 +50,8 @@ export const MEMBERSHIP_DECISIONS = {
   },
   "quiet-stop": {
     weight: "detail",
-    rule: "Only this process stops and the node goes on, so the other nodes are not told that it leaves.",
-    otherwise: "If the whole node had been stopped, the others would have been told.",
+    rule: "Only this process stops and the node goes on, so the other nodes are not notified that it leaves.",
+    otherwise: "If the whole node had been stopped, the others would have been notified.",
   },
   "link-both-ways": {
     weight: "detail",
@@ -117,7 +117,7 @@ export const MEMBERSHIP_DECISIONS = {
     weight: "detail",
     rule: "Each start of a node has a higher number than the one before. If the other nodes remember a higher one than this node, it goes on from theirs.",
     otherwise:
-      "If its state folder had been kept and its clock had not been set back, the number would have been right.",
+      "If its state directory had been kept and its clock had not been set back, the number would have been right.",
   },
   ADDRESS_MISSING: {
     weight: "important",

@@ -66,7 +66,7 @@ export const SUPERVISOR_DECISIONS = {
 export const JOURNAL_DECISIONS = {
   CONSOLE_LOGIN: {
     weight: "notable",
-    rule: "Whoever wants to change something in the console logs in first, with a link that works once.",
+    rule: "Anyone who wants to change something in the console logs in first, with a link that works once.",
     otherwise: "Without the link that `quorate console` prints, nobody could have logged in.",
   },
   CONSOLE_ORDER: {
@@ -113,7 +113,7 @@ export const JOURNAL_DECISIONS = {
     weight: "important",
     headline: 58,
     rule: "A full disk stops nothing at once. But a node that cannot store a vote cannot give one.",
-    otherwise: "With a megabyte of free space for the state folder, nothing would have been reported.",
+    otherwise: "With a megabyte of free space for the state directory, nothing would have been reported.",
   },
   DISK_HAS_ROOM: {
     weight: "notable",
@@ -134,7 +134,7 @@ export const SHARED_DECISIONS = {
     weight: "important",
     rule: "A node without its state file may have voted and forgotten it, so it has no vote until the master takes it back.",
     otherwise:
-      "If the state folder had been kept, the node would have kept its vote. A node that is really new is set up with `quorate init`.",
+      "If the state directory had been kept, the node would have kept its vote. A node that is really new is set up with `quorate init`.",
   },
   STATE_CORRUPT: {
     weight: "important",
@@ -160,7 +160,7 @@ export const SHARED_DECISIONS = {
   PROCESS_FROZEN: {
     weight: "important",
     headline: 56,
-    rule: "A process that stood still notices it when it runs again. In the meantime the kernel closes in time what this host may no longer serve.",
+    rule: "A process that stalled notices it when it runs again. In the meantime the kernel closes in time what this host may no longer serve.",
     otherwise:
       "If nobody had stopped the process, and the host had not been overloaded, it would have run on.",
   },
@@ -211,7 +211,7 @@ export const SHARED_DECISIONS = {
     weight: "important",
     headline: 63,
     rule: "A node must store a vote before it gives it, so it has no vote while its disk is full.",
-    otherwise: "With free space for the state folder it would have been stored.",
+    otherwise: "With free space for the state directory it would have been stored.",
   },
   CONFIG_INVALID: {
     weight: "important",

@@ -33,7 +33,7 @@ export const QUORUM_DECISIONS = {
   },
   FOLLOWING: {
     weight: "notable",
-    rule: "A node follows whoever won the election, and votes for nobody else while it hears from the winner.",
+    rule: "A node follows the node that won the election, and votes for nobody else while it hears from the winner.",
     otherwise:
       "If this node had heard from another master just before, it would have followed the new one a moment later.",
   },
@@ -134,7 +134,7 @@ export const QUORUM_DECISIONS = {
   AMNESIC: {
     weight: "important",
     rule: "A node that lost its stored votes has no vote, because it might vote twice. A master that was elected without it takes it back automatically.",
-    otherwise: "If its state folder had been kept, the node would have kept its vote.",
+    otherwise: "If its state directory had been kept, the node would have kept its vote.",
   },
   SILENT: {
     weight: "notable",
@@ -159,7 +159,7 @@ export const QUORUM_DECISIONS = {
   LEAVING: {
     weight: "notable",
     rule: "A node that is giving up the master role does not stand for election.",
-    otherwise: "If it had not been told to give up the role, it could have stood for election.",
+    otherwise: "If it had not been asked to give up the role, it could have stood for election.",
   },
   PROMISED: {
     weight: "detail",
@@ -224,7 +224,7 @@ export const QUORUM_DECISIONS = {
   NODE_AMNESIC: {
     weight: "important",
     rule: "A node that lost its stored votes is not a member until the master takes it back.",
-    otherwise: "If that node's state folder had been kept, it would have stayed a member.",
+    otherwise: "If that node's state directory had been kept, it would have stayed a member.",
   },
   NODE_UNLISTED: {
     weight: "important",
@@ -261,7 +261,7 @@ export const QUORUM_DECISIONS = {
   },
   HOST_WAS_SUSPENDED: {
     weight: "important",
-    rule: "The kernel's clocks show that the whole host stood still for a while. Another node may have taken over meanwhile, so this one stops serving until a quorum confirms it again.",
+    rule: "The kernel's clocks show that the whole host stalled for a while. Another node may have taken over meanwhile, so this one stops serving until a quorum confirms it again.",
     otherwise: "If the host had kept running, nothing would have been stopped.",
   },
   MASTER_KNOWN: {
@@ -360,8 +360,8 @@ export const QUORUM_DECISIONS = {
   },
   ADDRESS_IN_USE: {
     weight: "important",
-    rule: "A master hands over when it cannot take the cluster address because a machine outside the cluster answers for it.",
-    otherwise: "If no other machine had answered for the address, the role would have stayed where it was.",
+    rule: "A master hands over when it cannot take the cluster address because a computer outside the cluster answers for it.",
+    otherwise: "If no other computer had answered for the address, the role would have stayed where it was.",
   },
   REGISTER_BEHIND: {
     weight: "important",

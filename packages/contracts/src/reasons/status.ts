@@ -19,12 +19,12 @@ export const STATUS_FINDINGS = {
   },
   not_running: {
     weight: "notable",
-    rule: "Quorate does not run on this host. What is shown comes from the state folder.",
+    rule: "Quorate does not run on this host. What is shown comes from the state directory.",
     otherwise: "`systemctl start quorate` starts it.",
   },
   bus_down: {
     weight: "notable",
-    rule: "The local nats-server does not answer. What is shown comes from the state folder.",
+    rule: "The local nats-server does not answer. What is shown comes from the state directory.",
     otherwise: "It ends when the nats-server runs again; it is started automatically.",
   },
   service_silent: {

@@ -57,7 +57,7 @@ export const VM_DECISIONS = {
   },
   VM_CHANGED: {
     weight: "important",
-    rule: "What runs decides: the next start of the VM uses the disks that it has now, whoever changed them.",
+    rule: "What runs decides: the next start of the VM uses the disks that it has now, no matter who changed them.",
     otherwise:
       "If `quorate vm define` had named another disk since, that one would be used from the next start on.",
   },
@@ -85,7 +85,7 @@ export const VM_DECISIONS = {
   },
   VM_ENDED: {
     weight: "notable",
-    rule: "A VM that should run is started again whenever it ends, whoever ended it: after a crash on the same host, the next time on another.",
+    rule: "A VM that should run is started again whenever it ends, no matter who ended it: after a crash on the same host, the next time on another.",
     otherwise: "After `quorate vm stop` it would have stayed off.",
   },
   VM_FAILED: {
@@ -238,13 +238,13 @@ export const VM_DECISIONS = {
   },
   VM_MOVING: {
     weight: "notable",
-    rule: "In a live move the VM's memory is copied to the other host while the VM runs. The other host takes over when this one has stopped the VM and written that down.",
+    rule: "In a live migration the VM's memory is copied to the other host while the VM runs. The other host takes over when this one has stopped the VM and written that down.",
     otherwise:
       "With `quorate vm policy --move restart` it would have been shut down and started again instead.",
   },
   VM_MOVE_WAITS: {
     weight: "notable",
-    rule: "A host takes part in a limited number of live moves at a time. The other VMs run on until it is their turn. A drain waits ten minutes before it repeats a migration that was cancelled or made no progress.",
+    rule: "A host takes part in a limited number of live migrations at a time. The other VMs run on until it is their turn. A drain waits ten minutes before it repeats a migration that was cancelled or made no progress.",
     otherwise:
       "With a higher `live_moves_per_node` in the section `machines` the VM would have been moved earlier.",
   },
@@ -271,13 +271,13 @@ export const VM_DECISIONS = {
   },
   VM_MOVE_FAILED: {
     weight: "important",
-    rule: "If a live move fails, the VM stays where it is.",
+    rule: "If a live migration fails, the VM stays where it is.",
     otherwise:
       "If both hosts had stayed up, and the VM's memory had been copied completely, it would have moved.",
   },
   HOST_LEAVING: {
     weight: "important",
-    rule: "Before a host that is being stopped leaves the cluster, its VMs are moved live. Those that cannot be moved are shut down cleanly.",
+    rule: "Before a host that is being stopped leaves the cluster, its VMs are live-migrated. Those that cannot be moved are shut down cleanly.",
     otherwise: "During `systemctl restart quorate` they would have run on.",
   },
   HOST_STAYS: {
@@ -287,13 +287,13 @@ export const VM_DECISIONS = {
   },
   VM_STOPS_WITH_HOST: {
     weight: "important",
-    rule: "A VM that cannot be moved live off a host that is being stopped is shut down. It is started on another host that has enough memory for it, or when its own host is back.",
+    rule: "A VM that cannot be live-migrated off a host that is being stopped is shut down. It is started on another host that has enough memory for it, or when its own host is back.",
     otherwise:
-      "If another host had had enough memory and had reached its disk, and the live move had succeeded, the VM would have run on.",
+      "If another host had had enough memory and had reached its disk, and the live migration had succeeded, the VM would have run on.",
   },
   VM_STAYS_BEHIND: {
     weight: "important",
-    rule: "When a host's node is stopped only for a moment, as a container is for a new image, a VM that cannot be moved live is left running there. Until the node is back, it has no network and no shared storage.",
+    rule: "When a host's node is stopped only for a moment, as a container is for a new image, a VM that cannot be live-migrated is left running there. Until the node is back, it has no network and no shared storage.",
     otherwise:
       "If another host had had enough memory and had reached its disk, the VM would have been moved there live.",
   },
@@ -316,12 +316,12 @@ export const VM_DECISIONS = {
   },
   VM_RESTARTING: {
     weight: "notable",
-    rule: "A VM with `--move restart` is not moved live. It is shut down, and started on the other host when its own has written down that it stopped.",
+    rule: "A VM with `--move restart` is not live-migrated. It is shut down, and started on the other host when its own has written down that it stopped.",
     otherwise: "With `quorate vm policy --move live` it would have been moved while it ran.",
   },
   VM_ORDERED: {
     weight: "notable",
-    rule: "An operator decides which VMs Quorate looks after, and which of them run.",
+    rule: "An operator decides which VMs Quorate manages, and which of them run.",
     otherwise: "Without that order the VM would have stayed as it was.",
   },
   VM_UNPROTECT_ORDERED: {

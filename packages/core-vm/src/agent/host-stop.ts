@@ -44,7 +44,7 @@ export function beginToLeave(context: VmContext, leftUs: number, keepsLocal = fa
   if (!some) return;
   const seconds = Math.round(leftUs / 1_000_000);
   const staysText = keepsLocal
-    ? "; those that cannot be moved live run on, without network and shared storage until it is back"
+    ? "; those that cannot be live-migrated run on, without network and shared storage until it is back"
     : "";
   const message = `This host is being stopped. Within ${seconds} s its VMs are moved to other hosts, or shut down if that is not possible${staysText}.`;
   context.recordReason("HOST_LEAVING", message, { seconds });

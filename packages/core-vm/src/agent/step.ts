@@ -286,7 +286,7 @@ function recordCommand(
   const orders = {
     running: `An operator ordered that ${vm} runs.`,
     stopped: `An operator ordered that ${vm} is stopped.`,
-    undefined: `An operator ordered that Quorate no longer looks after ${vm}.`,
+    undefined: `An operator ordered that Quorate no longer manages ${vm}.`,
   };
   const facts = { vm, wanted: now.wanted };
   if (!isNew && now.wanted === before.wanted) {
@@ -297,7 +297,7 @@ function recordCommand(
       by,
     );
   } else {
-    const message = isNew ? `An operator put ${vm} under Quorate's care.` : orders[now.wanted];
+    const message = isNew ? `An operator made ${vm} a managed VM.` : orders[now.wanted];
     context.recordReason("VM_ORDERED", message, facts, by);
   }
 }

@@ -7,7 +7,7 @@ const TICK_US = 50_000;
 const TICKS = 40;
 const GRANT_EVERY_TICKS = 5;
 const INCARNATIONS = 3;
-const VM = "rehearsed";
+const VM = "warm-up";
 const PLACEMENT = { term: 1, number: 1 };
 
 /**

@@ -180,7 +180,7 @@ function reviewMove(context: RelocatorContext, entry: OwnedEntry, moving: Migrat
     ) {
       const free = record !== null && isFreeBut(context, vm, record, [moving.to]);
       if (!free) return;
-      const message = `${vm} was moved live from node ${owner} to node ${moving.to}.`;
+      const message = `${vm} was live-migrated from node ${owner} to node ${moving.to}.`;
       context.recordReason("VM_MOVED", message, { vm, from: owner, to: moving.to });
       entry.owner = moving.to;
       entry.placement = moving.target;
@@ -351,7 +351,7 @@ export function beginMoves(context: RelocatorContext): void {
     // A migration that is aborted is not retried at once.
     entry.retryAtUs = context.nowUs + RETRY_MOST_US;
     const why = lost === null ? "" : `, because it cannot be reached there on ${lost}`;
-    const message = `${vm} is moved live from node ${entry.owner} to node ${target}${why}.`;
+    const message = `${vm} is live-migrated from node ${entry.owner} to node ${target}${why}.`;
     context.recordReason("VM_MOVING", message, { vm, from: entry.owner, to: target }, asked?.by);
   }
 }
@@ -395,7 +395,7 @@ function waitsForSlot({ state, masterState }: RelocatorContext, { vm }: VmEntry,
     ({ owner, moving }) => moving !== null && (owner === node || moving.to === node),
   );
   if (under.length < most) return false;
-  const message = `${vm} waits to be moved: node ${node} has ${under.length} live moves under way (live_moves_per_node).`;
+  const message = `${vm} waits to be moved: node ${node} has ${under.length} live migrations under way (live_moves_per_node).`;
   state.blocked[vm] = { code: "VM_MOVE_WAITS", message, facts: { vm, node } };
   return true;
 }

@@ -45,13 +45,13 @@ export function clearStoppingHosts(context: RelocatorContext): void {
     if (comesBack) {
       entry.staysBehind = true;
       if (hadStayed) continue;
-      const message = `${vm} stays on node ${entry.owner}, which is being stopped for a moment, because the VM cannot be moved live: ${why}.`;
+      const message = `${vm} stays on node ${entry.owner}, which is being stopped for a moment, because the VM cannot be live-migrated: ${why}.`;
       context.recordReason("VM_STAYS_BEHIND", message, { vm, node: entry.owner });
       continue;
     }
     entry.leavingFor = entry.owner;
     delete context.masterState.moves[vm];
-    const message = `${vm} is shut down, because node ${entry.owner} is being stopped and the VM cannot be moved live: ${why}.`;
+    const message = `${vm} is shut down, because node ${entry.owner} is being stopped and the VM cannot be live-migrated: ${why}.`;
     context.recordReason("VM_STOPS_WITH_HOST", message, { vm, node: entry.owner });
   }
 }
@@ -102,7 +102,7 @@ function whyNotLive(context: RelocatorContext, entry: OwnedEntry, newest: Stored
   // One slow write, as is common during an upgrade, is no reason to lose a VM's memory.
   if (sinceUs !== undefined)
     return waitsUntil(context, sinceUs + STOP_RETRY_US) ? null : "the disk of that host takes no writes";
-  if (entry.moveBroken) return context.masterState.refusals[vm]?.why ?? "its live move failed";
+  if (entry.moveBroken) return context.masterState.refusals[vm]?.why ?? "its live migration failed";
   if (context.state.blocked[vm]?.code === "VM_MOVE_WAITS" || targetOf(context, entry, newest) !== null)
     return null;
   if (mayStillBeTaken(context, entry, newest.record)) return null;

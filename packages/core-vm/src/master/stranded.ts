@@ -28,7 +28,7 @@ export function leaveStorages(context: RelocatorContext): void {
     const reason = left.get(vm);
     // The migration is aborted first, because no host can receive the VM while a migration target has an instance of
     // it.
-    if (target !== undefined && entry.moving !== null) abortMove(context, entry, "its disk stands still");
+    if (target !== undefined && entry.moving !== null) abortMove(context, entry, "its disk is stalled");
     if (target !== undefined && canReceive(context, entry, newest.record, target)) {
       entry.leavingFor = target;
       entry.isStranded = true;

@@ -67,6 +67,6 @@ export function planCutOff(
 function staysFor({ known }: RelocatorContext, vm: VmId, node: NodeId): Reason {
   const isLocal = known.newest.get(vm)?.record.storage === "local";
   const now = known.marks.has(vm) ? "while it is unprotected" : "at present";
-  const why = isLocal ? `The disk of ${vm} is on node ${node} only` : `${vm} cannot be moved live ${now}`;
+  const why = isLocal ? `The disk of ${vm} is on node ${node} only` : `${vm} cannot be live-migrated ${now}`;
   return { code: isLocal ? "VM_LOCAL_STORAGE" : "VM_MOVE_WAITS", message: `${why}.` };
 }

@@ -231,7 +231,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     formula:
       "A host that has been silent for 3 x `token` is switched off by the master; a master that has been silent for 3 x `token` + `fencing.head_start`, by the other host. What its device says to be off already is not waited for.",
     tradeOff:
-      "Whoever has just booted waits until it has met the other host. Without a power device for each of the two a node refuses to start: a third vote (`quorate witness`) does it without any.",
+      "A host that has just booted waits until it has met the other host. Without a power device for each of the two a node refuses to start: a third vote (`quorate witness`) does it without any.",
   },
   {
     section: "quorum",

@@ -50,7 +50,7 @@ export const IGNORED_KEYS: readonly ReferenceKey[] = [
   ...ignored(
     "totem",
     ["key"],
-    "The cluster key has its own file. A key in this file can be read by whoever reads the file: better delete it.",
+    "The cluster key has its own file. A key in this file can be read by anyone who reads the file: better delete it.",
   ),
   ...ignored("totem", ["rrp_mode", "link_mode"], ALL_RINGS),
   ...ignored(

@@ -49,7 +49,7 @@ What corosync would do and we don't is named by \`check\` and by \`status\`. Ign
 quorum here is a strict majority of all votes, at least as strict as any of these. It is **dangerous** where it turns a
 failure which the file means to survive into a stop of everything: \`two_node\` without a power device for each of the two
 nodes; a quorum \`device\` where the loss of one node leaves no majority. There the node refuses to start until the file says
-what is meant: a third vote (\`quorate witness\` makes one on any small machine), power devices, or the line deleted.
+what is meant: a third vote (\`quorate witness\` makes one on any small computer), power devices, or the line deleted.
 `;
 
 /** Renders the whole of docs/reference/configuration.md. */

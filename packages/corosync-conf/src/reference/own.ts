@@ -42,7 +42,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "none",
     description:
-      "Another machine on the network of the address, a gateway mostly. A host that gets no answer from it can't serve the address, so the role goes to one that does.",
+      "Another computer on the network of the address, a gateway mostly. A host that gets no answer from it can't serve the address, so the role goes to one that does.",
     tradeOff:
       "Needed only with two hosts: with three or more they see among themselves whose port is silent. A wrong one makes each election a token longer.",
   },
@@ -125,7 +125,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     type: PORT,
     use: "honoured",
     default: "16509",
-    description: "TCP port on which the libvirtd of nodes of older versions take live moves.",
+    description: "TCP port on which the libvirtd of nodes of older versions take live migrations.",
   },
   {
     section: "machines",
@@ -182,7 +182,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     formula:
       "Counted from when the host has noticed it, which takes 1 to 7 s. The default is what a switch port takes to forward again by the spanning tree protocol; the minimum is when every host has noticed a storage that is gone for all.",
     tradeOff:
-      "Shorter, a short break costs the guest's memory: it starts from its disk, as after a power loss. Longer, it stands still for longer.",
+      "Shorter, a short break costs the guest's memory: it starts from its disk, as after a power loss. Longer, it is stalled for longer.",
   },
   {
     section: "machines",
@@ -216,7 +216,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "2",
     description:
-      "How many live moves a host has part in at a time, from it or to it; the others wait their turn.",
+      "How many live migrations a host has part in at a time, from it or to it; the others wait their turn.",
     tradeOff:
       "With more, each takes longer on the same network, and a guest that writes faster than its share is sent is slowed down, or stays.",
   },
@@ -274,9 +274,9 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "none: needed in each section",
     description:
-      "A folder that every host mounts from the same place (NFS, a cluster file system). Disk files below it are on every host, but no gate holds what a host's kernel writes there.",
+      "A directory that every host mounts from the same place (NFS, a cluster file system). Disk files below it are on every host, but no gate holds what a host's kernel writes there.",
     tradeOff:
-      "A VM with such a disk is moved on your command, and after a failure once its host is proved to be off. A folder that is each host's own, named here, would have it started elsewhere without its disk.",
+      "A VM with such a disk is moved on your command, and after a failure once its host is proved to be off. A directory that is each host's own, named here, would have it started elsewhere without its disk.",
   },
   {
     section: "machines.group",
@@ -311,7 +311,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     defaultDescription: "in the run directory",
     description: "Lock file of the managed service. The original's: /tmp/.lock.vmmgr.service.",
     tradeOff:
-      "In a folder where everybody may write, somebody may put a symbolic link there; it is never followed, the node then refuses.",
+      "In a directory where everybody may write, somebody may put a symbolic link there; it is never followed, the node then refuses.",
   },
   {
     section: "paths",

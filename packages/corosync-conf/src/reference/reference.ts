@@ -32,7 +32,7 @@ export const REFERENCE_SECTIONS: readonly ReferenceSection[] = [
   section(
     "witness",
     "honoured",
-    "A vote without a host, on any small machine: two hosts and a witness survive the loss of any one of the three. `quorate witness` writes it.",
+    "A vote without a host, on any small computer: two hosts and a witness survive the loss of any one of the three. `quorate witness` writes it.",
   ),
   {
     ...section("quorum.device", "notHonoured", "A vote from outside of the nodes (qdevice, qnetd)."),
@@ -52,7 +52,7 @@ export const REFERENCE_SECTIONS: readonly ReferenceSection[] = [
   repeatable(
     "machines.shared_mount",
     "honoured",
-    "Folders that all hosts have from one place: one section for each.",
+    "Directories that all hosts have from one place: one section for each.",
   ),
   repeatable("machines.group", "honoured", "VMs that must run together or apart."),
   section("fencing", "honoured", "What switches hosts off."),

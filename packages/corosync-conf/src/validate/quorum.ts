@@ -9,7 +9,7 @@ import { withoutDevice } from "./two-node.ts";
 import { TypedSection } from "./typed-section.ts";
 
 const THIRD_VOTE_REMEDY =
-  "add a third vote: `quorate witness` makes one on any small machine, and a node with prio: 0 votes but never becomes master";
+  "add a third vote: `quorate witness` makes one on any small computer, and a node with prio: 0 votes but never becomes master";
 
 export interface Votes {
   readonly totalVotes: number;

@@ -101,7 +101,7 @@ function readPingTarget(
   findings.error(
     given.position,
     `the witness ${pingTarget.text} cannot show which host reaches the cluster address ${own.text}`,
-    `name another machine of that network by its IPv${own.family} address, the gateway for example`,
+    `name another computer of that network by its IPv${own.family} address, the gateway for example`,
   );
   return undefined;
 }

@@ -253,7 +253,7 @@ function checkVms(key: string, text: string): CheckedValue {
   const [impossible] = names.filter((name) => !VmIdSchema.safeParse(name).success);
   const value = joinVmNames(names);
   if (impossible === undefined) return { ok: true, value };
-  const what = `"${key}" has "${clipped(impossible)}", which no machine can be called: the rule does not hold it`;
+  const what = `"${key}" has "${clipped(impossible)}", which no VM can be called: the rule does not hold it`;
   const remedy =
     "write names as `quorate vm list` shows them: letters, digits, and _ . + - only; in quotes if they have blanks";
   return { ok: true, value, warning: { what, remedy } };

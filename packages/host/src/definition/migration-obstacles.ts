@@ -50,7 +50,7 @@ function obstacleOfDisk(name: string, disk: VmDisk, restart: string): LiveObstac
   if (kind !== "shared-mount") return [];
   // Libvirt hands the file to the target process's user, and a file server may then refuse the source's remaining
   // writes.
-  const why = `disk ${target} is a file (${source}), which only one of the two hosts can write to during a live move`;
+  const why = `disk ${target} is a file (${source}), which only one of the two hosts can write to during a live migration`;
   return [{ why, hint: `Restart it: ${restart}` }];
 }
 
@@ -59,7 +59,7 @@ function passthroughDevicesOf(devices: Element): string[] {
   const mediated = [...children(devices, "hostdev"), ...cards];
   return [
     ...mediated.map((device) => `it has ${nameOfDevice(device)} of this host`),
-    ...children(devices, "filesystem").map(() => "it has a folder of this host (<filesystem>)"),
+    ...children(devices, "filesystem").map(() => "it has a directory of this host (<filesystem>)"),
     ...children(devices, "shmem").map(() => "it shares memory with this host (<shmem>)"),
   ];
 }

@@ -41,7 +41,7 @@ export function symlinkRefused(where: string): QuorateError {
   return new QuorateError(
     "SYMLINK_REFUSED",
     `${where} is a symbolic link that another user could have placed.`,
-    `Check where it leads and who created it (ls -l ${where}). Then remove it, or configure a path in a folder that only root may change.`,
+    `Check where it leads and who created it (ls -l ${where}). Then remove it, or configure a path in a directory that only root may change.`,
   );
 }
 
@@ -104,8 +104,8 @@ export function fileError(error: unknown, where: string): unknown {
     case "EISDIR":
       return new QuorateError(
         "CONFIG_INVALID",
-        `${where}: ${codeOf(error) === "ENOENT" ? "the folder does not exist" : "is a file where a folder is needed, or the other way round"}.`,
-        "Create the folder, or correct the path in the configuration.",
+        `${where}: ${codeOf(error) === "ENOENT" ? "the directory does not exist" : "is a file where a directory is needed, or the other way round"}.`,
+        "Create the directory, or correct the path in the configuration.",
         { cause: error },
       );
     default:

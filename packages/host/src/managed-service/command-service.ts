@@ -189,7 +189,7 @@ function startFailed(command: string, message: string, cause?: unknown): Quorate
   return new QuorateError(
     "SERVICE_FAILED",
     `The managed service "${command}" did not start: ${message}.`,
-    "Run the command by hand, and check that the run and log folders exist and belong to root.",
+    "Run the command by hand, and check that the run and log directories exist and belong to root.",
     { cause },
   );
 }

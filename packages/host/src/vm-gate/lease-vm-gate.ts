@@ -158,5 +158,5 @@ function select({ gatedVms }: GatedResources, openings: readonly VmOpening[]): r
 function vmNamed(gatedVms: readonly GatedVm[], vm: string): GatedVm {
   const gatedVm = gatedVms.find((each) => each.vm === vm);
   if (gatedVm !== undefined) return gatedVm;
-  throw new QuorateError("USAGE", `The gate holds no machine ${vm}.`, "load() the machines before.");
+  throw new QuorateError("USAGE", `The gate holds no VM ${vm}.`, "load() the VMs before.");
 }

@@ -32,7 +32,7 @@ it.each([
     "it has the PCI device 0000:3b:00:0 of this host",
     "virsh detach-device",
   ],
-  ["<filesystem type='mount'/>", "it has a folder of this host", "quorate vm define --domain a"],
+  ["<filesystem type='mount'/>", "it has a directory of this host", "quorate vm define --domain a"],
 ])("names the obstacle and its remedy: %s", (devices, why, hint) => {
   expect(obstaclesOf(devices)).toEqual([[expect.stringContaining(why), expect.stringContaining(hint)]]);
 });

@@ -14,9 +14,9 @@ import { runTool, runToolOrThrow } from "../../src/tools/run-tool.ts";
 const SCRIPT = `
 set -eu
 mount -t tmpfs tmpfs "$WORK"
-for folder in /etc/libvirt /var/lib/libvirt /var/cache/libvirt /var/log/libvirt /run; do
-  mkdir -p "$WORK$folder" "$folder"
-  mount --bind "$WORK$folder" "$folder"
+for directory in /etc/libvirt /var/lib/libvirt /var/cache/libvirt /var/log/libvirt /run; do
+  mkdir -p "$WORK$directory" "$directory"
+  mount --bind "$WORK$directory" "$directory"
 done
 mkdir -p "$WORK/accounts"
 for file in passwd group; do cp "/etc/$file" "$WORK/accounts/$file"; done

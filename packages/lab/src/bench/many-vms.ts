@@ -27,14 +27,14 @@ export async function takeManyPaused(bench: VmBench, round: number): Promise<Sam
     return vms.filter(({ state, node }) => state === "running" && node === host).length === COUNT;
   };
   if (!(await waitUntil(isRunning, FULL_VIEW_LIMIT_MS, POLL_MS)))
-    throw bench.error(`the ${COUNT} machines do not all run on node-${host}`);
+    throw bench.error(`the ${COUNT} VMs do not all run on node-${host}`);
   await bench.waitForFullView();
   const view = bench.observer.observe();
   const fromMs = Date.now();
   const lastMs = await bench.pauseByPartition(host, names, PAUSE_LIMIT_MS);
-  if (lastMs === null) throw bench.error(`not all of ${COUNT} machines on node-${host} were paused`);
+  if (lastMs === null) throw bench.error(`not all of ${COUNT} VMs on node-${host} were paused`);
   const values = { paused_ms: lastMs - fromMs, ...latenessOf(bench.finish(view)) };
-  return bench.sample(`${COUNT} machines on node-${host}`, values);
+  return bench.sample(`${COUNT} VMs on node-${host}`, values);
 }
 
 function writeDefinitions(bench: VmBench, host: number, names: readonly string[]): void {

@@ -17,7 +17,7 @@ const BOUND_TOKENS = 0.1;
  * The longest stall in the window. The value is missing where real-time scheduling is not allowed, and then no sample
  * is set aside.
  */
-const STALL_VALUE = "stood_still_ms";
+const STALL_VALUE = "stalled_ms";
 
 /** A stall excuses none of these. They are counted in every sample, and a sample that has one is never set aside. */
 export const ALWAYS_COUNTED: readonly string[] = [
@@ -26,8 +26,8 @@ export const ALWAYS_COUNTED: readonly string[] = [
 ];
 
 /** Returns the observer's own lateness and, if known, the computer's longest stall. */
-export function latenessOf({ latenessMs, stoodStillMs }: TallyReport): Record<string, number> {
-  return { lateness_ms: latenessMs, ...(stoodStillMs === null ? {} : { [STALL_VALUE]: stoodStillMs }) };
+export function latenessOf({ latenessMs, stalledMs }: TallyReport): Record<string, number> {
+  return { lateness_ms: latenessMs, ...(stalledMs === null ? {} : { [STALL_VALUE]: stalledMs }) };
 }
 
 /**
@@ -64,5 +64,5 @@ export function needsMoreSamples(samples: readonly Measured[], wanted: number, t
 /** Describes the stall for which a sample is set aside. Returns an empty string if the sample counts. */
 export function stallText(sample: Measured, tokenMs: number): string {
   if (!isSetAside(sample, tokenMs)) return "";
-  return `machine stood still ${Math.round(sample.values[STALL_VALUE] ?? 0)} ms`;
+  return `computer stalled ${Math.round(sample.values[STALL_VALUE] ?? 0)} ms`;
 }

@@ -2,7 +2,7 @@
 export function vmDocument(table: string): string {
   return `# Figures of virtual machines
 
-Written by \`npm run bench:vms -- --document\`: three hosts with libvirt and QEMU without KVM on one machine, guests that
+Written by \`npm run bench:vms -- --document\`: three hosts with libvirt and QEMU without KVM on one computer, guests that
 count on a disk in a storage host. *Order* is the new master's word in its log, *running* libvirt's lifecycle event on the
 new host, *answer* the first one that a client gets; all since the death. *Double starts* are judged from outside: two
 runs that answer at once, that write in turns, or two hosts that write to one disk at once. *Lost writes* are numbers that

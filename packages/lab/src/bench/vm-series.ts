@@ -143,7 +143,7 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
   },
   {
     name: "vm-move",
-    title: "live move of a guest of 96 MiB",
+    title: "live migration of a guest of 96 MiB",
     // With a single guest, that guest is probed more often.
     topology: { ...TOPOLOGY, guests: 1 },
     n: 10,

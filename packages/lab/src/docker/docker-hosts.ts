@@ -27,7 +27,7 @@ export type DockerHostsOptions = {
   /** The checkout. */
   root: string;
   /** The directory in the checkout in which commands run. */
-  folder: string;
+  directory: string;
   /** The number of VMs, whose disks are on a storage host. If it is above 0, each host can start libvirt. */
   guests?: number;
 };
@@ -85,7 +85,7 @@ export class DockerHosts {
     const [plan, { switchPid }] = [this.#plan(id), this.resources];
     const holder = await holdHost(switchPid, ["--net"], plan.name, addressOf(plan), this.#options.root);
     await plugHost(switchPid, plan, holder.pid);
-    this.#hosts.set(id, new DockerHost(plan.name, holder, this.#options.folder));
+    this.#hosts.set(id, new DockerHost(plan.name, holder, this.#options.directory));
     await this.host(id).run(`sh ${SCRIPT} dockerd`);
   }
 

@@ -28,7 +28,7 @@ export type TallyReport = {
   /** The worst delay in sending a probe. A silence no longer than this is measurement noise. */
   latenessMs: number;
   /** The computer's longest stall in the window, or null if no stall detector ran. */
-  stoodStillMs: number | null;
+  stalledMs: number | null;
   /** The hosts that held the address, in chronological order. */
   holders: HolderRun[];
 };
@@ -43,7 +43,7 @@ export class Tally {
   readonly #closed: HolderRun[] = [];
   readonly #current = new Map<string, HolderRun>();
   #latenessMs = 0;
-  #stoodStillMs: number | null = null;
+  #stalledMs: number | null = null;
 
   constructor(options: TallyOptions) {
     this.#options = options;
@@ -62,13 +62,13 @@ export class Tally {
 
   /** Records that a stall detector is running. */
   markStallDetectorRunning(): void {
-    this.#stoodStillMs ??= 0;
+    this.#stalledMs ??= 0;
   }
 
   /** Records a stall of the computer. The part before the window is ignored. */
   recordStall(fromMs: number, toMs: number): void {
     const inWindowMs = toMs - Math.max(fromMs, this.#options.fromMs);
-    this.#stoodStillMs = Math.max(this.#stoodStillMs ?? 0, inWindowMs);
+    this.#stalledMs = Math.max(this.#stalledMs ?? 0, inWindowMs);
   }
 
   /** Records that `host` sent a frame on behalf of `vip`. */
@@ -96,7 +96,7 @@ export class Tally {
       dualMs: overlaps.reduce((sum, overlap) => sum + wholeMs(overlap.toMs - overlap.fromMs), 0),
       overlaps,
       latenessMs: this.#latenessMs,
-      stoodStillMs: this.#stoodStillMs,
+      stalledMs: this.#stalledMs,
       holders: runs.map((run) => ({ ...run })),
     };
   }

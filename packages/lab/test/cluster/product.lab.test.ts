@@ -357,10 +357,10 @@ describe("the product on two rings with unicast and a second address, IPv6", {
     expect(old.degraded.map(({ code }) => code)).toEqual(
       expect.arrayContaining(["NOT_REACHED", "network-parted"]),
     );
-    const { dualMs, silence, latenessMs, stoodStillMs } = observed.report();
+    const { dualMs, silence, latenessMs, stalledMs } = observed.report();
     observed.close();
     expect(dualMs).toBe(0);
-    expect(silence.icmp.longestMs).toBeLessThan(2000 + latenessMs + (stoodStillMs ?? 0));
+    expect(silence.icmp.longestMs).toBeLessThan(2000 + latenessMs + (stalledMs ?? 0));
     await product.lab.heal();
     expect((await product.converged()).master).toBe(next?.host);
   });

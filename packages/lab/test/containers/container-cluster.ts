@@ -57,7 +57,7 @@ export class ContainerCluster {
 
   /** Starts hosts that run only Docker. */
   static async start(): Promise<ContainerCluster> {
-    const bed = await DockerHosts.start({ root: ROOT, folder: DIRECTORY, guests: HAS_GUESTS ? 1 : 0 });
+    const bed = await DockerHosts.start({ root: ROOT, directory: DIRECTORY, guests: HAS_GUESTS ? 1 : 0 });
     const { record, switchPid, clientPid } = bed.resources;
     const network = networkOf(record, switchPid, clientPid);
     // Applies the README's advice for a Docker that may not lower oom_score_adj.

@@ -23,7 +23,7 @@ function dockers(): number[] {
 it("nothing is left of the hosts when the tests are killed", async () => {
   const before = new Set(dockers());
   const script = `import { DockerHosts } from "${HOSTS}";
-    await DockerHosts.start({ root: "${ROOT}", folder: "${ROOT}" });
+    await DockerHosts.start({ root: "${ROOT}", directory: "${ROOT}" });
     console.log("up");
     setInterval(() => {}, 1000);`;
   const tests = spawn(process.execPath, ["--input-type=module", "--eval", script], {

@@ -32,7 +32,7 @@ describe.runIf(process.arch === "x64")("Debian 13, set up by one command", () =>
     await hosts.host(4).run("cat > web1.xml", { input: installedXml("web1", guestOf(1)) });
     await hosts.follow("care", cluster);
     const before = await answer();
-    await hosts.follow("live-move", cluster);
+    await hosts.follow("live-migration", cluster);
     expect((await answer()).run).toBe(before.run);
   });
 

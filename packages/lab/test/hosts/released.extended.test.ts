@@ -45,16 +45,16 @@ describe.runIf(process.arch === "x64")("Debian hosts that run the first release"
 
       const [first] = cluster;
       await first?.run("cp dist/quorate_*_amd64.deb ~/quorate.deb");
-      const typed = hosts.follow("upgrade-folder").catch(String);
+      const typed = hosts.follow("upgrade-directory").catch(String);
       await cutWhileUnpacking(unlucky);
       // The error names the host, unless the host returns before the upgrade notices.
       expect((await typed) ?? unlucky.address).toContain(unlucky.address);
-      await hosts.follow("upgrade-folder");
+      await hosts.follow("upgrade-directory");
       await untilConverged(cluster);
       expect(new Set(await Promise.all(cluster.map(versionOn))).size).toBe(1);
       expect(await runs()).toEqual(before);
 
-      await hosts.follow("upgrade-folder-back");
+      await hosts.follow("upgrade-directory-back");
       expect(await runs()).not.toContain(undefined);
       for (const host of cluster) expect(await host.run("quorate --version")).toBe("0.1.0\n");
       const disks = guests.verify();

@@ -88,7 +88,7 @@ export function describeVms(bed: () => DebianHosts): void {
 
   it("the VM migrates live, and no libvirtd listens on a port", async () => {
     const before = await answer();
-    await hosts.follow("live-move", cluster);
+    await hosts.follow("live-migration", cluster);
     expect((await vmHost()).id).toBe(8);
     await expectRunsOn(before);
     for (const host of cluster) expect(await host.run("ss -Hltnp")).not.toContain("libvirtd");

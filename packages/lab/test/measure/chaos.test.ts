@@ -137,7 +137,7 @@ describe("missed targets", () => {
   it("are shown but not counted for stalled samples, and a mostly stalled row is not met", () => {
     const fault = faultOf("kill-membership-master");
     const fine = sampleOf({});
-    const stalled = sampleOf({ stood_still_ms: 312, spurious: 1, vip_gap_ms: 2000, lost_ms: 2000 });
+    const stalled = sampleOf({ stalled_ms: 312, spurious: 1, vip_gap_ms: 2000, lost_ms: 2000 });
     const row = rowOf(fault, [fine, stalled]);
     expect(row).toMatchObject({ n: 1, set_aside: 1, set_aside_missed: 1, spurious: 0, vip_gap_max_ms: 5 });
     expect(isMet(row)).toBe(true);
@@ -146,7 +146,7 @@ describe("missed targets", () => {
     expect(isMet(half)).toBe(false);
     expect(chaosTable([half])).toMatch(/NOT MEASURED\n/);
     expect(isMet(rowOf(fault, [stalled]))).toBe(false);
-    const two = rowOf(fault, [fine, sampleOf({ stood_still_ms: 312, dual_ms: 2 })]);
+    const two = rowOf(fault, [fine, sampleOf({ stalled_ms: 312, dual_ms: 2 })]);
     expect(two).toMatchObject({ n: 2, set_aside: 0, two_answers_ms: 2 });
     expect(isMet(two)).toBe(false);
   });
@@ -185,7 +185,7 @@ describe("the recordings of a sample", () => {
     expect(isMet(row)).toBe(true);
     expect(chaosTable([row])).toMatch(/ 6\/6 +met\n/);
     for (const name of ["replay_differences", "crashes"]) {
-      const bad = rowOf(fault, [of(3), of(2, { [name]: 1, stood_still_ms: 500 })]);
+      const bad = rowOf(fault, [of(3), of(2, { [name]: 1, stalled_ms: 500 })]);
       expect(bad).toMatchObject({ n: 2, replays_equal: 5, missed: [`1 of 2: ${name} 1 > 0`] });
       expect(isMet(bad)).toBe(false);
     }

@@ -154,8 +154,8 @@ function findClaim(spec: ClusterSpec, members: readonly Member[], fatal: AddFind
   const macs = new Set(members.flatMap(({ facts }) => facts.interfaces.map(({ mac }) => mac)));
   const asking = members.find(({ facts }) => facts.claim !== null && !macs.has(facts.claim));
   if (asking === undefined) return;
-  const remedy = "Choose another address, or remove it from that machine.";
-  const what = `finds that a machine with the MAC address ${asking.facts.claim} answers for ${spec.address}`;
+  const remedy = "Choose another address, or remove it from that computer.";
+  const what = `finds that a computer with the MAC address ${asking.facts.claim} answers for ${spec.address}`;
   fatal("ADDRESS_IN_USE", asking.name, what, remedy);
 }
 
@@ -166,7 +166,7 @@ function findVotes(members: readonly Member[], note: AddFinding): void {
       ? "There is only one host: if it fails, no other takes over."
       : "There are only two hosts: if either fails, the other stops too, because it has no majority.";
   const remedy =
-    "Add a third vote: afterwards with `quorate invite --witness`, on any small machine; or now with a host that only votes: --voter HOST. Power devices also work: witness.md, two_node";
+    "Add a third vote: afterwards with `quorate invite --witness`, on any small computer; or now with a host that only votes: --voter HOST. Power devices also work: witness.md, two_node";
   note("NOT_QUORATE", null, what, remedy);
 }
 
@@ -177,6 +177,6 @@ function findClocks(members: readonly Member[], note: AddFinding): void {
   const each = members.map(({ name, facts }) => `${name} by ${Math.round(facts.clockAheadMs / 1000)} s`);
   const remedy =
     "Failover does not depend on the clocks, but times in logs do. Use a time service (chrony). " +
-    `Ahead of this machine: ${each.join(", ")}.`;
+    `Ahead of this computer: ${each.join(", ")}.`;
   note("USAGE", null, `The hosts' clocks are ${Math.round(apart / 1000)} s apart.`, remedy);
 }

@@ -32,7 +32,7 @@ part package-before; dpkg-deb --field "$package_cache/before.deb" Version
 part package-next; dpkg-deb --field "$package_cache/next.deb" Version
 part keys-before; dpkg-deb --field "$package_cache/before.deb" Host-Keys
 part features-before; dpkg-deb --field "$package_cache/before.deb" Features
-part folder-before
+part directory-before
 case $installed in
   "" | "not-installed "* | "config-files "*) ;;
   *) ran_from_directory && directory_version ;;

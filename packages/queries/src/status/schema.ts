@@ -31,7 +31,7 @@ const LostStorageSchema = z
     machines: z
       .array(z.string())
       .readonly()
-      .describe("Machines that should run, need it, and are on those nodes or nobody's."),
+      .describe("VMs that should run, need it, and are on those nodes or nobody's."),
   })
   .readonly();
 /** A storage that at least one reporting node cannot reach. */
@@ -131,7 +131,7 @@ export const StatusSchema = z.object({
       lastHeardMs: ms.nullable(),
     })
     .nullable()
-    .describe("The vote of a machine that is no host; null: the cluster has none."),
+    .describe("The vote of a computer that is no host; null: the cluster has none."),
   endurance: z.string().nullable().describe("What the votes are good for; null where they are not known."),
   losses: z
     .array(LossSchema)
@@ -175,7 +175,9 @@ export const StatusSchema = z.object({
   refused: z
     .record(z.string(), z.number())
     .nullable()
-    .describe("Heartbeats dropped at the door since membership started, by why; null while it is silent."),
+    .describe(
+      "Heartbeats dropped by the listener since membership started, by why; null while it is silent.",
+    ),
   clusterIp: z.object({
     addresses: z.array(z.object({ address: z.string(), prefixLength: z.int(), device: z.string() })),
     state: z.enum(["absent", "present", "unknown"]).describe("Here, on this node."),

@@ -164,7 +164,7 @@ function problemsOf(
         ];
   const given = (record.started?.given ?? []).map((device) =>
     device === UNGATED_PROCESS_NOTE
-      ? `it runs as ${UNGATED_PROCESS_NOTE}, which Quorate cannot cut off. A live move or a restart changes that; run on node ${node}: quorate vm adopt ${quotedForShell(record.vm)}`
+      ? `it runs as ${UNGATED_PROCESS_NOTE}, which Quorate cannot cut off. A live migration or a restart changes that; run on node ${node}: quorate vm adopt ${quotedForShell(record.vm)}`
       : `${device} was attached while it ran, but is missing in its definition: a restart removes it`,
   );
   const storages = gone.map((storage) => `its storage ${storage} does not answer node ${report.node}`);

@@ -101,7 +101,7 @@ export const VmListSchema = z.object({
   machines: z.array(VmLineSchema),
   hosts: z
     .array(z.object({ node: NodeIdSchema, memoryMib: z.int(), vcpus: z.int() }))
-    .describe("What each host has for machines."),
+    .describe("What each host has for VMs."),
   masterKnown: z.boolean(),
   forgotten: z
     .array(z.object({ vm: z.string(), node: NodeIdSchema }))

@@ -10,11 +10,11 @@ import type { Status } from "../status/schema.ts";
 const PLAN_REQUESTS_LIMIT = 60;
 
 export const ToleranceSchema = z.object({
-  hosts: z.int().describe("So many may die at once, whichever: every machine runs again."),
+  hosts: z.int().describe("So many may die at once, whichever: every VM runs again."),
   end: z
     .enum(["machines", "votes", "not-tried"])
     .describe("What stands against one more: a VM stays down, the votes are too few, or it was not tried."),
-  down: z.array(NodeIdSchema).describe("Without these some machines stay down."),
+  down: z.array(NodeIdSchema).describe("Without these some VMs stay down."),
   left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })).describe("These."),
   waiting: z
     .array(VmIdSchema)

@@ -11,12 +11,12 @@ const ADVICE: Readonly<Record<string, string>> = {
   "host-overloaded":
     "Give this host more CPU time, or raise `token`: `quorate check` measures whether it still fits.",
   "kernel-paused":
-    "A host that is itself a VM must not be paused or moved live. A hardware watchdog protects against other pauses.",
+    "A host that is itself a VM must not be paused or live-migrated. A hardware watchdog protects against other pauses.",
   "disk-refused": "Free space, or repair the disk: `findmnt -T /var/lib/quorate`, `dmesg`.",
-  "disk-slow": "Find out what the disk of the state folder waited for: `dmesg`, `iostat -x`.",
+  "disk-slow": "Find out what the disk of the state directory waited for: `dmesg`, `iostat -x`.",
   "memory-low": "Find what takes the memory (`ps aux --sort=-rss`), or move VMs to other hosts.",
   "service-slow": "If the service needs that long, raise `start_timeout` in `managed_service`.",
-  "disk-full": "Free space where the state folder is. Logs and VM images belong on another file system.",
+  "disk-full": "Free space where the state directory is. Logs and VM images belong on another file system.",
   "process-killed":
     "If nobody did it by hand, the kernel may have, for want of memory: `journalctl -k | grep -i oom`.",
   "service-crashed":
@@ -25,7 +25,7 @@ const ADVICE: Readonly<Record<string, string>> = {
     "The service's own log may say why it ended: `journalctl -u` for a unit, `/var/lib/quorate/log/managed-service.log` for a command.",
   "ruleset-flushed":
     "Load packet filter rules with `nft -f` and a file that deletes only its own tables; `systemctl restart nftables` flushes all.",
-  "foreign-claim": "Find the machine with that MAC address and take the cluster address away from it.",
+  "foreign-claim": "Find the computer with that MAC address and take the cluster address away from it.",
   "host-went-down":
     "The host's last log lines may say why: `journalctl -b -1 -e` there, and the event log of its management board.",
   "clock-stepped": "Let chrony or ntpd adjust the clock gradually instead of setting it.",

@@ -69,7 +69,7 @@ function kernelPaused(near: readonly JournalRow[]): Cause | null {
   const row = near.findLast(({ code }) => code === "HOST_WAS_SUSPENDED");
   if (row === undefined) return null;
   const pauseMs = numberFact(row, "pauseMs") ?? 0;
-  const phrase = `the kernel of this host stood still for ${seconds(pauseMs)} (suspended), which voids every lease`;
+  const phrase = `the kernel of this host stalled for ${seconds(pauseMs)} (suspended), which voids every lease`;
   return { kind: "kernel-paused", phrase, rows: [row] };
 }
 
@@ -236,7 +236,7 @@ function interference(near: readonly JournalRow[]): Cause | null {
     ? null
     : {
         kind: "foreign-claim",
-        phrase: `another machine is at the address: ${lower(claim.message)}`,
+        phrase: `another computer is at the address: ${lower(claim.message)}`,
         rows: [claim],
       };
 }

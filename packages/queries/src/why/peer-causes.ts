@@ -50,7 +50,7 @@ export function peerCause(
     return { kind: "peer-removed", phrase: lower(removal.message), rows: [removal] };
   }
   const since = clock(removal.wallMs - silentUs / 1000);
-  const sure = `node ${peer} sent no new ballot after ${since} while its heartbeats went on`;
+  const sure = `node ${peer} sent no new voter state after ${since} while its heartbeats went on`;
   const phrase = `${sure}: its quorum-evaluator or its bus is down, or frozen (that node's journal says which)`;
   return { kind: "evaluator-silent", phrase, sure, rows: [removal] };
 }

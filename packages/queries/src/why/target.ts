@@ -72,7 +72,7 @@ export function targetText(target: WhyTarget): string {
     case "term":
       return `term ${target.term}`;
     case "vm":
-      return `a node or machine ${target.vm}`;
+      return `a node or VM ${target.vm}`;
     case "time":
       return `the time around ${new Date(target.atMs).toISOString()}`;
   }

@@ -225,7 +225,7 @@ export class Bus {
       throw new QuorateError(
         "BUS_UNREACHABLE",
         `Cannot ask ${target}: the local NATS server at ${this.#options.credentials.url} does not answer.`,
-        "`quorate status` says whether the node runs. If it does, see log/nats-server.log in the state folder.",
+        "`quorate status` says whether the node runs. If it does, see log/nats-server.log in the state directory.",
       );
     }
     let message: Msg;

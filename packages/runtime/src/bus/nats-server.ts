@@ -136,7 +136,7 @@ export function readRoutePassword(keysDir: string): string {
     throw new QuorateError(
       "KEY_INVALID",
       `Cannot read ${path}: ${(error as Error).message}.`,
-      "Copy the whole keys folder from another node, with mode 0600. Only the very first node creates keys: `quorate init`.",
+      "Copy the whole keys directory from another node, with mode 0600. Only the very first node creates keys: `quorate init`.",
       { cause: error },
     );
   }

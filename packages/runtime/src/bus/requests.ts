@@ -77,7 +77,7 @@ export function requestFailure(
   return new QuorateError(
     "BUS_UNREACHABLE",
     `Asking ${target} failed: ${text}.`,
-    "See log/nats-server.log in the state folder.",
+    "See log/nats-server.log in the state directory.",
     { cause: error },
   );
 }

@@ -65,7 +65,7 @@ export function createClusterKeys(keysDir: string, config: ClusterConfig): strin
       throw new QuorateError(
         "KEY_INVALID",
         `${keysDir} has only a part of the cluster certificate; ${missingFiles.join(", ")} missing.`,
-        "Copy the whole folder from another node. If there is no other node, remove the certificate's files " +
+        "Copy the whole directory from another node. If there is no other node, remove the certificate's files " +
           "and run `quorate init` again.",
       );
     }
@@ -87,7 +87,7 @@ export function checkClusterKeys(keysDir: string): void {
       throw new QuorateError(
         "KEY_INVALID",
         `Cannot read ${path}: ${(error as Error).message}.`,
-        "Copy the whole folder from another node and keep the files' modes. Only the very first node creates keys: `quorate init`.",
+        "Copy the whole directory from another node and keep the files' modes. Only the very first node creates keys: `quorate init`.",
         { cause: error },
       );
     }
@@ -133,6 +133,6 @@ function checkCertificate(keysDir: string): void {
   throw new QuorateError(
     "KEY_INVALID",
     `${names} in ${keysDir} are damaged or do not belong together.`,
-    "Copy the whole folder from another node and keep the files' modes.",
+    "Copy the whole directory from another node and keep the files' modes.",
   );
 }

@@ -9,5 +9,5 @@ export function warmUpWhenSettled(lifecycle: Lifecycle, warmUp: Iterator<void, u
     if (warmUp.next().done !== true) timer = setTimeout(slice, SLICE_EVERY_MS);
   };
   let timer = setTimeout(slice, WARM_UP_AFTER_MS);
-  lifecycle.onStop("rehearsal", () => clearTimeout(timer));
+  lifecycle.onStop("warm-up", () => clearTimeout(timer));
 }

@@ -20,7 +20,7 @@ export async function lockDirectory(path: string): Promise<{ release(): void }> 
         new QuorateError(
           "ALREADY_RUNNING",
           `Another process uses ${path}.`,
-          "Find it with `ps -ef | grep quorate` and end it, or use another folder.",
+          "Find it with `ps -ef | grep quorate` and end it, or use another directory.",
           { cause: error },
         ),
       );

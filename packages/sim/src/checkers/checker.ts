@@ -179,7 +179,8 @@ export class Checker {
    */
   noteVoterState(host: Host, voterState: VoterState): void {
     const disk = host.disk.evaluator;
-    if (disk === null) this.violate("INV-6", `node ${host.id} sent a ballot and has no state on its disk`);
+    if (disk === null)
+      this.violate("INV-6", `node ${host.id} sent a voter state and has no state on its disk`);
     else {
       const differs =
         (disk.bootId !== voterState.name.bootId && "boot") ||
@@ -195,7 +196,7 @@ export class Checker {
           "release") ||
         null;
       if (differs !== null)
-        this.violate("INV-6", `node ${host.id} sent a ballot whose ${differs} is not on its disk`);
+        this.violate("INV-6", `node ${host.id} sent a voter state whose ${differs} is not on its disk`);
     }
     const broken = this.sentStates.note(host.id, voterState, host.disk.evaluator);
     if (broken !== null) this.violate("INV-6", `node ${host.id} ${broken}`);
@@ -315,7 +316,7 @@ export class Checker {
     const { foreignSinceUs, foreignUntilUs, nowUs, tokenUs } = this.world;
     const isForeign = nowUs < foreignUntilUs && nowUs - foreignSinceUs > FOREIGN_DETECTION_TOKENS * tokenUs;
     if (isForeign && kernel.carrier && !kernel.hasAddress)
-      this.violate("INV-1", `node ${id} takes an address that another machine answers for`);
+      this.violate("INV-1", `node ${id} takes an address that another computer answers for`);
   }
 
   /** Checks INV-6: a close that the actuator confirms has been written to the run directory. */

@@ -83,9 +83,9 @@ export class SentVoterStates {
       const isSame = before.bootId === bootId;
       if (before.retired.includes(bootId) && !this.isPresent(peer, bootId))
         return `hears a boot of node ${peer} that is over`;
-      if (isSame && atUs < before.atUs) return `hears an older ballot of node ${peer} after a newer one`;
+      if (isSame && atUs < before.atUs) return `hears an older voter state of node ${peer} after a newer one`;
       if (isSame && atUs === before.atUs && receivedAtUs > before.receivedAtUs + SAME_INSTANT_US)
-        return `hears a ballot of node ${peer} for the second time`;
+        return `hears a voter state of node ${peer} for the second time`;
       if (!isSame) before.retired = [...before.retired.filter((each) => each !== bootId), before.bootId];
       before.bootId = bootId;
       before.atUs = atUs;

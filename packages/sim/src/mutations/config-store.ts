@@ -37,10 +37,10 @@ export const CONFIG_STORE_GUARDS = guards({
     ],
     attempts: [seedsOf("documents-in-doubt", 40)],
     settled:
-      "A second belt: the candidate has looked at the same documents in ballots that are at most half a token old, and a voter's answer to its question is of the same kind. Both looks removed together are `configuration-checked-on-votes`, which is missed; alone, 40 seeds broke nothing.",
+      "A second belt: the candidate has looked at the same documents in voter states that are at most half a token old, and a voter's answer to its question is of the same kind. Both looks removed together are `configuration-checked-on-votes`, which is missed; alone, 40 seeds broke nothing.",
   },
   "stored-counts-in-its-term": {
-    rule: "A document is taken only from the master that is followed, under its term, and the master counts only ballots of its own term that follow it.",
+    rule: "A document is taken only from the master that is followed, under its term, and the master counts only voter states of its own term that follow it.",
     edits: [
       {
         file: CONFIG_STORE,
@@ -56,7 +56,7 @@ export const CONFIG_STORE_GUARDS = guards({
       },
     ],
     attempts: [seedsOf("late-document", 15)],
-    note: "Three belts: what is taken, whose ballots are counted, and that a voter votes for nobody with an older document. The first two are removed together; either alone is not missed.",
+    note: "Three belts: what is taken, whose voter states are counted, and that a voter votes for nobody with an older document. The first two are removed together; either alone is not missed.",
   },
   "restamp-by-the-new-master": {
     rule: "A new master first commits the newest document of its quorum, stamped with its own term; until then nothing counts as committed.",
@@ -105,7 +105,7 @@ export const CONFIG_STORE_GUARDS = guards({
     attempts: [seedsOf("change-slept-through", 20)],
   },
   "missed-changes-count-for-grants": {
-    rule: "It also grants nothing to whoever has not stored the last of them.",
+    rule: "It also grants nothing to a node that has not stored the last of them.",
     edits: [
       {
         file: CONFIG_STORE,
@@ -127,7 +127,7 @@ export const CONFIG_STORE_GUARDS = guards({
     attempts: [seedsOf("lease-of-the-old-votes", 30)],
   },
   "no-grant-without-the-last-change": {
-    rule: "No grant to whoever has not stored the last change of the votes (ADR 9).",
+    rule: "No grant to a node that has not stored the last change of the votes (ADR 9).",
     edits: [
       {
         file: "packages/core-quorum/src/step.ts",
@@ -158,7 +158,7 @@ export const CONFIG_STORE_GUARDS = guards({
     ],
     attempts: [seedsOf("changing-nodes", 15, { nodes: 5 })],
     settled:
-      "A machine is given away only on a verdict, and a node that is not on the list gets none: without the rule the machines of a node that left alive are nobody's and stay down, they do not run twice. The simulator's operators switch a host off before they take it off the list, as the manual says. Tried with one who does not: nothing ran twice.",
+      "A VM is given away only on a verdict, and a node that is not on the list gets none: without the rule the VMs of a node that left alive are nobody's and stay down, they do not run twice. The simulator's operators switch a host off before they take it off the list, as the manual says. Tried with one who does not: nothing ran twice.",
   },
   "digest-checked-on-fetch": {
     rule: "Others request it over the bus, check the digest, then store.",

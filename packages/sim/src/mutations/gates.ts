@@ -188,7 +188,7 @@ export const GATES = guards({
     ],
     attempts: [seedsOf("out-and-back", 15)],
     settled:
-      "The evaluator asks for a shut gate itself before it calls itself clean, and the address's gate follows the master lease whoever is in the view. For machines the same rule is missed: `clean-before-the-return`.",
+      "The evaluator asks for a shut gate itself before it calls itself clean, and the address's gate follows the master lease no matter who is in the view. For VMs the same rule is missed: `clean-before-the-return`.",
   },
   "lapse-shuts": {
     rule: "If the lease has passed, shut at once.",

@@ -30,10 +30,10 @@ export const HEARTBEATS = guards({
     breaks: "liveness",
     attempts: [seedsOf("mixed", 15)],
     settled:
-      "Standing, voting and coming back ask for ballots that answer, which one direction does not give: a node that counts too many as joined asks in vain. Availability while a way is one-way.",
+      "Standing, voting and coming back ask for voter states that answer, which one direction does not give: a node that counts too many as joined asks in vain. Availability while a way is one-way.",
   },
   lifeguard: {
-    rule: "When its own loop was late a node blames itself first and stretches its patience.",
+    rule: "When its own loop was late a node blames itself first and stretches its failure timeout.",
     edits: [
       {
         file: "packages/core-membership/src/own-health.ts",

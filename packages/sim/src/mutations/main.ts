@@ -115,7 +115,7 @@ async function main(): Promise<number> {
   }
   const caught = rows.filter(isCaught).length;
   if (options.json) process.stdout.write(`${asJson(rows)}\n`);
-  else process.stdout.write(`${caught} of ${rows.length} guards are missed when they are away\n`);
+  else process.stdout.write(`${caught} of ${rows.length} mutations were caught\n`);
   const sound = rows.every((row) => row.controls.length === 0);
   if (!sound)
     process.stderr.write("some seeds break with every guard in place: run them with `quorate sim`\n");

@@ -35,7 +35,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("split-vote", 40)],
   },
   "promise-renewed": {
-    rule: "The promise runs from the last receipt of a new ballot of Y.",
+    rule: "The promise runs from the last receipt of a new voter state of Y.",
     edits: [{ file: PROMISE, find: "    promise(state, receivedAtUs);", replace: "    return;" }],
     attempts: [seedsOf("clean-cut", 5)],
   },
@@ -124,12 +124,12 @@ export const PROMISES = guards({
     attempts: [seedsOf("clean-cut", 5)],
   },
   "echo-of-this-boot": {
-    rule: "A ballot is named by boot id and time †: an echo of another boot id is void.",
+    rule: "A voter state is named by boot id and time †: an echo of another boot id is void.",
     edits: [{ file: LEASE, find: "name.bootId === state.bootId && ", replace: "" }],
     attempts: [seedsOf("replays", 15)],
   },
   "repeated-ballot-not-heard": {
-    rule: "A repeated or cached ballot is not heard, acks nothing, renews nothing †.",
+    rule: "A repeated or cached voter state is not heard, acks nothing, renews nothing †.",
     edits: [
       { file: STEP, find: "if (voterState.name.atUs <= known.atUs) return false;", replace: "" },
       {
@@ -145,10 +145,10 @@ export const PROMISES = guards({
     ],
     breaks: "any",
     attempts: [seedsOf("replays", 15), seedsOf("mixed", 15)],
-    note: "Three belts, removed together: the replay window of the heartbeats, membership's newest ballot, the evaluator's.",
+    note: "Three belts, removed together: the replay window of the heartbeats, membership's newest voter state, the evaluator's.",
   },
   "retired-boot-not-heard": {
-    rule: "A late ballot of a boot that is over is not heard †.",
+    rule: "A late voter state of a boot that is over is not heard †.",
     edits: [
       {
         file: STEP,
@@ -171,7 +171,7 @@ export const PROMISES = guards({
     edits: [{ file: STEP, find: " || nowUs - receivedAtUs > timing.staleUs", replace: "" }],
     attempts: [seedsOf("slow-orders-near-cut", 20), seedsOf("half-heard", 10)],
     settled:
-      "The instant of receipt travels with the ballot, so promises, grants and reports count from it however late the process reads; the service's loop drops old messages before the core does. Kept as a second belt.",
+      "The instant of receipt travels with the voter state, so promises, grants and reports count from it however late the process reads; the service's loop drops old messages before the core does. Kept as a second belt.",
   },
   "acks-of-followers-only": {
     rule: "The master lease counts voters of the same term that follow X.",
@@ -243,7 +243,7 @@ export const PROMISES = guards({
     attempts: [seedsOf("sleeping-master", 10)],
   },
   "release-waits-for-the-lease": {
-    rule: "A ballot says released only when the lease is over and the gate shut.",
+    rule: "A voter state says released only when the lease is over and the gate shut.",
     edits: [
       {
         file: OUTGOING,

@@ -102,7 +102,7 @@ export const STAYING = guards({
     attempts: [seedsOf("machines-overtaken", 40)],
   },
   "what-cannot-move-stays": {
-    rule: "What could not be moved live in time is not shut down when its host's node comes back in a moment.",
+    rule: "What could not be live-migrated in time is not shut down when its host's node comes back in a moment.",
     edits: [
       {
         file: "packages/core-vm/src/agent/host-stop.ts",

@@ -21,7 +21,7 @@ export function lineOf(row: Row): string {
     outcomeOf(row).padEnd(9),
     `${row.seeds}/${seedsMax(mutation)} seeds`.padEnd(14),
     row.caught === null ? "" : `${row.caught.generator} seed ${row.caught.seed}, ${row.caught.nodes} nodes`,
-    row.controls.length === 0 ? "" : `(${row.controls.length} seeds break with the guard too)`,
+    row.controls.length === 0 ? "" : `(${row.controls.length} seeds also fail without the mutation)`,
   ];
   return columns.join("  ").trimEnd();
 }
@@ -30,14 +30,14 @@ const HEAD = `<!-- Written by \`npm run sim:mutations -- --write\`. Not to be ed
 
 # What the simulator catches
 
-A simulator that finds nothing proves little until it is known what it would find. So each guard of the product is
-removed in turn, alone, from what node loads (never on disk), and the cluster built so is run in the simulator until an
-invariant breaks. A guard that is not missed within its stated number of seeds fails \`npm run sim:mutations\`. Where
-two rules stand behind one another, both are removed together; the notes say so.
+A simulator that finds nothing proves little unless it can find bugs. Each mutation removes one safety check from the code
+that Node.js loads (never on disk), and the simulator runs the mutated cluster until an invariant is violated. A mutation
+that is not caught within its stated number of seeds fails \`npm run sim:mutations\`. Where one check backs up another,
+both are removed together; the notes say so.
 
-For every catch the same seed is run with the guard in place and must break nothing. **†** marks the rules of the design
-that were put in because leaving them out broke an invariant of the first small model. "Seeds" is how many runs it took,
-of how many allowed. INV-1 to INV-7 are the invariants of [the protocol](../protocol.md), LIVENESS the bounds on recovery, LOST a guest that goes back in time.
+For every catch, the same seed is run with the check in place and must violate nothing. **†** marks the rules that were
+added to the design because the first small model violated an invariant without them. "Seeds" gives the runs needed and
+the runs allowed. INV-1 to INV-7 are the invariants of [the protocol](../protocol.md), LIVENESS the bounds on recovery, LOST a guest that goes back in time.
 
 `;
 
@@ -54,7 +54,7 @@ export function pageOf(
 ): string {
   const rows = all.filter((row) => row.mutation.settled === undefined);
   const lines = [
-    "| guard | the rule | where | caught by | seeds | generator |",
+    "| mutation | the rule | where | caught by | seeds | generator |",
     "|---|---|---|---|---|---|",
     ...rows.map((row) =>
       [
@@ -76,8 +76,9 @@ export function pageOf(
   const rest =
     untried === 0
       ? ""
-      : ` ${untried} more are listed and not yet run to their end: \`npm run sim:mutations -- --missing\` goes on with them.`;
-  const summary = `${origin}: ${rows.length} guards were removed, ${caught} of them are missed.${rest}\n\n`;
+      : ` ${untried} more have not been run to completion: \`npm run sim:mutations -- --missing\` continues with them.`;
+  const share = caught === rows.length ? `All ${caught}` : `${caught} of ${rows.length}`;
+  const summary = `${origin}. ${share} mutations were caught.${rest}\n\n`;
   const notes = rows
     .filter((row) => row.mutation.note !== undefined)
     .map((row) => `- \`${row.mutation.name}\`: ${row.mutation.note}`);
@@ -89,9 +90,9 @@ export function pageOf(
   return `${HEAD}${summary}${lines.join("\n")}\n${noted}${left}`;
 }
 
-const SETTLED = `## Guards that no invariant misses
+const SETTLED = `## Mutations that no invariant catches
 
-Tried as the others were, and not caught. For each it is settled why: what else holds, or what it is good for that no
-invariant speaks of.
+These were run like the others and were not caught. Each entry says why: another check covers the case, or the check
+protects something that no invariant describes.
 
 `;

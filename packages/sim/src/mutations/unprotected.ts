@@ -28,7 +28,7 @@ export const UNPROTECTED = guards({
     attempts: UNHEARD,
   },
   "marks-count": {
-    rule: "A master goes by the hosts' marks where he has not heard the VM's own record.",
+    rule: "A master goes by the hosts' marks where it has not heard the VM's own record.",
     edits: [{ file: `${VM}/master/unprotected-marks.ts`, find: "of report.marks ?? [])", replace: "of [])" }],
     attempts: UNHEARD,
   },

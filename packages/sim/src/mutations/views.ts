@@ -78,7 +78,7 @@ export const VIEWS = guards({
       },
     ],
     attempts: [seedsOf("replays", 15), seedsOf("mixed", 15)],
-    note: "Alone it is a second belt: an older view comes only in an older ballot, which is not heard. Removed together with that.",
+    note: "Alone it is a second belt: an older view comes only in an older voter state, which is not heard. Removed together with that.",
   },
   "numbers-from-the-persisted-view": {
     rule: "Numbers continue from the persisted one; a view (term, number) has one content for ever †.",
@@ -117,7 +117,7 @@ export const VIEWS = guards({
     breaks: "any",
     attempts: [seedsOf("thawed-first", 10)],
     settled:
-      "A view is adopted only by who still follows that master, whose rights it could have taken with a lease as well; who was removed by mistake is back as soon as both speak, having been joined all along. Verdicts count only beside a running lease: whoever acts on them looks (relocator, checker). Availability; `drained-queue-before-removing` is the part that is missed.",
+      "A view is adopted only by who still follows that master, whose rights it could have taken with a lease as well; who was removed by mistake is back as soon as both speak, having been joined all along. Verdicts count only beside a running lease: the code that acts on them looks (relocator, checker). Availability; `drained-queue-before-removing` is the part that is missed.",
   },
   "drained-queue-before-removing": {
     rule: "Later views only while the input queue is drained: a thawed master must not remove everybody.",
@@ -173,7 +173,7 @@ export const VIEWS = guards({
     attempts: [seedsOf("half-heard", 15)],
   },
   "fence-reports-of-this-view": {
-    rule: "Reports count from ballots whose adopted view is this one.",
+    rule: "Reports count from voter states whose adopted view is this one.",
     edits: [
       {
         file: FENCING,
@@ -310,7 +310,7 @@ export const VIEWS = guards({
     breaks: "liveness",
     attempts: [seedsOf("half-heard", 10)],
     settled:
-      "A node that does not hear its master but hears a quorum keeps a lease by their grants and does no harm; the rule gives its machines to hosts that can be told things. Liveness is judged when every way is open again.",
+      "A node that does not hear its master but hears a quorum keeps a lease by their grants and does no harm; the rule gives its VMs to hosts that can receive orders. Liveness is judged when every way is open again.",
   },
   amnesia: {
     rule: "A voter with missing state has no vote, no grant and no place in any quorum until it is re-admitted †.",

@@ -86,7 +86,7 @@ export const VM_GUARDS = guards({
       },
     ],
     attempts: OWN_WORLD,
-    note: "Caught only in the world of core-failover's own random test: three hosts, a model of the quorum, and faults that the simulator's machines do not meet as often.",
+    note: "Caught only in the world of core-failover's own random test: three hosts, a model of the quorum, and faults that the simulator's VMs do not meet as often.",
   },
   "answers-under-this-term": {
     rule: "Only what a host answered under this term counts (INV-4).",
@@ -137,7 +137,7 @@ export const VM_GUARDS = guards({
     ],
     attempts: RUNS,
     settled:
-      "What was told to a host counts as given until the host has adopted a later number, in whichever life (`statements-on-their-way-count`), and statements of one master reach one host in order. Kept as a second belt: it makes an order's effect on a restarted process easy to reason about.",
+      "What was sent to a host counts as given until the host has adopted a later number, in whichever life (`statements-on-their-way-count`), and statements of one master reach one host in order. Kept as a second belt: it makes an order's effect on a restarted process easy to reason about.",
   },
   "per-vm-gate-lease": {
     rule: "VM gates are per VM and open on lease and placement under this term: the lease.",
@@ -183,7 +183,7 @@ export const VM_GUARDS = guards({
     note: "Two belts, removed together: the copy and its gate each wait for the word.",
   },
   "a-target-only-looks": {
-    rule: "The target of a live move reaches its storage, never the network, before it owns the machine (ADR 17).",
+    rule: "The target of a live migration reaches its storage, never the network, before it owns the VM (ADR 17).",
     edits: [
       {
         file: GATES,
@@ -281,7 +281,7 @@ export const VM_GUARDS = guards({
       },
     ],
     attempts: OWN_WORLD,
-    note: "Caught only in the world of core-failover's own random test: three hosts, a model of the quorum, and faults that the simulator's machines do not meet as often.",
+    note: "Caught only in the world of core-failover's own random test: three hosts, a model of the quorum, and faults that the simulator's VMs do not meet as often.",
   },
   "migration-after-the-source-is-over": {
     rule: "Ownership passes by a placement after A's gate is confirmed shut, then B's opens.",
@@ -319,10 +319,10 @@ export const VM_GUARDS = guards({
       },
     ],
     attempts: OWN_WORLD_WITH_PROOFS,
-    note: "That a proof ends with the mastership has no edit here: the reign that holds it is dropped whole, and the unit tests see to it.",
+    note: "That a proof ends with the mastership has no edit here: the master's state that holds it is dropped whole, and the unit tests see to it.",
   },
   "what-was-started-counts": {
-    rule: "A machine is fenced by a lease alone when the gates hold what was started, not only what would be started next.",
+    rule: "A VM is fenced by a lease alone when the gates hold what was started, not only what would be started next.",
     edits: [
       {
         file: PLACEMENT,
@@ -344,7 +344,7 @@ export const VM_GUARDS = guards({
     attempts: OWN_WORLD_WITH_PROOFS,
   },
   "watchdog-fed-under-the-lease-alone": {
-    rule: "A host with a machine that no gate holds feeds its watchdog while its lease runs, and not after that (ADR 21).",
+    rule: "A host with a VM that no gate holds feeds its watchdog while its lease runs, and not after that (ADR 21).",
     edits: [
       {
         file: WATCHDOG,
@@ -360,7 +360,7 @@ export const VM_GUARDS = guards({
     attempts: OWN_WORLD_WITH_WATCHDOGS,
   },
   "a-lost-watchdog-is-told-and-ends-its-machines": {
-    rule: "A machine that was promised a watchdog is ended while the lease runs when that cannot be had any more, and until then its host says that nobody may count on it (ADR 21).",
+    rule: "A VM that was promised a watchdog is ended while the lease runs when that cannot be had any more, and until then its host says that nobody may count on it (ADR 21).",
     edits: [
       {
         file: WATCHDOG,
@@ -373,7 +373,7 @@ export const VM_GUARDS = guards({
     attempts: OWN_WORLD_WITH_WATCHDOGS,
   },
   "what-runs-decides": {
-    rule: "A machine whose guest writes to a snapshot's file of its host is started from that file and on that host, or not at all.",
+    rule: "A VM whose guest writes to a snapshot's file of its host is started from that file and on that host, or not at all.",
     edits: [
       {
         file: RUNNING,

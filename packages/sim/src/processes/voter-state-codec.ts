@@ -11,6 +11,6 @@ export function carryUnencoded(voterState: VoterState): WithVoterState {
 
 /** Replaces the product's `readVoterState`. The result is shared between receivers and must not be modified. */
 export function readCarried({ ballot: voterState }: WithVoterState): VoterState {
-  if (voterState === undefined) throw new Error("a carried ballot has lost what it says on its way");
+  if (voterState === undefined) throw new Error("a carried voter state has lost what it says on its way");
   return voterState;
 }

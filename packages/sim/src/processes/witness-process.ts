@@ -98,7 +98,7 @@ export class WitnessProcess extends LoopProcess {
       persistNote: ({ ref, text }) => {
         throwIfDiskFull();
         const write = () => {
-          const reason = { code: receivedCode("TOLD"), message: "The witness was told of it." };
+          const reason = { code: receivedCode("TOLD"), message: "The witness was notified of it." };
           host.disk.revision = { ref, text, from: null, reason, stickinessDue: false };
         };
         this.act("persist", write, () => host.writeCostUs());

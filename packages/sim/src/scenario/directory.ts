@@ -26,7 +26,7 @@ export function scenarioNames(directory = SCENARIOS_DIRECTORY): string[] {
     throw new QuorateError(
       "SCENARIO_UNKNOWN",
       `There are no scenarios in ${directory}.`,
-      "They come with the source: run this in a checkout of it, or name their folder.",
+      "They come with the source: run this in a checkout of it, or name their directory.",
     );
   const entries = readdirSync(directory, { withFileTypes: true });
   const names: string[] = [];
@@ -36,7 +36,7 @@ export function scenarioNames(directory = SCENARIOS_DIRECTORY): string[] {
       throw new QuorateError(
         "SCENARIO_INVALID",
         `${join(directory, entry.name)} is no scenario.`,
-        "Scenarios are folders named <topic>-<number>, in small letters.",
+        "Scenarios are directories named <topic>-<number>, in small letters.",
       );
   }
   return names.toSorted();

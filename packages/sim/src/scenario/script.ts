@@ -23,7 +23,7 @@ const listed = z.int().positive();
 const process = z.enum(PROCESS_NAMES);
 const rate = z.number().gt(0).lt(1);
 const noise = rate.default(0);
-const vm = z.string().regex(/^vm[1-9]\d*$/, 'is no machine; they are named "vm1", "vm2", … up to "machines"');
+const vm = z.string().regex(/^vm[1-9]\d*$/, 'is no VM; they are named "vm1", "vm2", … up to "machines"');
 const lasting = { for: duration };
 
 /** When a step is applied: at a fixed time, or as soon as a node logs a certain reason. */

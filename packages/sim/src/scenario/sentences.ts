@@ -53,14 +53,14 @@ const SENTENCES: { [Name in keyof Steps]: (parts: SentenceParts, step: Steps[Nam
   "bus-slow": ({ name, span }, { upTo }) =>
     `Local messages of ${name} take up to ${formatDuration(upTo)} for ${span}.`,
   "disk-full": ({ name, span }) => `The disk of ${name} takes no writes for ${span}.`,
-  "lose-state": ({ name }, { what }) => `The state folder of ${name} loses ${LOST[what]}.`,
+  "lose-state": ({ name }, { what }) => `The state directory of ${name} loses ${LOST[what]}.`,
   "make-anew": ({ span }) =>
     `Operator: stops Quorate on every node, runs quorate init --force there, and starts it ${span} later.`,
   "kernel-slow": ({ name, span }, { upTo }) =>
     `The kernel of ${name} takes up to ${formatDuration(upTo)} for a command, for ${span}.`,
   "flush-ruleset": ({ name }) => `Somebody flushes the nftables ruleset of ${name}.`,
   "remove-address": ({ name }) => `Somebody removes the cluster address on ${name}.`,
-  "foreign-claim": ({ span }) => `A foreign machine claims the cluster address for ${span}.`,
+  "foreign-claim": ({ span }) => `A foreign computer claims the cluster address for ${span}.`,
   "no-carrier": ({ name, span }) => `The cable of ${name} is pulled for ${span}.`,
   "vm-move": ({ node }, { vm }) => `Operator: moves ${vm} live to node ${node}.`,
   "vm-unprotect": (_, { vm }) => `Operator: leaves ${vm} unprotected.`,
@@ -73,8 +73,8 @@ const SENTENCES: { [Name in keyof Steps]: (parts: SentenceParts, step: Steps[Nam
   "service-broken": ({ name, span }) => `The managed service cannot be started on ${name} for ${span}.`,
   "service-slow": ({ name }, { start }) =>
     `The managed service needs ${formatDuration(start)} to start on ${name}.`,
-  unwell: ({ name, span }, { ailment }) => `The host of ${name} is unwell (${ailment}) for ${span}.`,
-  "wall-stop": ({ name, span }) => `The wall clock of ${name} stands still for ${span}.`,
+  unwell: ({ name, span }, { ailment }) => `The host of ${name} is unhealthy (${ailment}) for ${span}.`,
+  "wall-stop": ({ name, span }) => `The wall clock of ${name} stalls for ${span}.`,
   "wall-step": ({ name }, { bySeconds }) => `The wall clock of ${name} is stepped by ${bySeconds} s.`,
   move: ({ node }) => `Operator: quorate move ${node}`,
   drain: ({ name, span }) => `Operator: stops Quorate on ${name} in good order, and starts it ${span} later.`,

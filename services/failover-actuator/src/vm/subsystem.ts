@@ -36,7 +36,7 @@ export class VmSubsystem {
   ): Promise<VmSubsystem> {
     const { context, logger } = options;
     const settings = settingsOf(config, context.nodeId, Date.now());
-    if (settings === null) throw new Error("a machine room without the section machines");
+    if (settings === null) throw new Error("the VM subsystem without the section machines");
     const store = new RecordStore(context.stateDir);
     const { written, ...incarnationState } = store.beginIncarnation(logger);
     const start = { settings, gate: options.drivers.gate(), store, ...incarnationState };

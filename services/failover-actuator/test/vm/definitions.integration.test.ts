@@ -107,7 +107,7 @@ describe("a host whose records are damaged", () => {
     await two.controller.close();
     writeFileSync(join(two.stateDir, "machines", "records.state"), "torn");
     await two.open();
-    await until("it runs under care again", () => two.isOpen(1) || four.isOpen(1));
+    await until("it runs as a managed VM again", () => two.isOpen(1) || four.isOpen(1));
     expect(four.components.inventory.all()).toMatchObject([{ record: { vm: "vm1", wanted: "running" } }]);
     expect([two, four].filter((host) => host.state("vm1") === "running").length).toBe(1);
   });

@@ -86,7 +86,7 @@ export async function connected({ address, port, fingerprint }: Ticket): Promise
         new QuorateError(
           "UNSAFE",
           `${address} is not the host that made this invitation: it has a different certificate.`,
-          "Nothing was sent. Find out which machine has that address, then make a new invitation: quorate invite",
+          "Nothing was sent. Find out which computer has that address, then make a new invitation: quorate invite",
         ),
       );
     });

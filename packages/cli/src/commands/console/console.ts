@@ -39,7 +39,7 @@ export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: NodeDi
     text: `${url}
 This address is enough to look. To change things too, open this link; it works once, within 15 minutes:
 ${login}
-From another machine, run this first, with this host's name, then open the same link there: ${tunnel}
+From another computer, run this first, with this host's name, then open the same link there: ${tunnel}
 ${network.map((address) => `Over the network, with a token (quorate token create NAME): ${address}\n`).join("")}`,
   };
 }

@@ -123,7 +123,7 @@ export async function bundleIncident(
     `${path}: what ${hosts.length - silent.length} of ${hosts.length} hosts decided around ${day(atMs)} ${clock(atMs)}, ${Math.ceil(bytes / 1024)} KB.`,
     ...silent.map(({ node, why }) => `  not in it: node ${node}: ${why}`),
     "It contains names and addresses of hosts and VMs, but no keys or passwords.",
-    `To read it, on any machine with Quorate: quorate why --bundle ${quotedForShell(basename(path))}`,
+    `To read it, on any computer with Quorate: quorate why --bundle ${quotedForShell(basename(path))}`,
   ];
   return { json: { path, bytes, atMs, missing: silent }, text: `${text.join("\n")}\n` };
 }

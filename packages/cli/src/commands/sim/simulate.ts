@@ -66,10 +66,12 @@ export function addSimulate(program: Command, output: Output, end: (code: ExitCo
     .option("--trace", "with --seed or --scenario: print every step")
     .option("--scenario <name>", "run this scenario and print its log")
     .option("--list", "list the scenarios")
-    .addOption(new Option("--scenarios <folder>", "folder with scenarios (default: those of the source)"))
+    .addOption(
+      new Option("--scenarios <directory>", "directory with scenarios (default: those of the source)"),
+    )
     .option("--minutes <number>", "search with new seeds for this long", minutes)
-    .option("--keep <folder>", "with --minutes: save each failed run in this folder", "quorate-sim")
-    .option("--resume", "with --minutes: continue after the last seed of that folder")
+    .option("--keep <directory>", "with --minutes: save each failed run in this directory", "quorate-sim")
+    .option("--resume", "with --minutes: continue after the last seed of that directory")
     .option("--replay <file>", "run a saved run again; --trace prints every step")
     .option("--json", "print the result as one line of JSON at the end");
   command.action(async () => end(await simulate(command.opts<SimulateOptions>(), output)));

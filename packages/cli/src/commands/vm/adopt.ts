@@ -123,7 +123,7 @@ function skippedEntry({ vm, why, hint }: Step & { kind: "stay" }) {
 }
 
 function lineOf(step: Step): string {
-  if (step.kind === "move") return `${step.vm}: running; moves live to node ${step.to}\n`;
+  if (step.kind === "move") return `${step.vm}: running; live-migrates to node ${step.to}\n`;
   if (step.kind === "take") return `${step.vm}: off; is taken over as it is\n`;
   return `${step.vm}: is left alone: ${step.why}\n  what to do: ${step.hint}\n`;
 }

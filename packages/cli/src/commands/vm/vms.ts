@@ -43,9 +43,9 @@ export const DISCOVER_LIMIT_MS = 15_000;
 
 /** What each `--move` policy means, as the predicate of a sentence about the VM. */
 const MOVE_TEXTS: Record<VmMove, string> = {
-  live: "is moved live",
-  restart: "is shut down and restarted where others are moved live",
-  "live-or-restart": "is moved live, or by a restart if that fails",
+  live: "is live-migrated",
+  restart: "is shut down and restarted where others are live-migrated",
+  "live-or-restart": "is live-migrated, or moved by a restart if that fails",
 };
 
 /** Like `withBus`, for requests that the failover-actuator answers only while VM management is on. */
@@ -242,7 +242,7 @@ function networkPlanResult(plan: NetworkPlan): CommandResult {
       ? `Node ${node} has no VM on ${device}.`
       : `If nobody reaches node ${node} on ${device} while the others reach each other there:`;
   const lines = [
-    ...moved.map(({ vm, to }) => `${vm}: moves live to node ${to}`),
+    ...moved.map(({ vm, to }) => `${vm}: live-migrates to node ${to}`),
     ...left.map(({ vm, reason }) => `${vm}: stays there, and cannot be reached. ${reason.message}`),
   ];
   return { json: plan, text: `${[head, ...lines].join("\n")}\n` };

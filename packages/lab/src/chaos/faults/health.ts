@@ -53,7 +53,7 @@ async function whileReadOnly(injection: Injection, then: () => Promise<void>): P
 
 const readOnly: FaultDraft = {
   ...UNHEALTHY,
-  title: "state folder read-only for 10 s",
+  title: "state directory read-only for 10 s",
   expectedCause: { asked: "struck", kind: /^disk-refused: / },
   inject: (injection) => whileReadOnly(injection, async () => {}),
 };
@@ -61,7 +61,7 @@ const readOnly: FaultDraft = {
 /** Leaves two hosts connected, of which one is healthy. The third host is cut off together with its guest. */
 const twoLeft: FaultDraft = {
   ...readOnly,
-  title: "state folder read-only; then the host that did not get the role is cut off for 5 s",
+  title: "state directory read-only; then the host that did not get the role is cut off for 5 s",
   targets: [...NOTICED, HANDED_OVER],
   inject: (injection) =>
     whileReadOnly(injection, async () => {
@@ -83,7 +83,7 @@ fsfreeze --freeze ${STATE_DIRECTORY}; sleep ${STALLED_S} || true; fsfreeze --unf
 
 const stalled: FaultDraft = {
   ...UNHEALTHY,
-  title: `every write to the state folder hangs for ${STALLED_S} s`,
+  title: `every write to the state directory hangs for ${STALLED_S} s`,
   expectedCause: { asked: "struck", kind: /^disk-slow: / },
   inject: async (injection) => {
     const initPid = String(injection.lab.host(injection.node).init?.pid ?? 0);

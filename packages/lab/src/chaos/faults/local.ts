@@ -40,8 +40,8 @@ function clockStep(offset: string): FaultDraft {
 
 const clockStopped: FaultDraft = {
   ...clockStep("+0"),
-  title: "wall clock stands still for 10 s",
-  expectedCause: { asked: "struck", kind: /^clock-stepped: .*stands still/ },
+  title: "wall clock stalls for 10 s",
+  expectedCause: { asked: "struck", kind: /^clock-stepped: .*has stalled/ },
   // libfaketime holds the clock still when given a date without a sign.
   inject: (injection) => injection.shellFor(10_000, `date '+%F %T' > ${FAKETIME_FILE}`, RESET_CLOCK),
 };
@@ -52,7 +52,7 @@ const FILLER = "/var/lib/quorate/filler";
 const FILL = `dd if=/dev/zero of=${FILLER} bs=64k 2>/dev/null || true`;
 
 const diskFull: FaultDraft = {
-  title: "state folder full for 5 s",
+  title: "state directory full for 5 s",
   hosts: "small-disk",
   group: "disk",
   targets: [NO_OUTAGE, GUESTS_KEEP_RUNNING],
@@ -68,7 +68,7 @@ const diskFull: FaultDraft = {
 const diskFullKill: FaultDraft = {
   ...diskFull,
   targets: [],
-  title: "state folder full for 5 s, one process killed meanwhile",
+  title: "state directory full for 5 s, one process killed meanwhile",
   expectedCause: { asked: "struck", kind: /^(process-killed|disk-refused|disk-full): / },
   inject: async (injection) => {
     const name = NODE_PROCESSES[injection.round % NODE_PROCESSES.length] ?? "";
@@ -85,7 +85,7 @@ const NO_QUORUM_MS = 4000;
 /** The node whose vote is needed cannot store it, so there is no master until space is freed. */
 const diskFullElection: FaultDraft = {
   ...diskFull,
-  title: "state folder of a slave full while the master is cut off for 4 s",
+  title: "state directory of a slave full while the master is cut off for 4 s",
   expectedCause: { asked: "struck", kind: /^(disk-refused|peer-silent): / },
   targets: [],
   inject: async (injection) => {

@@ -80,7 +80,7 @@ const carrierLost = addressAway(
 
 /** No other host would do better, so the master stays. The storage has its own VLAN, which keeps working. */
 const ringDead: FaultDraft = {
-  title: "ring 0 dead between all hosts; the configuration is changed twice, and a VM moved live",
+  title: "ring 0 dead between all hosts; the configuration is changed twice, and a VM live-migrated",
   hosts: "two-rings",
   targets: [{ value: "orders_failed", limit: 0 }, GUESTS_KEEP_MEMORY],
   expectedCause: null,
@@ -184,7 +184,7 @@ const CLAIM_MS = 5000;
 
 /** A computer outside the cluster configures the cluster address, announces it and answers for it. */
 const foreignClaim: FaultDraft = {
-  title: "a foreign machine claims the VIP for 5 s",
+  title: "a foreign computer claims the VIP for 5 s",
   expectedCause: { asked: "struck", kind: /^foreign-claim: / },
   inject: async (injection) => {
     const { lab } = injection;

@@ -109,7 +109,7 @@ function findVotes(
     fault("NOT_QUORATE", null, `If one more host fails, everything stops: ${votes}.`, remedy);
   } else if (!toleratesFailure) {
     const remedy =
-      "Add a third vote: a witness on any small machine (quorate invite --witness), or another host (quorate node add HOST).";
+      "Add a third vote: a witness on any small computer (quorate invite --witness), or another host (quorate node add HOST).";
     note("NOT_QUORATE", null, `If any host fails, everything stops: ${votes}.`, remedy);
   }
   const leading = config.nodes.filter(({ id, prio }) => prio > 0 && view.includes(id));
@@ -197,6 +197,6 @@ function findClaim({ config }: RunningCluster, inspected: readonly InspectedHost
   const asking = inspected.find(({ facts }) => facts.claim !== null && !macs.has(facts.claim));
   if (asking === undefined) return;
   const [ip] = config.clusterIps;
-  const what = `finds that a machine with the MAC address ${asking.facts.claim} answers for ${ip?.address}`;
-  fault("ADDRESS_IN_USE", asking.host, what, "Remove the address from that machine.");
+  const what = `finds that a computer with the MAC address ${asking.facts.claim} answers for ${ip?.address}`;
+  fault("ADDRESS_IN_USE", asking.host, what, "Remove the address from that computer.");
 }

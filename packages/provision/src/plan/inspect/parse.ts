@@ -101,7 +101,7 @@ export function readInspection(output: string, mark: string, nowMs: number): Hos
     packages: {
       before: part("package-before") || null,
       next: part("package-next") || null,
-      folder: part("folder-before") || null,
+      folder: part("directory-before") || null,
     },
     couldGoBackWithKeys: part("keys-before") === "yes",
     featuresBefore: part("features-before").match(/\S+/g) ?? [],

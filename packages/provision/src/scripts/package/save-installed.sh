@@ -1,14 +1,14 @@
 # shellcheck shell=sh
 { rm -rf tree && mkdir -p tree/DEBIAN; } || fail "cannot write below /var/cache"
-trap 'rm -rf tree before.new listed files folders' EXIT
+trap 'rm -rf tree before.new listed files directories' EXIT
 tree=$PWD/tree
 dpkg-query --listfiles quorate > listed || fail "dpkg does not know its files"
 while read -r file; do
   if [ -L "$file" ] || [ -f "$file" ]; then printf '.%s\n' "$file"
   elif [ -d "$file" ]; then printf '%s%s\n' "$tree" "$file" >&3
   fi
-done < listed > files 3> folders
-xargs -d '\n' mkdir -p < folders || fail "cannot write below /var/cache"
+done < listed > files 3> directories
+xargs -d '\n' mkdir -p < directories || fail "cannot write below /var/cache"
 # Files are hard-linked where possible, because copying would delay the votes that the node writes to the same disk.
 if ln /usr/lib/quorate/node tree/trial 2> /dev/null; then copy_flags=-al; else copy_flags=-a; fi
 rm -f tree/trial

@@ -18,8 +18,7 @@ function makeUnhealthy(round: Round, at: number, node: number, tokens: number): 
 export const narrowHealth: readonly Generator[] = [
   inRounds({
     name: "machines-unwell-master",
-    about:
-      "The master's disk refuses or hangs, or its memory or CPU run short: the role goes, the machines stay.",
+    about: "The master's disk refuses or hangs, or its memory or CPU run short: the role goes, the VMs stay.",
     tokens: 38,
     vms: VMS.length,
     play(round) {
@@ -36,7 +35,7 @@ export const narrowHealth: readonly Generator[] = [
   inRounds({
     name: "machines-unwell-heir",
     about:
-      "A host is unwell when the machines of another one need a place: they go to one that can start them.",
+      "A host is unhealthy when the VMs of another one need a place: they go to one that can start them.",
     tokens: 38,
     vms: VMS.length,
     play(round) {
@@ -55,7 +54,7 @@ export const narrowHealth: readonly Generator[] = [
   }),
   inRounds({
     name: "machines-unwell-in-trouble",
-    about: "Hosts are unwell while machines move, processes are struck and a host dies.",
+    about: "Hosts are unhealthy while VMs move, processes are struck and a host dies.",
     tokens: 13,
     vms: VMS.length,
     play(round) {

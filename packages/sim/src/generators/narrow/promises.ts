@@ -63,7 +63,7 @@ export const narrowPromises: readonly Generator[] = [
   inRounds({
     name: "split-vote",
     about:
-      "The master goes, and while the others elect, their ballots are late, they stop, restart or are cut for moments.",
+      "The master goes, and while the others elect, their voter states are late, they stop, restart or are cut for moments.",
     tokens: 7,
     play(round) {
       const goneTokens = round.between(1.5, 3);

@@ -67,7 +67,7 @@ export const narrowQuiet: readonly Generator[] = [
   }),
   inRounds({
     name: "foreign-answers",
-    about: "Another machine has answered for the address for long when the mastership moves.",
+    about: "Another computer has answered for the address for long when the mastership moves.",
     tokens: 9,
     play(round) {
       round.at(0.5, { kind: "foreign-claim", forUs: round.us(6) });

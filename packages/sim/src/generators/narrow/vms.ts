@@ -28,7 +28,7 @@ export const narrowVms: readonly Generator[] = [
   inRounds({
     name: "machines-heir",
     about:
-      "A node is removed and its machines run at the master; the master goes, and the removed one, who knows of none of it, follows.",
+      "A node is removed and its VMs run at the master; the master goes, and the removed one, who knows of none of it, follows.",
     tokens: 20,
     vms: VMS.length,
     play(round) {
@@ -46,8 +46,7 @@ export const narrowVms: readonly Generator[] = [
   }),
   inRounds({
     name: "machines-away-and-back",
-    about:
-      "A node and its machines are away until they run elsewhere; then the machines are moved back to it.",
+    about: "A node and its VMs are away until they run elsewhere; then the VMs are moved back to it.",
     tokens: 15,
     vms: VMS.length,
     play(round) {
@@ -63,7 +62,7 @@ export const narrowVms: readonly Generator[] = [
   inRounds({
     name: "machines-paused",
     about:
-      "A backup pauses the machines of a node, which is away until they run elsewhere; they are resumed meanwhile, and moved back.",
+      "A backup pauses the VMs of a node, which is away until they run elsewhere; they are resumed meanwhile, and moved back.",
     tokens: 15,
     vms: VMS.length,
     play(round) {
@@ -83,8 +82,7 @@ export const narrowVms: readonly Generator[] = [
   }),
   inRounds({
     name: "machines-late-orders",
-    about:
-      "A master stops with an order for a machine on its lips; another has given the machine away meanwhile.",
+    about: "A master stops with an order for a VM on its lips; another has given the VM away meanwhile.",
     tokens: 14,
     vms: VMS.length,
     play(round) {
@@ -106,7 +104,7 @@ export const narrowVms: readonly Generator[] = [
   inRounds({
     name: "machines-hidden",
     about:
-      "A node that runs machines is not heard by the master while others still grant it, and the master changes.",
+      "A node that runs VMs is not heard by the master while others still grant it, and the master changes.",
     tokens: 11,
     vms: VMS.length,
     play(round) {
@@ -152,7 +150,7 @@ export const narrowVms: readonly Generator[] = [
   inRounds({
     name: "machines-storage-away",
     about:
-      "The storage is gone for the host that has the machines, shortly, for long or again and again; or for all; or for new connections.",
+      "The storage is gone for the host that has the VMs, shortly, for long or again and again; or for all; or for new connections.",
     tokens: 28,
     vms: VMS.length,
     play(round) {
@@ -181,7 +179,7 @@ export const narrowVms: readonly Generator[] = [
   inRounds({
     name: "machines-new-image",
     about:
-      "A node is stopped only to come back, as for a new image, while no other host reaches the storage of its machines; they do again while it is away.",
+      "A node is stopped only to come back, as for a new image, while no other host reaches the storage of its VMs; they do again while it is away.",
     tokens: 40,
     vms: VMS.length,
     play(round) {
@@ -199,7 +197,7 @@ export const narrowVms: readonly Generator[] = [
   inRounds({
     name: "machines-unprotected",
     about:
-      "The machines are left unprotected; then Quorate is stopped on some hosts or on all, or loses its quorum, and they run on.",
+      "The VMs are left unprotected; then Quorate is stopped on some hosts or on all, or loses its quorum, and they run on.",
     tokens: 40,
     vms: VMS.length,
     play(round) {
@@ -226,7 +224,7 @@ export const narrowVms: readonly Generator[] = [
   inRounds({
     name: "machines-unprotected-unheard",
     about:
-      "Machines are left unprotected, or protected again, just when their node is cut off; who leads next has heard nothing of it from that node.",
+      "VMs are left unprotected, or protected again, just when their node is cut off; who leads next has heard nothing of it from that node.",
     tokens: 24,
     vms: VMS.length,
     play(round) {

@@ -16,7 +16,7 @@ export function commandReason({
   };
   const created =
     renamedFrom === undefined
-      ? `An operator put ${vm} under Quorate's care.`
+      ? `An operator made ${vm} a managed VM.`
       : `An operator renamed ${renamedFrom} to ${vm}.`;
   const facts = { vm, wanted };
   const reason: Reason =

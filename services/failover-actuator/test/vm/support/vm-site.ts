@@ -239,7 +239,7 @@ export class VmHost {
 
   get components(): VmComponents {
     const { subsystem } = this.controller;
-    if (subsystem === null) throw new Error("there is no room for machines");
+    if (subsystem === null) throw new Error("there is no VM subsystem");
     return subsystem.components;
   }
 
