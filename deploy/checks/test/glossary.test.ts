@@ -20,6 +20,8 @@ const RELEASED_NAMES = [
   /(^ *|[{,;] |readonly |get )(ballots?|folder|unwell)(\?|\(\))?:/gm,
   // A configuration key, and its field in --json.
   /live_moves_per_node|liveMovesPerNode/g,
+  // A field of `quorate-lab watch --json`.
+  /stoodStillMs/g,
   // Metrics and counters.
   /\b(quorate_)?ballots_\w+/g,
   // A reason code, a request, and the abstract socket that locks a directory against other versions too.

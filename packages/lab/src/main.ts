@@ -9,6 +9,7 @@ import { Lab } from "./lab.ts";
 import { labText, observationText } from "./status-text.ts";
 import { ROOT } from "./paths.ts";
 import { Observer } from "./watch/observer.ts";
+import type { TallyReport } from "./watch/tally.ts";
 import { addTopologyOptions, hostNumber, type TopologyOptions, topologyOf, wholeNumber } from "./options.ts";
 import { quoratePlan } from "./plan.ts";
 import { waitUntil } from "./processes.ts";
@@ -124,6 +125,10 @@ command("watch", "who answers for the cluster address, second by second")
   .option("--json", "a line of JSON a second, the whole at the end")
   .action(watchLab);
 
+function jsonLine({ stalledMs, ...report }: TallyReport): string {
+  return `${JSON.stringify({ ...report, stoodStillMs: stalledMs })}\n`;
+}
+
 async function watchLab(options: { for?: number; json?: boolean }): Promise<void> {
   const stop = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => stop.abort());
@@ -133,11 +138,11 @@ async function watchLab(options: { for?: number; json?: boolean }): Promise<void
   while (!stop.signal.aborted && Date.now() < end && observer.failure === null) {
     const second = observer.observe();
     await sleep(1000, undefined, { signal: stop.signal }).catch(() => {});
-    if (options.json === true) print(`${JSON.stringify(second.report())}\n`);
+    if (options.json === true) print(jsonLine(second.report()));
     else print(`${new Date().toISOString()} ${observationText(second)}\n`);
     second.close();
   }
-  if (options.json === true) print(`${JSON.stringify(whole.report())}\n`);
+  if (options.json === true) print(jsonLine(whole.report()));
   else print(`whole time                 ${observationText(whole)}\n`);
   await observer.stop();
   if (observer.failure !== null)
