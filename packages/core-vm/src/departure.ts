@@ -1,5 +1,5 @@
 import type { ClusterConfig, InstanceReport, NodeId, VmId } from "@quorate/contracts";
-import { STOP_RETRY_US } from "./master/review.ts";
+import { STOP_RETRY_US } from "./master/states/migrating.ts";
 import { isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
 import type { VmFacts, VmHostState } from "./agent/state.ts";
 import type { RelocatorState } from "./master/state.ts";

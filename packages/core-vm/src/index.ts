@@ -47,6 +47,7 @@ export {
   type RelocatorState,
   type VmQuorumStatus,
 } from "./master/state.ts";
+export { destinationOf, migrationOf, restartOf } from "./master/vm-state.ts";
 export { comparePlacements, compareRecords, FIRST_PLACEMENT, isGivenUp, samePlacement } from "./placement.ts";
 export { vmsWithoutOtherHost } from "./planner/other-hosts.ts";
 export { type Arrival, planArrival } from "./planner/plan-arrival.ts";

@@ -1,6 +1,12 @@
 import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
-import { createRelocatorState, departureOf, OPEN_POLICY, type RelocatorConfig } from "../src/index.ts";
+import {
+  createRelocatorState,
+  departureOf,
+  OPEN_POLICY,
+  type RelocatorConfig,
+  migrationOf,
+} from "../src/index.ts";
 import { HostBench, OURS, recordAt, run, running } from "./support/host-bench.ts";
 import { instance, MasterBench, OLD, record, withRunningVm, TOKEN_US } from "./support/master-bench.ts";
 import { relocatorConfig } from "./support/model.ts";
@@ -12,7 +18,7 @@ describe("the master, when a host is being stopped", () => {
     const host = master.hosts.get(node);
     if (host !== undefined) host.change = { leaving: true, ...change };
   };
-  const movingTo = (master: MasterBench) => master.state.masterState?.table["a"]?.moving ?? null;
+  const movingTo = (master: MasterBench) => migrationOf(master.state.masterState?.table["a"]?.state);
 
   it("migrates its VMs, places nothing there, and acknowledges the stop", () => {
     const master = withRunningVm();
@@ -167,10 +173,9 @@ describe("the master, when a host is being stopped", () => {
     };
     /** Completes the VM's live migration. */
     const arrive = (master: MasterBench, vm: string) => {
-      const moving = master.state.masterState?.table[vm]?.moving;
+      const moving = migrationOf(master.state.masterState?.table[vm]?.state);
       const [source, target] = [master.hosts.get(2), master.hosts.get(moving?.to ?? 0)];
-      if (moving === undefined || moving === null || source === undefined || target === undefined)
-        return null;
+      if (moving === null || source === undefined || target === undefined) return null;
       source.copies = source.copies.filter((each) => each.vm !== vm);
       source.records = source.records.map((each) =>
         each.vm === vm ? { ...each, revision: 2, released: { to: moving.target } } : each,

@@ -1,5 +1,6 @@
 import { receivedCode } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
+import { migrationOf } from "../src/index.ts";
 import { type HostBench, run, running } from "./support/host-bench.ts";
 import { MasterBench, record, withRunningVm } from "./support/master-bench.ts";
 
@@ -83,7 +84,7 @@ describe("a requested move that does not take place", () => {
     master.advance([1, 2, 3], 300_000);
     const reason = master.recorded.find(({ code }) => code === "VM_MOVING");
     expect(reason?.facts).toMatchObject({ vm: "a", by: "anna", via: "console" });
-    const target = master.state.masterState?.table["a"]?.moving?.target;
+    const target = migrationOf(master.state.masterState?.table["a"]?.state)?.target;
     if (target === undefined) throw new Error("it does not move");
     const failure = {
       vm: "a",

@@ -102,7 +102,7 @@ describe("memory that was added to a running VM", () => {
     master.hosts.set(1, { copies: [], records: [other], change: { memoryMib: 100 } });
     master.hosts.set(3, { copies: [], records: [], change: { memoryMib: 100 } });
     master.advance([3, 1, 2]);
-    expect(master.state.masterState?.table["b"]?.owner).toBe(owner);
+    expect(master.state.masterState?.table["b"]?.state.owner).toBe(owner);
   });
 
   it("must fit on the target of a live migration, but not after a failover", () => {
@@ -115,6 +115,6 @@ describe("memory that was added to a running VM", () => {
     expect(master.codes).not.toContain("VM_MOVING");
     master.fence(2);
     master.advance([1, 3]);
-    expect([1, 3]).toContain(master.state.masterState?.table["a"]?.owner);
+    expect([1, 3]).toContain(master.state.masterState?.table["a"]?.state.owner);
   });
 });

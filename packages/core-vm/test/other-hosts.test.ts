@@ -84,7 +84,7 @@ describe("a VM has no other host", () => {
   it("not because of its together group, which fails over with it", () => {
     const master = withRunningVm({}, { policy: { ...OPEN_POLICY, together: [["a", "b"]] } });
     run(master, 2, ["a", "b"]);
-    expect(master.state.masterState?.table["b"]?.owner).toBe(2);
+    expect(master.state.masterState?.table["b"]?.state.owner).toBe(2);
     expect(stuck(master)).toEqual([]);
   });
 });

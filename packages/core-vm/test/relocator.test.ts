@@ -7,7 +7,7 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
-import { OPEN_POLICY, type PlanPolicy, planWithout } from "../src/index.ts";
+import { OPEN_POLICY, type PlanPolicy, planWithout, migrationOf } from "../src/index.ts";
 import {
   instance,
   MasterBench,
@@ -352,7 +352,7 @@ describe("the live migrations of one host", () => {
     return master;
   };
   const underWay = (master: MasterBench) =>
-    NAMES.filter((vm) => (master.state.masterState?.table[vm]?.moving ?? null) !== null);
+    NAMES.filter((vm) => migrationOf(master.state.masterState?.table[vm]?.state) !== null);
 
   it("run two at a time, while the other VMs keep running and report what they wait for", () => {
     const master = leaving();
@@ -367,7 +367,7 @@ describe("the live migrations of one host", () => {
     const master = leaving();
     master.input({ kind: "move", vm: "d", to: 3 });
     master.advance([1, 2, 3], 5_000_000);
-    const to = master.state.masterState?.table["a"]?.moving;
+    const to = migrationOf(master.state.masterState?.table["a"]?.state);
     const [first, ...others] = ofAll({});
     if (first === undefined || to === null || to === undefined) throw new Error("it does not move");
     const arrived = { ...first, placement: to.target };

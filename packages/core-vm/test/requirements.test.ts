@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
-import { planWithout } from "../src/index.ts";
+import { planWithout, migrationOf } from "../src/index.ts";
 import { instance, type MasterBench, record, withRunningVm } from "./support/master-bench.ts";
 
 const ALL = [1, 2, 3];
@@ -32,7 +32,7 @@ describe("a dead host's VM", () => {
     expect(planWithout(master.state, [2], master.nowUs).placed).toMatchObject([{ vm: "a", to: 3 }]);
     master.fence(2);
     master.advance([1, 3]);
-    expect(master.state.masterState?.table["a"]?.owner).toBe(3);
+    expect(master.state.masterState?.table["a"]?.state.owner).toBe(3);
   });
 
   it("is tried although all hosts lack something, which the forecast does not count on", () => {
@@ -95,6 +95,6 @@ describe("a running VM", () => {
     const master = lacking(nodes);
     master.hosts.set(2, { copies: [instance()], records: [record()], change: { leaving: true } });
     master.advance(ALL);
-    expect(master.state.masterState?.table["a"]?.moving?.to).toBe(to);
+    expect(migrationOf(master.state.masterState?.table["a"]?.state)?.to).toBe(to);
   });
 });

@@ -15,6 +15,11 @@ export const VM_DECISIONS = {
     otherwise:
       "If a node had answered that the VM was given to another one since, it would not have stayed here.",
   },
+  VM_STATE_CHANGED: {
+    weight: "detail",
+    rule: "The master keeps each VM in one named state, and records every change of it.",
+    otherwise: "If the master had decided nothing new about the VM, it would have stayed in its state.",
+  },
   VM_PLACED: {
     weight: "important",
     rule: "A VM is given to a node only when every other node has said that it does not run the VM, or is fenced: it can certainly run nothing any more.",

@@ -15,6 +15,7 @@ import {
 } from "./queries.ts";
 import { comparePlacements, isGivenUp, samePlacement } from "../placement.ts";
 import { repeatUs, wakeAt } from "@quorate/core-step";
+import type { Migration } from "./vm-state.ts";
 
 /**
  * Sends an assignment to every host that has reported: on each change, repeatedly until it is acknowledged, and
@@ -103,14 +104,14 @@ function ordersFor(context: RelocatorContext, node: NodeId): VmOrder[] {
 function orderFor(context: RelocatorContext, node: NodeId, vm: VmId): VmOrder | null {
   const entry = context.masterState.table[vm];
   if (entry === undefined) return null;
-  if (entry.owner === node) return ownerOrder(context, node, entry);
-  const { moving } = entry;
-  if (moving?.to === node) {
+  if (entry.state.owner === node) return ownerOrder(context, node, entry);
+  const { state } = entry;
+  if (state.name === "migrating" && state.migration.to === node) {
     const record = recordToOrder(context, vm);
-    if (record === undefined || entry.owner === null || moving.awaitsTarget === true) return null;
-    return { kind: "incoming", vm, placement: moving.target, from: entry.owner, record };
+    if (record === undefined || state.migration.awaitsTarget === true) return null;
+    return { kind: "incoming", vm, placement: state.migration.target, from: state.owner, record };
   }
-  const { owner } = entry;
+  const { owner } = state;
   const instance = instanceAt(context, node, vm);
   // The VM is forgotten or stopped, so an instance that was started under its name outside Quorate is left alone,
   // behind closed gates.
@@ -131,28 +132,33 @@ function isLeftAlone(context: RelocatorContext, vm: VmId): boolean {
 }
 
 function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): VmOrder | null {
-  const { vm, placement, moving } = entry;
+  const { vm, placement, state } = entry;
   const record = recordToOrder(context, vm);
   if (record === undefined) return null;
   if (isSpent(context, node, vm, placement)) return null;
   // A stranded VM is destroyed like another host's, so gate, instance and connections are gone before the placement is
   // released.
-  if (entry.isStranded) return { kind: "destroy", vm, owner: entry.leavingFor, forget: false };
-  const target = moving === null ? null : instanceAt(context, moving.to, vm);
-  const isReady = isSameInstance(target, moving?.target ?? null) && (target.confirmed || hasArrived(target));
-  if (moving !== null && (isReady || moving.awaitsTarget === true) && !moving.cancelled) {
-    const { to, bandwidthMibPerS } = moving;
+  if (state.name === "stranded") return { kind: "destroy", vm, owner: state.restart.to, forget: false };
+  if (state.name === "migrating" && maySend(context, vm, state.migration)) {
+    const { to, target, bandwidthMibPerS } = state.migration;
     const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
-    return { kind: "migrate", vm, placement, to, target: moving.target, ...limit };
+    return { kind: "migrate", vm, placement, to, target, ...limit };
   }
   const instance = instanceAt(context, node, vm);
   // A VM that has just migrated must be resumed before its guest can shut down. Until then it could only be destroyed.
   const isToWake = isSameInstance(instance, placement) && hasArrived(instance);
-  if (!isToWake && (record.wanted !== "running" || entry.leavingFor !== null)) {
-    return { kind: "stop", vm, placement };
-  }
+  const isToEnd =
+    record.wanted !== "running" || state.name === "restarting" || state.name === "stopping-with-host";
+  if (isToEnd && !isToWake) return { kind: "stop", vm, placement };
   const waitUs = Math.max(0, entry.notBeforeUs - context.nowUs);
   const stays = entry.staysBehind ? { stays: true } : {};
-  const marked = moving === null && isMarkedEverywhere(context, vm) ? { marked: true } : {};
+  const marked = state.name !== "migrating" && isMarkedEverywhere(context, vm) ? { marked: true } : {};
   return { kind: "run", vm, placement, record, waitUs, ...stays, ...marked };
+}
+
+/** Whether the source may send the VM: the target is ready for it, or the migration began under an earlier master. */
+function maySend(context: RelocatorContext, vm: VmId, migration: Migration): boolean {
+  const target = instanceAt(context, migration.to, vm);
+  const isReady = isSameInstance(target, migration.target) && (target.confirmed || hasArrived(target));
+  return (isReady || migration.awaitsTarget === true) && !migration.cancelled;
 }

@@ -5,6 +5,7 @@ import { possibleHolders, newestRecord } from "./queries.ts";
 import { comparePlacements, isGivenUp } from "../placement.ts";
 import type { VmId, VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
+import { dropOwner } from "./vm-state.ts";
 
 /**
  * Whether the cluster's records have been read in this term. Until then the master may lack a command that its
@@ -64,12 +65,15 @@ export function waitsForDesired(context: RelocatorContext, vm: VmId): boolean {
  */
 export function disownReplaced(context: RelocatorContext): void {
   const { state, masterState, known } = context;
-  const disown = (vm: VmId) => Object.assign(masterState.table[vm] ?? {}, { owner: null, moving: null });
+  const disown = (vm: VmId) => {
+    const entry = masterState.table[vm];
+    if (entry !== undefined) dropOwner(context, entry);
+  };
   for (const [vm, desired] of Object.entries(state.desired?.vms ?? {})) {
     if (desired.replaces?.length) replacedBy(context, vm).forEach(disown);
     if (desired.createdBy === 0) continue;
     const entry = masterState.table[vm];
-    const record = entry?.owner == null ? undefined : known.at.get(entry.owner)?.records.get(vm);
+    const record = entry?.state.owner == null ? undefined : known.at.get(entry.state.owner)?.records.get(vm);
     if (entry === undefined || record === undefined || !isOfPredecessor(record, desired)) continue;
     if (comparePlacements(entry.placement, record.placement) <= 0) disown(vm);
   }

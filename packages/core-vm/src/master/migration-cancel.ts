@@ -5,6 +5,7 @@
 import { type Issuer, quotedForShell, type VmId } from "@quorate/contracts";
 import type { VmEntry, OwnedEntry, MasterState, RelocatorContext } from "./state.ts";
 import { waitsUntil } from "@quorate/core-step";
+import { updateMigration } from "./vm-state.ts";
 
 /** Each attempt slows the guest down and fills the network, so a drain does not repeat it at once. */
 export const DRAIN_PAUSE_US = 600_000_000;
@@ -16,7 +17,7 @@ export function cancelMove(masterState: MasterState, vm: VmId, nowUs: number): v
   if (entry === undefined) return;
   delete masterState.moves[vm];
   if (asked !== undefined) masterState.refusals[vm] = { to: asked.to, why: "an operator cancelled the move" };
-  if (entry.moving !== null) entry.moving = { ...entry.moving, cancelled: true, byOperator: true };
+  updateMigration(entry, { cancelled: true, byOperator: true });
   entry.drainPausedUntilUs = nowUs + DRAIN_PAUSE_US;
 }
 
@@ -26,7 +27,7 @@ export function recordCancellation(context: RelocatorContext, vm: VmId, by: Issu
 
 /** The end of a drain ends its pauses, so that a new drain tries at once. */
 export function endDrainPause({ state }: RelocatorContext, entry: OwnedEntry): void {
-  if (!state.config.policy.blocked.includes(entry.owner)) entry.drainPausedUntilUs = 0;
+  if (!state.config.policy.blocked.includes(entry.state.owner)) entry.drainPausedUntilUs = 0;
 }
 
 export function isDrainPaused(context: RelocatorContext, entry: VmEntry): boolean {

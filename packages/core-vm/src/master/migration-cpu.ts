@@ -7,9 +7,10 @@ import type { VmEntry, RelocatorContext } from "./state.ts";
  * Returns the CPU that the running VM depends on. Undefined if it depends on none, or its host's version does not
  * report it.
  */
-function neededProcessor({ state }: RelocatorContext, { vm, owner }: VmEntry) {
+function neededProcessor({ state }: RelocatorContext, entry: VmEntry) {
+  const { owner } = entry.state;
   const report = owner === null ? undefined : state.reports[owner];
-  return report?.hostCpuVms?.includes(vm) === true ? report.processor : undefined;
+  return report?.hostCpuVms?.includes(entry.vm) === true ? report.processor : undefined;
 }
 
 /** Returns the hosts whose CPU is known to be incompatible, each with the difference. */
@@ -50,7 +51,7 @@ export function restartHint({ vm }: VmEntry): string {
 export function withProcessors(context: RelocatorContext, entry: VmEntry, reason: Reason): Reason {
   const unlike = unlikeHosts(context, entry);
   if (unlike.size === 0) return reason;
-  const isStopping = entry.owner !== null && context.state.reports[entry.owner]?.leaving === true;
+  const isStopping = entry.state.owner !== null && context.state.reports[entry.state.owner]?.leaving === true;
   const hint = isStopping ? "" : ` ${restartHint(entry)}`;
   return {
     ...reason,

@@ -1,8 +1,9 @@
 /** How a new master continues the live migrations that it finds in the hosts' reports. */
 import type { NodeId, PlacementName, VmId } from "@quorate/contracts";
-import type { VmEntry, Migration, RelocatorContext } from "./state.ts";
+import type { VmEntry, RelocatorContext } from "./state.ts";
 import { instanceAt, isFenced, isSameInstance, newestRecord, recordAt } from "./queries.ts";
 import { comparePlacements, samePlacement } from "../placement.ts";
+import { changeState, type Migration } from "./vm-state.ts";
 
 /**
  * Returns the owner of a VM whose migration has ended on the source, while the target has not reported it complete or
@@ -42,14 +43,16 @@ function endingMove(
 
 /** Adds to the entry of a newly recognised VM the migration that it is in, if any. */
 export function takeOverMove(context: RelocatorContext, entry: VmEntry): void {
-  const { vm, owner } = entry;
+  const { vm } = entry;
+  const { owner } = entry.state;
   if (owner === null) return;
   const reported = instanceAt(context, owner, vm)?.migration;
   const move = reported ?? endingMove(context, vm, owner);
   if (move === null) return;
   const { to, target } = move;
   const cancelled = reported?.cancelling === true;
-  entry.moving = { to, target, sinceUs: context.nowUs, leftAtUs: null, cancelled, awaitsTarget: true };
+  const migration = { to, target, sinceUs: context.nowUs, leftAtUs: null, cancelled, awaitsTarget: true };
   const message = `The live migration of ${vm} from node ${owner} to node ${to} goes on under this master.`;
   context.recordReason("VM_MOVE_TAKEN_OVER", message, { vm, from: owner, to });
+  changeState(context, entry, { name: "migrating", owner, migration });
 }

@@ -13,7 +13,9 @@ export function vmsNotRunning(state: RelocatorState, nowUs: number): VmId[] {
   const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
   const silent = new Set(silentHosts(state, true, nowUs));
   const isCurrent = (node: NodeId) => !silent.has(node) && state.reports[node]?.hypervisorSilent !== true;
-  const idle = managedVms(context).flatMap(({ entry: { vm, owner }, newest }) => {
+  const idle = managedVms(context).flatMap(({ entry, newest }) => {
+    const { vm } = entry;
+    const { owner } = entry.state;
     const instance =
       owner !== null && isCurrent(owner) ? context.known.at.get(owner)?.copies.get(vm) : undefined;
     const isConnected = instance?.confirmed === true || instance?.unprotected === true;

@@ -20,6 +20,7 @@ import {
 import { waitFor, waitForHolders, waitForDiskHost, waitForReturn } from "./wait-reasons.ts";
 import { reliesOnWatchdog, nameOf } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
+import { changeState, migrationOf, restartOf } from "./vm-state.ts";
 
 /**
  * Places every VM that should run, and of which no unfenced instance can remain, on the best host. With `isForecast`,
@@ -31,8 +32,8 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
   for (const { entry, newest } of managedVms(context)) {
     const { vm } = entry;
     if (!needsPlace(context, entry, newest.record)) {
-      const gone = entry.owner !== null && !quorumStatus.members.includes(entry.owner);
-      if (newest.record.wanted === "running" && gone) waitFor(context, vm, entry.owner ?? 0, false);
+      const gone = entry.state.owner !== null && !quorumStatus.members.includes(entry.state.owner);
+      if (newest.record.wanted === "running" && gone) waitFor(context, vm, entry.state.owner ?? 0, false);
       else delete state.blocked[vm];
       continue;
     }
@@ -59,7 +60,7 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
 /** Whether the VM should run and has no owner, or a fenced one. */
 function needsPlace(context: RelocatorContext, entry: VmEntry, record: VmRecord): boolean {
   if (record.wanted !== "running") return false;
-  return entry.owner === null || isFenced(context, entry.owner);
+  return entry.state.owner === null || isFenced(context, entry.state.owner);
 }
 
 function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRecord): boolean {
@@ -72,8 +73,10 @@ function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRe
     return false;
   }
   // The newest record may be that of a host to which the VM was migrating, so the owner's own record is preferred.
-  const own = entry.owner === null ? undefined : context.known.at.get(entry.owner)?.records.get(vm);
-  const stored = entry.owner === null || own === undefined ? newest : { node: entry.owner, record: own };
+  const own =
+    entry.state.owner === null ? undefined : context.known.at.get(entry.state.owner)?.records.get(vm);
+  const stored =
+    entry.state.owner === null || own === undefined ? newest : { node: entry.state.owner, record: own };
   if (waitForReturn(context, stored)) return false;
   const holders = possibleHolders(context, vm, newest.record);
   if (holders.length > 0) {
@@ -85,7 +88,7 @@ function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRe
     block(context, vm, "VM_BOOT_GRACE", message, newest.node);
     return false;
   }
-  if (entry.owner !== null && waitForHost(context, entry.owner, newest.record)) return false;
+  if (entry.state.owner !== null && waitForHost(context, entry.state.owner, newest.record)) return false;
   if (waitsForDesired(context, vm)) return false;
   return masterState.replica !== "asked" && !waitsUntil(context, entry.retryAtUs);
 }
@@ -119,9 +122,11 @@ export function fixedVms(context: RelocatorContext, waiting: readonly PlanVm[]):
     if (waiting.some((other) => other.vm === vm)) continue;
     const demand = { memoryMib, vcpus, prio, only: null, avoid: [] };
     // Affinity and anti-affinity groups apply to the target of a migration, so the source is listed under another name.
-    if (entry.moving !== null) fixed.push({ ...demand, vm, at: entry.moving.to });
-    const name = entry.moving === null ? vm : `${vm} (leaving)`;
-    if (entry.owner !== null && wanted === "running") fixed.push({ ...demand, vm: name, at: entry.owner });
+    const migration = migrationOf(entry.state);
+    if (migration !== null) fixed.push({ ...demand, vm, at: migration.to });
+    const name = migration === null ? vm : `${vm} (leaving)`;
+    if (entry.state.owner !== null && wanted === "running")
+      fixed.push({ ...demand, vm: name, at: entry.state.owner });
   }
   return fixed;
 }
@@ -148,11 +153,12 @@ export function planVmOf(
   // A live migration carries over the memory and CPUs that were added at run time; a restart does not.
   const isLive =
     !isRestart &&
-    entry.owner !== null &&
-    !isFenced(context, entry.owner) &&
+    entry.state.owner !== null &&
+    !isFenced(context, entry.state.owner) &&
     record.move !== "restart" &&
     !entry.moveBroken;
   const size = (isLive ? record.started?.size : undefined) ?? record;
+  const restart = restartOf(entry.state);
   const vm: PlanVm = {
     lacks: lacksOf(context, entry.vm, isLive),
     vm: entry.vm,
@@ -162,16 +168,16 @@ export function planVmOf(
     at: null,
     only: only.length === nodes.length ? null : only,
     unwell: (context.quorumStatus.unwell ?? []).map(({ node }) => node),
-    preferred: entry.owner === null ? record.firstNode : undefined,
-    ignoresGroupsOn: entry.isMovedByHand === true ? (entry.leavingFor ?? undefined) : undefined,
+    preferred: entry.state.owner === null ? record.firstNode : undefined,
+    ignoresGroupsOn: restart?.isByOperator === true ? restart.to : undefined,
     avoid:
-      entry.leavingFor === null
-        ? [...entry.tries, ...entry.refusedBy]
-        : nodes.filter((node) => node !== entry.leavingFor),
+      restart === null ? [...entry.tries, ...entry.refusedBy] : nodes.filter((node) => node !== restart.to),
   };
   // Lacks are only a preference for the VM of a stopping host. It would otherwise be shut down, perhaps because of a
   // wrong offer.
-  return entry.owner !== null && !isFenced(context, entry.owner) && isLeaving(context, entry.owner)
+  return entry.state.owner !== null &&
+    !isFenced(context, entry.state.owner) &&
+    isLeaving(context, entry.state.owner)
     ? withoutLacks(vm)
     : vm;
 }
@@ -187,7 +193,8 @@ export function lacksStorage(context: RelocatorContext, node: NodeId, record: Vm
 }
 
 /** Whether this host is cut off too, on its own bridge for a network that the VM has lost on its current host. */
-export function lacksNetwork(context: RelocatorContext, node: NodeId, { vm, owner }: VmEntry): boolean {
+export function lacksNetwork(context: RelocatorContext, node: NodeId, { vm, state }: VmEntry): boolean {
+  const { owner } = state;
   const instance = owner === null ? null : instanceAt(context, owner, vm);
   const needed = instance?.cutOffAs?.[node] ?? instance?.cutOff ?? [];
   return needed.some((device) => reportOf(context, node)?.networkGone?.includes(device) === true);
@@ -228,12 +235,7 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
 function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): void {
   const { masterState, nowUs, state } = context;
   masterState.counter += 1;
-  entry.owner = node;
   entry.placement = { term: masterState.term, number: masterState.counter };
-  entry.moving = null;
-  entry.leavingFor = null;
-  entry.isMovedByHand = false;
-  entry.isStranded = false;
   entry.moveBroken = false;
   entry.refusedBy = [];
   entry.givenAtUs = nowUs;
@@ -248,6 +250,7 @@ function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): v
     placement: nameOf(entry.placement),
     waitUs,
   });
+  changeState(context, entry, { name: "placed", owner: node });
 }
 
 /** Whether every host outside `but` is known to hold no instance of the VM, or is fenced for it. */

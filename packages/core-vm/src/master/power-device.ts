@@ -104,7 +104,7 @@ function hostsInTheWay(context: RelocatorContext): Map<NodeId, VmId[]> {
     const newest = newestRecord(context, vm);
     const entry = context.masterState.table[vm];
     if (newest === null || newest.record.wanted !== "running" || isGated(newest.record)) continue;
-    if (entry !== undefined && entry.owner !== null && !isFenced(context, entry.owner)) continue;
+    if (entry !== undefined && entry.state.owner !== null && !isFenced(context, entry.state.owner)) continue;
     // The VM keeps running on a host that is expected back. A power-off would end it and all other VMs there.
     if (isAwaited(context, newest)) continue;
     const { record } = newest;

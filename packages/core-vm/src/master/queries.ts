@@ -21,6 +21,7 @@ import {
 } from "./state.ts";
 import { comparePlacements, compareRecords, isGated, samePlacement } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
+import { migrationOf } from "./vm-state.ts";
 
 /** Whether a host has accepted an assignment of this mastership, and so will obey no older one. */
 export function answered(context: RelocatorContext, node: NodeId): boolean {
@@ -240,8 +241,10 @@ export function straysOf({ masterState, quorumStatus, reports }: RelocatorState)
   if (masterState === null || quorumStatus === null) return [];
   const hasAnothers = (node: NodeId) =>
     reports[node]?.copies.some(({ vm }) => {
-      const entry = masterState.table[vm];
-      return entry !== undefined && entry.owner !== null && entry.owner !== node && entry.moving?.to !== node;
+      const state = masterState.table[vm]?.state;
+      return (
+        state !== undefined && state.owner !== null && state.owner !== node && migrationOf(state)?.to !== node
+      );
     }) === true;
   const nodes = Object.values(reports).map(({ node }) => node);
   return nodes

@@ -48,12 +48,9 @@ export function recognise(context: RelocatorContext): void {
 export function entryOf(vm: VmId, owner: NodeId | null, placement: PlacementName): VmEntry {
   return {
     vm,
-    owner,
+    state: owner === null ? { name: "unplaced", owner } : { name: "placed", owner },
     placement,
-    moving: null,
-    leavingFor: null,
     staysBehind: false,
-    isStranded: false,
     moveBroken: false,
     refusedBy: [],
     moveFailure: null,

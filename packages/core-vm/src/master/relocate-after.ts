@@ -54,7 +54,7 @@ export function awaitedHosts(context: RelocatorContext): ReadonlyMap<NodeId, VmR
   hosts = new Map();
   for (const [vm, { node: holder, record }] of context.known.newest) {
     const entry = context.masterState.table[vm];
-    const node = entry === undefined && record.released === null ? holder : (entry?.owner ?? null);
+    const node = entry === undefined && record.released === null ? holder : (entry?.state.owner ?? null);
     if (node !== null && !hosts.has(node) && isHostAwaited(context, node, record)) hosts.set(node, record);
   }
   awaitedByContext.set(context, hosts);

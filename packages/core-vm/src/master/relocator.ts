@@ -17,7 +17,8 @@ import { placeAll } from "./place.ts";
 import { askDevices, takeAttempt } from "./power-device.ts";
 import { confirmOff, reviewProofs } from "./power-off-proofs.ts";
 import { planAssignments } from "./assignments.ts";
-import { beginMoves, reviewAll } from "./review.ts";
+import { beginMoves } from "./begin-moves.ts";
+import { reviewAll } from "./review.ts";
 import {
   copyMasterState,
   type VmQuorumStatus,

@@ -33,7 +33,7 @@ export function vmsDownWithHost(state: RelocatorState, nowUs: number): VmId[] {
   if (masterState === null || quorumStatus === null) return [];
   const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
   return [...context.known.newest].flatMap(([vm, { node: holder, record }]) => {
-    const node = masterState.table[vm]?.owner ?? (record.released === null ? holder : null);
+    const node = masterState.table[vm]?.state.owner ?? (record.released === null ? holder : null);
     if (node === null || !isFencedFor(context, node, record)) return [];
     const isOff = masterState.proofs[node] !== undefined;
     return isOff || !(isAwaited(context, { node, record }) || isHostAwaited(context, node, record)) ? vm : [];

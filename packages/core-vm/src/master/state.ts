@@ -16,6 +16,7 @@ import type {
 } from "@quorate/contracts";
 import type { DesiredVms } from "../desired.ts";
 import type { PlanPolicy } from "../planner/planner.ts";
+import type { VmState, VmStateName } from "./vm-state.ts";
 import { copyEach, StepContext } from "@quorate/core-step";
 
 export interface RelocatorConfig {
@@ -59,49 +60,21 @@ export interface VmQuorumStatus {
   unwell?: { node: NodeId; writes: boolean }[];
 }
 
-/** A live migration in progress, as the master tracks it. `target` is the placement that it goes to. */
-export interface Migration {
-  to: NodeId;
-  target: PlacementName;
-  sinceUs: number;
-  /** When the master first saw that the source had released the VM. Null until then. */
-  leftAtUs: number | null;
-  /**
-   * The migration is being cancelled, so the source is ordered to keep the VM. It ends when the source reports that it
-   * has kept the VM, or that the migration completed first.
-   */
-  cancelled: boolean;
-  /** An operator cancelled the migration. */
-  byOperator?: boolean;
-  /** The migration was taken over from an earlier master, and its target has not answered this one yet. */
-  awaitsTarget?: boolean;
-  /** An operator's bandwidth limit for this migration. */
-  bandwidthMibPerS?: number | undefined;
-  /** The elapsed time in the source's latest progress report. `sinceUs` is when that report arrived. */
-  reportedMs?: number;
-}
-
 /**
  * What the master knows and intends for one VM. A VM gets an entry only once its owner, or that it has none, is
  * certain.
  */
 export interface VmEntry {
   vm: VmId;
-  owner: NodeId | null;
+  /** Only `changeState` moves the VM to another state. The other fields outlast such a change. */
+  readonly state: VmState;
   /** The newest placement that this master created or recognised. */
   placement: PlacementName;
-  moving: Migration | null;
   /**
-   * The VM is being shut down, to be started on this host if that is still possible. It is the owner itself if the
-   * owner is stopping, which leaves the choice to the planner.
+   * The VM keeps running on its host during a brief stop of the node, because it cannot be migrated live. This is not a
+   * state: it only marks the owner's order, and `clearStoppingHosts` decides it anew in each step.
    */
-  leavingFor: NodeId | null;
-  /** An operator chose `leavingFor`. */
-  isMovedByHand?: boolean;
-  /** The VM keeps running on its host during a brief stop of the node, because it cannot be migrated live. */
   staysBehind: boolean;
-  /** The VM's disk has stalled on its host, so it is destroyed there without a shutdown. */
-  isStranded: boolean;
   /** Live migration has failed for this VM, so it is moved by a restart where that is allowed. */
   moveBroken: boolean;
   /** The hosts to which a live migration failed while the owner was being drained or stopped. */
@@ -121,10 +94,17 @@ export interface VmEntry {
   retryAtUs: number;
 }
 
-export type OwnedEntry = VmEntry & { owner: NodeId };
+/** The entry of a VM in one of these states. */
+export type EntryIn<Name extends VmStateName> = VmEntry & { readonly state: { name: Name } };
+
+export type OwnedEntry = VmEntry & { readonly state: { owner: NodeId } };
+
+export function isIn<Name extends VmStateName>(entry: VmEntry, ...names: Name[]): entry is EntryIn<Name> {
+  return names.some((name) => name === entry.state.name);
+}
 
 export function isOwned(entry: VmEntry): entry is OwnedEntry {
-  return entry.owner !== null;
+  return entry.state.owner !== null;
 }
 
 /**

@@ -1,7 +1,8 @@
 import type { NodeId, VmRecord } from "@quorate/contracts";
 import { type VmEntry, isOwned, type StoredRecord, type OwnedEntry, type RelocatorContext } from "./state.ts";
 import { candidateNodes, lacksDisk, lacksNetwork, lacksStorage } from "./place.ts";
-import { STOP_RETRY_US, targetOf } from "./review.ts";
+import { targetOf } from "./move-targets.ts";
+import { STOP_RETRY_US } from "./states/migrating.ts";
 import {
   answered,
   managedVms,
@@ -13,6 +14,7 @@ import {
 } from "./queries.ts";
 import { reliesOnWatchdog } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
+import { changeState } from "./vm-state.ts";
 
 /** For this many tokens another host may still become able to take the VM, even if all hosts have reported. */
 const OTHER_HOST_WAIT_TOKENS = 3;
@@ -30,14 +32,14 @@ export function clearStoppingHosts(context: RelocatorContext): void {
     const { vm } = entry;
     const hadStayed = entry.staysBehind;
     entry.staysBehind = false;
-    if (!isLeaving(context, entry.owner) || entry.moving !== null || entry.leavingFor !== null) continue;
+    if (entry.state.name !== "placed" || !isLeaving(context, entry.state.owner)) continue;
     if (newest.record.wanted !== "running") continue;
     if (newest.record.unprotected !== undefined && !reliesOnWatchdog(newest.record)) continue;
     // A VM that relies on the watchdog keeps it armed, and nothing feeds it while the node is away, so the whole host
     // would be reset.
-    const comesBack = isBackSoon(context, entry.owner) && !reliesOnWatchdog(newest.record);
+    const comesBack = isBackSoon(context, entry.state.owner) && !reliesOnWatchdog(newest.record);
     if (newest.record.storage === "local" && comesBack) continue;
-    const instance = instanceAt(context, entry.owner, vm);
+    const instance = instanceAt(context, entry.state.owner, vm);
     if (!isSameInstance(instance, entry.placement) || !instance.confirmed) continue;
     if (instance.state !== "running" && instance.held !== true) continue;
     const why = instance.held === true ? "it is paused" : whyNotLive(context, entry, newest);
@@ -45,14 +47,14 @@ export function clearStoppingHosts(context: RelocatorContext): void {
     if (comesBack) {
       entry.staysBehind = true;
       if (hadStayed) continue;
-      const message = `${vm} stays on node ${entry.owner}, which is being stopped for a moment, because the VM cannot be live-migrated: ${why}.`;
-      context.recordReason("VM_STAYS_BEHIND", message, { vm, node: entry.owner });
+      const message = `${vm} stays on node ${entry.state.owner}, which is being stopped for a moment, because the VM cannot be live-migrated: ${why}.`;
+      context.recordReason("VM_STAYS_BEHIND", message, { vm, node: entry.state.owner });
       continue;
     }
-    entry.leavingFor = entry.owner;
     delete context.masterState.moves[vm];
-    const message = `${vm} is shut down, because node ${entry.owner} is being stopped and the VM cannot be live-migrated: ${why}.`;
-    context.recordReason("VM_STOPS_WITH_HOST", message, { vm, node: entry.owner });
+    const message = `${vm} is shut down, because node ${entry.state.owner} is being stopped and the VM cannot be live-migrated: ${why}.`;
+    context.recordReason("VM_STOPS_WITH_HOST", message, { vm, node: entry.state.owner });
+    changeState(context, entry, { name: "stopping-with-host", owner: entry.state.owner });
   }
 }
 
@@ -74,7 +76,7 @@ function mayStillBeTaken(context: RelocatorContext, entry: OwnedEntry, record: V
   const isPassing = staying.some((node) => isTemporarilyUnfit(context, node, entry, record));
   const retryUs = isPassing ? STOP_RETRY_US : 0;
   const sinceUs = Math.max(
-    masterState.stoppingHosts[entry.owner] ?? nowUs,
+    masterState.stoppingHosts[entry.state.owner] ?? nowUs,
     ...staying.map((node) => masterState.diskless[node] ?? 0),
   );
   const endUs = sinceUs + Math.max(retryUs, OTHER_HOST_WAIT_TOKENS * state.config.tokenUs);
@@ -96,9 +98,9 @@ function whyNotLive(context: RelocatorContext, entry: OwnedEntry, newest: Stored
   const { vm } = entry;
   if (context.quorumStatus.disarmed) return "automatic failover is off";
   if (newest.record.storage === "local") return "its disk is on that host only";
-  if (newest.record.move === "restart" && isBackSoon(context, entry.owner))
+  if (newest.record.move === "restart" && isBackSoon(context, entry.state.owner))
     return "it is set to restart when it moves";
-  const sinceUs = context.masterState.diskless[entry.owner];
+  const sinceUs = context.masterState.diskless[entry.state.owner];
   // One slow write, as is common during an upgrade, is no reason to lose a VM's memory.
   if (sinceUs !== undefined)
     return waitsUntil(context, sinceUs + STOP_RETRY_US) ? null : "the disk of that host takes no writes";

@@ -1,9 +1,11 @@
 import type { NodeId, VmRecord } from "@quorate/contracts";
 import { explainNoHost, planFor, planVmOf } from "./place.ts";
-import type { VmEntry, StoredRecord, RelocatorContext } from "./state.ts";
-import { abortMove, canReceive } from "./review.ts";
+import { isIn, type VmEntry, type StoredRecord, type RelocatorContext } from "./state.ts";
+import { canReceive } from "./move-targets.ts";
+import { abortMove } from "./states/migrating.ts";
 import { managedVms, instanceAt, isFenced, isSameInstance } from "./queries.ts";
 import { STORAGE_KNOWN_US } from "../agent/storage-watch.ts";
+import { changeState, restartOf } from "./vm-state.ts";
 
 /**
  * Relocates stranded VMs, whose storage has stalled on their host but answers elsewhere. A live migration cannot help,
@@ -22,21 +24,22 @@ export function leaveStorages(context: RelocatorContext): void {
   });
   const { placed, left } = planFor(context, vms);
   for (const { entry, newest } of stranded) {
-    const { vm, owner } = entry;
-    if (entry.isStranded) continue;
+    const { vm } = entry;
+    const { name, owner } = entry.state;
+    if (owner === null || name === "stranded") continue;
     const target = placed.get(vm);
     const reason = left.get(vm);
     // The migration is aborted first, because no host can receive the VM while a migration target has an instance of
     // it.
-    if (target !== undefined && entry.moving !== null) abortMove(context, entry, "its disk is stalled");
+    if (target !== undefined && isIn(entry, "migrating")) abortMove(context, entry, "its disk is stalled");
     if (target !== undefined && canReceive(context, entry, newest.record, target)) {
-      entry.leavingFor = target;
-      entry.isStranded = true;
       entry.retryAtUs = context.nowUs;
       delete context.masterState.moves[vm];
       const storages = newest.record.storages.join(", ");
       const message = `${vm} is ended on node ${owner}, where its storage (${storages}) does not serve it, to be started on node ${target}.`;
       context.recordReason("VM_STRANDED", message, { vm, from: owner, to: target });
+      const restart = { to: target, isByOperator: restartOf(entry.state)?.isByOperator === true };
+      changeState(context, entry, { name: "stranded", owner, restart });
     } else if (reason !== undefined) {
       const [code, message] = explainNoHost(context, vm, reason.message);
       context.state.blocked[vm] = { code, message, facts: { vm } };
@@ -60,10 +63,11 @@ function isSteady(
 }
 
 function isStranded(context: RelocatorContext, entry: VmEntry, { record }: StoredRecord): boolean {
-  const { vm, owner, placement } = entry;
+  const { vm, placement } = entry;
+  const { name, owner } = entry.state;
   if (owner === null || isFenced(context, owner)) return false;
   if (record.wanted !== "running" || record.storage === "local") return false;
-  if (entry.isStranded) return true;
+  if (name === "stranded") return true;
   const instance = instanceAt(context, owner, vm);
   // A VM that was paused outside Quorate is left alone, because a backup may be copying its disk.
   if (!isSameInstance(instance, placement) || instance.stranded !== true || instance.held === true)

@@ -21,9 +21,10 @@ export function vmsWithoutOtherHost(
   // A VM that is migrating has another host already.
   const asked = managedVms(context).flatMap(({ entry, newest }) => {
     const { record, node } = newest;
-    if (record.wanted === "undefined" || record.storage === "local" || entry.moving !== null) return [];
+    if (record.wanted === "undefined" || record.storage === "local" || entry.state.name === "migrating")
+      return [];
     const { lacks = [], ...vm } = planVmOf(context, entry, newest, true);
-    return { vm: { ...vm, lacks: lacks.filter(isObstacle) }, host: entry.owner ?? node, record };
+    return { vm: { ...vm, lacks: lacks.filter(isObstacle) }, host: entry.state.owner ?? node, record };
   });
   const refused = objectionsWithoutOwnHost(
     candidateNodes(context),

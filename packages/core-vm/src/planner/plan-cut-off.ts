@@ -1,7 +1,8 @@
 import type { InstanceReport, NodeId, Reason, VmId } from "@quorate/contracts";
 import type { RelocatorState, RelocatorContext } from "../master/state.ts";
-import { beginMoves } from "../master/review.ts";
+import { beginMoves } from "../master/begin-moves.ts";
 import { forecastContext } from "../master/queries.ts";
+import { destinationOf } from "../master/vm-state.ts";
 
 export interface PlanCutOff {
   /** The VMs that would be moved, and their targets. */
@@ -52,8 +53,8 @@ export function planCutOff(
   const plan: PlanCutOff = { moved: [], left: [] };
   for (const vm of [...vms].sort()) {
     const entry = table[vm];
-    if (entry?.owner !== node) continue;
-    const to = entry.moving?.to ?? entry.leavingFor;
+    if (entry?.state.owner !== node) continue;
+    const to = destinationOf(entry.state);
     if (unnoticed.includes(vm)) {
       const message = `Too few other hosts map the libvirt network of ${vm} to ${device}, so its loss would not be noticed.`;
       plan.left.push({ vm, reason: { code: "VM_MOVE_WAITS", message } });

@@ -46,8 +46,10 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
   const context = forecastContext({ ...state, masterState, quorumStatus: supposed }, nowUs);
   placeAll(context, true);
   const placed: PlanWithout["placed"] = [];
-  for (const { vm, owner: to } of sortedValues(context.masterState.table)) {
-    const from = masterState.table[vm]?.owner ?? null;
+  for (const entry of sortedValues(context.masterState.table)) {
+    const { vm } = entry;
+    const to = entry.state.owner;
+    const from = masterState.table[vm]?.state.owner ?? null;
     if (to === null || to === from) continue;
     const record = newestRecord(context, vm)?.record;
     const relocateAfterMs =
@@ -71,8 +73,8 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
 /** A host is switched off only after the longest `relocate_after` of its VMs. */
 function withDeviceWait(context: RelocatorContext, reason: Reason): Reason {
   if (reason.code !== "VM_WAITS_FOR_DEVICE") return reason;
-  const waitsUs = sortedValues(context.masterState.table).flatMap(({ vm, owner }) => {
-    const record = owner === reason.facts?.["node"] ? newestRecord(context, vm)?.record : undefined;
+  const waitsUs = sortedValues(context.masterState.table).flatMap(({ vm, state }) => {
+    const record = state.owner === reason.facts?.["node"] ? newestRecord(context, vm)?.record : undefined;
     return record?.wanted === "running" ? [relocateAfterUs(context.state.config, record)] : [];
   });
   const relocateAfterMs = Math.max(0, ...waitsUs) / 1000;

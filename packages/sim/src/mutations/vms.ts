@@ -7,7 +7,7 @@ const GATES = "packages/core-vm/src/agent/gates.ts";
 const INSTANCES = "packages/core-vm/src/agent/instances.ts";
 const APPLY = "packages/core-vm/src/agent/apply.ts";
 const REPORT = "packages/core-vm/src/agent/report.ts";
-const REVIEW = "packages/core-vm/src/master/review.ts";
+const MIGRATING = "packages/core-vm/src/master/states/migrating.ts";
 const POWER_OFF = "packages/core-vm/src/master/power-off-proofs.ts";
 const RUNNING = "packages/core-vm/src/agent/live-changes.ts";
 const WATCHDOG = "packages/core-vm/src/agent/watchdog.ts";
@@ -287,24 +287,24 @@ export const VM_GUARDS = guards({
     rule: "Ownership passes by a placement after A's gate is confirmed shut, then B's opens.",
     edits: [
       {
-        file: REVIEW,
+        file: MIGRATING,
         find: "if (gone && holdsNone(context, owner, vm)) {",
         replace:
-          "if (gone || holdsNone(context, owner, vm) || isSameInstance(instanceAt(context, moving.to, vm), moving.target)) {",
+          "if (gone || holdsNone(context, owner, vm) || isSameInstance(instanceAt(context, migration.to, vm), migration.target)) {",
       },
       {
-        file: REVIEW,
+        file: MIGRATING,
         find: `if (
-      samePlacement(source.released?.to ?? null, moving.target) &&
+      samePlacement(source.released?.to ?? null, migration.target) &&
       complete &&
-      !isFenced(context, moving.to)
+      !isFenced(context, migration.to)
     ) {`,
-        replace: "if (complete && !isFenced(context, moving.to)) {",
+        replace: "if (complete && !isFenced(context, migration.to)) {",
       },
       {
-        file: REVIEW,
-        find: "const free = record !== null && isFreeBut(context, vm, record, [moving.to]);",
-        replace: "const free = record !== null && isFreeBut(context, vm, record, [moving.to, owner]);",
+        file: MIGRATING,
+        find: "const free = record !== null && isFreeBut(context, vm, record, [migration.to]);",
+        replace: "const free = record !== null && isFreeBut(context, vm, record, [migration.to, owner]);",
       },
     ],
     attempts: [...RUNS, seedsOf("machines-mixed", 400), ...OWN_WORLD],

@@ -53,7 +53,8 @@ export class ScenarioRecorder {
     }
     const [, node, process, code = "", text = ""] = REASON_LINE.exec(line) ?? [];
     if (node === undefined || process === undefined) return;
-    this.add(Number(node), code, text);
+    // A change of state only repeats the decision that caused it.
+    if (code !== "VM_STATE_CHANGED") this.add(Number(node), code, text);
     if (this.world.nowUs >= this.beginUs) this.heard(code, Number(node));
   }
 

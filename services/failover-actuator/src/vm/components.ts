@@ -84,7 +84,9 @@ export function createComponents(
   /** Every other node of the node list. */
   const otherNodes = (): NodeId[] => config().nodes.flatMap(({ id }) => (id === nodeId ? [] : [id]));
   const logReason = (reason: ReceivedReason): void => {
-    logger.info({ code: reason.code, ...reason.facts }, reason.message);
+    // A change of state repeats the decision that caused it, and would double the system log.
+    const level = reason.code === "VM_STATE_CHANGED" ? "debug" : "info";
+    logger[level]({ code: reason.code, ...reason.facts }, reason.message);
     context.decisions?.record({ reason });
   };
   const logFailure = (error: unknown, what: string): void => {

@@ -1,4 +1,5 @@
 import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
+import { migrationOf, restartOf } from "@quorate/core-vm";
 import { masterTerm } from "./confirm-off.ts";
 import type { VmComponents } from "../components.ts";
 
@@ -10,10 +11,10 @@ export function cancelMigration(
   masterTerm(components);
   const { masterState, reports } = components.vmLoop.relocator;
   const entry = masterState?.table[vm];
-  const from = entry?.owner ?? null;
-  const to = entry?.moving?.to ?? masterState?.moves[vm]?.to;
+  const from = entry?.state.owner ?? null;
+  const to = migrationOf(entry?.state)?.to ?? masterState?.moves[vm]?.to;
   if (from === null || to === undefined) {
-    const isRestarting = (entry?.leavingFor ?? null) !== null;
+    const isRestarting = restartOf(entry?.state) !== null;
     const message = isRestarting
       ? `${vm} is being moved by a restart, and its guest was already asked to shut down.`
       : `${vm} is not being migrated.`;

@@ -36,7 +36,7 @@ export async function confirmOff(
   const left: { vm: string; reason: NonNullable<(typeof blocked)[string]> }[] = [];
   for (const [vm] of waited) {
     const reason = blocked[vm];
-    const to = masterState?.table[vm]?.owner ?? null;
+    const to = masterState?.table[vm]?.state.owner ?? null;
     if (reason !== undefined) left.push({ vm, reason });
     else if (to !== null && to !== node) placed.push({ vm, to });
   }

@@ -1,5 +1,12 @@
 import type { Reason, ReceivedReason } from "@quorate/contracts";
-import { forgottenVms, silentHosts, vmsDownWithHost, vmsWithoutOtherHost } from "@quorate/core-vm";
+import {
+  destinationOf,
+  forgottenVms,
+  silentHosts,
+  vmsDownWithHost,
+  vmsWithoutOtherHost,
+  type RelocatorState,
+} from "@quorate/core-vm";
 import { monotonicUs } from "@quorate/runtime";
 import { blanksInUse, tableForAllHosts } from "../compat/blank-names.ts";
 import { recordedVms, recordsInUse } from "./describe-records.ts";
@@ -30,17 +37,7 @@ export function describe(components: VmComponents) {
     reports: components.inventory.reports,
     offers: components.offers.summary(),
     recorded: recordedVms(components),
-    table: tableForAllHosts(Object.values(relocator.masterState?.table ?? {}), components.inventory).map(
-      ({ vm, owner, placement, moving, leavingFor, moveFailure, ends }) => ({
-        vm,
-        owner,
-        placement,
-        ...(ends === undefined ? {} : { ends }),
-        // A VM that is shut down with its host has no target yet, because it goes to any host with capacity.
-        movingTo: moving?.to ?? (leavingFor === owner ? null : leavingFor),
-        ...(moveFailure === null ? {} : { moveFailure: { ...moveFailure, agoMs: agoMs(moveFailure.atUs) } }),
-      }),
-    ),
+    table: tableForAllHosts(describeTable(relocator), components.inventory),
     blocked: Object.entries(relocator.blocked).map(([vm, reason]) => ({ vm, reason })),
     refusedMoves: Object.entries(relocator.masterState?.refusals ?? {}).map(([vm, { to, why }]) => ({
       vm,
@@ -150,5 +147,20 @@ function deviceProblems(components: VmComponents): Reason[] {
     if (error === null) return [];
     const message = `The power device of node ${device.node} cannot be used from here: ${error.message} ${error.hint}`;
     return [{ code: error.code, message, facts: { subject: `power-device/${device.node}` } }];
+  });
+}
+
+function describeTable({ masterState }: RelocatorState) {
+  return Object.values(masterState?.table ?? {}).map(({ vm, state, placement, moveFailure, ends }) => {
+    const to = destinationOf(state);
+    return {
+      vm,
+      owner: state.owner,
+      placement,
+      ...(ends === undefined ? {} : { ends }),
+      // A VM that is shut down with its host has no target yet, because it goes to any host with capacity.
+      movingTo: state.name !== "migrating" && to === state.owner ? null : to,
+      ...(moveFailure === null ? {} : { moveFailure: { ...moveFailure, agoMs: agoMs(moveFailure.atUs) } }),
+    };
   });
 }

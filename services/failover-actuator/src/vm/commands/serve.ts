@@ -64,11 +64,11 @@ function move(
   if (entry === undefined) {
     throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
   }
-  if (entry.owner === to && entry.moving === null) {
+  if (entry.state.name !== "migrating" && entry.state.owner === to) {
     throw new QuorateError("MACHINE_BUSY", `${vm} is on node ${to} already.`, "There is nothing to do.");
   }
-  if (entry.moving !== null) {
-    const message = `${vm} is being moved to node ${entry.moving.to}.`;
+  if (entry.state.name === "migrating") {
+    const message = `${vm} is being moved to node ${entry.state.migration.to}.`;
     throw new QuorateError(
       "MACHINE_BUSY",
       message,

@@ -1,0 +1,205 @@
+/** The transitions from `placed` to `migrating` and `restarting`. */
+import { type Issuer, type NodeId, quotedForShell, type VmId, type VmRecord } from "@quorate/contracts";
+import { waitsUntil } from "@quorate/core-step";
+import { endDrainPause, isDrainPaused } from "./migration-cancel.ts";
+import { restartHint, unlikeHosts, whyUnlike } from "./migration-cpu.ts";
+import { canReceive, goesLive, targetOf } from "./move-targets.ts";
+import { candidateNodes, lacksDisk, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
+import {
+  instanceAt,
+  isBackSoon,
+  isFenced,
+  isHandingOver,
+  isLeaving,
+  isSameInstance,
+  managedVms,
+} from "./queries.ts";
+import {
+  isIn,
+  type MasterState,
+  type OwnedEntry,
+  type RelocatorContext,
+  type StoredRecord,
+  type VmEntry,
+} from "./state.ts";
+import { RETRY_MOST_US } from "./states/placed.ts";
+import { changeState } from "./vm-state.ts";
+
+const MOVE_REQUEST_TOKENS = 2;
+
+/** Begins the requested moves, and the moves of VMs whose host is drained, stopping or cut off from their network. */
+export function beginMoves(context: RelocatorContext): void {
+  const { masterState, state, quorumStatus } = context;
+  if (quorumStatus.disarmed) return;
+  const { blocked } = state.config.policy;
+  for (const { entry, newest } of managedVms(context)) {
+    if (!isIn(entry, "placed")) continue;
+    const { vm } = entry;
+    const asked = masterState.moves[vm];
+    if (asked?.to === entry.state.owner) delete masterState.moves[vm];
+    else if (asked !== undefined && isRefused(context, entry, newest, asked)) continue;
+    // The source could not store the release, so the VM would stay paused between the two hosts until that disk is
+    // repaired.
+    if (lacksDisk(context, entry.state.owner)) continue;
+    const leaves = isLeaving(context, entry.state.owner);
+    if (leaves && (entry.moveBroken || isHandingOver(context))) continue;
+    const lost = unreachedAt(context, entry, newest.record);
+    const isLeftAlone = newest.record.move === "restart" && isBackSoon(context, entry.state.owner);
+    endDrainPause(context, entry);
+    const isUrgent = asked !== undefined || (leaves && !isLeftAlone) || lost !== null;
+    const wanted = isUrgent || (blocked.includes(entry.state.owner) && !isDrainPaused(context, entry));
+    if (!wanted || context.nowUs < entry.retryAtUs || !isMovable(context, entry, newest.record)) continue;
+    const isLive = goesLive(entry, newest.record) && !restartsForProcessor(context, entry, newest, asked?.to);
+    if (isLive && waitsForSlot(context, entry, entry.state.owner)) continue;
+    const target = asked?.to ?? targetOf(context, entry, newest, isLive);
+    if (target === null || target === entry.state.owner) continue;
+    if (!canReceive(context, entry, newest.record, target)) continue;
+    if (!isLive) {
+      restartThere(context, entry, target, asked?.by);
+      continue;
+    }
+    if (waitsForSlot(context, entry, target)) continue;
+    masterState.counter += 1;
+    const migration = {
+      to: target,
+      target: { term: masterState.term, number: masterState.counter },
+      sinceUs: context.nowUs,
+      leftAtUs: null,
+      cancelled: false,
+      bandwidthMibPerS: asked?.bandwidthMibPerS,
+    };
+    delete masterState.moves[vm];
+    // A migration that is aborted is not retried at once.
+    entry.retryAtUs = context.nowUs + RETRY_MOST_US;
+    const why = lost === null ? "" : `, because it cannot be reached there on ${lost}`;
+    const message = `${vm} is live-migrated from node ${entry.state.owner} to node ${target}${why}.`;
+    context.recordReason("VM_MOVING", message, { vm, from: entry.state.owner, to: target }, asked?.by);
+    changeState(context, entry, { name: "migrating", owner: entry.state.owner, migration });
+  }
+}
+
+/**
+ * Whether a VM that may be restarted has to be, because the requested host, or every host that could take it, has an
+ * incompatible CPU. For a stopping host, `clearStoppingHosts` decides that.
+ */
+function restartsForProcessor(
+  context: RelocatorContext,
+  entry: OwnedEntry,
+  newest: StoredRecord,
+  to: NodeId | undefined,
+): boolean {
+  if (newest.record.move !== "live-or-restart" || isLeaving(context, entry.state.owner)) return false;
+  const unlike = unlikeHosts(context, entry);
+  if (to !== undefined) return unlike.has(to);
+  return unlike.size > 0 && targetOf(context, entry, newest, true) === null;
+}
+
+/**
+ * Returns the bridges on which the VM is unreachable while other hosts reach each other, or null. It also returns null
+ * if the host has lost the VM's storage, because a migration would not complete.
+ */
+function unreachedAt(context: RelocatorContext, { vm, state }: OwnedEntry, record: VmRecord): string | null {
+  const { owner } = state;
+  if (lacksStorage(context, owner, record)) return null;
+  return instanceAt(context, owner, vm)?.cutOff?.join(", ") ?? null;
+}
+
+/**
+ * Enforces `live_moves_per_node`. Migrations share a host's network and memory, and too many at once would never
+ * complete. The next report triggers another check.
+ */
+function waitsForSlot({ state, masterState }: RelocatorContext, { vm }: VmEntry, node: NodeId): boolean {
+  const most = state.config.policy.liveMovesPerNode;
+  const under = Object.values(masterState.table).filter(
+    (entry) =>
+      entry.state.name === "migrating" && (entry.state.owner === node || entry.state.migration.to === node),
+  );
+  if (under.length < most) return false;
+  const message = `${vm} waits to be moved: node ${node} has ${under.length} live migrations under way (live_moves_per_node).`;
+  state.blocked[vm] = { code: "VM_MOVE_WAITS", message, facts: { vm, node } };
+  return true;
+}
+
+/**
+ * Whether a requested move cannot begin now. After a short wait the request is dropped, so that no VM moves long after
+ * it was requested.
+ */
+function isRefused(
+  context: RelocatorContext,
+  entry: OwnedEntry,
+  newest: StoredRecord,
+  asked: MasterState["moves"][VmId],
+): boolean {
+  const why = whyNotMoved(context, entry, newest, asked.to);
+  if (why === null) return false;
+  if (waitsUntil(context, asked.askedAtUs + MOVE_REQUEST_TOKENS * context.state.config.tokenUs)) return true;
+  delete context.masterState.moves[entry.vm];
+  context.masterState.refusals[entry.vm] = { to: asked.to, why };
+  const message = `${entry.vm} is not moved to node ${asked.to}: ${why}.`;
+  context.recordReason("VM_MOVE_FAILED", message, { vm: entry.vm, to: asked.to }, asked.by);
+  return true;
+}
+
+function whyNotMoved(
+  context: RelocatorContext,
+  entry: OwnedEntry,
+  newest: StoredRecord,
+  to: NodeId,
+): string | null {
+  const { record } = newest;
+  if (record.storage === "local") return "its disk is on its host only";
+  if (record.unprotected !== undefined)
+    return `it is unprotected (quorate vm protect ${quotedForShell(entry.vm)})`;
+  if (!isMovable(context, entry, record)) return "it is not running, or Quorate did not start it";
+  const diskless = [entry.state.owner, to].find((node) => lacksDisk(context, node));
+  if (diskless !== undefined) return `the disk of node ${diskless} takes no writes`;
+  if (context.nowUs < entry.retryAtUs) return "its last move has just failed";
+  const nodes = candidateNodes(context).filter(({ node }) => node === to);
+  if (nodes.length === 0) return "that node takes no VMs at present";
+  if (lacksStorage(context, to, record)) return "that node does not reach its storage";
+  if (lacksWatchdog(context, to, record)) return "that node lacks the watchdog that it needs";
+  const difference = goesLive(entry, record) ? unlikeHosts(context, entry).get(to) : undefined;
+  if (difference !== undefined && !restartsForProcessor(context, entry, newest, to))
+    return `${whyUnlike([[to, difference]])} (${restartHint(entry)})`;
+  const { policy } = context.state.config;
+  const vm = planVmOf(context, { ...entry, tries: [] }, newest, difference !== undefined);
+  // An operator may override the groups, so they are left out of this check.
+  const reason = planFor(context, [vm], nodes, { ...policy, together: [], apart: [] }).left.get(entry.vm);
+  if (reason !== undefined) return reason.message.replace(/\.$/, "");
+  return canReceive(context, entry, record, to)
+    ? null
+    : "another host has not reported yet whether it runs there";
+}
+
+/**
+ * Moves a VM by a restart. Its owner is ordered to shut it down, and it is placed like any other VM once the owner has
+ * stored the placement as released.
+ */
+function restartThere(
+  context: RelocatorContext,
+  entry: OwnedEntry,
+  target: NodeId,
+  by: Issuer | undefined,
+): void {
+  const { vm } = entry;
+  const { owner } = entry.state;
+  entry.moveBroken = false;
+  entry.refusedBy = [];
+  delete context.masterState.moves[vm];
+  const message = `${vm} is shut down on node ${owner} and will be started on node ${target}.`;
+  context.recordReason("VM_RESTARTING", message, { vm, from: owner, to: target }, by);
+  const restart = { to: target, isByOperator: by !== undefined };
+  changeState(context, entry, { name: "restarting", owner, restart });
+}
+
+function isMovable(
+  context: RelocatorContext,
+  { vm, placement, state }: OwnedEntry,
+  record: VmRecord,
+): boolean {
+  const { owner } = state;
+  if (isFenced(context, owner) || record.storage === "local" || record.wanted !== "running") return false;
+  if (record.unprotected !== undefined) return false;
+  const instance = instanceAt(context, owner, vm);
+  return isSameInstance(instance, placement) && instance.state === "running" && instance.confirmed;
+}

@@ -1,0 +1,14 @@
+import type { EntryIn, RelocatorContext } from "../state.ts";
+import { dropOwner } from "../vm-state.ts";
+import { watchPlacement } from "./placement-end.ts";
+
+/**
+ * Handles the states in which the owner was ordered to end the VM. They differ only in that order. The end is not a
+ * failure, so it is not counted and needs no back-off.
+ */
+export function reviewLeaving(
+  context: RelocatorContext,
+  entry: EntryIn<"restarting" | "stopping-with-host" | "stranded">,
+): void {
+  if (watchPlacement(context, entry) !== null) dropOwner(context, entry);
+}

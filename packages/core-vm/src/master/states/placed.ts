@@ -1,0 +1,34 @@
+import { backOffUs, wakeAt } from "@quorate/core-step";
+import { candidateNodes } from "../place.ts";
+import { newestRecord } from "../queries.ts";
+import { block, type OwnedEntry, type RelocatorContext } from "../state.ts";
+import { dropOwner } from "../vm-state.ts";
+import { watchPlacement } from "./placement-end.ts";
+
+const RETRY_FIRST_US = 500_000;
+export const RETRY_MOST_US = 10_000_000;
+
+/** Handles the state `placed`. If the VM ends although it should run, that is a failure, and it is tried again later. */
+export function reviewPlaced(context: RelocatorContext, entry: OwnedEntry): void {
+  const { vm } = entry;
+  const { owner } = entry.state;
+  const end = watchPlacement(context, entry);
+  if (end === null) return;
+  dropOwner(context, entry);
+  if (newestRecord(context, vm)?.record.wanted !== "running") return;
+  if (end.code === "VM_ENDED" || end.code === "VM_SHUT_DOWN") entry.ends = (entry.ends ?? 0) + 1;
+  entry.failures += 1;
+  const others = candidateNodes(context).filter(
+    ({ node, memoryMib }) => memoryMib > 0 && !entry.tries.includes(node) && node !== owner,
+  );
+  // After its first crash a VM is restarted on the same host. If it fails again, it goes elsewhere.
+  // With VM_ENDED the VM had been running there, so nothing is known against the host.
+  const stays = end.code === "VM_ENDED" && entry.failures === 1;
+  if (stays) entry.tries = context.nodes.filter((node) => node !== owner);
+  else entry.tries = others.length === 0 ? [owner] : [...entry.tries, owner];
+  entry.retryAtUs = context.nowUs + backOffUs(RETRY_FIRST_US, RETRY_MOST_US, entry.failures - 1);
+  wakeAt(context, entry.retryAtUs);
+  const where = stays ? "there" : "on another host if possible";
+  const message = `${vm} does not run on node ${owner}: ${end.why} It is tried again, ${where}.`;
+  block(context, vm, "VM_FAILED", message, owner);
+}

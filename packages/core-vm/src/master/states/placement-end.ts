@@ -1,0 +1,52 @@
+/** What all states with an owner share: watching the owner's report for the end of the placement. */
+import { waitsUntil } from "@quorate/core-step";
+import { samePlacement } from "../../placement.ts";
+import { instanceAt, isFenced, isSameInstance, newestRecord, recordAt, reportOf } from "../queries.ts";
+import type { OwnedEntry, RelocatorContext } from "../state.ts";
+
+/** A host that neither starts a VM nor reports a failure within this time loses the placement. */
+const START_LIMIT_US = 60_000_000;
+/** A VM's failure history is cleared once it is running this long after its placement. */
+const FAILURES_RESET_US = 60_000_000;
+
+export interface PlacementEnd {
+  why: string;
+  /** The code of the failure that the owner reported, if any. */
+  code?: string | undefined;
+}
+
+/**
+ * Returns why the VM's placement has ended, or null while it lasts. It also clears the VM's failure history when that
+ * is due.
+ */
+export function watchPlacement(context: RelocatorContext, entry: OwnedEntry): PlacementEnd | null {
+  const { vm, placement } = entry;
+  const { owner } = entry.state;
+  const report = reportOf(context, owner);
+  // Silence is neither a refusal nor an end. The VMs of a fenced host are left to `placeAll`.
+  if (report === null || isFenced(context, owner)) return null;
+  const instance = instanceAt(context, owner, vm);
+  if (isSameInstance(instance, placement)) {
+    if (
+      instance.confirmed &&
+      instance.state === "running" &&
+      context.nowUs - entry.givenAtUs > FAILURES_RESET_US
+    ) {
+      entry.failures = 0;
+      entry.tries = [];
+      delete entry.ends;
+    }
+    return null;
+  }
+  if (instance !== null) return null;
+  const record = recordAt(context, owner, vm);
+  const over = record !== null && record.released !== null && samePlacement(record.placement, placement);
+  if (over) {
+    const failure = report.failures.find((each) => each.vm === vm);
+    // An ordered stop shows that an administrator is at work, and resets the count of unexpected ends.
+    if (newestRecord(context, vm)?.record.wanted !== "running") delete entry.ends;
+    return { why: failure?.message ?? "It ended.", code: failure?.code };
+  }
+  const since = Math.max(entry.givenAtUs, entry.notBeforeUs, context.masterState.sinceUs);
+  return waitsUntil(context, since + START_LIMIT_US) ? null : { why: "It was not started in time." };
+}
