@@ -62,6 +62,8 @@ function rowsAboutVm(journals: readonly Journal[], name: string): SourcedRow[] {
   const all = journals
     .flatMap(({ node, rows }) => rows.map((row) => ({ node, rows, row })))
     .filter(({ row }) => vmsOf(row).includes(name) || STORAGE_CODES.includes(row.code))
+    // The master's internal state is neither a cause nor an outcome.
+    .filter(({ row }) => row.code !== "VM_STATE_CHANGED")
     .toSorted((left, right) => left.row.wallMs - right.row.wallMs);
   let host: number | null = null;
   let storages: string[] = [];
