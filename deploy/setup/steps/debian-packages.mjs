@@ -4,6 +4,7 @@
 /** @type {readonly { name: string, why: string }[]} */
 export const debianPackages = [
   { name: "corosync", why: "`corosync -t` judges the configuration files that we write (never started)" },
+  { name: "curl", why: "the lab reads the console's API with it" },
   { name: "iproute2", why: "addresses, bridges and namespaces (ip), sockets of a dead route (ss)" },
   { name: "iptables", why: "a test writes the rules by which Docker and others drop bridged traffic" },
   {

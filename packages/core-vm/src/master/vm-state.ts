@@ -73,7 +73,7 @@ interface HasState {
 }
 
 interface ReasonLog {
-  readonly reasons: Reason[];
+  readonly reasons: { push(reason: Reason): unknown };
 }
 
 /**
