@@ -2,19 +2,8 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { runCommand } from "../../packages/cli/src/index.ts";
+import { cliOutput, collectHelp, helpSection } from "../../packages/cli/src/index.ts";
 import type { Release } from "./release.ts";
-
-/** Returns what the CLI prints for these arguments. */
-export async function cliOutput(...args: string[]): Promise<string> {
-  let text = "";
-  const write = (more: string) => {
-    text += more;
-  };
-  const exitCode = await runCommand("quorate", args, { write, writeError: write, isTerminal: false });
-  if (exitCode !== 0) throw new Error(`quorate ${args.join(" ")}: ${text}`);
-  return text;
-}
 
 /** Returns the man pages by file name. */
 export async function manualPages(root: string, release: Release): Promise<Map<string, string>> {
@@ -30,7 +19,7 @@ export async function manualPages(root: string, release: Release): Promise<Map<s
     "# AT 3 A.M.",
     sectionOf(page("manual/troubleshoot.md"), "At 3 a.m."),
     "# COMMANDS",
-    ...(await helpOf([], help)),
+    ...(await collectHelp()).map(helpSection),
     "# EXIT STATUS",
     sectionOf(page("reference/errors.md"), "Exit codes"),
     "# FILES",
@@ -46,17 +35,6 @@ export async function manualPages(root: string, release: Release): Promise<Map<s
     ["quorate.1", toMan("quorate", 1, commands.join("\n\n"), release)],
     ["cluster.conf.5", toMan("cluster.conf", 5, configuration, release)],
   ]);
-}
-
-/** Collects the unmodified `--help` output of a command and of all its subcommands. */
-async function helpOf(path: readonly string[], help: string): Promise<string[]> {
-  const [, list = ""] = help.split("\nCommands:\n");
-  const names = list.split("\n").flatMap((line) => /^ {2}([a-z]\S*)/.exec(line)?.[1] ?? []);
-  const parts = [`## ${["quorate", ...path].join(" ")}`, `\`\`\`\n${help.trimEnd()}\n\`\`\``];
-  for (const name of names.filter((one) => one !== "help")) {
-    parts.push(...(await helpOf([...path, name], await cliOutput(...path, name, "--help"))));
-  }
-  return parts;
 }
 
 function sectionOf(page: string, heading: string): string {

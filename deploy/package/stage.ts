@@ -4,9 +4,10 @@ import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { gzipSync } from "node:zlib";
+import { cliOutput } from "../../packages/cli/src/index.ts";
 import { VM_FEATURES } from "../../packages/contracts/src/index.ts";
 import { copyright } from "./licences.ts";
-import { manualPages, cliOutput } from "./manual-pages.ts";
+import { manualPages } from "./manual-pages.ts";
 import type { Architecture } from "./node-release.ts";
 import type { Release } from "./release.ts";
 

@@ -1,1 +1,1 @@
-export { runCommand } from "./program.ts";
+export { cliOutput, collectHelp, helpSection } from "./help.ts";
