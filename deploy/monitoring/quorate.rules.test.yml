@@ -45,7 +45,7 @@ tests:
           - exp_labels: { cluster: prod, severity: critical }
             exp_annotations:
               summary: "prod has no quorum: the cluster address, the service and all VMs are down."
-              remedy: "Bring hosts back: `quorate status` says who is away and how many votes are needed. If more than half is gone for good: `quorate recover`."
+              remedy: "Bring hosts back: `quorate status` says who is away and how many votes are needed. If half or more are gone for good: `quorate recover`."
   - name: a master behind a shut gate, a host that is gone, and a version that one host lacks
     interval: 30s
     input_series:
@@ -142,4 +142,4 @@ tests:
           - exp_labels: { cluster: prod, severity: critical }
             exp_annotations:
               summary: "prod has no quorum: the cluster address, the service and all VMs are down."
-              remedy: "Bring hosts back: `quorate status` says who is away and how many votes are needed. If more than half is gone for good: `quorate recover`."
+              remedy: "Bring hosts back: `quorate status` says who is away and how many votes are needed. If half or more are gone for good: `quorate recover`."

@@ -11,7 +11,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }} has no quorum: the cluster address, the service and all VMs are down."
-          remedy: "Bring hosts back: `quorate status` says who is away and how many votes are needed. If more than half is gone for good: `quorate recover`."
+          remedy: "Bring hosts back: `quorate status` says who is away and how many votes are needed. If half or more are gone for good: `quorate recover`."
       - alert: QuorateNoMaster
         expr: 'sum by (cluster) (quorate_is_master unless on (instance) (time() - node_textfile_mtime_seconds{file=~"(.*/)?quorate[.]prom"} > 300)) == 0'
         for: 1m

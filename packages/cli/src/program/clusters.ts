@@ -63,7 +63,7 @@ export function addRecover(program: Command, output: Output, setAction: SetActio
   const recovering = program
     .command("recover")
     .summary("rebuild a cluster that lost most of its hosts")
-    .description("rebuild the cluster from the remaining hosts, when more than half are gone for good")
+    .description("rebuild the cluster from the remaining hosts, when half or more are gone for good")
     .option("--via <host...>", "remaining hosts, if this computer is not one", collectList)
     .option(
       "--off <node...>",

@@ -24,9 +24,8 @@ const REMEDIES: Record<ErrorCode, string> = {
     "Copy the keys directory from another node and keep the files' modes. Only the very first node creates keys: `quorate init`.",
   KEY_MODE: "Run `chmod go=` on the file named. If others may have read it: `quorate keys rotate`.",
   NODE_UNKNOWN: "Name a node by its id, name or address, as `quorate nodes` lists them.",
-  STATE_MISSING:
-    "For a new node: `quorate init`. For a node that lost its disk: troubleshoot.md, “A lost disk”.",
-  STATE_CORRUPT: "Check the disk. Never copy another node's file: troubleshoot.md, “A lost vote”.",
+  STATE_MISSING: "For a new node: `quorate init`. For a node that lost its disk: recover.md, “A lost disk”.",
+  STATE_CORRUPT: "Check the disk. Never copy another node's file: recover.md, “A lost vote”.",
   STATE_TORN: "As for `STATE_CORRUPT`: the disk lost data that it had confirmed.",
   STATE_FOREIGN: "Install the newer version again; an older one cannot read its state.",
   RECORDING_INVALID: "Record again, or replay with the version that the message names.",

@@ -30,7 +30,7 @@ export function decisionsMarkdown(): string {
     "",
     "Each decision of a node's processes has a code. `quorate log` prints it in parentheses, and an event has it as `reason`.",
     "`quorate why` prints the rule that was applied, and what would have led to another outcome. What *token*, *quorum*,",
-    "*lease* and the other words mean: [concepts](../manual/concepts.md#words).",
+    "*lease* and the other words mean: the [glossary](../glossary.md).",
     "",
     "Codes are in capitals. Those of membership have hyphens instead; those of the supervisor, of operators' changes and of",
     "`quorate status` are in small letters with underscores. Search for them as they are written here: they do not change.",

@@ -235,11 +235,11 @@ export const SERIES: readonly Series[] = [
     topology: AT_1000,
     n: 6,
     shown: [
-      max("cpu_percent", 2),
+      max("cpu_percent"),
       max("leases_cpu_percent"),
       max("runs_per_s"),
       max("bare_wake_us"),
-      max("pss_mb", 145),
+      max("pss_mb", 200),
       max("packets_per_s"),
       max("bytes_per_s"),
     ],

@@ -53,7 +53,7 @@ export function planRecovery(hosts: Hosts): Recovery | Finding {
   if (!left.some(({ node }) => node.prio > 0)) {
     const what = `None of the remaining hosts of ${clusterName} may become master: all have priority 0.`;
     const remedy =
-      "Create a new cluster from them and others: quorate up. Or follow troubleshoot.md, A lost quorum.";
+      "Create a new cluster from them and others: quorate up. Or follow recover.md, A lost quorum.";
     return { code: "UNSAFE", host: null, what, remedy, isFatal: true };
   }
   const refs = left.flatMap(({ host }) => hosts.get(host)?.memory.ref ?? []);

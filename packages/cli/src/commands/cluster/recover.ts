@@ -1,4 +1,4 @@
-/** `quorate recover`: rebuilds the cluster after more than half of its hosts are permanently lost. */
+/** `quorate recover`: rebuilds the cluster after half or more of its hosts are permanently lost. */
 import { QuorateError } from "@quorate/contracts";
 import {
   type Hosts,

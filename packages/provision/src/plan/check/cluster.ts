@@ -185,7 +185,7 @@ function findVms(plans: readonly VmPlan[], fault: AddFinding): void {
     for (const { vm, reason } of left) {
       if (reported.has(vm)) continue;
       reported.add(vm);
-      const remedy = 'For the details: quorate plan --if "node N down". See also machines.md.';
+      const remedy = 'For the details: quorate plan --if "node N down". See also vm-placement.md.';
       const what = `has ${vm}, which could not run elsewhere: ${reason.message.replace(/\.$/, "")}`;
       fault("MACHINE_BUSY", host, what, remedy);
     }
