@@ -104,7 +104,7 @@ export function eventsMarkdown(): string {
     "that NATS does not allow there become `_`. Its `type` is `quorate.v1.<domain>.<event>`; the form of each is in",
     "[schemas/events.json](../schemas/events.json), and as AsyncAPI 3 in [schemas/asyncapi.json](../schemas/asyncapi.json).",
     "",
-    "To read them: any NATS client, the address and the user of `/run/quorate/reader.json` on a node. That user",
+    "To read them, connect any NATS client with the URL and credentials in a node's `/run/quorate/reader.json`. That user",
     "may subscribe to events of all nodes and to nothing else, and may not publish:",
     "",
     "```sh",
@@ -115,7 +115,7 @@ export function eventsMarkdown(): string {
     "or `quorate events` (`--json` for the documents as they are).",
     "",
     "`data` holds `old`, `new`, `reason` (a stable code), `message` (one sentence) and `facts`. `sequence` rises by",
-    "one with every event of a node over all of its services, starting anew with the boot (`bootid`): a gap is a lost",
+    "one with every event. A node's services share the counter, which restarts at each boot (`bootid`). A gap is a lost",
     "event. Delivery is at most once; `causeid` names the event that brought this one about.",
     "",
   ];

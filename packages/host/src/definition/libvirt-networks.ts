@@ -1,6 +1,6 @@
 /**
- * Handles interfaces of type `network`. Such a NIC is stored as the bridge interface that it resolves to, so that every
- * version of Quorate gates it. It is started as type `network` again, so that each host's libvirt picks its own bridge
+ * Handles interfaces of type `network`. Such a NIC is stored as the bridge interface that it resolves to, because older
+ * releases gate only bridge NICs. It is started as type `network` again, so that each host's libvirt picks its own bridge
  * and VLAN.
  * See docs/adr/0050-hosts-report-what-they-offer.md.
  */

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Prints a host's facts for plan/inspect/parse.ts. It runs on a stock Debian without Quorate, and changes nothing.
+# Prints a host's facts for plan/inspect/parse.ts. It runs on a stock Debian without Quorate, and changes nothing persistent.
 : "${mark?}" "${address?}" "${units?}" "${with_status?}" "${package_cache?}" "${ssh_names_file?}"
 
 # Many of the commands fail on a host without Quorate.

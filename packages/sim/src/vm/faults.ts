@@ -22,7 +22,7 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     }
     case "vm-pause": {
       const { vm } = action;
-      // The backup resumes the VM no later than the end of the fault phase.
+      // The simulated backup tool resumes the VM no later than the end of the fault phase.
       const forUs = Math.min(action.forUs, Math.max(0, world.faultsEndUs - world.nowUs));
       return world.all.some((host) => host.up && pauseByOthers(world, host, vm, forUs));
     }
@@ -60,6 +60,7 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     case "expect-started": {
       const { vm, times, withinUs } = action;
       const started = world.storage.startsSince(vm, world.nowUs - withinUs);
+      // A VM is served where it runs, passes its gates and reaches its storage.
       const served = world.all.filter((host) => host.serves(vm) && host.storageGone !== "silent");
       if (started !== times || served.length !== 1)
         world.checker.violate(

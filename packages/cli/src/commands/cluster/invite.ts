@@ -38,7 +38,7 @@ export async function invite(options: InviteOptions, output: Output): Promise<Co
   } catch (error) {
     const isExpected = error instanceof QuorateError;
     await host.end(
-      isExpected ? failureText(error) : "It failed on the new host; the message is there.\n",
+      isExpected ? failureText(error) : "It failed on the inviting host; see the error there.\n",
       false,
     );
     throw error;

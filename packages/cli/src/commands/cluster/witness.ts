@@ -92,7 +92,7 @@ export async function inviteWitness({ port }: InviteWitnessOptions, output: Outp
     await invitee.end(
       error instanceof QuorateError
         ? failureText(error)
-        : "It failed on the new host; the message is there.\n",
+        : "It failed on the inviting host; see the error there.\n",
       false,
     );
     throw error;
@@ -117,7 +117,8 @@ function refuseWitness({ nodes, witness }: ClusterConfig): void {
 }
 
 async function untilItVotes(witness: WitnessConfig, before: ClusterConfig): Promise<CommandResult> {
-  const votes = before.nodes.reduce((sum, node) => sum + node.votes, 1);
+  const witnessVotes = 1;
+  const votes = before.nodes.reduce((sum, node) => sum + node.votes, witnessVotes);
   const endsAt = performance.now() + VOTE_LIMIT_MS;
   const where = `${witness.address}, UDP port ${witness.port}`;
   while (performance.now() < endsAt) {
@@ -190,7 +191,7 @@ async function acceptInvitation(
 }
 
 /**
- * Transfers a cluster's directory to the owner of the state directory, and moves it into place. systemd changes the
+ * Gives the witness's state for one cluster to the owner of the state directory, and moves it into place. systemd changes the
  * ownership of a `StateDirectory`'s contents only if that directory itself has the wrong owner, which is at the unit's
  * first start.
  */

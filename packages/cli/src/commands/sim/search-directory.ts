@@ -12,6 +12,7 @@ import { z } from "zod";
 const ProgressSchema = z.object({
   /** All seeds below this one are done. */
   next: z.int().min(0),
+  /** The number of seeds that were run. */
   seeds: z.int().min(0),
   simulatedHours: z.number().min(0),
 });
@@ -87,7 +88,7 @@ function parse<Value>(schema: z.ZodType<Value>, file: string): Value {
   const parsed = schema.safeParse(raw);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  throw refused(file, `${issue?.path.join(".") ?? ""}: ${issue?.message ?? "another form"}`);
+  throw refused(file, `${issue?.path.join(".") ?? ""}: ${issue?.message ?? "unexpected format"}`);
 }
 
 function refused(file: string, why: string): QuorateError {

@@ -33,7 +33,10 @@ export function linksText(nodes: readonly NodeId[], { directions, silent }: Link
   return [formatTable(rows), ...notes].join("");
 }
 
-/** Formats the state of one direction of a link, with one entry per ring. */
+/**
+ * Formats the state of one direction of a link, with one entry per ring. `rings` is null if the receiver did not report,
+ * and empty if it has never heard the sender.
+ */
 function directionText({ rings }: Direction): string {
   if (rings === null) return "unknown";
   const states = rings.map(({ arrives, lossPercent }) => {
