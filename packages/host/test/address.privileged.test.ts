@@ -143,6 +143,12 @@ describe.each([
     expect(await world.carrier.inspect("net0")).not.toBe("missing");
   });
 
+  test("finds the carrier of a recreated device without another call in between", async () => {
+    await world.carrier.inspect("net0");
+    world.remakeDevice();
+    expect(await world.carrier.inspect("net0")).not.toBe("missing");
+  });
+
   test("reports the carrier, and address and link changes at once", async () => {
     const events: LinkEvent[] = [];
     const stop = world.monitor.listen((event) => events.push(event));

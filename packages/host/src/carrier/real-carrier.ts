@@ -22,6 +22,15 @@ export function createRealCarrier(tool: IpTool): Carrier {
       ({ ifname }) => ifname !== undefined,
     );
 
+  async function linkOf(device: string): Promise<Link | undefined> {
+    const query = async () => (await links(`dev ${device}`)).find(({ ifname }) => ifname === device);
+    const link = await query();
+    if (link !== undefined) return link;
+    // A long-lived `ip` caches the old index of a recreated device, and prints nothing for it.
+    await tool.close();
+    return await query();
+  }
+
   /** Returns the ports that leave the host. A veth to another namespace counts if there is no other kind of uplink. */
   async function uplinksOf(device: string): Promise<Link[]> {
     let ports = await links(`master ${device}`);
@@ -38,7 +47,7 @@ export function createRealCarrier(tool: IpTool): Carrier {
   return {
     async inspect(device) {
       try {
-        const own = (await links(`dev ${device}`)).find(({ ifname }) => ifname === device);
+        const own = await linkOf(device);
         if (own === undefined) return "missing";
         if (!isUp(own)) return "down";
         const uplinks = await uplinksOf(device);
