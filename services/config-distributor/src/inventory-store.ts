@@ -3,11 +3,14 @@ import { chmodSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { type NodeId, type VmRecord, VmRecordSchema, type VmReport } from "@quorate/contracts";
+import { isCorruption } from "@quorate/journal-file";
 
 const TABLES = `
   CREATE TABLE IF NOT EXISTS record (node INTEGER NOT NULL, vm TEXT NOT NULL, body TEXT NOT NULL,
     PRIMARY KEY (node, vm)) STRICT;
   CREATE TABLE IF NOT EXISTS definition (digest TEXT PRIMARY KEY, xml TEXT NOT NULL) STRICT;`;
+
+class FailedCheck extends Error {}
 
 interface Seen {
   readonly incarnation: number;
@@ -29,14 +32,15 @@ export class InventoryStore {
   }
 
   /**
-   * Opens or creates the replica. A file that SQLite cannot use is renamed to `<path>.corrupt`, and `setAside` gives
-   * the reason. The next report of each live node restores that node's records.
+   * Opens or creates the replica. A damaged file is renamed to `<path>.corrupt`, and `setAside` gives the reason. The
+   * next report of each live node restores that node's records. Throws if the disk is full or the file is locked.
    */
   static open(path: string): { store: InventoryStore; setAside: string | null } {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     try {
       return { store: InventoryStore.#try(path), setAside: null };
     } catch (error) {
+      if (!(error instanceof FailedCheck) && !isCorruption(error)) throw error;
       for (const end of ["-wal", "-shm"]) rmSync(path + end, { force: true });
       renameSync(path, `${path}.corrupt`);
       return { store: InventoryStore.#try(path), setAside: (error as Error).message };
@@ -52,7 +56,7 @@ export class InventoryStore {
       const [{ quick_check: verdict } = { quick_check: "nothing" }] = database
         .prepare("PRAGMA quick_check(1)")
         .all() as { quick_check: string }[];
-      if (verdict !== "ok") throw new Error(verdict);
+      if (verdict !== "ok") throw new FailedCheck(verdict);
     } catch (error) {
       database.close();
       throw error;

@@ -12,6 +12,7 @@ import { InventoryStore } from "./inventory-store.ts";
 
 const REQUEST_TIMEOUT_MS = 2000;
 const SWEEP_MS = 3600_000;
+const REOPEN_MS = 10_000;
 
 /**
  * Maintains the replica of all nodes' VM records while this node has `replication: on` and VM management is configured.
@@ -26,6 +27,7 @@ export class Inventory {
   /** The record lists that are stored with all their definitions. A repeated report carries the same list object. */
   #complete = new WeakSet<VmReport["records"]>();
   readonly #sweeper: NodeJS.Timeout;
+  #reopenTimer: NodeJS.Timeout | undefined;
 
   constructor(bus: Bus, stateDir: string, logger: Logger) {
     this.#bus = bus;
@@ -48,15 +50,17 @@ export class Inventory {
   }
 
   /** Starts or stops replicating, as the configuration requires. Stopping leaves the file on disk. */
-  configure({ machines, nodes, clusterName }: ClusterConfig): void {
+  configure(config: ClusterConfig): void {
+    const { machines, nodes, clusterName } = config;
+    clearTimeout(this.#reopenTimer);
     const isReplicating =
       machines !== undefined && nodes.some(({ id, replication }) => id === this.#bus.nodeId && replication);
     if (!isReplicating) return this.#end();
     if (this.#store !== null) return;
-    const { store, setAside } = InventoryStore.open(join(this.#stateDir, "inventory", "inventory.db"));
-    if (setAside !== null)
-      this.#logger.error({ setAside }, "the replica of the inventories was damaged; a new one is begun");
-    this.#store = store;
+    if (!this.#write("the replica of the inventories could not be opened", {}, () => this.#openStore())) {
+      this.#reopenTimer = setTimeout(() => this.configure(config), REOPEN_MS);
+      return;
+    }
     this.#subscription = this.#bus.subscribeRepeated(
       vmSubject(clusterName, "*", "report"),
       VmReportSchema,
@@ -64,7 +68,15 @@ export class Inventory {
     );
   }
 
+  #openStore(): void {
+    const { store, setAside } = InventoryStore.open(join(this.#stateDir, "inventory", "inventory.db"));
+    if (setAside !== null)
+      this.#logger.error({ setAside }, "the replica of the inventories was damaged; a new one is begun");
+    this.#store = store;
+  }
+
   close(): void {
+    clearTimeout(this.#reopenTimer);
     clearInterval(this.#sweeper);
     this.#end();
   }

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { VmRecord, VmReport } from "@quorate/contracts";
@@ -99,6 +99,19 @@ describe("the replica of the inventories", () => {
     store.sweep();
     expect(store.definition(digest)).toBeNull();
     store.close();
+  });
+
+  it("leaves a file alone that it cannot open for another reason than damage", () => {
+    const { store } = InventoryStore.open(path);
+    store.applyReport(report(2, 1, [record("a")]));
+    store.close();
+    // SQLite fails to create its log here, as on a full disk.
+    mkdirSync(`${path}-wal`);
+    expect(() => InventoryStore.open(path)).toThrow(expect.objectContaining({ code: "ERR_SQLITE_ERROR" }));
+    rmSync(`${path}-wal`, { recursive: true });
+    const reopened = InventoryStore.open(path);
+    expect(names(reopened.store)).toHaveLength(1);
+    reopened.store.close();
   });
 
   it("sets a damaged file aside and starts empty", () => {
