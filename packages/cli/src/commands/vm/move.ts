@@ -76,7 +76,7 @@ export async function moveVm(
         const message = `${vm} stays on node ${line.node ?? "?"} and is not moved to node ${to}: ${refused.why}.`;
         throw new QuorateError("MIGRATION_REFUSED", message, entry?.moveFailure?.hint ?? show);
       }
-      if (!begun) refuseWithoutHost(line, master);
+      if (!begun && line.movingTo !== to) refuseWithoutHost(line, master);
       if (line.migration !== undefined || line.blocked !== null) activeMs = nowMs;
       if (line.movingTo !== null) begun = true;
       else if (!begun && line.blocked === null && line.node !== to) {
@@ -106,8 +106,8 @@ export async function moveVm(
 }
 
 /** The master neither starts nor refuses the move of a VM that has no host, so the command would wait for nothing. */
-function refuseWithoutHost({ vm, wanted, movingTo, blocked }: VmLine, master: KnownVms | null): void {
-  if (master?.table.find((each) => each.vm === vm)?.owner !== null || movingTo !== null) return;
+function refuseWithoutHost({ vm, wanted, blocked }: VmLine, master: KnownVms | null): void {
+  if (master?.table.find((each) => each.vm === vm)?.owner !== null) return;
   const message = `${vm} runs on no host, so it cannot be moved.`;
   if (wanted === "stopped")
     throw new QuorateError(
