@@ -131,16 +131,16 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
     restartControl.signal,
   );
   // A standby is not loaded during the rolling restart, which loads successors of its own.
-  const background = restarting.then(() =>
-    keepStandby(supervised, { ...options, logger }, restartControl.signal),
-  );
+  const standbyControl = new AbortController();
+  void restarting.then(() => keepStandby(supervised, { ...options, logger }, standbyControl.signal));
 
   const request = await stopRequested;
   restartControl.abort();
-  await background;
+  await restarting;
   clearInterval(rotation);
   const ended = request.issuer === null ? ` (${request.by})` : "";
   if (request.kind === "restart") {
+    standbyControl.abort();
     // The missing pid file tells the next supervisor that this was a requested restart and not a crash.
     rmSync(pidFile, { force: true });
     const message = `The supervisor of node ${node} is being restarted${ended}. All other processes run on.`;
@@ -160,6 +160,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
     facts: {},
   });
   await evacuate(bus, options, logger);
+  standbyControl.abort();
   await leave(bus, options, request.issuer, logger);
   await stopAll(supervised);
   decisions.close();
