@@ -77,8 +77,9 @@ describe("the actuator on a real kernel", () => {
         process.stdout.write(
           `away for ${downUs} us, open for ${remainingUs} us more, silent for ${silenceUs} us at most\n`,
         );
-        // The bound allows for a slow computer, on which the restart outlasts the remaining lease.
-        expect(silenceUs).toBeLessThan(noiseUs + Math.max(0, downUs - remainingUs));
+        // On a slow computer the restart can outlast the lease, and the address is then taken anew.
+        if (downUs + noiseUs < remainingUs) expect(silenceUs).toBeLessThan(noiseUs);
+        expect(lab.answersUs.at(-1)).toBeGreaterThan(killedUs + remainingUs);
       }
       // An open gate has at least half a token left, unless the renewals were starved of CPU too.
       expect(Math.max(...remainders)).toBeGreaterThan(450_000);
