@@ -334,6 +334,9 @@ importers:
       '@quorate/contracts':
         specifier: workspace:*
         version: link:../contracts
+      fastify:
+        specifier: 'catalog:'
+        version: 5.12.8
       nats:
         specifier: npm:@nats-io/transport-node@3.4.0
         version: '@nats-io/transport-node@3.4.0'

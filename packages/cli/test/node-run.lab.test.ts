@@ -1,9 +1,9 @@
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Status } from "@quorate/queries";
-import { SERVICES } from "@quorate/contracts";
+import { HEALTH_PORTS, SERVICES, type ServiceName } from "@quorate/contracts";
 import { pidFilePath, readPidFile } from "@quorate/runtime";
 import { until, temporaryDirectory } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -117,6 +117,34 @@ async function refused(
   return { code, printed: printed() };
 }
 
+/** Lets another program listen on a loopback port of the node, until the returned function is called. */
+async function occupy(port: number): Promise<() => Promise<void>> {
+  const script = `require("node:net").createServer().listen(${port}, "127.0.0.1", () => console.log("up"))`;
+  const other = spawn("ip", inNamespace(process.execPath, "-e", script), {
+    stdio: ["ignore", "pipe", "ignore"],
+  });
+  await once(other.stdout, "data");
+  return async () => {
+    other.kill("SIGKILL");
+    await once(other, "exit");
+  };
+}
+
+/** Returns the services whose port answers /readyz and /metrics with 200. */
+function answering(services: readonly ServiceName[]): ServiceName[] {
+  const answers = (service: ServiceName, path: string) => {
+    const url = `http://127.0.0.1:${HEALTH_PORTS[service]}/${path}`;
+    return spawnSync("ip", inNamespace("curl", "--fail", "--max-time", "10", url)).status === 0;
+  };
+  return services.filter((service) => answers(service, "readyz") && answers(service, "metrics"));
+}
+
+function pidOf(name: string): number {
+  const running = readPidFile(pidFilePath(runDir, name));
+  if (running === null) throw new Error(`${name} does not run`);
+  return running.pid;
+}
+
 describe("quorate node run", () => {
   it("refuses to start with an invalid set-up, and gives a remedy", async () => {
     const without = await refused();
@@ -149,14 +177,9 @@ describe("quorate node run", () => {
     });
     execFileSync("ip", ["-n", NAMESPACE, "address", "add", "10.98.0.2/24", "dev", "vmbr0"]);
 
-    const script = 'require("node:net").createServer().listen(7402, "127.0.0.1", () => console.log("up"))';
-    const squatter = spawn("ip", inNamespace(process.execPath, "-e", script), {
-      stdio: ["ignore", "pipe", "ignore"],
-    });
-    await once(squatter.stdout, "data");
+    const release = await occupy(7422);
     expect(await refused()).toMatchObject({ code: 1, printed: expect.stringContaining("ss -ltnp") });
-    squatter.kill("SIGKILL");
-    await once(squatter, "exit");
+    await release();
     expect(existsSync(pidFilePath(runDir, "supervisor"))).toBe(false);
   });
 
@@ -169,10 +192,37 @@ describe("quorate node run", () => {
     expect(execFileSync("ip", ["netns", "pids", NAMESPACE], { encoding: "utf8" })).toBe("");
   });
 
-  it("brings the node up, and refuses a second supervisor on the same run directory", async () => {
-    run();
+  it("brings the node up while another program has a health port, and opens that port once it is free", async () => {
+    const release = await occupy(HEALTH_PORTS["quorum-evaluator"]);
+    const { printed } = run();
     await until("all processes", () => pids().every((pid) => pid !== undefined));
     await until("master", () => status().role === "master");
+    const before = pids();
+    expect(printed()).toContain("sport = :7402");
+    const log = join(directory, "state", "log", "quorum-evaluator.log");
+    await until("the warning", () => readFileSync(log, "utf8").includes("PORT_TAKEN"));
+    await release();
+    await until("all ports", () => answering(SERVICES).length === SERVICES.length);
+    expect(pids()).toEqual(before);
+  });
+
+  it("answers the other health ports while the journal is frozen, and while it is dead", async () => {
+    const others = SERVICES.filter((service) => service !== "journal");
+    const [supervisor, journal] = [pidOf("supervisor"), pidOf("journal")];
+    // A frozen supervisor cannot restart the journal.
+    process.kill(supervisor, "SIGSTOP");
+    try {
+      process.kill(journal, "SIGSTOP");
+      expect(answering(others)).toEqual(others);
+      process.kill(journal, "SIGKILL");
+      expect(answering(SERVICES.toReversed())).toEqual(others.toReversed());
+    } finally {
+      process.kill(supervisor, "SIGCONT");
+    }
+    await until("the journal's port", () => answering(["journal"]).length === 1);
+  });
+
+  it("refuses a second supervisor on the same run directory", async () => {
     expect(status()).toMatchObject({ quorate: "yes", leader: 2, clusterIp: { state: "present" } });
     const second = await refused();
     expect(second).toMatchObject({ code: 1, printed: expect.stringContaining("runs this node already") });

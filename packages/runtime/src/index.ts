@@ -73,14 +73,8 @@ export { LOW_SPACE_BYTES, freeSpaceBytes } from "./storage/free-space.ts";
 // Logs, metrics, health and the journal.
 export { createLogger, type Logger } from "./telemetry/logger.ts";
 export { Metrics } from "./telemetry/metrics.ts";
-export {
-  queryHealth,
-  type Health,
-  type HealthAnswer,
-  healthOf,
-  type HealthSource,
-  serveHealth,
-} from "./telemetry/health.ts";
+export { type HealthAnswer, type HealthPort, healthPortOf, serveHealth } from "./telemetry/health.ts";
+export { httpServer } from "./telemetry/http-server.ts";
 export { DecisionRecorder, DECISION_BUFFER_SIZE, recordBus } from "./telemetry/decision-recorder.ts";
 
 // Recordings of the cores' inputs and results, for replay.

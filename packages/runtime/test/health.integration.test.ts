@@ -1,45 +1,83 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { until } from "@quorate/testing";
+import { pino } from "pino";
+import { describe, expect, it, onTestFinished } from "vitest";
 import {
-  queryHealth,
   BoottimeJumpDetector,
   bootId,
-  createLogger,
+  type HealthAnswer,
   Metrics,
   monotonicUs,
   serveHealth,
 } from "../src/index.ts";
 import { RateLimit } from "../src/telemetry/logger.ts";
+import { freePort } from "./free-port.ts";
 
-describe("a service's health", () => {
-  let runDir: string;
-  beforeEach(() => {
-    runDir = mkdtempSync(join(tmpdir(), "quorate-health-"));
-  });
-  afterEach(() => rmSync(runDir, { recursive: true }));
+/** Serves membership's health on a port, and collects the log. */
+function serve(port: number, readiness: () => HealthAnswer = () => ({ ok: true, message: "" })) {
+  const log: { code?: string }[] = [];
+  const logger = pino({}, { write: (line) => void log.push(JSON.parse(line) as { code?: string }) });
+  const context = { service: "membership", healthBase: port - 1, logger } as const;
+  const health = serveHealth(context, { metrics: new Metrics("membership", 2), readiness, delayMs: 0 });
+  onTestFinished(() => health.close());
+  const get = async (path: string) => {
+    const response = await fetch(`http://127.0.0.1:${port}${path}`);
+    return [response.status, await response.text()];
+  };
+  return { health, log, get };
+}
 
-  it("is read from its socket, which a successor takes over from a killed process", async () => {
-    const logger = createLogger({ service: "membership", node: 2 });
-    const context = { service: "membership", runDir, logger } as const;
-    const metrics = new Metrics("membership", 2);
+async function occupy(port: number) {
+  const other = createServer().listen(port, "127.0.0.1");
+  onTestFinished(() => void other.close());
+  await once(other, "listening");
+  return other;
+}
+
+describe("a service's health port", () => {
+  it("serves the four endpoints, with 503 and a reason if the service is not ready", async () => {
     let ok = false;
-    const readiness = () => ({ ok, message: "the bus is away" });
-    const killed = await serveHealth(context, { metrics, readiness: () => ({ ok: true, message: "" }) });
-    const successor = await serveHealth(context, { metrics, readiness });
-    expect(await queryHealth(runDir, "membership")).toMatchObject({
-      readiness: { ok: false, message: "the bus is away" },
-      runtime: process.version,
-      metrics: expect.stringContaining("process_resident_memory_bytes"),
-    });
+    const { health, get } = serve(await freePort(), () => ({ ok, message: ok ? "serving" : "no bus" }));
+    await health.opened;
+    expect(await get("/livez")).toEqual([200, '{"ok":true,"message":"the loop answers"}']);
+    expect(await get("/readyz")).toEqual([503, '{"ok":false,"message":"no bus"}']);
     ok = true;
-    expect((await queryHealth(runDir, "membership")).readiness.ok).toBe(true);
-    for (const server of [killed, successor]) server.close();
+    expect(await get("/readyz")).toEqual([200, '{"ok":true,"message":"serving"}']);
+    expect(await get("/version")).toEqual([
+      200,
+      expect.stringMatching(/^{"service":"membership","version":/),
+    ]);
+    expect(await get("/metrics")).toEqual([200, expect.stringContaining("process_resident_memory_bytes{")]);
   });
 
-  it("is reported as not running if nothing listens", async () => {
-    await expect(queryHealth(runDir, "journal")).rejects.toThrow("journal: it does not run.");
+  it("answers a failed readiness check with an error, and keeps serving", async () => {
+    const { health, get } = serve(await freePort(), () => {
+      throw new Error("a bug");
+    });
+    await health.opened;
+    expect((await get("/readyz"))[0]).toBe(500);
+    expect((await get("/livez"))[0]).toBe(200);
+  });
+
+  it("is reported while another program has it, and opened once that lets go", async () => {
+    const port = await freePort();
+    const other = await occupy(port);
+    const { health, log, get } = serve(port);
+    await until("the warning", () => log.length > 0);
+    expect(log).toMatchObject([{ code: "PORT_TAKEN", port, hint: expect.stringContaining("ss -ltnp") }]);
+    other.close();
+    expect(await health.opened).toBe(port);
+    expect((await get("/livez"))[0]).toBe(200);
+  });
+
+  it("does not hold up a stop while it is taken", async () => {
+    const port = await freePort();
+    await occupy(port);
+    const { health, log } = serve(port);
+    await until("the warning", () => log.length > 0);
+    await health.close();
+    expect(await health.opened).toBeNull();
   });
 });
 

@@ -3,18 +3,11 @@ import { createServer } from "node:net";
 import { randomBytes } from "node:crypto";
 import { dirname, join } from "node:path";
 import { findNode, loadConfiguration, parseConfiguration, refuseDangerous } from "@quorate/queries";
-import {
-  type ClusterConfig,
-  HEALTH_PORTS,
-  type NodeConfig,
-  type NodeId,
-  QuorateError,
-  SERVICES,
-} from "@quorate/contracts";
+import { type ClusterConfig, type NodeConfig, type NodeId, QuorateError, SERVICES } from "@quorate/contracts";
 import { decodeText, encodeText } from "@quorate/corosync-conf";
 import {
   BusCredentialsSchema,
-  DEFAULT_HEALTH_BASE,
+  healthPortOf,
   type NodeFile,
   lockDirectory,
   type ProcessIdentity,
@@ -111,10 +104,11 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
     );
   }
   for (const service of SERVICES) {
-    // The journal service listens on the health ports of all services.
+    // The journal of release 7f31c106 listens on the health ports of all services.
     if (running.has(service) || running.has("journal") || options.healthBase === 0) continue;
-    const port = HEALTH_PORTS[service] - DEFAULT_HEALTH_BASE + options.healthBase;
-    await refuseTaken("127.0.0.1", port, `${service}'s health port`, "--health-base");
+    const port = healthPortOf(service, options.healthBase);
+    // A service works without its health port, so this must not keep a rebooted host from rejoining.
+    await attempt(() => refuseTaken("127.0.0.1", port, `${service}'s health port`, "--health-base"), true);
   }
   return { config, programs, running, warnings };
 }

@@ -235,8 +235,9 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   });
   loop.start();
 
-  const health = await serveHealth(context, {
+  const health = serveHealth(context, {
     metrics,
+    delayMs: 0,
     readiness: () => {
       const stored = loop.state.storeProblem;
       if (!bus.connected) return { ok: false, message: "the local nats-server does not answer" };

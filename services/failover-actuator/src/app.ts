@@ -167,7 +167,7 @@ export async function startFailoverActuator(
   // This spawns a process, so it must not run while a gate waits for its renewal. A failure is ignored here, because it
   // recurs and is reported when the address is needed.
   await Promise.allSettled(config.clusterIps.map((ip) => drivers.address.prepare(ip)));
-  const health = await serveHealth(context, {
+  const health = serveHealth(context, {
     metrics,
     readiness: () => readiness(bus, actuator),
   });

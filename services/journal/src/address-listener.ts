@@ -1,10 +1,9 @@
 import { Server } from "node:https";
 import { networkInterfaces } from "node:os";
-import { type Logger, readConsoleEndpoints } from "@quorate/runtime";
+import { httpServer, type Logger, readConsoleEndpoints } from "@quorate/runtime";
 import type { FastifyInstance } from "fastify";
 import { AddressCertificate, type KeyPair } from "./address-certificate.ts";
 import type { ConsoleLoader } from "./console-loader.ts";
-import { httpServer } from "./http-server.ts";
 
 /** Serves the console over HTTPS on the cluster addresses that this host holds. Its API requires a login there. */
 export class AddressListener {
@@ -68,7 +67,7 @@ export class AddressListener {
   async #open(endpoint: string, pair: KeyPair): Promise<void> {
     const [host = "", port] = endpoint.split(" ");
     try {
-      const server = httpServer(pair);
+      const server = await httpServer(pair);
       this.#console.mount(server, "address");
       await server.listen({ host, port: Number(port) });
       this.#servers.set(endpoint, server);

@@ -11,13 +11,13 @@ import {
   pidFilePath,
   readPidFile,
   freeSpaceBytes,
+  serveHealth,
   type ServiceContext,
 } from "@quorate/runtime";
 import type { FastifyInstance } from "fastify";
 import { AddressListener } from "./address-listener.ts";
 import { ConsoleLoader } from "./console-loader.ts";
 import { JournalSocket } from "./store/socket.ts";
-import { HealthPorts } from "./health/ports.ts";
 import { Intake } from "./store/intake.ts";
 import { ClockWatch, FreeSpaceWatch, SupervisorWatch } from "./host-monitors.ts";
 import { previousEnd } from "./store/unclean-shutdown.ts";
@@ -151,15 +151,12 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
       ? { ok: true, message: "decisions are written down" }
       : { ok: false, message: `the disk refuses the journal: ${activeIntake.problem}` };
   const extend = (server: FastifyInstance) => consoleLoader.mount(server, "loopback");
-  const { healthBase } = context;
-  const ports = new HealthPorts({ runDir, healthBase, own: { metrics, readiness }, extend }, logger);
-  await ports.reconcile();
-  lifecycle.onStop("health", () => ports.close());
+  const health = serveHealth(context, { metrics, readiness, extend, delayMs: 0 });
+  lifecycle.onStop("health", () => health.close());
 
   const timer = setInterval(() => {
     runChecks();
     addressListener.reconcile();
-    void ports.reconcile();
   }, POLL_INTERVAL_MS);
   lifecycle.onStop("clock", () => clearInterval(timer));
 }

@@ -6,10 +6,9 @@ import { join } from "node:path";
 import { type Decision, JOURNAL_FILE, type Reason } from "@quorate/contracts";
 import { createLogin } from "@quorate/queries";
 import { JournalStore } from "@quorate/journal-file";
-import { healthOf, Metrics, writeRunFileSync } from "@quorate/runtime";
+import { createLogger, Metrics, serveHealth, writeRunFileSync } from "@quorate/runtime";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { ConsoleLoader } from "../src/console-loader.ts";
-import { type HealthServer, startHealthServer } from "../src/health/server.ts";
 
 const CLUSTER = `totem {
 version: 2
@@ -37,9 +36,9 @@ const NAME = "<img src=x onerror=alert(1)>";
 
 let directory: string;
 let loader: ConsoleLoader;
-let server: HealthServer;
+let server: { port: number; close(): Promise<void> };
 /** A server that behaves like the listener on a cluster address. */
-let network: HealthServer;
+let network: typeof server;
 const recorded: Reason[] = [];
 
 function decision(seq: number, message: string): Decision {
@@ -129,14 +128,19 @@ describe("the console of a node whose other services are down", () => {
       authkeyFile,
       record: (reason) => void recorded.push(reason),
     });
-    const serve = (listener: "loopback" | "address") =>
-      startHealthServer({
-        service: "journal",
-        port: 0,
-        health: () =>
-          healthOf({ metrics: new Metrics("journal", 4), readiness: () => ({ ok: true, message: "" }) }),
-        extend: (on) => loader.mount(on, listener),
-      });
+    const serve = async (listener: "loopback" | "address") => {
+      const logger = createLogger({ service: "journal", node: 4 });
+      const health = serveHealth(
+        { service: "journal", healthBase: 0, logger },
+        {
+          metrics: new Metrics("journal", 4),
+          readiness: () => ({ ok: true, message: "" }),
+          extend: (on) => loader.mount(on, listener),
+          delayMs: 0,
+        },
+      );
+      return { port: (await health.opened) ?? 0, close: () => health.close() };
+    };
     [server, network] = await Promise.all([serve("loopback"), serve("address")]);
   });
   afterAll(async () => {

@@ -199,7 +199,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   lifecycle.onStop("clock", () => clearInterval(housekeeping));
 
   exportMetrics(metrics, loop);
-  const health = await serveHealth(context, {
+  const health = serveHealth(context, {
     metrics,
     readiness: () => readiness(bus, loop, keys),
   });

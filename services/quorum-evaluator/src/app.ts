@@ -204,7 +204,7 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
   metrics.gauge("quorate_is_quorate", "1 while a quorum confirms this node (it has a lease)", [], (gauge) =>
     gauge.set(loop.quorum?.quorate === "yes" ? 1 : 0),
   );
-  const health = await serveHealth(context, {
+  const health = serveHealth(context, {
     metrics,
     readiness: () => {
       if (!bus.connected) return { ok: false, message: "the local bus is away" };

@@ -1,5 +1,6 @@
 import { flushCompileCache } from "node:module";
 import { QuorateError, type ServiceName } from "@quorate/contracts";
+import { loadFastify } from "../telemetry/http-server.ts";
 import { ReportQueue } from "../telemetry/report-queue.ts";
 import { saveCrashRecording } from "../recording/crash-recording.ts";
 import { LOCAL_SCHEMAS } from "../bus/local-topics.ts";
@@ -142,6 +143,7 @@ async function warmUpStart<Ready>(
   const context = loadServiceContext(service);
   // zod compiles a schema on its first use.
   for (const schema of Object.values(LOCAL_SCHEMAS)) schema.safeParse({});
+  await loadFastify();
   return warmUp?.(context);
 }
 

@@ -1,125 +1,118 @@
-/**
- * Each service reports its health on its own Unix socket in the run directory, and the journal serves the HTTP health
- * ports of all. An HTTP server in each service would double its memory and compete with the renewal of leases.
- */
-import { rmSync } from "node:fs";
-import { connect, createServer } from "node:net";
-import { join } from "node:path";
-import { QuorateError, type ServiceName } from "@quorate/contracts";
-import { z } from "zod";
-import type { Metrics } from "./metrics.ts";
-import type { ServiceContext } from "../process/service-context.ts";
+/** Each service answers its own health port, so that a probe depends on no other process. */
+import type { AddressInfo } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { HEALTH_PORTS, type ServiceName } from "@quorate/contracts";
+import type { FastifyInstance } from "fastify";
+import { DEFAULT_HEALTH_BASE, type ServiceContext } from "../process/service-context.ts";
 import { QUORATE_VERSION } from "../version.ts";
+import { httpServer, pause } from "./http-server.ts";
+import { Metrics } from "./metrics.ts";
 
 /** The result of a readiness check, with its reason. `facts` are passed through unchanged. */
-const HealthAnswerSchema = z.object({
-  ok: z.boolean(),
-  message: z.string(),
-  facts: z.record(z.string(), z.unknown()).optional(),
-});
-export type HealthAnswer = z.infer<typeof HealthAnswerSchema>;
+export interface HealthAnswer {
+  ok: boolean;
+  message: string;
+  facts?: Record<string, unknown>;
+}
 
-const HealthSchema = z.object({
-  version: z.string(),
-  /** The version of Node.js. */
-  runtime: z.string(),
-  readiness: HealthAnswerSchema,
-  /** The metrics in the Prometheus text format. */
-  metrics: z.string(),
-});
-export type Health = z.infer<typeof HealthSchema>;
-
-export interface HealthSource {
+export interface HealthOptions {
   metrics: Metrics;
   /**
    * Ready means that the bus is connected and the service's own condition holds. A node without quorum is still READY.
    */
   readiness: () => HealthAnswer;
+  /** Registers further routes on the port. */
+  extend?: (server: FastifyInstance) => void;
+  /** How long to wait before loading the HTTP server. A service on which no lease depends passes 0. */
+  delayMs?: number;
 }
 
-export function healthOf({ metrics, readiness }: HealthSource): Health {
-  return {
-    version: QUORATE_VERSION,
-    runtime: process.version,
-    readiness: readiness(),
-    metrics: metrics.text(),
-  };
+export interface HealthPort {
+  /** Resolves with the port once it is open, or with null if `close` came first. It never rejects. */
+  readonly opened: Promise<number | null>;
+  close(): Promise<void>;
 }
 
-const ANSWER_LIMIT_MS = 1000;
-const ANSWER_LIMIT_BYTES = 4_000_000;
+type HealthContext = Pick<ServiceContext, "service" | "healthBase" | "logger">;
 
-function socketPath(runDir: string, service: ServiceName): string {
-  return join(runDir, `health-${service}.sock`);
+const HOST = "127.0.0.1";
+/** A restarted service has renewed its lease by then, so loading the HTTP server does not compete with that. */
+const DELAY_MS = 500;
+const RETRY_MS = 2000;
+/** A client that leaks connections must not use up the file descriptors that the service needs for its work. */
+const CONNECTION_LIMIT = 512;
+
+/** With a base of 0 the result is 0, which stands for any free port. */
+export function healthPortOf(service: ServiceName, healthBase: number): number {
+  return healthBase === 0 ? 0 : HEALTH_PORTS[service] - DEFAULT_HEALTH_BASE + healthBase;
 }
 
 /**
- * Sends the service's health to each client that connects, then closes the connection. It replaces a stale socket file.
+ * Serves /livez, /readyz (200 or 503, JSON with a message), /metrics (Prometheus text) and /version. It returns at once
+ * and opens the port in the background. A port that cannot be opened is logged and retried, and never stops the service.
  */
-export async function serveHealth(
-  { service, runDir, logger }: Pick<ServiceContext, "service" | "runDir" | "logger">,
-  source: HealthSource,
-): Promise<{ close(): void }> {
-  const path = socketPath(runDir, service);
-  const server = createServer((socket) => {
-    socket.on("error", () => undefined);
-    try {
-      socket.end(JSON.stringify(healthOf(source)));
-    } catch (error) {
-      // A health query must never crash a process that renews leases.
-      logger.warn(
-        { error: (error as Error).message },
-        "a question for this service's health came to nothing",
-      );
-      socket.destroy();
+export function serveHealth(context: HealthContext, options: HealthOptions): HealthPort {
+  const { service, healthBase, logger } = context;
+  const port = healthPortOf(service, healthBase);
+  const closing = new AbortController();
+  const waited = (ms: number) => sleep(ms, true, { signal: closing.signal }).catch(() => false);
+  let server: FastifyInstance | undefined;
+
+  const open = async (): Promise<number | null> => {
+    let reported: string | undefined;
+    for (let waitMs = options.delayMs ?? DELAY_MS; await waited(waitMs); waitMs = RETRY_MS) {
+      try {
+        server ??= await healthServer(service, options);
+        await server.listen({ host: HOST, port });
+        if (reported !== undefined) logger.info({ port }, `The health port ${port} is open now.`);
+        return (server.server.address() as AddressInfo).port;
+      } catch (error) {
+        const { message, ...fields } = problemOf(error as NodeJS.ErrnoException, port);
+        if (message !== reported) logger.warn({ ...fields, port }, message);
+        reported = message;
+      }
     }
-  });
-  rmSync(path, { force: true });
-  await new Promise<void>((resolve) => {
-    server.on("error", (error) => {
-      logger.warn({ error: error.message }, "this service's health cannot be asked");
-      resolve();
-    });
-    server.listen(path, resolve);
-  });
-  return { close: () => server.close() };
-}
-
-/** Throws QuorateError REQUEST_TIMEOUT if the service is not running, hangs or sends an invalid answer. */
-export async function queryHealth(runDir: string, service: ServiceName): Promise<Health> {
-  const text = await new Promise<string>((resolve, reject) => {
-    const socket = connect(socketPath(runDir, service));
-    const fail = (why: string) => {
-      clearTimeout(limit);
-      socket.destroy();
-      reject(noAnswer(service, why));
-    };
-    const limit = setTimeout(() => fail("it does not answer"), ANSWER_LIMIT_MS);
-    let received = "";
-    socket.setEncoding("utf8");
-    socket.on("data", (part: string) => {
-      received += part;
-      if (received.length > ANSWER_LIMIT_BYTES) fail("its answer is too long");
-    });
-    socket.on("error", () => fail("it does not run"));
-    socket.on("end", () => {
-      clearTimeout(limit);
-      resolve(received);
-    });
-  });
-  const parsed = HealthSchema.safeParse(parse(text));
-  if (!parsed.success) throw noAnswer(service, "its answer has an unexpected format");
-  return parsed.data;
-}
-
-function noAnswer(service: ServiceName, why: string): QuorateError {
-  return new QuorateError("REQUEST_TIMEOUT", `${service}: ${why}.`, `See: quorate log ${service}`);
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
     return null;
-  }
+  };
+  const opened = open();
+  return {
+    opened,
+    async close() {
+      closing.abort();
+      await opened;
+      await server?.close();
+    },
+  };
+}
+
+async function healthServer(service: ServiceName, options: HealthOptions): Promise<FastifyInstance> {
+  const { metrics, readiness, extend } = options;
+  const server = await httpServer();
+  server.server.maxConnections = CONNECTION_LIMIT;
+  server.get("/livez", () => ({ ok: true, message: "the loop answers" }));
+  server.get("/readyz", (_request, reply) => {
+    const answer = readiness();
+    return reply.code(answer.ok ? 200 : 503).send(answer);
+  });
+  server.get("/metrics", (_request, reply) => reply.type(Metrics.contentType).send(metrics.text()));
+  server.get("/version", () => ({ service, version: QUORATE_VERSION, node: process.version }));
+  extend?.(server);
+  await pause();
+  return server;
+}
+
+function problemOf(
+  error: NodeJS.ErrnoException,
+  port: number,
+): { message: string; code?: string; hint?: string } {
+  const outcome = "The service works without its health port, and keeps trying to open it.";
+  if (error.code !== "EADDRINUSE")
+    return { message: `Port ${port} cannot be opened: ${error.message}. ${outcome}` };
+  return {
+    code: "PORT_TAKEN",
+    message: `Another program listens on ${HOST} port ${port}. ${outcome}`,
+    hint:
+      `Find it with: ss -ltnp 'sport = :${port}'. Stop it, or give Quorate other ports with --health-base. ` +
+      "The journal of an earlier version releases the port when the upgrade replaces it.",
+  };
 }
