@@ -83,7 +83,7 @@ describe("the rules for changing a running cluster", () => {
     };
     expect(objection({ ...before, notHonoured: [entry] })).toMatchObject({
       code: "CONFIG_INVALID",
-      hint: "Add a voter.",
+      hint: entry.hint,
     });
     expect(objection({ ...before, notHonoured: [{ ...entry, dangerous: false }] })).toBeNull();
   });

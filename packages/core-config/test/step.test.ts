@@ -102,7 +102,11 @@ describe("a master", () => {
     expect(store.propose(1, configText(1, nodes, "a"))).toEqual([]);
     store.nowUs += 5_000_000;
     expect(store.committed({ ...leading, joint: true })).toMatchObject([
-      { kind: "answer", id: 1, result: { message: expect.stringContaining("is not complete yet") } },
+      {
+        kind: "answer",
+        id: 1,
+        result: { ok: false, code: "REQUEST_TIMEOUT", hint: expect.stringContaining("JOINT") },
+      },
     ]);
     expect(store.propose(2, configText(1, nodes, "a"))).toEqual([]);
     expect(store.committed(leading)).toMatchObject([{ kind: "persist" }]);

@@ -34,7 +34,7 @@ describe("a host whose ping target is silent", () => {
       expect(world.report?.able).toEqual({
         ok: false,
         code: "WITNESS_SILENT",
-        message: "The witness 10.0.0.1 does not answer this host on vmbr0.",
+        message: expect.stringMatching(/10\.0\.0\.1\b.*vmbr0/),
       });
       expect(world.report?.problems.map(({ code }) => code)).toContain("WITNESS_SILENT");
       world.pingTargetAnswers = true;

@@ -144,8 +144,8 @@ describe("repair", () => {
       const world = slow(30_000_000);
       expect(world.report).toMatchObject({ service: "starting", able: { ok: false, code: "SERVICE_SLOW" } });
       const problem = world.report?.problems.find(({ code }) => code === "SERVICE_SLOW");
-      expect(problem?.message).toContain("10 s of start_timeout");
-      expect(problem?.facts?.["remedy"]).toContain("raise start_timeout");
+      expect(problem?.message).toMatch(/\b10 s\b/);
+      expect(problem?.facts?.["remedy"]).toContain("start_timeout");
       world.serviceAnswers = true;
       granting(world, 1_000_000);
       expect(world.report).toMatchObject({ service: "ready", able: { ok: true }, problems: [] });

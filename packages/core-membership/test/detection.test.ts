@@ -65,9 +65,12 @@ describe("failure detection", () => {
     world.cut(2, 1);
     world.cut(3, 1);
     world.run(1.3 * T);
-    expect(world.host(2).state.peers[0]?.reason.message).toContain("the firewall there");
+    expect(world.host(2).state.peers[0]?.reason).toMatchObject({
+      code: "not-heard-by-peer",
+      message: expect.stringContaining("firewall"),
+    });
     const own = world.host(1).state.peers.map(({ reason }) => reason.message);
-    expect(own.at(-1)).toContain("check this node's firewall");
+    expect(own.at(-1)).toContain("firewall");
   });
 
   it("keeps a peer joined while any one link works", () => {

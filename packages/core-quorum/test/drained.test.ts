@@ -53,8 +53,10 @@ describe("a drained host", () => {
 
   it("is not reported as healthy again when the drain ends, because it was never unhealthy", () => {
     const drained = { code: DRAINED, message: "Node 4 is drained.", refusesWrites: false } as const;
-    expect(changeOfHealth(drained, null)?.message).toBe(
-      "This host is no longer drained and may become master again.",
-    );
+    expect(changeOfHealth(drained, null)).toEqual({
+      code: "HOST_WELL",
+      message: expect.stringContaining("drained"),
+    });
+    expect(changeOfHealth(drained, null)?.message).not.toContain("healthy");
   });
 });

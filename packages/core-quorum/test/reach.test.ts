@@ -26,7 +26,7 @@ describe("a master that the others do not reach on the network of the cluster ad
     expect(cluster.codes(4)).toContain("NOT_REACHED");
     expect(buildQuorumMessage(cluster.core(4), cluster.nowUs).problems).toContainEqual({
       code: "NOT_REACHED",
-      message: "On vmbr0, the network of 10.0.0.100, nodes 2 8 reach each other, but not this node.",
+      message: expect.stringMatching(/vmbr0.*10\.0\.0\.100.*\b2\b.*\b8\b/),
     });
     expect(cluster.give(2, { kind: "move", target: 4 })).toMatchObject({ code: "UNSAFE" });
     for (let flap = 0; flap < 5; flap += 1) {

@@ -17,8 +17,13 @@ function settled(): TestCluster {
   return cluster;
 }
 
-function why(cluster: TestCluster, id: number): string {
-  return buildQuorumMessage(cluster.core(id), cluster.nowUs).reason.message;
+function why(cluster: TestCluster, id: number) {
+  return buildQuorumMessage(cluster.core(id), cluster.nowUs).reason;
+}
+
+/** Matches a message that repeats what keeps the node from standing for election. */
+function standBlockerOf(cluster: TestCluster, id: number): unknown {
+  return expect.stringContaining(cluster.core(id).standBlocker?.message ?? expect.unreachable());
 }
 
 describe("the reason that a node gives for its state", () => {
@@ -27,7 +32,7 @@ describe("the reason that a node gives for its state", () => {
     cluster.kill(2);
     cluster.kill(8);
     cluster.runUntil(() => cluster.masters().length === 0, 1500);
-    expect(why(cluster, 4)).toBe("The master lease of term 1 expired: no quorum answers this master.");
+    expect(why(cluster, 4)).toMatchObject({ code: "NO_LEASE", message: expect.stringMatching(/term 1\b/) });
   });
 
   test("a suspended node reports that it has no lease, and what keeps it from standing", () => {
@@ -35,29 +40,28 @@ describe("the reason that a node gives for its state", () => {
     cluster.kill(2);
     cluster.kill(4);
     cluster.run(2500);
-    expect(why(cluster, 8)).toBe(
-      "No quorum has confirmed this node lately. " +
-        "Votes within reach: 1, needed: 2. A node that has lost its stored votes has none.",
-    );
+    expect(cluster.core(8).standBlocker).toMatchObject({
+      code: "NO_QUORUM",
+      message: expect.stringMatching(/\b1\b.*\b2\b/),
+    });
+    expect(why(cluster, 8)).toMatchObject({ code: "NO_QUORUM", message: standBlockerOf(cluster, 8) });
   });
 
   test("a member without a master reports that automatic failover is off", () => {
     const cluster = settled();
-    expect(why(cluster, 2)).toBe("Node 4 is master, and this node follows it.");
+    expect(why(cluster, 2)).toMatchObject({ code: "SLAVE", facts: { follows: 4 } });
     for (const id of [2, 8])
       cluster.give(id, { kind: "disarmed", disarmed: true, until: "2030-01-01T00:00:00Z" });
     cluster.kill(4);
     cluster.run(2500);
-    expect(why(cluster, 2)).toBe(
-      "A master has to be elected. Automatic failover is off: only the last master, or a node that it names, may become master.",
-    );
+    expect(why(cluster, 2)).toMatchObject({ code: "DISARMED", message: standBlockerOf(cluster, 2) });
   });
 
   test("an ordered handover gives the reason of the order", () => {
     const cluster = settled();
     expect(cluster.give(4, { kind: "move", target: 8 })).toBeNull();
     expect(cluster.core(4).closing).not.toBeNull();
-    expect(why(cluster, 4)).toContain("node 8");
+    expect(why(cluster, 4).message).toContain("node 8");
   });
 });
 
@@ -65,5 +69,6 @@ test("a change of the token is not described as a change of votes", () => {
   const cluster = settled();
   cluster.store(4, 4, { ...makeConfig(three), configVersion: 2, tokenMs: 900 });
   const stored = cluster.reasons.findLast(({ reason }) => reason.code === "CONFIG_STORED");
-  expect(stored?.reason.message).toContain("It changes the token, so the old quorum has to agree as well");
+  expect(stored?.reason).toMatchObject({ message: expect.stringContaining("token"), facts: { joint: true } });
+  expect(stored?.reason.message).not.toContain("votes");
 });

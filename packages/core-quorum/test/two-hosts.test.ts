@@ -111,7 +111,10 @@ describe("two hosts without a third vote", () => {
     cluster.give(1, { kind: "stored", ref: cluster.core(1).durable.stored, from: null, config: configOf(2) });
     cluster.run(12_000);
     expect(proofRequest(cluster, 1)).toBeUndefined();
-    expect(cluster.core(1).standBlocker?.message).toContain("waits for node 2: it has not been in contact");
+    expect(cluster.core(1).standBlocker).toMatchObject({
+      code: "NO_QUORUM",
+      message: expect.stringMatching(/node 2\b.*boot/),
+    });
     expect(cluster.masters()).toEqual([2]);
 
     cluster.member(1).deafTo.clear();

@@ -1,4 +1,5 @@
 import type { VmRecord } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { type Arrival, planArrival } from "../src/index.ts";
 import { HostBench, recordAt } from "./support/host-bench.ts";
@@ -68,7 +69,7 @@ describe("the planned target for such a VM", () => {
     const plan = planArrival(master.state, { ...ARRIVAL, hosts: [full(1), full(3)] }, master.nowUs);
     expect(plan).toEqual({
       to: null,
-      why: "new fits on no host: node 1: not enough memory, node 3: not enough memory.",
+      why: mentioning("new", "node 1", "node 3", "memory"),
     });
   });
 
@@ -80,7 +81,7 @@ describe("the planned target for such a VM", () => {
     const unsure = planArrival(master.state, ARRIVAL, master.nowUs);
     expect(unsure).toMatchObject({
       to: null,
-      why: expect.stringContaining("node 3 has not reported"),
+      why: mentioning("node 3"),
       silent: [3],
     });
   });

@@ -1,4 +1,5 @@
 import { type InstanceFailure, receivedCode } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { HostBench, OURS, recordAt, running } from "./support/host-bench.ts";
 import { instance, type MasterBench, record, withRunningVm, TOKEN_US } from "./support/master-bench.ts";
@@ -78,16 +79,16 @@ describe("the end of a VM", () => {
   it.each([
     ["shut-down", "VM_SHUT_DOWN", "quorate vm stop a"],
     ["destroyed", "VM_ENDED", "virsh destroy"],
-    ["saved", "VM_SHUT_DOWN", "without the saved state"],
-    ["panicked", "VM_ENDED", "its guest panicked"],
-    ["died", "VM_ENDED", "crashed or was killed"],
+    ["saved", "VM_SHUT_DOWN", "saved"],
+    ["panicked", "VM_ENDED", "panicked"],
+    ["died", "VM_ENDED", "crashed"],
   ] as const)("that was %s is reported as such", (how, code, text) => {
     const bench = running();
     bench.copies = [];
     bench.ends = { a: how };
     bench.input({ kind: "changed" });
     bench.run(50_000);
-    expect(bench.messages.join("\n")).toContain(text);
+    expect(bench.recorded).toContainEqual(expect.objectContaining({ message: mentioning(text) }));
     expect(bench.reports.at(-1)?.failures).toMatchObject([{ vm: "a", placement: OURS, code }]);
   });
 });

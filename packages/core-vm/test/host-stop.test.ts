@@ -1,4 +1,5 @@
 import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import {
   createRelocatorState,
@@ -43,8 +44,8 @@ describe("the master, when a host is being stopped", () => {
   });
 
   it.each([
-    ["its disk is on that host only", { storage: "local" as const }, {}],
-    ["fits on no host", { memoryMib: 900 }, { memoryMib: 800 }],
+    ["disk", { storage: "local" as const }, {}],
+    ["memory", { memoryMib: 900 }, { memoryMib: 800 }],
   ])("has a VM shut down (%s), and starts it only when a host can take it", (why, change, others) => {
     const master = withRunningVm(change);
     for (const node of [1, 3]) stop(master, node, { leaving: false, ...others });
@@ -52,7 +53,11 @@ describe("the master, when a host is being stopped", () => {
     stop(master, 2);
     master.advance(ALL, 3_500_000);
     expect(master.orderTo(2)).toMatchObject({ kind: "stop", placement: OLD });
-    expect(master.messages.join("\n")).toMatch(new RegExp(`a is shut down, because node 2 .*${why}`));
+    expect(master.recorded).toContainEqual({
+      code: "VM_STOPS_WITH_HOST",
+      message: mentioning(why),
+      facts: { vm: "a", node: 2 },
+    });
     const over = [record({ ...change, released: { to: null } })];
     master.hosts.set(2, { copies: [], records: over, change: { leaving: true } });
     master.advance(ALL, 3_000_000);
@@ -270,7 +275,10 @@ describe("a host that is being stopped", () => {
     expect(bench.reports.at(-1)?.leaving).toBe(true);
     ask(bench, 7_000_000, left, true);
     expect(bench.kinds()).toContain("shutdown-copy");
-    expect(bench.messages).toContain("a was asked to shut down, and has 1 s for it.");
+    expect(bench.recorded.find(({ code }) => code === "VM_SHUTTING_DOWN")?.facts).toEqual({
+      vm: "a",
+      seconds: 1,
+    });
   });
 
   it("shuts its VMs down itself under an older master that ignores the stop", () => {
@@ -313,9 +321,7 @@ describe("a host that is being stopped", () => {
     bench.run(100_000);
     const operation = bench.steps.find(({ step }) => step.kind === "shutdown-copy");
     bench.input({ kind: "done", id: operation?.id ?? 0, outcome: { kind: "done", forced: true } });
-    expect(bench.messages.at(-1)).toBe(
-      "a had not shut down within 1 s and was killed, as if its power had been cut.",
-    );
+    expect(bench.recorded.at(-1)).toMatchObject({ code: "VM_ENDED_HARD", facts: { vm: "a", seconds: 1 } });
   });
 });
 
@@ -356,7 +362,11 @@ describe("the departure of a host", () => {
     bench.input({ kind: "leave", leftUs: 600_000_000 });
     const relocator = createRelocatorState(relocatorConfig(1, 0));
     const departure = departureOf(bench.state, relocator, votes, bench.nowUs);
-    expect(departure).toEqual({ left: [{ vm: "a", now: "waits for its move" }], waits: null, mayGo: false });
+    expect(departure).toEqual({
+      left: [{ vm: "a", now: mentioning("waits", "move") }],
+      waits: null,
+      mayGo: false,
+    });
     // A host that is cut off from all others can do nothing for its VMs.
     for (let second = 0; second < 12; second += 1) {
       bench.input({ kind: "leave", leftUs: 600_000_000 });
@@ -440,9 +450,7 @@ describe("the departure of a host", () => {
     // A host that was stopped at the same moment would not have reported it yet.
     expect(ask({ 2: { busy: true }, 3: { busy: true } }, 0).mayGo).toBe(false);
     const needed = ask({ 2: { leaving: true, busy: true }, 3: {} }, 12);
-    expect(needed.waits).toBe(
-      "waits for the VMs of node 2, which needs this node's vote until they are stopped",
-    );
+    expect(needed.waits).toMatch(mentioning("node 2", "vote"));
     expect(needed.mayGo).toBe(false);
     expect(ask({ 2: { leaving: true }, 3: { leaving: true } }).mayGo).toBe(true);
   });

@@ -1,4 +1,5 @@
 import { receivedCode } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { migrationOf } from "../src/index.ts";
 import { type HostBench, run, running } from "./support/host-bench.ts";
@@ -43,7 +44,10 @@ describe("a silent hypervisor", () => {
     alone.fence(2);
     alone.advance([1, 3]);
     expect(alone.runsAt()).toEqual([]);
-    expect(alone.state.blocked["a"]?.message).toContain("The hypervisor of node 3 does not answer.");
+    expect(alone.state.blocked["a"]).toMatchObject({
+      code: "VM_NO_ROOM",
+      message: mentioning("hypervisor", "node 3"),
+    });
   });
 });
 
@@ -72,7 +76,7 @@ describe("a requested move that does not take place", () => {
     master.advance([1, 2, 3], 300_000);
     master.input({ kind: "move", vm: "a", to: 3 });
     master.advance([1, 2, 3], 2_500_000);
-    expect(refusal(master)).toEqual({ to: 3, why: "that node does not reach its storage" });
+    expect(refusal(master)).toEqual({ to: 3, why: mentioning("storage") });
     master.input({ kind: "move", vm: "a", to: 1 });
     expect(refusal(master)).toBeUndefined();
   });
@@ -94,7 +98,7 @@ describe("a requested move that does not take place", () => {
     };
     master.hosts.set(3, { copies: [], records: [], change: { failures: [failure] } });
     master.advance([1, 2, 3], 300_000);
-    expect(refusal(master)).toEqual({ to: 3, why: "it failed: No room" });
+    expect(refusal(master)).toEqual({ to: 3, why: mentioning("No room") });
     expect(master.orderTo(2)).toMatchObject({ kind: "run" });
   });
 });

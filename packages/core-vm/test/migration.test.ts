@@ -1,4 +1,5 @@
 import type { MigrationProgress, NodeId, Processor, PlacementName, VmRecord } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { OPEN_POLICY } from "../src/index.ts";
 import { stallHint } from "../src/agent/migration.ts";
@@ -305,8 +306,7 @@ describe("a VM with a passed-through host CPU", () => {
     causes[name]?.(master);
     master.advance(ALL, 5 * SECOND_US);
     expect([receivers(master), master.orderTo(2)?.kind]).toEqual([[], order]);
-    if (order === "run")
-      expect(master.state.blocked["a"]?.message).toContain("node 1 lacks the processor features avx");
+    if (order === "run") expect(master.state.blocked["a"]?.message).toMatch(mentioning("node 1", "avx"));
   });
 
   it.each([

@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { expect, it } from "vitest";
 import { planCutOff } from "../src/index.ts";
 import { instance, type MasterBench, record, withRunningVm } from "./support/master-bench.ts";
@@ -19,9 +20,10 @@ function cutOff(others: number[], storageGone: string[] = []): MasterBench {
 it("migrates a VM from a host that is cut off on its bridge to one that is not", () => {
   const master = cutOff([1]);
   expect(master.orderTo(3)).toMatchObject({ kind: "incoming", from: 2 });
-  expect(master.messages.join()).toContain(
-    "from node 2 to node 3, because it cannot be reached there on vmbr0",
-  );
+  expect(master.recorded.find(({ code }) => code === "VM_MOVING")).toMatchObject({
+    message: mentioning("vmbr0"),
+    facts: { vm: "a", from: 2, to: 3 },
+  });
 });
 
 it("forecasts where the VM would go, without changing the state", () => {

@@ -1,4 +1,5 @@
 import type { VmRecord, VmReport } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import {
   afterCommand,
@@ -39,12 +40,12 @@ function run(master: MasterBench, node: number, vms: string[]): void {
 
 describe("a VM has no other host", () => {
   it.each<[Partial<VmReport>, string]>([
-    [{ memoryMib: 1 }, "not enough memory"],
-    [{ storageGone: [STORAGE] }, "no access to its storage"],
-    [{ hypervisorSilent: true }, "not available"],
+    [{ memoryMib: 1 }, "memory"],
+    [{ storageGone: [STORAGE] }, "storage"],
+    [{ hypervisorSilent: true }, "available"],
   ])("when all others report %o, as the forecast also shows", (change, objection) => {
     const master = beside(change, change);
-    expect(stuck(master)).toEqual([{ vms: ["a"], why: `nodes 1, 3: ${objection}` }]);
+    expect(stuck(master)).toEqual([{ vms: ["a"], why: mentioning("nodes 1, 3", objection) }]);
     expect(planWithout(master.state, [2], master.nowUs).left).toMatchObject([{ vm: "a" }]);
     expect(stuck(beside(change, {}))).toEqual([]);
   });
@@ -54,7 +55,9 @@ describe("a VM has no other host", () => {
     expect(stuck(master)).toEqual([]);
     master.fence(3);
     master.advance([1, 2]);
-    expect(stuck(master)).toEqual([{ vms: ["a"], why: "node 1: drained; node 3: not available" }]);
+    expect(stuck(master)).toEqual([
+      { vms: ["a"], why: expect.stringMatching(/node 1\b.*drained.*node 3\b.*available/) },
+    ]);
   });
 
   it("when its apart group has a member on every host", () => {

@@ -146,6 +146,10 @@ describe("plan", () => {
     ];
     const vm = { vm: "big", memoryMib: 100, vcpus: 1, prio: 0, at: null, only: null, avoid: [] };
     const { left } = plan(nodes, [vm], { ...OPEN_POLICY, blocked: [2] });
-    expect(left.get("big")?.message).toBe("big fits on no host: node 1: not enough memory, node 2: drained.");
+    expect(left.get("big")).toMatchObject({
+      code: "VM_NO_ROOM",
+      message: expect.stringMatching(/node 1\b.*memory.*node 2\b.*drained/),
+      facts: { vm: "big" },
+    });
   });
 });

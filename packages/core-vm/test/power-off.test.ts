@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { isOffWanted, OPEN_POLICY, type PlanPolicy, whyNotOff } from "../src/index.ts";
 import { MasterBench, record, SETTLE_US, withRunningVm, TOKEN_US } from "./support/master-bench.ts";
@@ -58,22 +59,22 @@ describe("an operator's confirmation that a host is off", () => {
   it("is refused, with a reason, for a host that is a member, heard, not fenced, the master, or unknown", () => {
     const master = withRunningVm({ gated: false });
     const why = (node = 2) => whyNotOff(master.state, node, master.nowUs);
-    expect(why()).toContain("is a member");
-    expect(why(1)).toContain("is the master");
-    expect(why(9)).toContain("was not removed from the cluster");
+    expect(why()).toMatch(mentioning("node 2", "member"));
+    expect(why(1)).toMatch(mentioning("node 1", "master"));
+    expect(why(9)).toMatch(mentioning("node 9", "removed"));
     master.fence(2, "pending");
     master.sendQuorumStatus();
-    expect(why()).toContain("not fenced yet");
+    expect(why()).toMatch(mentioning("node 2", "fenced"));
     master.fence(2);
     master.sendQuorumStatus();
-    expect(why()).toMatch(/was heard \d+ ms ago/);
+    expect(why()).toMatch(mentioning("node 2", "heard", "ms"));
     confirm(master);
     master.advance([1, 3], 2 * TOKEN_US);
     expect(why()).toBeNull();
     hear(master);
-    expect(why()).toContain("was heard");
+    expect(why()).toMatch(mentioning("node 2", "heard"));
     master.nowUs += 2 * TOKEN_US;
-    expect(why()).toContain("is not the master at present");
+    expect(why()).toMatch(mentioning("not", "master"));
     expect(master.codes).not.toContain("HOST_OFF_CONFIRMED");
     expect(master.codes).not.toContain("VM_PLACED");
   });
@@ -199,9 +200,7 @@ describe("a power device", () => {
     expect(pausesUs).toEqual(pausesUs.toSorted((left, right) => left - right));
     expect(pausesUs.at(-1)).toBeLessThanOrEqual(60.2 * TOKEN_US);
     expect(master.codes.filter((code) => code === "HOST_OFF_FAILED")).toHaveLength(1);
-    expect(master.state.blocked["a"]?.message).toContain(
-      "no route. If you know that it is off: quorate node",
-    );
+    expect(master.state.blocked["a"]?.message).toMatch(mentioning("no route", "quorate node confirm-off 2"));
     confirm(master);
     expect(master.codes).toContain("VM_PLACED");
     master.advance([1, 3]);

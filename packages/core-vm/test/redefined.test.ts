@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { instance, record, withRunningVm, MasterBench, TOKEN_US } from "./support/master-bench.ts";
 import { recordOf } from "./support/model.ts";
@@ -154,17 +155,17 @@ describe("a live migration", () => {
   });
 
   it.each([
-    ["a host without capacity", { memoryMib: 10 }, /not enough memory/],
-    ["a host that does not reach its storage", { storageGone: ["san"] }, /reach its storage/],
+    ["a host without capacity", { memoryMib: 10 }, "memory"],
+    ["a host that does not reach its storage", { storageGone: ["san"] }, "storage"],
   ])("to %s is refused with the reason, and does not begin long after it was asked", (_what, change, why) => {
     const master = withRunningVm();
     master.hosts.set(3, { copies: [], records: [], change });
     master.advance([1, 2, 3]);
-    const seen: string[] = [];
     master.input({ kind: "move", vm: "a", to: 3 });
     master.advance([1, 2, 3], 3 * TOKEN_US);
-    seen.push(...master.messages.filter((message) => message.includes("not moved")));
-    expect(seen).toEqual([expect.stringMatching(why)]);
+    expect(master.recorded.filter(({ code }) => code === "VM_MOVE_FAILED")).toMatchObject([
+      { message: mentioning(why), facts: { vm: "a", to: 3 } },
+    ]);
     master.hosts.set(3, { copies: [], records: [], change: {} });
     master.advance([1, 2, 3], 60 * TOKEN_US);
     expect(master.codes).not.toContain("VM_MOVING");

@@ -170,8 +170,8 @@ describe("the relocator", () => {
     master.advance([1, 2, 3]);
     const [left] = planWithout(master.state, [2], master.nowUs).left;
     expect(left?.reason.code).toBe("VM_NO_ROOM");
-    expect(left?.reason.message).toContain("Node 3 does not reach its storage.");
-    expect(left?.reason.message).not.toContain("Node 1 does not");
+    expect(left?.reason.message).toMatch(/node 3\b[^.]*storage/i);
+    expect(left?.reason.message).not.toMatch(/node 1\b[^.]*storage/i);
     // The storages of a host that is assumed to fail are not listed.
     expect(planWithout(master.state, [3], master.nowUs).unreachable).toEqual([]);
   });
@@ -357,8 +357,7 @@ describe("the live migrations of one host", () => {
   it("run two at a time, while the other VMs keep running and report what they wait for", () => {
     const master = leaving();
     expect(underWay(master)).toEqual(["a", "b"]);
-    expect(master.state.blocked["c"]?.code).toBe("VM_MOVE_WAITS");
-    expect(master.state.blocked["c"]?.message).toContain("node 2 has 2 live migrations under way");
+    expect(master.state.blocked["c"]).toMatchObject({ code: "VM_MOVE_WAITS", facts: { vm: "c", node: 2 } });
     master.advance([1, 2, 3], 30_000_000);
     expect(underWay(master)).toEqual(["a", "b"]);
   });

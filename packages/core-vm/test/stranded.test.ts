@@ -74,7 +74,11 @@ describe("a master", () => {
   it("has a stranded VM destroyed, and starts it on a host that reaches its storage once nothing is left of it", () => {
     const master = stranded([1, 2]);
     expect(master.orderTo(2)).toMatchObject({ kind: "destroy", owner: 3, forget: false });
-    expect(master.messages.join()).toContain("to be started on node 3");
+    expect(master.recorded.find(({ code }) => code === "VM_STRANDED")?.facts).toEqual({
+      vm: "a",
+      from: 2,
+      to: 3,
+    });
     master.advance([1, 2, 3], 5_000_000);
     expect(master.runsAt()).toEqual([]);
     master.hosts.set(2, {

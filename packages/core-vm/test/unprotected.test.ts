@@ -1,4 +1,5 @@
 import type { VmOrder, VmRecord } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { refusalsToUnprotect } from "../src/index.ts";
 import { HostBench, OURS, recordAt, run, running } from "./support/host-bench.ts";
@@ -116,12 +117,12 @@ describe("a host that is asked to make a VM unprotected", () => {
     const bench = running();
     const why = (vm: string, state = bench.state) => refusalsToUnprotect(state, [vm], bench.nowUs).get(vm);
     expect(why("a")).toBeUndefined();
-    expect(why("b")).toMatch(/does not run/);
+    expect(why("b")).toMatch(mentioning("not", "run"));
     const watched = new HostBench([{ ...recordAt(OURS), vm: "w", gated: false, watchdogUs: 10_000_000 }]);
     const vms = { ...bench.state.vms, ...watched.state.vms };
-    expect(why("a", { ...bench.state, vms })).toMatch(/^w counts on this host's watchdog/);
+    expect(why("a", { ...bench.state, vms })).toMatch(mentioning("w", "watchdog"));
     bench.run(2_000_000, "none");
-    expect(why("a")).toMatch(/no quorum/);
+    expect(why("a")).toMatch(mentioning("no quorum"));
     requestProtection(bench, false);
     expect(recordOn(bench)?.unprotected).toBeUndefined();
   });

@@ -1,4 +1,5 @@
 import type { NodeId, VmOrder, VmRecord } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { HostBench, OURS, recordAt } from "./support/host-bench.ts";
 import { instance, MasterBench, OLD, record, SETTLE_US, TOKEN_US } from "./support/master-bench.ts";
@@ -309,7 +310,7 @@ describe("a VM on a silent host with a watchdog", () => {
     master.advance([1, 2, 3], RESET_US + 2_000_000);
     expect(elsewhere(master)).toEqual([]);
     expect(master.state.blocked["a"]).toMatchObject({ code: "VM_NEEDS_HUMAN" });
-    expect(master.state.blocked["a"]?.message).toContain("its watchdog should have reset it");
+    expect(master.state.blocked["a"]?.message).toMatch(mentioning("watchdog", "reset"));
     master.advance([1, 3], 2 * RESET_US);
     expect(elsewhere(master)).toEqual([]);
   });

@@ -3,3 +3,4 @@ export { SEED, seriesLength } from "./series.ts";
 export { until } from "./until.ts";
 export { CLUSTER_CONF } from "./cluster-conf.ts";
 export { temporaryDirectory } from "./temporary-directory.ts";
+export { mentioning } from "./mentioning.ts";

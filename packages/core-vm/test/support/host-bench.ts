@@ -30,7 +30,6 @@ export class HostBench {
   done: VmStep[] = [];
   reports: VmReport[] = [];
   reasons: string[] = [];
-  messages: string[] = [];
   recorded: ReceivedReason[] = [];
   clean: number | null = null;
   /** What the fake hypervisor and kernel report when they are inspected. */
@@ -71,7 +70,6 @@ export class HostBench {
     this.wakeAtUs = result.wakeAtUs;
     this.clean = result.state.cleanUnderTerm;
     this.reasons.push(...result.reasons.map(({ code }) => code));
-    this.messages.push(...result.reasons.map(({ message }) => message));
     this.recorded.push(...result.reasons);
     for (const effect of result.effects) {
       if (effect.kind === "report") this.reports.push(effect.report);

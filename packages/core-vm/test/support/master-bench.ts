@@ -35,7 +35,6 @@ export class MasterBench {
   /** The requests that only asked a power device for its host's state. */
   askedForStatus: { node: NodeId; attempt: number }[] = [];
   codes: string[] = [];
-  messages: string[] = [];
   recorded: ReceivedReason[] = [];
   hosts = new Map<NodeId, { copies: InstanceReport[]; records: VmRecord[]; change: Partial<VmReport> }>();
   fences: VmQuorumStatus["fences"] = [];
@@ -75,7 +74,6 @@ export class MasterBench {
     this.state = result.state;
     this.wakeAtUs = result.wakeAtUs;
     this.codes.push(...result.reasons.map(({ code }) => code));
-    this.messages.push(...result.reasons.map(({ message }) => message));
     this.recorded.push(...result.reasons);
     for (const effect of result.effects) {
       this.effects.push(effect.kind);
