@@ -272,6 +272,9 @@ importers:
         specifier: 'catalog:'
         version: 4.6.7
     devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
       ajv:
         specifier: ^8.20.0
         version: 8.20.0

@@ -1,16 +1,19 @@
+import { seriesLength } from "@quorate/testing";
 import { expect, it } from "vitest";
 import { runRound } from "../src/soak/round.ts";
 import { drawSteps, HEAL } from "../src/soak/steps.ts";
 import { testLabName } from "./stand-in-plan.ts";
 
 const LIMIT_MS = 420_000;
+/** The steps after the 14th repeat kinds of steps, or are commands that other lab tests run. */
+const STEPS = seriesLength({ short: 14, long: 22 });
 
 // The guests' kernel is Debian's for x86-64.
 it.runIf(process.arch === "x64")(
   "a short, fixed round of the soak test finds nothing",
   async () => {
     const log: string[] = [];
-    const { commands, violations } = await runRound([...drawSteps(1, 22), HEAL], {
+    const { commands, violations } = await runRound([...drawSteps(1, STEPS), HEAL], {
       lab: testLabName("soak"),
       release: null,
       tokenMs: 1000,
@@ -19,7 +22,7 @@ it.runIf(process.arch === "x64")(
       log: (line) => log.push(line),
     });
     expect(violations, log.join("\n")).toEqual([]);
-    expect(commands.length).toBeGreaterThan(15);
+    expect(commands.length).toBeGreaterThan(STEPS * 0.7);
   },
   LIMIT_MS,
 );
