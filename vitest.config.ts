@@ -6,16 +6,21 @@ import { defineConfig, type TestUserConfig } from "vitest/config";
 const setupFile = (name: string) => join(import.meta.dirname, "packages/testing/src", name);
 const testFiles = (suffix: string) => [`{packages,services,deploy}/*/test/**/*${suffix}.test.ts`];
 
+/** vitest's default of one second would be a bound on wall-clock time. This timeout only catches hangs. */
+const patientPolls = { expect: { poll: { timeout: 30_000 } } };
+
 /** These tests mostly wait for a lease to end or a process to start, so there are more workers than cores. */
 const parallel = {
+  ...patientPolls,
   maxWorkers: availableParallelism() + 1,
   testTimeout: 60_000,
   hookTimeout: 20_000,
   setupFiles: [setupFile("fixed-seed.ts")],
 };
 
-/** These tests measure time, so only one file runs at a time. */
+/** These tests measure time or keep a core busy, so only one file runs at a time. */
 const serial = (timeoutMs: number) => ({
+  ...patientPolls,
   fileParallelism: false,
   testTimeout: timeoutMs,
   hookTimeout: timeoutMs,
