@@ -7,15 +7,12 @@ import { QuorateError } from "@quorate/contracts";
 import { createLogger, lockDirectory } from "@quorate/runtime";
 import { clusterHashOf } from "../wire/envelope.ts";
 import { WitnessOfCluster } from "./cluster.ts";
-import { releaseStartupPages } from "./startup-pages.ts";
 import { WitnessStore } from "./store.ts";
 
 /**
  * How often the state directory is scanned, because `quorate witness join` may add a cluster while the witness runs.
  */
 const SCAN_MS = 1000;
-/** By this time after its start, the witness has voted wherever it has a vote. */
-const STARTED_MS = 10_000;
 /** The offset of the cluster name's hash in a datagram. */
 const HASH_AT = 8;
 
@@ -108,11 +105,6 @@ async function run(): Promise<void> {
   });
   scan();
   const scanTimer = setInterval(scan, SCAN_MS);
-  setTimeout(() => {
-    releaseStartupPages().catch((error: unknown) =>
-      logger.debug({ error }, "The state of all clusters can be stored."),
-    );
-  }, STARTED_MS).unref();
   const end = () => {
     clearInterval(scanTimer);
     for (const witness of [...clusters.values()].flat()) witness.stop();
