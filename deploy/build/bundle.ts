@@ -4,11 +4,10 @@
 //
 // Bundles are minified because every process holds its source in memory. Line breaks and function names are kept, so
 // that stack traces stay readable.
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "rolldown";
 import { embed } from "./embed.ts";
-import { leaveOut } from "./left-out.ts";
 
 const directory = process.cwd();
 const [source = "src/main.ts", name = "main.js"] = process.argv.slice(2);
@@ -23,32 +22,16 @@ await build({
   cwd: directory,
   platform: "node",
   logLevel: "warn",
-  plugins: [embed, leaveOut],
+  plugins: [embed],
   output: {
     file,
     format: "esm",
     minify: { compress: true, mangle: { toplevel: false }, codegen: { removeWhitespace: false } },
+    // V8 needs twice the memory for a source text with any character beyond Latin-1.
+    charset: "ascii",
     comments: false,
     sourcemap: true,
     // Code splitting would put each dynamic import in a second file.
     codeSplitting: false,
   },
 });
-
-// V8 needs twice the memory for a string with any character beyond Latin-1. Comments are gone by now, so every
-// remaining non-ASCII character can be escaped.
-const ascii = readFileSync(file, "utf8").replace(/[\u0080-\uffff]/g, escaped);
-writeFileSync(file, ascii.replace(/^import ([\w$]+)?(?:, )?(\{.*\})? from ("node:[\w/]+");$/gm, taken));
-
-/**
- * Replaces the import of a Node module with `getBuiltinModule`. An import would eagerly load everything that the module
- * otherwise loads on demand, including Web Crypto and streams.
- */
-function taken(_line: string, whole: string | undefined, names: string | undefined, module: string): string {
-  const patterns = [whole, names?.replaceAll(" as ", ": ")].filter((pattern) => pattern !== undefined);
-  return `const ${patterns.map((pattern) => `${pattern} = globalThis.process.getBuiltinModule(${module})`).join(", ")};`;
-}
-
-function escaped(character: string): string {
-  return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-}

@@ -9,6 +9,7 @@ import { until } from "@quorate/testing";
 import fc from "fast-check";
 import { connect } from "nats";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import { BusConnection } from "../src/bus/connection.ts";
 import { type Bus, monotonicUs } from "../src/index.ts";
 import { freePort } from "./free-port.ts";
 import { credentials, makeBus, NatsFixture, plainConf } from "./nats-fixture.ts";
@@ -105,11 +106,60 @@ describe("bus", () => {
     await until("back", () => bus.connected);
   });
 
+  it("stops sending to a frozen server whose socket is full, and ends a barrier that waits for it", async () => {
+    const bus = await connected();
+    server.signal("SIGSTOP");
+    const ref = { term: 1, version: 1, digest: "0".repeat(64) };
+    const text = "x".repeat(4 * 1024 ** 2);
+    for (let count = 0; count < 10; count++) bus.publishLocal("config", { stampUs: 1, ref, text });
+    expect(await bus.barrier()).toBe(false);
+    expect(bus.publishLocal("peers", peersMessage(1))).toBe(false);
+    await server.stop();
+    await server.start();
+    await until("back", () => bus.connected);
+    expect(await bus.barrier()).toBe(true);
+  });
+
+  it("reconnects and keeps its subscriptions after the wall clock was set back", async () => {
+    const bus = await connected();
+    const got: number[] = [];
+    bus.subscribeLocal("peers", (message) => got.push(message.incarnation));
+    vi.useFakeTimers({ toFake: ["Date"], now: Date.now() - 3_600_000, shouldAdvanceTime: true });
+    onTestFinished(() => void vi.useRealTimers());
+    await server.stop();
+    await until("noticed", () => !bus.connected);
+    await server.start();
+    await until("back", () => bus.connected);
+    bus.publishLocal("peers", peersMessage(1));
+    await bus.barrier();
+    expect(got).toEqual([1]);
+  });
+
+  it("delivers messages in order, and all of them before a later barrier ends", async () => {
+    const [sender, receiver] = [await connected(), await connected()];
+    const got: number[] = [];
+    receiver.subscribeLocal("peers", (message) => got.push(message.incarnation));
+    await receiver.barrier();
+    const sent = Array.from({ length: 2000 }, (_, index) => index + 1);
+    for (const incarnation of sent) sender.publishLocal("peers", peersMessage(incarnation));
+    await sender.barrier();
+    expect(await receiver.barrier()).toBe(true);
+    expect(got).toEqual(sent);
+  });
+
+  it("closes although the server is frozen", async () => {
+    const bus = await connected();
+    server.signal("SIGSTOP");
+    await bus.close();
+    expect([bus.connected, await bus.barrier()]).toEqual([false, false]);
+  });
+
   it("pings a silent server, but not one that delivers messages", async () => {
     vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
     onTestFinished(() => void vi.useRealTimers());
     const bus = await connected();
-    const pings = vi.spyOn(bus, "barrier");
+    const pings = vi.spyOn(BusConnection.prototype, "barrier");
+    onTestFinished(() => pings.mockRestore());
     const advanceToCheck = async () => {
       vi.advanceTimersByTime(3000);
       await new Promise((resolve) => setImmediate(resolve));

@@ -7,23 +7,29 @@ import {
   requestSubject,
   type ServiceName,
 } from "@quorate/contracts";
-import type { Msg, NatsConnection, Subscription } from "nats";
+import type { Msg, NatsConnection } from "nats";
 import type { z } from "zod";
+import { type Logger, RateLimit } from "../telemetry/logger.ts";
+import type { Metrics } from "../telemetry/metrics.ts";
+import { BusConnection } from "./connection.ts";
+import { type BusCounters, exportBusMetrics, newBusCounters } from "./counters.ts";
+import type { BusCredentials } from "./credentials.ts";
+import { LOCAL_SCHEMAS, type LocalMessage } from "./local-topics.ts";
+import { RepeatedMessages } from "./repeated-messages.ts";
 import {
   type Answer,
-  type FailureBody,
-  schemasOf,
+  failureAnswer,
+  invalidRequest,
   parseJson,
+  readAnswer,
   type RequestBody,
   requestFailure,
+  schemasOf,
   type Verb,
 } from "./requests.ts";
-import { LOCAL_SCHEMAS, type LocalMessage } from "./local-topics.ts";
-import { type Logger, RateLimit } from "../telemetry/logger.ts";
-import { connectOverLoopback } from "./loopback-transport.ts";
-import type { Metrics } from "../telemetry/metrics.ts";
-import { RepeatedMessages } from "./repeated-messages.ts";
-import type { BusCredentials } from "./credentials.ts";
+import { type BusSubscription, crash, Subscriptions } from "./subscriptions.ts";
+
+export type { BusSubscription };
 
 export interface BusOptions {
   credentials: BusCredentials;
@@ -35,36 +41,8 @@ export interface BusOptions {
   metrics?: Metrics;
 }
 
-export interface BusSubscription {
-  unsubscribe(): void;
-}
-
-export interface BusCounters {
-  sent: number;
-  received: number;
-  /** Messages that were not sent because the server was unreachable. */
-  droppedAway: number;
-  /** Incoming or outgoing messages that were dropped as invalid. */
-  invalid: number;
-  /** Always 0, because the cores check a message's age themselves. It remains because the first release exported it. */
-  stale: number;
-  reconnects: number;
-}
-
-interface SubjectEntry {
-  readonly subject: string;
-  readonly receivers: Set<(message: Msg) => void>;
-  active: Subscription | undefined;
-}
-
 /** Larger messages are counted and dropped unparsed. The server has the same limit. */
 const MESSAGE_LIMIT_BYTES = 8 * 1024 * 1024;
-
-/** With these values, a frozen server is detected after 6 to 9 s. */
-const SILENCE_CHECK_INTERVAL_MS = 3000;
-const MAX_SILENT_CHECKS = 2;
-/** The longest delay that a timer supports. */
-const NEVER_MS = 2 ** 31 - 1;
 
 /**
  * The node's message bus. It connects only to the local nats-server and reconnects forever. Publishing never throws or
@@ -76,34 +54,31 @@ export class Bus {
   readonly nodeId: NodeId;
   readonly #options: BusOptions;
   readonly #localSubjects = new Map<LocalTopic, string>();
-  readonly #entries = new Map<string, SubjectEntry>();
-  readonly #listeners = new Set<(connected: boolean) => void>();
   readonly #warningLimit = new RateLimit(5000);
-  readonly #counters: BusCounters = {
-    sent: 0,
-    received: 0,
-    droppedAway: 0,
-    invalid: 0,
-    stale: 0,
-    reconnects: 0,
-  };
+  readonly #counters = newBusCounters();
+  readonly #subscriptions = new Subscriptions(this.#counters, (subject, error) =>
+    this.#dropInvalid(`subscription ${subject} was refused: ${error.message}`, undefined),
+  );
+  readonly #connection: BusConnection;
   #newestLocal: { received: Msg; message: { stampUs: number } | undefined } | undefined;
-  #connection: NatsConnection | undefined;
-  #connected = false;
-  #closed = false;
-  #lostAtMs = performance.now();
 
   constructor(options: BusOptions) {
     this.#options = options;
     this.clusterName = options.clusterName;
     this.nodeId = options.nodeId;
-    this.#exportMetrics(options.metrics);
-    void this.#connectForever();
+    this.#connection = new BusConnection({
+      credentials: options.credentials,
+      name: options.name,
+      logger: options.logger,
+      counters: this.#counters,
+      onClient: (client) => this.#subscriptions.attach(client),
+    });
+    if (options.metrics !== undefined) exportBusMetrics(options.metrics, this);
   }
 
   /** Whether the local server is believed to be reachable. */
   get connected(): boolean {
-    return this.#connected;
+    return this.#connection.client !== undefined;
   }
 
   /** Message counts since the process started. */
@@ -113,9 +88,7 @@ export class Bus {
 
   /** Calls `listener` on every change, and immediately if the bus is already connected. */
   onConnection(listener: (connected: boolean) => void): BusSubscription {
-    this.#listeners.add(listener);
-    if (this.#connected) listener(true);
-    return { unsubscribe: () => void this.#listeners.delete(listener) };
+    return { unsubscribe: this.#connection.onChange(listener) };
   }
 
   /**
@@ -123,7 +96,8 @@ export class Bus {
    * does not match the schema (a bug, which is counted and logged). True only means that it was handed to the socket.
    */
   publish<Schema extends z.ZodType>(subject: string, schema: Schema, message: z.input<Schema>): boolean {
-    if (!this.#connected || this.#connection === undefined) {
+    const { client } = this.#connection;
+    if (client === undefined) {
       this.#counters.droppedAway += 1;
       return false;
     }
@@ -132,7 +106,7 @@ export class Bus {
       this.#dropInvalid(`own message on ${subject} not sent`, parsed.error.issues[0]);
       return false;
     }
-    return this.#send(subject, JSON.stringify(message));
+    return this.#send(client, subject, message);
   }
 
   /**
@@ -140,26 +114,20 @@ export class Bus {
    * of times a second, so only the receiver validates them. The sender relies on the type checker.
    */
   publishLocal<Topic extends LocalTopic>(topic: Topic, message: LocalMessage<Topic>): boolean {
-    if (!this.#connected || this.#connection === undefined) {
+    const { client } = this.#connection;
+    if (client === undefined) {
       this.#counters.droppedAway += 1;
       return false;
     }
-    return this.#send(this.#localSubjectOf(topic), JSON.stringify(message));
+    return this.#send(client, this.#localSubjectOf(topic), message);
   }
 
   /**
    * Resolves to true once every message that reached the local server before this call has been delivered to this
    * process, or to false if the connection is lost first.
    */
-  async barrier(): Promise<boolean> {
-    const connection = this.#connection;
-    if (!this.#connected || connection === undefined) return false;
-    try {
-      await connection.flush();
-    } catch {
-      return false;
-    }
-    return this.#connected;
+  barrier(): Promise<boolean> {
+    return this.#connection.barrier();
   }
 
   /**
@@ -172,7 +140,7 @@ export class Bus {
     schema: Schema,
     handler: (message: z.output<Schema>, subject: string) => void,
   ): BusSubscription {
-    return this.#add(subject, (message) => {
+    return this.#subscriptions.add(subject, (message) => {
       const value = this.#read(message, schema);
       if (value !== undefined) handler(value.data, message.subject);
     });
@@ -185,7 +153,7 @@ export class Bus {
     handler: (message: Message) => void,
   ): BusSubscription {
     const repeated = new RepeatedMessages<Message>();
-    return this.#add(subject, (received) => {
+    return this.#subscriptions.add(subject, (received) => {
       const message = repeated.take(
         received.subject,
         received.data,
@@ -201,7 +169,7 @@ export class Bus {
     handler: (message: LocalMessage<Topic>) => void,
   ): BusSubscription {
     const schema: z.ZodType<{ stampUs: number }> = LOCAL_SCHEMAS[topic];
-    return this.#add(this.#localSubjectOf(topic), (received) => {
+    return this.#subscriptions.add(this.#localSubjectOf(topic), (received) => {
       if (received !== this.#newestLocal?.received)
         this.#newestLocal = { received, message: this.#read(received, compiled(schema))?.data };
       const { message } = this.#newestLocal;
@@ -221,7 +189,8 @@ export class Bus {
     timeoutMs: number,
   ): Promise<Answer<Service, Name>> {
     const target = `${service} of node ${node}`;
-    if (!this.#connected || this.#connection === undefined) {
+    const { client } = this.#connection;
+    if (client === undefined) {
       throw new QuorateError(
         "BUS_UNREACHABLE",
         `Cannot ask ${target}: the local NATS server at ${this.#options.credentials.url} does not answer.`,
@@ -230,7 +199,7 @@ export class Bus {
     }
     let message: Msg;
     try {
-      message = await this.#connection.request(
+      message = await client.request(
         requestSubject(this.clusterName, node, service, verb),
         JSON.stringify(body),
         { timeout: timeoutMs },
@@ -238,18 +207,7 @@ export class Bus {
     } catch (error) {
       throw requestFailure(target, verb, timeoutMs, error);
     }
-    const schemas = schemasOf(service, verb);
-    const parsed = schemas.answer.safeParse(parseJson(message.data));
-    if (!parsed.success) {
-      throw new QuorateError(
-        "MESSAGE_INVALID",
-        `${target} gave an answer to ${verb} that this version does not understand.`,
-        "Check that all nodes have the same version: quorate --version",
-      );
-    }
-    const answer = parsed.data as { ok: true } | { ok: false; error: FailureBody };
-    if (!answer.ok) throw new QuorateError(answer.error.code, answer.error.message, answer.error.hint);
-    return answer as Answer<Service, Name>;
+    return readAnswer(service, verb, target, message.data);
   }
 
   /**
@@ -265,48 +223,31 @@ export class Bus {
   ): BusSubscription {
     const schemas = schemasOf(service, verb);
     const reply = (message: Msg, answer: unknown) => {
-      if (message.reply !== undefined && message.reply !== "" && this.#connected) {
-        this.#send(message.reply, JSON.stringify(answer));
-      }
+      const { client } = this.#connection;
+      if (client !== undefined && message.reply !== undefined && message.reply !== "")
+        this.#send(client, message.reply, answer);
     };
-    const failure = (error: QuorateError) => ({
-      ok: false,
-      error: { code: error.code, message: error.message, hint: error.hint },
-    });
     const answer = async (message: Msg, body: unknown) => {
       try {
         reply(message, { ok: true, ...(await handler(body)) });
       } catch (error) {
         if (!(error instanceof QuorateError)) crash(error);
-        else reply(message, failure(error));
+        else reply(message, failureAnswer(error));
       }
     };
-    return this.#add(requestSubject(this.clusterName, this.nodeId, service, verb), (message) => {
-      const body = this.#read(message, schemas.request);
-      if (body !== undefined) void answer(message, body.data);
-      else {
-        const hint = "Check that all nodes have the same version: quorate --version";
-        const what = `The request ${verb} to ${service} of node ${this.nodeId} has an unexpected format.`;
-        reply(message, failure(new QuorateError("MESSAGE_INVALID", what, hint)));
-      }
-    });
+    return this.#subscriptions.add(
+      requestSubject(this.clusterName, this.nodeId, service, verb),
+      (message) => {
+        const body = this.#read(message, schemas.request);
+        if (body !== undefined) void answer(message, body.data);
+        else reply(message, failureAnswer(invalidRequest(`${service} of node ${this.nodeId}`, verb)));
+      },
+    );
   }
 
   /** Waits up to `limitMs` until the server has received everything sent so far, then disconnects permanently. */
-  async close(limitMs = 200): Promise<void> {
-    this.#closed = true;
-    const connection = this.#connection;
-    if (connection === undefined) return;
-    if (this.#connected) {
-      let timer: NodeJS.Timeout | undefined;
-      const limit = new Promise<void>((resolve) => {
-        timer = setTimeout(resolve, limitMs);
-      });
-      await Promise.race([connection.flush().catch(() => undefined), limit]);
-      clearTimeout(timer);
-    }
-    this.#setConnected(false);
-    await connection.close();
+  close(limitMs = 200): Promise<void> {
+    return this.#connection.close(limitMs);
   }
 
   /** Subjects are cached, because local messages are sent tens of times a second. */
@@ -319,48 +260,16 @@ export class Bus {
     return subject;
   }
 
-  #send(subject: string, text: string): boolean {
-    if (text.length > MESSAGE_LIMIT_BYTES || this.#connection === undefined) {
+  #send(client: NatsConnection, subject: string, message: unknown): boolean {
+    const text = JSON.stringify(message);
+    if (text.length > MESSAGE_LIMIT_BYTES) {
       this.#dropInvalid(`own message on ${subject} is too large and was not sent`, undefined);
       return false;
     }
     // Buffer.from uses Node's pool. Given a string, the client would allocate off-heap memory for every message.
-    this.#connection.publish(subject, Buffer.from(text));
+    client.publish(subject, Buffer.from(text));
     this.#counters.sent += 1;
     return true;
-  }
-
-  /** Receivers of one subject share a subscription, so the server sends each message to this process only once. */
-  #add(subject: string, receive: (message: Msg) => void): BusSubscription {
-    const entry = this.#entries.get(subject) ?? { subject, receivers: new Set(), active: undefined };
-    if (entry.receivers.size === 0 && this.#connection !== undefined) this.#activate(entry, this.#connection);
-    this.#entries.set(subject, entry);
-    entry.receivers.add(receive);
-    return {
-      unsubscribe: () => {
-        if (!entry.receivers.delete(receive) || entry.receivers.size > 0) return;
-        this.#entries.delete(subject);
-        entry.active?.unsubscribe();
-      },
-    };
-  }
-
-  #activate(entry: SubjectEntry, connection: NatsConnection): void {
-    entry.active = connection.subscribe(entry.subject, {
-      callback: (error, message) => {
-        if (error !== null) {
-          this.#dropInvalid(`subscription ${entry.subject} was refused: ${error.message}`, undefined);
-          return;
-        }
-        this.#counters.received += 1;
-        try {
-          for (const receive of entry.receivers) receive(message);
-        } catch (thrown) {
-          // An exception thrown from this callback would only break the client's read loop.
-          crash(thrown);
-        }
-      },
-    });
   }
 
   #read<Schema extends z.ZodType>(message: Msg, schema: Schema): { data: z.output<Schema> } | undefined {
@@ -378,109 +287,4 @@ export class Bus {
     const problem = issue === undefined ? undefined : `${issue.path.map(String).join(".")}: ${issue.message}`;
     this.#options.logger.warn({ problem, suppressed }, what);
   }
-
-  async #connectForever(): Promise<void> {
-    const { credentials, name } = this.#options;
-    while (!this.#closed) {
-      let connection: NatsConnection;
-      try {
-        connection = await connectOverLoopback({
-          servers: credentials.url,
-          user: credentials.user,
-          pass: credentials.password,
-          name,
-          waitOnFirstConnect: true,
-          maxReconnectAttempts: -1,
-          reconnectDelayHandler: () => this.#reconnectDelayMs(),
-          ignoreAuthErrorAbort: true,
-          ignoreClusterUpdates: true,
-          noRandomize: true,
-          noAsyncTraces: true,
-          timeout: 2000,
-          // The client would ping even while messages arrive, so #watchSilence does the pinging instead.
-          pingInterval: NEVER_MS,
-        });
-      } catch (error) {
-        this.#options.logger.warn({ error: String(error) }, "the bus could not connect");
-        await new Promise((resolve) => setTimeout(resolve, 200));
-        continue;
-      }
-      if (this.#closed) {
-        await connection.close();
-        return;
-      }
-      this.#connection = connection;
-      for (const entry of this.#entries.values()) this.#activate(entry, connection);
-      this.#setConnected(true);
-      const watch = this.#watchSilence(connection);
-      for await (const status of connection.status()) {
-        if (status.type === "disconnect" || status.type === "staleConnection") this.#setConnected(false);
-        if (status.type === "reconnect") {
-          this.#counters.reconnects += 1;
-          this.#setConnected(true);
-        }
-        if (status.type === "error") {
-          this.#options.logger.warn({ error: status.error.message }, "the NATS server refused something");
-        }
-      }
-      clearInterval(watch);
-      this.#connection = undefined;
-      this.#setConnected(false);
-    }
-  }
-
-  /**
-   * Detects a frozen server (SIGSTOP), whose socket stays open. The server is pinged only when no messages arrive,
-   * because a ping costs both processes a wake-up.
-   */
-  #watchSilence(connection: NatsConnection): NodeJS.Timeout {
-    let received = this.#counters.received;
-    let silentChecks = 0;
-    const check = () => {
-      if (!this.#connected || received !== this.#counters.received) silentChecks = 0;
-      received = this.#counters.received;
-      silentChecks += 1;
-      if (silentChecks > MAX_SILENT_CHECKS) connection.reconnect().catch(() => undefined);
-      else if (silentChecks > 1) void this.barrier().then(() => (silentChecks = 0));
-    };
-    // setImmediate runs the check after the socket has been read, in case it was this process that stalled.
-    return setInterval(() => setImmediate(check), SILENCE_CHECK_INTERVAL_MS);
-  }
-
-  /** Retries quickly while the supervisor is probably restarting the server, and less often if it stays down. */
-  #reconnectDelayMs(): number {
-    return performance.now() - this.#lostAtMs < 3000 ? 20 : 100;
-  }
-
-  #setConnected(connected: boolean): void {
-    if (this.#connected === connected) return;
-    this.#connected = connected;
-    if (!connected) this.#lostAtMs = performance.now();
-    if (!this.#closed) {
-      this.#options.logger.info(connected ? "connected to the local bus" : "the local bus is away");
-    }
-    for (const listener of this.#listeners) listener(connected);
-  }
-
-  #exportMetrics(metrics: Metrics | undefined): void {
-    if (metrics === undefined) return;
-    metrics.total(
-      "quorate_bus_messages_total",
-      "Messages of the local bus by what became of them",
-      ["outcome"],
-      (report) => {
-        for (const [outcome, count] of Object.entries(this.#counters)) report({ outcome }, count);
-      },
-    );
-    metrics.gauge("quorate_bus_connected", "1 while the local NATS server answers", [], (gauge) =>
-      gauge.set(this.#connected ? 1 : 0),
-    );
-  }
-}
-
-/** Rethrows the error outside the client's promises and callbacks, so that it reaches the handler in `runService`. */
-function crash(error: unknown): void {
-  setImmediate(() => {
-    throw error;
-  });
 }

@@ -19,7 +19,7 @@ export type Answer<Service extends ServiceName, Name extends Verb<Service>> = Ex
   { ok: true }
 >;
 
-export interface FailureBody {
+interface FailureBody {
   code: ConstructorParameters<typeof QuorateError>[0];
   message: string;
   hint: string;
@@ -41,6 +41,34 @@ export function parseJson(data: Uint8Array): unknown {
   } catch {
     return undefined;
   }
+}
+
+const VERSION_HINT = "Check that all nodes have the same version: quorate --version";
+
+/** Returns a successful answer. Throws the service's own error, or MESSAGE_INVALID. */
+export function readAnswer<Service extends ServiceName, Name extends Verb<Service>>(
+  service: Service,
+  verb: Name,
+  target: string,
+  data: Uint8Array,
+): Answer<Service, Name> {
+  const parsed = schemasOf(service, verb).answer.safeParse(parseJson(data));
+  if (!parsed.success) {
+    const what = `${target} gave an answer to ${verb} that this version does not understand.`;
+    throw new QuorateError("MESSAGE_INVALID", what, VERSION_HINT);
+  }
+  const answer = parsed.data as { ok: true } | { ok: false; error: FailureBody };
+  if (!answer.ok) throw new QuorateError(answer.error.code, answer.error.message, answer.error.hint);
+  return answer as Answer<Service, Name>;
+}
+
+export function failureAnswer({ code, message, hint }: QuorateError): { ok: false; error: FailureBody } {
+  return { ok: false, error: { code, message, hint } };
+}
+
+export function invalidRequest(target: string, verb: string): QuorateError {
+  const what = `The request ${verb} to ${target} has an unexpected format.`;
+  return new QuorateError("MESSAGE_INVALID", what, VERSION_HINT);
 }
 
 export function requestFailure(
