@@ -177,6 +177,10 @@ importers:
       '@quorate/contracts':
         specifier: workspace:*
         version: link:../contracts
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
 
   packages/core-failover:
     dependencies:
@@ -235,6 +239,10 @@ importers:
       '@quorate/contracts':
         specifier: workspace:*
         version: link:../contracts
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
 
   packages/host:
     dependencies:
@@ -247,6 +255,10 @@ importers:
       zod:
         specifier: 'catalog:'
         version: 4.6.7
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
 
   packages/journal-file:
     dependencies:
