@@ -22,7 +22,8 @@ for word in $words; do
   esac
 done
 
-echo 1 > /proc/sys/net/ipv6/conf/all/disable_ipv6
+# The stored definitions of released versions lack the kernel argument ipv6.disable.
+[ ! -d /proc/sys/net/ipv6/conf ] || echo 1 > /proc/sys/net/ipv6/conf/all/disable_ipv6
 # Announce the address at once, because the switch may have learned it on another port.
 echo 1 > /proc/sys/net/ipv4/conf/eth0/arp_notify
 $b ip link set lo up

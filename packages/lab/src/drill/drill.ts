@@ -55,7 +55,10 @@ export async function runDrill(
   ends.defer(timeline.flush);
   ends.defer(followEvents(lab, survivors[0] ?? oldMaster, emit));
 
-  const placed = watchers === null ? [] : await placeGuests(lab, watchers, oldMaster, survivors);
+  // Nothing is measured yet, and the probes would take CPU time from the booting guests.
+  const resume = watchers === null ? null : observer.pause();
+  const placed =
+    watchers === null ? [] : await placeGuests(lab, watchers, oldMaster, survivors).finally(resume);
   for (const { vm, node } of placed) print(`${vm} runs on node-${node} and answers.`);
   const versionBefore = await settle(lab, ids, limits.configurationMs);
   if (versionBefore === null)

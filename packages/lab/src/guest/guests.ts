@@ -13,11 +13,26 @@ const MEMORY_MIB = 96;
 /** The interval at which a guest writes on its own, without a request. */
 const WRITE_EVERY_MS = 100;
 
-/** Tracing, BTF and signature checks, which no guest uses. Without KVM they take a fifth of the boot's CPU time. */
+/** Tracing, BTF and signature checks, which no guest uses. Without KVM they take a quarter of the boot's CPU time. */
 const UNUSED_INITCALLS = [
   ...["init_kprobe_trace", "tracer_init_tracefs", "trace_eval_init", "ftrace_check_for_weak_functions"],
   ...["btf_module_init", "slab_sysfs_init", "crypto_kdf108_init", "init_ima", "load_system_certificate_list"],
+  // The first of these that runs parses the kernel's BTF. TCP uses Reno instead of CUBIC.
+  ...["cubictcp_register", "bpf_rstat_kfunc_init", "bpf_key_sig_kfuncs_init", "bpf_prog_test_run_init"],
+  ...["bpf_tcp_ca_kfunc_init", "kfunc_init"],
 ];
+
+/** Hardening and subsystems that only lengthen the boot. */
+const UNUSED_FEATURES = [
+  ...["lsm=capability", "audit=0", "init_on_alloc=0", "rodata=off", "noreplace-smp", "nowatchdog", "nomce"],
+  ...["8250.nr_uarts=1", "ipv6.disable=1"],
+];
+
+/**
+ * On the machine type "pc", evaluating ACPI's interrupt routing takes a tenth of the boot's CPU time. The guest uses
+ * the routing that the BIOS has set up instead, which excludes MSI.
+ */
+const BIOS_INTERRUPTS = "pci=noacpi,nomsi";
 
 /** Paths in a lab host (assets/init.sh). */
 const IMAGE_DIRECTORY = "/var/lib/quorate-guests";
@@ -71,7 +86,7 @@ export function vmsSection(count: number, relocateAfterMs: number | undefined): 
 export function kernelArguments({ name, address }: Guest): string {
   const kernelArgs = ["console=ttyS0", "quiet", "panic=1", "nokaslr", "mitigations=off", "no_timer_check"];
   kernelArgs.push("tsc=reliable", "i8042.nopnp", "i8042.noaux", "i8042.nokbd", "cryptomgr.notests");
-  kernelArgs.push(`initcall_blacklist=${UNUSED_INITCALLS.join(",")}`);
+  kernelArgs.push(...UNUSED_FEATURES, `initcall_blacklist=${UNUSED_INITCALLS.join(",")}`);
   kernelArgs.push(
     `quorate.name=${name}`,
     `quorate.address=${address}/24`,
@@ -92,7 +107,7 @@ export function domainXml(guest: Guest): string {
     <type arch='x86_64' machine='pc'>hvm</type>
     <kernel>${IMAGE_DIRECTORY}/${KERNEL_FILE}</kernel>
     <initrd>${IMAGE_DIRECTORY}/${INITRD_FILE}</initrd>
-    <cmdline>${kernelArguments(guest)}</cmdline>
+    <cmdline>${kernelArguments(guest)} ${BIOS_INTERRUPTS}</cmdline>
   </os>
   <features>
     <acpi/>
