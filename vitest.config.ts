@@ -44,6 +44,8 @@ const suffixed: Record<string, TestUserConfig> = {
   privileged: parallel,
   smoke: serial(120_000),
   lab: serial(120_000),
+  vms: { ...serial(120_000), fileParallelism: true, maxWorkers: 2 },
+  qemu: serial(120_000),
   hosts: serial(240_000),
   containers: serial(240_000),
   extended: serial(240_000),

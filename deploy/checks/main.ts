@@ -4,10 +4,14 @@
 //   npm test -- --strict                        a check that cannot run here counts as failed, as it does in CI
 //   npm test -- --only lint,types               these checks alone
 //   npm test -- --only unit packages/host -t x  the rest goes to vitest: files, -t NAME
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { prepare } from "./prerequisites.ts";
-import { endPrograms } from "./programs.ts";
+import { endPrograms, type Output } from "./programs.ts";
 import { readRequest, type Request } from "./request.ts";
 import { runCheck } from "./run-check.ts";
+import { scheduleOf, type Slot } from "./schedule.ts";
 import { type Outcome, summarize } from "./summary.ts";
 import type { Check } from "./table.ts";
 
@@ -15,31 +19,55 @@ let isInterrupted = false;
 
 async function runAll({ chosen, forVitest }: Request): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
-  const run = async (check: Check) => {
-    if (isInterrupted) return;
-    process.stdout.write(`\n== ${check.name}: ${check.description}\n`);
+  let obstacles: ReadonlyMap<string, string> = new Map();
+  const run = async (check: Check, output: Output) => {
+    const { name, description } = check;
+    const obstacle = obstacles.get(name);
+    if (obstacle !== undefined) outcomes.push({ name, obstacle });
+    if (obstacle !== undefined || isInterrupted) return;
+    const heading = `\n== ${name}: ${description}\n`;
+    if (output === "inherit") process.stdout.write(heading);
+    else writeSync(output, heading);
     const startMs = performance.now();
-    const result = await runCheck(check, forVitest);
-    outcomes.push({ ...result, name: check.name, seconds: (performance.now() - startMs) / 1000 });
+    const result = await runCheck(check, forVitest, output);
+    outcomes.push({ ...result, name, seconds: (performance.now() - startMs) / 1000 });
   };
+  const runSlot = ({ check, beside }: Slot) =>
+    withDeferredOutput(async (output) => {
+      const runBeside = async () => {
+        for (const each of beside) await run(each, output);
+      };
+      await Promise.all([run(check, "inherit"), runBeside()]);
+    });
 
-  // The set-up often waits for a mirror or a disk. Checks that do not depend on it and measure no time run meanwhile.
+  const { duringSetup, afterSetup } = scheduleOf(chosen);
   const preparing = prepare(chosen);
-  for (const check of chosen.filter(({ needs }) => needs === undefined)) await run(check);
+  for (const slot of duringSetup) await runSlot(slot);
   const waitStartMs = performance.now();
-  const { obstacles, failure } = await preparing;
+  const preparation = await preparing;
+  obstacles = preparation.obstacles;
 
-  const demanding = chosen.filter(({ needs }) => needs !== undefined);
-  if (demanding.length > 0) {
+  if (afterSetup.length > 0) {
+    const { failure } = preparation;
     const seconds = (performance.now() - waitStartMs) / 1000;
     outcomes.push({ name: "set-up", passed: 0, failures: failure === undefined ? [] : [failure], seconds });
   }
-  for (const check of demanding) {
-    const obstacle = obstacles.get(check.name);
-    if (obstacle === undefined) await run(check);
-    else outcomes.push({ name: check.name, obstacle });
-  }
+  for (const slot of afterSetup) await runSlot(slot);
   return outcomes;
+}
+
+/** Prints what `work` wrote to the file descriptor only when it has ended, so that two checks do not mix their lines. */
+async function withDeferredOutput(work: (output: number) => Promise<void>): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), "quorate-checks-"));
+  const file = join(directory, "output");
+  const output = openSync(file, "a");
+  try {
+    await work(output);
+  } finally {
+    closeSync(output);
+    process.stdout.write(readFileSync(file));
+    rmSync(directory, { recursive: true });
+  }
 }
 
 async function main(): Promise<number> {

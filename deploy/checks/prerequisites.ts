@@ -45,6 +45,7 @@ async function provide(needs: readonly Prerequisite[]): Promise<string | undefin
       firmware: needs.includes("firmware") && hasGuests,
       browser: needs.includes("browser"),
       hosts: needs.includes("hosts"),
+      trixie: needs.includes("trixie"),
       containers: needs.includes("containers"),
       ceph: needs.includes("ceph"),
     });

@@ -46,16 +46,26 @@ function send(pid: number, signal: NodeJS.Signals): void {
   }
 }
 
-/** Runs a program with this process's stdout and stderr. A program that cannot be started counts as exit code 127. */
+/** Where a program writes its stdout and stderr: to those of this process, or to a file descriptor. */
+export type Output = "inherit" | number;
+
+type ProgramOptions = {
+  readonly cwd: string;
+  readonly timeoutMs: number;
+  readonly output: Output;
+  readonly env?: NodeJS.ProcessEnv | undefined;
+};
+
+/** Runs a program. One that cannot be started counts as exit code 127. */
 export async function runProgram(
   command: readonly [string, ...string[]],
-  options: { readonly cwd: string; readonly timeoutMs: number; readonly env?: NodeJS.ProcessEnv | undefined },
+  options: ProgramOptions,
 ): Promise<ProgramEnd> {
   const [file, ...args] = command;
   const child = spawn(file, args, {
     cwd: options.cwd,
     env: { ...process.env, ...options.env },
-    stdio: ["ignore", "inherit", "inherit"],
+    stdio: ["ignore", options.output, options.output],
     detached: true,
   });
   const { pid } = child;

@@ -2,7 +2,7 @@
 import { existsSync, globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
-import { runProgram } from "./programs.ts";
+import { type Output, runProgram } from "./programs.ts";
 import type { Failure, Result } from "./summary.ts";
 import type { Check, ProgramCheck, TestCheck } from "./table.ts";
 import { countReport, fileDurations, parseReport, type TestFailure } from "./test-report.ts";
@@ -13,40 +13,43 @@ const root = dirname(dirname(import.meta.dirname));
 const PACKAGE_REPORT = "test-report.json";
 
 /** `forVitest` selects some of the tests; empty means all. */
-export async function runCheck(check: Check, forVitest: readonly string[]): Promise<Result> {
-  if (check.kind === "program") return await runProgramCheck(check);
-  if (check.isCached === true && forVitest.length === 0) return await runPackageTests(check);
-  return await runProject(check, forVitest);
+export async function runCheck(check: Check, forVitest: readonly string[], output: Output): Promise<Result> {
+  if (check.kind === "program") return await runProgramCheck(check, output);
+  if (check.isCached === true && forVitest.length === 0) return await runPackageTests(check, output);
+  return await runProject(check, forVitest, output);
 }
 
-async function runProgramCheck(check: ProgramCheck): Promise<Result> {
-  const end = await runProgram(check.command, { cwd: root, timeoutMs: check.timeoutMs });
+async function runProgramCheck(check: ProgramCheck, output: Output): Promise<Result> {
+  const end = await runProgram(check.command, { cwd: root, timeoutMs: check.timeoutMs, output });
   if (end.exitCode === 0 && !end.timedOut) return { passed: 1, failures: [] };
   const what = end.timedOut ? timeoutText(check) : check.description;
   return { passed: 0, failures: [{ what, remedy: check.remedy, rerun: rerunOf(check) }] };
 }
 
-async function runPackageTests(check: TestCheck): Promise<Result> {
+async function runPackageTests(check: TestCheck, output: Output): Promise<Result> {
   // Every directory with tests must deliver a report, so that a package without a `test` script is noticed.
   const packages = globSync("{packages,services}/*/test", { cwd: root }).map(dirname).toSorted();
   const reports = [...packages, "."].map((directory) => join(root, directory, PACKAGE_REPORT));
   const options = ["--continue=always", "--output-logs=errors-only", "--ui=stream"];
   const concurrency = `--concurrency=${availableParallelism()}`;
-  return await runTests(
-    check,
-    ["turbo", "run", "test", "test:deploy", ...options, concurrency],
+  return await runTests(check, ["turbo", "run", "test", "test:deploy", ...options, concurrency], {
     reports,
-    false,
-  );
+    isPartial: false,
+    output,
+  });
 }
 
-async function runProject(check: TestCheck, forVitest: readonly string[]): Promise<Result> {
+async function runProject(check: TestCheck, forVitest: readonly string[], output: Output): Promise<Result> {
   const directory = mkdtempSync(join(tmpdir(), "quorate-checks-"));
   const report = join(directory, "report.json");
   const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
   const command = ["vitest", "run", "--project", check.project ?? check.name, ...reporters] as const;
   try {
-    return await runTests(check, [...command, ...forVitest], [report], forVitest.length > 0);
+    return await runTests(check, [...command, ...forVitest], {
+      reports: [report],
+      isPartial: forVitest.length > 0,
+      output,
+    });
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
@@ -55,14 +58,14 @@ async function runProject(check: TestCheck, forVitest: readonly string[]): Promi
 async function runTests(
   check: TestCheck,
   command: readonly [string, ...string[]],
-  reports: readonly string[],
-  isPartial: boolean,
+  { reports, isPartial, output }: { reports: readonly string[]; isPartial: boolean; output: Output },
 ): Promise<Result> {
   for (const file of reports) rmSync(file, { force: true });
   const { exitCode, timedOut } = await runProgram(command, {
     cwd: root,
     timeoutMs: check.timeoutMs,
     env: check.env,
+    output,
   });
   const rerun = rerunOf(check);
   if (timedOut) return { passed: 0, failures: [{ what: timeoutText(check), rerun }], files: [] };

@@ -1,5 +1,5 @@
 // Every check, in the order in which they run. Checks without prerequisites come first, because they run while the
-// set-up for the others is still under way.
+// set-up for the others is still under way. schedule.ts has the exceptions.
 import { join } from "node:path";
 
 /** `npm run test:quick` runs "quick", `npm test` adds "standard", and `npm run test:system` runs "system". */
@@ -18,6 +18,7 @@ export type Prerequisite =
   | "browser"
   | "firmware"
   | "hosts"
+  | "trixie"
   | "containers"
   | "ceph";
 
@@ -26,6 +27,11 @@ type CheckBase = {
   /** A check "on request" runs only when `--only` names it. */
   readonly suite: (typeof SUITES)[number] | "on request";
   readonly needs?: readonly Prerequisite[];
+  /**
+   * If the named check is chosen too, this one runs at the same time. Neither may assert wall-clock time, and their
+   * leases must outlast the other's load.
+   */
+  readonly runsBeside?: string;
   readonly description: string;
   readonly timeoutMs: number;
 };
@@ -133,6 +139,7 @@ export const checks: readonly Check[] = [
     kind: "tests",
     name: "simulation",
     suite: "standard",
+    runsBeside: "containers",
     description: "simulated clusters: the scenarios, and random faults with fixed seeds",
     env: compileCache,
     timeoutMs: 12 * minuteMs,
@@ -187,9 +194,17 @@ export const checks: readonly Check[] = [
     kind: "tests",
     name: "lab",
     suite: "system",
-    needs: ["root", "programs", "machines", "browser", "firmware"],
+    needs: ["root", "programs", "machines", "browser"],
     description: "tests on real hosts made of namespaces, one after the other",
-    timeoutMs: 40 * minuteMs,
+    timeoutMs: 35 * minuteMs,
+  },
+  {
+    kind: "tests",
+    name: "vms",
+    suite: "system",
+    needs: ["root", "programs", "machines", "firmware"],
+    description: "VM operations on lab hosts with a long token, two files at a time",
+    timeoutMs: 14 * minuteMs,
   },
   {
     kind: "tests",
@@ -209,9 +224,18 @@ export const checks: readonly Check[] = [
   },
   {
     kind: "tests",
+    name: "qemu",
+    suite: "system",
+    needs: ["root", "programs", "machines"],
+    runsBeside: "containers",
+    description: "tests with a real libvirt or QEMU, but without a cluster",
+    timeoutMs: 12 * minuteMs,
+  },
+  {
+    kind: "tests",
     name: "extended",
     suite: "on request",
-    needs: ["root", "programs", "machines", "hosts"],
+    needs: ["root", "programs", "machines", "hosts", "trixie"],
     description: "further tests on lab hosts and Debian hosts, for which CI has no time",
     timeoutMs: 25 * minuteMs,
   },

@@ -30,17 +30,18 @@ export const root = dirname(dirname(dirname(realpathSync(fileURLToPath(import.me
 /**
  * Runs the whole set-up. Throws a SetupStop with the problem and its remedy. The options add prerequisites:
  * - `vms`: what the lab's VMs need; `firmware` adds UEFI and a TPM for guests
- * - `hosts`: the Debian systems from which tests boot whole hosts, and Quorate's package for them
+ * - `hosts`: the Debian 12 system from which tests boot whole hosts, and Quorate's package; `trixie` adds Debian 13
  * - `containers`, `browser`, `ceph`: what the tests of containers, of the console and of Ceph need
  * - `alerts`: promtool, which checks the alert rules
  * - `scripts`: the tools that check shell scripts and Perl files
  * - `packaging`: the tools that build Quorate's Debian package
  * `onlyBuild` skips the base list of Debian packages, which building and packaging do not need.
- * @param {{ vms?: boolean, hosts?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, alerts?: boolean, scripts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
+ * @param {{ vms?: boolean, hosts?: boolean, trixie?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, alerts?: boolean, scripts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
  */
 export async function setup({
   vms = false,
   hosts = false,
+  trixie = false,
   containers = false,
   browser = false,
   firmware = false,
@@ -71,7 +72,7 @@ export async function setup({
     // These run concurrently, because each spends time waiting for a mirror or a disk.
     const ends = await Promise.allSettled([
       ensureWorkspace({ hosts }),
-      hosts && ensureDebianTrees(root),
+      hosts && ensureDebianTrees(root, trixie ? ["bookworm", "trixie"] : ["bookworm"]),
       containers && ensureImageBases(root),
     ]);
     for (const end of ends) if (end.status === "rejected") throw end.reason;

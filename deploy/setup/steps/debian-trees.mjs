@@ -15,9 +15,12 @@ const script = join(import.meta.dirname ?? new URL(".", import.meta.url).pathnam
 /**
  * Links .toolchain/debian-SUITE to a tree of each suite, and builds the tree if the cache has none with these packages.
  * @param {string} root the checkout
+ * @param {readonly string[]} suites
  */
-export async function ensureDebianTrees(root) {
-  const found = debianTrees.map((tree) => ({ ...tree, target: join(cache, nameOf(tree)) }));
+export async function ensureDebianTrees(root, suites) {
+  const found = debianTrees
+    .filter(({ suite }) => suites.includes(suite))
+    .map((tree) => ({ ...tree, target: join(cache, nameOf(tree)) }));
   if (found.some(({ target }) => !existsSync(target))) {
     mkdirSync(cache, { recursive: true });
     await withLock(

@@ -10,7 +10,7 @@ export function readSeed(text: string | undefined): number {
   return Number(text);
 }
 
-/** How many seeds or rounds a series has: `short` in every run, and `long` in `npm test -- --only series`. */
+/** How many seeds or rounds a series has: `long` if QUORATE_TEST_SERIES is "long", and otherwise `short`. */
 export function seriesLength(lengths: { readonly short: number; readonly long: number }): number {
   return process.env["QUORATE_TEST_SERIES"] === "long" ? lengths.long : lengths.short;
 }

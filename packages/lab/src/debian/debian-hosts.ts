@@ -60,7 +60,12 @@ export class DebianHosts {
     requireRoot();
     const tree = join(plan.root, ".toolchain", `debian-${plan.suite ?? "bookworm"}`);
     if (!existsSync(join(tree, "etc/debian_version"))) {
-      throw new QuorateError("TOOL_MISSING", `${tree} is not there`, "Run as root: npm run test:hosts");
+      const check = plan.suite === "trixie" ? "extended" : "hosts";
+      throw new QuorateError(
+        "TOOL_MISSING",
+        `${tree} is not there`,
+        `Run as root: npm test -- --only ${check}`,
+      );
     }
     const nodes = [...LAB_NODES, ...(plan.later ?? [])];
     const record = bedRecord(`hosts-${process.pid}`, plan.root, CACHE, nodes, plan.guests ?? 0);

@@ -4,11 +4,11 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { DEFINITION_DIRECTORY, tinyDomainXml } from "../../src/guest/guests.ts";
 import { guestImageDirectory } from "../../src/host.ts";
-import { DEFAULT_TOPOLOGY } from "../../src/index.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
+import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
 
 const TINY = "Home Server 1";
-const POLL = { timeout: LIMIT_MS, interval: 300 };
+const POLL = { timeout: LIMIT_MS, interval: 500 };
 
 /** This VM has no guest. The test writes to its devices' I/O ports as a guest's drivers would. */
 const TINY_XML = tinyDomainXml("tiny", 2)
@@ -34,7 +34,7 @@ let product: ProductLab;
 // The VM is an x86 PC.
 describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeout: 300_000 }, () => {
   beforeAll(async () => {
-    product = await ProductLab.up("vm-states", { ...DEFAULT_TOPOLOGY, guests: 1 });
+    product = await ProductLab.up("vm-states", { ...SIDE_BY_SIDE, guests: 1 });
     const images = guestImageDirectory(product.lab.record());
     for (const [name, xml] of Object.entries({ tiny: TINY_XML, dimm: DIMM }))
       writeFileSync(join(images, `${name}.xml`), xml);

@@ -1,10 +1,11 @@
 import { MigrationProgressSchema } from "@quorate/contracts";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { z } from "zod";
+import { question } from "../../src/cluster/query.ts";
 import { command } from "../../src/command.ts";
 import { DEFINITION_DIRECTORY, guestOf } from "../../src/guest/guests.ts";
-import { DEFAULT_TOPOLOGY } from "../../src/index.ts";
 import { ProductLab } from "../product-lab.ts";
+import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
 
 const POLL = { timeout: 90_000, interval: 500 };
 const ASK_VM1 = `curl --fail --max-time 2 http://${guestOf(1).address}/`;
@@ -52,7 +53,7 @@ let product: ProductLab;
 
 describe.runIf(process.arch === "x64")("the live migration of a busy guest", { timeout: 180_000 }, () => {
   beforeAll(async () => {
-    product = await ProductLab.up("migration", { ...DEFAULT_TOPOLOGY, guests: 1 });
+    product = await ProductLab.up("migration", { ...SIDE_BY_SIDE, guests: 1 });
     const { master } = await product.converged();
     for (const id of product.ids) {
       await product.shell(
@@ -101,10 +102,10 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
   it("announces the new port of a silent guest with an e1000 to the switch", async () => {
     const { from, to } = await hosts();
     // Only the announcement after its start can have taught the switch this.
-    await expect.poll(portOfGuest, { timeout: 10_000 }).toMatch(new RegExp(`\\D${from}$`));
+    await expect.poll(portOfGuest, POLL).toMatch(new RegExp(`\\D${from}$`));
     const port = (await portOfGuest())?.replace(/\d+$/, String(to)) ?? "";
     // QEMU's own five frames begin while the gate is closed, so four of them at most can arrive.
-    const capture = ["timeout", "20", "tcpdump", "-Q", "in", "-i", port, "-c", "5", "ether", "src", MAC];
+    const capture = ["timeout", "60", "tcpdump", "-Q", "in", "-i", port, "-c", "5", "ether", "src", MAC];
     const [moved] = await Promise.all([move(to, to), inSwitch(capture)]);
     expect([moved.code, await portOfGuest()]).toEqual([0, port]);
   });
@@ -115,7 +116,8 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     await succeeds(from, "vm", "define", `${DEFINITION_DIRECTORY}/vm1.xml`, "--node", String(from));
     const answer = async () => JSON.parse(await product.shell(master, ASK_VM1)) as { run: string };
     const { run } = await vi.waitFor(answer, POLL);
-    const moving = product.quorate(from, "vm", "move", "vm1", String(to), "--bandwidth", "8");
+    // At this bandwidth the migration outlasts the handover on a busy computer too.
+    const moving = product.quorate(from, "vm", "move", "vm1", String(to), "--bandwidth", "5");
     await vi.waitUntil(async () => (await list()).machines[1]?.migration, POLL);
     await succeeds(from, "master", "move", String(to));
     expect(await moving).toMatchObject({ code: 0 });
@@ -161,7 +163,7 @@ async function untilInProgress(moving: ReturnType<typeof move>): Promise<void> {
 }
 
 async function list() {
-  return VmListSchema.parse(JSON.parse(await succeeds(product.ids[0] ?? 0, "vm", "list", "--json")));
+  return VmListSchema.parse(JSON.parse(await product.shell(product.ids[0] ?? 0, question("vms").join(" "))));
 }
 
 async function busy() {
@@ -190,5 +192,7 @@ async function portOfGuest(): Promise<string | undefined> {
 }
 
 function inSwitch(argv: readonly string[]): Promise<string> {
-  return command(["nsenter", "-t", String(product.lab.switchPid()), "-n", ...argv]);
+  return command(["nsenter", "-t", String(product.lab.switchPid()), "-n", ...argv], {
+    timeoutMs: POLL.timeout,
+  });
 }

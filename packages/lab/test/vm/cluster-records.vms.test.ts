@@ -1,12 +1,15 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { question } from "../../src/cluster/query.ts";
 import { defineGuests } from "../../src/guest/managed-vms.ts";
 import { DEFINITION_DIRECTORY, guestOf } from "../../src/guest/guests.ts";
-import { DEFAULT_TOPOLOGY } from "../../src/index.ts";
 import type { LabPlan } from "../../src/plan.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
+import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
 
 const BACKUP = "/tmp/cluster.backup";
-const GROUP = "machines {\n\tgroup {\n\t\tplacement: apart\n\t\tmembers: vm1 vm2\n\t}\n";
+/** A guest that is still booting ignores the power button, so a stop would wait for the grace period. */
+const SETTINGS =
+  "machines {\n\tshutdown_grace: 0\n\tgroup {\n\t\tplacement: apart\n\t\tmembers: vm1 vm2\n\t}\n";
 
 let product: ProductLab;
 
@@ -14,7 +17,7 @@ const withGroup = (plan: LabPlan): LabPlan => ({
   ...plan,
   hosts: plan.hosts.map(({ program, ...host }) => ({
     ...host,
-    program: { ...program, configuration: program.configuration.replace(/^machines \{\n/m, GROUP) },
+    program: { ...program, configuration: program.configuration.replace(/^machines \{\n/m, SETTINGS) },
   })),
 });
 
@@ -26,12 +29,17 @@ async function json(id: number, ...args: string[]): Promise<Record<string, unkno
 
 const soon = (check: () => Promise<void>) => vi.waitFor(check, { timeout: LIMIT_MS, interval: 300 });
 const listed = (id: number, vms: object[]) =>
-  soon(async () => expect(await json(id, "vm", "list")).toMatchObject({ masterKnown: true, machines: vms }));
+  soon(async () =>
+    expect(JSON.parse(await product.shell(id, question("vms").join(" ")))).toMatchObject({
+      masterKnown: true,
+      machines: vms,
+    }),
+  );
 
 // The guests' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")("VMs belong to the cluster", { timeout: 3 * LIMIT_MS }, () => {
   beforeAll(async () => {
-    product = await ProductLab.up("records", { ...DEFAULT_TOPOLOGY, guests: 2 }, withGroup);
+    product = await ProductLab.up("records", { ...SIDE_BY_SIDE, guests: 2 }, withGroup);
   }, 2 * LIMIT_MS);
   afterAll(() => product?.down());
 

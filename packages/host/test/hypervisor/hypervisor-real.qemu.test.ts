@@ -67,7 +67,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
 
   const driverOf = (host: OwnLibvirtd) => {
     const made = createRealHypervisor(host.context, {
-      ...{ uri: URI, timeoutMs: 3000 },
+      uri: URI,
       statusDirectory: `/proc/${host.pid}/root/run/libvirt/qemu`,
     });
     drivers.push(made);
@@ -252,7 +252,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
   });
 
   it("distinguish a missing libvirtd from a missing VM", async () => {
-    const nowhere = createRealHypervisor(own.context, { uri: `${URI}?socket=/run/nobody`, timeoutMs: 3000 });
+    const nowhere = createRealHypervisor(own.context, { uri: `${URI}?socket=/run/nobody` });
     const answer = await nowhere.inspect().catch((error: unknown) => (error as { code: string }).code);
     expect(answer).toBe("HYPERVISOR_DOWN");
     await nowhere.close();

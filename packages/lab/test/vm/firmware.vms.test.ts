@@ -4,12 +4,12 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { defineGuests, readVms } from "../../src/guest/managed-vms.ts";
 import { buildInitrd } from "../../src/guest/image.ts";
 import { DEFINITION_DIRECTORY } from "../../src/guest/guests.ts";
-import { DEFAULT_TOPOLOGY } from "../../src/index.ts";
 import { hostDir } from "../../src/host.ts";
 import { ASSETS } from "../../src/paths.ts";
 import type { LabPlan } from "../../src/plan.ts";
 import { poll } from "../../src/processes.ts";
 import { ProductLab } from "../product-lab.ts";
+import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
 const POLL = { timeout: 150_000, interval: 500 };
@@ -46,7 +46,7 @@ describe.runIf(process.arch === "x64")("a guest with OVMF and swtpm", { timeout:
   let value = "";
 
   beforeAll(async () => {
-    product = await ProductLab.up("firmware", { ...DEFAULT_TOPOLOGY, guests: 1 }, withShortGrace);
+    product = await ProductLab.up("firmware", { ...SIDE_BY_SIDE, guests: 1 }, withShortGrace);
     const init = readFileSync(join(ASSETS, "firmware-guest.pl"));
     const initrd = await buildInitrd(ROOT, { init, modules: ["efivarfs"], programs: ["perl"], files: [] });
     await product.converged();
