@@ -10,7 +10,7 @@ const NEED_PACKAGE = [
 /** Refuses such a command in a container, before it inspects any host and fails there with a misleading error. */
 export function refuseInContainer(command: Command): void {
   if (process.env["QUORATE_IN_CONTAINER"] === undefined) return;
-  const name = nameOf(command);
+  const name = commandName(command);
   // Inviting a witness is allowed, because it sets up no host.
   if (!NEED_PACKAGE.includes(name) || command.getOptionValue("witness") === true) return;
   throw new QuorateError(
@@ -21,7 +21,9 @@ export function refuseInContainer(command: Command): void {
 }
 
 /** Returns the command's name as typed, without the program's name. */
-function nameOf(command: Command): string {
+export function commandName(command: Command): string {
   const { parent } = command;
-  return parent === null || parent.parent === null ? command.name() : `${nameOf(parent)} ${command.name()}`;
+  return parent === null || parent.parent === null
+    ? command.name()
+    : `${commandName(parent)} ${command.name()}`;
 }

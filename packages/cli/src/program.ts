@@ -10,6 +10,7 @@ import { showNagiosStatus } from "./commands/status/nagios.ts";
 import { addSimulate } from "./commands/sim/simulate.ts";
 import { completionScript, SHELLS } from "./completion/scripts.ts";
 import { completionPoints } from "./completion/points.ts";
+import { NamingOutput } from "./naming-output.ts";
 import { type Output, PROCESS_OUTPUT, show } from "./output.ts";
 import { addCheck, addInvitation, addKeys, addRecover, addUp, addUpgrade } from "./program/clusters.ts";
 import { addBackup } from "./program/backup.ts";
@@ -21,7 +22,7 @@ import { addNodes } from "./program/nodes.ts";
 import { type CommonOptions, withNodeOptions, type SetAction } from "./program/registration.ts";
 import { addWitness } from "./program/witness.ts";
 import { withCommandLine } from "@quorate/runtime";
-import { refuseInContainer } from "./needs-package.ts";
+import { commandName, refuseInContainer } from "./needs-package.ts";
 import { newProgram, runProgram } from "./run-program.ts";
 import { showTop } from "./commands/top/top.ts";
 
@@ -31,12 +32,16 @@ const LEGACY_NAMES: Record<string, string> = {
   "corosync-quorumtool": "quorum",
 };
 
+/** The commands whose text is about hosts. `status`, `top` and `check` name hosts from the data that they collect. */
+const NAMING_COMMANDS = /^(?:vm (?!dumpxml)|node (?:prio|drain|undrain|confirm-off)|plan|master|drill|links)/;
+
 /** Runs one command line and returns its exit code. Errors are printed with their remedy. */
 export async function runCommand(
   calledAs: string,
   argv: readonly string[],
-  output: Output = PROCESS_OUTPUT,
+  destination: Output = PROCESS_OUTPUT,
 ): Promise<number> {
+  const output = new NamingOutput(destination);
   let exit: number = EXIT_CODES.ok;
   const other = LEGACY_NAMES[calledAs];
   const args = other === undefined ? [...argv] : [other, ...argv];
@@ -50,24 +55,30 @@ export async function runCommand(
   return failed === EXIT_CODES.ok ? exit : failed;
 }
 
-function buildProgram(output: Output, args: readonly string[], end: (code: number) => void): Command {
+function buildProgram(output: NamingOutput, args: readonly string[], end: (code: number) => void): Command {
   const program = newProgram(output, args);
   program.hook("preAction", (_program, command) => refuseInContainer(command));
   const setAction: SetAction = (command, run) => {
     command.action(async () => {
       const options: CommonOptions = command.opts();
-      end(await show(output, options, () => run(options)));
+      const namesHosts = options.json !== true && NAMING_COMMANDS.test(commandName(command));
+      const once = async () => {
+        if (namesHosts) await output.readNames(options, command.args);
+        return await run(options);
+      };
+      end(await show(output, options, once));
     });
   };
 
   const status = withNodeOptions(program.command("status"))
     .summary("show the state of the cluster")
-    .description("show the state of the cluster and of this node, and what is degraded")
+    .description("show the state of the cluster, what is degraded, and what to do about it")
+    .option("-v, --verbose", "also show every host, the leases, the networks and the guarantees")
     .option("--nagios", "print one line for Nagios, Icinga or Checkmk, with their exit codes");
   setAction(status, (options) =>
     status.opts<{ nagios?: boolean }>().nagios === true
       ? showNagiosStatus(options)
-      : showStatus(options, output),
+      : showStatus(options, output, status.opts<{ verbose?: boolean }>().verbose === true),
   );
   setAction(
     withNodeOptions(program.command("metrics"), "act")
@@ -103,7 +114,7 @@ function buildProgram(output: Output, args: readonly string[], end: (code: numbe
         .summary("show which nodes hear each other")
         .description("show which node receives heartbeats from which, on each ring"),
     ),
-    showLinks,
+    (options) => showLinks(options, output.hosts),
   );
   const quorum = withNodeOptions(
     program

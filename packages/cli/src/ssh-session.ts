@@ -2,7 +2,7 @@
  * What all commands that work on several hosts share: connections, progress output, confirmation and Ctrl-C handling.
  */
 import { QuorateError } from "@quorate/contracts";
-import { terminalPrompt } from "./commands/node/confirm-off.ts";
+import { terminalPrompt } from "./prompt.ts";
 import type { Output } from "./output.ts";
 import { Connections } from "@quorate/provision";
 

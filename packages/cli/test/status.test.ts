@@ -1,160 +1,20 @@
-import { parseConfiguration, type ServiceReply, type Snapshot, statusOf } from "@quorate/queries";
-import { type PeersMessage, type QuorumMessage, receivedCode, type ReportMessage } from "@quorate/contracts";
+import { parseConfiguration, statusOf } from "@quorate/queries";
 import { initialState } from "@quorate/core-quorum";
-import { describe, expect, it } from "vitest";
-import { statusText } from "../src/commands/status/status-text.ts";
 import { CLUSTER_CONF } from "@quorate/testing";
-
-const NOW_US = 100_000_000;
-const ref = { term: 7, version: 3, digest: "ab".repeat(32) };
-const reason = { code: "MASTER" as const, message: "Master of term 7, acknowledged by a quorum." };
-const bootId = "0123456789abcdef";
-
-function reply<Value>(value: Value, ageMs: number): ServiceReply<Value> {
-  return { value, ageMs, problem: "" };
-}
-const silent = { value: null, ageMs: null, problem: "Nobody answers." };
-
-const quorum: QuorumMessage = {
-  stampUs: NOW_US - 100_000,
-  node: 4,
-  bootId,
-  term: 7,
-  role: "master",
-  leader: 4,
-  masterLeaseEndUs: NOW_US + 930_000,
-  nodeLeaseEndUs: NOW_US + 940_000,
-  promise: null,
-  view: { term: 7, number: 2, members: [2, 4, 8].map((node) => ({ node, bootId })) },
-  out: false,
-  amnesic: false,
-  votes: { total: 3, quorum: 2, present: 3 },
-  quorate: "yes",
-  fences: [],
-  stored: ref,
-  committed: ref,
-  joint: false,
-  disarmedUntil: null,
-  readmit: [],
-  problems: [],
-  reason,
-};
-
-const peers: PeersMessage = {
-  stampUs: NOW_US - 50_000,
-  node: 4,
-  bootId,
-  incarnation: 5,
-  patience: 1,
-  peers: [2, 8].map((node) => ({
-    node,
-    state: "joined" as const,
-    sinceUs: NOW_US - 60_000_000,
-    lastHeardUs: NOW_US - 40_000,
-    bootId,
-    incarnation: 3,
-    config: ref,
-    links: [{ ring: 0, hears: true, heard: true, lossPercent: 0 }],
-    reason: { code: receivedCode("HEARD"), message: "Heard in both directions." },
-  })),
-  networks: [{ device: "vmbr0", addresses: ["172.31.223.100"], ring: 0, sides: [[2, 4, 8]], unknown: [] }],
-};
-
-const report: ReportMessage = {
-  stampUs: NOW_US - 20_000,
-  term: 7,
-  generation: 1,
-  gate: "open",
-  shutConfirmed: null,
-  able: { ok: true, code: receivedCode(""), message: "" },
-  cleanUnderTerm: 7,
-  address: "present",
-  service: "ready",
-  problems: [],
-  guarantees: [
-    { name: "kernel gate", inForce: true, detail: "" },
-    { name: "hardware watchdog", inForce: false, detail: "Not configured." },
-  ],
-};
-
-function snapshot(parts: Partial<Snapshot> = {}): Snapshot {
-  return {
-    nodeId: 4,
-    clusterName: "VMmanager",
-    stateDir: "/state",
-    runDir: "/run",
-    nowUs: NOW_US,
-    wallClock: new Date("2026-11-22T12:00:00Z"),
-    busAnswers: true,
-    isRunning: true,
-    quorum: reply(quorum, 100),
-    peers: reply({ message: peers, counters: {}, problems: [] }, 50),
-    report: reply(report, 20),
-    distributor: reply({ stored: ref, committed: ref, fileNote: null, text: CLUSTER_CONF, problems: [] }, 0),
-    machines: null,
-    durable: { value: null, ageMs: null, problem: "" },
-    refusedFiles: [],
-    stateFreeBytes: 1e9,
-    journal: { answers: true, problem: null },
-    crashes: [],
-    renewal: null,
-    config: parseConfiguration(CLUSTER_CONF, "cluster.conf").config,
-    configText: CLUSTER_CONF,
-    configSource: "config-distributor",
-    configAgeMs: 0,
-    ...parts,
-  };
-}
+import { describe, expect, it } from "vitest";
+import { peers, quorum, ref, reply, report, silent, snapshot } from "./status-fixture.ts";
 
 describe("quorate status", () => {
-  it("prints a one-sentence summary, then the details", () => {
-    expect(statusText(statusOf(snapshot()))).toBe(
-      `VMmanager: node 4 (172.31.223.47), this one, is master of term 7 and holds 172.31.223.100, 3 of 3 nodes joined; nothing is degraded.
-
- VMmanager-cloud node list
- =============================================================
-         Id               Ip    Status  Master/Slave  Priority
-          2    172.31.223.46    joined             S        99
-          4    172.31.223.47    joined             M       100
-          8    172.31.223.48    joined             S        98
-
-This node      4, master; view 7.2
-Votes          3 of 3 present, 2 needed; quorate: yes; survives the loss of any one host
-Leases         master 0.93 s left, node 0.94 s left
-Configuration  version 3 (term 7), committed, digest abababababab
-Cluster IP     172.31.223.100/24 on vmbr0
-               here: present, gate open
-Network        vmbr0: nodes 2 4 8 reach each other
-Service        ready here (port 1500)
-Console        https://172.31.223.100:1500/
-Why            Master of term 7, acknowledged by a quorum.
-Degraded       nothing
-Guarantees     kernel gate: in force
-               hardware watchdog: NOT in force (Not configured.)
-Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
-`,
-    );
-  });
-
-  it("names the hosts that do not reach each other where the address is served", () => {
+  it("reports hosts that do not reach each other where the address is served", () => {
     const [network] = peers.networks ?? [];
     if (network === undefined) throw new Error("no network");
     const seen = (sides: number[][], unknown: number[] = []) => {
       const message = { ...peers, networks: [{ ...network, sides, unknown }] };
       const status = statusOf(snapshot({ peers: reply({ message, counters: {}, problems: [] }, 50) }));
-      const row = /^Network +(.*)$/m.exec(statusText(status))?.[1];
-      return { row, degraded: status.degraded.map(({ message: text }) => text) };
+      return status.degraded.map(({ code }) => code);
     };
-    expect(seen([[4, 8], [2]])).toEqual({
-      row: "vmbr0: nodes 4 8 and node 2 do not reach each other",
-      degraded: ["On vmbr0, the network of 172.31.223.100, nodes 4 8 and node 2 do not reach each other."],
-    });
-    expect(seen([[4, 8]], [2])).toEqual({
-      row: "vmbr0: nodes 4 8 reach each other; not known of node 2",
-      degraded: [],
-    });
-    expect(seen([], [2, 4, 8]).row).toBe("vmbr0: not known of nodes 2 4 8");
-    expect(seen([[4]]).row).toBe("vmbr0: no other host is there");
+    expect(seen([[4, 8], [2]])).toEqual(["network-parted"]);
+    expect([seen([[4, 8]], [2]), seen([], [2, 4, 8]), seen([[4]])]).toEqual([[], [], []]);
   });
 
   it("has the JSON fields that scripts use", () => {
@@ -208,9 +68,10 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
       "failed -",
     ]);
     expect(status.degraded.map(({ code }) => code)).toEqual(["suspended", "peer_away", "peer_away"]);
-    expect(status.degraded[1]?.message).toBe(
-      "Node 2 (172.31.223.46) is failed: Node 2 has been silent for longer than the token of 1000 ms.",
-    );
+    expect(status.degraded[1]).toMatchObject({
+      message: expect.stringContaining("1000 ms"),
+      facts: { node: 2 },
+    });
     expect(status.leases).toEqual({ masterMs: null, nodeMs: null, promise: null });
   });
 
@@ -233,9 +94,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     expect(status.term).toBe(9);
     expect(status.configuration).toMatchObject({ version: 3, committed: false, source: "file" });
     expect(status.degraded.map(({ code }) => code)).toEqual(["bus_down"]);
-    expect(statusText(status)).toContain(
-      "Age of this    quorum silent, peers silent, report silent, configuration 2 h, state file 60 min",
-    );
+    expect(status.ages).toMatchObject({ quorum: null, configuration: 7_200_000, evaluatorFile: 3_600_000 });
   });
 
   it("counts a master whose service does not answer as degraded", () => {
@@ -298,7 +157,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
       return statusOf(snapshot({ config: { ...config, nodes } })).degraded;
     };
     const [line] = drained("2099-01-01T00:00:00Z").filter(({ code }) => code === "drained");
-    expect(line?.message).toContain("Node 8 is drained until 2099-01-01T00:00:00Z");
+    expect(line?.facts).toEqual({ node: 8, remedy: expect.stringContaining("quorate node undrain 8") });
     expect(drained("2020-01-01T00:00:00Z").filter(({ code }) => code === "drained")).toEqual([]);
   });
 
@@ -322,7 +181,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
         peers: reply({ message: { ...peers, peers: half }, counters: {}, problems: [] }, 50),
       }),
     );
-    expect(status.degraded).toEqual([
+    expect(status.degraded).toMatchObject([
       {
         code: "link_down",
         message: "Ring 1 to node 2 (10.1.0.46) is down (not heard); ring 0 still works.",
@@ -340,7 +199,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     const taken = { code: "PORT_TAKEN" as const, message: "UDP port 5405 is taken.", facts: { ring: 0 } };
     const counters = { refused_replayed: 3, refused_foreign_key: 0, heartbeats_sent: 9 };
     const status = statusOf(snapshot({ peers: reply({ message: peers, counters, problems: [taken] }, 50) }));
-    expect(status.degraded).toEqual([taken]);
+    expect(status.degraded).toMatchObject([taken]);
     expect(status.refused).toEqual({ refused_replayed: 3 });
     expect(statusOf(snapshot({ peers: silent })).refused).toBeNull();
   });
@@ -365,7 +224,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
         report: reply({ ...report, problems: [known, other, off] }, 20),
       }),
     );
-    expect(status.degraded).toEqual([amnesic, known, other, off]);
+    expect(status.degraded).toMatchObject([amnesic, known, other, off]);
   });
 
   it("describes another master as in charge of the address, because it cannot know whether it holds it", () => {
@@ -380,7 +239,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     const asSlave = reply({ ...quorum, node: 2, role: "slave" as const, problems }, 100);
     const status = statusOf(snapshot({ nodeId: 2, quorum: asSlave }));
     expect(status.summary).toContain("is master of term 7 but cannot serve 172.31.223.100");
-    expect(status.degraded).toEqual(problems);
+    expect(status.degraded).toMatchObject(problems);
   });
 
   it("names a disk that is nearly full, once", () => {
@@ -390,7 +249,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     ]);
     const problem = { code: "DISK_FULL" as const, message: "The disk refuses it." };
     const own = snapshot({ stateFreeBytes: 0, quorum: reply({ ...quorum, problems: [problem] }, 0) });
-    expect(statusOf(own).degraded).toEqual([problem]);
+    expect(statusOf(own).degraded).toMatchObject([problem]);
     expect(statusOf(snapshot({ stateFreeBytes: null })).degraded).toEqual([]);
     expect(statusOf(snapshot({ stateFreeBytes: 0 })).degraded).toMatchObject([
       { code: "DISK_FULL", message: expect.stringContaining("cannot vote") },

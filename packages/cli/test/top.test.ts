@@ -84,7 +84,7 @@ describe("quorate top", () => {
     const vms = lines.filter((line) => /^[abc] /.test(line));
     expect(vms).toEqual([
       expect.stringMatching(/^c +stopped +No host has room\.$/),
-      expect.stringMatching(/^b +2 +moves to 4$/),
+      expect.stringMatching(/^b +2 +moves to zürich$/),
       expect.stringMatching(/^a +2 +running$/),
     ]);
     expect(lines.at(-1)).toBe("10:15:00 node 4  c waits.");
@@ -94,8 +94,8 @@ describe("quorate top", () => {
     const away = nodes.map((node) => ({ ...node, isMember: node.id !== 4 }));
     const vms = [vm("a", { node: 4, state: "down" }), vm("b", { node: 4 })];
     const text = render(vms, { columns: 100, rows: 40 }, [], { nodes: away }).join("\n");
-    expect(text).toMatch(/^a +4 +down$/m);
-    expect(text).toMatch(/^b +4 +unknown$/m);
+    expect(text).toMatch(/^a +zürich +down$/m);
+    expect(text).toMatch(/^b +zürich +unknown$/m);
   });
 
   it("fits any screen size, and counts what it leaves out", () => {

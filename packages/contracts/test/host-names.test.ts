@@ -15,6 +15,7 @@ describe("host names", () => {
     ["nodes 1 2 and node 10 are apart", "alpha and beta and rack 1 are apart"],
     ["heard by nodes 1 and 2 3 s ago", "heard by alpha and beta 3 s ago"],
     ["Run: quorate node confirm-off 10", "Run: quorate node confirm-off 'rack 1'"],
+    ["quorate vm move 1 2; quorate master move 1", "quorate vm move 1 beta; quorate master move alpha"],
     ["Run `quorate node undrain 3`.", "Run `quorate node undrain 3`."],
   ])("names the hosts in: %s", (text, expected) => {
     expect(names.inText(text)).toBe(expected);

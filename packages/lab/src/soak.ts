@@ -112,7 +112,12 @@ async function keepLogs(lab: Lab, directory: string): Promise<void> {
     for (const part of ["log", "state/log"])
       cpSync(join(hostDir(record, id), part), join(directory, String(id), part), { recursive: true });
     if (init === null) continue;
-    const said = await Promise.all([["status"], ["vm", "list"]].map((args) => lab.quorate(id, args)));
+    const said = await Promise.all(
+      [
+        ["status", "--verbose"],
+        ["vm", "list"],
+      ].map((args) => lab.quorate(id, args)),
+    );
     writeFileSync(
       join(directory, String(id), "status.txt"),
       said.map(({ stdout, stderr }) => stdout + stderr).join("\n"),

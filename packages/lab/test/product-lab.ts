@@ -42,6 +42,7 @@ export const StatusSchema = z.object({
       links: z.array(z.object({ ring: z.int(), hears: z.boolean(), heard: z.boolean() })),
     }),
   ),
+  networks: z.array(z.object({ device: z.string(), sides: z.array(z.array(NodeIdSchema)) })).optional(),
   clusterIp: z.object({ state: z.string(), gate: z.string() }),
   service: z.object({ state: z.string() }),
   degraded: z.array(z.object({ code: z.string(), message: z.string() })),

@@ -121,7 +121,7 @@ describe("the check of a running cluster", () => {
       }
     });
     expect(checkCluster(checked).map(({ what }) => what)).toEqual([
-      "(node 3) could not be checked: no route",
+      "(host-3) could not be checked: no route",
       "If one more host fails, everything stops: 2 of 3 votes are present and 2 are needed.",
     ]);
   });

@@ -8,6 +8,7 @@ import {
 } from "@quorate/contracts";
 import { z } from "zod";
 import type { VmLine, VmList, VmPlan } from "./vm/schema.ts";
+import { localTime } from "./local-time.ts";
 import { parseDuration } from "./parse-time.ts";
 import type { NodeLine, Status } from "./status/schema.ts";
 
@@ -264,7 +265,7 @@ function policyText({ vm, prio, move }: Extract<Action, { action: "vm.policy" }>
 /** The warning shown before an operator confirms that a host is off. The console and the command share it. */
 export function offWarning(id: NodeId, address: string): string[] {
   return [
-    `You confirm that the host of node ${id} (${address}) is switched off: it has no power, not merely no network.`,
+    `You confirm that node ${id} (${address}) is switched off: it has no power, not merely no network.`,
     "Its VMs that still wait are then started on other hosts. If the host runs on, each of them runs twice, both copies write to the same disks, and their data is lost. Quorate cannot detect that from here.",
     "Your confirmation is valid until that host is heard again or another node becomes master.",
   ];
@@ -280,5 +281,5 @@ function reasonsOf(reason: string | null | undefined): string[] {
 
 /** Formats the time at which the duration ends. Throws QuorateError USAGE if the duration is invalid. */
 function clockAfter(duration: string): string {
-  return `${new Date(Date.now() + parseDuration(duration)).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+  return localTime(Date.now() + parseDuration(duration));
 }

@@ -32,6 +32,7 @@ export {
   VmPlanSchema,
 } from "./vm/schema.ts";
 export {
+  aboutVm,
   type KnownVms,
   forgottenNote,
   vmLines,
@@ -56,12 +57,17 @@ export {
   takeSnapshot,
 } from "./status/snapshot.ts";
 export { quotedForShell } from "@quorate/contracts";
-export { VmStates } from "./vm/state.ts";
+export { stateText, VmStates } from "./vm/state.ts";
 export { vmGuarantees, vmStatusRows, vmsStatus } from "./status/vms.ts";
 export { networkRows } from "./status/networks.ts";
 export { lostStorageText } from "./status/storages.ts";
 export { hostVersions, type HostVersion, HostVersionSchema } from "./host-versions.ts";
 export { statusOf } from "./status/status.ts";
+export { groupByCause, type ProblemGroup } from "./status/problem-groups.ts";
+export { REMEDIES } from "./status/remedies.ts";
+export { verdictOf, VERDICTS } from "./status/verdict.ts";
+export { hostNamesOf, readHostNames } from "./host-names.ts";
+export { localTime } from "./local-time.ts";
 export { type Tolerance, toleranceOf, ToleranceSchema } from "./vm/tolerance.ts";
 export { type Loss, type NodeLine, type Status, StatusSchema } from "./status/schema.ts";
 export {

@@ -21,7 +21,7 @@ disk  4     running  running  0     96 MiB    1      no: local disk
 old   -     stopped  stopped  0     96 MiB    1      yes
 raw   4     running  running  0     96 MiB    1      not by lease
 web   2     running  running  0     96 MiB    1      yes
-db: ${WAITS}
+${WAITS}
 disk: disk vda is on this host only (/var/disk.img)
 raw: Quorate cannot cut off all of its disks and networks
 `,
@@ -151,7 +151,7 @@ describe("VMs in the status", () => {
     });
     expect(vmStatusRows(vmsStatus(reply(own))).slice(3)).toEqual([
       "raw: if its host fails, it is not started elsewhere at once: Quorate cannot cut off all of its disks and networks; when node 4 is silent, its power device switches it off first",
-      "power devices: node 2, 4",
+      "power devices: node 2, node 4",
       "node 8 is off, as an operator confirmed 4 s ago",
       "node 2 is being switched off by its power device; it failed 3 times, the last time: no route.",
     ]);
@@ -160,7 +160,7 @@ describe("VMs in the status", () => {
     expect(beside({})).toMatchObject({ inForce: false, detail: expect.stringContaining("confirm-off") });
     expect(beside({ powerDevices: [2] })).toMatchObject({
       inForce: false,
-      detail: expect.stringContaining("not those of node 4"),
+      detail: expect.stringContaining("not node 4"),
     });
     expect(beside({ powerDevices: [2, 4] })).toMatchObject({ inForce: true });
     const broken = { code: "TOOL_MISSING" as const, message: "none.", facts: { subject: "power-device/2" } };

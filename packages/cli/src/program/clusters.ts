@@ -67,7 +67,7 @@ export function addRecover(program: Command, output: Output, setAction: SetActio
     .option("--via <host...>", "remaining hosts, if this computer is not one", collectList)
     .option(
       "--off <node...>",
-      "ids of nodes that are certainly switched off; asked for if omitted",
+      "ids or names of hosts that are certainly off; asked for if omitted",
       collectList,
     )
     .option("--dry-run", "show what would be done, and change nothing")

@@ -2,7 +2,7 @@
 import { parseDuration } from "@quorate/queries";
 import type { Command } from "commander";
 import { arm, disarm, moveMaster } from "../commands/config/change.ts";
-import { terminalPrompt } from "../commands/node/confirm-off.ts";
+import { terminalPrompt } from "../prompt.ts";
 import { drill, listDrills } from "../commands/drill/handover.ts";
 import { drillHostLoss } from "../commands/drill/host-loss.ts";
 import type { Output } from "../output.ts";

@@ -3,10 +3,11 @@ import { PRIO_MAXIMUM } from "@quorate/contracts";
 import type { Command } from "commander";
 import { collectList, wholeNumber } from "../argument-types.ts";
 import { changePrio } from "../commands/config/change.ts";
-import { terminalPrompt, confirmOff } from "../commands/node/confirm-off.ts";
+import { confirmOff } from "../commands/node/confirm-off.ts";
 import { drain, undrain } from "../commands/node/drain.ts";
 import { changeNodes } from "../commands/node/add-remove.ts";
 import type { Output } from "../output.ts";
+import { terminalPrompt } from "../prompt.ts";
 import { addOwnNode } from "./local-node.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 
@@ -42,7 +43,8 @@ export function addNodes(program: Command, output: Output, setAction: SetAction)
     .option("--yes", "do not ask for confirmation");
   setAction(confirmed, (options) => {
     const isSure = confirmed.opts<{ yes?: boolean }>().yes === true;
-    return confirmOff(options, confirmed.args[0] ?? "", isSure ? null : terminalPrompt(output));
+    const ask = terminalPrompt(output, "Make sure that the host is switched off, then add --yes.");
+    return confirmOff(options, confirmed.args[0] ?? "", isSure ? null : ask);
   });
   addChanges(node, output, setAction);
   addOwnNode(program, node, output, setAction);

@@ -15,11 +15,11 @@ import { discoverVms, listVms, planVms, showVm, setVmDesiredState } from "../com
 import { cancelMove, moveVm, type MoveOptions } from "../commands/vm/move.ts";
 import { protectVms } from "../commands/vm/protection.ts";
 import { renameVm } from "../commands/vm/rename.ts";
-import type { Output } from "../output.ts";
+import type { NamingOutput } from "../naming-output.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 
 /** Adds `quorate vm` and `quorate plan`. */
-export function addVms(program: Command, output: Output, setAction: SetAction): void {
+export function addVms(program: Command, output: NamingOutput, setAction: SetAction): void {
   const vm = program.command("vm").description("manage virtual machines");
   setAction(
     withNodeOptions(
@@ -28,10 +28,10 @@ export function addVms(program: Command, output: Output, setAction: SetAction): 
         .summary("list all VMs")
         .description("list all VMs: where each one runs, or what it waits for"),
     ),
-    listVms,
+    (options) => listVms(options, output.hosts),
   );
   const showing = withNodeOptions(vm.command("show").description("show one VM").argument("<name>"));
-  setAction(showing, (options) => showVm(options, showing.args[0] ?? ""));
+  setAction(showing, (options) => showVm(options, showing.args[0] ?? "", output.hosts));
   const dumping = withNodeOptions(vm.command("dumpxml"), "act")
     .description("print a VM's definition (libvirt XML)")
     .argument("<name>");
@@ -44,12 +44,16 @@ export function addVms(program: Command, output: Output, setAction: SetAction): 
     .option("--prio <number>", "higher is started first", wholeNumber(0, PRIO_MAXIMUM))
     .option("--stopped", "do not start the VM")
     .option("--node <node>", "first start: id, name or address (default: this host; any for several files)");
-  setAction(defining, (options) => defineVms(options, defining.args, defining.opts()));
+  setAction(defining, (options) =>
+    defineVms(options, defining.args, { ...defining.opts(), onName: (name) => output.keep([name]) }),
+  );
   const discovering = withNodeOptions(vm.command("discover"))
     .summary("list VMs that Quorate does not manage yet")
     .description("list VMs of libvirt that Quorate does not manage yet")
     .option("--node <node>", "look on this node: id, name or address (default: this host)");
-  setAction(discovering, (options) => discoverVms(options, discovering.opts<{ node?: string }>().node));
+  setAction(discovering, (options) =>
+    discoverVms(options, discovering.opts<{ node?: string }>().node, output),
+  );
   const adopting = withNodeOptions(vm.command("adopt"), "act")
     .summary("let Quorate manage VMs without a restart")
     .description(
@@ -142,6 +146,6 @@ export function addVms(program: Command, output: Output, setAction: SetAction): 
   const planning = withNodeOptions(program.command("plan"), "act")
     .summary("show where VMs would run after a failure")
     .description("show where the VMs would run after a failure, without changing anything")
-    .option("--if <what...>", '"node 4 down", or "node 4 loses vmbr0" (default: how many hosts may fail)');
+    .option("--if <what...>", '"NODE down", or "NODE loses vmbr0" (default: how many hosts may fail)');
   setAction(planning, (options) => planVms(options, planning.opts<{ if?: string[] }>().if ?? []));
 }

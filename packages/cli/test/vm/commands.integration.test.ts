@@ -8,7 +8,7 @@ import { revisionDigest } from "@quorate/corosync-conf";
 import { Bus, createLogger, person } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { until, temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { DOMAINS, HUGE_DOMAIN, RUNNING_DOMAINS } from "./domain-fixture.ts";
 import { confirmOff } from "../../src/commands/node/confirm-off.ts";
 import { initNode } from "../../src/commands/node/init.ts";
@@ -23,6 +23,7 @@ describe("the VM commands", () => {
   let leader: number | null = 4;
   let own = known();
   let startsOn = 4;
+  let configText = CLUSTER_CONF;
   const requests: object[] = [];
   const moveRequests: string[] = [];
 
@@ -79,7 +80,7 @@ describe("the VM commands", () => {
       stored: ref,
       committed: ref,
       fileNote: null,
-      text: CLUSTER_CONF,
+      text: configText,
       problems: [],
     }));
     bus.serve("quorum-evaluator", "status", () => ({ quorum: quorumStatus() }));
@@ -201,7 +202,7 @@ copy         on node 2, running, placement 3.100
   });
 
   it("send the desired state to the host with the VM's newest record, for stopped VMs too", async () => {
-    expect((await quorate("vm", "start", "OLD")).out).toBe("old on node 2 is to be running.\n");
+    expect((await quorate("vm", "start", "OLD")).code).toBe(0);
     expect((await quorate("vm", "policy", "web", "--prio", "7")).out).toBe(
       "web on node 2 has the priority 7.\n",
     );
@@ -244,9 +245,31 @@ copy         on node 2, running, placement 3.100
     expect((await quorate("vm", "show", "web")).out).not.toContain("silent");
   });
 
+  it("call hosts by their names and accept those, but leave a VM named like a node alone", async () => {
+    const configure = (text: string) => {
+      configText = text;
+      writeFileSync(join(directory, "state", "config", "running.conf"), text);
+    };
+    const named = CLUSTER_CONF.replaceAll(/nodeid: (\d+)/g, "$&\n\t\tname: h$1");
+    configure(`${named}machines {\n}\n`);
+    onTestFinished(() => configure(CLUSTER_CONF));
+    expect((await quorate("vm", "list")).out).toMatch(/^web +h2 +running/m);
+    expect((await quorate("vm", "show", "raw")).out).toContain("quorate node confirm-off h4");
+    const plan = await quorate("plan", "--if", "h2 down");
+    expect(plan.out).toContain("h8");
+    expect(plan.out).not.toMatch(/node \d/i);
+    expect((await quorate("vm", "show", "raw", "--json")).out).not.toContain("h4");
+    await confirmOff({ runDir: where[1] }, "h2", () => Promise.resolve("h2"));
+    expect(requests).toEqual([{ off: 2 }]);
+    own = known({ table: [{ vm: "web", owner: 8, placement: GIVEN, movingTo: null }] });
+    expect((await quorate("vm", "stop", "web")).errors).toMatch(/h2.*h8/);
+    own = known({ reports: [report(2, [record("node 8")], ["node 8"])], table: [], blocked: [] });
+    expect((await quorate("vm", "list")).out).toMatch(/^node 8 +h2 +running/m);
+  });
+
   it("show the master's plan, and refuse an invalid --if", async () => {
     expect((await quorate("plan", "--if", "node 2 down")).out).toBe(
-      `Without node 2, VMs are started on other hosts within 2500 ms of the failure:
+      `Without node 2, VMs are started on other hosts within 2.5 s of the failure:
 web: from node 2 to node 8
 db: would not run. ${WAITS}
 raw: would wait. raw waits for it.

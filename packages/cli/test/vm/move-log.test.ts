@@ -1,4 +1,4 @@
-import { vmLines } from "@quorate/queries";
+import { stateText, vmLines } from "@quorate/queries";
 import { describe, expect, it } from "vitest";
 import { MoveLog } from "../../src/commands/vm/move-log.ts";
 import { known } from "@quorate/queries/test/vm-fixture";
@@ -22,6 +22,14 @@ describe("the log of a command that waits for a move", () => {
     expect(new MoveLog(9000).lines({ ...line, blocked: "It waits." }, "running", old, 10_000)).toContain(
       "REASON",
     );
+  });
+
+  it("prints nothing for the states that a migration passes through at its end", () => {
+    const log = new MoveLog(0);
+    const at = (state: string, movingTo: number | null) =>
+      log.lines({ ...line, state, movingTo }, stateText(state), undefined, 0);
+    expect(at("migrating", 8)).not.toBe("");
+    expect([at("moved-out", 8), at("ended", 8), at("incoming-complete", null)]).toEqual(["", "", ""]);
   });
 
   it("prints progress every five seconds", () => {

@@ -31,5 +31,5 @@ export type ReceivedReason = z.infer<typeof ReasonSchema>;
 /** A reason that this version creates. Its code is in the registry. */
 export type Reason = Omit<ReceivedReason, "code"> & { code: ReasonCode };
 
-/** A reason that `quorate status` lists under *Degraded*. */
+/** A reason that `quorate status` lists as a problem. */
 export type Problem = Omit<ReceivedReason, "code"> & { code: ProblemCode };

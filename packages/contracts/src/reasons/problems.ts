@@ -1,4 +1,4 @@
-/** The codes that `quorate status` lists under *Degraded*. A test checks that the manual explains each of them. */
+/** The codes that `quorate status` lists as problems. The compiler checks that each of them has a remedy. */
 import type { ReasonCode } from "./rules.ts";
 import type { STATUS_FINDINGS } from "./status.ts";
 

@@ -47,7 +47,7 @@ export function decisionsMarkdown(): string {
     ...table(SHARED_DECISIONS),
     "## What `quorate status` finds",
     "",
-    "Behind *Degraded*, beside the codes above. *Otherwise* is what ends it.",
+    "It lists these as problems, beside the codes above. *Otherwise* is what ends it.",
     "",
     ...table(STATUS_FINDINGS),
   ]

@@ -1,6 +1,6 @@
 /**
  * Cores, journals and older versions know hosts by their node ids, and say "node 4". People know them by name, so
- * the ids are replaced where text is shown. Stored reasons and `--json` keep the ids.
+ * the ids are replaced where text is shown. Stored reasons and facts keep the ids.
  */
 import { printable, quotedForShell } from "./printable.ts";
 
@@ -9,16 +9,22 @@ const ID = String.raw`\d+(?![\w/%-]|[.:]\d| (?:ms|s|min|times?)\b)`;
 const START = String.raw`(?<![\w/.=-])`;
 const MENTION = new RegExp(
   [
-    String.raw`(?<command>quorate node (?:confirm-off|drain|undrain|remove|prio) )(?<argument>${ID})`,
-    String.raw`${START}(?:[Tt]he )?[Nn]odes (?<several>${ID}(?:(?:, | and | )${ID})*)`,
-    String.raw`${START}(?<!\b(?:[Tt]his|per) )[Nn]ode (?<one>${ID})(?: \((?<remark>[^()\s]+)\))?`,
+    String.raw`(?<command>quorate node (?:confirm-off|drain|undrain|remove|prio) |quorate master move |quorate vm move (?:[^\s']+) )(?<argument>${ID})`,
+    String.raw`${START}(?:(?:The|the) )?[Nn]odes (?<several>${ID}(?:(?:, | and | )${ID})*)`,
+    String.raw`${START}(?<!\b(?:This|this|per) )[Nn]ode (?<one>${ID})(?: \((?<remark>[^()\s]+)\))?`,
   ].join("|"),
   "g",
 );
 /** Text in quotes is cited from a user or a tool. An apostrophe inside a word opens no quote. */
 const QUOTED = /"[^"\n]*"|(?<!\w)'[^'\n]*'(?!\w)/g;
 
+interface NamedNode {
+  readonly id: number;
+  readonly name?: string | null | undefined;
+}
+
 export class HostNames {
+  readonly #nodes: readonly NamedNode[];
   readonly #names = new Map<number, string>();
   readonly #userTexts: readonly string[];
 
@@ -26,17 +32,20 @@ export class HostNames {
    * `userTexts` are texts that users chose and that sentences may contain, such as VM names. `inText` never changes
    * them: if a VM is called "node 2", those words stay as they are, even where they mean the host.
    */
-  constructor(
-    nodes: readonly { readonly id: number; readonly name?: string | null | undefined }[],
-    userTexts: readonly string[] = [],
-  ) {
+  constructor(nodes: readonly NamedNode[], userTexts: readonly string[] = []) {
+    this.#nodes = nodes;
     for (const { id, name } of nodes) {
       // A name that two hosts share, or that reads as an id, would point to the wrong host.
       if (name == null || /^\d*$/.test(name)) continue;
       if (nodes.every((other) => other.id === id || other.name !== name))
         this.#names.set(id, printable(name));
     }
-    this.#userTexts = userTexts.filter((text) => /nodes? \d/i.test(text));
+    this.#userTexts = [...new Set(userTexts.filter((text) => /nodes? \d/i.test(text)))];
+  }
+
+  /** Returns the same names, with more texts that `inText` must not change. */
+  keeping(userTexts: readonly string[]): HostNames {
+    return new HostNames(this.#nodes, [...this.#userTexts, ...userTexts]);
   }
 
   /** Returns the host's name, or "node 4" if it has none. */
@@ -60,7 +69,7 @@ export class HostNames {
     return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
   }
 
-  /** Replaces "node 4", "nodes 1, 2" and the id in a `quorate node` command by names. Pad columns afterwards. */
+  /** Replaces "node 4", "nodes 1, 2" and the node id in a `quorate` command by names. Pad columns afterwards. */
   inText(text: string): string {
     if (this.#names.size === 0) return text;
     const kept = this.#keptRanges(text);

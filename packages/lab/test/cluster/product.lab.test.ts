@@ -132,8 +132,8 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
         ages: { quorum: expect.any(Number), peers: expect.any(Number), report: expect.any(Number) },
       });
       const text = await product.quorate(id, "status");
-      expect(text.stdout).toContain("in force");
-      expect(text.stdout).toMatch(/^Age of this +quorum \d+\.\d+ s, /m);
+      expect(text.stdout).toMatch(/^OK: /);
+      expect(text.stdout.trimEnd().split("\n").length).toBeLessThanOrEqual(10);
     }
   });
 

@@ -95,9 +95,7 @@ export function describeManual(bed: () => DebianHosts): void {
     const { dualMs } = window.report();
     window.close();
     expect(dualMs).toBe(0);
-    expect(await hosts.host(2).run("quorate drill --list")).toMatch(
-      /Node \d cut off, node \d took over: new master after/,
-    );
+    expect(await hosts.host(2).run("quorate drill --list --json")).toContain('"isLoss": true');
   });
 
   it("rotate the keys, and a host that was off rejoins with its old key", async () => {

@@ -172,7 +172,7 @@ export function describeVms(bed: () => DebianHosts): void {
     await expectRunsOn(before);
     await Promise.all(cluster.map((each) => each.run("systemctl start quorate")));
     await untilConverged(cluster, ["unprotected"]);
-    expect(await host.run("quorate status")).toContain(`Unprotected on node ${host.id}`);
+    expect(await host.run("quorate status")).toContain("[unprotected]");
     expect(await host.run("quorate vm list")).toMatch(/^web1 .* running .* no: unprotected$/m);
     expect(await host.run("quorate metrics")).toMatch(/^quorate_machines_unprotected\{.*\} 1$/m);
     await hosts.follow("protect", cluster);

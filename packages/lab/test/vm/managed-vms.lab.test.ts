@@ -94,8 +94,10 @@ describe.runIf(process.arch === "x64")("managed VMs", () => {
   it("migrate away from a host that is unreachable on their bridge, which has no cluster address", async () => {
     const { lab } = product;
     const host = ownerOf(await vmsNow(), "vm1");
-    const connectedText = `${SECOND_BRIDGE}: nodes ${product.ids.join(" ")} reach each other`;
-    const isConnected = async () => (await runQuorate(host, "status")).includes(connectedText);
+    const isConnected = async () =>
+      (await product.status(host))?.networks?.some(
+        ({ device, sides }) => device === SECOND_BRIDGE && sides[0]?.length === product.ids.length,
+      ) === true;
     expect(await waitUntil(isConnected, LIMIT_MS, 200)).toBe(true);
     const before = await answerOf("vm1");
     await ipBatch(lab.switchPid(), [`link set second-${host} nomaster`]);

@@ -82,7 +82,7 @@ describe.runIf(process.arch === "x64")("what hosts offer", { timeout: 240_000 },
       );
     await expect.poll(() => runningOn(home), POLL).toBe(3);
     const list = await asked(bare, "vm", "list");
-    const status = await asked(bare, "status");
+    const status = await asked(bare, "status", "--verbose");
     const plan = await asked(bare, "plan", "--if", `node ${home} down`);
     for (const [vm, , what = ""] of changes) {
       expect(list).toMatch(new RegExp(`^${vm} +${home} +running .* no: \\w+ missing$`, "m"));

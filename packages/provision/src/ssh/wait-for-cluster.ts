@@ -8,9 +8,12 @@ const POLL_MS = 500;
 
 /**
  * Waits until one of these hosts holds the cluster address, all have joined, and another host gets a response from the
- * address. Returns the master's host.
+ * address. Returns the master's host, and what the hosts reported at that moment.
  */
-export async function waitForCluster(names: readonly string[], set: HostSet): Promise<string> {
+export async function waitForCluster(
+  names: readonly string[],
+  set: HostSet,
+): Promise<{ master: string; hosts: Hosts }> {
   const endsAt = Date.now() + CLUSTER_READY_LIMIT_MS;
   for (;;) {
     const hosts = await set.inspect();
@@ -18,7 +21,7 @@ export async function waitForCluster(names: readonly string[], set: HostSet): Pr
     const all = names.map((host) => hosts.get(host));
     const allJoined = all.every((facts) => facts?.status?.members.length === names.length);
     const isHeard = all.length === 1 || all.some((facts) => (facts?.claim ?? null) !== null);
-    if (master !== undefined && allJoined && isHeard) return master;
+    if (master !== undefined && allJoined && isHeard) return { master, hosts };
     if (Date.now() > endsAt) throw clusterNotReady(names, hosts);
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }

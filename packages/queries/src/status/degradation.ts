@@ -7,10 +7,11 @@ import {
   type ReceivedReason,
 } from "@quorate/contracts";
 import { LOW_SPACE_BYTES } from "@quorate/runtime";
+import { localTime } from "../local-time.ts";
 import { groupProblems } from "./group-problems.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { Status } from "./schema.ts";
-import { hostsThatLack, vmProblems, vmsThatKeepEnding } from "./vms.ts";
+import { hostsThatLack, waitingVms, vmProblems, vmsThatKeepEnding } from "./vms.ts";
 import { partitionText } from "./networks.ts";
 import { lostStorageText } from "./storages.ts";
 
@@ -20,7 +21,7 @@ import { lostStorageText } from "./storages.ts";
 const STALE_MS = 3000;
 
 /**
- * Returns the problems that `status` lists under *Degraded*, worst first. The codes match the manual's troubleshooting
+ * Returns the problems that `status` lists, worst first. The codes match the manual's troubleshooting
  * table.
  */
 export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[] {
@@ -38,7 +39,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
   if (status.amnesic && !isReported("AMNESIC")) {
     add(
       "amnesic",
-      "This node has lost its stored votes. It has no vote until a master that was elected without it takes it back.",
+      "This node has lost its stored votes. It has no vote until a master that was elected without it readmits it.",
     );
   }
   if (status.role === "suspended") {
@@ -53,11 +54,9 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
     "config-distributor": snapshot.distributor,
   };
   if (!snapshot.isRunning && !snapshot.busAnswers) {
-    const remedy = "To start it: systemctl start quorate. Why it ended: journalctl -u quorate -n 50";
     add(
       "not_running",
       "Quorate does not run on this host. This information is from its disk, and may be old.",
-      { remedy },
     );
   } else if (!snapshot.busAnswers) {
     add(
@@ -103,22 +102,21 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
   }
   for (const lost of status.machines?.lostStorages ?? [])
     add("storage_gone", lostStorageText(lost), { storage: lost.storage });
-  for (const { vm, why } of status.machines?.waiting ?? []) add("machine_waits", why, { vm });
+  found.push(...waitingVms(snapshot.machines, status.machines));
   found.push(...vmsThatKeepEnding(snapshot.machines), ...hostsThatLack(snapshot.machines));
   for (const { message, facts } of groupProblems(snapshot.machines?.value ?? null))
     add("group_broken", message, facts);
   for (const [node, here] of Map.groupBy(status.machines?.unprotected ?? [], (each) => each.node)) {
     const names = here.map(({ vm }) => vm).join(", ");
-    add("unprotected", `Unprotected on node ${node}, and so without failover: ${names}.`, {
-      node,
-      remedy: "When you are done: quorate vm protect --all",
-    });
+    add("unprotected", `Unprotected on node ${node}, and so without failover: ${names}.`, { node });
   }
   for (const node of status.nodes) {
     if (node.isLocal || node.state === "joined" || node.state === "unknown") continue;
     const why = status.peers.find(({ id }) => id === node.id)?.reason ?? null;
-    const is = `Node ${node.id} (${node.address}) is ${node.state}`;
-    add("peer_away", why === null ? `${is}.` : `${is}: ${why}`, { node: node.id });
+    const is = `Node ${node.id} (${node.address}) ${node.state === "failed" ? "has" : "is"} ${node.state}.`;
+    add("peer_away", why === null ? is : `${is} ${why.replace(`Node ${node.id} `, "It ")}`, {
+      node: node.id,
+    });
   }
   if (status.witness !== null && !status.witness.votes && status.role !== "unknown") {
     const { address, port } = status.witness;
@@ -138,21 +136,13 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
       remedy: `On the hosts that are cut off, check the cable, the switch port and the VLAN of ${device}, and the firewall.`,
     });
   }
-  const isDisarmed =
-    status.disarmedUntil !== null && Date.parse(status.disarmedUntil) > snapshot.wallClock.getTime();
-  if (isDisarmed && !isReported("DISARMED")) {
-    add("disarmed", `Automatic failover is off until ${status.disarmedUntil}. To switch it on: quorate arm`);
-  }
+  const armedAtMs = Date.parse(status.disarmedUntil ?? "");
+  if (armedAtMs > snapshot.wallClock.getTime() && !isReported("DISARMED"))
+    add("disarmed", `Automatic failover is off until ${localTime(armedAtMs)}.`);
   for (const node of snapshot.config?.nodes ?? []) {
     if (drainLeftMs(node, snapshot.wallClock.getTime()) === 0) continue;
-    const end = `quorate node undrain ${node.id}`;
-    add(
-      "drained",
-      `Node ${node.id} is drained until ${node.maintenanceUntil} and gets no VMs. To end that: ${end}`,
-      {
-        node: node.id,
-      },
-    );
+    const until = localTime(node.maintenanceUntil ?? "");
+    add("drained", `Node ${node.id} is drained until ${until} and gets no VMs.`, { node: node.id });
   }
   const { stateFreeBytes, stateDir } = snapshot;
   if (stateFreeBytes !== null && stateFreeBytes < LOW_SPACE_BYTES && !isReported("DISK_FULL")) {
@@ -202,7 +192,7 @@ function crashes({ crashes: recordings }: Snapshot): Problem[] {
     if (first === undefined) return [];
     const { path, atMs } = first;
     const more = of.length === 1 ? "" : ` (${of.length} recordings, the oldest first)`;
-    const message = `${service} stopped at ${new Date(atMs).toISOString()} because of a bug in Quorate. What led to it was recorded: ${path}${more}.`;
+    const message = `${service} stopped at ${localTime(atMs)} because of a bug in Quorate. What led to it was recorded: ${path}${more}.`;
     const remedy = `Please report it with that file. To replay it: quorate replay ${path}. Remove it afterwards: rm ${of.map((one) => one.path).join(" ")}`;
     return [{ code: "crash_recorded", message, facts: { service, path, remedy } }];
   });

@@ -1,5 +1,4 @@
 import type { Network, NodeId } from "@quorate/contracts";
-import { list } from "../why/phrases.ts";
 
 function nodesText(nodes: readonly NodeId[]): string {
   return `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(" ")}`;
@@ -7,7 +6,8 @@ function nodesText(nodes: readonly NodeId[]): string {
 
 /** Describes which hosts cannot reach each other on the network. Returns null if no partition is known. */
 export function partitionText({ sides }: Network): string | null {
-  return sides.length < 2 ? null : `${list(sides.map(nodesText))} do not reach each other`;
+  const [first, ...others] = sides.map(nodesText);
+  return others.length === 0 ? null : `${first} cannot reach ${others.join(", nor ")}`;
 }
 
 /** Returns one line for each monitored network. */

@@ -1,5 +1,7 @@
 import { consoleAddresses } from "../console-login.ts";
-import { drainLeftMs, type NodeId, type Role } from "@quorate/contracts";
+import { drainLeftMs, type HostNames, type NodeId, type ReceivedReason, type Role } from "@quorate/contracts";
+import { hostNamesOf } from "../host-names.ts";
+import { remedyOf } from "./remedies.ts";
 import { degradation } from "./degradation.ts";
 import { quorumToleranceText, lossesOf } from "./losses.ts";
 import { type Snapshot, storedRef } from "./snapshot.ts";
@@ -27,6 +29,7 @@ export function statusOf(snapshot: Snapshot): Status {
   const witness = witnessStatus(snapshot);
   if (witness?.votes === true) members.push(witness.id);
   const wallMs = snapshot.wallClock.getTime();
+  const hosts = hostNamesOf(snapshot);
   const status: Status = {
     summary: "",
     node: {
@@ -42,7 +45,7 @@ export function statusOf(snapshot: Snapshot): Status {
     quorate: quorum?.quorate ?? "unknown",
     votes: quorum?.votes ?? null,
     witness,
-    endurance: config === null || quorum === null ? null : quorumToleranceText(config, members),
+    endurance: config === null || quorum === null ? null : hosts.inText(quorumToleranceText(config, members)),
     losses: config === null || quorum === null ? [] : lossesOf(config, members, leader, wallMs),
     view:
       view === null
@@ -106,9 +109,16 @@ export function statusOf(snapshot: Snapshot): Status {
       evaluatorFile: snapshot.durable.ageMs,
     },
   };
-  Object.assign(status, withUpgradeWarnings(degradation(snapshot, status), snapshot.machines?.value ?? null));
-  status.summary = summarize(status);
+  const problems = degradation(snapshot, status).map((problem) => forPeople(problem, hosts));
+  Object.assign(status, withUpgradeWarnings(problems, snapshot.machines?.value ?? null));
+  status.summary = hosts.inText(summarize(status));
   return status;
+}
+
+/** Names the hosts and adds the remedy here, so that the console, `top` and `check` show them too. */
+function forPeople(problem: ReceivedReason, hosts: HostNames): ReceivedReason {
+  const { code, message, facts } = problem;
+  return { code, message: hosts.inText(message), facts: { ...facts, remedy: remedyOf(problem, hosts) } };
 }
 
 function nodeLines(snapshot: Snapshot, leader: NodeId | null): NodeLine[] {

@@ -1,11 +1,19 @@
 import { type Problem, quotedForShell, type ReceivedReason } from "@quorate/contracts";
 import { isOff } from "../vm/broken-groups.ts";
 import type { VmLine } from "../vm/schema.ts";
-import { endsText, forgottenNote, type KnownVms, vmLines, proofNeeded, unprotectedOf } from "../vm/lines.ts";
+import {
+  aboutVm,
+  endsText,
+  forgottenNote,
+  type KnownVms,
+  vmLines,
+  proofNeeded,
+  unprotectedOf,
+} from "../vm/lines.ts";
 import type { VmKnowledge, ServiceReply } from "./snapshot.ts";
 import { lostStorages } from "./storages.ts";
 import { lackedEverywhere, lackProblems, lackText } from "../vm/offers.ts";
-import { VmStates } from "../vm/state.ts";
+import { stateText, VmStates } from "../vm/state.ts";
 import type { VmsStatus, Status } from "./schema.ts";
 
 type Guarantee = Status["guarantees"][number];
@@ -60,7 +68,7 @@ function unstoppedVms({ own, master }: VmKnowledge, lines: readonly VmLine[]) {
   return lines.flatMap((line) => {
     const { node, state } = foreign.get(line.vm) ?? line;
     if (line.wanted === "running" || node === null || isOff(state)) return [];
-    return { vm: line.vm, why: `${line.vm} is to be stopped, and is ${state} on node ${node}.` };
+    return { vm: line.vm, why: `${line.vm} should be stopped, but is ${stateText(state)} on node ${node}.` };
   });
 }
 
@@ -84,7 +92,7 @@ function whyNotRunning({ vm, state, blocked, node, troubles: problems }: VmLine)
       : `${vm} has no host yet.`;
   if (state === "unknown" && problems.length === 0)
     return `${vm} may be down: node ${node} does not report its VMs.`;
-  const is = state === "unknown" ? "may be down" : `is ${state}`;
+  const is = state === "unknown" ? "may be down" : `is ${stateText(state)}`;
   // A note that ends in a command goes last, because any text after it, even a full stop, would be copied with it.
   const ordered = problems.toSorted(
     (left, right) => Number(endsInCommand(left)) - Number(endsInCommand(right)),
@@ -112,6 +120,24 @@ function relocationObstacleOf(line: VmLine): { vm: string; why: string }[] {
   return proof === null
     ? []
     : [{ vm, why: `it is not started elsewhere at once: ${obstacles.join("; ")}; ${proof}` }];
+}
+
+/** Reports the VMs that should run and do not. `why` is the master's reason, and `node` the host that they depend on. */
+export function waitingVms(reply: ServiceReply<VmKnowledge> | null, vms: VmsStatus | null): Problem[] {
+  const knowledge = reply?.value ?? null;
+  if (knowledge === null || vms === null || vms.waiting.length === 0) return [];
+  const reasons = new Map(knowledge.master?.blocked.map(({ vm, reason }) => [vm, reason]));
+  const hosts = new Map(vmLines(knowledge.own, knowledge.master).map(({ vm, node }) => [vm, node]));
+  return vms.waiting.map(({ vm, why }) => {
+    const reason = reasons.get(vm);
+    const node = reason === undefined ? hosts.get(vm) : reason.facts?.["node"];
+    const facts = {
+      vm,
+      ...(reason === undefined ? {} : { why: reason.code }),
+      ...(node == null ? {} : { node }),
+    };
+    return { code: "machine_waits", message: why, facts };
+  });
 }
 
 /** Reports VMs in a crash loop. Such a VM runs most of the time, so it is not listed as waiting. */
@@ -173,13 +199,13 @@ function ungatedFencingGuarantee(own: KnownVms | null): Guarantee {
     return { name, inForce: false, detail };
   }
   const broken = own?.problems.some(({ facts }) => String(facts?.["subject"]).startsWith("power-device/"));
-  const which = `node ${devices.join(", ")}`;
-  const rest = without.length === 0 ? "" : `, and not those of node ${without.join(", ")}`;
+  const which = `node ${devices.join(", node ")}`;
+  const rest = without.length === 0 ? "" : `, and not node ${without.join(", node ")}`;
   const doubt = broken === true ? "; from here not all of them can be used" : "";
   return {
     name,
     inForce: without.length === 0 && broken !== true,
-    detail: `${NOT_GATED}; power devices switch off the hosts of ${which}${rest}${doubt}. VMs on a local disk wait for their host.`,
+    detail: `${NOT_GATED}; power devices switch off ${which}${rest}${doubt}. VMs on a local disk wait for their host.`,
   };
 }
 
@@ -198,13 +224,13 @@ export function vmStatusRows(machines: VmsStatus | null): string[] {
   const waits = waiting.length === 1 ? "waits" : "wait";
   return [
     `${running} ${verb}, ${waiting.length} ${waits}, ${stopped} stopped${unknown}`,
-    ...waiting.map(({ vm, why }) => (why.startsWith(vm) ? why : `${vm}: ${why}`)),
+    ...waiting.map(({ vm, why }) => aboutVm(vm, why)),
     ...(machines.stopping ?? []).map(({ why }) => why),
     ...(machines.fencingNotes ?? []).flatMap(({ vm, message, remedy, isUnconfined }) =>
       isUnconfined === true ? `${vm}: ${message} ${remedy}` : [],
     ),
     ...notRelocatable.map(({ vm, why }) => `${vm}: if its host fails, ${why}`),
-    ...(powerDevices.length === 0 ? [] : [`power devices: node ${powerDevices.join(", ")}`]),
+    ...(powerDevices.length === 0 ? [] : [`power devices: node ${powerDevices.join(", node ")}`]),
     ...power.map(({ text }) => text),
     ...(watchdog == null || watchdog.state === "idle"
       ? []

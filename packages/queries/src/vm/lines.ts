@@ -1,4 +1,5 @@
 import {
+  HostNames,
   type InstanceReport,
   type NodeId,
   UNGATED_PROCESS_NOTE,
@@ -10,7 +11,7 @@ import type { Answer } from "@quorate/runtime";
 import { withGroupNotes } from "./broken-groups.ts";
 import type { VmLine } from "./schema.ts";
 import { isUnconfirmed, lackedEverywhere, offerNotes, offersByVm } from "./offers.ts";
-import { VmStates } from "./state.ts";
+import { stateText, VmStates } from "./state.ts";
 import { migrationText } from "./migration-text.ts";
 
 /** The number of quick exits from which a VM is reported. Two within a minute may be an administrator's doing. */
@@ -198,13 +199,13 @@ function ungatedOf(named: readonly string[], { gated, started }: VmRecord): stri
   return started?.gated === false ? ["Quorate cannot cut off all disks and networks that it has now"] : [];
 }
 
-const COLUMNS = [
+const COLUMNS: readonly { title: string; of: (line: VmLine, hosts: HostNames) => string }[] = [
   { title: "NAME", of: (line: VmLine) => line.vm },
-  { title: "NODE", of: (line: VmLine) => (line.node === null ? "-" : String(line.node)) },
+  { title: "NODE", of: (line, hosts) => (line.node === null ? "-" : hosts.short(line.node)) },
   {
     title: "STATE",
-    of: (line: VmLine) =>
-      line.movingTo === null || line.state === "unknown" ? line.state : `moving to ${line.movingTo}`,
+    of: ({ movingTo, state }, hosts) =>
+      movingTo === null || state === "unknown" ? stateText(state) : `moving to ${hosts.short(movingTo)}`,
   },
   { title: "WANTED", of: (line: VmLine) => line.wanted },
   { title: "PRIO", of: (line: VmLine) => String(line.prio) },
@@ -260,9 +261,18 @@ export function noOtherHostNotes(line: VmLine): string[] {
     : [`no other host could start it now (${line.noOtherHost})`];
 }
 
-export function vmTable(lines: readonly VmLine[]): string {
+/** Puts the VM's name before a note, unless the VM is already the subject of the note. */
+export function aboutVm(vm: string, note: string): string {
+  const isSubject = ["waits", "is", "has", "may"].some((verb) => note.startsWith(`${vm} ${verb}`));
+  return isSubject ? note : `${vm}: ${note}`;
+}
+
+export function vmTable(lines: readonly VmLine[], hosts = new HostNames([])): string {
   if (lines.length === 0) return "Quorate manages no VMs yet. To add one: quorate vm define FILE\n";
-  const rows = [COLUMNS.map(({ title }) => title), ...lines.map((line) => COLUMNS.map(({ of }) => of(line)))];
+  const rows = [
+    COLUMNS.map(({ title }) => title),
+    ...lines.map((line) => COLUMNS.map(({ of }) => of(line, hosts))),
+  ];
   const widths = COLUMNS.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   const text = rows.map((row) =>
     row
@@ -280,7 +290,7 @@ export function vmTable(lines: readonly VmLine[]): string {
       ...offerNotes(line),
       ...noOtherHostNotes(line),
       ...line.elsewhere.map((note) => `on another host: ${note}`),
-    ].map((note) => `${line.vm}: ${note}`),
+    ].map((note) => aboutVm(line.vm, note)),
   );
   return `${[...text, ...notes].join("\n")}\n`;
 }

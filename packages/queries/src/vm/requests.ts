@@ -113,19 +113,19 @@ export async function planWithout(bus: Bus, nodeId: NodeId, down: readonly NodeI
   return { down: [...down], placed, left, unreachable, orderedWithinMs, elsewhere };
 }
 
-/** Parses text such as `node 4 loses vmbr0`. Returns null for anything else. */
+/** Parses text such as `h4 loses vmbr0` or `node 4 loses vmbr0`. Returns null for anything else. */
 export function lostNetwork(text: string): { node: string; device: string } | null {
-  const [, node, device] = /^node (\S+) loses (\S+)$/.exec(text.trim()) ?? [];
+  const [, node, device] = /^(?:(?:node|host) )?(\S+) loses (\S+)$/.exec(text.trim()) ?? [];
   return node === undefined || device === undefined ? null : { node, device };
 }
 
-/** Parses text such as `node 4 down` and returns the node. Throws QuorateError USAGE. */
+/** Parses text such as `h4 down` or `node 4 down`, and returns the node. Throws QuorateError USAGE. */
 export function downNode(text: string): string {
-  const match = /^node (\S+) down$/.exec(text.trim());
+  const match = /^(?:(?:node|host) )?(\S+) down$/.exec(text.trim());
   if (match?.[1] !== undefined) return match[1];
   throw new QuorateError(
     "USAGE",
     `"${text}" is not a supported failure.`,
-    'Write: quorate plan --if "node 4 down"',
+    'Write: quorate plan --if "node 4 down", with the id or the name of a host.',
   );
 }

@@ -4,6 +4,19 @@ import type { Answer } from "@quorate/runtime";
 
 type Known = Extract<Answer<"failover-actuator", "machines">, { ok: true }>;
 
+/** The states that a host reports during a migration or a shutdown describe one instance. People ask about the VM. */
+const STATE_TEXTS: ReadonlyMap<string, string> = new Map<InstanceReport["state"], string>([
+  ["incoming", "migrating"],
+  ["incoming-complete", "migrating"],
+  ["moved-out", "migrating"],
+  ["ended", "off"],
+]);
+
+/** Returns a VM's state as it is shown in text. `--json` keeps the reported one. */
+export function stateText(state: string): string {
+  return STATE_TEXTS.get(state) ?? state;
+}
+
 export class VmStates {
   readonly #silent: ReadonlySet<NodeId>;
   readonly #hypervisorSilent: ReadonlySet<NodeId>;

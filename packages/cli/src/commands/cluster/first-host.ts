@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { QuorateError } from "@quorate/contracts";
 import type { Output, CommandResult } from "../../output.ts";
-import { terminalPrompt } from "../node/confirm-off.ts";
+import { terminalPrompt } from "../../prompt.ts";
 import { bringUp } from "./up.ts";
 
 /**

@@ -7,7 +7,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname } from "node:path";
 import { QuorateError } from "@quorate/contracts";
-import { terminalPrompt } from "../node/confirm-off.ts";
+import { terminalPrompt } from "../../prompt.ts";
 import type { Output } from "../../output.ts";
 import { formatTable } from "../../table.ts";
 import type { SessionOptions } from "../../ssh-session.ts";

@@ -1,5 +1,5 @@
 /** `quorate recover`: rebuilds the cluster after half or more of its hosts are permanently lost. */
-import { QuorateError } from "@quorate/contracts";
+import { HostNames, QuorateError } from "@quorate/contracts";
 import {
   type Hosts,
   planRecovery,
@@ -19,7 +19,7 @@ import {
 import type { Output, CommandResult } from "../../output.ts";
 import { withSession, type SessionOptions } from "../../ssh-session.ts";
 import { formatTable } from "../../table.ts";
-import { terminalPrompt } from "../node/confirm-off.ts";
+import { terminalPrompt } from "../../prompt.ts";
 
 export interface RecoverOptions extends SessionOptions {
   /** The remaining hosts. Defaults to this host and the nodes in its configuration. */
@@ -61,7 +61,7 @@ export async function recover(options: RecoverOptions, output: Output): Promise<
     await executePlan(found.hosts, { next, inspect: () => set.inspect(), labels: STEP_LABELS, progress });
     progress("Waiting until the address answers…");
     const names = left.map(({ host }) => host);
-    const master = await waitForCluster(names, set);
+    const { master } = await waitForCluster(names, set);
     const text = `
 The address answers after ${seconds()} s. ${master} is master of the ${left.length} remaining hosts.
 
@@ -102,20 +102,28 @@ function nextBatch(hosts: Hosts, set: HostSet): Batch<RecoveryStep> | null {
  * Throws QuorateError UNSAFE or USAGE.
  */
 async function confirmHostsOff(
-  { unseen }: Recovery,
+  { unseen, cluster }: Recovery,
   off: readonly string[] | null,
   output: Output,
 ): Promise<void> {
-  const ids = unseen.filter(({ votes }) => votes > 0).map(({ id }) => String(id));
-  if (ids.length === 0) return;
-  const labels = `If all of these are switched off, or off the network for good, type their ids (${ids.join(" ")}): `;
-  const confirmed = off ?? (await terminalPrompt(output)(labels)).split(/[\s,]+/);
-  const unconfirmed = ids.filter((id) => !confirmed.includes(id));
+  const voters = unseen.filter(({ votes }) => votes > 0);
+  if (voters.length === 0) return;
+  const hosts = new HostNames(cluster.config.nodes);
+  // The answer is split at blanks and commas, so a name that has one cannot be typed.
+  const wordFor = (id: number) => (/^[\w.-]+$/.test(hosts.short(id)) ? hosts.short(id) : String(id));
+  const all = voters.map(({ id }) => wordFor(id)).join(" ");
+  const hint = `A host that still runs may use the same address and run the same VMs. Switch it off, then add: --off ${all}`;
+  const question = `If all of these are switched off, or off the network for good, type them (${all}): `;
+  const confirmed = off ?? (await terminalPrompt(output, hint)(question)).split(/[\s,]+/);
+  const unconfirmed = voters
+    .map(({ id }) => id)
+    .filter((id) => !confirmed.includes(String(id)) && !confirmed.includes(wordFor(id)));
   if (unconfirmed.length === 0) return;
+  const are = unconfirmed.length === 1 ? "is" : "are";
   throw new QuorateError(
     "UNSAFE",
-    `Nothing was done: it is not confirmed that node ${unconfirmed.join(" and node ")} is off.`,
-    `A host that still runs may use the same address and run the same VMs. Switch it off, then add: --off ${ids.join(" ")}`,
+    `Nothing was done: it is not confirmed that ${hosts.list(unconfirmed)} ${are} off.`,
+    hint,
   );
 }
 
@@ -124,7 +132,7 @@ function recoveryPlanText({ cluster, ref, lost, left, gone, unseen, steps }: Rec
     ["host", "node", ""],
     ...left.map(({ host, node }) => [host, String(node.id), "is left"]),
     ...gone.map((node) => [
-      node.addresses[0] ?? "",
+      node.name ?? node.addresses[0] ?? "",
       String(node.id),
       unseen.includes(node) ? "cannot be reached" : "has lost its state",
     ]),

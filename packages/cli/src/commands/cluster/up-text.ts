@@ -1,3 +1,4 @@
+import { printable } from "@quorate/contracts";
 import {
   type Cluster,
   type Finding,
@@ -83,4 +84,33 @@ function phrase(kind: Step["kind"], batch: readonly Step[], spec: ClusterSpec): 
     case "start":
       return `enable and start Quorate on ${on}${spec.service === null ? "" : `; from then on Quorate starts and stops ${spec.service}`}`;
   }
+}
+
+export interface HostProblem {
+  code: string;
+  message: string;
+  remedy: string | null;
+  /** The hosts that report it. */
+  hosts: string[];
+}
+
+/** Returns each problem that the hosts report once. */
+export function problemsOn(hosts: Hosts): HostProblem[] {
+  const problems = new Map<string, HostProblem>();
+  for (const [host, facts] of hosts) {
+    for (const { code, message, remedy } of facts.status?.degraded ?? []) {
+      const key = `${code} ${message}`;
+      problems.set(key, { code, message, remedy, hosts: [...(problems.get(key)?.hosts ?? []), host] });
+    }
+  }
+  return [...problems.values()];
+}
+
+export function problemsText(problems: readonly HostProblem[]): string {
+  if (problems.length === 0) return "Nothing is degraded.\n";
+  const lines = problems.map(({ code, message, remedy, hosts }) => {
+    const advice = remedy === null ? "" : `  what to do: ${remedy}\n`;
+    return printable(`[${code}] ${hosts.join(", ")}: ${message}\n${advice}`);
+  });
+  return `\nThe cluster is degraded. If something is only still starting, \`quorate status\` will soon drop it.\n${lines.join("")}`;
 }

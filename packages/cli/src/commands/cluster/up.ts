@@ -27,7 +27,7 @@ import { newClusterKeys } from "@quorate/runtime";
 import type { Output, CommandResult } from "../../output.ts";
 import { connectToNewHosts } from "./new-host-keys.ts";
 import { withSession } from "../../ssh-session.ts";
-import { upPlanText } from "./up-text.ts";
+import { type HostProblem, problemsOn, problemsText, upPlanText } from "./up-text.ts";
 import { type UpOptions, clusterSpecOf } from "./up-spec.ts";
 
 const STEP_LABELS: StepLabels<Step["kind"]> = {
@@ -77,12 +77,16 @@ export async function bringUp(
     });
     await storeSshNames(set, done, cluster.members, progress);
     progress(`Waiting until ${spec.address} answers…`);
-    const master = await waitForCluster(
+    const { master, hosts: running } = await waitForCluster(
       cluster.members.map(({ host }) => host),
       set,
     );
     const took = seconds();
-    return { json: { ...planned, master, seconds: took }, text: ending(spec, cluster, master, took) };
+    const degraded = problemsOn(running);
+    return {
+      json: { ...planned, master, seconds: took, degraded },
+      text: ending(spec, cluster, { master, seconds: took, degraded }),
+    };
   });
 }
 
@@ -158,11 +162,15 @@ function clusterJson({ config, members, hasBegun }: Cluster) {
   };
 }
 
-function ending(spec: ClusterSpec, { members, config }: Cluster, master: string, seconds: number): string {
+function ending(
+  spec: ClusterSpec,
+  { members, config }: Cluster,
+  { master, seconds, degraded }: { master: string; seconds: number; degraded: readonly HostProblem[] },
+): string {
   const discover = "  quorate vm discover            VMs that Quorate could manage\n";
   return `
 ${spec.address} answers after ${seconds} s. ${master} is master; ${members.length} of ${members.length} nodes joined.
-
+${problemsText(degraded)}
 Next, on any of the hosts:
   quorate status                 the state of the cluster, and what is degraded
   quorate check                  what would go wrong if a host failed

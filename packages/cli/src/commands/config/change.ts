@@ -4,6 +4,7 @@ import { setTimeout } from "node:timers/promises";
 import {
   findNode,
   loadConfiguration,
+  localTime,
   locateNode,
   openBus,
   parseConfiguration,
@@ -203,9 +204,15 @@ export async function changePrio(paths: NodeDirs, wanted: string, prio: number):
 export async function disarm(paths: NodeDirs, forMs: number): Promise<CommandResult> {
   const until = new Date(Date.now() + forMs).toISOString().replace(/\.\d+Z$/, "Z");
   const message = `Automatic failover is off on all nodes until ${until}.`;
-  return propose(paths, { code: "operator_disarm", message }, ({ document }) =>
+  const committed = await propose(paths, { code: "operator_disarm", message }, ({ document }) =>
     setDisarmedUntil(document, until),
   );
+  return withLocalTime(committed, until);
+}
+
+/** A stored reason gives its time in UTC, because hosts may be in different zones. The user reads local time. */
+export function withLocalTime(result: CommandResult, utc: string): CommandResult {
+  return { ...result, text: result.text.replace(utc, localTime(utc)) };
 }
 
 export async function arm(paths: NodeDirs): Promise<CommandResult> {

@@ -1,4 +1,4 @@
-import type { Drill, HandOver } from "@quorate/queries";
+import { type Drill, type HandOver, localTime } from "@quorate/queries";
 
 function time(ms: number): string {
   return ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`;
@@ -20,7 +20,7 @@ export function handOverLine({ from, to, isLoss, tookMs, away }: HandOver): stri
 
 export function drillLines({ at, seenFrom, handOvers }: Drill): string[] {
   return [
-    `${at.slice(0, 16).replace("T", " ")} UTC, seen from node ${seenFrom}:`,
+    `${localTime(at)}, seen from node ${seenFrom}:`,
     ...handOvers.map((handOver) => `  ${handOverLine(handOver)}`),
   ];
 }

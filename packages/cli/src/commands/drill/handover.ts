@@ -20,7 +20,7 @@ import { drillLines, handOverLine } from "./drill-text.ts";
 import { DrillMonitor } from "./monitor.ts";
 import type { CommandResult } from "../../output.ts";
 import { moveMaster } from "../config/change.ts";
-import type { Prompt } from "../node/confirm-off.ts";
+import type { Prompt } from "../../prompt.ts";
 import { nextMasterAfter } from "../node/drain.ts";
 import { retryTransient } from "../../retry.ts";
 

@@ -19,7 +19,7 @@ import { DrillMonitor } from "./monitor.ts";
 import type { Output, CommandResult } from "../../output.ts";
 import { withSession } from "../../ssh-session.ts";
 import { withBus } from "../config/change.ts";
-import type { Prompt } from "../node/confirm-off.ts";
+import type { Prompt } from "../../prompt.ts";
 import { nextMasterAfter, quorumWarningWithout } from "../node/drain.ts";
 import { drillResult } from "./handover.ts";
 

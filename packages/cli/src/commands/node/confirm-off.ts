@@ -1,4 +1,3 @@
-import { createInterface } from "node:readline/promises";
 import {
   ASK_LIMIT_MS,
   findNode,
@@ -7,41 +6,17 @@ import {
   parseConfiguration,
   type NodeDirs,
 } from "@quorate/queries";
-import { type ClusterConfig, type NodeId, QuorateError } from "@quorate/contracts";
+import { type ClusterConfig, HostNames, type NodeId, QuorateError } from "@quorate/contracts";
 import { type Answer, type Bus, issuer } from "@quorate/runtime";
-import type { Output, CommandResult } from "../../output.ts";
+import type { CommandResult } from "../../output.ts";
+import type { Prompt } from "../../prompt.ts";
 import { withBus } from "../config/change.ts";
 
 /** This allows for the master asking all other nodes whether they still hear the host. */
 const CONFIRM_LIMIT_MS = 5000;
 
-/** Shows a prompt and returns what the user typed. */
-export type Prompt = (prompt: string) => Promise<string>;
-
-/**
- * Prompts on the terminal. The result throws QuorateError USAGE without a terminal, so that no answer never counts as
- * yes.
- */
-export function terminalPrompt(output: Output): Prompt {
-  return async (prompt) => {
-    if (!output.isTerminal || !process.stdin.isTTY) {
-      throw new QuorateError(
-        "USAGE",
-        "This needs a confirmation, and there is no terminal to ask on.",
-        "Make sure that the host is switched off, then add --yes.",
-      );
-    }
-    const terminal = createInterface({ input: process.stdin, output: process.stdout });
-    try {
-      return await terminal.question(prompt);
-    } finally {
-      terminal.close();
-    }
-  };
-}
-
-function warning(id: number, address: string): string {
-  return `${offWarning(id, address).join("\n")}\nIf the host is off, type the node's id (${id}): `;
+function warning(id: number, address: string, answer: string): string {
+  return `${offWarning(id, address).join("\n")}\nIf the host is off, type ${answer}: `;
 }
 
 /** Passes on the operator's confirmation that a host is powered off. `ask` is null with `--yes`. */
@@ -54,8 +29,12 @@ export async function confirmOff(
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     const { config } = parseConfiguration(text, "running.conf");
     const { id, addresses } = (await formerNode(bus, nodeId, config, wanted)) ?? findNode(config, wanted);
-    if (ask !== null && (await ask(warning(id, addresses[0] ?? "?"))).trim() !== String(id))
-      throw new QuorateError("USAGE", "Not confirmed: nothing was done.", `Type ${id}, or add --yes.`);
+    const name = new HostNames(config.nodes).short(id);
+    if (
+      ask !== null &&
+      ![name, String(id)].includes((await ask(warning(id, addresses[0] ?? "?", name))).trim())
+    )
+      throw new QuorateError("USAGE", "Not confirmed: nothing was done.", `Type ${name}, or add --yes.`);
     const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
     if (quorum.leader === null)
       throw new QuorateError(

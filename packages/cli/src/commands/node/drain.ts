@@ -2,6 +2,7 @@ import {
   ASK_LIMIT_MS,
   findNode,
   nextMasterOf,
+  stateText,
   fetchVmKnowledge,
   type VmLine,
   vmLines,
@@ -12,7 +13,7 @@ import { type ClusterConfig, type NodeId, QuorateError, quotedForShell, votersOf
 import { setMaintenanceUntil } from "@quorate/corosync-conf";
 import { MoveLog } from "../vm/move-log.ts";
 import type { CommandResult } from "../../output.ts";
-import { moveMaster, propose, withBus } from "../config/change.ts";
+import { moveMaster, propose, withBus, withLocalTime } from "../config/change.ts";
 
 const POLL_MS = 250;
 
@@ -38,18 +39,19 @@ export async function drain(
   if (nextMaster !== null) progress((await moveMaster(paths, String(nextMaster))).text);
   const untilMs = Date.now() + forMs;
   const until = new Date(untilMs).toISOString().replace(/\.\d+Z$/, "Z");
-  const message = `Node ${wanted} is drained until ${until}: its VMs are moved away, and it gets no others.`;
+  const message = `${hostAsTyped(wanted)} is drained until ${until}: its VMs are moved away, and it gets no others.`;
   const committed = await propose(paths, { code: "operator_drain", message }, ({ document, text }) => {
     const { config } = parseConfiguration(text, "running.conf");
     return setMaintenanceUntil(document, findNode(config, wanted).id, until);
   });
-  if (!wait) return committed;
-  progress(committed.text);
+  const shown = withLocalTime(committed, until);
+  if (!wait) return shown;
+  progress(shown.text);
   return waitUntilEmpty(paths, wanted, until, { untilMs, progress, log });
 }
 
 export async function undrain(paths: NodeDirs, wanted: string): Promise<CommandResult> {
-  const message = `Node ${wanted} gets VMs again.`;
+  const message = `${hostAsTyped(wanted)} gets VMs again.`;
   let node: NodeId | undefined;
   const committed = await propose(paths, { code: "operator_undrain", message }, ({ document, text }) => {
     const { config } = parseConfiguration(text, "running.conf");
@@ -60,6 +62,11 @@ export async function undrain(paths: NodeDirs, wanted: string): Promise<CommandR
   return node === undefined
     ? committed
     : { ...committed, text: committed.text + (await movesInProgressText(paths, node)) };
+}
+
+/** An id becomes "Node 4", which the output replaces by the host's name. A name or an address stands for itself. */
+function hostAsTyped(wanted: string): string {
+  return /^\d+$/.test(wanted) ? `Node ${wanted}` : wanted;
 }
 
 /**
@@ -125,7 +132,8 @@ async function waitUntilEmpty(
       const lines = vmLines(own, master);
       const failures = new Map(master?.table.map(({ vm, moveFailure }) => [vm, moveFailure]));
       for (const line of lines.filter((each) => log.has(each.vm) || isHere(each, node))) {
-        const where = line.node === null ? "between two nodes" : `${line.state} on node ${line.node}`;
+        const where =
+          line.node === null ? "between two hosts" : `${stateText(line.state)} on node ${line.node}`;
         const news = log.lines(line, where, failures.get(line.vm), performance.now());
         if (news !== "") progress(news);
       }

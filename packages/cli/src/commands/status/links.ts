@@ -6,28 +6,32 @@ import {
   type NodeDirs,
   runningConfiguration,
 } from "@quorate/queries";
-import type { NodeId } from "@quorate/contracts";
+import { HostNames, type NodeId } from "@quorate/contracts";
 import type { CommandResult } from "../../output.ts";
 import { formatTable } from "../../table.ts";
 import { withBus } from "../config/change.ts";
 
 /** Shows which node hears which, as reported by every node that answers. */
-export async function showLinks(paths: NodeDirs): Promise<CommandResult> {
+export async function showLinks(paths: NodeDirs, hosts: HostNames): Promise<CommandResult> {
   return withBus(paths, async (bus, { nodeId, stateDir }) => {
     const nodes = runningConfiguration(stateDir)?.nodes.map(({ id }) => id) ?? [nodeId];
     const links = linksOf(await peerReports(bus, nodes));
-    return { json: links, text: linksText(nodes, links) };
+    return { json: links, text: linksText(nodes, links, hosts) };
   });
 }
 
-export function linksText(nodes: readonly NodeId[], { directions, silent }: Links): string {
+export function linksText(
+  nodes: readonly NodeId[],
+  { directions, silent }: Links,
+  hosts = new HostNames([]),
+): string {
   const cell = (from: NodeId, to: NodeId) => {
     const direction = directions.find((each) => each.from === from && each.to === to);
     return direction === undefined ? "-" : directionText(direction);
   };
   const rows = [
-    ["FROM / TO", ...nodes.map(String)],
-    ...nodes.map((from) => [String(from), ...nodes.map((to) => cell(from, to))]),
+    ["FROM / TO", ...nodes.map((id) => hosts.short(id))],
+    ...nodes.map((from) => [hosts.short(from), ...nodes.map((to) => cell(from, to))]),
   ];
   const notes = silent.map(({ node, problem }) => `Node ${node} does not report its links: ${problem}\n`);
   return [formatTable(rows), ...notes].join("");

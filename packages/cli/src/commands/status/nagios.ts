@@ -1,9 +1,6 @@
-import { type NodeDirs, type Status, statusOf, takeSnapshot } from "@quorate/queries";
+import { type NodeDirs, type Status, statusOf, takeSnapshot, verdictOf, VERDICTS } from "@quorate/queries";
 import { printable } from "@quorate/contracts";
 import type { CommandResult } from "../../output.ts";
-
-/** The states of a monitoring plug-in, by exit code: https://www.monitoring-plugins.org/doc/guidelines.html */
-const STATES = ["OK", "WARNING", "CRITICAL", "UNKNOWN"] as const;
 
 /** `quorate status --nagios`: one line with performance data after the `|`, and a plug-in's exit code. Never throws. */
 export async function showNagiosStatus(paths: NodeDirs): Promise<CommandResult> {
@@ -16,10 +13,8 @@ export async function showNagiosStatus(paths: NodeDirs): Promise<CommandResult> 
 }
 
 export function nagiosResult(status: Status): CommandResult {
-  const { quorate, leader, degraded, votes, machines, summary } = status;
-  const isUnknown = quorate === "unknown";
-  const isDown = quorate === "no" || leader === null || (machines?.waiting.length ?? 0) > 0;
-  const exit = isUnknown ? 3 : isDown ? 2 : degraded.length > 0 ? 1 : 0;
+  const { degraded, votes, machines, summary } = status;
+  const state = verdictOf(status);
   const reasons = degraded.map(({ message }) => message).join(" ");
   const figures = [
     ...(votes === null ? [] : [`votes=${votes.present};;;0;${votes.total}`]),
@@ -29,8 +24,8 @@ export function nagiosResult(status: Status): CommandResult {
       : [`vms_running=${machines.running}`, `vms_waiting=${machines.waiting.length}`]),
   ].join(" ");
   const line = oneLine(`${summary} ${reasons}`);
-  const text = `QUORATE ${STATES[exit]} - ${line} | ${figures}\n`;
-  return { json: { state: STATES[exit], text }, text, exit };
+  const text = `QUORATE ${state} - ${line} | ${figures}\n`;
+  return { json: { state, text }, text, exit: VERDICTS.indexOf(state) };
 }
 
 /** Joins the text into one line and replaces `|`, which would start the performance data. */

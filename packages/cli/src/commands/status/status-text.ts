@@ -1,5 +1,7 @@
-import { vmStatusRows, networkRows, type Status } from "@quorate/queries";
-import { nodeList } from "./legacy-layouts.ts";
+/** Formats `quorate status`: the verdict, then the problems with their remedies, then a few lines on the cluster. */
+import { type HostNames, printable, type ReceivedReason } from "@quorate/contracts";
+import { groupByCause, type ProblemGroup, type Status, verdictOf } from "@quorate/queries";
+import { statusDetails } from "./status-details.ts";
 
 /** Colours text. Without colour support the text is returned unchanged. */
 export interface Colors {
@@ -10,101 +12,196 @@ export interface Colors {
 
 export const PLAIN: Colors = { good: (text) => text, bad: (text) => text, faint: (text) => text };
 
-/** Formats an age or a duration in a readable unit. */
-export function duration(ms: number | null): string {
-  if (ms === null) return "unknown";
-  if (ms < 10_000) return `${(ms / 1000).toFixed(ms < 1000 ? 2 : 1)} s`;
-  if (ms < 120_000) return `${Math.round(ms / 1000)} s`;
-  if (ms < 7_200_000) return `${Math.round(ms / 60_000)} min`;
-  return `${Math.round(ms / 3_600_000)} h`;
+export interface StatusStyle {
+  readonly hosts: HostNames;
+  readonly colors: Colors;
+  readonly isVerbose: boolean;
 }
 
-/** Formats `quorate status`: a one-sentence summary, followed by the details. */
-export function statusText(status: Status, colors: Colors = PLAIN): string {
+/** Without --verbose longer lists are cut, so that the verdict stays on the screen. */
+const LISTED_HOSTS_LIMIT = 6;
+const LISTED_PROBLEMS_LIMIT = 4;
+
+export function statusText(status: Status, style: StatusStyle): string {
+  const { hosts, colors, isVerbose } = style;
+  const groups = groupByCause(status.degraded);
+  const verdict = verdictOf(status);
+  const headline = `${verdict}: ${verdictSentence(status, groups.length, hosts)}`;
+  const warnings = groupByCause(status.warnings ?? []);
+  const blocks = [
+    ...groups.map((group) => groupLines(group, style)),
+    ...warnings.map((group) => ["A warning until the upgrade is over:", ...groupLines(group, style)]),
+  ];
   const lines = [
-    status.degraded.length === 0 ? colors.good(status.summary) : colors.bad(status.summary),
-    "",
-    nodeList(status.cluster, status.nodes),
+    verdict === "OK" ? colors.good(headline) : colors.bad(headline),
+    ...blocks.flatMap((block) => ["", ...block]),
+    ...(blocks.length > 0 || isVerbose ? [""] : []),
+    ...(isVerbose ? statusDetails(status, hosts, colors) : overview(status, style)),
   ];
-  const part = (name: string, ...texts: string[]) => {
-    texts.forEach((text, index) => lines.push(`${(index === 0 ? name : "").padEnd(15)}${text}`));
+  return `${lines.join("\n")}\n`;
+}
+
+function verdictSentence(status: Status, problems: number, hosts: HostNames): string {
+  const here = hosts.of(status.node.id);
+  if (status.quorate === "unknown") {
+    return status.degraded.some(({ code }) => code === "not_running")
+      ? `Quorate does not run on ${here}. Ask another host about the cluster.`
+      : `${here} does not report its state. Ask another host about the cluster.`;
+  }
+  if (status.quorate === "no") return `${here} has no quorum and is suspended.`;
+  if (status.leader === null) return `${here} knows no master.`;
+  const count = `${problems} problem${problems === 1 ? "" : "s"}`;
+  const waiting = status.machines?.waiting.length ?? 0;
+  if (waiting > 0)
+    return `${waiting === 1 ? "1 VM is" : `${waiting} VMs are`} not known to be running; ${count}.`;
+  return problems === 0 ? "nothing is degraded." : `the cluster is degraded; ${count}.`;
+}
+
+function groupLines({ causes, related }: ProblemGroup, { colors, isVerbose }: StatusStyle): string[] {
+  const listed = (problems: readonly ReceivedReason[], mark: (code: string) => string) => {
+    const shown = isVerbose ? problems : problems.slice(0, LISTED_PROBLEMS_LIMIT);
+    const more = problems.length - shown.length;
+    return [
+      ...shown.map((problem) => `${mark(`[${codesOf(problem)}]`)} ${printable(problem.message)}`),
+      ...(more === 0 ? [] : [`and ${more} more like this: quorate status --verbose`]),
+    ];
   };
-  const { leases, configuration, clusterIp, ages } = status;
-  const view = status.view === null ? "unknown" : `${status.view.term}.${status.view.number}`;
-  part(
-    "This node",
-    `${status.node.id}, ${status.role}${status.out ? ", removed from the cluster" : ""}; view ${view}`,
+  const remedy = (problem: ReceivedReason | undefined) =>
+    `  what to do: ${printable(String(problem?.facts?.["remedy"]))}`;
+  // A waiting VM may need a decision of its own, such as confirm-off. The other related problems end with their cause.
+  const needsRemedy = ({ code, facts }: ReceivedReason) =>
+    isVerbose || (code === "machine_waits" && facts?.["why"] !== undefined);
+  const alike = Map.groupBy(related, (problem) =>
+    needsRemedy(problem) ? codesOf(problem) + remedy(problem) : codesOf(problem),
   );
-  if (status.votes !== null) {
-    const { present, total, quorum } = status.votes;
-    const good = status.endurance === null ? "" : `; ${status.endurance}`;
-    part("Votes", `${present} of ${total} present, ${quorum} needed; quorate: ${status.quorate}${good}`);
-  }
-  if (status.witness !== null) {
-    const { address, votes, lastHeardMs } = status.witness;
-    const heard = lastHeardMs === null ? "not heard yet" : `heard ${duration(lastHeardMs)} ago`;
-    part("Witness", `${address}, ${votes ? "votes" : "does not vote"}; ${heard}`);
-  }
-  const lease = (ms: number | null) => (ms === null ? "none" : ms <= 0 ? "over" : `${duration(ms)} left`);
-  const promise = leases.promise;
-  part(
-    "Leases",
-    `master ${lease(leases.masterMs)}, node ${lease(leases.nodeMs)}` +
-      (promise === null ? "" : `; votes for no other node than ${promise.to} for ${duration(promise.forMs)}`),
-  );
-  for (const fence of status.fences) {
-    part("Fencing", `node ${fence.node}: ${fence.verdict === "yes" ? "fenced" : "not known to be fenced"}`);
-  }
-  for (const { node, removals, waitMs, forMs } of status.quarantines) {
-    const times = removals > 1 ? `, removed ${removals} times lately` : "";
-    const when = forMs === null ? "counted from when it is joined" : `for ${duration(forMs)} more`;
-    part("Quarantine", `node ${node}: joined for ${duration(waitMs)} before it may return${times}; ${when}`);
-  }
-  part(
-    "Configuration",
-    configuration.version === null
-      ? "unknown"
-      : `version ${configuration.version} (term ${configuration.term}), ` +
-          `${configuration.committed ? "committed" : "not known to be committed"}, ` +
-          `digest ${configuration.digest?.slice(0, 12)}`,
-  );
-  part(
-    "Cluster IP",
-    ...(clusterIp.addresses.length === 0
-      ? ["none configured"]
-      : clusterIp.addresses.map(
-          ({ address, prefixLength, device }) => `${address}/${prefixLength} on ${device}`,
-        )),
-    `here: ${clusterIp.state}, gate ${clusterIp.gate}`,
-  );
-  part("Network", ...networkRows(status.networks));
-  const ports = status.service.ports.length === 0 ? "" : ` (port ${status.service.ports.join(", ")})`;
-  part("Service", `${status.service.state} here${ports}`);
-  if (status.console.length > 0) part("Console", status.console.join(" "));
-  if (status.machines !== null) part("VMs", ...vmStatusRows(status.machines));
-  if (status.reason !== null) part("Why", status.reason.message);
-  part(
-    "Degraded",
-    ...(status.degraded.length === 0 ? ["nothing"] : status.degraded.map(({ message }) => message)),
-  );
-  part("Warnings", ...(status.warnings ?? []).map(({ message }) => message));
-  part(
-    "Guarantees",
-    ...(status.guarantees.length === 0
-      ? ["unknown: the failover-actuator has not reported it"]
-      : status.guarantees.map(({ name, inForce, detail }) => {
-          const state = inForce ? colors.good("in force") : colors.bad("NOT in force");
-          return `${name}: ${state}${detail === "" ? "" : ` (${detail})`}`;
-        })),
-  );
-  const age = (name: string, ms: number | null) => `${name} ${ms === null ? "silent" : duration(ms)}`;
-  const parts = [
-    age("quorum", ages.quorum),
-    age("peers", ages.peers),
-    age("report", ages.report),
-    age("configuration", ages.configuration),
+  const relatedLines = [...alike.values()].flatMap((problems) => [
+    ...listed(problems, (code) => code),
+    ...problems.slice(0, 1).filter(needsRemedy).map(remedy),
+  ]);
+  return [
+    ...listed(causes, (code) => colors.bad(code)),
+    remedy(causes[0]),
+    ...relatedLines.map((line) => `    ${line}`),
   ];
-  if (ages.evaluatorFile !== null) parts.push(age("state file", ages.evaluatorFile));
-  lines.push(colors.faint(`${"Age of this".padEnd(15)}${parts.join(", ")}`), "");
-  return lines.join("\n");
+}
+
+/** A waiting VM has a second code, under which the manual lists its remedy. */
+function codesOf({ code, facts }: ReceivedReason): string {
+  const why = facts?.["why"];
+  return code === "machine_waits" && typeof why === "string" ? `${code}, ${why}` : code;
+}
+
+/** Returns at most nine lines, however large the cluster is. */
+function overview(status: Status, { hosts, colors }: StatusStyle): string[] {
+  const { version, committed } = status.configuration;
+  const configuration =
+    version === null ? "unknown" : `${version}, ${committed ? "" : "not known to be "}committed`;
+  const rows: [string, string | null][] = [
+    ["Cluster", `${status.cluster}, seen from ${hosts.of(status.node.id)}; configuration ${configuration}`],
+    ["Master", masterText(status, hosts)],
+    ["Hosts", hostsText(status, hosts)],
+    ["Quorum", quorumText(status)],
+    ["Fencing", fencingText(status, hosts)],
+    ["VMs", vmsText(status)],
+    ["Watchdog", WATCHDOG_FAULTS.get(status.machines?.watchdog?.state ?? "") ?? null],
+    ["Console", status.console.length === 0 ? null : status.console.join(" ")],
+  ];
+  return [
+    ...rows.flatMap(([name, text]) => (text === null ? [] : `${name.padEnd(10)}${text}`)),
+    colors.faint(`${"More".padEnd(10)}quorate status --verbose`),
+  ];
+}
+
+const WATCHDOG_FAULTS: ReadonlyMap<string, string> = new Map([
+  ["missing", "CANNOT BE USED on this host"],
+  ["starving", "IS NOT FED, and will reset this host"],
+]);
+
+function masterText(
+  { leader, node, quorate, clusterIp, service, degraded }: Status,
+  hosts: HostNames,
+): string {
+  if (leader === null) return quorate === "unknown" ? "unknown" : "none known";
+  const master = hosts.of(leader);
+  const addresses = clusterIp.addresses.map(({ address }) => address).join(" and ");
+  if (addresses === "") return master;
+  // Of another master this host knows only that it is elected and eligible, not that it holds the address.
+  if (leader !== node.id) {
+    const isUnable = degraded.some(({ code }) => code === "MASTER_UNABLE");
+    return `${master}, ${isUnable ? "which cannot serve" : "in charge of"} ${addresses}`;
+  }
+  if (clusterIp.state === "unknown") return `${master}; whether it holds ${addresses} is unknown`;
+  const holds = clusterIp.state === "present" && clusterIp.gate === "open";
+  const ready = service.state === "ready" ? "; the service is ready" : "";
+  return `${master}, which ${holds ? "holds" : "does not hold"} ${addresses}${ready}`;
+}
+
+function shortList(ids: readonly number[], hosts: HostNames): string {
+  const names = ids.slice(0, LISTED_HOSTS_LIMIT).map((id) => hosts.of(id));
+  return `${names.join(", ")}${ids.length > names.length ? ` and ${ids.length - names.length} more` : ""}`;
+}
+
+function hostsText({ nodes, ages }: Status, hosts: HostNames): string {
+  if (ages.peers === null) return `${nodes.length} configured; which of them are joined is unknown`;
+  const isJoined = ({ state }: Status["nodes"][number]) => state === "joined" || state === "suspended";
+  const joined = nodes.filter(isJoined).map(({ id }) => id);
+  const others = Map.groupBy(
+    nodes.filter((node) => !isJoined(node)),
+    ({ state }) => state,
+  );
+  return [
+    `${joined.length} of ${nodes.length} joined${joined.length === 0 ? "" : `: ${shortList(joined, hosts)}`}`,
+    ...[...others].map(
+      ([state, alike]) =>
+        `${state}: ${shortList(
+          alike.map(({ id }) => id),
+          hosts,
+        )}`,
+    ),
+  ].join("; ");
+}
+
+function quorumText({ votes, witness, endurance }: Status): string {
+  if (votes === null) return "unknown";
+  return [
+    `${votes.present} of ${votes.total} votes, ${votes.quorum} needed`,
+    ...(witness === null ? [] : [`the witness ${witness.votes ? "votes" : "does not vote"}`]),
+    ...(endurance === null ? [] : [endurance]),
+  ].join("; ");
+}
+
+function fencingText({ fences, machines }: Status, hosts: HostNames): string | null {
+  const parts = [...Map.groupBy(fences, ({ verdict }) => verdict)].map(([verdict, alike]) => {
+    const ids = alike.map(({ node }) => node);
+    return `${verdict === "yes" ? "fenced" : "not known to be fenced"}: ${shortList(ids, hosts)}`;
+  });
+  const power = (machines?.power ?? []).map(({ text }) => printable(hosts.inText(text)));
+  return [...parts, ...power].join("; ") || null;
+}
+
+function vmsText({ machines }: Status): string | null {
+  if (machines === null) return null;
+  const {
+    running,
+    waiting,
+    stopped,
+    stopping = [],
+    notRelocatable,
+    fencingNotes = [],
+    masterKnown,
+  } = machines;
+  const unconfined = new Set(
+    fencingNotes.flatMap(({ vm, isUnconfined }) => (isUnconfined === true ? vm : [])),
+  );
+  const counts: [number, string][] = [
+    [stopping.length, "not stopped yet"],
+    [notRelocatable.length, "would not fail over at once"],
+    [unconfined.size, "not confined"],
+  ];
+  const notes = counts.flatMap(([count, what]) => (count === 0 ? [] : `${count} ${what}`));
+  return [
+    `${running} running, ${waiting.length} waiting, ${stopped} stopped`,
+    ...(masterKnown ? [] : ["as the hosts last reported"]),
+    ...(notes.length === 0 ? [] : [`${notes.join(", ")} (quorate vm list)`]),
+  ].join("; ");
 }

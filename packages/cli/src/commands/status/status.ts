@@ -1,12 +1,18 @@
-import { type NodeDirs, statusOf, takeSnapshot } from "@quorate/queries";
+import { hostNamesOf, type NodeDirs, statusOf, takeSnapshot } from "@quorate/queries";
 import { EXIT_CODES } from "@quorate/contracts";
 import { membershipInformation, nodeList, quorumInformation } from "./legacy-layouts.ts";
 import { type Output, colorsFor, type CommandResult } from "../../output.ts";
 import { statusText } from "./status-text.ts";
 
-export async function showStatus(paths: NodeDirs, output: Output): Promise<CommandResult> {
-  const status = statusOf(await takeSnapshot(paths));
-  return { json: status, text: statusText(status, colorsFor(output)) };
+export async function showStatus(
+  paths: NodeDirs,
+  output: Output,
+  isVerbose: boolean,
+): Promise<CommandResult> {
+  const snapshot = await takeSnapshot(paths);
+  const status = statusOf(snapshot);
+  const style = { hosts: hostNamesOf(snapshot), colors: colorsFor(output), isVerbose };
+  return { json: status, text: statusText(status, style) };
 }
 
 export async function showNodes(paths: NodeDirs): Promise<CommandResult> {

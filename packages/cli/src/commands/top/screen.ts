@@ -1,5 +1,5 @@
-import type { VmLine, VmList, NodeLine, Status } from "@quorate/queries";
-import { printable } from "@quorate/contracts";
+import { type VmLine, type VmList, type NodeLine, stateText, type Status } from "@quorate/queries";
+import { HostNames, printable } from "@quorate/contracts";
 import type { Colors } from "../status/status-text.ts";
 import { formatTable } from "../../table.ts";
 import { type TopEvent, eventLines } from "./event-lines.ts";
@@ -101,21 +101,25 @@ const VM_TITLES = ["VM", "NODE", "STATE", ""];
 
 function vmRows(lines: readonly VmLine[], { nodes }: Status): Row[] {
   const away = new Set(nodes.filter(({ isMember }) => !isMember).map(({ id }) => id));
+  const hosts = new HostNames(
+    nodes,
+    lines.map(({ vm }) => vm),
+  );
   return lines
     .toSorted((one, other) => rankOf(one) - rankOf(other))
     .map((line) => {
       const cells = [
         line.vm,
-        line.node === null ? "" : String(line.node),
-        line.node !== null && away.has(line.node) && line.state !== "down" ? "unknown" : stateOf(line),
-        line.blocked ?? line.troubles[0] ?? "",
+        line.node === null ? "" : hosts.short(line.node),
+        line.node !== null && away.has(line.node) && line.state !== "down" ? "unknown" : stateOf(line, hosts),
+        hosts.inText(line.blocked ?? line.troubles[0] ?? ""),
       ];
       return { cells, isBad: rankOf(line) === 0 };
     });
 }
 
-function stateOf({ state, movingTo }: VmLine): string {
-  return movingTo === null ? state : `moves to ${movingTo}`;
+function stateOf({ state, movingTo }: VmLine, hosts: HostNames): string {
+  return movingTo === null ? stateText(state) : `moves to ${hosts.short(movingTo)}`;
 }
 
 /** The sort key of a VM: those that need attention come first, then those that are starting or moving. */

@@ -16,8 +16,9 @@ import {
   quotedForShell,
 } from "@quorate/contracts";
 import { type Answer, type Bus, issuer } from "@quorate/runtime";
+import type { NamingOutput } from "../../naming-output.ts";
 import type { Output, CommandResult } from "../../output.ts";
-import { terminalPrompt } from "../node/confirm-off.ts";
+import { terminalPrompt } from "../../prompt.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
 import { notesText } from "./definition-notes.ts";
 import { unmetNeeds } from "./unmet-needs.ts";
@@ -60,7 +61,7 @@ export async function adoptVms(
   paths: NodeDirs & { json?: boolean },
   names: readonly string[],
   options: AdoptOptions,
-  output: Output,
+  output: NamingOutput,
 ): Promise<CommandResult> {
   if ((names.length === 0) === (options.all !== true)) {
     const hint = "Write: quorate vm adopt NAME..., or: quorate vm adopt --all";
@@ -71,6 +72,7 @@ export async function adoptVms(
   };
   return withVms(paths, async (bus, { nodeId }) => {
     const steps = await planSteps(bus, nodeId, names);
+    output.keep(steps.map(({ vm }) => vm));
     if (steps.length === 0) {
       const text = `Quorate manages all VMs of node ${nodeId} already.\n`;
       return { json: { node: nodeId, adopted: [], left: [] }, text };

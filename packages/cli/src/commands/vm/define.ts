@@ -15,7 +15,7 @@ import { type DefinitionNotes, notesText } from "./definition-notes.ts";
 import { unmetNeeds } from "./unmet-needs.ts";
 import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./vms.ts";
 import { nodeToAsk, pendingJson, pendingText } from "./pending.ts";
-import { watchReplacement } from "./replacement-warning.ts";
+import { vmNameIn, watchReplacement } from "./replacement-warning.ts";
 
 /** This allows for validating the definition, loading the gate and disabling autostart. */
 export const DEFINE_LIMIT_MS = 15_000;
@@ -27,6 +27,8 @@ export interface DefineOptions {
   readonly stopped?: boolean;
   readonly node?: string;
   readonly domain?: string;
+  /** Called with each VM's name before anything is printed about it. */
+  readonly onName?: (vm: string) => void;
 }
 
 interface DefinedVm extends DefinitionNotes {
@@ -132,9 +134,10 @@ async function define(
   node: NodeId,
   name: string,
   xml: string,
-  { prio, stopped }: DefineOptions,
+  { prio, stopped, onName }: DefineOptions,
   anywhere = false,
 ): Promise<DefinedVm> {
+  onName?.(vmNameIn(xml));
   const wanted = stopped === true ? ("stopped" as const) : null;
   const body = { xml, prio: prio ?? null, wanted, anywhere, by: issuer() };
   const via = await nodeToAsk(bus, bus.nodeId, node);

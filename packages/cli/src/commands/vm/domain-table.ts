@@ -1,4 +1,4 @@
-import { type NodeId, quotedForShell } from "@quorate/contracts";
+import { HostNames, type NodeId, quotedForShell } from "@quorate/contracts";
 import type { Answer } from "@quorate/runtime";
 
 type Domain = Answer<"failover-actuator", "machine-discover">["domains"][number];
@@ -6,7 +6,7 @@ type Domain = Answer<"failover-actuator", "machine-discover">["domains"][number]
 const HEADER = ["NAME", "STATE", "MEMORY", "VCPUS", "AUTOSTART", "DISKS"];
 
 /** Formats the table of `quorate vm discover`: each domain, what would prevent its relocation, and how to manage it. */
-export function domainTable(node: NodeId, domains: readonly Domain[]): string {
+export function domainTable(node: NodeId, domains: readonly Domain[], hosts = new HostNames([])): string {
   if (domains.length === 0) return `Quorate manages all VMs of the libvirt on node ${node} already.\n`;
   const rows = domains.map(cellsOf);
   const widths = HEADER.map((head, column) =>
@@ -18,7 +18,7 @@ export function domainTable(node: NodeId, domains: readonly Domain[]): string {
       .join("  ")
       .trimEnd();
   const lines = domains.flatMap((domain, index) => [line(rows[index] ?? []), ...remarksOn(domain)]);
-  const advice = `To let Quorate manage one: quorate vm define --domain NAME --node ${node}`;
+  const advice = `To let Quorate manage one: quorate vm define --domain NAME --node ${hosts.argument(node)}`;
   return `${[line(HEADER), ...lines, advice].join("\n")}\n`;
 }
 

@@ -1,4 +1,4 @@
-import { type KnownVms, type VmLine, migrationText } from "@quorate/queries";
+import { type KnownVms, type VmLine, migrationText, stateText } from "@quorate/queries";
 import { printable } from "@quorate/contracts";
 
 const PROGRESS_EVERY_MS = 5000;
@@ -42,8 +42,12 @@ export class MoveLog {
         lines.push(`  what to do: ${failure.hint}`);
       Object.assign(printed, { failedAtMs, hint: failure.hint });
     }
-    const now = `${state}${movingTo === null ? "" : `, moving to node ${movingTo}`}${blocked === null ? "" : `; ${blocked}`}`;
-    if (now !== printed.state) lines.push(`${vm}: ${now}`);
+    const moving = movingTo === null ? "" : `, moving to node ${movingTo}`;
+    const now = `${vm}: ${state}${moving}${blocked === null ? "" : `. ${blocked}`}`;
+    // At the end of a move the source's instance ends and the target's takes over. Those steps are no news.
+    const isSwitching = movingTo === null ? stateText(line.state) === "migrating" : line.state === "ended";
+    const isQuiet = isSwitching && blocked === null && printed.state !== undefined;
+    if (now !== printed.state && !isQuiet) lines.push(now);
     printed.state = now;
     if (migration !== undefined && nowMs >= (printed.progressAtMs ?? -Infinity) + PROGRESS_EVERY_MS) {
       lines.push(`${vm}: ${migrationText(migration)}`);

@@ -4,6 +4,7 @@ import {
   groupWarnings,
   type KnownVms,
   fetchVmKnowledge,
+  stateText,
   type VmLine,
   vmLines,
   type NodeDirs,
@@ -66,7 +67,7 @@ export async function moveVm(
         const tookMs = Math.round(nowMs - began);
         return {
           json: { vm, node: to, tookMs, ...(warnings.length === 0 ? {} : { warnings }) },
-          text: `${vm} runs on node ${to}; it took ${tookMs} ms.\n`,
+          text: `${vm} runs on node ${to}; it took ${(tookMs / 1000).toFixed(1)} s.\n`,
         };
       }
       // During a change of master no node reports the move. The next master takes it over.
@@ -98,7 +99,7 @@ export async function moveVm(
         const message = `${vm} stays on node ${line.node}: the move failed.`;
         throw new QuorateError("MIGRATION_REFUSED", message, `The reason: quorate why ${quotedForShell(vm)}`);
       }
-      const text = log.lines(line, line.state, entry?.moveFailure, nowMs);
+      const text = log.lines(line, stateText(line.state), entry?.moveFailure, nowMs);
       if (text !== "") progress(text);
     }
     throw new QuorateError("REQUEST_TIMEOUT", `${vm} is not on node ${to} yet.`, show);
@@ -156,7 +157,7 @@ export async function cancelMove(paths: NodeDirs, name: string): Promise<Command
         );
       }
       const where = line.node === null ? "" : ` on node ${line.node}`;
-      const text = `The migration of ${vm} to node ${to} is cancelled. It is ${line.state}${where}.\n`;
+      const text = `The migration of ${vm} to node ${to} is cancelled. It is ${stateText(line.state)}${where}.\n`;
       return {
         json: { vm, node: line.node, to },
         text: line.blocked === null ? text : `${text}${line.blocked}\n`,

@@ -8,6 +8,10 @@ import type { Bus } from "@quorate/runtime";
 /** The VM names known before the command. They are fetched once for all of its files. */
 const namesBefore = new WeakMap<Bus, Promise<ReadonlySet<string>>>();
 
+export function vmNameIn(xml: string): string {
+  return /<name>([^<]*)<\/name>/.exec(xml)?.[1]?.trim() ?? "";
+}
+
 /**
  * Call this before the definition is sent, and the returned function afterwards. It lists what the VM of that name has
  * lost.
@@ -17,7 +21,7 @@ export async function watchReplacement(
   node: NodeId,
   xml: string,
 ): Promise<() => Promise<string[]>> {
-  const vm = /<name>([^<]*)<\/name>/.exec(xml)?.[1]?.trim() ?? "";
+  const vm = vmNameIn(xml);
   const names = namesBefore.get(bus) ?? knownNames(bus, node);
   namesBefore.set(bus, names);
   const before = (await names).has(vm) ? await partsOf(bus, node, vm) : null;

@@ -1,4 +1,5 @@
 import {
+  aboutVm,
   ASK_LIMIT_MS,
   downNode,
   findNode,
@@ -22,6 +23,7 @@ import {
   planWithout,
   proofNeeded,
   relocatable,
+  stateText,
   statusOf,
   takeSnapshot,
   toleranceOf,
@@ -29,10 +31,19 @@ import {
   VmStates,
   type DesiredState,
 } from "@quorate/queries";
-import { type NodeId, printable, QuorateError, type ReceivedReason, type VmMove } from "@quorate/contracts";
+import {
+  type HostNames,
+  type NodeId,
+  printable,
+  QuorateError,
+  quotedForShell,
+  type ReceivedReason,
+  type VmMove,
+} from "@quorate/contracts";
 import { nearestWord } from "@quorate/corosync-conf";
 import { type Bus, issuer } from "@quorate/runtime";
 import { domainTable } from "./domain-table.ts";
+import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { relocateAfterText, requireRelocateAfter } from "./relocate-after.ts";
 import { withBus } from "../config/change.ts";
@@ -56,24 +67,24 @@ export async function withVms<Result>(
   return withBus(paths, (bus, where) => unlessVmsOff(bus, where.nodeId, () => act(bus, where)));
 }
 
-export async function listVms(paths: NodeDirs): Promise<CommandResult> {
+export async function listVms(paths: NodeDirs, hosts: HostNames): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const list = vmList(await fetchVmKnowledge(bus, nodeId));
     const unknown = list.masterKnown ? "" : "No master is known, so this is what the nodes last reported.\n";
     const forgotten = (list.forgotten ?? []).map((each) => `${forgottenNote(each)}\n`).join("");
-    return { json: list, text: vmTable(list.machines) + forgotten + unknown };
+    return { json: list, text: vmTable(list.machines, hosts) + forgotten + unknown };
   });
 }
 
-export async function showVm(paths: NodeDirs, wanted: string): Promise<CommandResult> {
+export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const { own, master } = await fetchVmKnowledge(bus, nodeId);
     const line = lineOf(vmLines(own, master), wanted);
     const instances = new VmStates(own, master).instancesOf(line.vm, (master ?? own).reports);
     const rows: [string, string][] = [
       ["name", line.vm],
-      ["node", line.node === null ? "nobody's" : String(line.node)],
-      ["state", line.state],
+      ["node", line.node === null ? "none" : hosts.short(line.node)],
+      ["state", stateText(line.state)],
       ["wanted", line.wanted],
       ["priority", String(line.prio)],
       ["memory", `${line.memoryMib} MiB`],
@@ -85,7 +96,7 @@ export async function showVm(paths: NodeDirs, wanted: string): Promise<CommandRe
         : [["policy", relocateAfterText(line.relocateAfterMs)] as [string, string]]),
       ...[...line.obstacles, proofNeeded(line) ?? []].flat().map((text): [string, string] => ["", text]),
       ...line.elsewhere.map((note): [string, string] => ["elsewhere", note]),
-      ...(line.movingTo === null ? [] : [["moving to", String(line.movingTo)] as [string, string]]),
+      ...(line.movingTo === null ? [] : [["moving to", hosts.short(line.movingTo)] as [string, string]]),
       ...(line.migration === undefined
         ? []
         : [["progress", migrationText(line.migration)] as [string, string]]),
@@ -95,7 +106,7 @@ export async function showVm(paths: NodeDirs, wanted: string): Promise<CommandRe
       ...line.troubles.map((failure): [string, string] => ["trouble", failure]),
       ...instances.map(({ node, state, placement }): [string, string] => [
         "copy",
-        `on node ${node}, ${state}, placement ${placement === null ? "unknown" : `${placement.term}.${placement.number}`}`,
+        `on node ${node}, ${stateText(state)}, placement ${placement === null ? "unknown" : `${placement.term}.${placement.number}`}`,
       ]),
     ];
     const width = Math.max(...rows.map(([name]) => name.length));
@@ -121,7 +132,11 @@ export function lineOf(lines: readonly VmLine[], wanted: string): VmLine {
 }
 
 /** Lists the unmanaged libvirt domains of this node, or of the one named. */
-export async function discoverVms(paths: NodeDirs, wanted: string | undefined): Promise<CommandResult> {
+export async function discoverVms(
+  paths: NodeDirs,
+  wanted: string | undefined,
+  output: NamingOutput,
+): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const node = wanted === undefined ? nodeId : await nodeNamed(bus, nodeId, wanted);
     const { domains } = await bus.request(
@@ -131,8 +146,9 @@ export async function discoverVms(paths: NodeDirs, wanted: string | undefined): 
       {},
       DISCOVER_LIMIT_MS,
     );
+    output.keep(domains.map(({ name }) => name));
     const json = { node, domains: domains.map(({ xml: _xml, ...domain }) => domain) };
-    return { json, text: printable(domainTable(node, domains)) };
+    return { json, text: printable(domainTable(node, domains, output.hosts)) };
   });
 }
 
@@ -170,16 +186,29 @@ export async function setVmDesiredState(
     );
     const node = recorded?.node ?? recordHolder;
     const changes = [
-      ...(desired.wanted === undefined ? [] : [`is to be ${desired.wanted}`]),
       ...(desired.prio === undefined ? [] : [`has the priority ${desired.prio}`]),
       ...(desired.move === undefined ? [] : [MOVE_TEXTS[desired.move]]),
       ...(relocateAfterMs === undefined ? [] : [relocateAfterText(relocateAfterMs)]),
     ];
+    const text =
+      wanted === null ? `${vm} on node ${node} ${changes.join(", ")}.` : desiredStateText(vm, wanted, node);
     return {
       json: { vm, node, ...desired, ...pendingJson(recorded) },
-      text: `${vm} on node ${node} ${changes.join(", ")}.\n${pendingText(recorded)}`,
+      text: `${text}\n${pendingText(recorded)}`,
     };
   });
+}
+
+/** The command returns once the request is stored, so the sentence says what will happen, not what has. */
+function desiredStateText(vm: string, wanted: DesiredState, node: NodeId): string {
+  switch (wanted) {
+    case "running":
+      return `Quorate will start ${vm} and keep it running. To follow it: quorate vm show ${quotedForShell(vm)}`;
+    case "stopped":
+      return `Quorate will shut down ${vm} on node ${node} and keep it off.`;
+    case "undefined":
+      return `Quorate will shut down ${vm} on node ${node} and forget it. Its disks are kept.`;
+  }
 }
 
 /** Shows what would happen to the VMs after the supposed failures. It runs the real planner on the live state. */
@@ -204,7 +233,7 @@ export async function planVms(paths: NodeDirs, conditions: readonly string[]): P
 async function planTolerance(paths: NodeDirs): Promise<CommandResult> {
   const status = statusOf(await takeSnapshot(paths));
   const tolerance = await withVms(paths, (bus) => toleranceOf(bus, status));
-  const reasons = tolerance.left.map(({ vm, reason }) => `${vm}: ${reason.message}\n`);
+  const reasons = tolerance.left.map(({ vm, reason }) => `${aboutVm(vm, reason.message)}\n`);
   return { json: tolerance, text: `${tolerance.sentence}\n${reasons.join("")}` };
 }
 
@@ -212,7 +241,7 @@ function planResult(plan: VmPlan): CommandResult {
   const { down, placed, left, unreachable, orderedWithinMs, elsewhere } = plan;
   const lines = [
     ...placed.flatMap(({ vm, from, to, relocateAfterMs = 0 }) => [
-      `${vm}: from node ${from ?? "none"} to node ${to}${relocateAfterMs === 0 ? "" : `, after waiting ${relocateAfterMs / 1000} s for its host`}`,
+      `${vm}: ${from === null ? "" : `from node ${from} `}to node ${to}${relocateAfterMs === 0 ? "" : `, after waiting ${relocateAfterMs / 1000} s for its host`}`,
       ...(elsewhere.find((each) => each.vm === vm)?.notes ?? []).map((note) => `  ${note}`),
     ]),
     ...left.map(
@@ -224,7 +253,7 @@ function planResult(plan: VmPlan): CommandResult {
       ? `Without ${nodes(down)} no VM would have to move.`
       : placed.length === 0
         ? `Without ${nodes(down)}:`
-        : `Without ${nodes(down)}, VMs are started on other hosts within ${orderedWithinMs} ms of the failure:`;
+        : `Without ${nodes(down)}, VMs are started on other hosts within ${orderedWithinMs / 1000} s of the failure:`;
   const notes = unreachable.map(
     ({ node, storage }) =>
       `Storage ${storage} does not answer node ${node}, so VMs that need it are not started there.`,

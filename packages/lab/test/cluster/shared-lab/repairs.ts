@@ -123,8 +123,8 @@ export function describeRepairs(bed: () => ProductLab): void {
     expect(await product.shell(master, "ip -oneline address show")).not.toContain(`${VIP}/`);
     const text = await product.quorate(master, "status");
     expect(text.code).toBe(0);
-    expect(text.stdout).toMatch(/^VMmanager: node \d has no quorum and is suspended in term \d+/);
-    expect(text.stdout).toMatch(/^Age of this +quorum \d+\.\d+ s, /m);
+    expect(text.stdout).toMatch(/^CRITICAL: /);
+    expect(text.stdout).toContain("[suspended]");
     expect((await product.quorate(master, "quorum", "-s")).code).toBe(2);
     const next = await taken;
     expect(slaves).toContain(next?.host);

@@ -1,5 +1,5 @@
 /** Implements `quorate check`: finds what would go wrong at a running cluster's next failover, or needs attention. */
-import { haveOwnKeys, votersOf } from "@quorate/contracts";
+import { haveOwnKeys, HostNames, quotedForShell, votersOf } from "@quorate/contracts";
 import type { ConnectProbe } from "../probes/connect-probe.ts";
 import { findCertificates, findConsoleCertificates } from "./certificates.ts";
 import { type AddFinding, findHost, type InspectedHost } from "./host.ts";
@@ -33,6 +33,9 @@ export function checkCluster(checked: Checked): Finding[] {
   const note: AddFinding = (code, host, what, remedy) =>
     findings.push({ code, host, what, remedy, isFatal: false });
   const { cluster, members } = checked;
+  const hosts = new HostNames(cluster.config.nodes);
+  // A finding begins with the host's name for ssh, which may be a bare address.
+  const alias = (host: string, id: number) => (hosts.of(id) === host ? "" : `(${hosts.of(id)}) `);
   const inspected = members.flatMap(({ node, host, facts }): InspectedHost[] =>
     facts === null ? [] : [{ node, host, facts }],
   );
@@ -42,19 +45,22 @@ export function checkCluster(checked: Checked): Finding[] {
     fault(
       "HOST_UNREACHABLE",
       host,
-      `(node ${node.id}) could not be checked: ${problem.replace(/\.$/, "")}`,
+      `${alias(host, node.id)}could not be checked: ${problem.replace(/\.$/, "")}`,
       remedy,
     );
   }
   for (const { host, node, question } of checked.unanswered ?? []) {
     const [what, remedy] =
       question === "plan"
-        ? ["what would become of its VMs", `Run there: quorate plan --if "node ${node} down"`]
+        ? [
+            "what would become of its VMs",
+            `Run there: quorate plan --if ${quotedForShell(`${hosts.of(node)} down`)}`,
+          ]
         : [
             "whether it reaches the other hosts",
             "Run quorate check again. If this stays, run there: quorate links",
           ];
-    fault("TOOL_FAILED", host, `(node ${node}) could not be checked for ${what}`, remedy);
+    fault("TOOL_FAILED", host, `${alias(host, node)}could not be checked for ${what}`, remedy);
   }
   for (const member of inspected) {
     findHost(cluster, member, fault, note);
@@ -65,7 +71,7 @@ export function checkCluster(checked: Checked): Finding[] {
   findCalls(checked, inspected, fault, note);
   findDifferences(inspected, fault, note);
   if (inspected.length === members.length) findClaim(cluster, inspected, fault);
-  findVms(checked.plans, fault);
+  findVms(checked, hosts, fault);
   return findings.toSorted((left, right) => Number(right.isFatal) - Number(left.isFatal));
 }
 
@@ -82,7 +88,7 @@ function findDegraded(inspected: readonly InspectedHost[], fault: AddFinding): v
     }
   }
   for (const [message, { hosts, remedy }] of problems) {
-    const help = remedy ?? "Run there: quorate why. See also troubleshoot.md, What may be degraded.";
+    const help = remedy ?? "Run there: quorate status. See also troubleshoot.md, What may be degraded.";
     fault("TOOL_FAILED", hosts.join(", "), `says: ${message.replace(/\.$/, "")}`, help);
   }
 }
@@ -114,8 +120,9 @@ function findVotes(
   }
   const leading = config.nodes.filter(({ id, prio }) => prio > 0 && view.includes(id));
   if (toleratesFailure && leading.length === 1) {
+    const only = new HostNames(config.nodes).list(leading.map(({ id }) => id));
     const remedy = "Let another node become master too: quorate node prio NODE N";
-    fault("NOT_MASTER", null, `Only node ${leading[0]?.id} may become master.`, remedy);
+    fault("NOT_MASTER", null, `Only ${only} may become master.`, remedy);
   }
 }
 
@@ -179,14 +186,17 @@ function findOwnKeys(inspected: readonly InspectedHost[], fault: AddFinding, not
 }
 
 /** Reports each VM once, because a VM that is already waiting appears in the plan of every host. */
-function findVms(plans: readonly VmPlan[], fault: AddFinding): void {
+function findVms({ plans, members }: Checked, hosts: HostNames, fault: AddFinding): void {
   const reported = new Set<string>();
   for (const { host, left } of plans) {
+    const id = members.find((member) => member.host === host)?.node.id;
+    const failure = quotedForShell(`${id === undefined ? host : hosts.of(id)} down`);
     for (const { vm, reason } of left) {
       if (reported.has(vm)) continue;
       reported.add(vm);
-      const remedy = 'For the details: quorate plan --if "node N down". See also vm-placement.md.';
-      const what = `has ${vm}, which could not run elsewhere: ${reason.message.replace(/\.$/, "")}`;
+      const remedy = `For the details: quorate plan --if ${failure}`;
+      const why = hosts.keeping([vm]).inText(reason.message);
+      const what = `has ${vm}, which could not run elsewhere: ${why.replace(/\.$/, "")}`;
       fault("MACHINE_BUSY", host, what, remedy);
     }
   }
