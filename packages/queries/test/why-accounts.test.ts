@@ -45,13 +45,9 @@ describe("another host's account", () => {
     const cut = ofNode2([...MASTER, [60_500, A, "CARRIER", "The link of vmbr0 is down."], ...LOST]);
     const account = accountOf(2, cut, beganMs(seen()));
     expect(account.cause?.kind).toBe("no-carrier");
-    expect(accountText(account)).toMatch(
-      /^Node 2 itself says: At .* lost the mastership .*link of vmbr0 is down/,
-    );
-    expect(seen().sentence).toContain("both look alike");
-    expect(withoutGuesses(seen(), [account]).sentence).toMatch(
-      /because node 2 fell silent: last heard [\d:.]+ on ring 0\.$/,
-    );
+    expect(accountText(account)).toContain("vmbr0");
+    expect(seen().sentence).toContain(seen().cause?.phrase);
+    expect(withoutGuesses(seen(), [account]).sentence).not.toContain(seen().cause?.phrase);
   });
 
   it("ignores what happened on that host before the incident", () => {
@@ -78,15 +74,23 @@ describe("another host's account", () => {
       ],
     ];
     const entries = [...ofNode2(before), ...ofNode2(after, "1111111111111111")];
-    expect(accountOf(2, entries, beganMs(seen())).sentence).toContain("without a clean shutdown");
+    expect(accountOf(2, entries, beganMs(seen())).cause?.kind).toBe("host-went-down");
+    const stall: JournalEntry = [59_900, Q, "PROCESS_STARVED", "Late.", { facts: { lateMs: 300 } }];
+    const stalledFirst = [...ofNode2([...before, stall]), ...ofNode2(after, "1111111111111111")];
+    expect(accountOf(2, stalledFirst, beganMs(seen())).cause?.kind).toBe("host-went-down");
+  });
+
+  it("ignores what happened on that host hours later", () => {
+    const later = ofNode2([...MASTER, [7_200_000, A, "TABLES_LOST", "The table ip quorate is missing."]]);
+    expect(accountOf(2, later, beganMs(seen())).cause).toBeNull();
   });
 
   it("reports that the host noticed nothing, or cannot be queried", () => {
     const quiet = accountOf(2, ofNode2(MASTER), beganMs(seen()));
-    expect(accountText(quiet)).toContain("noticed nothing");
+    expect(quiet).toEqual({ node: 2, sentence: null, cause: null, problem: null });
     const away = { node: 2, sentence: null, cause: null, problem: "Nobody answers." };
-    expect(accountText(away)).toContain("cannot be asked now: Nobody answers.");
-    expect(withoutGuesses(seen(), [away]).sentence).toContain("both look alike");
+    expect(accountText(away)).toContain("Nobody answers.");
+    expect(withoutGuesses(seen(), [away]).sentence).toBe(seen().sentence);
   });
 
   it("is requested from a master that handed over", () => {
@@ -122,9 +126,9 @@ describe("a host that lost contact with all others", () => {
     expect(own().cause?.kind).toBe("cut-off");
     expect(hostsInvolved(own())).toEqual([2, 8]);
     const all = withoutGuesses(own(), [accountWith(2, "cut-off"), accountWith(8, "cut-off")]);
-    expect(all.sentence).toContain("no host heard any other");
+    expect(all.sentence).not.toBe(own().sentence);
     const some = [accountWith(2, "one-way"), accountWith(8, "peer-silent")];
-    expect(withoutGuesses(own(), some).sentence).toContain("its own network is cut off");
-    expect(advise(own(), some)).toContain("in both directions");
+    expect(withoutGuesses(own(), some).sentence).toBe(own().sentence);
+    expect(advise(own(), some, 1000)).toContain("UDP 5405");
   });
 });

@@ -16,7 +16,7 @@ import {
 } from "./journal-fixture.ts";
 
 describe("quorate why names the cause", () => {
-  const cases: Array<[what: string, entries: JournalEntry[], kind: string, sentence: RegExp]> = [
+  const cases: Array<[what: string, entries: JournalEntry[], kind: string, facts: string[]]> = [
     [
       "the old master fell silent",
       [
@@ -26,7 +26,7 @@ describe("quorate why names the cause", () => {
         ...WON,
       ],
       "peer-silent",
-      /^At 10:01:01\.021 node 4 became master of term 2 because node 2 fell silent: last heard 10:00:59\.950 on ring 0; its host is dead, or its network is gone/,
+      ["10:01:01.021", "node 2", "10:00:59.950"],
     ],
     [
       "others still heard it",
@@ -36,7 +36,7 @@ describe("quorate why names the cause", () => {
         ...WON,
       ],
       "peer-silent",
-      /node 8 still heard it then, so its host lived and the path between the two is cut/,
+      ["node 2", "node 8"],
     ],
     [
       "the old master said goodbye",
@@ -46,13 +46,13 @@ describe("quorate why names the cause", () => {
         ...WON,
       ],
       "peer-left",
-      /stopped in good order/,
+      ["node 2"],
     ],
     [
       "the old master handed over",
       [...SLAVE, [60_990, Q, "STANDING", "Standing.", { facts: { term: 2, releasedBy: 2 } }], ...WON],
       "handed-over",
-      /node 2 released the term in its favour/,
+      ["node 2"],
     ],
     [
       "the last other one was stopped by somebody",
@@ -64,19 +64,19 @@ describe("quorate why names the cause", () => {
         ...LOST,
       ],
       "peer-left",
-      /lost the mastership of term 1 and was suspended because node 2 was stopped in good order/,
+      ["node 2"],
     ],
     [
       "the old master hears nobody",
       [...SLAVE, [60_900, M, "not-heard-by-peer", "One way.", peer(2, "one-way")], ...WON],
       "one-way",
-      /frames from here to there are lost/,
+      ["node 2", "node 4"],
     ],
     [
       "its loss is long ago",
       [...SLAVE, [40_000, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000 })], ...WON],
       "peer-silent",
-      /node 2 fell silent/,
+      ["node 2"],
     ],
     [
       "this node was cut off",
@@ -87,7 +87,7 @@ describe("quorate why names the cause", () => {
         ...LOST,
       ],
       "cut-off",
-      /lost the mastership of term 1 and was suspended because it heard none of the others any more \(nodes 2 and 8; last 10:00:59\.960\)/,
+      ["node 4", "10:00:59.960"],
     ],
     [
       "this node is not heard",
@@ -98,7 +98,7 @@ describe("quorate why names the cause", () => {
         ...LOST,
       ],
       "one-way",
-      /node 2 and 8 are heard but do not hear node 4: what node 4 sends is lost/,
+      ["nodes 2 and 8"],
     ],
     [
       "no carrier",
@@ -111,7 +111,7 @@ describe("quorate why names the cause", () => {
         ...LOST,
       ],
       "no-carrier",
-      /the link of vmbr0 is down since 10:01:00\.500/,
+      ["vmbr0", "10:01:00.500"],
     ],
     [
       "a master that others do not reach on the network of the address",
@@ -127,7 +127,7 @@ describe("quorate why names the cause", () => {
         ...LOST,
       ],
       "not-reached",
-      /because on vmbr0 .* \(cable, switch port, VLAN or a firewall\)/,
+      ["vmbr0"],
     ],
     [
       "no such interface",
@@ -143,7 +143,7 @@ describe("quorate why names the cause", () => {
         ],
       ],
       "no-carrier",
-      /became unable to serve because vmbr9: carrier missing since 10:01:01\.000 \(is CloudIpDev right\?\)/,
+      ["vmbr9", "CloudIpDev"],
     ],
     [
       "a stall that began after the decision is not its cause",
@@ -155,7 +155,7 @@ describe("quorate why names the cause", () => {
         [62_400, Q, "PROCESS_STARVED", "Starved.", { facts: { lateMs: 700 } }],
       ],
       "cut-off",
-      /because it heard none of the others any more/,
+      ["10:00:59.960"],
     ],
     [
       "a process was killed after the cable had been plugged in again",
@@ -173,7 +173,7 @@ describe("quorate why names the cause", () => {
         ],
       ],
       "process-killed",
-      /quorum-evaluator of node 4 was killed by SIGKILL/,
+      ["quorum-evaluator", "SIGKILL"],
     ],
     [
       "a cable that had been plugged in again, when nothing else explains it",
@@ -184,7 +184,7 @@ describe("quorate why names the cause", () => {
         ...LOST,
       ],
       "no-carrier",
-      /the link of vmbr0 is down since 10:00:57/,
+      ["vmbr0", "10:00:57"],
     ],
     [
       "a process was killed seconds after an address was missing",
@@ -201,7 +201,7 @@ describe("quorate why names the cause", () => {
         ],
       ],
       "process-killed",
-      /killed by SIGKILL/,
+      ["SIGKILL"],
     ],
     [
       "all processes were frozen, noticed after the fact",
@@ -212,7 +212,7 @@ describe("quorate why names the cause", () => {
         [61_060, Q, "PROCESS_FROZEN", "Stopped.", { facts: { lateMs: 1900 } }],
       ],
       "processes-frozen",
-      /the processes of node 4 \(membership and quorum-evaluator\) were frozen for 2\.0 s from 10:00:59\.050 on \(SIGSTOP/,
+      ["2.0 s", "10:00:59.050"],
     ],
     [
       "the host was overloaded",
@@ -222,37 +222,37 @@ describe("quorate why names the cause", () => {
         [61_050, Q, "PROCESS_STARVED", "Starved.", { facts: { lateMs: 1200, cpuPressurePercent: 93.5 } }],
       ],
       "host-overloaded",
-      /got no CPU for 1\.2 s .* the host is overloaded; pressure on the host: CPU 94 %/,
+      ["1.2 s", "CPU 94 %"],
     ],
     [
       "it gave the role away for DISK_SLOW",
       [...MASTER, [58_000, Q, "DISK_SLOW", "The disk hangs."], ...LOST],
       "disk-slow",
-      /because the disk hangs/,
+      ["disk hangs"],
     ],
     [
       "it gave the role away for MEMORY_LOW",
       [...MASTER, [58_000, Q, "MEMORY_LOW", "The memory is used up."], ...LOST],
       "memory-low",
-      /because the memory is used up/,
+      ["memory is used up"],
     ],
     [
       "it gave the role away for CPU_SHORT",
       [...MASTER, [58_000, Q, "CPU_SHORT", "The CPU is taken."], ...LOST],
       "host-overloaded",
-      /because the CPU is taken/,
+      ["CPU is taken"],
     ],
     [
       "it gave the role away for SERVICE_SLOW",
       [...MASTER, [58_000, A, "SERVICE_SLOW", "The start outlasts start_timeout."], ...LOST],
       "service-slow",
-      /because the start outlasts start_timeout/,
+      ["start_timeout"],
     ],
     [
       "the kernel stalled",
       [...MASTER, [60_900, Q, "HOST_WAS_SUSPENDED", "Suspended.", { facts: { pauseMs: 7000 } }], ...LOST],
       "kernel-paused",
-      /the kernel of node 4 stalled for 7\.0 s/,
+      ["7.0 s"],
     ],
     [
       "the disk refused",
@@ -262,7 +262,7 @@ describe("quorate why names the cause", () => {
         ...LOST,
       ],
       "disk-refused",
-      /the disk refuses to store node 4's votes: no space left/,
+      ["no space left"],
     ],
     [
       "nats-server killed and kept down",
@@ -279,13 +279,13 @@ describe("quorate why names the cause", () => {
         ...LOST,
       ],
       "process-killed",
-      /nats-server of node 4 was killed by SIGKILL at 10:00:59\.500/,
+      ["nats-server", "SIGKILL", "10:00:59.500"],
     ],
     [
       "the bus is away and nobody says why",
       [...MASTER, [59_600, Q, "BUS_AWAY", "Away."], ...LOST],
       "bus-away",
-      /local NATS server stopped answering/,
+      ["NATS"],
     ],
     [
       "the node was stopped in good order, its message server too",
@@ -296,7 +296,7 @@ describe("quorate why names the cause", () => {
         ...LOST,
       ],
       "operator",
-      /node 4 is being stopped/i,
+      ["SIGTERM"],
     ],
     [
       "an operator moved it",
@@ -312,7 +312,7 @@ describe("quorate why names the cause", () => {
         [60_910, Q, "SLAVE", "In the view.", role("master", "slave", 1)],
       ],
       "operator",
-      /gave the mastership of term 1 up because an operator ordered that node 2 becomes master/,
+      ["node 2"],
     ],
     [
       "an operator gave another node a higher priority",
@@ -323,7 +323,7 @@ describe("quorate why names the cause", () => {
         [60_910, Q, "SLAVE", "In the view.", role("master", "slave", 1)],
       ],
       "operator",
-      /anna on alpha/,
+      ["anna on alpha"],
     ],
     [
       "the ruleset was flushed",
@@ -344,7 +344,7 @@ describe("quorate why names the cause", () => {
         ],
       ],
       "ruleset-flushed",
-      /Somebody changed the packet filter rules of the gate: table ip quorate is missing/,
+      ["table ip quorate"],
     ],
     [
       "a foreign computer",
@@ -359,19 +359,14 @@ describe("quorate why names the cause", () => {
         ],
       ],
       "foreign-claim",
-      /on node 4: aa:bb claims 10\.0\.0\.1, which node 4 holds\.$/,
+      ["aa:bb", "10.0.0.1"],
     ],
-    [
-      "the cluster just started",
-      MASTER,
-      "started",
-      /became master of term 1 because the node was started at 10:00:00\.000 and nobody was master/,
-    ],
+    ["the cluster just started", MASTER, "started", ["10:00:00.000"]],
   ];
-  for (const [what, entries, kind, sentence] of cases) {
+  for (const [what, entries, kind, facts] of cases) {
     it(what, () => {
       const explanation = why(entries);
-      expect(explanation?.sentence).toMatch(sentence);
+      for (const fact of facts) expect(explanation?.sentence).toContain(fact);
       expect(explanation?.cause?.kind).toBe(kind);
       expect(explanation?.rule).toBeTypeOf("string");
     });

@@ -15,11 +15,14 @@ const BEFORE: JournalEntry = [
   of("vm1", { storages: "s t" }),
 ];
 
-function why(own: Journal, ...others: Journal[]): string {
+/** Returns the facts of the answer: the decision, its cause's kind, and the text about what followed. */
+function why(own: Journal, ...others: Journal[]) {
   const chosen = chooseIncidentView(own, others, { kind: "vm", vm: "vm1" });
-  if (chosen === null) return "nothing";
-  return `${explain(chosen.rows, chosen.headline).sentence} ${chosen.since}`;
+  if (chosen === null) return null;
+  const { decision, cause } = explain(chosen.rows, chosen.headline);
+  return { code: decision.code, node: decision.node, cause: cause?.kind, since: chosen.since };
 }
+const naming = (node: number, time: string) => expect.stringMatching(`node ${node} .*${time}`);
 
 describe("why a VM", () => {
   it("was restarted: by what happened on its host, on whichever node the command runs", () => {
@@ -29,9 +32,8 @@ describe("why a VM", () => {
       [91_500, A, "VM_REACHABLE", "vm1 is connected to its network and storage here.", of("vm1")],
     ]);
     const master = journal(4, [[91_000, A, "VM_PLACED", "vm1 is to run on node 2.", of("vm1", { node: 2 })]]);
-    const expected = "At 10:01:30.000 on node 2: vm1 was killed by somebody, as with virsh destroy. ";
-    expect(why(master, host)).toBe(`${expected}vm1 runs on node 2 since 10:01:31.500, 1.5 s later.`);
-    expect(why(host, master)).toBe(why(master, host));
+    expect(why(master, host)).toMatchObject({ code: "VM_ENDED", node: 2, since: naming(2, "10:01:31.500") });
+    expect(why(host, master)).toEqual(why(master, host));
   });
 
   it("runs elsewhere: because its host was lost", () => {
@@ -47,9 +49,12 @@ describe("why a VM", () => {
       [61_030, A, "VM_PLACED", "vm1 is to run on node 8.", of("vm1", { node: 8 })],
     ]);
     const newHost = journal(8, [[64_000, A, "VM_REACHABLE", "vm1 is reachable here.", of("vm1")]]);
-    expect(why(journal(2, [BEFORE]), master, newHost)).toMatch(
-      /^At 10:01:01\.010 on node 4: vm1 waits: .* because node 2 fell silent: .* vm1 runs on node 8 since 10:01:04\.000, 3\.0 s later\.$/,
-    );
+    expect(why(journal(2, [BEFORE]), master, newHost)).toEqual({
+      code: "VM_OWNER_NOT_FENCED",
+      node: 4,
+      cause: "peer-silent",
+      since: naming(8, "10:01:04.000"),
+    });
   });
 
   it("was moved: a new master's wait for a report is the reason only while it lasts", () => {
@@ -68,11 +73,9 @@ describe("why a VM", () => {
       [64_020, A, "VM_REACHABLE", "vm1 is reachable here.", of("vm1")],
     ]);
     const host = journal(2, [BEFORE]);
-    expect(why(host, master)).toMatch(
-      /is live-migrated, because it cannot be reached on vmbr0\. vm1 runs on node 4/,
-    );
-    expect(why(host, journal(4, [waits, found]))).not.toContain("waits");
-    expect(why(host, journal(4, [waits]))).toContain("vm1 waits");
+    expect(why(host, master)).toMatchObject({ code: "VM_MOVING", since: naming(4, "10:01:04.020") });
+    expect(why(host, journal(4, [waits, found]))?.code).toBe("VM_REACHABLE");
+    expect(why(host, journal(4, [waits]))?.code).toBe("VM_WAITS_FOR_ANSWER");
   });
 
   it("is stalled: because the storage does not answer its host", () => {
@@ -90,13 +93,12 @@ describe("why a VM", () => {
       "Storage s answers this host again.",
       { facts: { storage: "s" } },
     ];
-    expect(why(journal(4, []), journal(2, [BEFORE, gone, back]))).toBe(
-      "At 10:01:10.000 on node 2: Storage s does not answer node 2. Storage s answers node 2 again since 10:01:20.000, 10.0 s later.",
-    );
+    expect(why(journal(4, []), journal(2, [BEFORE, gone, back]))).toMatchObject({
+      code: "STORAGE_GONE",
+      since: naming(2, "10:01:20.000"),
+    });
     // Storage that is lost on another host, or that the VM does not use, is irrelevant to it.
-    expect(why(journal(4, [gone]), journal(2, [BEFORE]))).toContain(
-      "vm1 is connected to its network and storage",
-    );
+    expect(why(journal(4, [gone]), journal(2, [BEFORE]))?.code).toBe("VM_REACHABLE");
     const other: JournalEntry = [
       70_000,
       A,
@@ -104,9 +106,7 @@ describe("why a VM", () => {
       "Storage u is away.",
       { facts: { storage: "u" } },
     ];
-    expect(why(journal(4, []), journal(2, [BEFORE, other]))).toContain(
-      "vm1 is connected to its network and storage",
-    );
+    expect(why(journal(4, []), journal(2, [BEFORE, other]))?.code).toBe("VM_REACHABLE");
   });
 
   it("runs elsewhere after a long wait: by what it waited for, unless something happened to it since", () => {
@@ -116,7 +116,10 @@ describe("why a VM", () => {
       [900_000, A, "VM_PLACED", "vm1 is to run on node 8.", of("vm1", { node: 8 })],
       [903_000, A, "VM_REACHABLE", "vm1 is reachable here.", of("vm1")],
     ];
-    expect(why(journal(4, entries))).toMatch(/somebody has to confirm .* 843\.0 s later\.$/);
+    expect(why(journal(4, entries))).toMatchObject({
+      code: "VM_NEEDS_HUMAN",
+      since: naming(4, "10:15:03.000"),
+    });
     // Two consecutive events are separate incidents.
     const paused: JournalEntry = [
       903_500,
@@ -125,9 +128,9 @@ describe("why a VM", () => {
       "vm1 was paused by somebody.",
       of("vm1", { held: true }),
     ];
-    expect(why(journal(4, [...entries, paused]))).toMatch(/vm1 was paused by somebody\. $/);
+    expect(why(journal(4, [...entries, paused]))).toMatchObject({ code: "VM_PAUSED", since: "" });
     const ended: JournalEntry = [904_000, A, "VM_ENDED", "vm1 was killed.", of("vm1")];
-    expect(why(journal(4, [...entries, ended]))).not.toContain("runs on");
+    expect(why(journal(4, [...entries, ended]))).toMatchObject({ code: "VM_ENDED", since: "" });
     const moving: JournalEntry = [910_000, A, "VM_MOVING", "vm1 is live-migrated.", of("vm1", { to: 2 })];
     const broken: JournalEntry = [
       911_000,
@@ -136,6 +139,6 @@ describe("why a VM", () => {
       "The move of vm1 was broken off.",
       of("vm1", { to: 2 }),
     ];
-    expect(why(journal(4, [...entries, moving, broken]))).toContain("was broken off");
+    expect(why(journal(4, [...entries, moving, broken]))?.code).toBe("VM_MOVE_FAILED");
   });
 });

@@ -1,5 +1,6 @@
 /** Builds the list of recent incidents from the journals of all hosts. */
 import {
+  type Account,
   accountOf,
   accountText,
   type Outage,
@@ -11,16 +12,16 @@ import {
   INCIDENT_FROM,
   type Journal,
   incidentViews,
+  summaryOf,
   withoutGuesses,
 } from "@quorate/queries";
-
-/** What a host records later than this belongs to another incident, except for its boot after a failure. */
-const SAME_INCIDENT_MS = 15 * 60_000;
 
 export interface Incident {
   atMs: number;
   /** What happened and why. If a lost host has returned, its own account follows. */
   sentence: string;
+  /** The first two lines of `quorate why`. */
+  summary: { cause: string; effect: string };
   cause: string | null;
   /** The outages of the incident, as far as the journals show them. */
   away: Outage[];
@@ -35,9 +36,21 @@ export function incidentsOf(own: Journal, others: readonly Journal[], limit: num
     .flatMap(({ rows, headline }) => {
       const explanation = explain(rows, headline);
       if (isFirstStart(rows, explanation)) return [];
-      const sentence = withAccounts(explanation, journals);
+      const accounts = hostsInvolved(explanation).map((node) =>
+        accountOf(node, journals.find((journal) => journal.node === node)?.rows ?? [], beganMs(explanation)),
+      );
       const away = outagesIn(explanation, allRows);
-      return { atMs: headline.wallMs, sentence, cause: explanation.cause?.kind ?? null, away };
+      const { cause, effect } = summaryOf(
+        { explanation, accounts, away, vm: undefined, journals: allRows },
+        "none",
+      );
+      return {
+        atMs: headline.wallMs,
+        sentence: withAccounts(explanation, accounts),
+        summary: { cause, effect },
+        cause: explanation.cause?.kind ?? null,
+        away,
+      };
     });
 }
 
@@ -50,16 +63,7 @@ function isFirstStart(rows: Journal["rows"], { cause }: Explanation): boolean {
  * Adds each lost host's own account. To the other hosts a crash and a cut cable look alike; only that host knows which
  * it was.
  */
-function withAccounts(explanation: Explanation, journals: readonly Journal[]): string {
-  const sinceMs = beganMs(explanation);
-  const untilMs = explanation.decision.wallMs + SAME_INCIDENT_MS;
-  const accounts = hostsInvolved(explanation).map((node) => {
-    const rows = journals.find((journal) => journal.node === node)?.rows ?? [];
-    const account = accountOf(node, rows, sinceMs);
-    if (account.cause?.kind === "host-went-down") return account;
-    const near = rows.filter(({ wallMs }) => wallMs <= untilMs);
-    return accountOf(node, near, sinceMs);
-  });
+function withAccounts(explanation: Explanation, accounts: readonly Account[]): string {
   const { sentence, cause } = withoutGuesses(explanation, accounts);
   const relevant = cause?.sure === undefined ? [] : accounts.filter((account) => account.sentence !== null);
   return [sentence, ...relevant.map(accountText)].join(" ");

@@ -1,5 +1,5 @@
 /** Renders one incident as text, Markdown or self-contained HTML. This module does no I/O. */
-import { type Outage, outageText, clock, day } from "@quorate/queries";
+import { type Outage, outageText, clock, day, type Readable } from "@quorate/queries";
 import type { NodeId } from "@quorate/contracts";
 
 export interface IncidentPage {
@@ -18,7 +18,22 @@ export interface IncidentPage {
 export const PAGE_FORMATS = ["text", "markdown", "html"] as const;
 export type PageFormat = (typeof PAGE_FORMATS)[number];
 
-export function renderPage(page: IncidentPage, format: PageFormat): string {
+/** A page whose text is ready to be read, and whose rows carry their hosts' names. */
+interface NamedPage extends IncidentPage {
+  timeline: readonly (IncidentPage["timeline"][number] & { host: string })[];
+}
+
+export function renderPage(stored: IncidentPage, format: PageFormat, readable: Readable): string {
+  const page: NamedPage = {
+    ...stored,
+    sentence: readable.text(stored.sentence),
+    accounts: stored.accounts.map((account) => readable.text(account)),
+    timeline: stored.timeline.map((row) => ({
+      ...row,
+      host: readable.host(row.node),
+      message: readable.text(row.message),
+    })),
+  };
   switch (format) {
     case "text":
       return asText(page);
@@ -38,25 +53,26 @@ function summaryOf({ sentence, accounts, away, advice }: IncidentPage): string[]
     sentence,
     ...accounts,
     ...(away.length === 0 ? [] : [outageText(away)]),
-    ...(advice === null ? [] : [`To avoid it: ${advice}`]),
+    ...(advice === null ? [] : [`Advice: ${advice}`]),
   ];
 }
 
-function asText(page: IncidentPage): string {
+function asText(page: NamedPage): string {
+  const width = Math.max(0, ...page.timeline.map(({ host }) => host.length));
   const lines = page.timeline.map(
-    ({ atMs, node, message, isImportant }) =>
-      `${isImportant ? ">" : " "} ${clock(atMs)}  node ${String(node).padEnd(4)} ${message}`,
+    ({ atMs, host, message, isImportant }) =>
+      `${isImportant ? ">" : " "} ${clock(atMs)}  ${host.padEnd(width)}  ${message}`,
   );
   return `${titleOf(page)}\n\n${summaryOf(page).join("\n")}\n\n${lines.join("\n")}\n`;
 }
 
-function asMarkdown(page: IncidentPage): string {
-  const rows = page.timeline.map(({ atMs, node, message, isImportant }) => {
+function asMarkdown(page: NamedPage): string {
+  const rows = page.timeline.map(({ atMs, host, message, isImportant }) => {
     const text = escapeMarkdown(message);
-    return `| ${clock(atMs)} | ${node} | ${isImportant ? `**${text}**` : text} |`;
+    return `| ${clock(atMs)} | ${escapeMarkdown(host)} | ${isImportant ? `**${text}**` : text} |`;
   });
   const summary = summaryOf(page).map(escapeMarkdown).join("\n\n");
-  return `# ${escapeMarkdown(titleOf(page))}\n\n${summary}\n\n| time | node | what |\n|---|---:|---|\n${rows.join("\n")}\n`;
+  return `# ${escapeMarkdown(titleOf(page))}\n\n${summary}\n\n| time | host | what |\n|---|---|---|\n${rows.join("\n")}\n`;
 }
 
 function escapeMarkdown(text: string): string {
@@ -69,12 +85,12 @@ td:first-child{font-variant-numeric:tabular-nums;white-space:nowrap}.important t
 svg{width:100%;height:auto;margin:1em 0}svg text{font:12px system-ui,sans-serif;fill:currentColor}
 @media(prefers-color-scheme:dark){body{color:#e8e8e8;background:#161616}}`;
 
-function asHtml(page: IncidentPage): string {
+function asHtml(page: NamedPage): string {
   const title = escapeHtml(titleOf(page));
   const summary = summaryOf(page).map((line) => `<p>${escapeHtml(line)}</p>`);
   const rows = page.timeline.map(
-    ({ atMs, node, message, isImportant }) =>
-      `<tr${isImportant ? ' class="important"' : ""}><td>${clock(atMs)}<td>${node}<td>${escapeHtml(message)}`,
+    ({ atMs, host, message, isImportant }) =>
+      `<tr${isImportant ? ' class="important"' : ""}><td>${clock(atMs)}<td>${escapeHtml(host)}<td>${escapeHtml(message)}`,
   );
   return `<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
@@ -82,7 +98,7 @@ function asHtml(page: IncidentPage): string {
 <h1>${title}</h1>
 ${summary.join("\n")}
 ${timelineSvg(page)}
-<table><tr><th>time<th>node<th>what
+<table><tr><th>time<th>host<th>what
 ${rows.join("\n")}
 </table></html>
 `;
@@ -90,20 +106,21 @@ ${rows.join("\n")}
 
 const WIDTH = 900;
 const LANE = 34;
-const LEFT = 80;
+const LEFT = 140;
 
 /** Draws the timeline as SVG, with one lane per host. Important decisions get a larger, red mark. */
-function timelineSvg({ timeline }: IncidentPage): string {
+function timelineSvg({ timeline }: NamedPage): string {
   const [first] = timeline;
   const last = timeline.at(-1);
   if (first === undefined || last === undefined) return "";
   const span = Math.max(1, last.atMs - first.atMs);
-  const nodes = [...new Set(timeline.map(({ node }) => node))].sort((left, right) => left - right);
+  const hosts = new Map(timeline.map(({ node, host }) => [node, host]));
+  const nodes = [...hosts.keys()].sort((left, right) => left - right);
   const x = (atMs: number) => LEFT + ((atMs - first.atMs) / span) * (WIDTH - LEFT - 10);
   const y = (node: NodeId) => LANE * (nodes.indexOf(node) + 0.5);
   const lanes = nodes.map(
     (node) =>
-      `<text x="0" y="${y(node) + 4}">node ${node}</text><line x1="${LEFT}" x2="${WIDTH}" y1="${y(node)}" y2="${y(node)}" stroke="currentColor" opacity=".25"/>`,
+      `<text x="0" y="${y(node) + 4}">${escapeHtml(hosts.get(node) ?? "")}</text><line x1="${LEFT}" x2="${WIDTH}" y1="${y(node)}" y2="${y(node)}" stroke="currentColor" opacity=".25"/>`,
   );
   const marks = timeline.map(
     ({ atMs, node, isImportant, message }) =>

@@ -30,18 +30,23 @@ export function addHistory(program: Command, output: Output, setAction: SetActio
     )
     .argument(
       "[about]",
-      "a node (4, node:4, name, address), a term (term:7; 7 when no node has that id), a time (10:15, '5m ago', ISO), or a VM (web, vm:web); default: the last important event",
+      "a node (4, node:4, name, address), a term (term:7; 7 when no node has that id), a time (10:15, '5m ago', ISO), or a VM (web, vm:web); default: the last incident",
     )
+    .option("-v, --verbose", "also show the evidence: the decision, its rule, and the journal around it")
     .option(
       "--bundle <file>",
       "read a file that `quorate incident --bundle` wrote, instead of asking this cluster",
     )
     .option("--node <node>", "with --bundle: as seen by this host (default: the one that wrote the file)");
   setAction(why, (options) => {
-    const { bundle, node } = why.opts<{ bundle?: string; node?: string }>();
+    const {
+      bundle,
+      node,
+      verbose = false,
+    } = why.opts<{ bundle?: string; node?: string; verbose?: boolean }>();
     const [about] = why.args;
-    if (bundle !== undefined) return showWhyOfBundle(bundle, { about, node }, output);
-    if (node === undefined) return showWhy(options, about, output);
+    if (bundle !== undefined) return showWhyOfBundle(bundle, { about, verbose, node }, output);
+    if (node === undefined) return showWhy(options, { about, verbose }, output);
     throw new QuorateError(
       "USAGE",
       "--node goes with --bundle only.",

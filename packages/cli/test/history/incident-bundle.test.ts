@@ -89,9 +89,8 @@ describe("an incident bundle", () => {
     expect(statSync(file)).toMatchObject({ size: written });
     const result = await why();
     expect(result.errors).toBe("");
-    expect(result.out).toMatch(/became master .*because node 2 fell silent/);
-    expect(result.out).toMatch(/Node 2 itself says: .*vmbr0\s+is\s+down/s);
-    expect(result.out).not.toContain("both look alike");
+    // Only the journal of node 2, which is called anna, knows about the link.
+    expect(result.out).toMatch(/^Cause: .*anna.*vmbr0.*\nEffect: .*2026-11-22/);
   });
 
   it("can be explained from another host's view, chosen by id or name, and for a given subject", async () => {
@@ -99,10 +98,10 @@ describe("an incident bundle", () => {
       const result = JSON.parse((await why("--node", name, "--json")).out) as object;
       expect(result).toMatchObject({ node: 2, cause: { kind: "no-carrier" } });
     }
-    expect((await why("term:2")).out).toContain("term 2");
+    expect((await why("term:2", "--verbose")).out).toContain("term 2");
     // Node 8 has no journal in the bundle, so the others' journals are used, with a note.
-    const others = await why("--node", "8");
-    expect(others.out).toMatch(/master of term 2[^]*may be incomplete: No answer\./);
+    const others = await why("--node", "8", "--verbose");
+    expect(others.out).toMatch(/No answer\.[^]*term 2/);
     expect((await why("--node", "99")).errors).toContain("99");
     expect((await runProgram("why", "--node", "2")).errors).toContain("--bundle only");
   });

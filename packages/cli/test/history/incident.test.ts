@@ -1,8 +1,10 @@
+import { readableFor } from "@quorate/queries";
 import { describe, expect, it } from "vitest";
 import { incidentsOf } from "../../src/incident/incidents.ts";
 import { type IncidentPage, renderPage } from "../../src/incident/page.ts";
 import { A, decisions, M, peer, rowsOf, S, SLAVE, WALL_MS, WON } from "@quorate/queries/test/journal-fixture";
 
+const UNNAMED = readableFor(null, []);
 const OPENED = { event: "failover.gate_opened", old: "shut", new: "open" };
 
 describe("quorate incident", () => {
@@ -42,18 +44,18 @@ describe("quorate incident", () => {
   };
 
   it("escapes user-supplied text in every format", () => {
-    const html = renderPage(page, "html");
+    const html = renderPage(page, "html", UNNAMED);
     expect(html).not.toMatch(/<img|<b>/);
     expect(html).toContain("&lt;img src=x onerror=&quot;alert(1)&quot;&gt;");
     // The page must open offline, so it may not reference anything external.
     expect(html).not.toMatch(/https?:|<script|<link/);
-    const markdown = renderPage(page, "markdown");
+    const markdown = renderPage(page, "markdown", UNNAMED);
     expect(markdown).toContain("\\<b\\>vm\\|1\\</b\\> & \\*others\\*");
     expect(markdown.split("\n").filter((line) => line.startsWith("| 10:"))).toHaveLength(2);
-    expect(renderPage(page, "text")).toContain("address for 1.1 s.");
+    expect(renderPage(page, "text", UNNAMED)).toContain("1.1 s");
   });
 
   it("draws no timeline when there are no decisions", () => {
-    expect(renderPage({ ...page, timeline: [] }, "html")).not.toContain("<svg");
+    expect(renderPage({ ...page, timeline: [] }, "html", UNNAMED)).not.toContain("<svg");
   });
 });

@@ -36,20 +36,17 @@ describe("the commands, on a node that does not run", () => {
     store.close();
     const result = await runProgram("why", ...where);
     expect(result.code).toBe(0);
-    expect(result.out.split("\n")[0]).toMatch(
-      /^At 10:01:01\.021 node 4 became master of term 2 because node 2 fell silent/,
+    expect(result.out).toMatch(/^Cause: .*node 2.*\nEffect: .*10:01:01.*node 4.*\nNow: .*\n\n/i);
+    expect((await runProgram("why", "--verbose", ...where)).out).toMatch(
+      /\nRule .*\n(?:.*\n)*Otherwise .*\n/,
     );
-    expect(result.out).toMatch(/\nRule .*\n(?:.*\n)*Otherwise .*\n/);
-    expect(result.out).toContain("the journal service does not run");
+    expect(result.out).toMatch(/\nNote: .*journal/);
     const json = JSON.parse((await runProgram("why", "term:2", "--json", ...where)).out) as {
       cause: { kind: string };
     };
     expect(json.cause.kind).toBe("peer-silent");
     const unknown = await runProgram("why", "term:99", ...where);
-    expect([unknown.code, unknown.errors]).toEqual([
-      105,
-      expect.stringContaining("knows nothing of term 99"),
-    ]);
+    expect([unknown.code, unknown.errors]).toEqual([105, expect.stringContaining("term 99")]);
     expect((await runProgram("why", "25:99", ...where)).code).toBe(64);
     expect((await runProgram("why", "node:99", ...where)).code).toBe(105);
   });
@@ -67,11 +64,11 @@ describe("the commands, on a node that does not run", () => {
 
   it("incident lists the incidents, and shows one with the hosts that can be queried", async () => {
     const list = await runProgram("incident", ...where);
-    expect(list.out).toMatch(/^\d{4}-\d\d-\d\d {2}At 10:01:01\.021 node 4 became master of term 2/m);
+    expect(list.out).toMatch(/^\d{4}-\d\d-\d\d 10:01:01 {2}Node 2 .* Node 4 /m);
     const one = await runProgram("incident", "term:2", "--format", "markdown", ...where);
     expect(one.code).toBe(0);
     expect(one.out).toMatch(/^# .*\n\nAt 10:01:01/);
-    expect(one.out).toContain("Node 2 itself may know more and cannot be asked now");
+    expect(one.out).toMatch(/\nNode 2 /);
     expect((await runProgram("incident", "term:99", ...where)).code).toBe(105);
     expect((await runProgram("incident", "--format", "pdf", ...where)).code).toBe(64);
   });

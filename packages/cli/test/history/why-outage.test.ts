@@ -1,5 +1,8 @@
-import { outageText, whyFrom } from "@quorate/queries";
+import { outageText, parseConfiguration, whyFrom } from "@quorate/queries";
+import { CLUSTER_CONF } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
+import { explanationText } from "../../src/commands/history/why-text.ts";
+import { colorsFor } from "../../src/output.ts";
 import { incidentsOf } from "../../src/incident/incidents.ts";
 import {
   A,
@@ -61,6 +64,14 @@ const death = [
   { node: 4, rows: rowsOf([...decisions(MASTER), ...decisions(REBOOTED, "fedcba9876543210")]) },
 ] as const;
 
+const { config } = parseConfiguration(
+  CLUSTER_CONF.replace("nodeid: 4", "nodeid: 4\n\t\tname: alpha").replace(
+    "nodeid: 2",
+    "nodeid: 2\n\t\tname: beta",
+  ),
+  "test.conf",
+);
+
 function askedOnEach(journals: Parameters<typeof incidentsOf>[1], about: string | undefined) {
   return Promise.all(
     journals.map(({ node, rows }) => {
@@ -70,7 +81,7 @@ function askedOnEach(journals: Parameters<typeof incidentsOf>[1], about: string 
         decisions: [...other.rows],
         problem: null,
       }));
-      const source = { node, rows, problem: null, config: null, nowMs: WALL_MS + 100_000 };
+      const source = { node, rows, problem: null, config, nowMs: WALL_MS + 100_000 };
       return whyFrom({ ...source, ask: () => Promise.resolve(entries) }, about);
     }),
   );
@@ -91,12 +102,14 @@ describe.each([undefined, "web"])("quorate why %s", (about) => {
 });
 
 it("quorate why NAME names the wait, and the lost host as its cause", async () => {
-  for (const { explanation, away } of await askedOnEach(blip, "web")) {
+  for (const { explanation, summary } of await askedOnEach(blip, "web")) {
     expect([explanation.decision.code, explanation.cause?.kind]).toEqual([
       "VM_WAITS_FOR_HOST",
       "peer-silent",
     ]);
-    expect(outageText(away)).toContain("web resumed with its memory");
+    // The stored message is in the present tense, and the wait is over.
+    expect(summary.effect).not.toContain(explanation.decision.message.slice(0, -1));
+    expect(summary.effect).toContain("4.0 s");
   }
 });
 
@@ -120,6 +133,52 @@ describe.each([undefined, "node:4"])("quorate why %s, long after the removal", (
     const journals = [newMaster([off, STARTED]), { node: 4, rows: rowsOf([...decisions(cutOff), ...boot]) }];
     for (const { away } of await askedOnEach(journals, about))
       expect(away).toEqual([ADDRESS, { what: "vm", name: "web", ms: 10_100 }]);
+  });
+});
+
+describe.each([undefined, "alpha"])("quorate why %s, after a power cut and a boot", (about) => {
+  const lastAt = new Date(WALL_MS + 1001).toISOString();
+  const boot: JournalEntry[] = [
+    [90_000, S, "node_start", "Node 4 of C was started.", { event: "node.node_started", new: "running" }],
+    [90_500, "journal", "HOST_WENT_DOWN", `This host went down after ${lastAt}.`],
+    [90_600, Q, "NO_QUORUM", "Too few votes.", { event: "quorum.quorum_changed", old: "pending", new: "no" }],
+    [91_000, Q, "MASTER_KNOWN", "Node 2 is master of term 2.", master(null, 2, 2)],
+    ...FOUND_OUT(91_000),
+  ];
+  const restart = (atMs: number): JournalEntry[] => [
+    [atMs, S, "process_exit", "journal ended.", { facts: { process: "journal", how: "killed by SIGKILL" } }],
+    [atMs + 20, S, "process_ended", "journal was started again.", { event: "node.process_restarted" }],
+  ];
+  const asked = (later: JournalEntry[]) => {
+    const rows = rowsOf([...decisions(MASTER), ...decisions([...boot, ...later], "fedcba9876543210")]);
+    return askedOnEach([death[0], { node: 4, rows }], about);
+  };
+
+  it("leads with the power cut and the failover, on every host", async () => {
+    for (const { explanation, accounts, summary, later } of await asked([])) {
+      expect([explanation.decision.code, accounts[0]?.cause?.kind]).toEqual(["MASTER", "host-went-down"]);
+      expect(summary.cause).toContain("power loss");
+      expect(later).toBeNull();
+    }
+  });
+
+  it("does not let a restarted process hide it, until a day has passed", async () => {
+    for (const { explanation, later } of await asked(restart(600_000)))
+      expect([explanation.decision.code, later?.cause?.kind]).toEqual(["MASTER", "process-killed"]);
+    for (const { explanation, later } of await asked(restart(90_000_000)))
+      expect([explanation.decision.code, later]).toEqual(["process_ended", null]);
+  });
+
+  it("prints host names and local times, and the evidence only on request", async () => {
+    const colors = colorsFor({ write: () => {}, writeError: () => {}, isTerminal: false });
+    for (const answer of await asked([])) {
+      const [brief, verbose] = [false, true].map((isVerbose) => explanationText(answer, colors, isVerbose));
+      expect(brief).toMatch(/^Cause: +alpha .*\nEffect: .* beta /);
+      expect(brief).not.toContain("(MASTER)");
+      expect(verbose).toContain("(MASTER)");
+      expect(verbose).toContain("2026-11-22 10:00:01");
+      expect(verbose).not.toMatch(/node [24]|\dZ/i);
+    }
   });
 });
 
@@ -149,9 +208,12 @@ describe("quorate incident", () => {
     own === undefined ? undefined : incidentsOf(own, others, 10).find(({ cause }) => cause === "peer-silent");
 
   it("gives the definite cause once the lost host can be queried", () => {
-    expect(lossOf([death[0]])?.sentence).toContain("dead, or its network is gone");
-    expect(lossOf(death)?.sentence).not.toContain("dead, or its network is gone");
-    expect(lossOf(death)?.sentence).toContain("went down without a clean shutdown");
+    expect(lossOf([death[0]])?.summary.cause).not.toContain("power loss");
+    expect(lossOf(death)?.summary.cause).toContain("power loss");
+  });
+
+  it("gives a downtime of less than a second in milliseconds", () => {
+    expect(outageText([{ what: "address", name: null, ms: 31 }])).toContain(" 31 ms");
   });
 
   it("does not attribute a VM's later start to a short outage that it survived", () => {

@@ -5,10 +5,13 @@
 import type { Decision, NodeId } from "@quorate/contracts";
 import { asRows, inOrder, type JournalRow } from "@quorate/journal-file";
 import { adviceFor } from "./advice.ts";
+import type { Cause } from "./cause.ts";
 import { type Explanation, explain } from "./explain.ts";
 import type { Account } from "./schema.ts";
-import { headlineOf, severitiesOf, incidents } from "./headlines.ts";
-import { numberFact, peerOf } from "./rows.ts";
+import { headlineOf, INCIDENT_FROM, type Severities, severitiesOf, incidents } from "./headlines.ts";
+import { wentDown } from "./local-causes.ts";
+import { nodeNamed } from "./phrases.ts";
+import { durationUs, isSameBoot, numberFact, peerOf, uncleanBootOf } from "./rows.ts";
 
 /** Causes that this host can only observe from outside. */
 const REMOTE_CAUSES: readonly string[] = [
@@ -27,6 +30,9 @@ const MAX_ACCOUNTS = 2;
 
 /** A host notices its own problem at most this long before the others miss it. */
 const BEFORE_MS = 2000;
+
+/** What a host records later than this belongs to another incident, except for its boot after a failure. */
+const SAME_INCIDENT_MS = 15 * 60_000;
 
 /** Returns the other hosts that the cause is about. */
 export function hostsInvolved({ cause, decision }: Explanation): NodeId[] {
@@ -51,10 +57,13 @@ export function beganMs({ cause, decision }: Explanation): number {
 export function accountOf(node: NodeId, decisions: readonly Decision[], sinceMs: number): Account {
   const rows: JournalRow[] = inOrder(asRows(decisions, []));
   const severities = severitiesOf(rows);
-  const incident = incidents(rows, severities).find((each) => (each.at(-1)?.wallMs ?? 0) >= sinceMs);
-  const headline = headlineOf(incident ?? [], severities);
+  const headline = firstHeadlineSince(rows, severities, sinceMs);
   if (headline === null) return { node, sentence: null, cause: null, problem: null };
-  const { sentence, cause } = explain(rows, headline);
+  const boot = uncleanBootOf(rows, headline);
+  const { sentence, cause } =
+    boot === undefined
+      ? explain(rows, headline)
+      : { sentence: nodeNamed(boot.message, node), cause: wentDown(boot) };
   return {
     node,
     sentence,
@@ -63,33 +72,77 @@ export function accountOf(node: NodeId, decisions: readonly Decision[], sinceMs:
   };
 }
 
-/** Removes the guesses from the explanation once every host involved has given its account. */
-export function withoutGuesses(explanation: Explanation, accounts: readonly Account[]): Explanation {
-  const { cause } = explanation;
-  const isCutFromAll =
-    cause?.kind === "cut-off" &&
-    accounts.length > 0 &&
-    accounts.every((account) => account.cause?.kind === "cut-off");
-  if (isCutFromAll) {
-    const phrase = "no host heard any other: the network between them was down (a switch, or its power)";
-    return { ...explanation, sentence: explanation.sentence.replace(cause.phrase, phrase) };
+function firstHeadlineSince(
+  rows: readonly JournalRow[],
+  severities: Severities,
+  sinceMs: number,
+): JournalRow | null {
+  const untilMs = sinceMs + SAME_INCIDENT_MS;
+  const [first, second] = incidents(rows, severities)
+    .filter((incident) => (incident.at(-1)?.wallMs ?? 0) >= sinceMs)
+    .flatMap((incident) => headlineOf(incident, severities) ?? []);
+  if (first === undefined) return null;
+  // A brief stall does not explain a host's silence if the next thing that the host recorded is its boot.
+  const isBeforeBoot = second !== undefined && !isSameBoot(first, second);
+  const headline = isBeforeBoot && (severities.get(first) ?? 0) < INCIDENT_FROM ? second : first;
+  if (headline.wallMs - durationUs(headline) / 1000 <= untilMs) return headline;
+  const lastOfPreviousBoot = rows
+    .slice(0, rows.indexOf(headline))
+    .findLast((row) => !isSameBoot(row, headline));
+  const wasDownSince =
+    (lastOfPreviousBoot?.wallMs ?? 0) <= untilMs && uncleanBootOf(rows, headline) !== undefined;
+  return wasDownSince ? headline : null;
+}
+
+/** Returns the cause without the asking host's guesses, once every host involved has given its account. */
+function certainPhrase(cause: Cause, accounts: readonly Account[]): string {
+  if (accounts.length === 0) return cause.phrase;
+  if (cause.kind === "cut-off" && accounts.every((account) => account.cause?.kind === "cut-off")) {
+    return "all hosts lost contact with each other: the network between them was down (a switch, or its power)";
   }
-  const areAllExplained = accounts.length > 0 && accounts.every(({ sentence }) => sentence !== null);
-  if (!areAllExplained || cause?.sure === undefined) return explanation;
-  return { ...explanation, sentence: explanation.sentence.replace(cause.phrase, cause.sure) };
+  return accounts.every(({ sentence }) => sentence !== null) ? (cause.sure ?? cause.phrase) : cause.phrase;
+}
+
+/** Removes the guesses from the explanation's sentence once every host involved has given its account. */
+export function withoutGuesses(explanation: Explanation, accounts: readonly Account[]): Explanation {
+  const { cause, decision, sentence } = explanation;
+  if (cause === null) return explanation;
+  const certain = nodeNamed(certainPhrase(cause, accounts), decision.node);
+  return {
+    ...explanation,
+    sentence: sentence.replace(nodeNamed(cause.phrase, decision.node), () => certain),
+  };
+}
+
+/** Returns the deepest known cause as a clause: the affected host's own if it has one, or else the observed one. */
+export function rootCauseText(explanation: Explanation, accounts: readonly Account[]): string | null {
+  const { cause, decision } = explanation;
+  if (cause === null) return null;
+  // A host that lost all others is itself the affected one. So is one whose heartbeats were dropped.
+  const affected = ["cut-off", "one-way"].includes(cause.kind) ? [] : hostsInvolved(explanation);
+  for (const { node, cause: own } of accounts) {
+    if (own === null || !affected.includes(node)) continue;
+    if (own.kind === "cut-off") return `node ${node} kept running, but lost contact with all other hosts`;
+    if (own.kind !== "started" && !REMOTE_CAUSES.includes(own.kind)) return nodeNamed(own.phrase, node);
+  }
+  return nodeNamed(certainPhrase(cause, accounts), decision.node);
 }
 
 /** Returns advice on preventing the cause. The cause that the affected host itself reports takes precedence. */
-export function advise({ cause }: Explanation, accounts: readonly Account[]): string | null {
+export function advise(
+  { cause }: Explanation,
+  accounts: readonly Account[],
+  tokenMs: number | null,
+): string | null {
   const reportedKinds = [...accounts.map((account) => account.cause?.kind), cause?.kind];
   // A one-way fault goes first: the host that hears nothing reports a cut, but a peer that still hears it knows better.
   const kinds = reportedKinds.toSorted(
     (left, right) => Number(right === "one-way") - Number(left === "one-way"),
   );
-  return kinds.map(adviceFor).find((advice) => advice !== null) ?? null;
+  return kinds.map((kind) => adviceFor(kind, tokenMs)).find((advice) => advice !== null) ?? null;
 }
 
 export function accountText({ node, sentence, problem }: Account): string {
-  if (problem !== null) return `Node ${node} itself may know more and cannot be asked now: ${problem}`;
-  return `Node ${node} itself says: ${sentence ?? "nothing; it noticed nothing at that time."}`;
+  if (problem !== null) return `Node ${node} may know more, but cannot be reached: ${problem}`;
+  return `Node ${node} itself reports: ${sentence ?? "nothing unusual at that time."}`;
 }

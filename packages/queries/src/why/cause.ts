@@ -1,4 +1,5 @@
 import type { JournalRow } from "@quorate/journal-file";
+import { withoutStop } from "./phrases.ts";
 
 export interface Cause {
   /** A stable identifier of the kind of cause, for use by programs. */
@@ -15,7 +16,7 @@ export const NOTICED_LATE_US = 1_500_000;
 
 /** Turns a sentence into a clause that can follow "because". */
 export function lower(sentence: string): string {
-  const text = sentence.replace(/\.$/, "");
+  const text = withoutStop(sentence);
   const first = text.split(" ", 1)[0] ?? "";
   const isName = first.length > 1 && first.slice(1) !== first.slice(1).toLowerCase();
   return isName ? text : text.slice(0, 1).toLowerCase() + text.slice(1);

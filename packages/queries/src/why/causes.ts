@@ -11,6 +11,7 @@ import {
   localCause,
   service,
   unhealthy,
+  wentDown,
 } from "./local-causes.ts";
 import { allPeersLost, oldMasterCause, lostPeersCause, peerCause } from "./peer-causes.ts";
 import { clock } from "./phrases.ts";
@@ -72,6 +73,9 @@ export function causeOf(rows: readonly JournalRow[], headline: JournalRow): Caus
   if (headline.event === "quorum.quorum_changed" || headline.code === "MASTERSHIP_OVER") {
     return own() ?? lostPeersCause(near, headline);
   }
+  if (headline.code === "VM_LEASE_LAPSED") {
+    return own() ?? lostPeersCause(near, headline) ?? causeFromMessage(headline);
+  }
   if (headline.event === "quorum.handover_started" || headline.event === "failover.ability_changed") {
     return operator(near, headline) ?? carrier(near) ?? causeFromMessage(headline);
   }
@@ -99,8 +103,19 @@ function rootCause(near: readonly JournalRow[], headline: JournalRow): Cause | n
     case "VM_ENDED":
     case "VM_ENDED_HARD":
     case "VM_PAUSED":
+    case "VM_GUEST_FAILED":
+    case "VM_GUEST_RESET":
+    case "VM_ORDERED":
+    case "VM_PROTECT_ORDERED":
+    case "VM_UNPROTECT_ORDERED":
+    case "VM_MOVING":
+    case "VM_MOVE_CANCELLED":
+    case "VM_STARTED":
+    case "VM_REACHABLE":
     case "STORAGE_GONE":
       return causeFromMessage(headline);
+    case "HOST_WENT_DOWN":
+      return wentDown(headline);
     case "CLOCK_STEPPED":
       return clockStep([headline]);
     case "DISK_REFUSED":
@@ -123,7 +138,7 @@ function afterSuspension(rows: readonly JournalRow[], headline: JournalRow): Cau
   if (lapsed === undefined || lapsed.old === null) return null;
   const cause = causeOf(rows, lapsed);
   if (cause === null) return null;
-  const phrase = `a majority is joined again, after this node had been suspended at ${clock(lapsed.wallMs)} because ${cause.phrase}`;
+  const phrase = `a quorum was restored, after this node had been suspended at ${clock(lapsed.wallMs)} because ${cause.phrase}`;
   return { kind: cause.kind, phrase, rows: [...cause.rows, lapsed] };
 }
 
@@ -141,11 +156,10 @@ function ownStart(rows: readonly JournalRow[], headline: JournalRow): Cause | nu
       ["master", "slave"].includes(roleAfter(row) ?? "")
     )
       break;
-    if (row.code === "HOST_WENT_DOWN")
-      return { kind: "host-went-down", phrase: lower(row.message), rows: [row] };
+    if (row.code === "HOST_WENT_DOWN") return wentDown(row);
     if (row.event === "node.node_started") {
       const isFound = headline.event === "quorum.master_changed";
-      const phrase = `the node was started at ${clock(row.wallMs)}${isFound ? "" : " and nobody was master"}`;
+      const phrase = `Quorate was started on this node at ${clock(row.wallMs)}${isFound ? "" : ", and there was no master"}`;
       // HOST_WENT_DOWN may come after this row, because the journal service records it and is the last to start.
       const earlier = rows.find(
         (other) =>
@@ -153,8 +167,7 @@ function ownStart(rows: readonly JournalRow[], headline: JournalRow): Cause | nu
           isSameBoot(other, row) &&
           Math.abs(other.monoUs - row.monoUs) < 6 * INCIDENT_US,
       );
-      if (earlier !== undefined)
-        return { kind: "host-went-down", phrase: lower(earlier.message), rows: [earlier, row] };
+      if (earlier !== undefined) return { ...wentDown(earlier), rows: [earlier, row] };
       return row.code === "node_start_after_kill"
         ? { kind: "process-killed", phrase: lower(row.message), rows: [row] }
         : { kind: "started", phrase, rows: [row] };

@@ -3,12 +3,17 @@ import type { JournalRow } from "@quorate/journal-file";
 import type { Cause } from "./cause.ts";
 import { causeOf } from "./causes.ts";
 import { severitiesOf, incidents } from "./headlines.ts";
-import { clock, nodeNamed } from "./phrases.ts";
-import { isFirstOfBoot, isSameBoot, vmsOf, masterBefore, peerOf, roleAfter } from "./rows.ts";
+import { eventText, isSameMaster } from "./event-text.ts";
+import { clock, nodeNamed, withoutStop } from "./phrases.ts";
+import { isSameBoot, vmsOf, masterBefore, roleAfter } from "./rows.ts";
 
 export interface Explanation {
   /** One sentence that names the cause. */
   sentence: string;
+  /** What happened, as a clause without its time and cause. */
+  event: string;
+  /** The decision is its own cause, as a flushed ruleset or a killed VM is. */
+  isRootCause: boolean;
   decision: JournalRow;
   cause: Cause | null;
   rule: string | null;
@@ -37,14 +42,16 @@ export function explain(rows: readonly JournalRow[], headline: JournalRow): Expl
   const cause = causeOf(rows, headline);
   const rule = decisionRule(headline.service, headline.code);
   const because = cause === null ? "" : `${conjunctionFor(rows, headline, cause)} ${cause.phrase}`;
-  const what = whatHappened(rows, headline);
+  const what = eventText(rows, headline, true);
   // The decision's own message already states the cause.
-  const isItself =
+  const isRootCause =
     cause !== null &&
     (cause.rows.length === 0 ||
       (cause.rows.includes(headline) && what.endsWith(withoutStop(headline.message))));
   return {
-    sentence: nodeNamed(isItself ? `${what}.` : `${what}${because}.`, headline.node),
+    sentence: nodeNamed(`At ${clock(headline.wallMs)} ${what}${isRootCause ? "" : because}.`, headline.node),
+    event: nodeNamed(eventText(rows, headline, false), headline.node),
+    isRootCause,
     decision: headline,
     cause,
     rule: rule?.rule ?? null,
@@ -60,68 +67,9 @@ export function explain(rows: readonly JournalRow[], headline: JournalRow): Expl
  * reboot, or for a master that is re-elected after a failure.
  */
 function conjunctionFor(rows: readonly JournalRow[], headline: JournalRow, { kind }: Cause): string {
-  if (headline.code === "VM_WAITS_FOR_HOST") return ". Before that,";
   if (headline.event !== "quorum.master_changed") return " because";
   if (kind === "host-went-down") return "; before that,";
   return isSameMaster(rows, headline) ? ", after" : " because";
-}
-
-function isSameMaster(rows: readonly JournalRow[], row: JournalRow): boolean {
-  return typeof row.new === "number" && masterBefore(rows, row) === row.new;
-}
-
-/** Describes the decision without its cause. */
-function whatHappened(rows: readonly JournalRow[], row: JournalRow): string {
-  const at = `At ${clock(row.wallMs)}`;
-  const who = `node ${row.node}`;
-  const role = roleAfter(row);
-  const term = row.facts["term"] ?? row.term;
-  switch (role) {
-    case "master":
-      return `${at} ${who} became master of term ${term}`;
-    case "suspended":
-      return row.old === "master"
-        ? `${at} ${who} lost the mastership${termBefore(rows, row)} and was suspended`
-        : `${at} ${who} was suspended`;
-    case "slave":
-      return row.old === "master"
-        ? `${at} ${who} gave the mastership${termBefore(rows, row)} up`
-        : `${at} ${who} became slave`;
-    case null:
-      break;
-  }
-  switch (row.event) {
-    case "quorum.master_changed":
-      return typeof row.new === "number"
-        ? isFirstOfBoot(rows, row)
-          ? `${at} ${who} had started and found node ${row.new} master of term ${term}`
-          : `${at} node ${row.new} became master ${isSameMaster(rows, row) ? "again, " : ""}of term ${term}`
-        : `${at} ${who} knew of no master any more`;
-    case "quorum.quorum_changed":
-      return `${at} ${who} ${row.new === "no" ? "lost quorum" : "gained quorum"}`;
-    case "quorum.node_removed":
-      return `${at} node ${peerOf(row)} was removed from the view by ${who}`;
-    case "membership.peer_state_changed":
-      return `${at} ${who} took node ${peerOf(row)} for ${String(row.new)}`;
-    case "quorum.handover_started":
-      return `${at} ${who} began to hand the mastership over${typeof row.new === "number" ? ` to node ${row.new}` : ""}`;
-    case "failover.ability_changed":
-      return `${at} ${who} became ${row.new === "able" ? "able" : "unable"} to serve`;
-    default: {
-      const crash = row.code === "CRASHED" ? `${row.service} ended by an error of its own: ` : "";
-      return `${at} on ${who}: ${crash}${withoutStop(row.message)}`;
-    }
-  }
-}
-
-function withoutStop(sentence: string): string {
-  return sentence.replace(/\.$/, "");
-}
-
-function termBefore(rows: readonly JournalRow[], row: JournalRow): string {
-  const won = rows.slice(0, rows.indexOf(row)).findLast((earlier) => roleAfter(earlier) === "master");
-  const term = won?.facts["term"];
-  return typeof term === "number" ? ` of term ${term}` : "";
 }
 
 function isShown(row: JournalRow): boolean {
@@ -174,9 +122,9 @@ function sinceThen(rows: readonly JournalRow[], headline: JournalRow): string {
       roleAfter(role) === "slave" && typeof master === "number" && master !== role.node
         ? ` of node ${master}`
         : "";
-    sentences.push(`Node ${role.node} is ${roleAfter(role)}${of} since ${clock(role.wallMs)}.`);
+    sentences.push(`Node ${role.node} became ${roleAfter(role)}${of} at ${clock(role.wallMs)}.`);
   }
   const more = incidents(later, severitiesOf(rows)).filter((incident) => !incident.includes(headline)).length;
-  if (more > 1) sentences.push("Other things happened since; `quorate log` lists them.");
+  if (more > 1) sentences.push("More has happened since: `quorate incident` lists it.");
   return sentences.join(" ");
 }

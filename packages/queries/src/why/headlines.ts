@@ -33,6 +33,10 @@ const STALLS: readonly ReasonCode[] = ["PROCESS_FROZEN", "PROCESS_STARVED"];
 const SHORT_STALL_US = 500_000;
 const SHORT_STALL_SEVERITY = 53;
 
+export function isShortStall(row: JournalRow): boolean {
+  return STALLS.includes(row.code) && durationUs(row) < SHORT_STALL_US;
+}
+
 /** A restarted evaluator that resumes its term announces its role again within this time, which is no real change. */
 const RESUMED_US = 2_000_000;
 
@@ -67,9 +71,10 @@ export function severitiesOf(rows: readonly JournalRow[]): Severities {
     if (leader !== null && typeof row.facts["term"] === "number")
       led = { by: leader, term: row.facts["term"] };
     if (row.code === "VIEW_ADOPTED_OUT" && isSuspended) foundOut.push(row);
+    if (row.event === "quorum.quorum_changed" && row.new === "no" && !served) foundOut.push(row);
     if (role === null) continue;
     isSuspended = role === "suspended";
-    // A host that boots after its removal finds that it is outside the view. That only matters until it is readmitted.
+    // A host that has just booted has no quorum yet, and may be outside the view. That only matters until it has joined.
     if (!isSuspended) for (const earlier of foundOut.splice(0)) found.set(earlier, 40);
     served ||= !isSuspended;
   }
@@ -106,7 +111,7 @@ function severityOf(row: JournalRow, isCatchingUp: boolean): number {
     case "membership.peer_state_changed":
       return row.new === "failed" || row.new === "one-way" ? 52 : row.new === "left" ? 50 : 10;
     case null:
-      if (STALLS.includes(row.code) && durationUs(row) < SHORT_STALL_US) return SHORT_STALL_SEVERITY;
+      if (isShortStall(row)) return SHORT_STALL_SEVERITY;
       // A link that comes back up is the end of a problem.
       if (row.code === "CARRIER" && row.message.endsWith("up.")) return 30;
       return ofCode;

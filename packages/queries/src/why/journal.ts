@@ -13,4 +13,6 @@ export interface IncidentView extends Journal {
   newMaster: NodeId | null;
   /** What has happened since. It is set when that takes more than this host's journal to determine. */
   since?: string;
+  /** For a VM: its name, and what became of it as a clause that follows the name, or null if that is still open. */
+  vm?: { name: string; outcome: string | null };
 }

@@ -1,7 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { type Cause, lower } from "./cause.ts";
-import { clock, list, seconds } from "./phrases.ts";
+import { clock, duration, list } from "./phrases.ts";
 import { durationUs, numberFact, roleAfter, textFact } from "./rows.ts";
 
 /** Shorter stalls only count as the cause when nothing better is found, because a busy host has many. */
@@ -39,7 +39,7 @@ function combined(first: Cause | null, second: Cause | null): Cause | null {
   if (first === null || second === null) return first;
   return {
     ...first,
-    phrase: `${first.phrase}; besides, ${second.phrase}`,
+    phrase: `${first.phrase}; also, ${second.phrase}`,
     rows: [...first.rows, ...second.rows],
   };
 }
@@ -69,7 +69,7 @@ function kernelPaused(near: readonly JournalRow[]): Cause | null {
   const row = near.findLast(({ code }) => code === "HOST_WAS_SUSPENDED");
   if (row === undefined) return null;
   const pauseMs = numberFact(row, "pauseMs") ?? 0;
-  const phrase = `the kernel of this host stalled for ${seconds(pauseMs)} (suspended), which voids every lease`;
+  const phrase = `the kernel of this host stalled for ${duration(pauseMs)} (it was suspended or paused)`;
   return { kind: "kernel-paused", phrase, rows: [row] };
 }
 
@@ -84,17 +84,15 @@ function stalled(near: readonly JournalRow[], atLeastMs: number): Cause | null {
     const worst = rows.reduce((left, right) => (durationUs(right) > durationUs(left) ? right : left));
     const services = [...new Set(rows.map(({ service }) => service))].sort();
     const who =
-      services.length > 1
-        ? `the processes of this node (${list(services)})`
-        : `the ${services[0]} of this node`;
-    const long = seconds(durationUs(worst) / 1000);
+      services.length > 1 ? "Quorate's processes on this node" : `the ${services[0]} process on this node`;
+    const long = duration(durationUs(worst) / 1000);
     const from = clock(worst.wallMs - durationUs(worst) / 1000);
     const verb = services.length > 1 ? "were" : "was";
     const pressure = pressureText(worst);
     const phrases = {
-      "processes-frozen": `${who} ${verb} frozen for ${long} from ${from} on (SIGSTOP, a frozen container, or the kernel blocked them${pressure})`,
-      "host-overloaded": `${who} got no CPU for ${long} from ${from} on: the host is overloaded${pressure}`,
-      "process-busy": `${who} ${verb} busy with one thing for ${long} from ${from} on`,
+      "processes-frozen": `${who} ${verb} frozen for ${long} from ${from} (SIGSTOP, a frozen container or a blocked kernel${pressure})`,
+      "host-overloaded": `${who} got no CPU for ${long} from ${from}: the host was overloaded${pressure}`,
+      "process-busy": `${who} ${verb} blocked by one task for ${long} from ${from}`,
     };
     return { kind, phrase: phrases[kind], rows };
   }
@@ -125,7 +123,7 @@ export function carrier(near: readonly JournalRow[]): Cause | null {
     const isMissing = row.code === "INTERFACE_MISSING" || row.message.endsWith("missing.");
     return {
       kind: "no-carrier",
-      phrase: `${lower(row.message)} since ${clock(row.wallMs)} (${isMissing ? "is CloudIpDev right?" : "cable or switch port"})`,
+      phrase: `at ${clock(row.wallMs)} this node reported: ${lower(row.message)} (${isMissing ? "check CloudIpDev" : "cable or switch port"})`,
       rows: [row],
     };
   }
@@ -171,7 +169,7 @@ export function crashed(near: readonly JournalRow[]): Cause | null {
   if (first === undefined) return null;
   const recording = textFact(first, "recording");
   const recordingNote = recording === null ? "" : ` (recording: ${recording})`;
-  const phrase = `${first.service} of this node ended by an error of its own at ${clock(first.wallMs)}: ${first.message}${recordingNote}`;
+  const phrase = `${first.service} on this node crashed at ${clock(first.wallMs)}: ${first.message}${recordingNote}`;
   return { kind: "service-crashed", phrase, rows };
 }
 
@@ -193,8 +191,12 @@ export function killed(near: readonly JournalRow[]): Cause | null {
   const names = [...new Set(rows.map((row) => textFact(row, "process") ?? "?"))];
   const how = textFact(first, "how") ?? "ended";
   const verb = names.length > 1 ? "were" : "was";
-  const what = how.startsWith("killed by") ? `${verb} ${how}` : how === "ended" ? how : `ended (${how})`;
-  const phrase = `${list(names)} of this node ${what} at ${clock(first.wallMs)}`;
+  const what = how.startsWith("killed by")
+    ? `${verb} ${how}`
+    : how === "ended"
+      ? "exited"
+      : `exited (${how})`;
+  const phrase = `${list(names)} on this node ${what} at ${clock(first.wallMs)}`;
   return { kind: "process-killed", phrase, rows };
 }
 
@@ -202,6 +204,12 @@ export function killed(near: readonly JournalRow[]): Cause | null {
 export function service(near: readonly JournalRow[]): Cause | null {
   const row = near.findLast(({ code }) => code === "SERVICE_FAILED");
   return row === undefined ? null : { kind: "service-failed", phrase: lower(row.message), rows: [row] };
+}
+
+/** Returns the cause for a HOST_WENT_DOWN row. */
+export function wentDown(row: JournalRow): Cause {
+  const phrase = "this node went down without a clean shutdown (power loss, crash or reset)";
+  return { kind: "host-went-down", phrase, rows: [row] };
 }
 
 function busDown(near: readonly JournalRow[]): Cause | null {
@@ -214,7 +222,7 @@ function busDown(near: readonly JournalRow[]): Cause | null {
     ? null
     : {
         kind: "bus-away",
-        phrase: `the local NATS server stopped answering at ${clock(row.wallMs)}`,
+        phrase: `the NATS server on this node stopped responding at ${clock(row.wallMs)}`,
         rows: [row],
       };
 }
@@ -236,7 +244,7 @@ function interference(near: readonly JournalRow[]): Cause | null {
     ? null
     : {
         kind: "foreign-claim",
-        phrase: `another computer is at the address: ${lower(claim.message)}`,
+        phrase: `another computer used the cluster address: ${lower(claim.message)}`,
         rows: [claim],
       };
 }

@@ -7,16 +7,17 @@ import type { JournalRow } from "@quorate/journal-file";
 import type { Cause } from "./cause.ts";
 import { causeOf, WAITS_FOR_LOST_HOST } from "./causes.ts";
 import type { Explanation } from "./explain.ts";
+import { duration } from "./phrases.ts";
 import type { Outage } from "./schema.ts";
 import {
   durationUs,
-  isFirstOfBoot,
   vmsOf,
   peerOf,
   removalsIn,
   removalsWithoutJournal,
   roleAfter,
   INCIDENT_US,
+  uncleanBootOf,
 } from "./rows.ts";
 
 type Journals = readonly (readonly JournalRow[])[];
@@ -75,24 +76,24 @@ export function outagesIn(
  * Returns the outages that began with a host's removal from the view, if the decision is about that host's boot or its
  * power device. These may come long after the removal and count as separate incidents. Empty for any other decision.
  */
-export function outagesSinceRemoval(explanation: Explanation, journals: Journals): Outage[] {
-  const removal = removalBehind(explanation, journals);
+export function outagesSinceRemoval(decision: JournalRow, journals: Journals): Outage[] {
+  const removal = removalBehind(decision, journals);
   if (removal === undefined) return [];
   return outagesIn({ decision: removal, cause: causeOf(journalOf(journals, removal), removal) }, journals);
 }
 
-function removalBehind({ decision, cause }: Explanation, journals: Journals): JournalRow | undefined {
+/** Returns the removal that a host's unclean boot, or a decision about its power, goes back to. */
+export function removalBehind(decision: JournalRow, journals: Journals): JournalRow | undefined {
   const before = removalsIn(journals).filter(({ wallMs }) => wallMs < decision.wallMs);
   if (POWER_CODES.includes(decision.code)) return before.findLast((row) => peerOf(row) === peerOf(decision));
   const own = journalOf(journals, decision);
-  const isBoot = cause?.kind === "host-went-down" && isFirstOfBoot(own, decision);
-  if (!isBoot && decision.code !== "HOST_WENT_DOWN") return undefined;
+  if (uncleanBootOf(own, decision) === undefined) return undefined;
   const earlier = own.filter(({ bootId, wallMs }) => bootId !== decision.bootId && wallMs < decision.wallMs);
   // A host that was cut off first went on writing its journal after its removal.
   const lastRole = earlier.findLast((row) => roleAfter(row) !== null);
   const isCutOff = lastRole !== undefined && roleAfter(lastRole) === "suspended";
   const lastMs = isCutOff ? lastRole.wallMs - RECORDING_SKEW_MS : (earlier.at(-1)?.wallMs ?? 0);
-  return before.find((row) => peerOf(row) === decision.node && row.wallMs > lastMs);
+  return before.findLast((row) => peerOf(row) === decision.node && row.wallMs > lastMs);
 }
 
 function addressOutage(
@@ -207,13 +208,20 @@ function journalOf(journals: Journals, row: JournalRow): readonly JournalRow[] {
   return journals.find((journal) => journal.includes(row)) ?? [row];
 }
 
-/** Formats the outages, as in `the service for 1.0 s`. */
+/** From this number on, restarted or resumed VMs are counted instead of listed. */
+const MANY_VMS = 3;
+
+/** Formats the outages, as in `Downtime: address 1.0 s, web 10.1 s plus boot.` */
 export function outageText(away: readonly Outage[]): string {
-  const parts = away.map(({ what, name, ms, resumed }) => {
-    const time = `${(ms / 1000).toFixed(1)} s`;
-    if (resumed === true) return `${name} resumed with its memory after ${time}`;
-    if (what === "vm") return `${name} was started again after ${time}`;
-    return `${what === "address" ? "the cluster address" : "the service"} for ${time}`;
-  });
-  return parts.length === 0 ? "" : `Away: ${parts.join(", ")}.`;
+  const vmParts = (isResumed: boolean, remark: string) => {
+    const vms = away.filter(({ what, resumed }) => what === "vm" && (resumed === true) === isResumed);
+    if (vms.length < MANY_VMS) return vms.map(({ name, ms }) => `${name} ${duration(ms)} ${remark}`);
+    return [`${vms.length} VMs up to ${duration(Math.max(...vms.map(({ ms }) => ms)))} ${remark}`];
+  };
+  const parts = [
+    ...away.filter(({ what }) => what !== "vm").map(({ what, ms }) => `${what} ${duration(ms)}`),
+    ...vmParts(false, "plus boot"),
+    ...vmParts(true, "(resumed)"),
+  ];
+  return parts.length === 0 ? "" : `Downtime: ${parts.join(", ")}.`;
 }

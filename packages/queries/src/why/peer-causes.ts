@@ -1,8 +1,8 @@
 import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { type Cause, lower, NOTICED_LATE_US } from "./cause.ts";
-import { clock, list } from "./phrases.ts";
-import { around, isSameBoot, numberFact, peerOf, INCIDENT_US, textFact } from "./rows.ts";
+import { clock, nodesText } from "./phrases.ts";
+import { isSameBoot, numberFact, peerOf, textFact } from "./rows.ts";
 
 const PEER_ORDER: readonly string[] = ["failed", "left", "one-way", "suspect"];
 
@@ -16,8 +16,8 @@ export function oldMasterCause(
   const released = near.findLast(({ facts }) => typeof facts["releasedBy"] === "number");
   if (released !== undefined) {
     const by = numberFact(released, "releasedBy");
-    const sure = `node ${by} released the term in its favour`;
-    const phrase = `${sure} (a hand-over: that node's journal says why)`;
+    const sure = `node ${by} handed the master role over`;
+    const phrase = `${sure} (its own journal says why)`;
     return { kind: "handed-over", phrase, sure, rows: [released] };
   }
   return before === null ? null : peerCause(rows, near, headline, before);
@@ -35,13 +35,13 @@ export function peerCause(
   );
   const rank = (row: JournalRow) => PEER_ORDER.indexOf(String(row.new));
   const worst = about.toSorted((left, right) => rank(left) - rank(right) || right.monoUs - left.monoUs)[0];
-  if (worst !== undefined) return { ...peerPhrase(near, worst, peer), rows: about };
+  if (worst !== undefined) return { ...peerPhrase(worst, peer), rows: about };
   // The peer may have been lost earlier and not have come back since.
   const last = rows
     .slice(0, rows.indexOf(headline))
     .findLast((row) => isSameBoot(row, headline) && isAbout(row));
   if (last !== undefined && last.new !== "joined") {
-    return { ...peerPhrase(around(rows, last, INCIDENT_US, 0), last, peer), rows: [last] };
+    return { ...peerPhrase(last, peer), rows: [last] };
   }
   const removal = near.findLast((row) => row.event === "quorum.node_removed" && peerOf(row) === peer);
   if (removal === undefined) return null;
@@ -50,43 +50,30 @@ export function peerCause(
     return { kind: "peer-removed", phrase: lower(removal.message), rows: [removal] };
   }
   const since = clock(removal.wallMs - silentUs / 1000);
-  const sure = `node ${peer} sent no new voter state after ${since} while its heartbeats went on`;
-  const phrase = `${sure}: its quorum-evaluator or its bus is down, or frozen (that node's journal says which)`;
+  const sure = `node ${peer} stopped voting at ${since}, although its heartbeats continued`;
+  const phrase = `${sure}: its quorum-evaluator or NATS server was down or frozen`;
   return { kind: "evaluator-silent", phrase, sure, rows: [removal] };
 }
 
-function peerPhrase(near: readonly JournalRow[], row: JournalRow, peer: NodeId): Omit<Cause, "rows"> {
+function peerPhrase(row: JournalRow, peer: NodeId): Omit<Cause, "rows"> {
   switch (row.new) {
     case "left":
-      return { kind: "peer-left", phrase: `node ${peer} was stopped in good order and said goodbye` };
+      return { kind: "peer-left", phrase: `node ${peer} was stopped cleanly` };
     case "one-way":
       return {
         kind: "one-way",
-        phrase: `node ${peer} is heard here but does not hear this node: frames from here to there are lost on the way (a one-way fault), or a firewall there drops them`,
+        phrase: `node ${peer} did not receive the heartbeats of this node, although its own arrived (a firewall or a one-way network fault)`,
       };
     default: {
       const silentMs = numberFact(row, "silentMs");
-      const rings = [
-        ...new Set(
-          near
-            .filter(
-              (other) =>
-                other.event === "membership.link_state_changed" &&
-                peerOf(other) === peer &&
-                other.new === "down",
-            )
-            .map((other) => numberFact(other, "ring") ?? 0),
-        ),
-      ].toSorted((left, right) => left - right);
-      const on = rings.length === 0 ? "" : ` on ring ${list(rings.map(String))}`;
-      const last = silentMs === null ? "" : `: last heard ${clock(row.wallMs - silentMs)}${on}`;
+      const at = silentMs === null ? "" : ` at ${clock(row.wallMs - silentMs)}`;
       const by = textFact(row, "heardBy");
       const means =
         by === null
-          ? "its host is dead, or its network is gone: from here both look alike"
-          : `node ${by.replaceAll(",", ", ")} still heard it then, so its host lived and the path between the two is cut`;
-      const sure = `node ${peer} fell silent${last}`;
-      return { kind: "peer-silent", phrase: `${sure}; ${means}`, sure };
+          ? "either the host or its network went down"
+          : `${nodesText(by.split(","))} still heard it, so only the network path to this node was cut`;
+      const sure = `node ${peer} stopped responding${at}`;
+      return { kind: "peer-silent", phrase: `${sure}: ${means}`, sure };
     }
   }
 }
@@ -98,7 +85,7 @@ export function lostPeersCause(near: readonly JournalRow[], headline: JournalRow
   const oneWay = near.filter((row) => row.event === "membership.peer_state_changed" && row.new === "one-way");
   if (oneWay.length > 0) {
     const peers = [...new Set(oneWay.map((row) => peerOf(row) ?? 0))].toSorted((left, right) => left - right);
-    const phrase = `node ${list(peers.map(String))} ${peers.length > 1 ? "are" : "is"} heard but ${peers.length > 1 ? "do" : "does"} not hear this node: what this node sends is lost on the way (a one-way fault)`;
+    const phrase = `the heartbeats of this node did not reach ${nodesText(peers)}, although heartbeats from there arrived (a firewall or a one-way network fault)`;
     return { kind: "one-way", phrase, rows: oneWay };
   }
   const became = (state: string) =>
@@ -109,7 +96,7 @@ export function lostPeersCause(near: readonly JournalRow[], headline: JournalRow
   const [first] = lost;
   if (first === undefined) return null;
   const peer = peerOf(first);
-  return peer === null ? null : { ...peerPhrase(near, first, peer), rows: lost };
+  return peer === null ? null : { ...peerPhrase(first, peer), rows: lost };
 }
 
 /** Detects that all peers, at least two, were lost at once. The fault is then most likely on this host's side. */
@@ -125,6 +112,6 @@ export function allPeersLost(near: readonly JournalRow[], headline: JournalRow):
   if (lost.length < 2 || lost.length < states.size) return null;
   const silent = lost.map((row) => row.wallMs - (numberFact(row, "silentMs") ?? 0));
   const last = clock(Math.max(...silent));
-  const phrase = `it heard none of the others any more (nodes ${list([...states.keys()].toSorted((left, right) => left - right).map(String))}; last ${last}): its own network is cut off while its carrier stayed, or all of them are gone`;
+  const phrase = `this node lost contact with all other hosts at ${last}: either its network was cut, or they all went down`;
   return { kind: "cut-off", phrase, rows: lost };
 }

@@ -25,8 +25,47 @@ export function day(wallMs: number): string {
   return `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
 }
 
-export function seconds(durationMs: number): string {
-  return `${(durationMs / 1000).toFixed(1)} s`;
+/** `2026-11-22 10:15:03` */
+export function dayAndTime(wallMs: number): string {
+  return `${day(wallMs)} ${withoutMillis(clock(wallMs))}`;
+}
+
+export function withoutMillis(text: string): string {
+  return text.replaceAll(/(?<=\b\d\d:\d\d:\d\d)\.\d{3}\b/g, "");
+}
+
+/** Stored messages give instants in UTC, because hosts may be in different time zones. People read local time. */
+export function inLocalTime(text: string): string {
+  return text.replaceAll(/(?<![\w/.-])\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{3})?Z\b/g, (instant) => {
+    const wallMs = Date.parse(instant);
+    return Number.isNaN(wallMs) ? instant : dayAndTime(wallMs);
+  });
+}
+
+/** `40 ms`, `1.2 s`, `14 min 3 s`, `2 h 5 min` */
+export function duration(durationMs: number): string {
+  if (durationMs < 1) return "less than 1 ms";
+  if (durationMs < 999.5) return `${Math.round(durationMs)} ms`;
+  if (durationMs < 120_000) return `${(durationMs / 1000).toFixed(1)} s`;
+  const s = Math.round(durationMs / 1000);
+  if (s < 3600) return `${Math.floor(s / 60)} min ${s % 60} s`;
+  return `${Math.floor(s / 3600)} h ${Math.floor((s % 3600) / 60)} min`;
+}
+
+/** `node 2`, `nodes 2 and 4` */
+export function nodesText(nodes: readonly (number | string)[]): string {
+  return `${nodes.length > 1 ? "nodes" : "node"} ${list(nodes.map(String))}`;
+}
+
+/** Capitalises the first word, unless it may be the name of a VM, a process or an interface. */
+export function capitalised(clause: string): string {
+  return clause.replace(/^(?:node|an?|all|another|at|on|the|somebody) /, (word) =>
+    word.replace(/^./, (first) => first.toUpperCase()),
+  );
+}
+
+export function withoutStop(sentence: string): string {
+  return sentence.replace(/\.$/, "");
 }
 
 /** `a`, `a and b`, `a, b and c` */

@@ -79,6 +79,20 @@ export function isFirstOfBoot(rows: readonly JournalRow[], row: JournalRow): boo
     );
 }
 
+/**
+ * Returns the record of an unclean shutdown if the row belongs to the boot after it, and the node had not yet joined
+ * the cluster.
+ */
+export function uncleanBootOf(rows: readonly JournalRow[], row: JournalRow): JournalRow | undefined {
+  if (row.code === "HOST_WENT_DOWN") return row;
+  const hasJoined = rows
+    .slice(0, rows.indexOf(row))
+    .some((earlier) => isSameBoot(earlier, row) && (roleAfter(earlier) ?? "suspended") !== "suspended");
+  return hasJoined
+    ? undefined
+    : rows.find((other) => other.code === "HOST_WENT_DOWN" && isSameBoot(other, row));
+}
+
 /** The removals of hosts from the view, oldest first. */
 export function removalsIn(journals: readonly (readonly JournalRow[])[]): JournalRow[] {
   return journals

@@ -3,8 +3,8 @@ import { DecisionSchema, NodeIdSchema, type ReasonCode } from "@quorate/contract
 import { z } from "zod";
 
 const CauseSchema = z.object({
-  kind: z.string().describe("A stable word for programs."),
-  phrase: z.string().describe('Goes on after "because".'),
+  kind: z.string().describe("A stable identifier for programs."),
+  phrase: z.string().describe('A clause that can follow "because".'),
 });
 
 const AccountSchema = z.object({
@@ -19,13 +19,23 @@ const AccountSchema = z.object({
 const AwaySchema = z.object({
   what: z.enum(["address", "service", "vm"]),
   name: z.string().nullable().describe("Of the VM."),
-  ms: z.number().describe("Until it was served, or the VM started, again; by the hosts' own decisions."),
+  ms: z.number().describe("The time until it was served or started again, according to the journals."),
   resumed: z.boolean().optional().describe("The VM was not started again: it resumed with its memory."),
 });
 export type Outage = z.infer<typeof AwaySchema>;
 
 /** Another host's own explanation of the same incident. */
 export type Account = z.infer<typeof AccountSchema>;
+
+const SummarySchema = z.object({
+  cause: z.string(),
+  effect: z.string(),
+  now: z.string().nullable().describe("The current state; null for an incident file."),
+});
+export type Summary = z.infer<typeof SummarySchema>;
+
+const LaterSchema = z.object({ atMs: z.number(), sentence: z.string(), cause: CauseSchema.nullable() });
+export type LaterEvent = z.infer<typeof LaterSchema>;
 
 export const RowSchema = DecisionSchema.extend({
   // A code from another version is passed through unchanged.
@@ -37,12 +47,14 @@ export const RowSchema = DecisionSchema.extend({
 export const WhySchema = z.object({
   node: NodeIdSchema,
   sentence: z.string().describe("Names the cause."),
+  summary: SummarySchema.describe("The three lines with which `quorate why` begins."),
+  later: LaterSchema.nullable().describe("A minor event since, such as a restarted process; null: none."),
   decision: RowSchema,
   cause: CauseSchema.nullable(),
   others: z.array(AccountSchema),
-  away: z.array(AwaySchema).describe("What nobody served meanwhile, and for how long."),
+  away: z.array(AwaySchema).describe("What was down, and for how long."),
   advice: z.string().nullable(),
-  wrongNow: z.array(z.string()).describe("What is wrong now; only where nothing certain was asked about."),
+  wrongNow: z.array(z.string()).describe("The current problems; empty if `why` was given an argument."),
   rule: z.string().nullable(),
   otherwise: z.string().nullable(),
   before: z.array(RowSchema).describe("What led to it, oldest first; noise left out."),

@@ -1,6 +1,7 @@
 import { type ClusterConfig, QuorateError, VmIdSchema } from "@quorate/contracts";
 import { findNode, matchName } from "../configuration-file.ts";
 import { parseMoment } from "../parse-time.ts";
+import { dayAndTime } from "./phrases.ts";
 
 export type WhyTarget =
   | { kind: "last" }
@@ -48,7 +49,7 @@ function nodeOf(text: string, config: ClusterConfig | null): number {
   throw new QuorateError(
     "USAGE",
     `${text} is neither a time, nor a term, nor a node that can be looked up: the node list cannot be read.`,
-    "Say `quorate why`, `quorate why node:4`, `quorate why term:7`, `quorate why 10:15` or `quorate why '5m ago'`.",
+    "Run `quorate why`, `quorate why node:4`, `quorate why term:7`, `quorate why 10:15` or `quorate why '5m ago'`.",
   );
 }
 
@@ -58,7 +59,7 @@ function wholeNumber(text: string, what: string): number {
   throw new QuorateError(
     "USAGE",
     `"${text}" is not a ${what}.`,
-    "Say for example `quorate why term:7` or `quorate why node:4`.",
+    "Run, for example, `quorate why term:7` or `quorate why node:4`.",
   );
 }
 
@@ -66,14 +67,14 @@ function wholeNumber(text: string, what: string): number {
 export function targetText(target: WhyTarget): string {
   switch (target.kind) {
     case "last":
-      return "anything of importance";
+      return "any incident";
     case "node":
       return `node ${target.node}`;
     case "term":
       return `term ${target.term}`;
     case "vm":
-      return `a node or VM ${target.vm}`;
+      return `a host or VM named ${target.vm}`;
     case "time":
-      return `the time around ${new Date(target.atMs).toISOString()}`;
+      return `the time around ${dayAndTime(target.atMs)}`;
   }
 }

@@ -4,7 +4,8 @@
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { matchName } from "../configuration-file.ts";
-import { clock, nodeNamed, seconds } from "./phrases.ts";
+import { eventText } from "./event-text.ts";
+import { clock, duration, nodeNamed } from "./phrases.ts";
 import { vmsOf, peerOf, removalsWithoutJournal, textFact } from "./rows.ts";
 import type { Journal, IncidentView } from "./journal.ts";
 
@@ -53,8 +54,11 @@ export function vmIncident(journals: readonly Journal[], wanted: string): Incide
   const entry = (isHostLost ? causes.find(({ row }) => row.code === "VM_WAITS_FOR_HOST") : first) ?? first;
   if (entry === undefined) return null;
   const later = incident.slice(incident.indexOf(entry) + 1).map(({ row }) => row);
-  const since = outcomeText(name, later, entry.row.wallMs);
-  return { node: entry.node, rows: entry.rows, headline: entry.row, newMaster: null, since };
+  const { node, rows, row: headline } = entry;
+  const last = later.findLast((row) => !isConsequence(row) || RECOVERY_CODES.includes(row.code));
+  const outcome = last === undefined ? null : outcomeText(last, later);
+  const since = last === undefined ? "" : sinceText(name, last, outcome, headline);
+  return { node, rows, headline, newMaster: null, since, vm: { name, outcome } };
 }
 
 /** Returns the rows of all journals that concern the VM, oldest first. */
@@ -131,15 +135,19 @@ function isConsequence({ code, facts }: JournalRow): boolean {
   return CONSEQUENCES.includes(code) || (code === "VM_PAUSED" && facts["held"] === false);
 }
 
-/** Describes where the VM runs now and how long that took, or else the latest thing that happened to it. */
-function outcomeText(name: string, later: readonly JournalRow[], fromMs: number): string {
-  const after = (wallMs: number) => `since ${clock(wallMs)}, ${seconds(wallMs - fromMs)} later`;
-  for (const row of later.toReversed()) {
-    const { code, node, wallMs, message } = row;
-    if (!isConsequence(row)) return `At ${clock(wallMs)} on node ${node}: ${nodeNamed(message, node)}`;
-    if (code === "VM_REACHABLE") return `${name} runs on node ${node} ${after(wallMs)}.`;
-    if (code === "VM_PAUSED") return `${name} goes on ${after(wallMs)}.`;
-    if (code === "STORAGE_BACK") return `${nodeNamed(message, node).replace(/\.$/, "")} ${after(wallMs)}.`;
-  }
-  return "";
+/** Describes how the incident ended for the VM. Returns null if its last row is not a recovery. */
+function outcomeText(last: JournalRow, later: readonly JournalRow[]): string | null {
+  if (!isConsequence(last)) return null;
+  const where = `on node ${last.node} at ${clock(last.wallMs)}`;
+  if (last.code === "STORAGE_BACK") return `had its storage back ${where}`;
+  if (last.code === "VM_PAUSED") return `was resumed ${where}`;
+  const start = later.findLast(({ code }) => code === "VM_STARTED" || code === "VM_MOVED");
+  if (start?.code === "VM_STARTED") return `was started on node ${start.node} at ${clock(start.wallMs)}`;
+  return start === undefined ? `was running ${where}` : `arrived ${where}`;
+}
+
+function sinceText(name: string, last: JournalRow, outcome: string | null, headline: JournalRow): string {
+  if (outcome !== null) return `${name} ${outcome}.`;
+  const after = duration(last.wallMs - headline.wallMs);
+  return nodeNamed(`At ${clock(last.wallMs)}, ${after} later, ${eventText([last], last, false)}.`, last.node);
 }

@@ -2,17 +2,19 @@ import { basename } from "node:path";
 import {
   accountText,
   asJournal,
-  outageText,
+  dayAndTime,
   clock,
   day,
   hostVersions,
-  list,
+  nodesText,
   locateNode,
   queryJournal,
   openBus,
   otherNodes,
   type NodeDirs,
   quotedForShell,
+  readableFor,
+  runningConfiguration,
   runningText,
   peerLogs,
   whyOf,
@@ -36,21 +38,22 @@ export async function listIncidents(paths: NodeDirs, limit: number): Promise<Com
   const where = locateNode(paths);
   const { rows } = await queryJournal(where, { limit: ROWS_LIMIT });
   const peers = await peerLogs(where, otherNodes(where), { fromMs: 0, untilMs: Date.now() });
-  const incidents = incidentsOf({ node: where.nodeId, rows }, peers.map(asJournal), limit);
+  const others = peers.map(asJournal);
+  const incidents = incidentsOf({ node: where.nodeId, rows }, others, limit);
+  const readable = readableFor(runningConfiguration(where.stateDir), [
+    rows,
+    ...others.map((each) => each.rows),
+  ]);
   const silent = peers.filter(({ problem }) => problem !== null).map(({ node }) => node);
   const text = [
-    ...(incidents.length === 0
-      ? ["The hosts' journals contain no important events.\n"]
-      : incidents.map(lineOf)),
-    ...(silent.length === 0 ? [] : [`Node ${list(silent.map(String))} does not answer at present.\n`]),
+    ...(incidents.length === 0 ? ["No incident is recorded.\n"] : incidents.map(lineOf)),
+    ...(silent.length === 0 ? [] : [`No journal from ${nodesText(silent)}: not reachable.\n`]),
   ];
-  return { json: { incidents, silent }, text: text.join("") };
+  return { json: { incidents, silent }, text: text.map((line) => readable.text(line)).join("") };
 }
 
-function lineOf({ atMs, sentence, away }: Incident): string {
-  const text = outageText(away);
-  // The sentence starts with the time of day but has no date.
-  return `${day(atMs)}  ${sentence}${text === "" ? "" : ` ${text}`}\n`;
+function lineOf({ atMs, summary }: Incident): string {
+  return `${dayAndTime(atMs)}  ${summary.cause} ${summary.effect}\n`;
 }
 
 /** `quorate incident ABOUT`: renders one incident, from the journals of all hosts, as a page to read or forward. */
@@ -60,7 +63,7 @@ export async function showIncident(
   format: PageFormat,
 ): Promise<CommandResult> {
   const where = locateNode(paths);
-  const { explanation, accounts, away, advice, notes } = await whyOf(where, about);
+  const { explanation, accounts, away, advice, notes, readable } = await whyOf(where, about);
   const atMs = explanation.decision.wallMs;
   const span = { fromMs: atMs - BEFORE_MS, untilMs: atMs + AFTER_MS };
   const { rows } = await queryJournal(where, { ...span, limit: ROWS_LIMIT });
@@ -82,7 +85,7 @@ export async function showIncident(
       message: row.message,
     })),
   };
-  return { json: { ...page, at: `${day(atMs)} ${clock(atMs)}` }, text: renderPage(page, format) };
+  return { json: { ...page, at: `${day(atMs)} ${clock(atMs)}` }, text: renderPage(page, format, readable) };
 }
 
 /** `quorate incident --bundle FILE`: saves all hosts' journals around an incident to a file for support. */
@@ -93,7 +96,8 @@ export async function bundleIncident(
 ): Promise<CommandResult> {
   const where = locateNode(paths);
   const others = otherNodes(where);
-  const atMs = (await whyOf(where, about)).explanation.decision.wallMs;
+  const { explanation, readable } = await whyOf(where, about);
+  const atMs = explanation.decision.wallMs;
   const [fromMs, untilMs] = [atMs - BUNDLE_MS, atMs + BUNDLE_MS];
   const { rows } = await queryJournal(where, { fromMs, untilMs, limit: ROWS_LIMIT });
   // Each half is requested separately, because a reply is limited in size and a busy host sends only its newest
@@ -121,7 +125,7 @@ export async function bundleIncident(
   const silent = hosts.flatMap(({ node, problem }) => (problem === null ? [] : [{ node, why: problem }]));
   const text = [
     `${path}: what ${hosts.length - silent.length} of ${hosts.length} hosts decided around ${day(atMs)} ${clock(atMs)}, ${Math.ceil(bytes / 1024)} KB.`,
-    ...silent.map(({ node, why }) => `  not in it: node ${node}: ${why}`),
+    ...silent.map(({ node, why }) => `  missing: ${readable.host(node)}: ${readable.text(why)}`),
     "It contains names and addresses of hosts and VMs, but no keys or passwords.",
     `To read it, on any computer with Quorate: quorate why --bundle ${quotedForShell(basename(path))}`,
   ];

@@ -6,6 +6,8 @@ import {
   nodeIdOf,
   peerOf,
   type NodeDirs,
+  type Readable,
+  readableFor,
   runningConfiguration,
 } from "@quorate/queries";
 import type { DecisionWeight } from "@quorate/contracts";
@@ -38,8 +40,8 @@ export async function showJournal(
 ): Promise<void> {
   const where = locateNode(paths);
   const colors = colorsFor(output);
-  const node =
-    options.node === undefined ? null : nodeIdOf(options.node, runningConfiguration(where.stateDir));
+  const config = runningConfiguration(where.stateDir);
+  const node = options.node === undefined ? null : nodeIdOf(options.node, config);
   const isWanted = (row: JournalRow) =>
     LEVELS.indexOf(row.weight) >= LEVELS.indexOf(options.level) &&
     (node === null || (peerOf(row) ?? row.node) === node);
@@ -49,8 +51,9 @@ export async function showJournal(
     ...(options.sinceMs === undefined ? {} : { fromMs: options.sinceMs }),
   };
   const { rows, problem } = await queryJournal(where, query);
+  const readable = readableFor(config, [rows]);
   const print = (row: JournalRow) =>
-    output.write(options.json === true ? `${JSON.stringify(row)}\n` : journalLine(row, colors));
+    output.write(options.json === true ? `${JSON.stringify(row)}\n` : journalLine(row, readable, colors));
   for (const row of rows.filter(isWanted).slice(-options.limit)) print(row);
   if (problem !== null) output.writeError(`quorate: the journal may be incomplete: ${problem}\n`);
   const seen = new Set(rows.map(({ run, seq }) => `${run} ${seq}`));
@@ -70,9 +73,9 @@ export async function showJournal(
 }
 
 /** Formats a row as one line: time, service, message, changed value and code. */
-function journalLine(row: JournalRow, colors: Colors): string {
+function journalLine(row: JournalRow, readable: Readable, colors: Colors): string {
   const changed = row.event === null || (row.old === null && row.new === null) ? "" : ` [${change(row)}]`;
-  const line = `${day(row.wallMs)} ${clock(row.wallMs)}  ${row.service.padEnd(18)} ${row.message}${changed} (${row.code})`;
+  const line = `${day(row.wallMs)} ${clock(row.wallMs)}  ${row.service.padEnd(18)} ${readable.text(row.message)}${changed} (${row.code})`;
   switch (row.weight) {
     case "important":
       return `${colors.bad(line)}\n`;

@@ -1,46 +1,61 @@
-import { accountText, outageText, clock, day, type WhyAnswer } from "@quorate/queries";
+import { accountText, clock, day, duration, type WhyAnswer, withoutMillis } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 import type { Colors } from "../status/status-text.ts";
 
 const WIDTH = 110;
-const INDENT = 11;
+const SUMMARY_INDENT = 8;
+const DETAIL_INDENT = 11;
 
-/** Formats the output of `quorate why`: the conclusion first, then the evidence. */
-export function explanationText(
-  { explanation, accounts, away, advice, wrongNow, notes }: WhyAnswer,
-  colors: Colors,
-): string {
+/** Formats the output of `quorate why`: cause, effect and current state. With `verbose`, the evidence follows. */
+export function explanationText(answer: WhyAnswer, colors: Colors, verbose: boolean): string {
+  const { summary, later, advice, notes, readable } = answer;
+  const line = (name: string, text: string) => field(`${name}:`, readable.text(text), SUMMARY_INDENT);
+  const lines = [
+    ...line("Cause", summary.cause),
+    ...line("Effect", summary.effect),
+    ...(summary.now === null ? [] : line("Now", summary.now)),
+    "",
+    ...(later === null ? [] : line("Later", withoutMillis(later.sentence))),
+    ...(advice === null ? [] : line("Advice", advice)),
+    ...notes.flatMap((note) => line("Note", note)),
+  ];
+  if (!verbose) return `${[...lines, colors.faint("Add --verbose for the evidence.")].join("\n")}\n`;
+  if (lines.at(-1) !== "") lines.push("");
+  return `${[...lines, ...details(answer), ...chains(answer, colors)].join("\n")}\n`;
+}
+
+function details({ explanation, accounts, away, wrongNow, tokenMs, readable }: WhyAnswer): string[] {
+  const { decision, sentence, since, rule, otherwise } = explanation;
+  const line = (name: string, text: string | null) =>
+    text === null || text === "" ? [] : field(name, readable.text(text), DETAIL_INDENT);
+  const at = `${day(decision.wallMs)} ${clock(decision.wallMs)}`;
+  const mentionsToken = tokenMs !== null && /\btokens?\b/.test(`${rule} ${otherwise}`);
+  return [
+    ...line("Event", sentence),
+    ...accounts.flatMap((account) => line("Other host", accountText(account))),
+    ...away.flatMap(({ what, name, ms }) => line("Downtime", `${name ?? what}: ${duration(ms)}`)),
+    ...line("Since", since),
+    ...wrongNow.flatMap((problem) => line("Problem", problem)),
+    ...line("Decision", `${at}, ${decision.service}: ${decision.message} (${decision.code})`),
+    ...line("Facts", factsText(decision)),
+    ...line("Rule", rule),
+    ...line("Otherwise", otherwise),
+    ...(mentionsToken ? line("Token", `${duration(tokenMs)} in this cluster (totem.token)`) : []),
+  ];
+}
+
+function chains({ explanation, readable }: WhyAnswer, colors: Colors): string[] {
   const { decision, cause, before, after } = explanation;
-  const lines: string[] = [...wrap(explanation.sentence, 0)];
-  for (const account of accounts) lines.push(...wrap(accountText(account), 0));
-  if (away.length > 0) lines.push(...wrap(outageText(away), 0));
-  if (explanation.since !== "") lines.push(...wrap(explanation.since, 0));
-  for (const wrong of wrongNow) lines.push(...wrap(`Wrong now: ${wrong}`, 0));
-  if (advice !== null) lines.push(...wrap(`To avoid it: ${advice}`, 0));
-  lines.push("");
-  lines.push(
-    ...field(
-      "Decision",
-      `${day(decision.wallMs)} ${clock(decision.wallMs)}, ${decision.service}: ${decision.message} (${decision.code})`,
-    ),
-  );
-  lines.push(...field("Facts", factsText(decision)));
-  if (explanation.rule !== null) lines.push(...field("Rule", explanation.rule));
-  if (explanation.otherwise !== null) lines.push(...field("Otherwise", explanation.otherwise));
   const causes = new Set(cause?.rows ?? []);
   const chain = (title: string, rows: readonly JournalRow[]) => {
-    if (rows.length === 0) return;
-    lines.push("", title);
-    for (const row of rows) {
-      const mark = causes.has(row) ? ">" : " ";
-      const text = rowText(row, decision);
-      lines.push(mark === ">" ? colors.bad(`${mark} ${text}`) : `${mark} ${text}`);
-    }
+    const lines = rows.map((row) => {
+      const text = readable.text(rowText(row, decision));
+      return causes.has(row) ? colors.bad(`> ${text}`) : `  ${text}`;
+    });
+    return rows.length === 0 ? [] : ["", title, ...lines];
   };
-  chain("What led to it (> the cause)", before);
-  chain("What followed", after);
-  for (const note of notes) lines.push("", ...wrap(`Note: ${note}`, 0));
-  return `${lines.join("\n")}\n`;
+  const host = readable.host(decision.node);
+  return [...chain(`Before, on ${host} (> marks the cause)`, before), ...chain(`After, on ${host}`, after)];
 }
 
 function rowText(row: JournalRow, decision: JournalRow): string {
@@ -50,7 +65,7 @@ function rowText(row: JournalRow, decision: JournalRow): string {
 }
 
 function factsText(row: JournalRow): string {
-  const facts = Object.entries(row.facts).map(([name, value]) => `${name} ${String(value)}`);
+  const facts = Object.entries(row.facts).map(([name, value]) => factText(name, value));
   if (row.old !== null || row.new !== null) facts.unshift(`${valueText(row.old)} -> ${valueText(row.new)}`);
   if (row.term !== null && row.facts["term"] === undefined) facts.push(`term ${row.term}`);
   if (row.view !== null) facts.push(`view ${row.view}`);
@@ -58,21 +73,29 @@ function factsText(row: JournalRow): string {
   return facts.length === 0 ? "none" : facts.join("; ");
 }
 
+/** Durations are stored in micro- or milliseconds, as their names say. */
+function factText(name: string, value: unknown): string {
+  const [, what, unit] =
+    /^(silent|unheard|late|pause|away|took|lease|relocateAfter)(Us|Ms)$/.exec(name) ?? [];
+  if (what === undefined || typeof value !== "number") return `${name} ${String(value)}`;
+  return `${what} ${duration(unit === "Us" ? value / 1000 : value)}`;
+}
+
 export function valueText(value: unknown): string {
   if (value === null || value === undefined) return "none";
   return typeof value === "string" ? value : JSON.stringify(value);
 }
 
-function field(name: string, text: string): string[] {
-  const [first = "", ...rest] = wrap(text, INDENT);
-  return [`${name.padEnd(INDENT)}${first}`, ...rest.map((line) => `${" ".repeat(INDENT)}${line}`)];
+function field(name: string, text: string, indent: number): string[] {
+  const [first = "", ...rest] = wrap(text, indent);
+  return [`${name.padEnd(indent)}${first}`, ...rest.map((line) => `${" ".repeat(indent)}${line}`)];
 }
 
-/** Wraps the text so that each line fits into 110 columns after an indent of `indent`. */
+/** Wraps the text so that each line fits into 110 columns after an indent of `indent`. Units stay with their numbers. */
 function wrap(text: string, indent: number): string[] {
   const lines: string[] = [];
   let line = "";
-  for (const part of text.split(" ")) {
+  for (const part of text.split(/ (?!(?:ms|s|min|h)\b)/)) {
     if (line !== "" && line.length + 1 + part.length > WIDTH - indent) {
       lines.push(line);
       line = part;

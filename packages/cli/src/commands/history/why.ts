@@ -14,19 +14,24 @@ import { type Bundle, readBundle } from "../../incident/bundle.ts";
 import { type Output, colorsFor, type CommandResult } from "../../output.ts";
 import { explanationText } from "./why-text.ts";
 
+interface WhyOptions {
+  about: string | undefined;
+  verbose: boolean;
+}
+
 export async function showWhy(
   paths: NodeDirs,
-  about: string | undefined,
+  { about, verbose }: WhyOptions,
   output: Output,
 ): Promise<CommandResult> {
   const where = locateNode(paths);
-  return whyResult(where.nodeId, await whyOf(where, about), output);
+  return whyResult(where.nodeId, await whyOf(where, about), output, verbose);
 }
 
 /** `quorate why --bundle FILE`: explains an incident from a bundle, without a cluster, as one of its hosts saw it. */
 export async function showWhyOfBundle(
   path: string,
-  { about, node }: { about: string | undefined; node: string | undefined },
+  { about, verbose, node }: WhyOptions & { node: string | undefined },
   output: Output,
 ): Promise<CommandResult> {
   const bundle = readBundle(path);
@@ -40,11 +45,12 @@ export async function showWhyOfBundle(
       problem: host?.problem ?? null,
       config,
       nowMs: bundle.madeAtMs,
+      isFromFile: true,
       ask: async () => bundle.hosts.filter((each) => each.node !== viewpoint),
     },
     about,
   );
-  return whyResult(viewpoint, answer, output);
+  return whyResult(viewpoint, answer, output, verbose);
 }
 
 function viewpointOf({ hosts, configuration }: Bundle, wanted: string): NodeId {
@@ -60,6 +66,6 @@ function viewpointOf({ hosts, configuration }: Bundle, wanted: string): NodeId {
   );
 }
 
-function whyResult(node: NodeId, answer: WhyAnswer, output: Output): CommandResult {
-  return { json: whyJson(node, answer), text: explanationText(answer, colorsFor(output)) };
+function whyResult(node: NodeId, answer: WhyAnswer, output: Output, verbose: boolean): CommandResult {
+  return { json: whyJson(node, answer), text: explanationText(answer, colorsFor(output), verbose) };
 }

@@ -11,6 +11,10 @@ const INCIDENT_MS = 10_000;
 const WhySchema = z.object({
   sentence: z.string().min(1),
   cause: z.object({ kind: z.string() }).nullable(),
+  summary: z.object({ cause: z.string(), effect: z.string(), now: z.string().nullable() }),
+  later: z
+    .object({ atMs: z.number(), sentence: z.string(), cause: z.object({ kind: z.string() }).nullable() })
+    .nullable(),
   decision: z.object({ node: z.int(), code: z.string(), service: z.string(), wallMs: z.int() }),
   rule: z.string().nullable(),
   before: z.array(z.object({ message: z.string() })),
@@ -49,8 +53,8 @@ async function whyOf(id: number, about: string[], wanted: (why: Why) => boolean)
 /** Decisions within seconds of each other form one incident, which is explained by its first cause. */
 async function untilIncidentIsOver(id: number): Promise<void> {
   for (;;) {
-    const { decision } = await whyOf(id, [], () => true);
-    const leftMs = decision.wallMs + INCIDENT_MS - Date.now();
+    const { decision, later } = await whyOf(id, [], () => true);
+    const leftMs = (later?.atMs ?? decision.wallMs) + INCIDENT_MS - Date.now();
     if (leftMs <= 0) return;
     await sleep(leftMs);
   }
@@ -76,9 +80,11 @@ export function describeWhy(bed: () => ProductLab): void {
     await untilIncidentIsOver(master);
     await product.shell(master, `kill -9 ${await pidOf(master, "journal")}`);
     await product.shell(master, `kill -9 ${await pidOf(master, "quorum-evaluator")}`);
-    const why = await whyOf(master, [], ({ cause }) => cause?.kind === "process-killed");
+    // A restart without a failover is reported after the last serious incident, if there was one.
+    const answer = await whyOf(master, [], (each) => (each.later ?? each).cause?.kind === "process-killed");
+    const why = answer.later ?? answer;
     expect(why.sentence).toContain("quorum-evaluator");
-    expect(why.sentence).toContain("killed by SIGKILL");
+    expect(why.sentence).toContain("SIGKILL");
     const log = await product.quorate(master, "log", "--level", "detail", "-n", "1000");
     expect(log.code).toBe(0);
     // The log includes decisions made while the journal was down.
@@ -103,13 +109,10 @@ export function describeWhy(bed: () => ProductLab): void {
         ["MASTER", "MASTER_KNOWN"].includes(decision.code) &&
         cause?.kind === "peer-silent",
     );
-    expect(seen.sentence).toMatch(
-      new RegExp(`because node ${before.master} fell silent: last heard .* on ring 0`),
-    );
-    expect(seen.sentence).toContain("both look alike");
+    expect(seen.others).toContainEqual({ node: before.master, sentence: null, cause: null });
     expect(seen.rule).toMatch(/master/);
     const own = await whyOf(before.master, [], ({ cause }) => cause?.kind === "no-carrier");
-    expect(own.sentence).toMatch(/lost the mastership|gave the mastership/);
+    expect(own.decision).toMatchObject({ node: before.master, service: "quorum-evaluator" });
     const about = await whyOf(other, [`node:${before.master}`], ({ cause }) => cause !== null);
     expect(about.sentence).toContain(`node ${before.master}`);
     await product.lab.heal();
@@ -123,7 +126,7 @@ export function describeWhy(bed: () => ProductLab): void {
       [`node:${before.master}`],
       ({ decision, cause }) => decision.node === before.master && cause?.kind === "no-carrier",
     );
-    expect(reported.sentence).not.toContain("look alike");
+    expect(reported.summary.cause).toContain("vmbr0");
     // A bundle file gives the same explanation without a cluster.
     const file = "/tmp/incident.gz";
     const written = await product.quorate(other, "incident", `node:${before.master}`, "--bundle", file);
@@ -175,11 +178,12 @@ export function describeWhy(bed: () => ProductLab): void {
     }
     const result = await product.quorate(id, "why");
     expect(result.code).toBe(0);
-    expect(result.stdout).toContain("the journal service does not run");
+    expect(result.stdout).toMatch(/^Cause: [^]*\nNote: .*journal/);
     await product.shell(id, `kill -CONT ${supervisor}`);
     // If the other nodes noticed the outage, the node's own account is under `others`. Otherwise it is the main one.
-    const ownSide = ({ sentence, cause, others }: Why) =>
-      [{ sentence, cause }, ...others].find((side) => side.cause?.kind === "process-killed")?.sentence;
+    const ownSide = ({ sentence, cause, later, others }: Why) =>
+      [later, { sentence, cause }, ...others].find((side) => side?.cause?.kind === "process-killed")
+        ?.sentence;
     const why = await whyOf(id, [], (reported) => ownSide(reported) !== undefined);
     expect(ownSide(why)).toContain("quorum-evaluator");
   });
