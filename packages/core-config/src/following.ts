@@ -87,7 +87,7 @@ export function follow(context: StepContext, quorum: QuorumMessage): void {
   if (sameContent(wanted, stored.ref)) {
     const reason: Reason = {
       code: "RESTAMPED",
-      message: `Node ${leader}, master of term ${wanted.term}, goes on with version ${wanted.version} of the configuration unchanged.`,
+      message: `Node ${leader}, master of term ${wanted.term}, continues with version ${wanted.version} of the configuration unchanged.`,
       facts: refFacts(wanted),
     };
     startPersist(context, { ref: wanted, text: stored.text, from: leader, reason, stickinessDue: false });

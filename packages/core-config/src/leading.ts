@@ -38,7 +38,7 @@ function restamp(context: StepContext, quorum: QuorumMessage): void {
     stickinessDue: !isContinuation || stored.stickinessDue,
     reason: {
       code: "RESTAMPED",
-      message: `This node, master of term ${quorum.term}, goes on with version ${ref.version} of the configuration unchanged.`,
+      message: `This node, master of term ${quorum.term}, continues with version ${ref.version} of the configuration unchanged.`,
       facts: refFacts(ref),
     },
   });

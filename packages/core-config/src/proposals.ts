@@ -139,7 +139,7 @@ function whyNotTaken(quorum: QuorumMessage | null): ProposalResult {
     return {
       ...answer,
       message: "An earlier change of nodes, votes or the token is not complete yet. Nothing was changed.",
-      hint: "That takes about a token (1 s by default). `quorate status` shows it as JOINT. Then try again.",
+      hint: "That takes about one token timeout. `quorate status` shows it as JOINT. Then try again.",
     };
   return {
     ...answer,

@@ -99,7 +99,7 @@ function onPersisted(context: StepContext, input: Extract<ConfigStoreInput, { ki
     persisting.reason,
   );
   if (storeProblem !== null) {
-    const message = "The disk of the state directory accepts the configuration again.";
+    const message = "The configuration can be written to the state directory again.";
     emitEvent(
       context,
       { type: "store-recovered", ref: persisting.ref },

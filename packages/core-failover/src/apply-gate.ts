@@ -19,8 +19,8 @@ export function applyLoaded(context: FailoverContext, loadedFor: string): void {
     suspect: false,
   });
   const message = lost
-    ? "The packet filter rules of the gate had been removed. They are loaded again, and the gate is closed."
-    : "The packet filter rules of the gate are loaded.";
+    ? "Quorate's nftables rules had been removed and were reloaded, with the gate closed."
+    : "Quorate's nftables rules are loaded.";
   const code = lost ? "REPAIRED" : "LOADED";
   if (lost)
     emitEvent(context, { name: "repaired", old: "missing", new: "loaded", reason: { code, message } });
@@ -125,10 +125,10 @@ function noteTablesLost(context: FailoverContext, differences: string[]): void {
   Object.assign(gate, { tables: "missing", open: "unknown", openUntilUs: 0, openAddresses: [] });
   const reason: Reason = {
     code: "TABLES_LOST",
-    message: `Somebody changed the packet filter rules of the gate: ${differences.join("; ")}`,
+    message: `Another program changed Quorate's nftables rules: ${differences.join("; ")}`,
     facts: {
       remedy:
-        "They are loaded again automatically. Find out what deletes them (nft flush ruleset, a firewall's reload).",
+        "They are reloaded automatically. Find out what deletes them (nft flush ruleset, a firewall's reload).",
     },
   };
   pushReason(context, reason);

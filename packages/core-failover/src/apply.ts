@@ -182,8 +182,8 @@ function applyDone(context: FailoverContext, operation: FailoverOperation, relea
       facts.lost = false;
       if (again) facts.announce = { fromUs: nowUs, next: 0 };
       const message = again
-        ? `${step.ip.address} had been removed from ${step.ip.device} and was put back.`
-        : `${step.ip.address} was put on ${step.ip.device}.`;
+        ? `${step.ip.address} had been removed from ${step.ip.device} and was restored.`
+        : `${step.ip.address} was added to ${step.ip.device}.`;
       const { address, device } = step.ip;
       const reason: Reason = { code: again ? "REPAIRED" : "MASTER", message, facts: { address, device } };
       if (again) emitEvent(context, { name: "repaired", old: "removed", new: address, reason });
@@ -244,7 +244,7 @@ function applyDone(context: FailoverContext, operation: FailoverOperation, relea
     }
     case "relocate": {
       if (state.holding !== null) state.holding.relocated = true;
-      const message = "This node took over the role of master from another node.";
+      const message = "This node took over the master role from another node.";
       const reason: Reason = { code: "MOVED", message, facts: { term: step.term } };
       emitEvent(context, { name: "relocated", old: null, new: "moved here", reason });
       return;
@@ -318,7 +318,7 @@ function applyAddressSeen(
   if (was === "present" && isHeld) {
     facts.lost = true;
     const { address, device } = facts.ip;
-    context.recordReason("CHANGED_BY_OTHERS", `Somebody removed ${address} from ${device}.`);
+    context.recordReason("CHANGED_BY_OTHERS", `Another program removed ${address} from ${device}.`);
   }
 }
 
@@ -395,7 +395,7 @@ function applyFileSeen(context: FailoverContext, file: FileName, seen: FileState
   facts.seen = seen;
   if (isHeld && was?.kind === "ours" && seen.kind !== "ours") {
     facts.lost = true;
-    context.recordReason("CHANGED_BY_OTHERS", `Somebody changed the ${FILE_NAMES[file]}.`);
+    context.recordReason("CHANGED_BY_OTHERS", `Another program changed the ${FILE_NAMES[file]}.`);
   }
 }
 

@@ -112,7 +112,7 @@ function take(context: FailoverContext, input: FailoverInput): void {
       state.gate.open = "unknown";
       state.gate.readBackFor = null;
       const message =
-        "This host stalled for a while (suspended or paused). Another node may be master now, so the gate is closed at once.";
+        "This host was suspended or paused. Another node may be master now, so the gate is closed at once.";
       context.recordReason("LEASE_VOID", message, { jumpMs: Math.round(input.jumpUs / 1000) });
       return;
     }

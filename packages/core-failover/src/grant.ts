@@ -75,10 +75,7 @@ export function evaluateGrant(state: FailoverState, nowUs: number): Verdict {
     return release("NO_GRANT", message);
   }
   if (grant.stampUs <= state.voidUntilUs) {
-    return release(
-      "LEASE_VOID",
-      "This host stalled for a while (suspended or paused), so its earlier lease no longer counts.",
-    );
+    return release("LEASE_VOID", "This host was suspended or paused, so its earlier lease no longer counts.");
   }
   if (grant.close || compareGrantNames(grant, state.closed) <= 0) {
     return release("CLOSED", `The quorum-evaluator ended this mastership. ${grant.reason.message}`);

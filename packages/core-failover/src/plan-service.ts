@@ -65,7 +65,7 @@ function planWanted(context: FailoverContext, term: number): void {
   if (service.seen === "running") {
     if (service.startedAtUs === null) {
       service.startedAtUs = nowUs;
-      context.recordReason("ADOPTED", "The managed service was already running on this node and goes on.");
+      context.recordReason("ADOPTED", "The managed service was already running on this node and was kept.");
     }
     planReadiness(context);
     planHung(context);
@@ -127,7 +127,7 @@ function planHung(context: FailoverContext): void {
 /** A slow start is not a failure. It continues here unless another node can take over as master. */
 function noteSlowStart(context: FailoverContext, limitUs: number): void {
   context.state.service.slow = true;
-  const message = `The managed service has not answered within ${seconds(limitUs)} of its start (start_timeout). It goes on starting.`;
+  const message = `The managed service has not answered within ${seconds(limitUs)} of its start (start_timeout), and is still starting.`;
   const reason: Reason = { code: "SERVICE_SLOW", message, facts: { remedy: SLOW_START_REMEDY } };
   emitEvent(context, { name: "service_failed", old: "starting", new: "starting", reason });
 }
@@ -200,5 +200,5 @@ function forgetOldFailures(context: FailoverContext, verdict: Verdict): void {
       : service.failures.length === 0;
   if (!better) return;
   service.unable = false;
-  context.recordReason("SERVICE_RECOVERED", "The managed service counts as working on this node again.");
+  context.recordReason("SERVICE_RECOVERED", "The managed service has stopped failing on this node.");
 }

@@ -56,7 +56,7 @@ function eligibilityOf(state: FailoverState, verdict: Verdict, nowUs: number): E
   const load = failureOf(state, "gate", "load-gate");
   if (load !== undefined && state.gate.tables !== "intact") return failedWith(load.error);
   if (state.gate.loadedFor === "" && guardedIps(state).length > 0) {
-    return no("STARTING", "The packet filter rules of the gate have not been checked yet.");
+    return no("STARTING", "Quorate's nftables rules have not been checked yet.");
   }
   for (const { device } of state.config.clusterIps) {
     const carrier = state.carriers[device];
@@ -164,8 +164,8 @@ function problemsOf(
   if (state.gate.tables === "missing") {
     add(
       "TABLES_LOST",
-      "The packet filter rules of the gate are missing in the kernel.",
-      "They are loaded again automatically. Find out what deletes them.",
+      "Quorate's nftables rules are missing from the kernel.",
+      "They are reloaded automatically. Find out what deletes them.",
     );
   }
   for (const facts of sortedAddresses(state)) {
@@ -184,7 +184,7 @@ function problemsOf(
   }
   if (state.service.slow) add("SERVICE_SLOW", slowStart(state), SLOW_START_REMEDY);
   if (state.service.unable) {
-    const remedy = "Look at the service's own log. It is started again automatically, with growing pauses.";
+    const remedy = "Look at the service's own log. It is restarted automatically, with increasing delays.";
     add("SERVICE_FAILED", `The managed service does not work on this node: ${state.service.message}`, remedy);
   }
   for (const { error } of sortedValues(state.failedSteps)) {
@@ -199,7 +199,7 @@ function problemsOf(
     add(
       "GRANT_REFUSED",
       `The failover-actuator does not accept this node as master of term ${term} (generation ${generation}), because it knows a newer one: term ${known?.term ?? 0} (generation ${known?.generation ?? 0}).`,
-      "After a lost vote this passes automatically. If the run directory is from another cluster, remove failover-actuator.state there.",
+      "If the node had lost its stored votes, this clears automatically. If the run directory is from another cluster, remove failover-actuator.state there.",
     );
   }
   if (verdict.kind !== "pending" && !verdict.armed) {

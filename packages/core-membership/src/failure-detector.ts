@@ -100,7 +100,7 @@ function joined(peer: PeerRecord, rings: readonly number[]): Verdict {
     state: "joined",
     reason: {
       code: "heard-both-ways",
-      message: `Node ${peer.node} and this node hear each other on ring ${rings.join(" and ")}.`,
+      message: `Node ${peer.node} and this node exchange heartbeats on ring ${rings.join(" and ")}.`,
       facts: { node: peer.node, rings: rings.join(","), ...flapFacts(peer) },
     },
   };
@@ -111,7 +111,7 @@ function awaited(peer: PeerRecord): Verdict {
     state: "suspect",
     reason: {
       code: "not-heard-yet",
-      message: `Node ${peer.node} has not been heard yet.`,
+      message: `Node ${peer.node} has not sent a heartbeat yet.`,
       facts: { node: peer.node },
     },
   };
@@ -120,7 +120,7 @@ function awaited(peer: PeerRecord): Verdict {
 function neverHeard(state: MembershipState, peer: PeerRecord, nowUs: number): Verdict {
   return {
     state: "failed",
-    reason: withHints(state, peer, nowUs, "never-heard", `Node ${peer.node} was never heard.`, {}),
+    reason: withHints(state, peer, nowUs, "never-heard", `Node ${peer.node} has never sent a heartbeat.`, {}),
   };
 }
 
@@ -147,7 +147,7 @@ function unheard(peer: PeerRecord, unheardUs: number): Verdict {
     state: "one-way",
     reason: {
       code: "not-heard-by-peer",
-      message: `Node ${peer.node} is heard, but does not hear this node. Check the firewall there and the network in that direction.`,
+      message: `Node ${peer.node} sends heartbeats, but does not receive those of this node. Check the firewall there and the network in that direction.`,
       facts: { node: peer.node, unheardMs: ms(unheardUs), ...flapFacts(peer) },
     },
   };
@@ -158,7 +158,7 @@ function unanswered(peer: PeerRecord): Verdict {
     state: "suspect",
     reason: {
       code: "answer-missing",
-      message: `Node ${peer.node} is heard, but does not confirm that it hears this node.`,
+      message: `Node ${peer.node} has stopped acknowledging this node's heartbeats.`,
       facts: { node: peer.node },
     },
   };
@@ -208,20 +208,20 @@ function withHints(
   if (refused !== null && nowUs - refused.atUs <= 10 * state.config.timing.tokenUs) {
     return {
       code,
-      message: `${message} Packets that claim to come from it are refused: ${refused.code}.`,
+      message: `${message} Packets with its node id are rejected: ${refused.code}.`,
       facts: { ...facts, node: peer.node, refused: refused.code },
     };
   }
   const observers = heardBy(state, peer.node, nowUs);
   const here = hearsNobody(state, nowUs)
-    ? `${message} No other node is heard either: check this node's firewall, cable and switch port.`
+    ? `${message} No other node is reachable either: check this node's firewall, cable and switch port.`
     : message;
   return {
     code,
     message:
       observers.length === 0
         ? here
-        : `${message} It is still heard by ${observers.length > 1 ? "nodes" : "node"} ${observers.join(", ")}.`,
+        : `${message} Its heartbeats still reach ${observers.length > 1 ? "nodes" : "node"} ${observers.join(", ")}.`,
     facts: { ...facts, node: peer.node, ...(observers.length > 0 ? { heardBy: observers.join(",") } : {}) },
   };
 }

@@ -173,7 +173,7 @@ function onTick(context: StepContext): void {
     context.reasons.push({
       code: "own-loop-late",
       message:
-        "Quorate could not run for a moment on this host (busy or paused). Silence of other nodes in that time is not counted.",
+        "Quorate stalled briefly on this host (busy or paused). Heartbeats missed in that time do not count against other nodes.",
       facts: {
         lateMs: Math.round(lateUs / 1000),
         patience: Math.round(health.timeoutMultiplier * 100) / 100,
@@ -240,7 +240,7 @@ function newPeerRecord(state: MembershipState, node: NodeId, nowUs: number): Pee
     node,
     state: "suspect",
     sinceUs: nowUs,
-    reason: { code: "not-heard-yet", message: `Node ${node} has not been heard yet.`, facts: { node } },
+    reason: { code: "not-heard-yet", message: `Node ${node} has not sent a heartbeat yet.`, facts: { node } },
     watched: { atUs: nowUs, blindUs: state.health.blindUs },
     notJoinedSinceUs: nowUs,
     incarnation: null,
@@ -310,9 +310,9 @@ function linkReason(peer: PeerRecord, { ring, hears, heard, isOneWay }: LinkVerd
   if (isOneWay)
     return reasonOf(
       "link-not-heard-by-peer",
-      `Node ${node} is heard on ring ${ring}, but does not hear this node there.`,
+      `Node ${node} sends heartbeats on ring ${ring}, but does not receive those of this node there.`,
     );
-  return reasonOf("link-silent", `Node ${node} is not heard on ring ${ring}.`);
+  return reasonOf("link-silent", `Node ${node} is unreachable on ring ${ring}.`);
 }
 
 function evaluateState({ state, nowUs, effects, reasons }: StepContext, peer: PeerRecord): PeerRecord {

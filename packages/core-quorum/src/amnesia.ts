@@ -30,7 +30,7 @@ export function considerReadmission(state: QuorumState, voterState: VoterState):
   updateDurable(state, { amnesic: false, amnesicSinceVersion: null });
   return {
     code: "READMITTED",
-    message: `This node has its vote back. It had lost its stored votes, and the others have committed version ${committed.version} of the configuration without it.`,
+    message: `This node may vote again. It had lost its stored votes, and the others have committed version ${committed.version} of the configuration without it.`,
     facts: { version: committed.version, term: durable.term },
   };
 }

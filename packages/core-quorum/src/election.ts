@@ -50,7 +50,11 @@ export function ownEligibility(state: QuorumState, nowUs: number): VoterState["a
   if (report === null)
     return { ok: false, code: "NO_ACTUATOR", message: "The failover-actuator has not reported yet." };
   if (nowUs - report.stampUs > promiseTiming(state).tokenUs) {
-    return { ok: false, code: "NO_ACTUATOR", message: "The failover-actuator has not reported for a token." };
+    return {
+      ok: false,
+      code: "NO_ACTUATOR",
+      message: "The failover-actuator has not reported within the token timeout.",
+    };
   }
   if (report.able.ok && isConfigStoreBehind(state)) {
     const message = `The disk of this node has lost version ${state.durable.stored.version} of the configuration. Until the node has fetched it again, it cannot change the configuration.`;
@@ -116,7 +120,7 @@ function findStandBlocker(state: QuorumState, nowUs: number): ReceivedReason | n
   if (!mayVote(state, nowUs))
     return blockedBy(
       "SILENT",
-      "This node does not vote yet: votes from before its start may still count, or its stored votes are lost.",
+      "This node may not vote yet: it has just started, or it has lost its stored votes.",
     );
   if (own === undefined) return blockedBy("NOT_LISTED", "This node is not in the node list.");
   if (own.prio === 0) return blockedBy("PRIO_ZERO", "A node with prio 0 votes, but never becomes master.");
@@ -146,7 +150,7 @@ function findStandBlocker(state: QuorumState, nowUs: number): ReceivedReason | n
   if (nowUs < state.standNotBeforeUs && namedSuccessor(state) !== durable.node)
     return blockedBy(
       "WAITING",
-      "This node waits a moment, because it has just lost an election or given up the role of master.",
+      "This node delays its candidacy, because it has just lost an election or given up the master role.",
     );
   const present = (node: NodeId) => node === durable.node || freshPeer(state, node, nowUs) !== null;
   const joined = (node: NodeId) =>
@@ -155,7 +159,7 @@ function findStandBlocker(state: QuorumState, nowUs: number): ReceivedReason | n
     const { present: votes, quorum } = countVotes(electoratesOf(state), joined);
     return blockedBy(
       "NO_QUORUM",
-      `Votes within reach: ${votes}, needed: ${quorum}. A node that has lost its stored votes has none.${whyNotAlone(state)}`,
+      `Reachable votes: ${votes}, needed: ${quorum}. A node that has lost its stored votes has none.${whyNotAlone(state)}`,
     );
   }
   const notNewer = (node: NodeId) => {

@@ -66,8 +66,8 @@ export function evaluateFences(state: QuorumState, nowUs: number): Reason[] {
     reasons.push({
       code: "NODE_FENCED",
       message: fencing.ownReport
-        ? `Node ${node} is fenced: it reported that it was removed and serves nothing any more.`
-        : `Node ${node} is fenced: its last lease has certainly expired.`,
+        ? `Node ${node} is fenced: it confirmed its removal and has stopped serving.`
+        : `Node ${node} is fenced: its lease has expired.`,
       facts: { node, ownReport: fencing.ownReport },
     });
   }

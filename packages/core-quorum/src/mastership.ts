@@ -179,7 +179,7 @@ function raiseTermAbove(
   state.candidacy = { term, sinceUs: nowUs };
   return {
     code: "TERM_LIFTED",
-    message: `${why}, so this master goes on in term ${term}.`,
+    message: `${why}, so this master continues in term ${term}.`,
     facts: { node, term },
   };
 }
@@ -248,7 +248,7 @@ function release(state: QuorumState, nowUs: number, how: string): Reason {
   state.standNotBeforeUs = nowUs + RELEASE_WAIT_TOKENS * promiseTiming(state).tokenUs;
   return {
     code: "RELEASED",
-    message: `This node gave up the role of master of term ${term}${successor === null ? "" : ` to node ${successor}`}. ${how}`,
+    message: `This node gave up the master role of term ${term}${successor === null ? "" : ` to node ${successor}`}. ${how}`,
     facts: { term, successor },
   };
 }
@@ -329,7 +329,7 @@ export function orderHandover(
 ): Reason | null {
   if (state.wonTerm === null) return { code: "NOT_MASTER", message: "This node is not the master." };
   if (state.wonTerm !== state.durable.term) {
-    return { code: "BUSY", message: "The master is busy for a moment. Try again." };
+    return { code: "BUSY", message: "The master is busy. Try again." };
   }
   if (votersEntry(state.durable.voters, target) === undefined)
     return { code: "NODE_UNKNOWN", message: `Node ${target} is not in the node list.` };
@@ -344,7 +344,7 @@ export function orderHandover(
       message: `Node ${target} cannot take over now${able !== undefined && !able.ok ? `: ${able.message}` : ": it is not joined, is not a member of the cluster, lacks the current configuration, or has priority 0."}`,
     };
   }
-  const message = `An operator ordered that node ${target} becomes master.`;
+  const message = `An operator requested a handover of the master role to node ${target}.`;
   startClosing(state, target, issuedBy({ code: "MOVE_ORDERED", message, facts: { node: target } }, by));
   return null;
 }

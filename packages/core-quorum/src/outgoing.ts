@@ -182,15 +182,15 @@ export function roleReason(state: QuorumState, nowUs: number): ReceivedReason {
         return {
           code: "AMNESIC",
           message:
-            "This node has lost its stored votes. It has no vote until a master that was elected without it takes it back.",
+            "This node has lost its stored votes. It has no vote until a master that was elected without it readmits it.",
         };
       if (durable.out)
         return {
           code: "OUT",
-          message: "This node was removed from the cluster, and the master has not taken it back yet.",
+          message: "This node was removed from the cluster, and the master has not readmitted it yet.",
         };
       if (state.wonTerm !== null) return lapsed(state.wonTerm);
-      return withStandBlocker(state, "NO_LEASE", "No quorum has confirmed this node lately.");
+      return withStandBlocker(state, "NO_LEASE", "This node has no lease from a quorum.");
   }
 }
 
@@ -286,7 +286,7 @@ function problems(state: QuorumState, nowUs: number): ReceivedReason[] {
   if (durable.amnesic)
     add({
       code: "AMNESIC",
-      message: "This node has lost its stored votes. It has no vote until the master takes it back.",
+      message: "This node has lost its stored votes. It has no vote until the master readmits it.",
     });
   if (state.forkedWith !== null) {
     add({
@@ -330,7 +330,8 @@ function problems(state: QuorumState, nowUs: number): ReceivedReason[] {
   if (!mayVote(state, nowUs))
     add({
       code: "SILENT",
-      message: "This node does not vote yet: votes from before its start may still count.",
+      message:
+        "This node may not vote yet: it has just started, and a vote that it cast before may still be valid.",
     });
   return list;
 }

@@ -27,7 +27,7 @@ export function considerProof(state: QuorumState, nowUs: number, drainedUs: numb
   const seconds = (silentUs / 1_000_000).toFixed(1);
   return {
     code: "POWER_CUT_ORDERED",
-    message: `Node ${other.node} has been silent for ${seconds} s. It is being switched off, so that this host can go on alone.`,
+    message: `Node ${other.node} has been silent for ${seconds} s. It is being switched off, so that this host can continue alone.`,
     facts: { node: other.node, silentUs },
   };
 }

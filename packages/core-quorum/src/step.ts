@@ -139,7 +139,7 @@ export function stepQuorum(
       note(reasons, {
         code: "HOST_WAS_SUSPENDED",
         message:
-          "This host stalled for a while (suspended or paused). Another node may be master now, so this one stops serving until it is confirmed again.",
+          "This host was suspended or paused. Another node may be master now, so this one stops serving until a quorum renews its lease.",
         facts: { pauseMs: Math.round(input.jumpUs / 1000) },
       });
       break;

@@ -89,7 +89,7 @@ function decideAlone(state: QuorumState, node: NodeId, why: string): Reason {
   state.proveOff = null;
   return {
     code: "DECIDES_ALONE",
-    message: `Node ${node} ${why}. Until it is back, this node decides alone.`,
+    message: `Node ${node} ${why}. Until it is back, this node has a quorum on its own.`,
     facts: { node },
   };
 }

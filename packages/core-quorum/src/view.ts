@@ -45,7 +45,7 @@ function takeView(state: QuorumState, view: View): Reason | null {
   const count = view.members.length === 1 ? "1 member" : `${view.members.length} members`;
   const isRebooted = out && entry !== undefined;
   const without = isRebooted
-    ? "; this node has rebooted and has to be taken back first"
+    ? "; this node has rebooted and must be readmitted first"
     : "; this node is not one of them";
   return {
     code: out ? "VIEW_ADOPTED_OUT" : "VIEW_ADOPTED",
@@ -102,7 +102,7 @@ export function reviseView(state: QuorumState, nowUs: number, drainedUs: number)
     members.push({ node, bootId });
     reasons.push({
       code: "NODE_READMITTED",
-      message: `Node ${node} is a member again: it runs nothing that now runs elsewhere, and has been joined for long enough.`,
+      message: `Node ${node} is a member again: its connection is stable, and it runs nothing that has moved elsewhere.`,
       facts: { node },
     });
   }
@@ -138,13 +138,17 @@ function removalReason(state: QuorumState, member: ViewMember, readUntilUs: numb
       ? null
       : {
           code: "NODE_REBOOTED",
-          message: `Node ${node} (this one) has rebooted since it was a member.`,
+          message: `Node ${node} (this one) has rebooted since it joined the cluster.`,
           facts,
         };
   }
   const peer = state.peers.get(node);
   if (peer !== undefined && member.bootId !== null && peer.ballot.name.bootId !== member.bootId) {
-    return { code: "NODE_REBOOTED", message: `Node ${node} has rebooted since it was a member.`, facts };
+    return {
+      code: "NODE_REBOOTED",
+      message: `Node ${node} has rebooted since it joined the cluster.`,
+      facts,
+    };
   }
   if (peer?.ballot.leaving === true)
     return { code: "NODE_LEAVES", message: `Node ${node} is being stopped and leaves the cluster.`, facts };
@@ -156,13 +160,17 @@ function removalReason(state: QuorumState, member: ViewMember, readUntilUs: numb
   if (readUntilUs - silentSinceUs >= timeoutUs) {
     return {
       code: "NODE_SILENT",
-      message: `Node ${node} has not been heard for a token.`,
+      message: `Node ${node} has sent no heartbeat within the token timeout.`,
       facts: { node, silentUs: readUntilUs - silentSinceUs },
     };
   }
   const membership = state.peerStates.get(node);
   if (membership?.state === "one-way" && readUntilUs - membership.sinceUs >= timeoutUs) {
-    return { code: "NODE_ONE_WAY", message: `Node ${node} is heard, but does not hear this node.`, facts };
+    return {
+      code: "NODE_ONE_WAY",
+      message: `Node ${node} sends heartbeats, but does not receive those of this node.`,
+      facts,
+    };
   }
   if (membership?.state === "left")
     return { code: "NODE_LEFT", message: `Node ${node} has left the cluster.`, facts };

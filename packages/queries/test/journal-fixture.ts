@@ -80,7 +80,7 @@ export const MASTER: JournalEntry[] = [
   [1001, Q, "MASTER_KNOWN", "Node 4 is master of term 1.", master(null, 4, 1)],
 ];
 export const LOST: JournalEntry[] = [
-  [61_000, Q, "NO_LEASE", "No quorum has confirmed this node lately.", role("master", "suspended", 1)],
+  [61_000, Q, "NO_LEASE", "This node has no lease from a quorum.", role("master", "suspended", 1)],
   [61_010, Q, "MASTER_UNKNOWN", "No master is known.", master(4, null, 1)],
 ];
 export const WON: JournalEntry[] = [

@@ -28,7 +28,7 @@ describe("why a VM", () => {
   it("was restarted: by what happened on its host, on whichever node the command runs", () => {
     const host = journal(2, [
       BEFORE,
-      [90_000, A, "VM_ENDED", "vm1 was killed by somebody, as with virsh destroy.", of("vm1")],
+      [90_000, A, "VM_ENDED", "vm1 was killed outside Quorate, for example by virsh destroy.", of("vm1")],
       [91_500, A, "VM_REACHABLE", "vm1 is connected to its network and storage here.", of("vm1")],
     ]);
     const master = journal(4, [[91_000, A, "VM_PLACED", "vm1 is to run on node 2.", of("vm1", { node: 2 })]]);
@@ -43,7 +43,7 @@ describe("why a VM", () => {
         61_010,
         A,
         "VM_OWNER_NOT_FENCED",
-        "vm1 waits: node 2 is gone and not fenced yet.",
+        "vm1 waits: node 2 is unreachable and not fenced yet.",
         of("vm1", { node: 2 }),
       ],
       [61_030, A, "VM_PLACED", "vm1 is to run on node 8.", of("vm1", { node: 8 })],
@@ -90,7 +90,7 @@ describe("why a VM", () => {
       80_000,
       A,
       "STORAGE_BACK",
-      "Storage s answers this host again.",
+      "Storage s is reachable from this host again.",
       { facts: { storage: "s" } },
     ];
     expect(why(journal(4, []), journal(2, [BEFORE, gone, back]))).toMatchObject({

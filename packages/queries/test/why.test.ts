@@ -154,7 +154,7 @@ describe("quorate why", () => {
       62_010,
       S,
       "process_ended",
-      "membership (pid 7) had ended (killed by SIGKILL) and was started again (pid 9).",
+      "membership (pid 7) had exited (killed by SIGKILL) and was restarted (pid 9).",
       { event: "node.process_restarted", old: 7, new: 9, facts: { process: "membership" } },
     ];
     const exit: JournalEntry = [
@@ -231,7 +231,7 @@ it.each([
   const order = { facts: { node: 2, term: 1 } };
   const entries: JournalEntry[] = [
     ...MASTER,
-    [60_000, Q, "MOVE_ORDERED", "An operator ordered that node 2 becomes master.", order],
+    [60_000, Q, "MOVE_ORDERED", "An operator requested a handover of the master role to node 2.", order],
     [60_500, Q, "MASTER_KNOWN", `Node ${leader} is master of term 2.`, master(4, leader, 2)],
   ];
   const rows = rowsOf(decisions(entries));
@@ -245,7 +245,13 @@ describe("why a VM is where it is", () => {
     ...MASTER,
     [10_000, A, "VM_PLACED", "web is given to node 2: …", { facts: { vm: "web", node: 2 } }],
     [11_000, A, "VM_PLACED", "db is given to node 8: …", { facts: { vm: "db", node: 8 } }],
-    [200_000, A, "VM_MOVING", "web is live-migrated from node 2 to node 8.", { facts: { vm: "web", to: 8 } }],
+    [
+      200_000,
+      A,
+      "VM_MOVING",
+      "web is being live-migrated from node 2 to node 8.",
+      { facts: { vm: "web", to: 8 } },
+    ],
     [201_000, A, "VM_MOVE_FAILED", "The move of web … was broken off: no room.", { facts: { vm: "web" } }],
     [300_000, A, "WATCHDOG_STARVES", "The watchdog is not fed any more …", { facts: { vms: "db raw" } }],
   ];

@@ -88,7 +88,7 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
   if (revision.refused !== null) warnings.push(`${revision.refused.message} ${revision.refused.hint}`);
   if (!existsSync(join(options.stateDir, "evaluator.json"))) {
     warnings.push(
-      "evaluator.json is missing: the node has no vote until a master that was elected without it takes it back.",
+      "evaluator.json is missing: the node has no vote until a master that was elected without it readmits it.",
     );
   }
   const { config } = parseConfiguration(decodeText(revision.bytes), runningConf);

@@ -75,12 +75,12 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
             return;
           }
           const how = ends.get(name) ?? "ended";
-          const message = `${name} (pid ${previous}) had ended (${how}) and was started again (pid ${identity.pid}).`;
+          const message = `${name} (pid ${previous}) had exited (${how}) and was restarted (pid ${identity.pid}).`;
           const reason: Reason = { code: "process_ended", message };
           events.publish("node", "process_restarted", { old: previous, new: identity.pid, reason, facts });
         },
         adopted(name, { pid }) {
-          const message = `${name} (pid ${pid}) was already running and goes on.`;
+          const message = `${name} (pid ${pid}) was already running and was kept.`;
           const reason: Reason = { code: "supervisor_restarted", message };
           events.publish("node", "process_adopted", { old: pid, new: pid, reason, facts: { process: name } });
         },
@@ -143,7 +143,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
     standbyControl.abort();
     // The missing pid file tells the next supervisor that this was a requested restart and not a crash.
     rmSync(pidFile, { force: true });
-    const message = `The supervisor of node ${node} is being restarted${ended}. All other processes run on.`;
+    const message = `The supervisor of node ${node} is being restarted${ended}. All other processes keep running.`;
     recordReason(issuedBy({ code: "restart_ordered", message }, request.issuer));
     decisions.close();
     clearInterval(poll);
@@ -189,7 +189,7 @@ function servedPort({ runDir, busPort }: NodeRunOptions, warnings: string[]): nu
 
 function startReason(alive: number, wasKilled: boolean, node: number, cluster: string): Reason {
   if (alive > 0 && !wasKilled) {
-    const message = `The supervisor of node ${node} of ${cluster} was started again; ${alive} processes ran on meanwhile.`;
+    const message = `The supervisor of node ${node} of ${cluster} was started again; ${alive} processes kept running meanwhile.`;
     return { code: "node_restart", message };
   }
   if (alive > 0) {
@@ -220,7 +220,7 @@ async function leave(
   } catch (error) {
     logger.warn(
       { error: (error as Error).message },
-      "could not leave cleanly; the other nodes will notice after a token",
+      "could not leave cleanly; the other nodes will notice after the token timeout",
     );
   }
 }

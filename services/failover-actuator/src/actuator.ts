@@ -73,7 +73,7 @@ export class Actuator {
       relocate: options.relocate,
       unexpected: (step: Step, error: unknown) => {
         const stack = error instanceof Error ? error.stack : String(error);
-        logger.error({ step: step.kind, stack }, "a step failed in a way that nobody expected");
+        logger.error({ step: step.kind, stack }, "an operation failed unexpectedly");
       },
     };
     this.#clock = new LoopClock(options.onTimerFired);
@@ -110,7 +110,7 @@ export class Actuator {
     );
     this.#listenToService();
     const logFailure = (what: string) => (error: unknown) =>
-      logger.warn({ error: String(error) }, `${what}; it is looked at by the clock instead`);
+      logger.warn({ error: String(error) }, `${what}; polling instead`);
     drivers.linkMonitor
       .start()
       .then(() => this.loop.input({ kind: "changed", what: "everything" }))
@@ -183,7 +183,7 @@ export class Actuator {
     const { drivers, logger } = this.#options;
     const old = this.#serviceDrivers;
     const logFailure = (error: unknown) =>
-      logger.warn({ error: String(error) }, "what the old configuration left could not be removed");
+      logger.warn({ error: String(error) }, "the remains of the old configuration could not be removed");
     this.#serviceDrivers = drivers.serviceDriversOf(this.#config);
     this.#listenToService();
     if (!sameService(before.managedService, this.#config.managedService) && old.service !== null) {

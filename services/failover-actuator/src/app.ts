@@ -207,7 +207,7 @@ async function untilRenewed({ loop }: Actuator, { subsystem }: VmSubsystemContro
 function readiness(bus: Bus, actuator: Actuator): HealthAnswer {
   const { report } = actuator.loop;
   if (!bus.connected) return { ok: false, message: "the local bus is away" };
-  if (report === null) return { ok: false, message: "nothing has been looked at yet" };
+  if (report === null) return { ok: false, message: "the host's state has not been read yet" };
   const facts = {
     gate: report.gate,
     address: report.address,

@@ -55,8 +55,8 @@ export function claimantOf({ address, mac }: Claim, nodes: ClusterConfig["nodes"
       node,
     });
   const silent = [...known.hosts].flatMap(([id, interfaces]) => (interfaces === null ? [id] : []));
-  const caveat = silent.length === 0 ? "" : ` Not asked, for it does not answer: node ${silent.join(", ")}.`;
-  return reasonOf(`${mac}, which answers for ${address}, is no host of this cluster.${caveat}`, {
+  const caveat = silent.length === 0 ? "" : ` Not checked, because unreachable: node ${silent.join(", ")}.`;
+  return reasonOf(`${mac}, which answers for ${address}, is not a host of this cluster.${caveat}`, {
     node: null,
     unasked: silent.length === 0 ? null : silent.join(","),
   });

@@ -19,7 +19,7 @@ export class AddressListener {
   constructor(paths: { runDir: string; keysDir: string }, console: ConsoleLoader, logger: Logger) {
     this.#runDir = paths.runDir;
     this.#certificate = new AddressCertificate(paths.keysDir, (problem) =>
-      logger.warn({ problem }, "a certificate cannot be shown as it is; its files are looked at again"),
+      logger.warn({ problem }, "a certificate cannot be served; its files will be read again"),
     );
     this.#console = console;
     this.#logger = logger;

@@ -81,11 +81,11 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
         problem === null
           ? {
               code: "DISK_ACCEPTED",
-              message: "The disk accepts the journal again. What had waited is written now.",
+              message: "The journal can be written again. The buffered entries have been saved.",
             }
           : {
               code: "DISK_REFUSED",
-              message: `The disk refuses the journal: ${problem}. New entries are kept in memory.`,
+              message: `The journal cannot be written: ${problem}. New entries are kept in memory.`,
               facts: { problem },
             },
       ),

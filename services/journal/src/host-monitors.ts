@@ -65,7 +65,7 @@ export class SupervisorWatch {
     this.#isReported = true;
     return {
       code: "SUPERVISOR_GONE",
-      message: `The supervisor (pid ${this.#pid}) has ended, but the node runs on. A process that ends now is not restarted until \`quorate node run\` is started again.`,
+      message: `The supervisor (pid ${this.#pid}) has exited, but the node keeps running. A process that exits now is not restarted until \`quorate node run\` is started again.`,
       facts: { pid: this.#pid },
     };
   }

@@ -66,7 +66,7 @@ export function loadDurableState(
   const { config, text } = running;
   const ref = { term: 0, version: config.configVersion, digest: revisionDigest(text) };
   const durable = amnesicState(config, ref, node);
-  const noVote = "This node has no vote until a master that was elected without it takes it back.";
+  const noVote = "This node has no vote until a master that was elected without it readmits it.";
   if (refused === null) {
     const message = `${path} is missing, and with it this node's stored votes. ${noVote}`;
     return { durable, lost: { code: "STATE_MISSING", message } };

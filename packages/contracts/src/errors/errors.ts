@@ -115,7 +115,7 @@ export const ERROR_TABLE = {
   NO_MEMORY: { exit: EXIT_CODES.error, meaning: "The host does not have enough memory for the VM." },
   MIGRATION_REFUSED: {
     exit: EXIT_CODES.error,
-    meaning: "A live migration failed; the VM runs on where it was.",
+    meaning: "A live migration failed; the VM keeps running on its current host.",
   },
   NODE_MAY_BE_ON: {
     exit: EXIT_CODES.error,
@@ -147,7 +147,7 @@ export const ERROR_TABLE = {
   JOURNAL_UNREADABLE: { exit: EXIT_CODES.error, meaning: "The node's journal cannot be read." },
   NOTHING_KNOWN: {
     exit: EXIT_CODES.noSuchThing,
-    meaning: "The journal of this node has nothing about that.",
+    meaning: "No reachable host has a record of that.",
   },
   SCENARIO_UNKNOWN: { exit: EXIT_CODES.noSuchThing, meaning: "The simulator has no scenario of that name." },
   SCENARIO_INVALID: {

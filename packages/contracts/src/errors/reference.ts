@@ -52,7 +52,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   MESSAGE_INVALID:
     "Check that all nodes run the same version. A file in the run directory is written again at the next start.",
   NOT_MASTER:
-    "Wait for the election (2 s by default), then try again. If there is still no master: `quorate status`.",
+    "Wait for the election (about two token timeouts), then try again. If there is still no master: `quorate status`.",
   NOT_QUORATE: "Bring back enough nodes; `quorate status` lists those that are missing.",
   UNSAFE: "Do first what the message says. Use `--force`, where it exists, only if you are sure.",
   MACHINES_OFF: "Add the section: `quorate config apply FILE` with `machines { }`.",
@@ -82,7 +82,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   JOURNAL_MISSING: "Start the node once, or name its state directory with `--state-dir`.",
   JOURNAL_UNREADABLE: "Run the command as root. The message contains SQLite's own error.",
   NOTHING_KNOWN:
-    "Ask another node, because each keeps only its own journal. `quorate log` shows what this one has.",
+    "Check the name or the time. `quorate incident` lists what the reachable hosts have recorded.",
   SCENARIO_UNKNOWN: "The message lists similar names.",
   SCENARIO_INVALID: "Correct the file at the place named.",
   LOGIN_REFUSED: "Run `quorate console` on the host, and open the link that it prints.",

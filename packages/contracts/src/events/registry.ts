@@ -152,7 +152,7 @@ export const EVENTS = {
       facts: {},
     })),
     amnesia_found: event(
-      "This node's stored votes are missing or damaged: it has no vote until the master takes it back.",
+      "This node's stored votes are missing or damaged: it has no vote until the master readmits it.",
       () => ({
         old: nothing,
         new: z.literal("amnesic"),

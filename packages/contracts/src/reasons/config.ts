@@ -46,7 +46,7 @@ export const CONFIG_DECISIONS = {
   RESTAMPED: {
     weight: "detail",
     rule: "A new master first has the newest configuration stored by a quorum again. Until then no change is accepted.",
-    otherwise: "If the same master had gone on, that would not have been necessary.",
+    otherwise: "If the same master had continued, that would not have been necessary.",
   },
   REPAIRED: {
     weight: "notable",

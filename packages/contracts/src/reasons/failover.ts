@@ -26,7 +26,7 @@ export const FAILOVER_DECISIONS = {
   CLOSE_ORDERED: {
     weight: "notable",
     rule: "When the master role is handed over, the cluster address is closed on the old master and stays closed there until it wins a new election.",
-    otherwise: "Without a hand-over the address would have stayed open.",
+    otherwise: "Without a handover the address would have stayed open.",
   },
   CLOSED: {
     weight: "notable",
@@ -40,7 +40,7 @@ export const FAILOVER_DECISIONS = {
   },
   NO_GRANT: {
     weight: "notable",
-    rule: "After a start, failover-actuator takes down the cluster address and the service that it finds if nobody confirms within a token (1 s by default) that this host is master.",
+    rule: "After a start, failover-actuator takes down the cluster address and the service that it finds if nobody confirms within a token that this host is master.",
     otherwise: "If quorum-evaluator had confirmed it in time, the address and the service would have stayed.",
   },
   STOPPING: {
@@ -81,12 +81,12 @@ export const FAILOVER_DECISIONS = {
   },
   CHANGED_BY_OTHERS: {
     weight: "important",
-    rule: "Another program changed something that Quorate manages, so it is put right.",
+    rule: "Another program changed something that Quorate manages, so it is repaired.",
     otherwise: "If nothing had been changed, nothing would have been repaired.",
   },
   REPAIRED: {
     weight: "important",
-    rule: "What another program changes or removes is put right, as often as necessary.",
+    rule: "What another program changes or removes is repaired, as often as necessary.",
     otherwise: "If nothing had been changed, nothing would have been repaired.",
   },
   NOT_WANTED: {
@@ -133,7 +133,7 @@ export const FAILOVER_DECISIONS = {
   },
   WITNESS_SILENT: {
     weight: "important",
-    rule: "A host cannot serve an address whose witness has not answered it for a token (1 s by default). A master is given half a token more.",
+    rule: "A host cannot serve an address whose witness has not answered it for a token. A master is given half a token more.",
     otherwise: "If the witness had answered by ARP or NDP, the host could have served.",
   },
   NO_CARRIER: {
@@ -160,7 +160,7 @@ export const FAILOVER_DECISIONS = {
   STARTING: {
     weight: "detail",
     rule: "A node that has just started and has not checked itself yet does not count as unable to serve.",
-    otherwise: "After its first check it counts as what the check found.",
+    otherwise: "After its first check it is eligible or not, as the check finds.",
   },
   MOVED: {
     weight: "notable",
@@ -204,7 +204,7 @@ export const FAILOVER_DECISIONS = {
   },
   SERVICE_SLOW: {
     weight: "important",
-    rule: "A managed service that has not answered within `start_timeout` goes on starting. Another node is tried if one can serve, each with twice the time of the one before.",
+    rule: "A managed service that has not answered within `start_timeout` is left to finish starting. Another node is tried if one can serve, each with twice the time of the one before.",
     otherwise:
       "If it had answered on its ports in time, or `start_timeout` were longer, no other node would have been tried.",
   },
@@ -232,6 +232,6 @@ export const FAILOVER_DECISIONS = {
   BRIDGE_FILTERED: {
     weight: "important",
     rule: "A host whose packet filter drops IPv4 traffic between the ports of a bridge reports that, because VMs on that bridge have no network there.",
-    otherwise: "It would not if bridged traffic bypassed the filter, or if a rule accepted it.",
+    otherwise: "Nothing would be reported if bridged traffic bypassed the filter, or if a rule accepted it.",
   },
 } as const satisfies DecisionTable;

@@ -5,17 +5,16 @@ export const MEMBERSHIP_DECISIONS = {
   "heard-both-ways": {
     weight: "notable",
     rule: "A node is joined while at least one link to it works in both directions.",
-    otherwise:
-      "If one direction had been silent for 0.6 tokens (0.6 s by default), the node would not count as joined.",
+    otherwise: "If one direction had been silent for 0.6 tokens, the node would not count as joined.",
   },
   "not-heard-yet": {
     weight: "detail",
-    rule: "A node that has not been heard since this process started is suspect, for one token (1 s by default) at most.",
+    rule: "A node that has not been heard since this process started is suspect, for one token at most.",
     otherwise: "One heartbeat from that node would have made it joined.",
   },
   "heartbeats-missing": {
     weight: "detail",
-    rule: "A node whose heartbeats are missing is suspect when no link has worked in both directions for 0.6 tokens (0.6 s by default). It is not removed for that.",
+    rule: "A node whose heartbeats are missing is suspect when no link has worked in both directions for 0.6 tokens. It is not removed for that.",
     otherwise: "If one heartbeat had arrived in time, the node would not have become suspect.",
   },
   "answer-missing": {
@@ -25,7 +24,7 @@ export const MEMBERSHIP_DECISIONS = {
   },
   silent: {
     weight: "notable",
-    rule: "A node has failed when nothing has been heard from it on any link for a token (1 s by default). From outside, a dead host and a dead network look the same.",
+    rule: "A node has failed when nothing has been heard from it on any link for a token. From outside, a dead host and a dead network look the same.",
     otherwise: "If one valid heartbeat had arrived in time, the node would not have counted as failed.",
   },
   KEY_INVALID: {
@@ -35,33 +34,32 @@ export const MEMBERSHIP_DECISIONS = {
   },
   "never-heard": {
     weight: "notable",
-    rule: "A node has failed when nothing has been heard from it for a token (1 s by default) since this process started.",
+    rule: "A node has failed when nothing has been heard from it for a token since this process started.",
     otherwise: "If one valid heartbeat had arrived in time, the node would not have counted as failed.",
   },
   "not-heard-by-peer": {
     weight: "notable",
-    rule: "A node that is heard, but reports for a token (1 s by default) that it does not hear this one, is one-way: packets from here to there are lost.",
+    rule: "A node that is heard, but reports for a token that it does not hear this one, has a one-way link: packets from here to there are lost.",
     otherwise: "If it had confirmed one recent heartbeat of this node, it would have stayed joined.",
   },
   goodbye: {
     weight: "notable",
     rule: "A node that leaves cleanly tells the others, and they do not wait for it.",
-    otherwise: "If it had crashed instead, the others would have waited for a token (1 s by default).",
+    otherwise: "If it had crashed instead, the others would have waited for a token.",
   },
   "quiet-stop": {
     weight: "detail",
-    rule: "Only this process stops and the node goes on, so the other nodes are not notified that it leaves.",
+    rule: "Only this process stops and the node keeps running, so the other nodes are not notified that it leaves.",
     otherwise: "If the whole node had been stopped, the others would have been notified.",
   },
   "link-both-ways": {
     weight: "detail",
     rule: "A link is up while packets pass in both directions.",
-    otherwise:
-      "If one direction had been silent for half a token (0.5 s by default), the link would not count as up.",
+    otherwise: "If one direction had been silent for half a token, the link would not count as up.",
   },
   "link-silent": {
     weight: "detail",
-    rule: "A link on which the other node's heartbeats are missing is down when it has not worked in both directions for 0.6 tokens (0.6 s by default).",
+    rule: "A link on which the other node's heartbeats are missing is down when it has not worked in both directions for 0.6 tokens.",
     otherwise: "If one heartbeat had arrived on this ring in time, the link would have stayed up.",
   },
   "link-not-heard-by-peer": {
@@ -72,7 +70,7 @@ export const MEMBERSHIP_DECISIONS = {
   "network-parted": {
     weight: "notable",
     headline: 50,
-    rule: "Hosts count as cut off from each other on the network of the cluster address when they have not heard each other there for 1.3 tokens (1.3 s by default).",
+    rule: "Hosts count as cut off from each other on the network of the cluster address when they have not heard each other there for 1.3 tokens.",
     otherwise: "If heartbeats had passed there in both directions, the hosts would not count as cut off.",
   },
   "network-whole": {
@@ -83,7 +81,7 @@ export const MEMBERSHIP_DECISIONS = {
   "link-lossy": {
     weight: "notable",
     headline: 48,
-    rule: "A link that loses packets stays up while some arrive in time. Heartbeats are sent more often, and this node waits longer before it takes another for failed.",
+    rule: "A link that loses packets stays up while some arrive in time. Heartbeats are sent more often, and this node waits longer before it declares another one failed.",
     otherwise: "If fewer than one packet in twenty had been lost, the link would not have been reported.",
   },
   "link-clean": {
@@ -99,7 +97,7 @@ export const MEMBERSHIP_DECISIONS = {
   "own-loop-on-time": {
     weight: "detail",
     rule: "When a process runs on time again, it soon waits no longer than usual for the other nodes (after 20 tokens at most).",
-    otherwise: "If it had been late again, it would have gone on waiting longer.",
+    otherwise: "If it had been late again, it would have kept the longer timeout.",
   },
   "datagrams-rejected": {
     weight: "notable",
@@ -115,7 +113,7 @@ export const MEMBERSHIP_DECISIONS = {
   },
   "incarnation-lifted": {
     weight: "detail",
-    rule: "Each start of a node has a higher number than the one before. If the other nodes remember a higher one than this node, it goes on from theirs.",
+    rule: "Each start of a node has a higher number than the one before. If the other nodes remember a higher one than this node, it continues from theirs.",
     otherwise:
       "If its state directory had been kept and its clock had not been set back, the number would have been right.",
   },

@@ -16,22 +16,22 @@ export const SUPERVISOR_DECISIONS = {
   restart_ordered: {
     weight: "important",
     rule: "A restart replaces the processes one by one: nothing is handed over or stopped for it.",
-    otherwise: "`systemctl stop quorate` would have been a clean stop, with a hand-over.",
+    otherwise: "`systemctl stop quorate` would have been a clean stop, with a handover.",
   },
   node_restart: {
     weight: "important",
     rule: "A new supervisor takes over the running processes. After a restart or an upgrade it replaces them one by one.",
-    otherwise: "Without a restart or an upgrade the old supervisor would have gone on.",
+    otherwise: "Without a restart or an upgrade the old supervisor would have continued.",
   },
   process_renewed: {
     weight: "notable",
     rule: "The new process loads while the old one still works, and takes over when the old one has certainly ended.",
-    otherwise: "Without a restart or an upgrade the old process would have gone on.",
+    otherwise: "Without a restart or an upgrade the old process would have continued.",
   },
   processes_renewed: {
     weight: "important",
     rule: "After a restart or an upgrade the processes are replaced one by one, as long as the node stays healthy.",
-    otherwise: "Without a restart or an upgrade the old processes would have gone on.",
+    otherwise: "Without a restart or an upgrade the old processes would have continued.",
   },
   renewal_ended: {
     weight: "important",
@@ -47,19 +47,19 @@ export const SUPERVISOR_DECISIONS = {
   },
   process_ended: {
     weight: "important",
-    rule: "A process that ends is started again at once, and with growing pauses if it keeps ending.",
-    otherwise: "If the process had not ended, nothing would have been started.",
+    rule: "A process that exits is restarted at once, and with increasing delays if it keeps exiting.",
+    otherwise: "If the process had not exited, it would not have been restarted.",
   },
   process_exit: {
     weight: "important",
     headline: 54,
-    rule: "A process that ends is started again at once, and with growing pauses if it keeps ending.",
-    otherwise: "If the process had not ended, nothing would have been started.",
+    rule: "A process that exits is restarted at once, and with increasing delays if it keeps exiting.",
+    otherwise: "If the process had not exited, it would not have been restarted.",
   },
   signal: {
     weight: "important",
     rule: "A clean stop: the node hands over the master role, leaves the cluster, tells the other nodes and ends.",
-    otherwise: "If nobody had stopped the node, it would have gone on.",
+    otherwise: "If nobody had stopped the node, it would have continued.",
   },
 } as const satisfies DecisionTable;
 
@@ -77,7 +77,7 @@ export const JOURNAL_DECISIONS = {
   JOURNAL_SET_ASIDE: {
     weight: "important",
     headline: 52,
-    rule: "A journal that cannot be read is set aside and a new one begun, because the node must go on.",
+    rule: "A journal that cannot be read is set aside and a new one begun, because the node must keep running.",
     otherwise: "If the file had been intact, the node would have kept its history.",
   },
   DECISIONS_LOST: {
@@ -118,12 +118,12 @@ export const JOURNAL_DECISIONS = {
   DISK_HAS_ROOM: {
     weight: "notable",
     rule: "The disk has free space again. What waited for it is written, and nothing has to be restarted.",
-    otherwise: "If the disk were still full, it would go on waiting.",
+    otherwise: "If the disk were still full, it would still be waiting.",
   },
   SUPERVISOR_GONE: {
     weight: "important",
     headline: 58,
-    rule: "The processes run on without their supervisor, but one that ends now is not started again until there is a new supervisor.",
+    rule: "The processes keep running without their supervisor, but one that ends now is not started again until there is a new supervisor.",
     otherwise:
       "If the supervisor had not ended, or systemd had started it again, nothing would have been reported.",
   },
@@ -132,13 +132,13 @@ export const JOURNAL_DECISIONS = {
 export const SHARED_DECISIONS = {
   STATE_MISSING: {
     weight: "important",
-    rule: "A node without its state file may have voted and forgotten it, so it has no vote until the master takes it back.",
+    rule: "A node without its state file may have voted and forgotten it, so it has no vote until the master readmits it.",
     otherwise:
       "If the state directory had been kept, the node would have kept its vote. A node that is really new is set up with `quorate init`.",
   },
   STATE_CORRUPT: {
     weight: "important",
-    rule: "A state file with a wrong checksum is not used, and the node has no vote until the master takes it back.",
+    rule: "A state file with a wrong checksum is not used, and the node has no vote until the master readmits it.",
     otherwise:
       "If the disk had been intact, and nobody had edited or copied state files, the node would have kept its vote.",
   },
@@ -149,30 +149,30 @@ export const SHARED_DECISIONS = {
   },
   STATE_TORN: {
     weight: "important",
-    rule: "A state file that is cut off is not used, and the node has no vote until the master takes it back.",
+    rule: "A state file that is cut off is not used, and the node has no vote until the master readmits it.",
     otherwise: "If the disk had kept the whole file, the node would have kept its vote.",
   },
   STATE_FOREIGN: {
     weight: "important",
-    rule: "A state file of another version or of another node is not used, and the node has no vote until the master takes it back.",
+    rule: "A state file of another version or of another node is not used, and the node has no vote until the master readmits it.",
     otherwise: "If this version and this node had written the file, the node would have kept its vote.",
   },
   PROCESS_FROZEN: {
     weight: "important",
     headline: 56,
-    rule: "A process that stalled notices it when it runs again. In the meantime the kernel closes in time what this host may no longer serve.",
+    rule: "A process that stalled notices it when it runs again. If this host's lease expires meanwhile, the kernel closes its gates.",
     otherwise:
-      "If nobody had stopped the process, and the host had not been overloaded, it would have run on.",
+      "If nobody had stopped the process, and the host had not been overloaded, it would have kept running.",
   },
   PROCESS_STARVED: {
     weight: "important",
     headline: 51,
-    rule: "A process that got no CPU time notices it when it runs again. In the meantime the kernel closes in time what this host may no longer serve.",
-    otherwise: "If the host had had enough CPU time for Quorate, the process would have run on.",
+    rule: "A process that got no CPU time notices it when it runs again. If this host's lease expires meanwhile, the kernel closes its gates.",
+    otherwise: "If the host had had enough CPU time for Quorate, the process would have kept running.",
   },
   PROCESS_BUSY: {
     weight: "notable",
-    rule: "A process that is busy with one task does nothing else. In the meantime the kernel closes in time what this host may no longer serve.",
+    rule: "A process that is busy with one task does nothing else. If this host's lease expires meanwhile, the kernel closes its gates.",
     otherwise: "With less to do at once, the process would have answered in time. Please report this.",
   },
   BUS_AWAY: {
@@ -184,13 +184,13 @@ export const SHARED_DECISIONS = {
   BUS_BACK: {
     weight: "notable",
     rule: "The local nats-server answers again, so everything that is current is sent again.",
-    otherwise: "If it had stayed away, the processes of this host would still not reach each other.",
+    otherwise: "If it had stayed down, the processes of this host would still not reach each other.",
   },
   CRASHED: {
     weight: "important",
     headline: 57,
-    rule: "A process that finds an error in its own state ends instead of going on, and is started again.",
-    otherwise: "Without this bug the process would have gone on. Please report it.",
+    rule: "A process that finds an error in its own state ends instead of continuing, and is started again.",
+    otherwise: "Without this bug the process would have continued. Please report it.",
   },
   TOOL_FAILED: {
     weight: "important",

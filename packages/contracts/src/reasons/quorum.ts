@@ -5,8 +5,7 @@ export const QUORUM_DECISIONS = {
   STARTED: {
     weight: "detail",
     rule: "A process that restarts continues from what it had stored, and keeps to the votes that it had given.",
-    otherwise:
-      "After a reboot of the host, the node would first have stayed silent for a token (1 s by default).",
+    otherwise: "After a reboot of the host, the node would first have stayed silent for a token.",
   },
   ELECTED: {
     weight: "important",
@@ -22,12 +21,12 @@ export const QUORUM_DECISIONS = {
   },
   ELECTION_LOST: {
     weight: "notable",
-    rule: "A candidate that does not get more than half of all votes in time (0.3 s by default) gives up, and may try again after a short random wait.",
+    rule: "A candidate that does not get more than half of all votes in time gives up, and may try again after a short random wait.",
     otherwise: "If the missing votes had arrived in time, this node would have become master.",
   },
   VOTED: {
     weight: "detail",
-    rule: "A node votes only once in each election, only when the old master has been silent for a token (1 s by default) or has given up the role, and only for a node whose configuration is as new as its own. The vote is on disk before it is sent.",
+    rule: "A node votes only once in each election, only when the old master has been silent for a token or has given up the role, and only for a node whose configuration is as new as its own. The vote is on disk before it is sent.",
     otherwise:
       "If the old master had been heard in time, or this node had had a newer configuration, it would not have voted for that node.",
   },
@@ -39,20 +38,20 @@ export const QUORUM_DECISIONS = {
   },
   WITNESS_SET_BACK: {
     weight: "important",
-    rule: "A witness that knows less than it did before was restored from a snapshot. Its vote does not count until the master has brought it up to date.",
-    otherwise: "If the witness had not been restored from a snapshot, its vote would have gone on counting.",
+    rule: "A witness whose state has gone backwards was restored from a snapshot. Its vote does not count until the master has brought it up to date.",
+    otherwise: "If the witness had not been restored from a snapshot, its vote would still count.",
   },
   POWER_CUT_ORDERED: {
     weight: "important",
     headline: 63,
-    rule: "Of two hosts without a third vote, one has the other switched off when that has been silent for three tokens (3 s by default). The master may do so first; the other host waits longer by `fencing.head_start`.",
+    rule: "Of two hosts without a third vote, one powers the other off when it has been silent for three tokens. The master may do so first; the other host waits longer by `fencing.head_start`.",
     otherwise:
       "If that host had been heard again, or its power device had reported that it was off already, nobody would have switched it off.",
   },
   DECIDES_ALONE: {
     weight: "important",
     headline: 64,
-    rule: "Of two hosts without a third vote, one decides alone once the other is proved to be off, or has left cleanly.",
+    rule: "Of two hosts without a third vote, one has a quorum on its own once the other is proved to be off, or has left cleanly.",
     otherwise:
       "If the power device had not answered, or the two hosts had not been in contact since this one booted, this one would have waited for the other.",
   },
@@ -70,7 +69,7 @@ export const QUORUM_DECISIONS = {
     weight: "notable",
     rule: "A master that restarts stays master if the other nodes' answers show that it was away only briefly.",
     otherwise:
-      "If it had been away for more than one and a half tokens (1.5 s by default), there would have been a new election.",
+      "If it had been away for more than one and a half tokens, there would have been a new election.",
   },
   MASTERSHIP_OVER: {
     weight: "important",
@@ -101,44 +100,44 @@ export const QUORUM_DECISIONS = {
   },
   RELEASED: {
     weight: "important",
-    rule: "A master gives up the role only when the kernel has confirmed that the cluster address is closed on its host, or when its lease has certainly expired. So two hosts never answer for the address.",
+    rule: "A master gives up the role only when the kernel has confirmed that the cluster address is closed on its host, or when its lease has expired. So two hosts never answer for the address.",
     otherwise: "If the kernel had not confirmed it, the master would have waited until its lease expired.",
   },
   MASTER: {
     weight: "important",
-    rule: "The master is the node that won the last election and has been confirmed by a quorum within the last token (1 s by default).",
+    rule: "The master is the node that won the last election and has been confirmed by a quorum within the last token.",
     otherwise:
       "If the old master had still been heard, or no quorum had answered, this node would not be master.",
   },
   SLAVE: {
     weight: "notable",
     rule: "A node that a quorum confirms as a member, and that is not master, is a slave.",
-    otherwise: "If no quorum had confirmed it for a token (1 s by default), it would have been suspended.",
+    otherwise: "If no quorum had confirmed it for a token, it would have been suspended.",
   },
   NO_LEASE: {
     weight: "important",
-    rule: "A node may serve only while a quorum keeps confirming it (its lease). After a token (1 s by default) without that it is suspended.",
-    otherwise: "If more than half of all votes had confirmed it in time, it would have gone on.",
+    rule: "A node may serve only while a quorum keeps confirming it (its lease). After a token without that it is suspended.",
+    otherwise: "If more than half of all votes had confirmed it in time, it would have continued.",
   },
   NO_QUORUM: {
     weight: "important",
     rule: "A node that does not reach more than half of all votes is suspended, because the other nodes may elect a master without it.",
     otherwise:
-      "If it had reached more than half of all votes, and they had heard it too, it would have gone on.",
+      "If it had reached more than half of all votes, and they had heard it too, it would have continued.",
   },
   OUT: {
     weight: "important",
-    rule: "A node that was removed from the cluster stays out until the master takes it back. Until then it must run nothing that now runs elsewhere, and it must be heard in both directions for a token (1 s by default).",
+    rule: "A node that was removed from the cluster stays out until the master readmits it. Until then it must run nothing that now runs elsewhere, and it must be heard in both directions for a token.",
     otherwise: "If the master had heard this node in time, it would not have removed it.",
   },
   AMNESIC: {
     weight: "important",
-    rule: "A node that lost its stored votes has no vote, because it might vote twice. A master that was elected without it takes it back automatically.",
+    rule: "A node that lost its stored votes has no vote, because it might vote twice. A master that was elected without it readmits it automatically.",
     otherwise: "If its state directory had been kept, the node would have kept its vote.",
   },
   SILENT: {
     weight: "notable",
-    rule: "After a reboot a node stays silent for a token (1 s by default), because the other nodes may still rely on a vote that it gave before.",
+    rule: "After a reboot a node stays silent for a token, because the other nodes may still rely on a vote that it gave before.",
     otherwise: "Without a reboot it would have taken part at once.",
   },
   NOT_LISTED: {
@@ -163,7 +162,7 @@ export const QUORUM_DECISIONS = {
   },
   PROMISED: {
     weight: "detail",
-    rule: "A node that follows a master, or has voted for a candidate, votes for nobody else until it has not heard from that node for a token (1 s by default).",
+    rule: "A node that follows a master, or has voted for a candidate, votes for nobody else until it has not heard from that node for a token.",
     otherwise: "If that node had given up the role, this one could have voted for another at once.",
   },
   WAITING: {
@@ -178,12 +177,12 @@ export const QUORUM_DECISIONS = {
   },
   NO_ACTUATOR: {
     weight: "important",
-    rule: "A master hands over when its process failover-actuator, which manages the cluster address, has not reported for a token (1 s by default).",
+    rule: "A master hands over when its process failover-actuator, which manages the cluster address, has not reported within the token timeout.",
     otherwise: "If failover-actuator had reported in time, the role would have stayed where it was.",
   },
   CONFIG_STORED: {
     weight: "detail",
-    rule: "A configuration counts as stored when it came from the present master and is on disk.",
+    rule: "A configuration counts as stored when it came from the current master and is on disk.",
     otherwise: "If it had come from an earlier master, it would not have counted.",
   },
   CONFIG_COMMITTED: {
@@ -193,12 +192,12 @@ export const QUORUM_DECISIONS = {
   },
   NODE_SILENT: {
     weight: "important",
-    rule: "The master removes a node that it has not heard for a token (1 s by default).",
+    rule: "The master removes a node that it has not heard for a token.",
     otherwise: "If one message from that node had arrived in time, it would have stayed a member.",
   },
   NODE_ONE_WAY: {
     weight: "important",
-    rule: "The master removes a node that it hears, but that has not heard the master for a token (1 s by default).",
+    rule: "The master removes a node that it hears, but that has not heard the master for a token.",
     otherwise: "If one message had reached that node in time, it would have stayed a member.",
   },
   NODE_WITHOUT_ACTUATOR: {
@@ -209,7 +208,7 @@ export const QUORUM_DECISIONS = {
   NODE_LEFT: {
     weight: "important",
     rule: "A node that left cleanly is removed at once.",
-    otherwise: "If it had crashed instead, the master would have waited for a token (1 s by default).",
+    otherwise: "If it had crashed instead, the master would have waited for a token.",
   },
   NODE_LEAVES: {
     weight: "important",
@@ -218,12 +217,12 @@ export const QUORUM_DECISIONS = {
   },
   NODE_REBOOTED: {
     weight: "important",
-    rule: "A node that rebooted is removed and then taken back, because whatever ran there before is gone.",
+    rule: "A node that rebooted is removed and then readmitted, because whatever ran there before is gone.",
     otherwise: "Without a reboot it would have stayed a member.",
   },
   NODE_AMNESIC: {
     weight: "important",
-    rule: "A node that lost its stored votes is not a member until the master takes it back.",
+    rule: "A node that lost its stored votes is not a member until the master readmits it.",
     otherwise: "If that node's state directory had been kept, it would have stayed a member.",
   },
   NODE_UNLISTED: {
@@ -233,13 +232,13 @@ export const QUORUM_DECISIONS = {
   },
   NODE_FENCED: {
     weight: "important",
-    rule: "A removed node is fenced when its last permission to serve (its lease) has certainly expired. Only then are its VMs started elsewhere.",
+    rule: "A removed node is fenced when its last permission to serve (its lease) has expired. Only then are its VMs started elsewhere.",
     otherwise:
-      "If another node had not yet reported when it last confirmed the removed one, the master would have gone on waiting.",
+      "If another node had not yet reported when it last confirmed the removed one, the master would have kept waiting.",
   },
   NODE_READMITTED: {
     weight: "notable",
-    rule: "A removed node is taken back when it runs nothing that now runs elsewhere and has been heard in both directions for a token (1 s by default). If it keeps failing, that time doubles each time.",
+    rule: "A removed node is readmitted when it runs nothing that now runs elsewhere and has been heard in both directions for a token. If it keeps failing, that time doubles each time.",
     otherwise:
       "If something that now runs elsewhere had still been running there, or the node had not been heard for long enough, it would have had to wait.",
   },
@@ -252,7 +251,7 @@ export const QUORUM_DECISIONS = {
     weight: "important",
     headline: 82,
     rule: "A node that is missing from the new member list is out of the cluster and stops serving at once.",
-    otherwise: "If the new list had contained this node, it would have gone on.",
+    otherwise: "If the new list had contained this node, it would have continued.",
   },
   READMITTED: {
     weight: "important",
@@ -266,25 +265,24 @@ export const QUORUM_DECISIONS = {
   },
   MASTER_KNOWN: {
     weight: "notable",
-    rule: "A node takes the winner of the last election for master as long as it hears from it.",
-    otherwise:
-      "If this node had not heard from the master for a token (1 s by default), it would know of no master.",
+    rule: "A node regards the winner of the last election as master as long as it receives its heartbeats.",
+    otherwise: "If this node had not heard from the master for a token, it would know of no master.",
   },
   MASTER_UNKNOWN: {
     weight: "notable",
-    rule: "A node that has not heard from the master for a token (1 s by default) knows of no master.",
+    rule: "A node that has not heard from the master for a token knows of no master.",
     otherwise: "If one message from the master had arrived in time, it would still be known.",
   },
   DISK_REFUSED: {
     weight: "important",
     headline: 63,
-    rule: "A vote must be on disk before it is sent, so a node whose disk refuses writes has no vote. It goes on following the master. A master hands over after 3 s if the hosts that can write are a quorum.",
+    rule: "A vote must be on disk before it is sent, so a node whose disk refuses writes has no vote. It keeps following the master. A master hands over after 3 s if the hosts that can write are a quorum.",
     otherwise: "If the disk had accepted a write of 4 KiB, the node would have kept its vote.",
   },
   DISK_SLOW: {
     weight: "important",
     headline: 63,
-    rule: "A disk that needs longer than a token (1 s by default) for one small write is treated like one that refuses writes.",
+    rule: "A disk that needs longer than a token for one small write is treated like one that refuses writes.",
     otherwise: "After three quick writes in a row the disk counts as good again.",
   },
   MEMORY_LOW: {
@@ -371,7 +369,7 @@ export const QUORUM_DECISIONS = {
   },
   STARTING: {
     weight: "detail",
-    rule: "A failover-actuator that has just started first looks at the state of its host. Until then the node does not serve.",
-    otherwise: "After that first look the node could have served.",
+    rule: "A failover-actuator that has just started first reads the state of its host. Until then the node does not serve.",
+    otherwise: "After that the node could have served.",
   },
 } as const satisfies DecisionTable;

@@ -10,7 +10,7 @@ export const STATUS_FINDINGS = {
   suspended: {
     weight: "notable",
     rule: "This node has no quorum, or was removed from the cluster. It serves nothing.",
-    otherwise: "It ends when the node reaches a quorum and is taken back.",
+    otherwise: "It ends when the node reaches a quorum and is readmitted.",
   },
   no_master: {
     weight: "notable",
@@ -34,7 +34,7 @@ export const STATUS_FINDINGS = {
   },
   service_old: {
     weight: "notable",
-    rule: "The last report of a process is older than two tokens (2 s by default).",
+    rule: "The last report of a process is older than two tokens.",
     otherwise: "It ends with the next report.",
   },
   service_not_ready: {

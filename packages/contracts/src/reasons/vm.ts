@@ -11,9 +11,9 @@ export const VM_DECISIONS = {
   },
   VM_RECOGNISED: {
     weight: "detail",
-    rule: "A VM stays where it is unless it was given to another node.",
+    rule: "A VM stays where it is unless it was assigned to another node.",
     otherwise:
-      "If a node had answered that the VM was given to another one since, it would not have stayed here.",
+      "If a node had answered that the VM was assigned to another one since, it would not have stayed here.",
   },
   VM_STATE_CHANGED: {
     weight: "detail",
@@ -22,7 +22,7 @@ export const VM_DECISIONS = {
   },
   VM_PLACED: {
     weight: "important",
-    rule: "A VM is given to a node only when every other node has said that it does not run the VM, or is fenced: it can certainly run nothing any more.",
+    rule: "A VM is assigned to a node only when every other node has said that it does not run the VM, or is fenced: it can certainly run nothing any more.",
     otherwise: "If one node had neither answered nor been fenced, the VM would have waited.",
   },
   VM_STARTED: {
@@ -37,8 +37,8 @@ export const VM_DECISIONS = {
   },
   VM_LEASE_LAPSED: {
     weight: "important",
-    rule: "On a host without a quorum no VM that Quorate manages runs on: the kernel cuts off its network and storage, and the VM is paused.",
-    otherwise: "If a quorum had confirmed this host in time, the VM would have run on.",
+    rule: "On a host without a quorum no protected VM keeps running: the kernel cuts off its network and storage, and the VM is paused.",
+    otherwise: "If a quorum had confirmed this host in time, the VM would have kept running.",
   },
   VM_GATE_LATE: {
     weight: "notable",
@@ -62,7 +62,7 @@ export const VM_DECISIONS = {
   },
   VM_CHANGED: {
     weight: "important",
-    rule: "What runs decides: the next start of the VM uses the disks that it has now, no matter who changed them.",
+    rule: "The running VM takes precedence over its definition: its next start uses the disks that it has now, no matter who changed them.",
     otherwise:
       "If `quorate vm define` had named another disk since, that one would be used from the next start on.",
   },
@@ -84,9 +84,9 @@ export const VM_DECISIONS = {
   },
   VM_GUEST_RESET: {
     weight: "important",
-    rule: "With `<on_crash>restart</on_crash>`, libvirt resets a guest that has panicked. Its process stays, so this is not an end.",
+    rule: "With `<on_crash>restart</on_crash>`, libvirt resets a guest that has panicked. Its QEMU process stays, so this does not count as a VM exit.",
     otherwise:
-      "With `<on_crash>destroy</on_crash>` Quorate would have started it again, and counted that as an end.",
+      "With `<on_crash>destroy</on_crash>` Quorate would have started it again, and counted that as a VM exit.",
   },
   VM_ENDED: {
     weight: "notable",
@@ -95,17 +95,17 @@ export const VM_DECISIONS = {
   },
   VM_FAILED: {
     weight: "important",
-    rule: "A VM that fails to start is tried on other hosts, with growing pauses, until it starts.",
+    rule: "A VM that fails to start is tried on other hosts, with increasing delays, until it starts.",
     otherwise: "If the start had succeeded, it would have stayed on that host.",
   },
   VM_OWNER_NOT_FENCED: {
     weight: "important",
-    rule: "A VM of a lost node is started elsewhere only when it can certainly not run there any more. Normally that takes about a token (1 s by default).",
+    rule: "A VM of a lost node is started elsewhere only when it can certainly not run there any more. Normally that takes about a token.",
     otherwise: "If that node had answered, or were fenced already, the VM would have been started at once.",
   },
   VM_WAITS_FOR_ANSWER: {
     weight: "notable",
-    rule: "A node that has not answered the master yet may still run the VM. Silence does not mean no.",
+    rule: "A node that has not answered the master yet may still run the VM.",
     otherwise: "If that node had answered, or had been removed and fenced, the VM would have been started.",
   },
   VM_WAITS_FOR_RECORDS: {
@@ -162,7 +162,7 @@ export const VM_DECISIONS = {
   },
   VM_WAITS_FOR_RESET: {
     weight: "important",
-    rule: "Quorate cannot cut this VM off from all of its disks and networks, so it waits until the watchdog has certainly reset its silent host. That takes three times the watchdog's timeout and a token (1 s by default).",
+    rule: "Quorate cannot cut this VM off from all of its disks and networks, so it waits until the watchdog has certainly reset its silent host. That takes three times the watchdog's timeout and a token.",
     otherwise:
       "If the host had come back, its power device had reported it off, or you had confirmed that with `quorate node confirm-off`, the VM would have been started earlier.",
   },
@@ -185,8 +185,8 @@ export const VM_DECISIONS = {
   },
   WATCHDOG_LOST: {
     weight: "important",
-    rule: "A VM that runs under a watchdog is ended when that watchdog no longer works, because other hosts rely on the reset.",
-    otherwise: "If the watchdog had worked again within three attempts, the VM would have run on.",
+    rule: "A VM that runs under a watchdog is killed when that watchdog no longer works, because other hosts rely on the reset.",
+    otherwise: "If the watchdog had worked again within three attempts, the VM would have kept running.",
   },
   HOST_OFF_ORDERED: {
     weight: "important",
@@ -204,7 +204,7 @@ export const VM_DECISIONS = {
   HOST_OFF_FAILED: {
     weight: "important",
     headline: 62,
-    rule: "A power device that fails proves nothing, so the VMs of that host go on waiting. The device is asked again, with growing pauses.",
+    rule: "A power device that fails proves nothing, so the VMs of that host keep waiting. The device is asked again, with increasing delays.",
     otherwise:
       "If the device had answered, the VMs would have been started. Until it does, `quorate node confirm-off` helps.",
   },
@@ -223,13 +223,13 @@ export const VM_DECISIONS = {
   },
   VM_STORAGE_GONE: {
     weight: "important",
-    rule: "If no host reaches a VM's storage, the fault is in the storage or on the way to it. So the VM is neither moved nor ended.",
+    rule: "If no host reaches a VM's storage, the fault is in the storage or on the way to it. So the VM is neither moved nor killed.",
     otherwise: "If the storage had answered one of the hosts, the VM would have been started there.",
   },
   STORAGE_GONE: {
     weight: "important",
     rule: "A host that gets no answer from a storage several times in a row gets no VMs that need it. Those that run there and are not served for `storage_patience` are started where the storage answers.",
-    otherwise: "If the storage had answered once, the host would have gone on getting such VMs.",
+    otherwise: "If the storage had answered once, the host would still get such VMs.",
   },
   PORTAL_UNNAMED: {
     weight: "notable",
@@ -239,35 +239,35 @@ export const VM_DECISIONS = {
   STORAGE_BACK: {
     weight: "notable",
     rule: "As soon as a storage answers, its host gets VMs again, and those that wait for the storage are resumed.",
-    otherwise: "If the storage had still been silent, the VMs would have gone on waiting.",
+    otherwise: "If the storage had still been silent, the VMs would have kept waiting.",
   },
   VM_MOVING: {
     weight: "notable",
-    rule: "In a live migration the VM's memory is copied to the other host while the VM runs. The other host takes over when this one has stopped the VM and written that down.",
+    rule: "In a live migration the VM's memory is copied to the other host while the VM runs. The other host takes over when this one has stopped the VM and recorded that on disk.",
     otherwise:
       "With `quorate vm policy --move restart` it would have been shut down and started again instead.",
   },
   VM_MOVE_WAITS: {
     weight: "notable",
-    rule: "A host takes part in a limited number of live migrations at a time. The other VMs run on until it is their turn. A drain waits ten minutes before it repeats a migration that was cancelled or made no progress.",
+    rule: "A host takes part in a limited number of live migrations at a time. The other VMs keep running until it is their turn. A drain waits ten minutes before it repeats a migration that was cancelled or made no progress.",
     otherwise:
       "With a higher `live_moves_per_node` in the section `machines` the VM would have been moved earlier.",
   },
   VM_MOVED: {
     weight: "important",
-    rule: "A moved VM belongs to the other host as soon as its old host has stopped it and written that down.",
+    rule: "A moved VM belongs to the other host as soon as its old host has stopped it and recorded that on disk.",
     otherwise: "If the old host had still been running the VM, it would have kept it.",
   },
   VM_MOVE_STALLED: {
     weight: "important",
-    rule: "A live migration is given up when four rounds and 20 s bring no progress although the guest is slowed down, or when nothing is sent for a minute. One that makes progress has no time limit.",
+    rule: "A live migration is aborted when four rounds and 20 s bring no progress although the guest is slowed down, or when nothing is sent for a minute. One that makes progress has no time limit.",
     otherwise:
-      "With more bandwidth, or a guest that changes its memory more slowly, the migration would have gone on.",
+      "With more bandwidth, or a guest that changes its memory more slowly, the migration would have continued.",
   },
   VM_MOVE_CANCELLED: {
     weight: "important",
-    rule: "An operator can cancel a live migration until the VM's memory is complete on the other host. The VM runs on where it is.",
-    otherwise: "Without `quorate vm cancel` the migration would have gone on.",
+    rule: "An operator can cancel a live migration until the VM's memory is complete on the other host. The VM keeps running where it is.",
+    otherwise: "Without `quorate vm cancel` the migration would have continued.",
   },
   VM_MOVE_TAKEN_OVER: {
     weight: "notable",
@@ -283,45 +283,45 @@ export const VM_DECISIONS = {
   HOST_LEAVING: {
     weight: "important",
     rule: "Before a host that is being stopped leaves the cluster, its VMs are live-migrated. Those that cannot be moved are shut down cleanly.",
-    otherwise: "During `systemctl restart quorate` they would have run on.",
+    otherwise: "During `systemctl restart quorate` they would have kept running.",
   },
   HOST_STAYS: {
     weight: "notable",
-    rule: "A host empties itself only while its stop goes on. If nothing is heard of the stop for ten seconds, the host stays in the cluster.",
-    otherwise: "If the stop had gone on, the host would have moved its VMs away and left the cluster.",
+    rule: "A host moves its VMs away only while its stop is in progress. If nothing is heard of the stop for ten seconds, the host stays in the cluster.",
+    otherwise: "If the stop had continued, the host would have moved its VMs away and left the cluster.",
   },
   VM_STOPS_WITH_HOST: {
     weight: "important",
     rule: "A VM that cannot be live-migrated off a host that is being stopped is shut down. It is started on another host that has enough memory for it, or when its own host is back.",
     otherwise:
-      "If another host had had enough memory and had reached its disk, and the live migration had succeeded, the VM would have run on.",
+      "If another host had had enough memory and had reached its disk, and the live migration had succeeded, the VM would have kept running.",
   },
   VM_STAYS_BEHIND: {
     weight: "important",
     rule: "When a host's node is stopped only for a moment, as a container is for a new image, a VM that cannot be live-migrated is left running there. Until the node is back, it has no network and no shared storage.",
     otherwise:
-      "If another host had had enough memory and had reached its disk, the VM would have been moved there live.",
+      "If another host had had enough memory and had reached its disk, the VM would have been live-migrated there.",
   },
   VM_SHUTTING_DOWN: {
     weight: "notable",
     rule: "The guest is asked to shut down (ACPI) and gets `shutdown_grace` for it, or less if its host must stop sooner.",
-    otherwise: "If nobody had stopped the VM or its host, it would have run on.",
+    otherwise: "If nobody had stopped the VM or its host, it would have kept running.",
   },
   VM_ENDED_HARD: {
     weight: "important",
-    rule: "A guest that has not shut down in time is ended, as if its power were cut.",
+    rule: "A guest that has not shut down in time is killed, as if its power were cut.",
     otherwise:
       "If the guest had reacted to ACPI, or `shutdown_grace` were longer, it would have shut down cleanly.",
   },
   VM_STRANDED: {
     weight: "important",
-    rule: "A VM whose storage has not served it on its host for `storage_patience`, and answers another host with room, is ended and started there. Its host closes its gates first, and confirms that nothing of it is left.",
+    rule: "A VM whose storage has not served it on its host for `storage_patience`, and answers another host with room, is killed and started there. Its host closes its gates first, and confirms that nothing of it is left.",
     otherwise:
-      "The storage answering its host in time, or answering no host: then the VM waits with its memory.",
+      "If the storage had answered its host in time, or had answered no host, the VM would have waited and kept its memory.",
   },
   VM_RESTARTING: {
     weight: "notable",
-    rule: "A VM with `--move restart` is not live-migrated. It is shut down, and started on the other host when its own has written down that it stopped.",
+    rule: "A VM with `--move restart` is not live-migrated. It is shut down, and started on the other host when its own has recorded that it stopped.",
     otherwise: "With `quorate vm policy --move live` it would have been moved while it ran.",
   },
   VM_ORDERED: {
@@ -331,7 +331,7 @@ export const VM_DECISIONS = {
   },
   VM_UNPROTECT_ORDERED: {
     weight: "important",
-    rule: "An operator may let a running VM do without Quorate. First every host stores that, so that no master starts it a second time.",
+    rule: "An operator may make a running VM independent of Quorate. First every host stores that, so that no master starts it a second time.",
     otherwise: "Without that order the VM would have been cut off whenever its host has no quorum.",
   },
   VM_UNPROTECTED: {

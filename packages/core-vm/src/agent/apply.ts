@@ -204,7 +204,7 @@ function noteGap(context: VmContext, facts: VmFacts, { startedAtUs }: VmOperatio
   const { vm, renewedUntilUs } = facts;
   if (startedAtUs < renewedUntilUs) return;
   const ms = Math.round((startedAtUs - renewedUntilUs + context.timing.permitUs) / 1000);
-  const message = `${vm} was cut off from network and storage for about ${ms} ms, because this host was too busy to keep them open.`;
+  const message = `${vm} was cut off from network and storage for about ${ms} ms, because this host was too busy to renew its lease in time.`;
   context.recordReason("VM_GATE_LATE", message, { vm, ms });
   facts.open = { network: false, storage: false };
   // The gap explains any pause for a disk error, so the VM is resumed at once, without back-off.
@@ -291,7 +291,7 @@ function applyInstancesSeen(
 
 const END_TEXTS = {
   "shut-down": "was shut down, by its guest or by virsh shutdown",
-  destroyed: "was killed by somebody, as with virsh destroy",
+  destroyed: "was killed outside Quorate, for example by virsh destroy",
   saved: "was saved to a file and ended; it is started from its disk, without the saved state",
   died: "ended unexpectedly: its QEMU process crashed or was killed",
   panicked: "crashed: its guest panicked",
@@ -336,7 +336,7 @@ function takeGuestFault(context: VmContext, facts: VmFacts, { pausedBy }: SeenIn
     pausedBy === "panic"
       ? "crashed: its guest panicked, and is preserved as its definition says (on_crash)"
       : "hung, and was paused by its guest's <watchdog>";
-  const message = `${vm} ${what}. To have it started again: virsh destroy ${quotedForShell(vm)}`;
+  const message = `${vm} ${what}. To restart it: virsh destroy ${quotedForShell(vm)}`;
   context.recordReason("VM_GUEST_FAILED", message, { vm, pausedBy });
 }
 
@@ -379,8 +379,8 @@ function notePause(context: VmContext, facts: VmFacts, held: boolean): void {
   const { vm } = facts;
   if (held) setSuspended(facts, false);
   const message = held
-    ? `${vm} was paused without Quorate, perhaps for a backup. It is left alone until it is resumed.`
-    : `${vm} was resumed and runs again.`;
+    ? `${vm} was paused outside Quorate, perhaps for a backup. It is left alone until it is resumed.`
+    : `${vm} was resumed.`;
   context.recordReason("VM_PAUSED", message, { vm, held });
 }
 
@@ -398,7 +398,7 @@ function noteRelapse(context: VmContext, facts: VmFacts): void {
       ? { times: Math.min(times, EXPECTED_RELAPSES_MAX), atUs: nowUs, isExpected: true }
       : { times, atUs: nowUs };
   if (again) return;
-  const message = `${vm} was paused by QEMU, as after a disk error. It is resumed as soon as it may reach its storage.`;
+  const message = `${vm} was paused by QEMU, as after a disk error. It will be resumed when its storage is available.`;
   context.recordReason("VM_DISK_PAUSE", message, { vm });
 }
 

@@ -44,7 +44,7 @@ export function beginToLeave(context: VmContext, leftUs: number, keepsLocal = fa
   if (!some) return;
   const seconds = Math.round(leftUs / 1_000_000);
   const staysText = keepsLocal
-    ? "; those that cannot be live-migrated run on, without network and shared storage until it is back"
+    ? "; those that cannot be live-migrated keep running, without network or shared storage, until it is back"
     : "";
   const message = `This host is being stopped. Within ${seconds} s its VMs are moved to other hosts, or shut down if that is not possible${staysText}.`;
   context.recordReason("HOST_LEAVING", message, { seconds });
@@ -54,7 +54,7 @@ export function endLeaving(context: VmContext): void {
   const { state } = context;
   if (state.leaving === null || waitsUntil(context, state.leaving.expiresAtUs)) return;
   state.leaving = null;
-  const message = "The stop of this host was interrupted, so it stays in the cluster and gets VMs again.";
+  const message = "The stop of this host was interrupted, so it stays in the cluster and accepts VMs again.";
   context.recordReason("HOST_STAYS", message);
 }
 

@@ -218,7 +218,7 @@ function endUnguarded(context: VmContext, facts: VmFacts): void {
     return;
   if (instance !== null && !samePlacement(instance.placement, record.placement)) return;
   if (facts.failure?.code !== "WATCHDOG_MISSING") {
-    const message = `${vm} is ended here, because it needs a watchdog, and this host's no longer works.`;
+    const message = `${vm} is being killed here, because it needs a watchdog and this host's watchdog has failed.`;
     context.recordReason("WATCHDOG_LOST", message, { vm });
   }
   noteUnguarded(context, facts, record, record.placement);

@@ -24,7 +24,7 @@ export function followRunning(context: VmContext, { vm, seen, next, started }: R
   if (record.definition !== seen.definition || (record.started?.definition ?? null) !== seen.started) return;
   if (!samePlacement(facts.instance?.placement, record.placement)) return;
   facts.record = { ...record, ...next, started, revision: record.revision + 1 };
-  const message = `${vm} was changed while it runs here: ${consequence(record, facts.record)}`;
+  const message = `${vm} was changed while running here: ${consequence(record, facts.record)}`;
   context.recordReason("VM_CHANGED", message, { vm, snapshot: next.snapshot ?? null });
 }
 
@@ -38,7 +38,7 @@ function consequence(before: VmRecord, after: VmRecord): string {
         : "";
     return given.length === 0
       ? `it has the devices of its definition again${before.started?.gated === false && after.started?.gated === true ? ", and Quorate can cut it off again" : ""}.`
-      : `it has ${given.join(", ")} now, which its definition lacks: a restart removes that.${held}`;
+      : `it has ${given.join(", ")} now, which is not in its definition and will be lost at a restart.${held}`;
   }
   if (snapshot !== null)
     return `it writes to a snapshot file on this host, ${snapshot}. Until the snapshot is merged, the VM cannot be started elsewhere.`;
@@ -50,7 +50,7 @@ function consequence(before: VmRecord, after: VmRecord): string {
   if (JSON.stringify(size) !== JSON.stringify(before.started?.size)) {
     return size === undefined
       ? "it has the memory and CPUs of its definition again."
-      : `it has more memory or CPUs than its definition says (${size.memoryMib} MiB, CPUs: ${size.vcpus}), which is counted until it ends.`;
+      : `it has more memory or CPUs than its definition says (${size.memoryMib} MiB, CPUs: ${size.vcpus}), and they stay reserved until it stops.`;
   }
   const { definition, gated } = before.started ?? before;
   if (definition === after.started?.definition && gated !== after.started.gated) {

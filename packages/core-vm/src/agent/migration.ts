@@ -39,7 +39,7 @@ export function giveUpStalled(context: VmContext, facts: VmFacts): void {
     if (waitsUntil(context, atUs)) return;
     const hint = stallHint(vm, migration.history);
     facts.migration = { ...migration, cancelled: { code: MOVE_STALLED, message: why, hint } };
-    const message = `The live migration of ${vm} to node ${migration.to} is given up: ${why}.`;
+    const message = `The live migration of ${vm} to node ${migration.to} was aborted: ${why}.`;
     context.recordReason("VM_MOVE_STALLED", message, { vm, to: migration.to });
   }
   cancelMigration(context, facts);
@@ -56,7 +56,11 @@ export function cancelMigration(context: VmContext, facts: VmFacts): void {
   const { vm, migration } = facts;
   if (migration?.cancelled === null) {
     const message = facts.confirmed === null ? "its host lost its lease" : "it was cancelled";
-    const cancelled = { code: "VM_MOVE_CANCELLED" as const, message, hint: "The VM runs on where it was." };
+    const cancelled = {
+      code: "VM_MOVE_CANCELLED" as const,
+      message,
+      hint: "The VM keeps running on its current host.",
+    };
     facts.migration = { ...migration, cancelled };
   }
   orderStep(context, `cancel:${vm}`, { kind: "cancel-migration", vm });

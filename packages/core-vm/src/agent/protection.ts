@@ -41,10 +41,10 @@ function whyNot(state: VmHostState, vm: VmId, watched: VmId | undefined, nowUs: 
   const record = facts?.record ?? null;
   if (facts === undefined || record === null || !runsHere(facts, record))
     return "it does not run on this host";
-  if (record.unprotected?.stage === "ending") return "it is just being protected again";
+  if (record.unprotected?.stage === "ending") return "it is already being protected again";
   if (record.unprotected !== undefined) return null;
   if (watched !== undefined)
-    return `${watched === vm ? "it" : watched} counts on this host's watchdog, which resets the host without a quorum`;
+    return `${watched === vm ? "it" : watched} relies on this host's watchdog, which resets the host if it loses quorum`;
   if (state.leaving !== null) return "this host is being stopped";
   if (leaseVerdict(state, nowUs) !== "yes") return "this host has no quorum";
   const isSettled =
@@ -74,7 +74,7 @@ export function takeProtectionRequest(
       setStage(facts, "ending");
       context.recordReason(
         "VM_PROTECT_ORDERED",
-        `An operator ordered that ${vm} is protected again.`,
+        `An operator requested that ${vm} be protected again.`,
         { vm },
         by,
       );
@@ -84,7 +84,7 @@ export function takeProtectionRequest(
       facts.unprotectAtUs = nowUs;
       context.recordReason(
         "VM_UNPROTECT_ORDERED",
-        `An operator ordered that ${vm} runs on unprotected.`,
+        `An operator requested that ${vm} run unprotected.`,
         { vm },
         by,
       );
@@ -122,7 +122,7 @@ function planOpening(context: VmContext, facts: VmFacts, revision: number): void
     samePlacement(order.record.placement, facts.confirmed);
   if (isMarked) {
     setStage(facts, "open");
-    const message = `${vm} is unprotected: it runs on without a quorum and without Quorate, and is not started elsewhere if its host fails.`;
+    const message = `${vm} is unprotected: it keeps running without a quorum and without Quorate, and is not started elsewhere if its host fails.`;
     context.recordReason("VM_UNPROTECTED", message, { vm });
     return;
   }

@@ -195,7 +195,7 @@ function takeAssignment(context: VmContext, assignment: VmAssignment): void {
   if (objection !== null) {
     count(context, "statements_refused");
     const { term, number } = assignment;
-    const message = `An order from node ${assignment.from} was not carried out: ${objection}.`;
+    const message = `An order from node ${assignment.from} was ignored: ${objection}.`;
     context.recordReason("VM_ORDER_REFUSED", message, { term, number, from: assignment.from });
     return;
   }
@@ -233,8 +233,8 @@ function objectionTo(state: VmHostState, assignment: VmAssignment): string | nul
   const { grant, adopted } = state;
   if (assignment.to !== state.config.node) return "it is for another host";
   if (assignment.incarnation !== state.incarnation) return "it was sent before this process was restarted";
-  if (grant === null) return "this host does not know the present term yet";
-  if (assignment.term < grant.term) return `it is from an earlier term than ${grant.term}, the present one`;
+  if (grant === null) return "this host does not know the current term yet";
+  if (assignment.term < grant.term) return `it is from an earlier term than ${grant.term}, the current one`;
   if (comparePlacements(assignment, adopted) < 0) return "there is a newer one";
   if (compareViews(assignment.view, grant.view) < 0) return "it is based on an older list of members";
   if (compareViews(assignment.view, state.adoptedView) < 0) return "it is based on an older list of members";
@@ -284,9 +284,9 @@ function recordCommand(
   if (by === undefined || now === null || now === before) return;
   const isNew = before === null || (before.wanted === "undefined" && now.wanted !== "undefined");
   const orders = {
-    running: `An operator ordered that ${vm} runs.`,
-    stopped: `An operator ordered that ${vm} is stopped.`,
-    undefined: `An operator ordered that Quorate no longer manages ${vm}.`,
+    running: `An operator requested the start of ${vm}.`,
+    stopped: `An operator requested the shutdown of ${vm}.`,
+    undefined: `An operator removed ${vm} from the managed VMs.`,
   };
   const facts = { vm, wanted: now.wanted };
   if (!isNew && now.wanted === before.wanted) {

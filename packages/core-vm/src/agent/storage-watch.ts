@@ -123,7 +123,7 @@ function applyProbe(
 ): void {
   if (probe.kind === "answers") {
     if (seen.gone) {
-      const message = `Storage ${name} answers this host again.`;
+      const message = `Storage ${name} is reachable from this host again.`;
       reasons.push({ code: "STORAGE_BACK", message, facts: { storage: name } });
     }
     Object.assign(seen, { failures: 0, gone: false, problem: null, probeAtUs: nowUs + PROBE_EVERY_US });

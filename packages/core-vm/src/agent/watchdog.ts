@@ -152,11 +152,11 @@ function noteStarving(context: VmContext, atRisk: readonly VmFacts[]): void {
   state.starving = starves;
   if (!starves) {
     const why = verdict === "yes" ? "this host has a quorum" : "no VM here needs it any more";
-    context.recordReason("WATCHDOG_FED", `The watchdog does not reset this host: ${why}.`, {});
+    context.recordReason("WATCHDOG_FED", `The watchdog will not reset this host: ${why}.`, {});
     return;
   }
   const vms = atRisk.map(({ vm }) => vm).join(", ");
   const seconds = Math.round(armed / 1_000_000);
-  const message = `This host has no quorum, so its watchdog resets it within ${seconds} s unless it has one again. Quorate cannot cut off these VMs in another way: ${vms}.`;
+  const message = `This host has no quorum, so its watchdog resets it within ${seconds} s unless the quorum returns. Quorate has no other way to fence these VMs: ${vms}.`;
   context.recordReason("WATCHDOG_STARVES", message, { vms: vms.replaceAll(",", "") });
 }

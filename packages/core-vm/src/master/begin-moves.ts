@@ -72,7 +72,7 @@ export function beginMoves(context: RelocatorContext): void {
     // A migration that is aborted is not retried at once.
     entry.retryAtUs = context.nowUs + RETRY_MOST_US;
     const why = lost === null ? "" : `, because it cannot be reached there on ${lost}`;
-    const message = `${vm} is live-migrated from node ${entry.state.owner} to node ${target}${why}.`;
+    const message = `${vm} is being live-migrated from node ${entry.state.owner} to node ${target}${why}.`;
     context.recordReason("VM_MOVING", message, { vm, from: entry.state.owner, to: target }, asked?.by);
     changeState(context, entry, { name: "migrating", owner: entry.state.owner, migration });
   }
@@ -152,11 +152,11 @@ function whyNotMoved(
     return `it is unprotected (quorate vm protect ${quotedForShell(entry.vm)})`;
   if (!isMovable(context, entry, record)) return "it is not running, or Quorate did not start it";
   const diskless = [entry.state.owner, to].find((node) => lacksDisk(context, node));
-  if (diskless !== undefined) return `the disk of node ${diskless} takes no writes`;
+  if (diskless !== undefined) return `the disk of node ${diskless} is not writable`;
   if (context.nowUs < entry.retryAtUs) return "its last move has just failed";
   const nodes = candidateNodes(context).filter(({ node }) => node === to);
-  if (nodes.length === 0) return "that node takes no VMs at present";
-  if (lacksStorage(context, to, record)) return "that node does not reach its storage";
+  if (nodes.length === 0) return "that node does not accept VMs at present";
+  if (lacksStorage(context, to, record)) return "that node cannot reach the VM's storage";
   if (lacksWatchdog(context, to, record)) return "that node lacks the watchdog that it needs";
   const difference = goesLive(entry, record) ? unlikeHosts(context, entry).get(to) : undefined;
   if (difference !== undefined && !restartsForProcessor(context, entry, newest, to))
@@ -186,7 +186,7 @@ function restartThere(
   entry.moveBroken = false;
   entry.refusedBy = [];
   delete context.masterState.moves[vm];
-  const message = `${vm} is shut down on node ${owner} and will be started on node ${target}.`;
+  const message = `${vm} is being shut down on node ${owner} and will be started on node ${target}.`;
   context.recordReason("VM_RESTARTING", message, { vm, from: owner, to: target }, by);
   const restart = { to: target, isByOperator: by !== undefined };
   changeState(context, entry, { name: "restarting", owner, restart });

@@ -45,7 +45,7 @@ export function waitsForDesired(context: RelocatorContext, vm: VmId): boolean {
   if (!isDesiredRead(context)) {
     // Every election is followed by a read of some milliseconds, so no reason is recorded during the first token.
     if (waitsUntil(context, context.masterState.sinceUs + context.state.config.tokenUs)) return true;
-    const message = `${vm} waits: the master has not read the VM records from enough hosts yet, so it may lack a command.`;
+    const message = `${vm} waits: the master has not read the VM records from enough hosts yet, so it might miss a recent command.`;
     block(context, vm, "VM_WAITS_FOR_RECORDS", message);
     return true;
   }

@@ -40,7 +40,7 @@ export function forLiveMigration(context: RelocatorContext, entry: VmEntry, vm: 
 
 export function whyUnlike(unlike: Iterable<readonly [NodeId, string]>): string {
   const hosts = [...unlike].map(([node, difference]) => `node ${node} ${difference}`);
-  return `it uses its host's processor as it is (host-passthrough or maximum), and ${hosts.join(", ")}`;
+  return `it uses its host's CPU model directly (host-passthrough or maximum), and ${hosts.join(", ")}`;
 }
 
 export function restartHint({ vm }: VmEntry): string {

@@ -222,9 +222,9 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
   const diskless = members.filter((node) => lacksDisk(context, node));
   const unwatched = candidates.filter((node) => record !== undefined && lacksWatchdog(context, node, record));
   const notes = [
-    ...without.map((node) => `Node ${node} does not reach its storage.`),
+    ...without.map((node) => `Node ${node} cannot reach the VM's storage.`),
     ...silent.map((node) => `The hypervisor of node ${node} does not answer.`),
-    ...diskless.map((node) => `The disk of node ${node} takes no writes.`),
+    ...diskless.map((node) => `The disk of node ${node} is not writable.`),
     ...members.filter((node) => isLeaving(context, node)).map((node) => `Node ${node} is being stopped.`),
     ...unwatched.map((node) => `Node ${node} lacks the watchdog that it needs.`),
   ];
@@ -243,7 +243,7 @@ function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): v
   const waitUs = Math.max(0, settledAtUs(context, entry.vm) - nowUs);
   entry.notBeforeUs = nowUs + Math.ceil(waitUs * (1 + 2 * CLOCK_RATE_ERROR));
   delete state.blocked[entry.vm];
-  const message = `${entry.vm} is started on node ${node}. It is certain that it runs on no other host.`;
+  const message = `${entry.vm} will be started on node ${node}: it is confirmed not to run on any other host.`;
   context.recordReason("VM_PLACED", message, {
     vm: entry.vm,
     node,

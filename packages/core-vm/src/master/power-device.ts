@@ -77,11 +77,11 @@ export function takeAttempt(
   }
   const failures = known.failures + 1;
   const waitUs = backOffUs(RETRY_FIRST_US, RETRY_MOST_US, known.failures);
-  const why = failure ?? "The host was heard meanwhile.";
+  const why = failure ?? "The host has sent a heartbeat since.";
   masterState.attempts[node] = { ...known, id: null, failures, retryAtUs: nowUs + waitUs, why };
   wakeAt(context, nowUs + waitUs);
   if (known.isStatusOnly === true || known.why === why) return;
-  const message = `The power device of node ${node} failed: ${why} It is tried again.`;
+  const message = `The power device of node ${node} failed: ${why} It will be retried.`;
   context.recordReason("HOST_OFF_FAILED", message, { node, failures });
 }
 

@@ -103,12 +103,12 @@ function findOwner(context: RelocatorContext, vm: VmId): Found | null {
   // The host was never out of the view, since a removed host learns of its removal before it is readmitted. A host that
   // has not yet heard of its removal would report the same, so only the answer of a member of this very view counts.
   if (best !== undefined && newer && !best.instance.wasOut && hasAnsweredInView(context, best.node)) {
-    return foundAt(best, "it was not given to another node");
+    return foundAt(best, "it was not assigned to another node");
   }
   // While its host was away, the VM may have been forgotten and its disks given to another VM.
   if (best?.instance.wasOut === true && !isDesiredRead(context) && waitsForDesired(context, vm)) return null;
   if (best !== undefined && newer && wasOnlyRemovedInThisTerm(context, best.node, best.instance)) {
-    return foundAt(best, "only this master could have given it to another node, and has not");
+    return foundAt(best, "no master has assigned it to another node since");
   }
   if (best !== undefined && newer && recordAt(context, best.node, vm)?.unprotected?.stage === "open") {
     return foundAt(best, "it has been running there unprotected");
@@ -132,12 +132,11 @@ function findOwner(context: RelocatorContext, vm: VmId): Found | null {
   // An instance whose host was out may have been superseded by a placement that only a dead host knows of.
   const everybody = nodes.every((node) => answered(context, node));
   if (best !== undefined && newer && everybody) {
-    return foundAt(best, "all nodes have answered, and none knows of a newer host");
+    return foundAt(best, "all nodes have reported, and none knows of a later placement");
   }
   if (newest !== null && waitsForMemory(context, newest, best !== undefined && newer)) return null;
   const placement = best !== undefined && newer ? best.placement : known;
-  const why =
-    best === undefined ? "it runs on no host" : "the host that runs it may have been replaced by another";
+  const why = best === undefined ? "it runs on no host" : "it may have been assigned to another host since";
   return { owner: null, placement, why };
 }
 
@@ -204,7 +203,7 @@ function movedInstance(context: RelocatorContext, vm: VmId): Found | null {
     const instance = instanceAt(context, node, vm);
     if (instance?.state !== "incoming-complete" || !samePlacement(instance.placement, target)) continue;
     if (isFenced(context, node)) return null;
-    return { owner: node, placement: target, why: `it was moved there live from node ${newest.node}` };
+    return { owner: node, placement: target, why: `it was live-migrated there from node ${newest.node}` };
   }
   return null;
 }

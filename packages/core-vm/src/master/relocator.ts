@@ -97,7 +97,7 @@ export function stepRelocator(
   wakeAt(context, quorumStatus.masterLeaseEndUs);
   if (goesOn === null) {
     context.effects.push({ kind: "load-replica", term });
-    const message = `This node is the new master (term ${term}). It asks every host which VMs run there before it starts any.`;
+    const message = `This node is the new master (term ${term}). It will start no VM until it knows what runs on each host.`;
     context.recordReason("VM_REIGN", message, { term });
   }
   reviewProofs(context);

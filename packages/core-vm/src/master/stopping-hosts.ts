@@ -47,12 +47,12 @@ export function clearStoppingHosts(context: RelocatorContext): void {
     if (comesBack) {
       entry.staysBehind = true;
       if (hadStayed) continue;
-      const message = `${vm} stays on node ${entry.state.owner}, which is being stopped for a moment, because the VM cannot be live-migrated: ${why}.`;
+      const message = `${vm} stays on node ${entry.state.owner}, which is being stopped briefly, because the VM cannot be live-migrated: ${why}.`;
       context.recordReason("VM_STAYS_BEHIND", message, { vm, node: entry.state.owner });
       continue;
     }
     delete context.masterState.moves[vm];
-    const message = `${vm} is shut down, because node ${entry.state.owner} is being stopped and the VM cannot be live-migrated: ${why}.`;
+    const message = `${vm} is being shut down, because node ${entry.state.owner} is being stopped and the VM cannot be live-migrated: ${why}.`;
     context.recordReason("VM_STOPS_WITH_HOST", message, { vm, node: entry.state.owner });
     changeState(context, entry, { name: "stopping-with-host", owner: entry.state.owner });
   }
@@ -103,7 +103,7 @@ function whyNotLive(context: RelocatorContext, entry: OwnedEntry, newest: Stored
   const sinceUs = context.masterState.diskless[entry.state.owner];
   // One slow write, as is common during an upgrade, is no reason to lose a VM's memory.
   if (sinceUs !== undefined)
-    return waitsUntil(context, sinceUs + STOP_RETRY_US) ? null : "the disk of that host takes no writes";
+    return waitsUntil(context, sinceUs + STOP_RETRY_US) ? null : "the disk of that host is not writable";
   if (entry.moveBroken) return context.masterState.refusals[vm]?.why ?? "its live migration failed";
   if (context.state.blocked[vm]?.code === "VM_MOVE_WAITS" || targetOf(context, entry, newest) !== null)
     return null;

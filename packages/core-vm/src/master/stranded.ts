@@ -36,7 +36,7 @@ export function leaveStorages(context: RelocatorContext): void {
       entry.retryAtUs = context.nowUs;
       delete context.masterState.moves[vm];
       const storages = newest.record.storages.join(", ");
-      const message = `${vm} is ended on node ${owner}, where its storage (${storages}) does not serve it, to be started on node ${target}.`;
+      const message = `${vm} is being killed on node ${owner}, where its storage (${storages}) does not respond, and will be started on node ${target}.`;
       context.recordReason("VM_STRANDED", message, { vm, from: owner, to: target });
       const restart = { to: target, isByOperator: restartOf(entry.state)?.isByOperator === true };
       changeState(context, entry, { name: "stranded", owner, restart });

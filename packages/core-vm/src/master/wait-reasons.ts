@@ -8,7 +8,7 @@ import { waitsUntil } from "@quorate/core-step";
 export function waitFor(context: RelocatorContext, vm: VmId, node: NodeId, member: boolean): void {
   const message = member
     ? `${vm} waits: node ${node} has not reported yet which VMs run there.`
-    : `${vm} waits: node ${node} is gone and not fenced yet.`;
+    : `${vm} waits: node ${node} is unreachable and not fenced yet.`;
   block(context, vm, member ? "VM_WAITS_FOR_ANSWER" : "VM_OWNER_NOT_FENCED", message, node);
 }
 
@@ -41,7 +41,7 @@ export function waitForReturn(context: RelocatorContext, stored: StoredRecord): 
   const { node } = stored;
   const { vm } = stored.record;
   const seconds = AWAY_FOR_US / 1_000_000;
-  const message = `${vm} runs on without network on node ${node}, whose Quorate is away for a moment. It is started on another host if that takes longer than ${seconds} s.`;
+  const message = `${vm} keeps running without network on node ${node} while Quorate restarts there. It will be started on another host if that takes longer than ${seconds} s.`;
   block(context, vm, WAITS_FOR_RETURN, message, node);
   return true;
 }
@@ -67,15 +67,15 @@ export function waitForHolders(context: RelocatorContext, vm: VmId, holders: rea
     return wait("VM_NEEDS_HUMAN", what, switchOff);
   }
   if (unprotectedOn(context, vm) === node) {
-    const what = `${vm} is unprotected, so it may run on without Quorate on node ${node}, which is silent.`;
+    const what = `${vm} is unprotected, so it may still be running on node ${node}, which is unreachable.`;
     const how = `If that host is off, confirm it to have the VM started elsewhere: ${confirm}`;
     return wait("VM_NEEDS_HUMAN", what, how);
   }
-  const what = `${vm} may still run on node ${node}, which is silent, and Quorate cannot cut it off there.`;
+  const what = `${vm} may still run on node ${node}, which is unreachable, and Quorate cannot cut it off there.`;
   if (resetUs !== null) {
     const fencedAtUs = context.quorumStatus.fences.find((each) => each.node === node)?.atUs ?? resetUs;
     const seconds = Math.ceil((resetUs - fencedAtUs) / 1_000_000);
-    const how = `It waits until that host's watchdog has certainly reset the host, which takes ${seconds} s.`;
+    const how = `It waits until that host's watchdog must have reset it, which takes ${seconds} s.`;
     return wait("VM_WAITS_FOR_RESET", what, how);
   }
   if (!state.config.devices.includes(node) || hasUnprotected(context, node))
@@ -88,7 +88,7 @@ export function waitForHolders(context: RelocatorContext, vm: VmId, holders: rea
     return wait("VM_WAITS_FOR_DEVICE", what, how);
   }
   const why = masterState.attempts[node]?.why ?? null;
-  const lastFailure = why === null ? "" : ` So far: ${why} If you know that it is off: ${confirm}`;
+  const lastFailure = why === null ? "" : ` Last attempt: ${why} If you know that it is off: ${confirm}`;
   wait(
     "VM_WAITS_FOR_DEVICE",
     what,

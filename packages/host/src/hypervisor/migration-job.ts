@@ -67,7 +67,10 @@ export function migrationRefused(
   }
   // The other hints of virsh's errors are about starting a VM on this host.
   const isSameHost = /migrate guest to the same host/i.test(error.message);
-  return refused(error.message, isSameHost ? error.hint : "The VM runs on where it was. Try again.");
+  return refused(
+    error.message,
+    isSameHost ? error.hint : "The VM keeps running on its current host. Try again.",
+  );
 }
 
 /** QEMU sends five RARP frames from each NIC, of whatever model, and has a virtio guest announce its own addresses too. */

@@ -148,7 +148,7 @@ function nothingToStartFrom(stateDir: string, conf: string, refused: QuorateErro
   const restore =
     `If this node is new: quorate init --config FILE --node-id N --state-dir ${stateDir}. ` +
     "If it has run before, do not run init, and do not restore an old copy: copy config/running.conf of another node " +
-    "there, and nothing else. The node then starts without a vote until the master takes it back.";
+    "there, and nothing else. The node then starts without a vote until the master readmits it.";
   return refused === null
     ? new QuorateError("STATE_MISSING", `${conf} is missing.`, restore)
     : new QuorateError("STATE_CORRUPT", `No copy of ${conf} can be used: ${refused.message}`, restore);

@@ -105,7 +105,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: HOST,
-        find: "if (assignment.term < grant.term) return `it is from an earlier term than ${grant.term}, the present one`;",
+        find: "if (assignment.term < grant.term) return `it is from an earlier term than ${grant.term}, the current one`;",
         replace: "",
       },
       {

@@ -159,7 +159,7 @@ export function createComponents(
     logFailure,
     unexpected: (step, error) => {
       const stack = error instanceof Error ? error.stack : String(error);
-      logger.error({ step: step.kind, stack }, "a step failed in a way that nobody expected");
+      logger.error({ step: step.kind, stack }, "an operation failed unexpectedly");
     },
   };
   const upgrade = new UpgradeWatch();
@@ -232,7 +232,7 @@ export function createComponents(
       (await replicas.definition(digest, null)) ??
       (await replicas.definition(digest, recordHolder)),
     ask: (node, xml) => askOffer(bus, node, xml),
-    logFailure: (error) => logFailure(error, "what the hosts have for VMs is not known"),
+    logFailure: (error) => logFailure(error, "the hosts' offers are not known"),
   });
   const networks = new Networks({
     bridgeOf: (network, node) => offers.bridgeOf(network, node),

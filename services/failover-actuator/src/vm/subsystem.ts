@@ -98,7 +98,7 @@ export class VmSubsystem {
     void learnCapacity(
       hypervisor,
       (capacity) => vmLoop.onCapacity(capacity),
-      (error) => logFailure(error, "what this host has for VMs is not known yet"),
+      (error) => logFailure(error, "this host's offer is not known yet"),
       this.#stopping.signal,
     );
   }

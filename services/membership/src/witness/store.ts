@@ -49,7 +49,7 @@ export class WitnessStore {
     if (!isWhole)
       logger.warn(
         { folder: this.directory },
-        "The stored votes of this witness are lost. It has no vote until the master takes it back.",
+        "The stored votes of this witness are lost. It has no vote until the master readmits it.",
       );
     const durable = isWhole && votes.state !== null ? votes.state : amnesicState(config, note.ref, note.node);
     return { node: note.node, config, durable };

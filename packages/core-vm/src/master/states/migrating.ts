@@ -64,7 +64,7 @@ function followMove(context: RelocatorContext, entry: MigratingEntry): void {
   if (migration.awaitsTarget !== true || !answered(context, migration.to)) return;
   updateMigration(entry, { awaitsTarget: false });
   if (!isSameInstance(instanceAt(context, migration.to, vm), migration.target))
-    abortMove(context, entry, "the target host lost it");
+    abortMove(context, entry, "the VM disappeared on the target host");
 }
 
 /**
@@ -98,7 +98,7 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
     const { tokenUs } = context.state.config;
     const limitUs = 2 * (isSameInstance(instance, migration.target) ? inspectEveryUs(tokenUs) : tokenUs);
     if (!lost && waitsUntil(context, leftAtUs + limitUs)) return;
-    return abortMove(context, entry, "the target host lost it");
+    return abortMove(context, entry, "the VM disappeared on the target host");
   }
   // A migrating guest cannot be asked to shut down, but its source can be ordered to keep it.
   if (!gone && record !== null && record.wanted !== "running")

@@ -29,6 +29,6 @@ export function reviewPlaced(context: RelocatorContext, entry: OwnedEntry): void
   entry.retryAtUs = context.nowUs + backOffUs(RETRY_FIRST_US, RETRY_MOST_US, entry.failures - 1);
   wakeAt(context, entry.retryAtUs);
   const where = stays ? "there" : "on another host if possible";
-  const message = `${vm} does not run on node ${owner}: ${end.why} It is tried again, ${where}.`;
+  const message = `${vm} does not run on node ${owner}: ${end.why} It will be retried, ${where}.`;
   block(context, vm, "VM_FAILED", message, owner);
 }

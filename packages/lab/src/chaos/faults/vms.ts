@@ -37,10 +37,8 @@ const destroyed = onGuest("virsh destroy", /^VM_ENDED: .*virsh destroy/, (inject
   injection.shell(`virsh destroy ${name}`),
 );
 
-const suspended = onGuest(
-  "virsh suspend for 6 s",
-  /^VM_PAUSED: .*paused without Quorate/,
-  (injection, { name }) => injection.shellFor(6000, `virsh suspend ${name}`, `virsh resume ${name}`),
+const suspended = onGuest("virsh suspend for 6 s", /^VM_PAUSED: /, (injection, { name }) =>
+  injection.shellFor(6000, `virsh suspend ${name}`, `virsh resume ${name}`),
 );
 
 const STORAGE_MS = 12_000;

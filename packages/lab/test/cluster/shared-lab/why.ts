@@ -163,7 +163,7 @@ export function describeWhy(bed: () => ProductLab): void {
     const claim = `ip address add ${vip}/32 dev vip0; arping -q -A -c 3 -I vip0 ${vip}; ip address del ${vip}/32 dev vip0`;
     await product.lab.exec("client", ["sh", "-c", claim]);
     const mac = (await product.lab.exec("client", ["cat", "/sys/class/net/vip0/address"])).stdout.trim();
-    const text = `${mac}, which answers for ${vip}, is no host of this cluster`;
+    const text = `${mac}, which answers for ${vip}, is not a host of this cluster`;
     const output = async () => (await product.quorate(master, "log", "-n", "100")).stdout.includes(text);
     expect(await waitUntil(output, LIMIT_MS, 500)).toBe(true);
   });

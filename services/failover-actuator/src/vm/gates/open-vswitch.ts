@@ -19,7 +19,7 @@ export async function refuseBypassedPorts(
     throw new QuorateError(
       "TOOL_FAILED",
       `The Open vSwitch port of ${name} could not be cut off on this host: ${bypass}.`,
-      `Set up ${source} as on the other hosts. Or define ${quotedForShell(name)} again on this host, so that its failover waits for a proof.`,
+      `Set up ${source} as on the other hosts. Or define ${quotedForShell(name)} again on this host, so that its failover waits for proof that the host is off.`,
     );
   }
 }

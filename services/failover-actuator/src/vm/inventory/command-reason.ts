@@ -10,9 +10,9 @@ export function commandReason({
   by,
 }: DesiredVm): Reason {
   const orders = {
-    running: `An operator ordered that ${vm} runs.`,
-    stopped: `An operator ordered that ${vm} is stopped.`,
-    undefined: `An operator ordered that Quorate no longer manages ${vm}.`,
+    running: `An operator requested the start of ${vm}.`,
+    stopped: `An operator requested the shutdown of ${vm}.`,
+    undefined: `An operator removed ${vm} from the managed VMs.`,
   };
   const created =
     renamedFrom === undefined

@@ -155,7 +155,7 @@ function refuseUnlike(vm: VmId, to: NodeId, source: Processor, target: Processor
 }
 
 function usesHostCpu(vm: VmId): string {
-  return `${vm} uses its host's processor as it is (host-passthrough or maximum)`;
+  return `${vm} uses its host's CPU model directly (host-passthrough or maximum)`;
 }
 
 function restartHint(vm: VmId): string {

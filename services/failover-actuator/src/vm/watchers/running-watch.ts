@@ -63,7 +63,7 @@ export class RunningWatch {
   get portProblems(): Reason[] {
     return [...this.#unhooked].map(([vm, { code, message }]) => ({
       code,
-      message: `${message} The VM keeps running, but a failover waits for a proof that this host is off. It is tried again automatically.`,
+      message: `${message} The VM keeps running, but a failover waits for proof that this host is off. It is tried again automatically.`,
       facts: { subject: `ports/${vm}`, vm },
     }));
   }
