@@ -3,6 +3,7 @@ import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import type { Status } from "../status/schema.ts";
 import type { VmLine } from "../vm/schema.ts";
+import { stateText } from "../vm/state.ts";
 import { rootCauseText } from "./accounts.ts";
 import { vmWaitText } from "./event-text.ts";
 import type { Explanation } from "./explain.ts";
@@ -106,5 +107,5 @@ export function vmNowText({ vm, node, state, blocked, troubles }: VmLine): strin
   if (blocked !== null) return blocked;
   if (state === "unknown") return `The state of ${vm} is unknown. See \`quorate vm list\`.`;
   const where = node === null ? "" : ` on node ${node}`;
-  return `${vm} is ${state}${where}${troubles.map((trouble) => `; ${trouble}`).join("")}.`;
+  return `${vm} is ${stateText(state)}${where}${troubles.map((trouble) => `; ${trouble}`).join("")}.`;
 }
