@@ -23,7 +23,7 @@ export type Step =
   | { kind: "prepare-gate"; permitUs: number }
   | { kind: "shut-gate" }
   | { kind: "inspect-gate" }
-  /** Stores a close, so that it survives a restart of the failover-actuator. */
+  /** Stores which grant closed the gate, so that a restarted failover-actuator does not reopen it. */
   | { kind: "persist-closed"; closed: GrantName }
   | { kind: "inspect-address"; ip: ClusterIp }
   | { kind: "probe-address"; ip: ClusterIp; waitUs: number }
@@ -33,6 +33,7 @@ export type Step =
   | { kind: "refresh-address"; ip: ClusterIp; validSeconds: number }
   | { kind: "remove-address"; ip: ClusterIp }
   | { kind: "announce"; ip: ClusterIp }
+  /** Listens for ARP packets in which another computer claims one of these addresses. */
   | { kind: "watch-claims"; ips: ClusterIp[] }
   | { kind: "inspect-carrier"; device: string }
   | { kind: "inspect-file"; file: FileName }
@@ -63,6 +64,7 @@ export type GateRefusal =
   | "lease-too-short"
   | "lease-passed"
   | "not-loaded"
+  /** The gate was closed or reloaded while the renewal was in flight. */
   | "overtaken"
   | "timed-out"
   | "tool-failed";
@@ -79,11 +81,13 @@ export type StepOutcome =
       intact: boolean;
       differences: string[];
       open: { address: string; remainingUs: number }[];
+      /** The gate also blocks raw Ethernet frames, such as a gratuitous ARP that a process sends. */
       holdsRawFrames: boolean;
     }
   | { kind: "address-seen"; present: boolean; devices: string[]; validSeconds: number | null }
   /** `foreignMac` is the MAC address that answered, or null if none did. */
   | { kind: "probed"; foreignMac: string | null }
+  /** `isThere` is true if the ping target answered. */
   | { kind: "witness-asked"; isThere: boolean }
   | { kind: "carrier-seen"; carrier: Carrier }
   | { kind: "file-seen"; state: FileState }

@@ -18,7 +18,7 @@ export function addTopologyOptions(command: Command, defaults: LabTopology): Com
     .option("--nodes <count>", "hosts", upTo(1, MAX_NODES), defaults.nodes)
     .option("--token <ms>", "totem.token", wholeNumber, defaults.tokenMs)
     .addOption(
-      new Option("--transport <kind>", "heartbeats as the file has them (multicast), or unicast")
+      new Option("--transport <kind>", "file: the configuration file's multicast; udpu: unicast")
         .choices(["file", "udpu"])
         .default(defaults.transport),
     )
@@ -57,7 +57,7 @@ export function hostNumber(text: string): number {
 }
 
 /** Returns the items that `--only` selects, or all without it. Throws USAGE for a name that matches none. */
-export function chosenBy<One extends { name: string }>(
+export function selectByName<One extends { name: string }>(
   only: readonly string[] | undefined,
   all: readonly One[],
   noun: string,

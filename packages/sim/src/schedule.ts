@@ -1,10 +1,10 @@
-import type { NodeId } from "@quorate/contracts";
-
 /**
  * Faults and operator commands as data. A run is determined by its options, its schedule and the seed of the background
  * noise, so a schedule can be shrunk, printed, read from a file and replayed. All instants and durations are real time
  * in microseconds, counted from the start of the run; hosts see only their own clocks.
  */
+import type { NodeId } from "@quorate/contracts";
+
 export const PROCESS_NAMES = ["membership", "evaluator", "actuator", "distributor"] as const;
 export type ProcessName = (typeof PROCESS_NAMES)[number];
 
@@ -81,6 +81,7 @@ export type FaultKind =
   /** Delays local messages by up to `upToUs`. Messages between two processes stay in order. */
   | { kind: "bus-slow"; node: NodeRef; upToUs: number; forUs: number }
   | { kind: "disk-full"; node: NodeRef; forUs: number }
+  /** The host reports a health problem, such as a lack of memory. */
   | { kind: "unwell"; node: NodeRef; ailment: HealthProblemCode; forUs: number }
   /** Each write takes up to `upToUs` longer. */
   | { kind: "disk-slow"; node: NodeRef; upToUs: number; forUs: number }
@@ -111,7 +112,7 @@ export type FaultKind =
   | { kind: "service-slow"; node: NodeRef; startUs: number; forUs: number }
   /** The host's wall clock stops, and shows the correct time again afterwards. */
   | { kind: "wall-stop"; node: NodeRef; forUs: number }
-  /** Steps the host's wall clock. Only incarnation numbers and the end of a disarm depend on it. */
+  /** Steps the host's wall clock. Only incarnation numbers and the expiry of `quorate disarm` depend on it. */
   | { kind: "wall-step"; node: NodeRef; byMs: number }
   /** The VM's instance exits, wherever it runs. VMs are named vm1, vm2, … */
   | { kind: "vm-end"; vm: string }

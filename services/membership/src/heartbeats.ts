@@ -156,9 +156,9 @@ export class Heartbeats {
 
   /** Applies a new configuration of the same cluster, and the list of bridges that its VMs use. */
   configure(config: ClusterConfig, bridges: readonly string[]): void {
-    const speakers = heartbeatSendersOf(config);
-    this.#options.keys.configure(speakers);
-    this.#receiver.retain(new Set(speakers.map(({ id }) => id)));
+    const heartbeatSenders = heartbeatSendersOf(config);
+    this.#options.keys.configure(heartbeatSenders);
+    this.#receiver.retain(new Set(heartbeatSenders.map(({ id }) => id)));
     this.#witness.configure(config.witness);
     this.#loop.configure(membershipConfigOf(config, this.#options.self, bridges));
     this.#rings.configure(config, bridges);

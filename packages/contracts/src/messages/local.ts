@@ -130,6 +130,7 @@ export const PeersMessageSchema = z.object({
 });
 export type PeersMessage = z.infer<typeof PeersMessageSchema>;
 
+/** A node is `suspended` while it has no quorum. */
 export const RoleSchema = z.enum(["master", "slave", "suspended"]);
 export type Role = z.infer<typeof RoleSchema>;
 
@@ -174,7 +175,7 @@ export const ReportMessageSchema = z.object({
   /** `term` and `generation` identify the newest grant that the actuator has acted on. */
   term: TermSchema,
   generation: z.int(),
-  /** The last grant received, if this host remembers a newer one. That happens when the cluster has been recreated. */
+  /** The last grant received. It is set only if that is older than one stored here, as after the cluster was recreated. */
   heard: z.object({ term: TermSchema, generation: z.int() }).optional(),
   /** The state of the cluster address's gate. `shut` means closed. */
   gate: z.enum(["shut", "open", "unknown"]),
@@ -249,7 +250,7 @@ export const QuorumMessageSchema = z.object({
    * yet.
    */
   quorate: z.enum(["yes", "no", "pending"]),
-  /** Set on the master: the nodes outside the view, and whether each is fenced (INV-4). */
+  /** Set on the master: the nodes outside the view, and whether each is fenced (INV-4 in docs/protocol.md). */
   fences: z.array(
     z.object({
       node: NodeIdSchema,
@@ -285,7 +286,7 @@ export const QuorumMessageSchema = z.object({
   /** A change of nodes or votes is in progress, so both the old and the new quorum are required. */
   joint: z.boolean(),
   disarmedUntil: z.string().nullable(),
-  /** Set on the master: the amnesic nodes. Committing a new version with unchanged content readmits them. */
+  /** Set on the master: the amnesic nodes. Committing a new config revision with unchanged content readmits them. */
   readmit: z.array(NodeIdSchema),
   /**
    * Set on the master: the hosts that report themselves unhealthy, and whether each can still write a new file. Absent

@@ -73,18 +73,18 @@ export function isCeph(source: Element): boolean {
 }
 
 /** Whether a `<host>` stands for a whole subnet, as in the entries that Quorate adds for Ceph's OSDs. */
-export function isNetworkHost(host: Element): boolean {
+export function isSubnetEntry(host: Element): boolean {
   return isStorageNetwork(networkOf(host));
 }
 
 /** Returns the `<host>` elements that name a single server. */
 export function hostsOf(source: Element): Element[] {
-  return children(source, "host").filter((host) => !(isCeph(source) && isNetworkHost(host)));
+  return children(source, "host").filter((host) => !(isCeph(source) && isSubnetEntry(host)));
 }
 
 export function networksOf(source: Element): StorageNetwork[] {
   if (!isCeph(source)) return [];
-  return children(source, "host").filter(isNetworkHost).map(networkOf);
+  return children(source, "host").filter(isSubnetEntry).map(networkOf);
 }
 
 function networkOf(host: Element): StorageNetwork {

@@ -1,5 +1,5 @@
 import type { Document, Element } from "@xmldom/xmldom";
-import { child, children, isCeph, isNetworkHost, layersOf } from "./disk-layers.ts";
+import { child, children, isCeph, isSubnetEntry, layersOf } from "./disk-layers.ts";
 import type { StorageNetwork } from "../hypervisor/hypervisor.ts";
 
 /** Removes the `<host>` elements that stand for subnets, which libvirt does not understand. */
@@ -19,7 +19,7 @@ export function cephSourcesOf(disk: Element): Element[] {
 
 /** Replaces the source's subnet `<host>` elements with these networks. */
 export function setNetworkHosts(source: Element, networks: readonly StorageNetwork[]): void {
-  for (const host of children(source, "host")) if (isNetworkHost(host)) source.removeChild(host);
+  for (const host of children(source, "host")) if (isSubnetEntry(host)) source.removeChild(host);
   for (const { network, ports } of networks) {
     const host = (source.ownerDocument as Document).createElement("host");
     host.setAttribute("name", network);

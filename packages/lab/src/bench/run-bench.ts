@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
 import { Command } from "commander";
-import { chosenBy, wholeNumber } from "../options.ts";
+import { selectByName, wholeNumber } from "../options.ts";
 import { ROOT } from "../paths.ts";
 import { type LabPlan, quoratePlan } from "../plan.ts";
 import { takeDownOnSignal } from "./bench-lab.ts";
@@ -37,7 +37,7 @@ export async function runBench<Bench>(plan: BenchPlan<Bench>): Promise<number> {
   if (plan.document !== undefined) program.option("--document", `write ${plan.document.path}`);
   program.parse();
   const options = program.opts<BenchOptions>();
-  const chosen = chosenBy(options.only, series, "series");
+  const chosen = selectByName(options.only, series, "series");
   const file = `${plan.name.replace(":", "-")}.json`;
   const results = Results.open(join(ROOT, ".lab", file), buildDigest());
   if (options.table !== true) {

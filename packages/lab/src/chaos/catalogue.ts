@@ -1,4 +1,4 @@
-import { chosenBy } from "../options.ts";
+import { selectByName } from "../options.ts";
 import type { Fault } from "./fault.ts";
 import { HEALTH_FAULTS } from "./faults/health.ts";
 import { HOST_FAULTS } from "./faults/host.ts";
@@ -29,5 +29,5 @@ export function groupByHostKind(faults: readonly Fault[]): Fault[] {
 
 /** Selects faults by full name or by a prefix that ends at a dash: `freeze`, `freeze-2s`, `freeze-2s-slave`. */
 export function chooseFaults(only: readonly string[] | undefined): Fault[] {
-  return chosenBy(only, FAULTS, "fault", (fault, name) => `${fault.name}-`.startsWith(`${name}-`));
+  return selectByName(only, FAULTS, "fault", (fault, name) => `${fault.name}-`.startsWith(`${name}-`));
 }

@@ -10,16 +10,20 @@ import type { Status } from "../status/schema.ts";
 const PLAN_REQUESTS_LIMIT = 60;
 
 export const ToleranceSchema = z.object({
-  hosts: z.int().describe("So many may die at once, whichever: every VM runs again."),
+  hosts: z.int().describe("How many hosts may fail at once, in any combination, and every VM runs again."),
   end: z
     .enum(["machines", "votes", "not-tried"])
-    .describe("What stands against one more: a VM stays down, the votes are too few, or it was not tried."),
-  down: z.array(NodeIdSchema).describe("Without these some VMs stay down."),
-  left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })).describe("These."),
+    .describe(
+      "Why one more failure is not tolerated: a VM stays down, too few votes remain, or it was not computed.",
+    ),
+  down: z.array(NodeIdSchema).describe("The hosts whose failure leaves VMs down."),
+  left: z
+    .array(z.object({ vm: VmIdSchema, reason: ReasonSchema }))
+    .describe("The VMs that would stay down, and why."),
   waiting: z
     .array(VmIdSchema)
     .optional()
-    .describe("VMs that wait already, and are not counted; missing: none."),
+    .describe("The VMs that already wait for a host, and are not counted. Absent if there are none."),
   sentence: z.string(),
 });
 /** The output of `quorate plan --json`. */

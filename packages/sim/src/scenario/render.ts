@@ -22,7 +22,7 @@ const HIDDEN = new Set([
   // This duplicates ROLE_TAKEN.
   "role-master",
 ]);
-const TOGETHER_US = 60_000;
+const MERGE_WINDOW_US = 60_000;
 const WHO_WIDTH = 11;
 
 /** `text` omits the VM name at the start of the entry's text. */
@@ -41,9 +41,10 @@ export function renderLog(entries: readonly Entry[], show: readonly string[]): s
     const text = vm === undefined ? entry.text : entry.text.slice(vm.length);
     const nodes = typeof who === "number" ? [who] : [];
     const vms = vm === undefined ? [] : [vm];
+    // A line lists several nodes for the same VMs, or several VMs of one node, but never both.
     const alike = lines.findLast(
       (line) =>
-        entry.atUs - line.entry.atUs <= TOGETHER_US &&
+        entry.atUs - line.entry.atUs <= MERGE_WINDOW_US &&
         line.nodes.length > 0 &&
         line.entry.code === entry.code &&
         line.text === text &&

@@ -136,9 +136,9 @@ export class WitnessOfCluster {
 
   #configure(config: ClusterConfig): void {
     this.#config = config;
-    const speakers = heartbeatSendersOf(config);
-    this.#keys.configure(speakers);
-    this.#receiver.retain(new Set(speakers.map(({ id }) => id)));
+    const heartbeatSenders = heartbeatSendersOf(config);
+    this.#keys.configure(heartbeatSenders);
+    this.#receiver.retain(new Set(heartbeatSenders.map(({ id }) => id)));
     for (const host of this.#hostAddresses.keys())
       if (!this.#config.nodes.some(({ id }) => id === host)) this.#hostAddresses.delete(host);
   }

@@ -8,11 +8,11 @@ import {
   type RelocatorState,
 } from "@quorate/core-vm";
 import { monotonicUs } from "@quorate/runtime";
-import { blanksInUse, tableForAllHosts } from "../compat/blank-names.ts";
+import { namesWithSpacesInUse, tableForAllHosts } from "../compat/blank-names.ts";
 import { recordedVms, recordsInUse } from "./describe-records.ts";
 import { firmwareInUse } from "../firmware/commands.ts";
 import type { VmComponents } from "../components.ts";
-import { NEWEST_STATE } from "../offers/offer-watch.ts";
+import { NEWEST_FIRMWARE_STATE } from "../offers/offer-watch.ts";
 import { gatedPortsInUse } from "../gates/port-marks.ts";
 import { webServersInUse } from "../compat/web-servers.ts";
 
@@ -27,7 +27,7 @@ export function describe(components: VmComponents) {
     silent: silentHosts(relocator, hasLease, nowUs),
     down: vmsDownWithHost(relocator, nowUs),
     // A VM whose newest firmware state is on a host of an older version is still started, and is shown as unknown.
-    noOtherHost: vmsWithoutOtherHost(relocator, nowUs, ({ what }) => what !== NEWEST_STATE),
+    noOtherHost: vmsWithoutOtherHost(relocator, nowUs, ({ what }) => what !== NEWEST_FIRMWARE_STATE),
     forgotten: forgottenVms(
       components.records.desired,
       components.inventory.ofHosts("saved"),
@@ -63,7 +63,7 @@ export function describe(components: VmComponents) {
     watchdog: watchdogOf(components),
     fencingNotes: components.portals.notes,
     featuresInUse: [
-      ...blanksInUse(components.inventory),
+      ...namesWithSpacesInUse(components.inventory),
       ...recordsInUse(components),
       ...gatedPortsInUse(components),
       ...webServersInUse(components),

@@ -79,7 +79,7 @@ export function isForgottenWithBlanks(record: VmRecord): boolean {
   return hasBlanks(record.vm) && isGivenUp(record);
 }
 
-export function blanksInUse(inventory: Records): FeatureInUse[] {
+export function namesWithSpacesInUse(inventory: Records): FeatureInUse[] {
   const names = managedWithBlanks(inventory);
   const [first] = names;
   if (first === undefined) return [];

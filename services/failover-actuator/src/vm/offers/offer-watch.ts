@@ -39,7 +39,7 @@ export interface OfferWatchOptions {
 type Notes = Pick<VmDefinition, "obstacles" | "elsewhere">;
 type Lack = { what: string; nodes: NodeId[]; only?: "start" | "live" };
 
-export const NEWEST_STATE =
+export const NEWEST_FIRMWARE_STATE =
   "the newest UEFI variables and TPM state, which are not copied to or from an older version of Quorate";
 const POLL_MS = 1000;
 /** The delay before a failed fetch of a definition or an offer is retried. */
@@ -266,7 +266,12 @@ export class OfferWatch {
       const nodes = this.#options.firmware.hostsWithoutState(stored);
       return nodes.length === 0
         ? []
-        : [[stored.record.vm, [{ what: NEWEST_STATE, nodes, only: "start" as const }]] as [string, Lack[]]];
+        : [
+            [stored.record.vm, [{ what: NEWEST_FIRMWARE_STATE, nodes, only: "start" as const }]] as [
+              string,
+              Lack[],
+            ],
+          ];
     });
     const basis = basisOf(offers, [needs, outdated]);
     if (basis === this.#basis) return;
