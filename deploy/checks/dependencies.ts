@@ -40,7 +40,12 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
     ...["commander", "@bomb.sh/tab", "zod"],
   ],
   "packages/console": [...own("journal-file", "queries"), "preact", "@preact/"],
-  "packages/console-server": [...own("contracts", "journal-file", "queries", "runtime"), "fastify", "zod"],
+  "packages/console-server": [
+    ...own("contracts", "journal-file", "queries", "runtime"),
+    "fastify",
+    "fastify-type-provider-zod",
+    "zod",
+  ],
   "packages/journal-file": [...own("contracts"), "zod"],
   "packages/lab": [...own("contracts", "corosync-conf", "runtime"), "commander", "tinyexec", "zod"],
   "packages/provision": [...own("contracts", "corosync-conf", "queries", "runtime"), "zod"],

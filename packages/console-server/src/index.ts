@@ -1,2 +1,2 @@
-export type { ListenerKind } from "./actions.ts";
-export { Console, type ConsoleDeps } from "./console.ts";
+export type { ConsoleDeps, ListenerKind } from "./backend.ts";
+export { ConsoleServer } from "./console-server.ts";

@@ -5,4 +5,4 @@ import { apiDocument } from "./api-document.ts";
 
 const directory = join(process.cwd(), "dist");
 mkdirSync(directory, { recursive: true });
-writeFileSync(join(directory, "openapi.json"), `${JSON.stringify(apiDocument())}\n`);
+writeFileSync(join(directory, "openapi.json"), `${JSON.stringify(await apiDocument())}\n`);

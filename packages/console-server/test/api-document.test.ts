@@ -8,7 +8,7 @@ import { apiDocument } from "../src/api-document.ts";
 
 describe("the console's OpenAPI document", () => {
   it("is valid OpenAPI 3.1, and each of its schemas compiles", async () => {
-    const document = apiDocument() as { components: { schemas: object } };
+    const document = (await apiDocument()) as { components: { schemas: object } };
     expect(await new Validator().validate(structuredClone(document))).toEqual({ valid: true });
     const ajv = new Ajv2020({ strict: false, validateFormats: false });
     ajv.addSchema(document, "api");
@@ -17,14 +17,16 @@ describe("the console's OpenAPI document", () => {
     }
   });
 
-  it("has every route and field that was released", () => {
+  it("has every route and field that was released", async () => {
     const file = "../../contracts/test/released/7f31c106/surface/openapi.json";
     // A VM's name may have blanks now. Every name that was allowed still is.
     const text = readFileSync(join(import.meta.dirname, file), "utf8");
     const released = JSON.parse(
       text.replaceAll("[A-Za-z0-9_.+-]{0,62}$", "(?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$$"),
+      // An empty list of parameters means the same as none.
+      (key, value) => (key === "parameters" && value.length === 0 ? undefined : value),
     );
-    const now = JSON.parse(JSON.stringify(apiDocument()));
+    const now = JSON.parse(JSON.stringify(await apiDocument()));
     expect(breakingChanges(released, now, new Set(["description", "title", "summary"]))).toEqual([]);
   });
 });

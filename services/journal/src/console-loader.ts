@@ -1,21 +1,22 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { type Decision, DEFINITION_LIMIT_BYTES } from "@quorate/contracts";
+import type { Decision } from "@quorate/contracts";
 import type { FastifyInstance } from "fastify";
-import type { ListenerKind, Console, ConsoleDeps } from "@quorate/console-server";
+import type { ConsoleDeps, ConsoleServer, ListenerKind } from "@quorate/console-server";
 
-/** The console's entry point, relative to this file: in the bundle, and in a checkout that is not built. */
-const PROGRAMS = ["console.js", "console-main.ts"];
-
-/** This fits a VM's definition even if JSON escapes each of its characters as two. */
-const BODY_BYTES_LIMIT = 2 * DEFINITION_LIMIT_BYTES + 1024;
+/**
+ * The console's entry point, relative to this file: in the bundle, and in a checkout that is not built. The bundle must
+ * not be named console.js: a journal older than 1.0.0 that still runs during an upgrade would load it, and call methods
+ * that it does not have.
+ */
+const PROGRAMS = ["console-server.js", "console-main.ts"];
 
 /** Routes requests to the console, and loads the console's code only when the first one arrives. */
 export class ConsoleLoader {
   readonly #deps: ConsoleDeps;
-  #console: Console | null = null;
-  #loading: Promise<Console> | null = null;
+  #console: ConsoleServer | null = null;
+  #loading: Promise<ConsoleServer> | null = null;
 
   constructor(deps: ConsoleDeps) {
     this.#deps = deps;
@@ -27,30 +28,24 @@ export class ConsoleLoader {
       url: "/*",
       method: ["GET", "POST", "DELETE"],
       exposeHeadRoute: false,
-      bodyLimit: BODY_BYTES_LIMIT,
-      // This handles the requests that fastify itself rejects: a body that is too large or is not JSON.
-      errorHandler: (error, _request, reply) => {
-        const { statusCode: code = 500 } = error;
-        if (code >= 500) return void reply.send(error);
-        const hint =
-          code === 413
-            ? `A request may have ${BODY_BYTES_LIMIT} bytes at most.`
-            : "Send a smaller request, as JSON.";
-        void reply.code(code).send({ error: { code: "USAGE", message: error.message, hint } });
+      // The request is passed on before this server reads its body, because the console has its own parser and limits.
+      onRequest: async (request, reply) => {
+        const handle = await (await this.#loaded()).handlerFor(listener);
+        handle(request.raw, reply.hijack().raw);
       },
-      handler: async (request, reply) => (await this.#loaded()).answer(request, reply, listener),
+      handler: () => undefined,
     });
   }
 
   onDecision(decision: Decision): void {
-    this.#console?.hear(decision);
+    this.#console?.onDecision(decision);
   }
 
   async close(): Promise<void> {
     await this.#console?.close();
   }
 
-  #loaded(): Promise<Console> {
+  #loaded(): Promise<ConsoleServer> {
     // The file may be missing briefly during an upgrade, so a failed load is retried with the next request.
     this.#loading ??= this.#load().catch((error: unknown) => {
       this.#loading = null;
@@ -59,11 +54,11 @@ export class ConsoleLoader {
     return this.#loading;
   }
 
-  async #load(): Promise<Console> {
+  async #load(): Promise<ConsoleServer> {
     const files = PROGRAMS.map((name) => join(import.meta.dirname, name));
     const file = files.find((path) => existsSync(path)) ?? files[0] ?? "";
-    const program = (await import(pathToFileURL(file).href)) as { Console: typeof Console };
-    this.#console = new program.Console(this.#deps);
+    const program = (await import(pathToFileURL(file).href)) as { ConsoleServer: typeof ConsoleServer };
+    this.#console = new program.ConsoleServer(this.#deps);
     return this.#console;
   }
 }

@@ -1,2 +1,2 @@
-/** The entry point of dist/console.js, which the journal loads when the console is first opened. */
-export { Console } from "@quorate/console-server";
+/** The entry point of dist/console-server.js, which the journal loads when the console is first opened. */
+export { ConsoleServer } from "@quorate/console-server";

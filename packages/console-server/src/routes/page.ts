@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
+import type { FastifyPluginAsync } from "fastify";
 
 const PAGE = "packages/console/dist";
 
@@ -13,12 +14,19 @@ const FILES = new Map([
   ["/openapi.json", { path: "services/journal/dist/openapi.json", type: "application/json" }],
 ]);
 
-/** Returns null if the path is not a static file. Throws QuorateError TOOL_MISSING if the page was not built. */
-export function pageFile(path: string): { type: string; content: Buffer } | null {
-  const file = FILES.get(path);
-  if (file === undefined) return null;
+export const pageRoutes: FastifyPluginAsync = async (app) => {
+  for (const [url, { path, type }] of FILES) {
+    app.get(url, (_request, reply) => {
+      const content = readInstalled(path);
+      return reply.type(type).send(content);
+    });
+  }
+};
+
+/** Throws QuorateError TOOL_MISSING if the page was not built. */
+function readInstalled(path: string): Buffer {
   try {
-    return { type: file.type, content: readFileSync(findUpwards(file.path)) };
+    return readFileSync(findUpwards(path));
   } catch {
     const hint = "Install the package again; in a checkout: npm run setup";
     throw new QuorateError("TOOL_MISSING", "The console's page is not installed.", hint);

@@ -1,0 +1,49 @@
+import type { Reason } from "@quorate/contracts";
+import { locateNode } from "@quorate/queries";
+import { Commands } from "./commands.ts";
+import { ClusterPoller } from "./poller.ts";
+import { Queries } from "./queries.ts";
+import { Sessions } from "./sessions.ts";
+import { Streams } from "./streams.ts";
+
+/** The listener on which a request arrived: on loopback, or on a cluster address. */
+export type ListenerKind = "loopback" | "address";
+
+export interface ConsoleDeps {
+  runDir: string;
+  stateDir: string;
+  authkeyFile: string;
+  /** Records a decision in this node's journal. */
+  record: (reason: Reason) => void;
+}
+
+/** What the routes work with. All listeners share one backend, so its limits apply to the node as a whole. */
+export interface Backend {
+  commands: Commands;
+  poller: ClusterPoller;
+  queries: Queries;
+  sessions: Sessions;
+  streams: Streams;
+  record: ConsoleDeps["record"];
+}
+
+// Routes read these decorators only while they handle a request, so the OpenAPI document can be built without a node.
+declare module "fastify" {
+  interface FastifyInstance {
+    backend: Backend;
+    listenerKind: ListenerKind;
+  }
+}
+
+export function createBackend(deps: ConsoleDeps): Backend {
+  const where = locateNode(deps);
+  const poller = new ClusterPoller(deps);
+  return {
+    commands: new Commands(deps),
+    poller,
+    queries: new Queries(deps, poller),
+    sessions: new Sessions({ ...deps, cluster: where.clusterName }),
+    streams: new Streams(poller, where),
+    record: deps.record,
+  };
+}

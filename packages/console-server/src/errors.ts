@@ -1,0 +1,42 @@
+/** Turns errors into HTTP responses, in the format of the commands' `--json`. */
+import { DEFINITION_LIMIT_BYTES, EXIT_CODES, QuorateError } from "@quorate/contracts";
+import { failureJson } from "@quorate/queries";
+import type { FastifyError, FastifyReply, FastifyRequest, FastifySchemaValidationError } from "fastify";
+
+/** This fits a VM's definition even if JSON escapes each of its characters as two. */
+export const BODY_BYTES_LIMIT = 2 * DEFINITION_LIMIT_BYTES + 1024;
+
+export function sendError(
+  error: FastifyError | QuorateError,
+  _request: FastifyRequest,
+  reply: FastifyReply,
+): void {
+  if (error instanceof QuorateError) return void reply.code(httpStatusOf(error)).send(failureJson(error));
+  const { statusCode = 500 } = error;
+  if (statusCode >= 500) return void reply.send(error);
+  // Fastify itself rejects a body that is too large or is not JSON.
+  const hint =
+    statusCode === 413
+      ? `A request may have ${BODY_BYTES_LIMIT} bytes at most.`
+      : "Send a smaller request, as JSON.";
+  void reply.code(statusCode).send(failureJson(new QuorateError("USAGE", error.message, hint)));
+}
+
+/** Describes the first way in which a request differs from its route's schema. */
+export function invalidRequestError([issue]: FastifySchemaValidationError[]): QuorateError {
+  const field = issue?.instancePath.slice(1).replaceAll("/", ".") ?? "";
+  const message = `The request is invalid: ${field === "" ? "" : `${field}: `}${issue?.message}.`;
+  return new QuorateError("USAGE", message, "See console-api.md in the manual.");
+}
+
+export function rejectUnknownRoute({ method, url }: FastifyRequest): never {
+  throw new QuorateError("NOTHING_KNOWN", `There is no ${method} ${url.split("?")[0]} here.`, "See: /");
+}
+
+function httpStatusOf({ exitCode, code }: QuorateError): number {
+  if (code === "LOGIN_REFUSED") return 403;
+  if (code === "ALREADY_RUNNING") return 429;
+  if (exitCode === EXIT_CODES.usage) return 400;
+  if (exitCode === EXIT_CODES.noSuchThing || code === "MACHINES_OFF") return 404;
+  return 503;
+}

@@ -1,0 +1,91 @@
+import { hostname } from "node:os";
+import { PassThrough } from "node:stream";
+import { EXIT_CODES, issuerOf } from "@quorate/contracts";
+import {
+  type Action,
+  ActionPreviewSchema,
+  ActionSchema,
+  argumentsOf,
+  quotedForShell,
+} from "@quorate/queries";
+import type { FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
+import { z } from "zod";
+import { requireOperator, requireSameOrigin, sessionOf } from "../guards.ts";
+import { refusal, REFUSALS, responses } from "./responses.ts";
+
+/** The streaming format, with one JSON object per line: the command's output, and at its end the exit code. */
+const NDJSON = "application/x-ndjson";
+const OutputLineSchema = z.union([z.object({ text: z.string() }), z.object({ exitCode: z.int() })]);
+
+const NamedActionSchema = ActionSchema.meta({ id: "Action", type: "object" });
+
+/** Previews and runs an operator's commands. */
+export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
+  app.route({
+    method: "GET",
+    url: "/actions",
+    schema: {
+      operationId: "get-actions",
+      summary: "what the action would do, and its command",
+      querystring: NamedActionSchema,
+      response: responses(ActionPreviewSchema.meta({ id: "ActionPreview" })),
+    },
+    handler: ({ query }) => app.backend.queries.preview(query),
+  });
+
+  app.route({
+    method: "POST",
+    url: "/actions",
+    schema: {
+      operationId: "act",
+      summary: "Runs the command that GET shows. Needs a login as operator.",
+      body: NamedActionSchema,
+      response: {
+        200: {
+          description: "The command's `--json`, or its output and exit code.",
+          content: { "application/json": { schema: z.unknown() }, [NDJSON]: { schema: OutputLineSchema } },
+        },
+        ...REFUSALS,
+        409: refusal("The command failed."),
+        413: refusal("The body is too large."),
+        429: refusal("Too many requests at once; try again later."),
+      },
+    },
+    preValidation: [requireSameOrigin, requireOperator],
+    handler: (request, reply) => runAction(request.body, request, reply),
+  });
+};
+
+async function runAction(
+  action: Action,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Promise<FastifyReply> {
+  const { commands, record } = request.server.backend;
+  const { by } = sessionOf(request);
+  const args = argumentsOf(action);
+  const definition = action.action === "vm.define" ? (action.xml ?? null) : null;
+  commands.assertBelowLimit();
+  const command = ["quorate", ...args.map(quotedForShell)].join(" ");
+  const message = `${by} gave a command in the console, from ${request.ip}: ${command}`;
+  record({ code: "CONSOLE_ORDER", message, facts: { by, from: request.ip, command } });
+  const issuer = issuerOf({ user: by, host: hostname(), via: "console", command });
+  if (!(request.headers.accept ?? "").includes(NDJSON)) {
+    const { exitCode, stdout } = await commands.run(args, issuer, "json", undefined, definition);
+    return reply
+      .code(exitCode === EXIT_CODES.ok ? 200 : 409)
+      .type("application/json")
+      .send(stdout);
+  }
+  const lines = new PassThrough();
+  // If the client disconnects, the command keeps running.
+  lines.on("error", () => undefined);
+  const sendLine = (line: z.output<typeof OutputLineSchema>) =>
+    void (lines.destroyed || lines.write(`${JSON.stringify(line)}\n`));
+  void reply.type(NDJSON).send(lines);
+  const { exitCode } = await commands.run(args, issuer, "text", (text) => sendLine({ text }), definition);
+  sendLine({ exitCode });
+  lines.end();
+  return reply;
+}

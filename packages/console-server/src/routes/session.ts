@@ -1,0 +1,61 @@
+import { SessionSchema } from "@quorate/queries";
+import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
+import { z } from "zod";
+import { requireSameOrigin } from "../guards.ts";
+import { json, REFUSALS } from "./responses.ts";
+
+const Session = SessionSchema.meta({ id: "Session" });
+
+/** Login and logout. These routes need no session. */
+export const sessionRoutes: FastifyPluginAsyncZod = async (app) => {
+  /** On a cluster address, the cookie is restricted to HTTPS. */
+  const withSecureFlag = (cookie: string) => (app.listenerKind === "address" ? `${cookie}; Secure` : cookie);
+
+  app.route({
+    method: "GET",
+    url: "/session",
+    schema: {
+      operationId: "get-session",
+      summary: "Who is logged in, and whether a login is needed",
+      response: {
+        200: json("The answer.", z.object({ session: Session.nullable(), isNeeded: z.boolean() })),
+      },
+    },
+    handler: ({ headers }) => ({
+      session: app.backend.sessions.read(headers.cookie),
+      isNeeded: app.listenerKind === "address",
+    }),
+  });
+
+  app.route({
+    method: "POST",
+    url: "/session",
+    schema: {
+      operationId: "login",
+      summary: "Logs in with the last part of the link that `quorate console` prints, or with a token",
+      body: z.strictObject({ secret: z.string().max(200) }),
+      response: { 200: json("Logged in; the cookie is the session.", Session), ...REFUSALS },
+    },
+    preValidation: requireSameOrigin,
+    handler: ({ body, ip }, reply) => {
+      const { session, cookie } = app.backend.sessions.login(body.secret);
+      const message = `${session.by} logged in to the console of this node, from ${ip}.`;
+      app.backend.record({ code: "CONSOLE_LOGIN", message, facts: { by: session.by, from: ip } });
+      void reply.header("set-cookie", withSecureFlag(cookie));
+      return session;
+    },
+  });
+
+  app.route({
+    method: "DELETE",
+    url: "/session",
+    schema: {
+      operationId: "logout",
+      summary: "Logs out",
+      response: { 204: z.undefined().describe("The cookie is gone.") },
+    },
+    preValidation: requireSameOrigin,
+    handler: (_request, reply) =>
+      reply.code(204).header("set-cookie", withSecureFlag(app.backend.sessions.logout())).send(),
+  });
+};
