@@ -253,6 +253,30 @@ describe("the console of a node whose other services are down", () => {
     expect((await answer("/api/v1/actions?action=vm.explode&vm=a")).code).toBe(400);
   });
 
+  it("sets a VM's move policy with a command that the CLI accepts", async () => {
+    const { secret } = createLogin(join(directory, "run"), "anna");
+    const login = await post("/api/v1/session", { secret });
+    const cookie = login.headers["set-cookie"]?.[0]?.split(";")[0] ?? "";
+    for (const move of ["live", "restart", "live-or-restart"]) {
+      const preview = await answer(`/api/v1/actions?action=vm.policy&vm=web&prio=7&move=${move}`);
+      expect(JSON.parse(preview.text)).toMatchObject({
+        command: `quorate vm policy --prio 7 --move ${move} web`,
+      });
+    }
+    // The page sends every field as text.
+    const action = { action: "vm.policy", vm: "web", prio: "7", move: "live-or-restart" };
+    expect((await post("/api/v1/actions", { ...action, move: "never" }, { cookie })).code).toBe(400);
+    // The CLI gets as far as the bus. Arguments that it did not accept would be a USAGE error.
+    const result = await post("/api/v1/actions", action, { cookie });
+    expect([result.code, JSON.parse(result.text)]).toMatchObject([
+      409,
+      { error: { code: "BUS_UNREACHABLE" } },
+    ]);
+    expect(recorded.at(-1)?.facts).toMatchObject({
+      command: "quorate vm policy --prio 7 --move live-or-restart web",
+    });
+  });
+
   it("passes a pasted definition to the command, and rejects an oversized one without running it", async () => {
     const { secret } = createLogin(join(directory, "run"), "anna");
     const login = await post("/api/v1/session", { secret });
@@ -292,7 +316,12 @@ describe("the console of a node whose other services are down", () => {
     mkdirSync(join(directory, "state", "config"));
     write(token("wall", "viewer") + token("shift", "operator"));
     const status = (cookie: string) => answer("/api/v1/status", { cookie }, "GET", "", network.port);
-    expect((await status("")).code).toBe(403);
+    for (const path of ["status", "stream", "actions?action=arm", "plan", "nothing"]) {
+      expect([path, (await answer(`/api/v1/${path}`, {}, "GET", "", network.port)).code]).toEqual([
+        path,
+        403,
+      ]);
+    }
     expect((await answer("/", {}, "GET", "", network.port)).code).not.toBe(403);
     const login = async (secret: string) => {
       const { code, headers } = await post("/api/v1/session", { secret }, {}, network.port);
