@@ -17,7 +17,7 @@ export * from "./messages/vm.ts";
 export * from "./util/host-names.ts";
 export * from "./util/memoized.ts";
 export * from "./util/printable.ts";
-export * from "./messages/requests.ts";
+export * from "./messages/requests/index.ts";
 export * from "./util/same-json.ts";
 export * from "./messages/subjects.ts";
 export * from "./timing.ts";

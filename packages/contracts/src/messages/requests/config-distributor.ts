@@ -1,0 +1,115 @@
+import { z } from "zod";
+import { ConfigRefSchema, TermSchema } from "../voter-state.ts";
+import { NodeIdSchema } from "../../cluster-config.ts";
+import {
+  RecordsDeltaSchema,
+  RecordsRefSchema,
+  RecordsStatusSchema,
+  RecordsSyncSchema,
+  RecordWriteSchema,
+} from "../cluster-records.ts";
+import { DecisionSchema } from "../journal.ts";
+import { ReasonSchema } from "../reason.ts";
+import { VmRecordSchema } from "../vm.ts";
+import { answer, verb, recording } from "./verb.ts";
+
+export const ConfigHistoryEntrySchema = z.object({
+  ref: ConfigRefSchema,
+  /** This node's wall clock when it stored the revision (ISO 8601, UTC). */
+  storedAt: z.string(),
+  /** The node that proposed the revision in `ref.term`. */
+  from: NodeIdSchema.nullable(),
+  reason: ReasonSchema,
+});
+
+/** A config-distributor that is not on the master forwards `propose` to the master's. */
+export const DISTRIBUTOR_REQUESTS = {
+  recording,
+  status: verb(() => ({
+    request: z.object({}),
+    answer: answer({
+      stored: ConfigRefSchema,
+      committed: ConfigRefSchema.nullable(),
+      /** Set if the operator's file differs from the running configuration. It explains what to do. */
+      fileNote: ReasonSchema.nullable(),
+      text: z.string(),
+      /** Current problems, worst first. */
+      problems: z.array(ReasonSchema),
+    }),
+  })),
+  /**
+   * Fetches this node's newest config revision. The request carries the caller's term, and a node that is behind
+   * refuses it.
+   */
+  get: verb(() => ({
+    request: z.object({ term: TermSchema, ref: ConfigRefSchema }),
+    answer: answer({
+      ref: ConfigRefSchema,
+      text: z.string(),
+      reason: ReasonSchema,
+      /** The state of the cluster's records on this node. The caller must have it before it stores the revision. */
+      records: RecordsRefSchema.optional(),
+    }),
+  })),
+  /** Compare-and-swap: `text` becomes version base.version + 1 if `base` is still the committed one. */
+  propose: verb(() => ({
+    request: z.object({
+      base: ConfigRefSchema,
+      text: z.string(),
+      reason: ReasonSchema,
+      /** Another node's distributor has forwarded this request, so it is not forwarded again. */
+      forwarded: z.boolean().optional(),
+    }),
+    answer: answer({ ref: ConfigRefSchema }),
+  })),
+  /** Sent by the master. A null status means that this host is in another term, or could not fetch the records. */
+  "records-sync": verb(() => ({
+    request: RecordsSyncSchema,
+    answer: answer({ status: RecordsStatusSchema.nullable() }),
+  })),
+  /** Returns what this host has stored after `since`, whether committed or not. Null means that it has no records. */
+  "records-get": verb(() => ({
+    request: z.object({ since: RecordsRefSchema.nullable() }),
+    answer: answer({ delta: RecordsDeltaSchema.nullable() }),
+  })),
+  /** Returns the texts with these digests, as far as this host has them and they fit in one message. */
+  "records-documents": verb(() => ({
+    request: z.object({ digests: z.array(z.string()) }),
+    answer: answer({ texts: z.array(z.string()) }),
+  })),
+  /** Asks the master for what was committed after `since`. Null means that the cluster has no records yet. */
+  "records-read": verb(() => ({
+    request: z.object({ since: RecordsRefSchema.nullable() }),
+    answer: answer({ term: TermSchema, delta: RecordsDeltaSchema.nullable() }),
+  })),
+  /** Asks the master to commit all writes or none. `texts` holds the new texts that the entries refer to. */
+  "records-commit": verb(() => ({
+    request: z.object({
+      writes: z.array(RecordWriteSchema),
+      texts: z.array(z.string()),
+      isOptional: z.boolean(),
+    }),
+    answer: answer({ isConflict: z.boolean() }),
+  })),
+  /** Returns this node's replica of all hosts' inventories. With `replication: off` it fails with REPLICA_OFF. */
+  inventory: verb(() => ({
+    request: z.object({}),
+    answer: answer({ records: z.array(z.object({ node: NodeIdSchema, record: VmRecordSchema })) }),
+  })),
+  "machine-definition": verb(() => ({
+    request: z.object({ digest: z.string() }),
+    answer: answer({ xml: z.string() }),
+  })),
+  /**
+   * Returns this node's decisions in an interval of its own clock, oldest first. `quorate why` asks this of the hosts
+   * that another node's decision was about.
+   */
+  decisions: verb(() => ({
+    request: z.object({ fromMs: z.int(), untilMs: z.int() }),
+    answer: answer({ nowMs: z.int(), decisions: z.array(DecisionSchema) }),
+  })),
+  history: verb(() => ({
+    request: z.object({ limit: z.int().min(1).max(1000) }),
+    answer: answer({ entries: z.array(ConfigHistoryEntrySchema) }),
+  })),
+} as const;

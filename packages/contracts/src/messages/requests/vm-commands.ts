@@ -1,0 +1,134 @@
+/** The failover-actuator's requests that define, change and move VMs. */
+import { z } from "zod";
+import { TermSchema } from "../voter-state.ts";
+import { NodeIdSchema } from "../../cluster-config.ts";
+import { ReasonSchema } from "../reason.ts";
+import { DEFINITION_LIMIT_BYTES, VmIdSchema, VmMoveSchema, VmRecordSchema } from "../vm.ts";
+import { FirmwareContentsSchema } from "../../vm/firmware.ts";
+import { MigrationBandwidthSchema } from "../../vm/migration.ts";
+import { answer, verb, OptionalIssuerSchema } from "./verb.ts";
+
+const DesiredStateSchema = z.enum(["running", "stopped", "undefined"]);
+
+/**
+ * The outcome of a command that a quorum has stored. It is missing if the cluster's records are not in use, in which
+ * case the VM's host took the command directly.
+ */
+const RecordedCommandSchema = z
+  .object({
+    /** The host that stores the VM's record. */
+    node: NodeIdSchema,
+    /** False until that host has confirmed the command. */
+    isDone: z.boolean(),
+  })
+  .optional();
+
+export const VM_COMMANDS = {
+  /** Makes a VM managed on this node, or changes its definition. */
+  "machine-define": verb(() => ({
+    request: z.object({
+      xml: z.string().max(DEFINITION_LIMIT_BYTES),
+      prio: z.int().nullable(),
+      /** The new desired state. Null leaves it unchanged. */
+      wanted: DesiredStateSchema.nullable(),
+      /** libvirt already runs the VM on this host, and Quorate adopts it without a restart. */
+      running: z.boolean().optional(),
+      /** The master chooses the host for a new VM's first start. */
+      anywhere: z.boolean().optional(),
+      /**
+       * The host for a new VM, if it is not the one that receives the request. This requires the cluster's records.
+       */
+      node: NodeIdSchema.optional(),
+      /**
+       * Set when restoring a backup: the VM must be new, and gets these policies. This requires the cluster's
+       * records.
+       */
+      restored: VmRecordSchema.pick({ move: true, relocateAfterMs: true }).optional(),
+      /** With `restored`: the VM's UEFI variables and TPM state. */
+      firmware: FirmwareContentsSchema.optional(),
+      by: OptionalIssuerSchema,
+    }),
+    answer: answer({
+      vm: VmIdSchema,
+      obstacles: z.array(z.string()),
+      elsewhere: z.array(z.string()).optional(),
+      /** What worked under plain libvirt but fails when the VM runs as its own Unix user. */
+      warnings: z.array(z.string()).optional(),
+      recorded: RecordedCommandSchema,
+    }),
+  })),
+  /**
+   * Changes a VM's desired state (`wanted`) or policies. The state "undefined" ends its management and keeps its
+   * disks.
+   */
+  "machine-wish": verb(() => ({
+    request: z.object({
+      vm: VmIdSchema,
+      /** The new desired state. Null leaves it unchanged. */
+      wanted: DesiredStateSchema.nullable(),
+      prio: z.int().nullable(),
+      /** Whether the VM is moved by live migration or by a restart. Null leaves that unchanged. */
+      move: VmMoveSchema.nullable(),
+      /** If this is missing, the value is unchanged. Null restores the cluster's value. */
+      relocateAfterMs: z.int().min(0).nullable().optional(),
+      by: OptionalIssuerSchema,
+    }),
+    answer: answer({ recorded: RecordedCommandSchema }),
+  })),
+  /** Lets VMs that run on this node continue without a lease, or makes them require one again. */
+  "machine-protection": verb(() => ({
+    request: z.object({ vms: z.array(VmIdSchema), protected: z.boolean(), by: OptionalIssuerSchema }),
+    answer: answer({ refused: z.array(z.object({ vm: VmIdSchema, why: z.string() })) }),
+  })),
+  /**
+   * Asks the master to cancel a VM's running or requested live migration. It answers as soon as it has accepted the
+   * order.
+   */
+  "machine-cancel-move": verb(() => ({
+    request: z.object({ vm: VmIdSchema, by: OptionalIssuerSchema }),
+    answer: answer({ from: NodeIdSchema, to: NodeIdSchema }),
+  })),
+  /** Asks the master to move a VM to another host. It answers as soon as it has accepted the order. */
+  "machine-move": verb(() => ({
+    request: z.object({
+      vm: VmIdSchema,
+      to: NodeIdSchema,
+      bandwidthMibPerS: MigrationBandwidthSchema.optional(),
+      by: OptionalIssuerSchema,
+    }),
+    answer: answer({ term: TermSchema }),
+  })),
+  /**
+   * Announces that this node is being stopped, so its VMs must leave within `leftMs`. The caller repeats the request
+   * until `mayGo` is true, and ten seconds without one cancel the stop. With `keepsLocal`, VMs that cannot be
+   * migrated live keep running behind closed gates.
+   */
+  "machine-leave": verb(() => ({
+    request: z.object({ leftMs: z.int().min(0), keepsLocal: z.boolean().optional() }),
+    answer: answer({
+      /** What is happening to each VM that is still on this host. */
+      left: z.array(z.object({ vm: VmIdSchema, now: z.string() })),
+      /** What the node still waits for once no VM is left, or null if nothing. */
+      waits: z.string().nullable(),
+      mayGo: z.boolean(),
+    }),
+  })),
+  /** Renames a stopped VM. `isRepeated` means that an earlier request has already done so. */
+  "machine-rename": verb(() => ({
+    request: z.object({ vm: VmIdSchema, to: VmIdSchema, by: OptionalIssuerSchema }),
+    answer: answer({ recorded: RecordedCommandSchema, isRepeated: z.boolean() }),
+  })),
+  /**
+   * Gives the master an operator's confirmation that `node` is off. It fails with NODE_MAY_BE_ON if there is evidence
+   * against that.
+   */
+  "machine-confirm-off": verb(() => ({
+    request: z.object({ node: NodeIdSchema, by: OptionalIssuerSchema }),
+    answer: answer({
+      term: TermSchema,
+      /** The VMs that waited for this confirmation: `placed` start now, and `left` still wait for another reason. */
+      placed: z.array(z.object({ vm: VmIdSchema, to: NodeIdSchema })),
+      left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })),
+    }),
+  })),
+} as const;

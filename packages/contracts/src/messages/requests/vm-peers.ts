@@ -1,0 +1,45 @@
+/** The requests with which failover-actuators exchange offers, firmware state and definitions, and set up migrations. */
+import { z } from "zod";
+import { NodeIdSchema } from "../../cluster-config.ts";
+import { DEFINITION_LIMIT_BYTES, VmIdSchema } from "../vm.ts";
+import {
+  FirmwareIndexSchema,
+  FirmwareStateSchema,
+  FirmwareVersionSchema,
+  VmUuidSchema,
+} from "../../vm/firmware.ts";
+import { HostOfferSchema } from "../../vm/offers.ts";
+import { answer, verb } from "./verb.ts";
+
+export const VM_PEER_REQUESTS = {
+  /** Returns this host's offer, after also checking the requirements of the definition `xml`. */
+  "machine-offer": verb(() => ({
+    request: z.object({ xml: z.string().max(DEFINITION_LIMIT_BYTES).optional() }),
+    answer: answer({ offer: HostOfferSchema }),
+  })),
+  /**
+   * Returns this host's UEFI variables and TPM state of a VM, if they are newer than `after`. The answer is secret.
+   */
+  "machine-firmware": verb(() => ({
+    request: z.object({ uuid: VmUuidSchema, after: FirmwareVersionSchema.nullable() }),
+    answer: answer({ state: FirmwareStateSchema.nullable() }),
+  })),
+  "machine-firmware-index": verb(() => ({
+    request: z.object({}),
+    answer: answer({ index: FirmwareIndexSchema }),
+  })),
+  /** Notifies this node that the firmware index of `node` has a new revision. */
+  "machine-firmware-changed": verb(() => ({
+    request: z.object({ node: NodeIdSchema, revision: z.string() }),
+    answer: answer({}),
+  })),
+  "machine-definition": verb(() => ({
+    request: z.object({ digest: z.string() }),
+    answer: answer({ xml: z.string() }),
+  })),
+  /** Asks the target of a live migration to connect its libvirt to the source, through the tunnel `id`. */
+  "machine-receive": verb(() => ({
+    request: z.object({ vm: VmIdSchema, id: z.string(), from: NodeIdSchema }),
+    answer: answer({}),
+  })),
+} as const;

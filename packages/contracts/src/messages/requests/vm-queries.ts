@@ -1,0 +1,211 @@
+/** The failover-actuator's requests that report on VMs or predict their placement. They change nothing. */
+import { z } from "zod";
+import { TermSchema } from "../voter-state.ts";
+import { NodeIdSchema } from "../../cluster-config.ts";
+import { ReasonSchema } from "../reason.ts";
+import {
+  DEFINITION_LIMIT_BYTES,
+  PlacementNameSchema,
+  VmIdSchema,
+  VmRecordSchema,
+  VmReportSchema,
+} from "../vm.ts";
+import { FeatureInUseSchema } from "../../vm/features.ts";
+import { FirmwareContentsSchema } from "../../vm/firmware.ts";
+import { OfferSummarySchema } from "../../vm/offers.ts";
+import { FencingNoteSchema } from "../../vm/portals.ts";
+import { answer, verb } from "./verb.ts";
+
+/** What a VM would lose if another host started it, such as a CD or a USB device. Only affected VMs are listed. */
+const RelocationNotesSchema = z.array(z.object({ vm: VmIdSchema, notes: z.array(z.string()) })).optional();
+
+const vmsShape = () => ({
+  /** Versions that do not compare VMs' needs with hosts' offers omit this. */
+  offers: OfferSummarySchema.optional(),
+  /**
+   * Entries of the cluster's records that no host's report reflects. It is missing if the cluster's records are not in
+   * use.
+   */
+  recorded: z.array(z.object({ node: NodeIdSchema, record: VmRecordSchema, isDone: z.boolean() })).optional(),
+  /** This node's own report. It is null until the node has inspected its hypervisor. */
+  report: VmReportSchema.nullable(),
+  /** The newest report of each node, this one's included. */
+  reports: z.array(VmReportSchema),
+  /** Hosts whose report is too old to show what runs there. */
+  silent: z.array(NodeIdSchema).optional(),
+  /** Set on the master: VMs that are certainly down, because their host is fenced. */
+  down: z.array(VmIdSchema).optional(),
+  /** Set on the master: VMs that only their current host could start, grouped by the obstacle. */
+  noOtherHost: z.array(z.object({ why: z.string(), vms: z.array(VmIdSchema) })).optional(),
+  /** VMs that were forgotten and may still run, because their host has not confirmed the command. */
+  forgotten: z.array(z.object({ vm: VmIdSchema, node: NodeIdSchema })).optional(),
+  /** Set on the master, once it has established them: the owner and placement of each VM. */
+  table: z.array(
+    z.object({
+      vm: VmIdSchema,
+      owner: NodeIdSchema.nullable(),
+      placement: PlacementNameSchema,
+      /** The target of the VM's live migration or relocation, if one is in progress. */
+      movingTo: NodeIdSchema.nullable(),
+      /**
+       * Why the VM's last live migration failed. It is cleared when another move is requested or the VM runs elsewhere.
+       */
+      moveFailure: z
+        .object({ to: NodeIdSchema, why: z.string(), hint: z.string().optional(), agoMs: z.int().min(0) })
+        .optional(),
+      /** How often the VM has ended without running for a minute in between. */
+      ends: z.int().min(0).optional(),
+    }),
+  ),
+  /** Set on the master: why each VM that should run does not. */
+  blocked: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })),
+  /** Set on the master: why the last requested move of a VM was refused. */
+  refusedMoves: z.array(z.object({ vm: VmIdSchema, to: NodeIdSchema, why: z.string() })).optional(),
+  /** The hosts that have a power device in this node's configuration. */
+  powerDevices: z.array(NodeIdSchema).optional(),
+  /** The affinity and anti-affinity groups in this node's configuration. */
+  groups: z
+    .object({ together: z.array(z.array(z.string())), apart: z.array(z.array(z.string())) })
+    .optional(),
+  /** This host's watchdog, if one is configured or armed. */
+  watchdog: z
+    .object({ timeoutMs: z.int().min(1), state: z.enum(["idle", "armed", "starving", "missing"]) })
+    .nullable()
+    .optional(),
+  /** Set on the master: the hosts that count as powered off, and since when. `witness` is the source of the proof. */
+  offProofs: z
+    .array(z.object({ node: NodeIdSchema, witness: z.enum(["operator", "device"]), agoMs: z.int().min(0) }))
+    .optional(),
+  /** Set on the master: the hosts that are being switched off by their power device, and the failures so far. */
+  offAttempts: z
+    .array(z.object({ node: NodeIdSchema, failures: z.int().min(0), why: z.string().nullable() }))
+    .optional(),
+  /** Why a lease alone does not fence a VM. Such a VM is not relocated merely because its host is silent. */
+  obstacles: z.array(z.object({ vm: VmIdSchema, obstacles: z.array(z.string()) })),
+  elsewhere: RelocationNotesSchema,
+  problems: z.array(ReasonSchema),
+  /** Storage that a VM anywhere in the cluster uses, or may use, although the configuration does not name it. */
+  fencingNotes: z.array(FencingNoteSchema).optional(),
+  featuresInUse: z.array(FeatureInUseSchema).optional(),
+});
+
+export const VM_QUERIES = {
+  /** Returns all that this node knows about VMs. It fails with MACHINES_OFF if there is no `machines` section. */
+  machines: verb(() => ({ request: z.object({}), answer: answer(vmsShape()) })),
+  /** Lists the domains in this host's libvirt that Quorate does not manage. */
+  "machine-discover": verb(() => ({
+    request: z.object({}),
+    answer: answer({
+      domains: z.array(
+        z.object({
+          name: z.string(),
+          state: z.string(),
+          autostart: z.boolean(),
+          /** False for a transient domain, which libvirt forgets when it ends. */
+          persistent: z.boolean(),
+          /** The parsed definition. It is null if the XML cannot be parsed, and `problem` then explains why. */
+          meaning: z
+            .object({
+              memoryMib: z.int(),
+              vcpus: z.int(),
+              disks: z.array(z.object({ target: z.string(), kind: z.string(), source: z.string() })),
+              obstacles: z.array(z.string()),
+            })
+            .nullable(),
+          problem: z.string().nullable(),
+          xml: z.string(),
+          /**
+           * For a running domain, what a live migration from this host requires. Versions that cannot migrate such
+           * domains omit it.
+           */
+          leaving: z
+            .object({
+              obstacles: z.array(z.object({ why: z.string(), hint: z.string() })),
+              sameProcessor: z.boolean(),
+              storages: z.array(z.string()),
+            })
+            .optional(),
+        }),
+      ),
+      processor: z.string().optional(),
+    }),
+  })),
+  /** Reports which hosts could start a VM that was defined with this XML on this node. It changes nothing. */
+  "machine-needs": verb(() => ({
+    request: z.object({ xml: z.string().max(DEFINITION_LIMIT_BYTES) }),
+    answer: answer({ offers: OfferSummarySchema }),
+  })),
+  /** Returns the newest record of a VM on any host, and the text of its definition. */
+  "machine-export": verb(() => ({
+    request: z.object({
+      vm: VmIdSchema,
+      /**
+       * `newest` asks all members for the newest state. `stored` uses this host's replica, and needs no other host.
+       */
+      withFirmware: z.enum(["newest", "stored"]).optional(),
+    }),
+    answer: answer({
+      node: NodeIdSchema,
+      record: VmRecordSchema,
+      xml: z.string(),
+      /** The VM's UEFI variables and TPM state, if they were requested and it has any. */
+      firmware: FirmwareContentsSchema.optional(),
+      /** The VM's UUID and each disk that it writes to. Two parts that share a key are the same. */
+      parts: z.array(z.object({ name: z.string(), keys: z.array(z.string()) })).optional(),
+    }),
+  })),
+  /**
+   * Asks the master what would happen if these nodes failed. It runs the real placement code on the current state.
+   */
+  "machine-plan": verb(() => ({
+    request: z.object({ down: z.array(NodeIdSchema) }),
+    answer: answer({
+      term: TermSchema,
+      placed: z.array(
+        z.object({
+          vm: VmIdSchema,
+          from: NodeIdSchema.nullable(),
+          to: NodeIdSchema,
+          /** How long the VM waits for its host to return. Missing means 0. */
+          relocateAfterMs: z.int().optional(),
+        }),
+      ),
+      left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })),
+      elsewhere: RelocationNotesSchema,
+      /** Storages that one of the remaining hosts cannot reach. */
+      unreachable: z.array(z.object({ node: NodeIdSchema, storage: z.string() })),
+      /** The protocol's upper bound on the time from the failure to the start order. */
+      orderedWithinMs: z.int(),
+    }),
+  })),
+  /**
+   * Asks the master what would happen if `node` were cut off on `device` while the other hosts still reach each other
+   * there.
+   */
+  "machine-plan-network": verb(() => ({
+    request: z.object({ node: NodeIdSchema, device: z.string() }),
+    answer: answer({
+      term: TermSchema,
+      moved: z.array(z.object({ vm: VmIdSchema, to: NodeIdSchema })),
+      left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })),
+    }),
+  })),
+  /** Asks the master to which host it would live-migrate an unmanaged VM. It changes nothing. */
+  "machine-plan-arrival": verb(() => ({
+    request: z.object({
+      vm: VmIdSchema,
+      from: NodeIdSchema,
+      memoryMib: z.int().min(0),
+      vcpus: z.int().min(0),
+      storages: z.array(z.string()),
+      /** The candidate hosts, each with the memory and CPUs that unmanaged VMs use there. */
+      hosts: z.array(z.object({ node: NodeIdSchema, memoryMib: z.int().min(0), vcpus: z.int().min(0) })),
+    }),
+    answer: answer({
+      to: NodeIdSchema.nullable(),
+      why: z.string().nullable(),
+      /** Hosts that have not reported yet. If there are any, the caller should retry shortly. */
+      silent: z.array(NodeIdSchema).optional(),
+    }),
+  })),
+} as const;
