@@ -40,7 +40,9 @@ export { createRealStorageProbe } from "./storage-probe/real-storage-probe.ts";
 export { isWithin } from "./tools/subnets.ts";
 
 // VM definitions: parsing, preparing them for any host, and comparing them with the running VM.
-export { isHostLocalDisk, prepareDefinition, readDefinition } from "./definition/definition.ts";
+export { prepareDefinition } from "./definition/prepare-definition.ts";
+export { readDefinition } from "./definition/read-definition.ts";
+export { isHostLocalDisk } from "./definition/read-disks.ts";
 export { completeDefinition, needsConfinement } from "./definition/complete-definition.ts";
 export { couldBePortal, hasUnnamedServers, usesIscsi } from "./definition/iscsi-portals.ts";
 export { ownUserWarnings } from "./definition/own-user-warnings.ts";

@@ -1,7 +1,7 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
-import { parseDomain } from "./definition.ts";
+import { parseDomain } from "./parse-domain.ts";
 import { child, children, isOnWebServer } from "./disk-layers.ts";
 import { usesWebServer } from "./iscsi-portals.ts";
 

@@ -1,6 +1,8 @@
 import { UNGATED_PROCESS_NOTE } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
-import { isStartedOutside, parseDomain, readUuid } from "./definition.ts";
+import { parseDomain } from "./parse-domain.ts";
+import { isStartedOutside } from "./prepare-definition.ts";
+import { readUuid } from "./read-definition.ts";
 import { child, children, layersOf, nameOfLayer } from "./disk-layers.ts";
 import { vmMac, vmNumber, TAP_PREFIX } from "./vm-number.ts";
 import { disksOf } from "./running-disks.ts";

@@ -1,5 +1,5 @@
 import { XMLSerializer } from "@xmldom/xmldom";
-import { parseDomain } from "./definition.ts";
+import { parseDomain } from "./parse-domain.ts";
 import { child } from "./disk-layers.ts";
 import { isOpenVswitchPort, markPort } from "./open-vswitch.ts";
 import { attribute, devicesOf } from "./xml-elements.ts";

@@ -1,6 +1,7 @@
 import { quotedForShell } from "@quorate/contracts";
 import { type Element } from "@xmldom/xmldom";
-import { isHostLocalDisk, parseDomain } from "./definition.ts";
+import { parseDomain } from "./parse-domain.ts";
+import { isHostLocalDisk } from "./read-disks.ts";
 import { child, children } from "./disk-layers.ts";
 import { nameOfDevice } from "./host-differences.ts";
 import type { VmDefinition, VmDisk } from "../hypervisor/hypervisor.ts";

@@ -1,6 +1,6 @@
 import { stat, statfs } from "node:fs/promises";
 import { printable, quotedForShell } from "@quorate/contracts";
-import { parseDomain } from "./definition.ts";
+import { parseDomain } from "./parse-domain.ts";
 import { children } from "./disk-layers.ts";
 import type { VmDefinition } from "../hypervisor/hypervisor.ts";
 import { vmNumber, vmUser } from "./vm-number.ts";

@@ -1,5 +1,5 @@
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
-import { parseDomain } from "./definition.ts";
+import { parseDomain } from "./parse-domain.ts";
 import { child } from "./disk-layers.ts";
 import { nvramOf } from "../firmware/firmware-files.ts";
 

@@ -1,6 +1,6 @@
 import { printable, QuorateError } from "@quorate/contracts";
 import { XMLSerializer } from "@xmldom/xmldom";
-import { parseDomain } from "./definition.ts";
+import { parseDomain } from "./parse-domain.ts";
 import type { LibvirtObjects } from "../hypervisor/host-resources.ts";
 import type { VmNic } from "../hypervisor/hypervisor.ts";
 import { hasBridge, networkOfNic, readNetwork, resolveNic, restoreNics } from "./libvirt-networks.ts";

@@ -1,6 +1,6 @@
 import { type Document, type Element, XMLSerializer } from "@xmldom/xmldom";
 import { child, children, dataStoresOf, keyOfLayer, layersOf, networksOf, targetOf } from "./disk-layers.ts";
-import { parseDomain } from "./definition.ts";
+import { parseDomain } from "./parse-domain.ts";
 import { applyResolvedVolumes } from "./libvirt-volumes.ts";
 import { cephSourcesOf, setNetworkHosts } from "./network-hosts.ts";
 

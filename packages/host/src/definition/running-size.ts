@@ -1,6 +1,6 @@
 /** Memory and CPUs can be added to a running VM (`virsh attach-device`, `virsh setvcpus`). */
 import type { Element } from "@xmldom/xmldom";
-import { bytesOf, readMemory, readVcpus } from "./definition.ts";
+import { bytesOf, readMemory, readVcpus } from "./read-definition.ts";
 import { child, children } from "./disk-layers.ts";
 
 export interface VmSize {

@@ -1,5 +1,6 @@
 import { XMLSerializer } from "@xmldom/xmldom";
-import { parseDomain, readDefinition } from "./definition.ts";
+import { parseDomain } from "./parse-domain.ts";
+import { readDefinition } from "./read-definition.ts";
 import { networksOf } from "./disk-layers.ts";
 import type { StorageNetwork } from "../hypervisor/hypervisor.ts";
 import { cephSources, setNetworkHosts } from "./network-hosts.ts";

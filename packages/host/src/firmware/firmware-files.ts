@@ -2,7 +2,9 @@
 import { posix } from "node:path";
 import type { FirmwareFile } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
-import { isBelow, parseDomain, readUuid } from "../definition/definition.ts";
+import { parseDomain } from "../definition/parse-domain.ts";
+import { readUuid } from "../definition/read-definition.ts";
+import { isBelow } from "../definition/read-disks.ts";
 import { child, children } from "../definition/disk-layers.ts";
 import { isEmulated } from "../definition/host-differences.ts";
 

@@ -2,7 +2,7 @@ import { basename, join } from "node:path";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool } from "../tools/run-tool.ts";
-import { parseDomain } from "../definition/definition.ts";
+import { parseDomain } from "../definition/parse-domain.ts";
 import { child, children } from "../definition/disk-layers.ts";
 import { vmNumber, vmUser } from "../definition/vm-number.ts";
 

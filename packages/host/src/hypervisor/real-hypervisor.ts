@@ -17,7 +17,8 @@ import type {
   MigrationTarget,
   ObservedVm,
 } from "./hypervisor.ts";
-import { isStartedOutside, parseDomain, prepareDefinition } from "../definition/definition.ts";
+import { parseDomain } from "../definition/parse-domain.ts";
+import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
 import { domainXml, nameOfRunning, uuidOf } from "./domain-xml.ts";
 import { statusStampOf, STATUS_DIRECTORY, StatusDirectory } from "./status-files.ts";
 import { openVswitchBypass } from "../definition/open-vswitch.ts";

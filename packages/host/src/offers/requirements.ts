@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { isIP } from "node:net";
 import { posix } from "node:path";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
-import { parseDomain } from "../definition/definition.ts";
+import { parseDomain } from "../definition/parse-domain.ts";
 import { child, children, layersOf } from "../definition/disk-layers.ts";
 import { networkOfNic } from "../definition/libvirt-networks.ts";
 import { volumeOf } from "../definition/libvirt-volumes.ts";

@@ -1,7 +1,8 @@
 import { isIP } from "node:net";
 import { describe, expect, it } from "vitest";
 import { completeDefinition } from "../../src/definition/complete-definition.ts";
-import { prepareDefinition, readDefinition } from "../../src/definition/definition.ts";
+import { prepareDefinition } from "../../src/definition/prepare-definition.ts";
+import { readDefinition } from "../../src/definition/read-definition.ts";
 import { vmNumber, vmUser } from "../../src/definition/vm-number.ts";
 import { type FileFacts, ownUserWarnings } from "../../src/definition/own-user-warnings.ts";
 import { followDisks } from "../../src/definition/running-disks.ts";

@@ -1,0 +1,76 @@
+/** Lists what keeps a VM from being started on another host merely because its host's lease has expired. */
+import { printable } from "@quorate/contracts";
+import type { Element } from "@xmldom/xmldom";
+import type { VmDisk, VmNic } from "../hypervisor/hypervisor.ts";
+import { isWithin } from "../tools/subnets.ts";
+import { children, layersOf, targetOf } from "./disk-layers.ts";
+import { networkOfNic, obstacleOfNetwork } from "./libvirt-networks.ts";
+import { obstacleOfVolume } from "./libvirt-volumes.ts";
+import {
+  obstacleOfConnections,
+  obstacleOfNic,
+  obstacleOfPath,
+  obstacleOfSharedFile,
+} from "./obstacle-texts.ts";
+
+/**
+ * The protocols whose every connection is named in the definition. For Ceph it names only the monitors, not the OSDs.
+ */
+const FULLY_NAMED_PROTOCOLS: ReadonlySet<string> = new Set(["nbd", "iscsi"]);
+const QEMU_NAMESPACE = "http://libvirt.org/schemas/domain/qemu/1.0";
+
+export function obstaclesOf(
+  disks: readonly VmDisk[],
+  nics: readonly VmNic[],
+  devices: Element | null,
+): string[] {
+  const obstacles: string[] = [];
+  const unnamed: VmDisk[] = [];
+  for (const disk of disks) {
+    const { target, kind, source, endpoints, networks, snapshotOf, standsOn } = disk;
+    const [protocol = ""] = source.split(":", 1);
+    const isNamed =
+      FULLY_NAMED_PROTOCOLS.has(protocol) ||
+      (networks !== undefined && endpoints.every((endpoint) => isWithin(endpoint, networks)));
+    if (kind === "network" && (endpoints.length === 0 || !isNamed)) unnamed.push(disk);
+    if (kind === "local" && snapshotOf === undefined)
+      obstacles.push(obstacleOfVolume(devices, target) ?? obstacleOfPath(disk));
+    if (standsOn !== undefined)
+      obstacles.push(
+        `disk ${target} (${source}) is based on an image that is on this host only (${standsOn})`,
+      );
+    if (snapshotOf !== undefined)
+      obstacles.push(
+        `disk ${target} is written to a snapshot file on this host (${source}) until the snapshot is merged into ${snapshotOf}`,
+      );
+    if (kind === "shared-mount") obstacles.push(obstacleOfSharedFile(disk));
+  }
+  const interfaces = devices === null ? [] : children(devices, "interface");
+  for (const [index, nic] of nics.entries()) {
+    const element = interfaces[index];
+    const network = nic.kind === "network" && element !== undefined ? networkOfNic(element) : null;
+    if (network !== null) obstacles.push(obstacleOfNetwork(network));
+    else if (!nic.gated) obstacles.push(obstacleOfNic(nic, element));
+  }
+  if (devices === null) return obstacles;
+  for (const tag of ["hostdev", "filesystem", "shmem"]) {
+    const count = children(devices, tag).length;
+    if (count > 0) obstacles.push(`it has ${count} <${tag}> of this host`);
+  }
+  for (const disk of children(devices, "disk")) {
+    const known = disks.find(({ target }) => target === targetOf(disk));
+    // A disk with a local image is already listed as an obstacle.
+    if (known?.kind === "local" || known?.standsOn !== undefined) continue;
+    if (layersOf(disk).length > 1) obstacles.push(`disk ${targetOf(disk)} is based on another image`);
+  }
+  if (hasQemuArguments(devices.parentNode as Element))
+    obstacles.push("it has its own arguments for QEMU, which Quorate cannot check");
+  const connections = unnamed.map((disk) => obstacleOfConnections(disk, obstacles.length > 0));
+  return [...connections, ...obstacles].map(printable);
+}
+
+/** Matches by namespace rather than prefix, because many programs write `ns0:` where libvirt writes `qemu:`. */
+function hasQemuArguments(domain: Element): boolean {
+  const found = domain.getElementsByTagNameNS(QEMU_NAMESPACE, "commandline");
+  return [...found].some((each) => each.parentNode === domain);
+}

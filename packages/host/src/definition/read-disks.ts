@@ -1,0 +1,123 @@
+/** Reads where a VM keeps its data: disks, their data stores, and persistent memory. */
+import { isIP } from "node:net";
+import { posix } from "node:path";
+import { quotedShort } from "@quorate/contracts";
+import type { Element } from "@xmldom/xmldom";
+import type { DiskImage, VmDisk, StorageEndpoint } from "../hypervisor/hypervisor.ts";
+import {
+  child,
+  dataStoresOf,
+  DEFAULT_PORTS,
+  type DiskLayer,
+  hostsOf,
+  isOnWebServer,
+  layersOf,
+  nameOfLayer,
+  networksOf,
+  pathOf,
+  targetOf,
+} from "./disk-layers.ts";
+import { definitionError, positionOf, textOf } from "./parse-domain.ts";
+
+/** Returns an empty list for a drive without a medium. */
+export function readDisk(disk: Element, fileName: string, sharedMounts: readonly string[]): VmDisk[] {
+  const layers = layersOf(disk);
+  if (layers.every(({ source }) => isOnWebServer(source))) return [];
+  const images = layers.map((layer) => readImage(layer, fileName, sharedMounts));
+  const [top, ...below] = images;
+  if (top === undefined) return [];
+  const writing = writingOf(disk);
+  // A read-only medium is either available on the other host or left out, so no data is lost with it.
+  if (top.kind !== "network" && writing === "none") return [];
+  const other = below.find(({ kind }) => kind === (top.kind === "local" ? "network" : "local"))?.source;
+  return [
+    {
+      ...{ target: targetOf(disk), kind: top.kind, source: top.source, writing, images },
+      ...(top.networks === undefined ? {} : { networks: top.networks }),
+      // Backing images are read through their own connections.
+      endpoints: images.flatMap(({ endpoints }) => endpoints),
+      ...(other === undefined ? {} : { [top.kind === "local" ? "snapshotOf" : "standsOn"]: other }),
+    },
+  ];
+}
+
+/** A data store is written like the disk itself, so each one counts as a disk with the same target. */
+export function readDataStores(disk: Element, fileName: string, sharedMounts: readonly string[]): VmDisk[] {
+  const top = child(disk, "source");
+  return dataStoresOf(disk).flatMap((store) => {
+    const image = readImage(store, fileName, sharedMounts);
+    const writing = store.source.parentNode?.parentNode === top ? writingOf(disk) : "none";
+    if (image.kind !== "network" && writingOf(disk) === "none") return [];
+    return [{ ...image, target: targetOf(disk), writing, images: [image] }];
+  });
+}
+
+/** The guest keeps data in that file as it does on a disk, unless the mapping is private. */
+export function readPersistentMemory(
+  memory: Element,
+  index: number,
+  sharedMounts: readonly string[],
+): VmDisk[] {
+  const model = memory.getAttribute("model") ?? "";
+  const source = child(memory, "source");
+  const path = source === null ? null : textOf(source, "path");
+  if (!["nvdimm", "virtio-pmem"].includes(model) || path === null) return [];
+  if (memory.getAttribute("access") === "private") return [];
+  const image: DiskImage = {
+    kind: isBelow(sharedMounts, path) ? "shared-mount" : "local",
+    source: path,
+    endpoints: [],
+  };
+  return [{ ...image, target: `${model}${index}`, writing: "alone", images: [image] }];
+}
+
+function readImage(layer: DiskLayer, fileName: string, sharedMounts: readonly string[]): DiskImage {
+  const { type, source } = layer;
+  if (type !== "network")
+    return {
+      kind: isBelow(sharedMounts, pathOf(source)) ? "shared-mount" : "local",
+      source: pathOf(source),
+      endpoints: [],
+    };
+  const protocol = source.getAttribute("protocol") ?? "?";
+  const endpoints = (isOnWebServer(source) ? [] : hostsOf(source)).map((host) =>
+    readEndpoint(host, protocol, fileName),
+  );
+  const networks = networksOf(source);
+  return {
+    ...{ kind: "network", source: nameOfLayer(layer), endpoints },
+    ...(networks.length === 0 ? {} : { networks }),
+  };
+}
+
+/** Whether the disk depends on a local image, so that no other host can start the VM. */
+export function isHostLocalDisk({ kind, standsOn }: VmDisk): boolean {
+  return kind === "local" || standsOn !== undefined;
+}
+
+export function isBelow(mounts: readonly string[], path: string): boolean {
+  return mounts.some((mount) => posix.normalize(path).startsWith(`${mount}/`));
+}
+
+function writingOf(disk: Element): VmDisk["writing"] {
+  if (["cdrom", "floppy"].includes(disk.getAttribute("device") ?? "") || child(disk, "readonly") !== null)
+    return "none";
+  return child(disk, "shareable") === null ? "alone" : "shareable";
+}
+
+function readEndpoint(host: Element, protocol: string, fileName: string): StorageEndpoint {
+  const address = host.getAttribute("name") ?? "";
+  const port = Number(host.getAttribute("port") ?? DEFAULT_PORTS[protocol] ?? Number.NaN);
+  if (
+    host.getAttribute("transport") !== "unix" &&
+    isIP(address) !== 0 &&
+    Number.isSafeInteger(port) &&
+    port > 0
+  )
+    return { address, port };
+  throw definitionError(
+    positionOf(host, fileName),
+    `the storage ${quotedShort(address)} cannot be cut off`,
+    "Give it as a numeric address and a port: <host name='10.0.9.1' port='10809'/>.",
+  );
+}
