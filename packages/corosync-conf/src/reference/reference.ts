@@ -4,6 +4,7 @@ import { IGNORED_KEYS, NOT_HONOURED_KEYS } from "./corosync.ts";
 import { FENCING_KEYS } from "./fencing.ts";
 import { OWN_KEYS } from "./own.ts";
 import type { ReferenceKey, ReferenceSection } from "./types.ts";
+import { VM_KEYS } from "./vms.ts";
 import { WITNESS_KEYS } from "./witness.ts";
 
 /**
@@ -14,6 +15,7 @@ export const CONFIG_REFERENCE: readonly ReferenceKey[] = [
   ...CLUSTER_KEYS,
   ...WITNESS_KEYS,
   ...OWN_KEYS,
+  ...VM_KEYS,
   ...FENCING_KEYS,
   ...CONSOLE_KEYS,
   ...NOT_HONOURED_KEYS,
