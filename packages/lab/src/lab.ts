@@ -336,6 +336,7 @@ export class Lab {
       const switchPid = this.switchPid();
       record.rules = [];
       await applyRules(record, switchPid, []);
+      await setLinks(switchPid, [bridgeOf(0)], "up");
       const sides = new Set<string>();
       for (const host of record.hosts) {
         for (const port of host.ports) {

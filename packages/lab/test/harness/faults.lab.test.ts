@@ -136,6 +136,13 @@ describe("the network", () => {
     expect((await readLinks(lab.switchPid())).some((link) => link.ifname.startsWith("side"))).toBe(false);
   });
 
+  it("a switch that is off passes nothing until healed", async () => {
+    await lab.setSwitch(false);
+    expect(await reaches(2, 8)).toBe(false);
+    await lab.heal();
+    expect(await waitUntil(() => reaches(2, 8), 5000)).toBe(true);
+  });
+
   it("a partition outlasts a reboot of the host", async () => {
     await lab.partition([4]);
     await lab.kill(4);
