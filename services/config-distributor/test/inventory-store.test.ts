@@ -1,52 +1,18 @@
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { VmRecord, VmReport } from "@quorate/contracts";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { InventoryStore } from "../src/inventory-store.ts";
+import { record, report } from "./reports.ts";
 
 let directory = "";
 let path = "";
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "inventory-"));
+  directory = temporaryDirectory();
   path = join(directory, "inventory", "inventory.db");
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
-
-function record(vm: string, change: Partial<VmRecord> = {}): VmRecord {
-  return {
-    vm,
-    placement: { term: 1, number: 5 },
-    revision: 1,
-    definition: "d",
-    memoryMib: 96,
-    vcpus: 1,
-    prio: 0,
-    wanted: "running",
-    storage: "shared",
-    storages: [],
-    gated: true,
-    released: null,
-    ...change,
-  };
-}
-
-function report(node: number, sequence: number, records: VmRecord[], incarnation = 1): VmReport {
-  return {
-    node,
-    incarnation,
-    sequence,
-    adopted: { term: 1, number: 1 },
-    view: { term: 1, number: 1 },
-    copies: [],
-    records,
-    failures: [],
-    memoryMib: 1000,
-    vcpus: 2,
-    storageGone: [],
-  };
-}
 
 function names(store: InventoryStore): string[] {
   return store.records().map(({ node, record: { vm } }) => `${node} ${vm}`);
