@@ -115,15 +115,7 @@ export type ConfigStoreInput =
       readonly surelyAbsent: boolean;
       readonly reason: ReceivedReason;
     }
-  | {
-      readonly kind: "propose";
-      readonly id: number;
-      readonly base: ConfigRef;
-      readonly text: string;
-      readonly reason: ReceivedReason;
-      readonly forwarded: boolean;
-      readonly renews?: boolean;
-    };
+  | ({ readonly kind: "propose" } & Omit<Proposal, "deadlineUs">);
 
 export type ProposalResult =
   | { readonly ok: true; readonly ref: ConfigRef }
