@@ -6,7 +6,7 @@ import { type ConfigRef, QuorateError, type QuorumMessage } from "@quorate/contr
 import { revisionDigest, readClusterConfig, setConfigVersion, printDocument } from "@quorate/corosync-conf";
 import { Bus, createLogger, EventPublisher, readBusCredentials } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
-import { until, temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
+import { CLUSTER_CONF, mentioning, temporaryDirectory, until } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { initNode } from "../src/commands/node/init.ts";
 import { logLine } from "../src/commands/history/process-log.ts";
@@ -188,7 +188,7 @@ describe("commands on a node whose membership and actuator are down", () => {
 
   it("change priorities, arm and disarm, apply a file, each as one version", async () => {
     const prio = await quorate(["node", "prio", "172.31.223.48", "250", ...where]);
-    expect(prio.out).toContain("Committed as version 2");
+    expect(prio.out).toMatch(mentioning("committed", "version 2"));
     expect(text).toContain("\t\tprio: 250\n");
     const off = await quorate(["disarm", "--for", "30m", "--json", ...where]);
     expect(JSON.parse(off.out)).toMatchObject({ changed: true, ref: { version: 3 } });
@@ -204,8 +204,8 @@ describe("commands on a node whose membership and actuator are down", () => {
     const seconds = join(directory, "seconds.conf");
     writeFileSync(seconds, `${CLUSTER_CONF}machines {\n\tshutdown_grace: 60\n}\n`);
     const applied = await quorate(["config", "apply", seconds, ...where]);
-    expect(applied).toMatchObject({ code: 0, out: expect.stringContaining("Committed as version") });
-    expect(applied.out).toContain('"shutdown_grace" is 60 milliseconds; write 60000 if seconds were meant\n');
+    expect(applied).toMatchObject({ code: 0, out: mentioning("committed") });
+    expect(applied.out).toMatch(mentioning("shutdown_grace", 60, 60_000));
     await quorate(["config", "apply", file, ...where]);
   });
 
@@ -215,7 +215,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     const before = text;
     expect(await quorate(["config", "apply", wrong, ...where])).toMatchObject({
       code: 107,
-      errors: expect.stringContaining("would be on vmbr-typo, which does not exist on this host"),
+      errors: mentioning("vmbr-typo"),
     });
     expect(text).toBe(before);
   });
@@ -239,7 +239,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     );
     isQuorate = true;
     for (const end of refused) {
-      expect(end).toMatchObject({ code: 2, errors: expect.stringContaining("This node has no quorum") });
+      expect(end).toMatchObject({ code: 2, errors: mentioning("no quorum") });
     }
   });
 
@@ -263,9 +263,7 @@ describe("commands on a node whose membership and actuator are down", () => {
   it("warn against switching off a drained node that the quorum needs", () => {
     const { config } = parseConfiguration(CLUSTER_CONF, "test.conf");
     expect(quorumWarningWithout(config, [2, 4, 8], 2)).toBe(null);
-    expect(quorumWarningWithout(config, [2, 4], 2)).toMatch(
-      /1 of 3 votes are left and 2 are needed.*node 8\.$/,
-    );
+    expect(quorumWarningWithout(config, [2, 4], 2)).toMatch(/\b1 of 3\b.*\b2\b.*node 8\b/);
   });
 
   it("report that VM management is off, not that the actuator is down", async () => {
@@ -297,15 +295,15 @@ describe("commands on a node whose membership and actuator are down", () => {
       { timeoutMs: 60_000 },
     );
     child.kill("SIGTERM");
-    expect(out).toMatch(/^\S+Z node 4 config\.armed: Automatic failover is on again\. \(operator_arm\)\n/);
+    expect(out).toMatch(/^\S+Z node 4 config\.armed: .+ \(operator_arm\)\n/);
   }, 90_000);
 
   it("exit with the documented codes and a remedy", async () => {
     const expected: Array<[string[], number, string]> = [
-      [["node", "prio", "9", "1", ...where], 105, "The list has: 2 (172.31.223.46)"],
+      [["node", "prio", "9", "1", ...where], 105, "2 (172.31.223.46)"],
       [["disarm", "--for", "soon", ...where], 64, "--for 30m"],
-      [["node", "prio", "4", "-1", ...where], 64, "Give a whole number from 0"],
-      [["node", "prio", "4", "2147483648", ...where], 64, "Give a whole number from 0 to 2147483647"],
+      [["node", "prio", "4", "-1", ...where], 64, "2147483647"],
+      [["node", "prio", "4", "2147483648", ...where], 64, "2147483647"],
       [["bogus"], 64, "unknown command"],
       [["config", "check", join(directory, "none")], 78, "Cannot read"],
       [["status", "--run-dir", join(directory, "no")], 69, "what to do:"],
@@ -359,7 +357,7 @@ describe("quorate config", () => {
     const status = spawnSync(process.execPath, [MAIN, "status", "--run-dir", open], nobody);
     expect(status.status).toBe(1);
     expect(status.stdout).toBe("");
-    expect(status.stderr).toContain("Only root may ask this node");
+    expect(status.stderr).toMatch(mentioning("root"));
   });
 
   it("show fails without a configuration, so that its output is not mistaken for an empty file", async () => {

@@ -1,9 +1,9 @@
 /** Compares the completion scripts with the output of `--help`, and runs the bash script in a real bash. */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EVENT_DOMAINS, EXIT_CODES } from "@quorate/contracts";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { runProgram } from "./run-program.ts";
 
@@ -39,7 +39,7 @@ let described: Described[];
 let directory: string;
 beforeAll(async () => {
   described = await describedBy();
-  directory = mkdtempSync(join(tmpdir(), "quorate-completion-"));
+  directory = temporaryDirectory();
   writeFileSync(join(directory, "a file.conf"), "");
   for (const shell of ["bash", "zsh", "fish"])
     writeFileSync(join(directory, shell), await outputOf("completion", shell));

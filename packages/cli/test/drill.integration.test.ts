@@ -90,8 +90,8 @@ describe("drill results", () => {
 
   it("are formatted as one line", () => {
     const [handOver] = DRILL.handOvers;
-    expect(handOver === undefined ? "" : handOverLine(handOver)).toBe(
-      "Node 2 to node 4: new master after 61 ms. 172.31.223.100 did not answer for 60 ms, port 1500 did not answer for 2.3 s.",
+    expect(handOver === undefined ? "" : handOverLine(handOver)).toMatch(
+      /node 2\b.*node 4\b.* 61 ms.*172\.31\.223\.100\b.* 60 ms.*\b1500\b.* 2\.3 s/i,
     );
   });
 });

@@ -7,7 +7,7 @@ import { lockDirectory, readStateFile, writeStateFileSync, checkClusterKeys } fr
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { initNode } from "../src/commands/node/init.ts";
 import { revisionDigest } from "@quorate/corosync-conf";
-import { temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
+import { CLUSTER_CONF, mentioning, temporaryDirectory } from "@quorate/testing";
 
 let directory: string;
 let options: { config: string; nodeId: number; stateDir: string; keysDir: string; force: boolean };
@@ -99,9 +99,7 @@ describe("quorate init", () => {
   });
 
   it("notes when the host lacks the node's address, because the id may be mistyped", async () => {
-    expect((await initNode(options)).at(-1)).toContain(
-      "this host does not have 172.31.223.47, the address of node 4",
-    );
+    expect((await initNode(options)).at(-1)).toMatch(mentioning("172.31.223.47", "node 4"));
     writeFileSync(options.config, CLUSTER_CONF.replace("172.31.223.47", "127.0.0.1"));
     expect((await initNode({ ...options, force: true })).at(-1)).toContain("is prepared");
   });
@@ -172,13 +170,11 @@ describe("quorate init", () => {
     };
     await initNode(ofAnother);
     writeFileSync(join(ofAnother.keysDir, "cluster.key"), readFileSync(join(options.keysDir, "cluster.key")));
-    expect((await failure(() => checkClusterKeys(ofAnother.keysDir))).message).toContain(
-      "do not belong together",
+    expect((await failure(() => checkClusterKeys(ofAnother.keysDir))).message).toMatch(
+      mentioning("together"),
     );
     rmSync(join(options.keysDir, "ca.crt"));
     const again = { ...options, force: true };
-    expect((await failure(() => initNode(again))).message).toContain(
-      "only a part of the cluster certificate",
-    );
+    expect((await failure(() => initNode(again))).message).toMatch(mentioning("part", "certificate"));
   });
 });

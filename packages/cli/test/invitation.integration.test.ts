@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { accept } from "../src/commands/cluster/join.ts";
 import { type Invitation, createInvitation, formatTicket, readTicket } from "@quorate/provision";
@@ -31,13 +31,13 @@ describe("an invitation", () => {
     await host.end("Done.\n", true);
     expect(await joining).toMatchObject({ text: "Done.\n", exit: 0 });
     expect(printed).toEqual(["Half done…\n"]);
-    await expect(accept(readTicket(ticket), output)).rejects.toThrow("does not answer on TCP port");
+    await expect(accept(readTicket(ticket), output)).rejects.toThrow(mentioning("TCP port"));
   });
 
   it("rejects a wrong secret, and keeps waiting", async () => {
     const { ticket, invitee } = await invited();
-    const guess = { ...readTicket(ticket), secret: randomBytes(16) };
-    await expect(accept(guess, silent().output)).rejects.toThrow("closed the connection");
+    const guess = { ...readTicket(ticket), secret: Buffer.alloc(16, "secret") };
+    await expect(accept(guess, silent().output)).rejects.toThrow(mentioning("closed"));
     const joining = accept(readTicket(ticket), silent().output);
     await (await invitee).end("Done.\n", true);
     expect((await joining).exit).toBe(0);
@@ -45,8 +45,8 @@ describe("an invitation", () => {
 
   it("sends nothing to a host with another certificate", async () => {
     const { ticket, invitee } = await invited();
-    const other = { ...readTicket(ticket), fingerprint: randomBytes(16) };
-    await expect(accept(other, silent().output)).rejects.toThrow("is not the host that made this invitation");
+    const other = { ...readTicket(ticket), fingerprint: Buffer.alloc(16, "fingerprint") };
+    await expect(accept(other, silent().output)).rejects.toThrow(mentioning("not", "made", "invitation"));
     const joining = accept(readTicket(ticket), silent().output);
     await (await invitee).end("No.\n", false);
     expect((await joining).exit).toBe(1);
@@ -54,15 +54,20 @@ describe("an invitation", () => {
 
   it("expires", async () => {
     const { invitee } = await createInvitation("127.0.0.1", 0, 20);
-    await expect(invitee).rejects.toThrow("it has expired");
+    await expect(invitee).rejects.toThrow(mentioning("expired"));
   });
 
   it("has a ticket that round-trips, and is refused when truncated", () => {
     for (const address of ["10.0.0.1", "fd00::1"]) {
-      const ticket = { address, port: 5408, secret: randomBytes(16), fingerprint: randomBytes(16) };
+      const ticket = {
+        address,
+        port: 5408,
+        secret: Buffer.alloc(16, "secret"),
+        fingerprint: Buffer.alloc(16, "fingerprint"),
+      };
       const text = formatTicket(ticket);
       expect(readTicket(text)).toEqual(ticket);
-      expect(() => readTicket(text.slice(0, -3))).toThrow("This is not an invitation");
+      expect(() => readTicket(text.slice(0, -3))).toThrow(mentioning("not an invitation"));
     }
   });
 });

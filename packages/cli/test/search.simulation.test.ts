@@ -1,8 +1,8 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
 import { type RunOptions, runSeed } from "@quorate/sim";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { readSavedRun, SearchDirectory } from "../src/commands/sim/search-directory.ts";
 import { runProgram } from "./run-program.ts";
@@ -10,7 +10,7 @@ import { runProgram } from "./run-program.ts";
 let directory: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "quorate-search-"));
+  directory = temporaryDirectory();
 });
 afterEach(() => {
   rmSync(directory, { recursive: true });

@@ -32,7 +32,7 @@ describe("quorate sim", () => {
     const [first, second] = [await replay(), await replay()];
     expect(first.code).toBe(EXIT_CODES.ok);
     expect(second.out).toBe(first.out);
-    expect(first.out).toMatch(/ELECTED: Elected master of term 1/);
+    expect(first.out).toMatch(/ELECTED: .*term 1\b/);
     expect(first.out).toMatch(/no violation; \d+ events, digest \d+-[0-9a-f]+/);
   });
 
@@ -56,12 +56,12 @@ describe("quorate sim", () => {
   });
 
   for (const [what, args, remedy] of [
-    ["an unknown generator", ["--generator", "chaos"], "Use one of these: mixed"],
+    ["an unknown generator", ["--generator", "chaos"], "mixed"],
     ["a trace of no seed", ["--trace"], "--seed 7 --trace"],
-    ["two nodes", ["--nodes", "2"], "a whole number from 3 to 64"],
-    ["65 nodes", ["--nodes", "65"], "a whole number from 3 to 64"],
-    ["no seeds", ["--seeds", "0"], "a whole number from 1"],
-    ["half a seed", ["--from", "1.5"], "a whole number"],
+    ["two nodes", ["--nodes", "2"], "3 to 64"],
+    ["65 nodes", ["--nodes", "65"], "3 to 64"],
+    ["no seeds", ["--seeds", "0"], "from 1"],
+    ["half a seed", ["--from", "1.5"], "whole"],
   ] as const) {
     test(`says what to do about ${what}`, async () => {
       const { code, out, errors } = await run(...args);

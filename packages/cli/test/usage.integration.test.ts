@@ -1,4 +1,5 @@
 import { parseDuration, parseMoment } from "@quorate/queries";
+import { mentioning } from "@quorate/testing";
 import { Command } from "commander";
 import { expect, test, vi } from "vitest";
 import { choicesOption, collectList } from "../src/argument-types.ts";
@@ -11,22 +12,22 @@ async function usageError(...args: string[]): Promise<string> {
 }
 
 test.each([
-  [["stauts"], "what to do: did you mean quorate status?"],
-  [["drain", "3"], "did you mean quorate node drain?"],
-  [["start", "web"], "did you mean quorate vm start?"],
-  [["show", "web"], "did you mean quorate config show or quorate vm show?"],
-  [["node", "drian", "3"], "did you mean quorate node drain?"],
-  [["vm", "aply"], "did you mean quorate config apply?"],
-  [["status", "--JSON"], "did you mean --json?"],
-  [["vm", "list", "--jsn"], "did you mean --json?"],
-  [["node", "list"], "did you mean quorate nodes?"],
-  [["disarm", "--for", "10", "s"], "what to do: write the time as one word: 10s"],
-  [["node", "drain", "3", "--for", "1", "hour"], "as one word: 1hour"],
+  [["stauts"], "quorate status?"],
+  [["drain", "3"], "quorate node drain?"],
+  [["start", "web"], "quorate vm start?"],
+  [["show", "web"], "quorate config show or quorate vm show?"],
+  [["node", "drian", "3"], "quorate node drain?"],
+  [["vm", "aply"], "quorate config apply?"],
+  [["status", "--JSON"], "--json?"],
+  [["vm", "list", "--jsn"], "--json?"],
+  [["node", "list"], "quorate nodes?"],
+  [["disarm", "--for", "10", "s"], "10s"],
+  [["node", "drain", "3", "--for", "1", "hour"], "1hour"],
   [["frobnicate"], "what to do: quorate --help"],
   [["node", "prio", "3", "-1"], "what to do: quorate node prio --help"],
-  [["log", "--level", "loud"], "Allowed choices are detail, notable, important."],
+  [["log", "--level", "loud"], "detail, notable, important"],
   [["disarm"], "what to do: quorate disarm --help"],
-  [["init"], "For a new cluster: quorate up localhost --address"],
+  [["init"], "quorate up localhost --address"],
   [["disarm", "--for", "30"], "--for 30m"],
   [["disarm", "--for", "-5m"], "-5m is not a time"],
 ])("%j is refused with a remedy", async (args, remedy) => {
@@ -56,7 +57,7 @@ test("parses a duration with its unit", () => {
     90_000, 10_000, 1_800_000, 5_400_000, 7_200_000, 604_800_000, 86_400_000,
   ]);
   for (const text of ["", "30", "500ms", "8d", "0s", "+5m", "soon"])
-    expect(() => parseDuration(text), text).toThrow("is not a time from 1 s to 7 d");
+    expect(() => parseDuration(text), text).toThrow(mentioning("1 s", "7 d"));
 });
 
 test("parses a list separated by spaces or commas, in upper or lower case", () => {

@@ -4,6 +4,7 @@
  * It checks INV-5 as it runs, and throws on a violation.
  */
 import { compareConfigRefs, type ConfigRef, type NodeId, receivedCode } from "@quorate/contracts";
+import { seededRandom } from "@quorate/testing";
 import {
   createConfigStore,
   type ProposalResult,
@@ -64,7 +65,7 @@ export class ModelCluster {
   readonly #madeFrom = new Map<number, string>();
 
   constructor(seed: number, size: number, faults: Faults) {
-    this.#random = mulberry32(seed);
+    this.#random = seededRandom(seed);
     this.#faults = faults;
     const text = configText(
       1,
@@ -462,14 +463,4 @@ function shuffled<T>(items: readonly T[], random: () => number): T[] {
     .map((item) => ({ item, key: random() }))
     .sort((a, b) => a.key - b.key)
     .map(({ item }) => item);
-}
-
-function mulberry32(seed: number): () => number {
-  let state = seed | 0;
-  return () => {
-    state = (state + 0x6d2b79f5) | 0;
-    let mixed = Math.imul(state ^ (state >>> 15), 1 | state);
-    mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 4_294_967_296;
-  };
 }

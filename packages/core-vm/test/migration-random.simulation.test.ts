@@ -1,6 +1,7 @@
+import { seededRandom } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { runningAt } from "./support/invariants.ts";
-import { mulberry, recordOf } from "./support/model.ts";
+import { recordOf } from "./support/model.ts";
 import { blockedReasons, hasConverged } from "./support/schedule.ts";
 import { VmWorld } from "./support/world.ts";
 
@@ -31,7 +32,7 @@ describe("live migrations while the master changes", () => {
     let takenOver = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const world = started(seed);
-      const random = mulberry(seed ^ 0x9b05688c);
+      const random = seededRandom(seed ^ 0x9b05688c);
       for (let round = 0; round < 4; round += 1) {
         const from = runningAt(world, "a")[0] ?? 1;
         const to = 1 + (from % 3);
@@ -56,7 +57,7 @@ describe("live migrations while the master changes", () => {
     let [takenOver, cancelled] = [0, 0];
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const world = started(seed);
-      const random = mulberry(seed ^ 0x1f83d9ab);
+      const random = seededRandom(seed ^ 0x1f83d9ab);
       const node = () => 1 + Math.floor(random() * 3);
       if (seed % 3 === 0) world.released.add(node());
       world.lossShare = seed % 2 === 0 ? 0 : random() * 0.2;

@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { addConsoleToken, parseDocument, readClusterConfig, removeConsoleToken } from "../src/index.ts";
 
@@ -24,9 +25,7 @@ describe("the console section", () => {
   it("defaults to the ihttpd port without a managed service, and to no port with one", () => {
     expect([portOf(), portOf(ports), portOf(ports, service)]).toEqual([7443, 1500, 0]);
     expect([portOf(ports, service, own(7000)), portOf(own(0))]).toEqual([7000, 0]);
-    expect(portOf(ports, service, own(1500))).toMatch(
-      /the managed service and the console have the same port/,
-    );
+    expect(portOf(ports, service, own(1500))).toMatch(mentioning("managed service", "console", "port"));
   });
 
   it("adding and removing tokens restores the original bytes", () => {

@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import {
   type ConfDocument,
@@ -57,7 +57,7 @@ const REFUSED_BY_COROSYNC = new Map([
 
 let directory = "";
 beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), "corosync-accepts-"));
+  directory = temporaryDirectory();
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { revisionDigest, hostConfig, readHostConfig, readSentRevision } from "../src/index.ts";
 import { corpus } from "./corpus.ts";
@@ -10,7 +10,7 @@ let directory = "";
 let hosts = "";
 
 beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), "quorate-hosts-"));
+  directory = temporaryDirectory();
   hosts = join(directory, "hosts");
   writeFileSync(hosts, "10.40.0.1 node1\n10.40.0.2 node2.example.org node2\n10.40.0.3 node3\n");
 });

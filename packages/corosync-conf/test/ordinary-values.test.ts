@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { describe, expect, test } from "vitest";
 import { CONFIG_REFERENCE, formatDiagnostic, readClusterConfig } from "../src/index.ts";
 import { spanMs } from "../src/values/durations.ts";
@@ -22,15 +23,19 @@ const device = (line: string) =>
 
 describe("seconds written where milliseconds are expected", () => {
   test.each([
-    { text: section("machines", "storage_settle: 5"), message: 'f:16:18: warning: "storage_settle" is 5' },
-    { text: section("machines", "boot_grace: 1800"), message: 'f:16:14: warning: "boot_grace" is 1800' },
-    { text: section("machines", "shutdown_grace: 60"), message: 'f:16:18: warning: "shutdown_grace" is 60' },
-    { text: service("start_timeout: 300"), message: 'f:17:17: warning: "start_timeout" is 300' },
-    { text: service("stop_timeout: 120"), message: 'f:17:16: warning: "stop_timeout" is 120' },
-    { text: device("timeout: 100"), message: 'f:19:11: warning: "timeout" is 100' },
-  ])("$said", ({ text, message }) => {
-    const number = message.split(" ").at(-1);
-    expect(warnings(text)).toEqual([`${message} milliseconds; write ${number}000 if seconds were meant`]);
+    { text: section("machines", "storage_settle: 5"), position: "f:16:18", key: "storage_settle", number: 5 },
+    { text: section("machines", "boot_grace: 1800"), position: "f:16:14", key: "boot_grace", number: 1800 },
+    {
+      text: section("machines", "shutdown_grace: 60"),
+      position: "f:16:18",
+      key: "shutdown_grace",
+      number: 60,
+    },
+    { text: service("start_timeout: 300"), position: "f:17:17", key: "start_timeout", number: 300 },
+    { text: service("stop_timeout: 120"), position: "f:17:16", key: "stop_timeout", number: 120 },
+    { text: device("timeout: 100"), position: "f:19:11", key: "timeout", number: 100 },
+  ])("$key: $number", ({ text, position, key, number }) => {
+    expect(warnings(text)).toEqual([mentioning(`${position}: warning:`, key, number, number * 1000)]);
   });
 
   test.each([
@@ -91,9 +96,7 @@ describe("a group's members", () => {
   );
 
   test("an impossible VM name gets a warning, because the rule would not apply to it", () => {
-    expect(warnings(group("db1 db/2"))).toEqual([
-      expect.stringContaining('f:18:11: warning: "members" has "db/2", which no VM can be called'),
-    ]);
+    expect(warnings(group("db1 db/2"))).toEqual([mentioning("f:18:11: warning:", "members", "db/2")]);
   });
 });
 
@@ -137,9 +140,7 @@ describe("quotes and invisible characters around a value", () => {
     const command = (text: string) => section("managed_service", `command: ${text}`);
     const all = '"/usr/bin/python3 -m http.server 1500"';
     expect(read(command(all)).config.managedService).toMatchObject({ command: all });
-    expect(warnings(command(all))).toEqual([
-      expect.stringContaining("/bin/sh looks for a program called /usr/bin/python3 -m http.server 1500"),
-    ]);
+    expect(warnings(command(all))).toEqual([mentioning("/bin/sh", "/usr/bin/python3 -m http.server 1500")]);
     for (const text of ['"/opt/a" "b c"', '/bin/sh -c "exec a b"', '"/opt/a"'])
       expect(warnings(command(text))).toEqual([]);
   });
@@ -147,7 +148,7 @@ describe("quotes and invisible characters around a value", () => {
   test("a cluster name is read as earlier versions read it, with a warning", () => {
     expect(read(totem('cluster_name: "prod"')).config.clusterName).toBe('"prod"');
     expect(warnings(totem('cluster_name: "prod"'))).toEqual([
-      expect.stringContaining('f:16:16: warning: what stands around the name is part of "cluster_name"'),
+      mentioning("f:16:16: warning:", "cluster_name"),
     ]);
   });
 });
@@ -166,7 +167,7 @@ test("links 0 and 2, as corosync leaves them when link 1 is removed, are rings 0
     [0, 5405],
     [1, 5500],
   ]);
-  expect(message.map(({ what }) => what)).toContain("the ring of ring2_addr is called ring 1");
+  expect(message.map(({ what }) => what)).toContainEqual(mentioning("ring2_addr", "ring 1"));
 });
 
 test.each([
@@ -176,17 +177,21 @@ test.each([
   [THREE.replace("  nodeid: 1\n", "  nodeid: 1\n  ring1_address: 10.0.1.1\n"), "ring1_addr"],
   [THREE.replace("  nodeid: 1\n", "  nodeid: 1\n  priority: 9\n"), "prio"],
 ])("a misspelt key: %#", (text, meant) => {
-  expect(warnings(text)).toContainEqual(expect.stringContaining(`did you mean "${meant}"?`));
+  expect(warnings(text)).toContainEqual(mentioning(`"${meant}"?`));
 });
 
 test.each([
   [
     section("cluster_ip", "address: 10.0.0.9", "interface: bond0", "CloudMask: 24"),
-    'f:17:2: warning: the key "interface" is unknown and has no effect; cluster_ip knows address, CloudIpDev, device, CloudMask, mask, prefix, witness',
+    mentioning(
+      "f:17:2: warning:",
+      '"interface"',
+      "address, CloudIpDev, device, CloudMask, mask, prefix, witness",
+    ),
   ],
   [
     section("machines", "affinity {", "members: a b", "}"),
-    'f:16:2: warning: the section "machines.affinity" is unknown and has no effect; machines knows storage, storage_network, shared_mount, group',
+    mentioning("f:16:2: warning:", '"machines.affinity"', "storage, storage_network, shared_mount, group"),
   ],
 ])("an unknown entry in one of Quorate's own sections is a warning, not a note: %#", (text, message) => {
   expect(warnings(text)).toEqual([message]);
@@ -194,7 +199,8 @@ test.each([
 
 test("what pcs writes into every new cluster is known", () => {
   const { warnings: message } = read(totem("cluster_uuid: 0123456789abcdef0123456789abcdef"));
-  expect(message.map(({ what }) => what)).toContain('"cluster_uuid" is kept and has no effect');
+  expect(message.map(({ what }) => what)).toContainEqual(mentioning("cluster_uuid", "no effect"));
+  expect(message.map(({ what }) => what)).not.toContainEqual(mentioning("unknown"));
 });
 
 test("the value of an ignored key is not validated", () => {

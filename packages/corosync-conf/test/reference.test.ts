@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, test } from "vitest";
 import { CONFIG_REFERENCE, formatDiagnostic, REFERENCE_SECTIONS, readClusterConfig } from "../src/index.ts";
 import { renderReference } from "../src/reference/markdown.ts";
@@ -61,7 +62,7 @@ describe("text where a number is expected is rejected, with its position", () =>
     const lines = result.ok ? [] : result.diagnostics.map(formatDiagnostic);
     const position = `f:${names.length + 1}:${row.key.length + 3}`;
     expect(lines.filter((line) => line.startsWith(position))).toEqual([
-      expect.stringContaining(`${position}: "${row.key}" must be a whole number, not "many"; `),
+      mentioning(`${position}:`, row.key, "number", '"many"'),
     ]);
   });
 });

@@ -1,14 +1,14 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/testing";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseDocument } from "../src/index.ts";
 import { generatedText } from "./arbitrary-text.ts";
 
 test("corosync finds no syntax errors in text that Quorate accepts", () => {
-  const directory = mkdtempSync(join(tmpdir(), "corosync-syntax-"));
+  const directory = temporaryDirectory();
   const file = join(directory, "f.conf");
   const accepted = generatedText.filter(
     ({ text }) =>

@@ -1,4 +1,5 @@
 import { ClusterConfigSchema } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ReadConfig } from "../src/index.ts";
@@ -39,8 +40,8 @@ test("an ambiguous node name gets a warning at that node", () => {
       .map(({ line, what }) => `${line}: ${what}`);
   expect(named("1", "b", "c")).toEqual([]);
   expect(named("3", "b", "b")).toEqual([
-    '3: the name "3" of node 1 is the id of node 3 too',
-    '13: the name "b" of node 3 is the name of node 2 too',
+    mentioning("3:", '"3"', "node 1", "id", "node 3"),
+    mentioning("13:", '"b"', "node 3", "node 2"),
   ]);
 });
 
@@ -127,8 +128,8 @@ describe("votes", () => {
   test("expected_votes is never below the sum", () => {
     const result = read(`${quorumWith("expected_votes: 2")}${nodelist(5)}`);
     expect(result.config).toMatchObject({ totalVotes: 5, quorumVotes: 3 });
-    expect(result.warnings.map(formatDiagnostic)).toContain(
-      `f:2:17: note: "expected_votes" 2 is below the sum of the nodes' votes; 5 is used, because with fewer both halves of a split cluster could have a quorum`,
+    expect(result.warnings.map(formatDiagnostic)).toContainEqual(
+      mentioning("f:2:17: note:", "expected_votes", 5),
     );
   });
 
@@ -170,11 +171,11 @@ describe("votes", () => {
 
   test("a node whose failure would stop the cluster gets a warning", () => {
     const { warnings } = read(nodelist(3, "  quorum_votes: 3\n"));
-    expect(warnings.map(formatDiagnostic).filter((line) => line.includes("everything stops"))).toEqual([
-      "f:3:11: warning: without node 1 the others have 2 of 5 votes, and the quorum is 3, so if it fails, everything stops; distribute the votes so that any one node may fail, or lower expected_votes",
+    expect(warnings.map(formatDiagnostic).filter((line) => line.startsWith("f:3:11: warning:"))).toEqual([
+      mentioning("node 1", "2 of 5", "expected_votes"),
     ]);
-    expect(read(nodelist(2)).warnings.map(formatDiagnostic)).toContain(
-      "f:3:11: warning: there are two nodes and no third vote: if one fails, the other stops too; add a third vote: `quorate witness` makes one on any small computer, and a node with prio: 0 votes but never becomes master",
+    expect(read(nodelist(2)).warnings.map(formatDiagnostic)).toContainEqual(
+      mentioning("f:3:11: warning:", "quorate witness", "prio: 0"),
     );
   });
 });
@@ -259,7 +260,7 @@ describe("corosync features that are not honoured", () => {
 
   test("they are also reported in an invalid file", () => {
     const result = readClusterConfig(`${inQuorum("two_node: 1")}totem {\ntoken: x\n}\n${nodelist(2)}`, "f");
-    expect(renderCheck("f", result).text).toContain("f:2:12: dangerous: two_node is not honoured");
+    expect(renderCheck("f", result).text).toContain("f:2:12: dangerous: two_node");
   });
 });
 
@@ -335,7 +336,5 @@ test("a power device is read with the agent's own parameters, and its defaults a
   expect(shown.get("fencing.device[2].ip")).toMatchObject({ value: "10.0.9.2" });
   expect(shown.get("fencing.device[2].timeout")).toMatchObject({ value: "30000", origin: "default" });
   const alone = read(`${nodelist(3)}fencing {\n${own}}\n`);
-  expect(alone.warnings.map(({ what }) => what)).toContain(
-    "a power device has no effect without the section machines",
-  );
+  expect(alone.warnings.map(({ what }) => what)).toContainEqual(mentioning("power device", "machines"));
 });

@@ -62,22 +62,19 @@ describe("two_node", () => {
   test("it has no effect while a node has no vote, as after quorate recover", () => {
     const { config, report, exitCode } = read("two_node: 1", [1, 0], devices(1, 2));
     expect([exitCode, config.twoNode]).toEqual([0, undefined]);
-    expect(report).toContain("f:2:11: warning: two_node has no effect while node 2 has no vote");
+    expect(report).toMatch(/f:2:11: warning: .*two_node.*node 2\b/);
   });
 
   test("a host that has booted waits for the other one, whatever the file says", () => {
     const { report, exitCode } = read("two_node: 1\nwait_for_all: 0", [1, 1], devices(1, 2));
-    expect([exitCode, report]).toEqual([
-      0,
-      expect.stringContaining("f:3:15: warning: wait_for_all is always on"),
-    ]);
+    expect([exitCode, report]).toEqual([0, expect.stringMatching(/f:3:15: warning: .*wait_for_all/)]);
     expect(read("two_node: 1\nwait_for_all: 1", [1, 1], devices(1, 2)).report).not.toContain("wait_for_all");
   });
 
   test("a tie breaker takes precedence, as in corosync", () => {
     const { config, report } = read("two_node: 1\nauto_tie_breaker: 1", [1, 1], devices(1, 2));
     expect([config.twoNode, config.tieBreaker]).toEqual([undefined, 1]);
-    expect(report).toContain("f:2:11: warning: two_node has no effect beside auto_tie_breaker");
+    expect(report).toMatch(/f:2:11: warning: .*two_node.*auto_tie_breaker/);
   });
 });
 
@@ -92,7 +89,7 @@ describe("auto_tie_breaker", () => {
   ])("$line with votes $votes", ({ line, votes, breaker, total }) => {
     const quorum = `auto_tie_breaker: 1\n${line}`;
     if (breaker === null) {
-      expect(() => read(quorum, votes)).toThrow(/f:3:24: node 3 is not in the node list/);
+      expect(() => read(quorum, votes)).toThrow(/f:3:24: .*node 3\b/);
       return;
     }
     const { config } = read(quorum, votes);
@@ -102,12 +99,12 @@ describe("auto_tie_breaker", () => {
   });
 
   test("a diagnostic explains its effect and its limits", () => {
-    const half =
-      "auto_tie_breaker gives node 1 one more vote: if the cluster splits in half, its half goes on";
-    expect(read("auto_tie_breaker: 1", [1, 1]).report).toContain(
-      `f:2:19: warning: ${half}, but if node 1 fails, everything stops`,
+    expect(read("auto_tie_breaker: 1", [1, 1]).report).toMatch(
+      /f:2:19: warning: .*auto_tie_breaker.*node 1\b.*node 1 fails/,
     );
-    expect(read("auto_tie_breaker: 1", [1, 1, 1, 1]).report).toContain(`f:2:19: note: ${half}; `);
+    expect(read("auto_tie_breaker: 1", [1, 1, 1, 1]).report).toMatch(
+      /f:2:19: note: .*auto_tie_breaker.*node 1\b/,
+    );
   });
 
   test("any two quorums share a node, also where one is counted by a version that knows no tie breaker", () => {

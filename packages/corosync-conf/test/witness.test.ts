@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { parseDocument, printDocument, readClusterConfig, setWitness, witnessText } from "../src/index.ts";
 
@@ -66,10 +67,10 @@ describe("the witness section", () => {
         : result.diagnostics.filter(({ severity }) => severity === "error").map(({ what }) => what);
     };
     const added = printDocument(setWitness(parsed(TWO_HOSTS), { ...WITNESS, id: 2 }));
-    expect(refused(added)).toEqual(["nodeid 2 of the witness is already in line 17"]);
+    expect(refused(added)).toEqual([mentioning("nodeid 2", "line 17")]);
     expect(refused(`${TWO_HOSTS}witness {\n\taddress: 192.0.2.9\n}\n`)).toEqual([
-      "the witness has no nodeid",
-      "the witness has no host_key",
+      mentioning("nodeid"),
+      mentioning("host_key"),
     ]);
   });
 

@@ -128,7 +128,7 @@ describe.each([
   test("a missing interface is reported by name", async () => {
     const ip = { ...V4, device: "vmbr7" };
     await expect(world.address.add(ip, 30)).rejects.toMatchObject({ code: "INTERFACE_MISSING" });
-    await expect(world.address.add({ ...V6, device: "vmbr7" }, 30)).rejects.toThrow(/"vmbr7" does not exist/);
+    await expect(world.address.add({ ...V6, device: "vmbr7" }, 30)).rejects.toThrow(/"vmbr7"/);
     expect((await world.address.inspect(ip)).present).toBe(false);
     await world.address.remove(ip);
     expect(await world.carrier.inspect("vmbr7")).toBe("missing");
@@ -159,7 +159,7 @@ describe.each([
     await world.address.add(V4, 30);
     world.takeAway(V4);
     await expect
-      .poll(() => events, { timeout: 5_000 })
+      .poll(() => events)
       .toEqual(
         expect.arrayContaining([
           { kind: "link", change: "changed", device: "net0", carrier: false },
@@ -240,7 +240,7 @@ describe("the real address", () => {
       // Another host that is given the address still detects the duplicate.
       world.cable.inPeer("ip", "addr", "add", "fd00:9::100/64", "dev", "net0");
       const other = () => world.cable.inPeer("ip", "-o", "addr", "show", "to", "fd00:9::100");
-      await expect.poll(other, { timeout: 10_000 }).toContain("dadfailed");
+      await expect.poll(other).toContain("dadfailed");
     } finally {
       await world.end();
     }
@@ -296,11 +296,11 @@ describe("the real address", () => {
         .map((row) => row.trim().split(/\s+/))
         .find((row) => row[1] === "0" && row[3] !== "00000000" && row[2] !== "0");
       process.kill(Number(line?.[2]), "SIGKILL");
-      await expect.poll(() => events, { timeout: 5_000 }).toContainEqual({ kind: "restarted" });
+      await expect.poll(() => events).toContainEqual({ kind: "restarted" });
       world.setCarrier(false);
       const lost = (): boolean => events.some((event) => event.kind === "link" && !event.carrier);
       // The kernel limits link events to one per second.
-      await expect.poll(lost, { timeout: 5_000 }).toBe(true);
+      await expect.poll(lost).toBe(true);
     } finally {
       await world.end();
     }

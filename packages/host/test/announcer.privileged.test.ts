@@ -147,7 +147,7 @@ describe.each([
     const leaseEndUs = world.nowUs() + 5_000_000;
     await world.gate.renew({ addresses: [ip.address], leaseEndUs, permitUs: 200_000 });
     await world.announcer.announce(ip);
-    await expect.poll(() => world.heard, { timeout: 10_000 }).toContain(ip.address);
+    await expect.poll(() => world.heard).toContain(ip.address);
   });
 
   test.each([V4, V6])("a probe finds out whether another host has $address", async (ip) => {

@@ -1,6 +1,5 @@
-import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { chmodSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mentioning, temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { createFenceAgent, fenceAgentProblem } from "../src/index.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
@@ -10,7 +9,7 @@ let directory: string;
 let fixture: AgentFixture;
 const { signal } = new AbortController();
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "quorate-agent-"));
+  directory = temporaryDirectory();
   fixture = new AgentFixture(directory);
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
@@ -45,34 +44,26 @@ describe("a fence agent", () => {
   });
 
   it("that hangs is killed with its children, on a timeout or an abort", async () => {
-    await expect(device({ trouble: "slow" }, 200).isOff(signal)).rejects.toThrow("did not end within 200 ms");
+    await expect(device({ trouble: "slow" }, 200).isOff(signal)).rejects.toThrow(mentioning("200 ms"));
     const stopping = new AbortController();
     const asked = device({ trouble: "slow" }).isOff(stopping.signal);
     setTimeout(() => stopping.abort(), 100);
-    await expect(asked).rejects.toThrow("was interrupted");
+    await expect(asked).rejects.toThrow("interrupted");
   });
 
   it.each<[string, string, () => void]>([
-    ["that others may read", "has the mode 644", () => chmodSync(fixture.secretsFile, 0o644)],
+    ["that others may read", "644", () => chmodSync(fixture.secretsFile, 0o644)],
     ["that is not there", "ENOENT", () => rmSync(fixture.secretsFile)],
     [
       "that is a symbolic link",
-      "cannot be opened",
+      "ELOOP",
       () => {
         rmSync(fixture.secretsFile);
         symlinkSync(fixture.agent, fixture.secretsFile);
       },
     ],
-    [
-      "with a broken line",
-      "secrets:2 is not a key=value",
-      () => writeFileSync(fixture.secretsFile, "a=b\nhunter2\n"),
-    ],
-    [
-      "with an action",
-      "secrets:1 is not a key=value",
-      () => writeFileSync(fixture.secretsFile, "action=on\n"),
-    ],
+    ["with a broken line", "secrets:2", () => writeFileSync(fixture.secretsFile, "a=b\nhunter2\n")],
+    ["with an action", "secrets:1", () => writeFileSync(fixture.secretsFile, "action=on\n")],
   ])("refuses a secrets file %s, and reports that in advance", async (_, expectedText, spoil) => {
     expect(fenceAgentProblem(fixture.config(2))).toBeNull();
     spoil();

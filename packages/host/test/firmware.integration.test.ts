@@ -1,15 +1,6 @@
-import { randomBytes } from "node:crypto";
-import {
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  truncateSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, statSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { seededBytes, temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { FirmwareDisk, firmwareOf, withoutSharedFiles } from "../src/resources.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
@@ -55,7 +46,7 @@ describe("a firmware file", () => {
   let [root, path] = ["", ""];
   let disk: FirmwareDisk;
   beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), "quorate-firmware-"));
+    root = temporaryDirectory();
     path = join(root, file.path);
     disk = new FirmwareDisk({ nowUs: monotonicNowUs }, root);
   });
@@ -81,7 +72,7 @@ describe("a firmware file", () => {
 
   it.each([
     ["a link", () => symlinkSync(import.meta.filename, path)],
-    ["too large for a message", () => writeFileSync(path, randomBytes(1_100_000))],
+    ["too large for a message", () => writeFileSync(path, seededBytes(1_100_000, "firmware"))],
   ])("is not read if it is %s", async (_what, make) => {
     make();
     await expect(disk.read(file)).rejects.toMatchObject({ code: "FIRMWARE_STATE_UNAVAILABLE" });

@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createFakeGate, FakeTables } from "../src/gate/fake-gate.ts";
 import type { Gate, GateVip } from "../src/gate/gate.ts";
@@ -142,7 +143,7 @@ describe.each([
     expect(await renewFor(gate, 10_000_000)).toEqual({
       outcome: "refused",
       refusal: "permit-expired",
-      message: "the host is so busy that the command was carried out too late",
+      message: mentioning("too late"),
     });
     expect(world.answers("10.9.0.100")).toBe(false);
     expect((await gate.inspect()).open).toEqual([]);

@@ -4,7 +4,6 @@ import {
   chownSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -13,8 +12,8 @@ import {
   unlinkSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import path from "node:path";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createFakeLockFile, FakeFiles } from "../src/lock-file/fake-lock-file.ts";
 import type { LockFile } from "../src/lock-file/lock-file.ts";
@@ -46,7 +45,7 @@ function fakeWorld(): World {
 }
 
 function realWorld(): World {
-  const directory = mkdtempSync(path.join(tmpdir(), "quorate-lock-"));
+  const directory = temporaryDirectory();
   // The directory is its own file system, sticky and world-writable like /tmp.
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=64k,mode=1777", "none", directory]);
   const where = path.join(directory, ".lock.vmmgr.service");
@@ -129,7 +128,7 @@ describe.each([
 describe("the real lock file", () => {
   let directory: string;
   beforeEach(() => {
-    directory = mkdtempSync(path.join(tmpdir(), "quorate-lock-"));
+    directory = temporaryDirectory();
   });
   afterEach(() => rmSync(directory, { recursive: true }));
 

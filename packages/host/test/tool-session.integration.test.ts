@@ -1,9 +1,10 @@
+import { mentioning } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 import { ToolSession } from "../src/tools/tool-session.ts";
 
-/** A tool that starts slowly and echoes each line. For the line `wait` it takes far longer than any timeout. */
-const SLOW = `sleep 0.3; while read -r line; do [ "$line" != wait ] || sleep 3; echo "$line"; done`;
+/** A tool that starts slowly and echoes each line. It does not answer the line `wait`. */
+const SLOW = `sleep 0.3; while read -r line; do [ "$line" != wait ] || exec sleep 60; echo "$line"; done`;
 
 let session: ToolSession;
 
@@ -25,7 +26,7 @@ it("gives a tool more time for its first line, and after one was too slow: the h
     expect(await session.execute("first", 100)).toEqual({ kind: "answered", text: "first\n" });
     expect(await session.execute("wait", 100)).toMatchObject({
       kind: "lost",
-      message: `sh did not answer within ${limitMs} ms and was killed`,
+      message: mentioning(`${limitMs} ms`, "killed"),
     });
   }
   expect(session.starts).toBe(2);

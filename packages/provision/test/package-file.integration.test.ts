@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readPackage } from "../src/ssh/package-file.ts";
-import { temporaryDirectory } from "@quorate/testing";
+import { mentioning, temporaryDirectory } from "@quorate/testing";
 
 const CONTROL = `Package: quorate
 Version: 1.2+3
@@ -35,7 +35,7 @@ test("reads a package's version and architecture, compressed or not, and refuses
     });
   }
   const foreign = pack(CONTROL.replace("quorate", "corosync"), "gzip");
-  expect(() => readPackage(foreign)).toThrow("is not a package of Quorate");
-  expect(() => readPackage(import.meta.filename)).toThrow("is not a package of Quorate");
-  expect(() => readPackage(join(directory, "none"))).toThrow("There is no");
+  expect(() => readPackage(foreign)).toThrow(mentioning(foreign, "not", "package"));
+  expect(() => readPackage(import.meta.filename)).toThrow(mentioning(import.meta.filename, "not", "package"));
+  expect(() => readPackage(join(directory, "none"))).toThrow(mentioning("no", join(directory, "none")));
 });

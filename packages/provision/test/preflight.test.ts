@@ -1,4 +1,5 @@
 import { readClusterConfig } from "@quorate/corosync-conf";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/plan/inspect/facts.ts";
 import { isBeingStarted, evaluateSpec, type ClusterSpec } from "../src/index.ts";
@@ -20,47 +21,41 @@ describe("the preflight checks", () => {
     expect(found(() => undefined)).toEqual({ isRefused: false, reported: [] });
   });
 
-  it.each<[string, (b: HostFacts) => void]>([
-    ["b: is the same host as a", (b) => (b.bootId = "boot-1")],
+  it.each<[string[], (b: HostFacts) => void]>([
+    [["b:", "same host", "a"], (b) => (b.bootId = "boot-1")],
     [
-      "b: runs Debian GNU/Linux 11 (bullseye)",
+      ["b:", "Debian GNU/Linux 11 (bullseye)"],
       (b) => (b.system = { id: "debian", version: "11", name: "Debian GNU/Linux 11 (bullseye)" }),
     ],
-    ["b: has 3 MB free in /var/lib; 64 MB are needed", (b) => (b.freeKb["/var/lib"] = 3500)],
-    ["b: runs corosync", (b) => (b.units["corosync"] = RUNS)],
-    ["b: has no unit vmmgr.service", (b) => delete b.units["vmmgr"]],
+    [["b:", "3 MB", "/var/lib", "64 MB"], (b) => (b.freeKb["/var/lib"] = 3500)],
+    [["b:", "corosync"], (b) => (b.units["corosync"] = RUNS)],
+    [["b:", "vmmgr.service"], (b) => delete b.units["vmmgr"]],
     [
-      "b: has nc on udp port 5405",
+      ["b:", "nc", "udp", "5405"],
       (b) => b.listeners.push({ protocol: "udp", address: "0.0.0.0", port: 5405, program: "nc" }),
     ],
-    [`b: has no address in the network of ${ADDRESS}`, (b) => (b.interfaces = [])],
+    [["b:", "no address", ADDRESS], (b) => (b.interfaces = [])],
+    [["b:", ADDRESS, "eno1", "vmbr0"], (b) => b.interfaces.forEach((each) => (each.name = "eno1"))],
     [
-      `b: has ${ADDRESS}'s network on eno1, and a on vmbr0`,
-      (b) => b.interfaces.forEach((each) => (each.name = "eno1")),
-    ],
-    [
-      `b: has ${ADDRESS} on vmbr0`,
+      ["b:", ADDRESS, "vmbr0"],
       (b) => b.interfaces[0]?.addresses.push({ address: ADDRESS, prefixLength: 24 }),
     ],
+    [["b:", "02:aa", ADDRESS], (b) => (b.claim = "02:aa")],
     [
-      `b: finds that a computer with the MAC address 02:aa answers for ${ADDRESS}`,
-      (b) => (b.claim = "02:aa"),
-    ],
-    [
-      "b: has been a node of a cluster, but its configuration cannot be read",
+      ["b:", "configuration", "read"],
       (b) => (b.memory = { kind: "used", node: 4, document: null, ref: null }),
     ],
-  ])("refuse: %s", (reported, change) => {
-    expect(found((_, b) => change(b))).toEqual({ isRefused: true, reported: [reported] });
+  ])("refuse: %s", (named, change) => {
+    expect(found((_, b) => change(b))).toEqual({ isRefused: true, reported: [mentioning(...named)] });
   });
 
-  it.each<[string, (b: HostFacts) => void]>([
-    ["b: has the same host name as another one: host-1", (b) => (b.hostName = "host-1")],
-    ["null: The hosts' clocks are 31536000 s apart.", (b) => (b.clockAheadMs += 31_536_000_000)],
-    ["b: has an MTU of 9000, and a of 1500", (b) => b.interfaces.forEach((each) => (each.mtu = 9000))],
-    ["b: runs keepalived", (b) => (b.units["keepalived"] = RUNS)],
-  ])("only warn: %s", (reported, change) => {
-    expect(found((_, b) => change(b))).toEqual({ isRefused: false, reported: [reported] });
+  it.each<[string[], (b: HostFacts) => void]>([
+    [["b:", "host-1"], (b) => (b.hostName = "host-1")],
+    [["null:", "31536000 s"], (b) => (b.clockAheadMs += 31_536_000_000)],
+    [["b:", "MTU", "9000", "1500"], (b) => b.interfaces.forEach((each) => (each.mtu = 9000))],
+    [["b:", "keepalived"], (b) => (b.units["keepalived"] = RUNS)],
+  ])("only warn: %s", (named, change) => {
+    expect(found((_, b) => change(b))).toEqual({ isRefused: false, reported: [mentioning(...named)] });
   });
 
   it("do not report an address conflict with one of the hosts while they are being started", () => {
@@ -78,9 +73,7 @@ describe("the preflight checks", () => {
     const two = { ...SPEC, hosts: SPEC.hosts.slice(0, 2) };
     expect(found(() => undefined, two)).toEqual({
       isRefused: false,
-      reported: [
-        "null: There are only two hosts: if either fails, the other stops too, because it has no majority.",
-      ],
+      reported: [mentioning("null:", "two hosts")],
     });
     const hosts = stockHosts();
     const voter = evaluateSpec({ ...SPEC, hosts: [...two.hosts, { name: "c", isVoter: true }] }, hosts);
@@ -107,8 +100,8 @@ describe("the preflight checks", () => {
         managedService: { kind: "unit", unit: "vmmgr.service" },
       },
     });
-    expect(found(() => undefined, { ...SPEC, file, hosts: SPEC.hosts.slice(1) }).reported).toContain(
-      "null: Node 4 of corosync.conf (10.0.0.1) is not one of the named hosts.",
+    expect(found(() => undefined, { ...SPEC, file, hosts: SPEC.hosts.slice(1) }).reported).toContainEqual(
+      mentioning("null:", "node 4", "corosync.conf", "10.0.0.1"),
     );
   });
 });

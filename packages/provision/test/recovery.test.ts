@@ -1,4 +1,5 @@
 import { readClusterConfig } from "@quorate/corosync-conf";
+import { mentioning } from "@quorate/testing";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/plan/inspect/facts.ts";
@@ -101,7 +102,7 @@ describe("the recovery of a cluster", () => {
     hosts.delete("c");
     expect(planRecovery(hosts)).toMatchObject({
       isFatal: true,
-      what: expect.stringContaining("has a quorum"),
+      what: mentioning("quorum"),
     });
   });
 });

@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/plan/inspect/facts.ts";
@@ -93,7 +94,7 @@ describe("the steps to a cluster", () => {
     expect(cluster).toBeNull();
     expect(findings.find(({ isFatal }) => isFatal)).toMatchObject({
       host: "b",
-      what: expect.stringContaining("has no state"),
+      what: mentioning("no state"),
     });
   });
 });

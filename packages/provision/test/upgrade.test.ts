@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
@@ -168,7 +169,7 @@ describe("an upgrade of all hosts", () => {
     expect(after(() => ({}))).toBeNull();
     expect(after(() => ({ machines: [] }))).toEqual({
       host: "b",
-      what: "ran web, which runs on no host now",
+      what: mentioning("web", "no host"),
     });
     expect(after((host) => (host === "c" ? { oldPrograms: ["journal"] } : {}))).toMatchObject({ host: "c" });
     const worseWith = (code: string) =>
@@ -176,6 +177,6 @@ describe("an upgrade of all hosts", () => {
         if (host !== "b" || status === null) return {};
         return { status: { ...status, degraded: [{ code, message: "Something is wrong.", remedy: null }] } };
       });
-    expect(worseWith("link_down")).toEqual({ host: "b", what: "says: Something is wrong" });
+    expect(worseWith("link_down")).toEqual({ host: "b", what: mentioning("Something is wrong") });
   });
 });

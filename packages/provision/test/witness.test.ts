@@ -1,4 +1,5 @@
 import { parseDocument, printDocument, setWitness } from "@quorate/corosync-conf";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/plan/inspect/facts.ts";
 import { checkCluster, clusterOf, type Member, planChange } from "../src/index.ts";
@@ -32,7 +33,7 @@ function found(hosts: Map<string, HostFacts>): string[] {
 describe("two hosts and a witness", () => {
   it("tolerate the loss of one, as long as the witness votes", () => {
     expect(found(hostsWith([1, 2, 3]))).toEqual([]);
-    expect(found(hostsWith([1, 2]))).toEqual(["The witness does not vote; `quorate status` says why."]);
+    expect(found(hostsWith([1, 2]))).toEqual([mentioning("witness", "vote", "quorate status")]);
   });
 
   it("give a new host a node id that differs from the witness's", () => {

@@ -1,13 +1,13 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { MAX_CRASH_RECORDINGS, saveCrashRecording } from "../src/recording/crash-recording.ts";
 import { crashRecordings, InputRecorder } from "../src/index.ts";
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "quorate-crash-"));
+  directory = temporaryDirectory();
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 

@@ -1,11 +1,10 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
+import { temporaryDirectory } from "@quorate/testing";
 import { expect, test } from "vitest";
 import { lockDirectory } from "../src/storage/directory-lock.ts";
 
 test("a directory can be locked only once at a time, under any path", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "quorate-lock-"));
+  const directory = temporaryDirectory();
   try {
     const first = await lockDirectory(directory);
     await expect(lockDirectory(`${directory}/.`)).rejects.toMatchObject({ code: "ALREADY_RUNNING" });

@@ -49,7 +49,7 @@ describe("tagged JSON", () => {
   it("rejects anything but plain data, and unknown tags", () => {
     expect(() => encodeTagged({ act: () => 1 })).toThrow(TypeError);
     expect(() => encodeTagged({ key: Buffer.from("secret") })).toThrow(TypeError);
-    expect(() => decodeTagged('{"$what":1}')).toThrow(/\$what is not known/);
+    expect(() => decodeTagged('{"$what":1}')).toThrow("$what");
     expect(() => decodeTagged('{"$map":[[1]]}')).toThrow(TypeError);
   });
 });

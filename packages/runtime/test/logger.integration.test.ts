@@ -1,13 +1,13 @@
 import { spawn } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { LogOutput } from "../src/telemetry/log-output.ts";
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "logger-"));
+  directory = temporaryDirectory();
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 

@@ -1,7 +1,7 @@
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
+import { mentioning, temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { firstDifference } from "../src/scenario/difference.ts";
 import { expectedLog, readScenario, SCENARIOS_DIRECTORY, scenarioNames } from "../src/scenario/directory.ts";
@@ -59,7 +59,7 @@ describe("an invalid scenario is reported with the location of the error", () =>
   const own = (file: string) => join(directory, "death-1", file);
 
   beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), "quorate-scenarios-"));
+    directory = temporaryDirectory();
     cpSync(join(SCENARIOS_DIRECTORY, "death-1"), join(directory, "death-1"), { recursive: true });
   });
 
@@ -83,8 +83,8 @@ describe("an invalid scenario is reported with the location of the error", () =>
   test("an unknown name gets the closest names as a hint", () => {
     const { code, hint } = refusal(() => readScenario("daeth-1", directory));
     expect(code).toBe("SCENARIO_UNKNOWN");
-    expect(hint).toBe("Did you mean death-1?");
-    expect(refusal(() => readScenario("zebra", directory)).hint).toContain("There are: death-1");
+    expect(hint).toMatch(mentioning("death-1?"));
+    expect(refusal(() => readScenario("zebra", directory)).hint).toMatch(mentioning("death-1"));
   });
 
   test("an extra file, a missing file, and an entry that is not a scenario", () => {
@@ -92,28 +92,28 @@ describe("an invalid scenario is reported with the location of the error", () =>
     expect(refusal(() => readScenario("death-1", directory)).message).toContain("death-1/notes.txt");
     rmSync(own("notes.txt"));
     rmSync(own("cluster.conf"));
-    expect(refusal(() => readScenario("death-1", directory)).message).toContain(
-      "death-1/cluster.conf is missing",
+    expect(refusal(() => readScenario("death-1", directory)).message).toMatch(
+      mentioning("death-1/cluster.conf", "missing"),
     );
     writeFileSync(join(directory, "stray.txt"), "");
-    expect(refusal(() => scenarioNames(directory)).message).toContain("stray.txt is no scenario");
+    expect(refusal(() => scenarioNames(directory)).message).toMatch(mentioning("stray.txt"));
   });
 
   test("an unknown step gets its line, its path and a suggestion", () => {
     const { code, message } = refusedScript((text) => text.replace('"power-cut"', '"power-cat"'));
     expect(code).toBe("SCENARIO_INVALID");
     expect(message).toContain("script.json:4: steps[0]");
-    expect(message).toContain("did you mean power-cut?");
+    expect(message).toMatch(mentioning("power-cut?"));
   });
 
   test("a duration without a unit, an unknown field, invalid JSON, and a step after the end", () => {
     expect(refusedScript((text) => text.replace('"6s"', '"6"')).message).toMatch(
-      /script\.json:4: steps\[0\]\.for: is no duration/,
+      mentioning("script.json:4: steps[0].for:", "duration"),
     );
     expect(refusedScript((text) => text.replace('"6"', '"6s", "colour": 1')).message).toContain("colour");
     expect(
       refusedScript((text) => text.replace(', "colour": 1', "").replace('"1s"', '"99s"')).message,
-    ).toContain('script.json:4: steps[0].at: is not before "until"');
+    ).toMatch(mentioning("script.json:4: steps[0].at:", '"until"'));
     expect(refusedScript((text) => text.replace("{", "{ oops")).message).toMatch(/script\.json:1: /);
   });
 

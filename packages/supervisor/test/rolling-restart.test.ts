@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { rollingRestart } from "../src/rolling-restart.ts";
 import { mayRestart } from "../src/restart-slot.ts";
@@ -42,7 +43,7 @@ describe("a rolling restart", () => {
   it("stops at a program that does not start, and leaves the rest alone", async () => {
     const { replaced, process, deps } = node();
     const problem = await rollingRestart([process("a"), process("b", "exit 1"), process("c")], deps, signal);
-    expect(problem).toEqual({ process: "b", why: expect.stringContaining("the old one runs on: exit 1") });
+    expect(problem).toEqual({ process: "b", why: mentioning("old", "exit 1") });
     expect(replaced).toEqual(["a"]);
   });
 
@@ -53,7 +54,7 @@ describe("a rolling restart", () => {
       return done.includes("b") ? { b: "b does not answer" } : {};
     });
     const problem = await rollingRestart([process("a"), process("b"), process("c")], deps, signal);
-    expect(problem).toEqual({ process: "b", why: "Since it was replaced: b does not answer" });
+    expect(problem).toEqual({ process: "b", why: mentioning("replaced", "b does not answer") });
     expect(replaced).toEqual(["a", "b"]);
     expect(waiting.size).toBe(0);
   });

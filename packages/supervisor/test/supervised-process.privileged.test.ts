@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { identifyProcess, isAlive, type ProcessIdentity, pidFilePath, readPidFile } from "@quorate/runtime";
-import { until, temporaryDirectory } from "@quorate/testing";
+import { mentioning, temporaryDirectory, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { lastLogMessage, RETAINED_LOGS, openLog, rotateLog, rotateLogs } from "../src/log-file.ts";
 import type { Program } from "../src/programs.ts";
@@ -109,9 +109,7 @@ describe("supervised process", () => {
     symlinkSync("/dev/full", log);
     const before = seen.ended.length;
     await until("two more ends", () => seen.ended.length >= before + 2);
-    expect(seen.ended.at(-1)).toBe(
-      "exit 1: the reason is not known, because its log cannot be written (the disk is full)",
-    );
+    expect(seen.ended.at(-1)).toMatch(mentioning("exit 1", "log", "full"));
   });
 
   it("reports a missing program, and keeps trying", async () => {

@@ -4,3 +4,4 @@ export { until } from "./until.ts";
 export { CLUSTER_CONF } from "./cluster-conf.ts";
 export { temporaryDirectory } from "./temporary-directory.ts";
 export { mentioning } from "./mentioning.ts";
+export { seededBytes, seededRandom } from "./seeded.ts";

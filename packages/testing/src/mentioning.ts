@@ -9,7 +9,7 @@ class Mention extends RegExp {
  * Matches a text that contains each of these names, numbers or commands, in any order and letter case, so that a test
  * survives a rewording. Only whole words count: "node 2" is not found in "node 20", nor 5 in "2.5".
  */
-export function mentioning(...parts: [string | number, ...(string | number)[]]): RegExp {
+export function mentioning(...parts: readonly (string | number)[]): RegExp {
   return new Mention(`^${parts.map((part) => `(?=.*${wholeWords(String(part))})`).join("")}`, "is");
 }
 

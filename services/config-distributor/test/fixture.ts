@@ -1,7 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   compareConfigRefs,
@@ -24,7 +23,7 @@ import {
   writePidFile,
 } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
-import { until } from "@quorate/testing";
+import { temporaryDirectory, until } from "@quorate/testing";
 import { startDistributor } from "../src/app.ts";
 
 export const CLUSTER = "VMmanager";
@@ -86,7 +85,7 @@ export class TestNode {
   constructor(id: NodeId, clientPort: number) {
     this.id = id;
     this.clientPort = clientPort;
-    this.directory = mkdtempSync(join(tmpdir(), `quorate-distributor-${id}-`));
+    this.directory = temporaryDirectory();
     this.stateDir = join(this.directory, "state");
     this.runDir = join(this.directory, "run");
     this.keysDir = join(this.directory, "keys");

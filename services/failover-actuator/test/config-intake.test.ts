@@ -1,9 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterConfig } from "@quorate/contracts";
 import { decodeText, revisionDigest } from "@quorate/corosync-conf";
 import { createLogger } from "@quorate/runtime";
+import { temporaryDirectory } from "@quorate/testing";
 import { expect, it } from "vitest";
 import { ConfigIntake } from "../src/config-intake.ts";
 
@@ -19,7 +19,7 @@ function corpusFile(name: string): string {
 }
 
 it("applies each revision once, with host names or a legacy code page, and continues after a failure", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "quorate-intake-"));
+  const directory = temporaryDirectory();
   try {
     const hostsFile = join(directory, "hosts");
     writeFileSync(hostsFile, "10.40.0.1 node1\n10.40.0.2 node2.example.org\n10.40.0.3 node3\n");

@@ -1,15 +1,16 @@
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { ClockWatch, SupervisorWatch, FreeSpaceWatch } from "../src/host-monitors.ts";
 
 describe("the journal's host monitors", () => {
   it("report a stopped wall clock once", () => {
     const clock = new ClockWatch();
-    expect([0, 2000, 4000].map((monoMs) => clock.check(1_000_000, monoMs)?.message)).toEqual([
-      undefined,
-      "The wall clock of this host has stalled.",
-      undefined,
+    expect([0, 2000, 4000].map((monoMs) => clock.check(1_000_000, monoMs))).toMatchObject([
+      null,
+      { code: "CLOCK_STEPPED", message: mentioning("stalled") },
+      null,
     ]);
-    expect(clock.check(1_006_000, 6000)?.message).toContain("set forward by 4.0 s");
+    expect(clock.check(1_006_000, 6000)).toMatchObject({ code: "CLOCK_STEPPED", facts: { stepMs: 4000 } });
   });
 
   it("report a wall clock that was stepped in either direction, but not one that is slewed", () => {
@@ -18,11 +19,11 @@ describe("the journal's host monitors", () => {
     expect(clock.check(1_002_100, 2000)).toBeNull();
     expect(clock.check(1_004_100 + 3_600_000, 4000)).toMatchObject({
       code: "CLOCK_STEPPED",
-      message: "The wall clock of this host was set forward by 1.00 h.",
+      message: mentioning("forward", "1.00 h"),
     });
     expect(clock.check(1_006_100, 6000)).toMatchObject({
       code: "CLOCK_STEPPED",
-      message: "The wall clock of this host was set back by 1.00 h.",
+      message: mentioning("back", "1.00 h"),
     });
     expect(clock.check(1_008_100, 8000)).toBeNull();
   });
@@ -33,7 +34,7 @@ describe("the journal's host monitors", () => {
     expect(freeSpace.check(null)).toBeNull();
     expect(freeSpace.check(4096)).toMatchObject({
       code: "DISK_NEARLY_FULL",
-      message: "The file system of /state is full: it has 4 KB left.",
+      message: mentioning("/state", "4 KB"),
     });
     expect(freeSpace.check(0)).toBeNull();
     expect(freeSpace.check(1_100_000)).toBeNull();

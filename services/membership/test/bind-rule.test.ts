@@ -1,5 +1,6 @@
 import type { ClusterConfig } from "@quorate/contracts";
 import { readClusterConfig } from "@quorate/corosync-conf";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { chooseBinding } from "../src/net/bind-rule.ts";
 import type { HostAddress } from "@quorate/runtime";
@@ -60,7 +61,7 @@ describe("the bind rule", () => {
     const hosts = [host("172.31.223.100", 24), host("172.31.223.99", 24), host("172.31.223.46", 24)];
     expect(choose(config, 2, hosts)).toBe("172.31.223.46 eth0 239.255.1.1");
     expect(choose(config, 2, hosts.slice(0, 2))).toBe("172.31.223.99 eth0 239.255.1.1");
-    expect(choose(config, 2, hosts.slice(0, 1))).toContain("No address of this host fits ring 0");
+    expect(choose(config, 2, hosts.slice(0, 1))).toMatch(mentioning("no address", "ring 0"));
   });
 
   it("lets a separate network carry multicast, and binds unicast where the peers send it", () => {

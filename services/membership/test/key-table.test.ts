@@ -1,10 +1,9 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { randomBytes } from "node:crypto";
+import { rmSync } from "node:fs";
+
 import { COMMON_KEY, haveOwnKeys, type NodeConfig, type NodeId } from "@quorate/contracts";
 import { nextKeys } from "@quorate/core-membership";
 import { type HostKey, makeHostKey, readHostKeys } from "@quorate/runtime";
+import { seededBytes, temporaryDirectory } from "@quorate/testing";
 import fc from "fast-check";
 import { afterAll, describe, expect, it } from "vitest";
 import { clusterKeyOf } from "../src/wire/key-file.ts";
@@ -17,7 +16,7 @@ const NODES = [1, 2, 3];
 const ROUND_MS = 250;
 const CHANGES_MAX = 4;
 
-const directory = mkdtempSync(join(tmpdir(), "quorate-keys-"));
+const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 /** The keys that each host will create, in order. */
@@ -190,7 +189,7 @@ describe("a change of the hosts' keys", () => {
       return seal(0, key);
     };
     // The forgeries use the common key, the key between nodes 3 and 2, and a random key.
-    for (const key of [KEY, three.table.keyFor(2), clusterKeyOf(randomBytes(128))])
+    for (const key of [KEY, three.table.keyFor(2), clusterKeyOf(seededBytes(128, "other key"))])
       expect(two.hears(forged(key))).toBe(false);
     expect(two.hears(forged(one.table.keyFor(2)))).toBe(true);
     // The key of a node that has left the list is no longer accepted.

@@ -1,11 +1,10 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { PeersMessage, PeerState } from "@quorate/contracts";
-import { until } from "@quorate/testing";
+import { temporaryDirectory, until } from "@quorate/testing";
 import type { Order } from "./stand-in.ts";
 
 export const NODES = [2, 4, 8] as const;
@@ -224,7 +223,7 @@ function readLines(child: ChildProcess, take: (line: string) => void): void {
 
 /** Three hosts on two switches. */
 export class Lab {
-  readonly directory = mkdtempSync(join(tmpdir(), "quorate-membership-"));
+  readonly directory = temporaryDirectory();
   readonly hosts = new Map<number, LabHost>();
   readonly #base = `qm${process.pid}`;
 

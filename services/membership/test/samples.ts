@@ -1,11 +1,11 @@
-import { randomBytes } from "node:crypto";
 import { type CarriedVoterState, carryVoterState, type NodeId, receivedCode } from "@quorate/contracts";
 import type { Heartbeat } from "@quorate/core-membership";
+import { seededBytes } from "@quorate/testing";
 import { type ClusterKey, clusterKeyOf } from "../src/wire/key-file.ts";
 import { Opener } from "../src/wire/opener.ts";
 import { Sealer } from "../src/wire/sealer.ts";
 
-export const KEY = clusterKeyOf(randomBytes(128));
+export const KEY = clusterKeyOf(seededBytes(128, "cluster key"));
 export const CLUSTER = "VMmanager";
 
 export function bootOf(node: NodeId): string {

@@ -1,10 +1,9 @@
-import { randomBytes } from "node:crypto";
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { deflateRawSync } from "node:zlib";
 import { QuorateError } from "@quorate/contracts";
 import type { Heartbeat } from "@quorate/core-membership";
+import { seededBytes, temporaryDirectory } from "@quorate/testing";
 import fc from "fast-check";
 import { afterAll, describe, expect, it } from "vitest";
 import { deriveKey, sealContent } from "../src/wire/cipher.ts";
@@ -66,8 +65,8 @@ describe("the datagram format", () => {
   it("never sends one that a receiver would find too large", () => {
     const hears = Array.from({ length: 1000 }, (_, index) => ({
       node: index + 1,
-      incarnation: randomBytes(6).readUIntBE(0, 6) + 1,
-      links: [{ ring: 0, ageUs: randomBytes(4).readUInt32BE(0) }],
+      incarnation: seededBytes(6, `incarnation ${index}`).readUIntBE(0, 6) + 1,
+      links: [{ ring: 0, ageUs: seededBytes(4, `age ${index}`).readUInt32BE(0) }],
     }));
     const keys = { table: null, own: null };
     expect(sealerOf(4, 9).seal({ heartbeat: heartbeatOf(4, 9, { hears }), keys }, [0])).toBeNull();
@@ -125,7 +124,7 @@ describe("the opener", () => {
   });
 
   it("refuses other clusters, other keys and other rings, each with its own code", () => {
-    const other = clusterKeyOf(randomBytes(128));
+    const other = clusterKeyOf(seededBytes(128, "other key"));
     const heartbeat = heartbeatOf(4, 9);
     const cases: [Buffer, number, string][] = [
       [sealed(sealerOf(4, 9, { clusterName: "other" }), heartbeat), 0, "refused_foreign_cluster"],
@@ -187,7 +186,7 @@ describe("the opener", () => {
 });
 
 describe("the key file", () => {
-  const directory = mkdtempSync(join(tmpdir(), "quorate-key-"));
+  const directory = temporaryDirectory();
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   function refusal(name: string, bytes: Buffer | null, mode = 0o600): string {
@@ -207,18 +206,18 @@ describe("the key file", () => {
   }
 
   it("is accepted in corosync's sizes, and refused when missing, small, large, uniform or readable by others", () => {
-    expect(refusal("a", randomBytes(128))).toBe("taken");
-    expect(refusal("b", randomBytes(256), 0o400)).toBe("taken");
+    expect(refusal("a", seededBytes(128, "other key"))).toBe("taken");
+    expect(refusal("b", seededBytes(256, "long key"), 0o400)).toBe("taken");
     expect(refusal("none", null)).toBe("KEY_INVALID");
-    expect(refusal("c", randomBytes(127))).toBe("KEY_INVALID");
-    expect(refusal("d", randomBytes(4097))).toBe("KEY_INVALID");
+    expect(refusal("c", seededBytes(127, "short key"))).toBe("KEY_INVALID");
+    expect(refusal("d", seededBytes(4097, "long key"))).toBe("KEY_INVALID");
     expect(refusal("e", Buffer.alloc(128))).toBe("KEY_INVALID");
-    expect(refusal("f", randomBytes(128), 0o640)).toBe("KEY_MODE");
-    expect(refusal("g", randomBytes(128), 0o604)).toBe("KEY_MODE");
+    expect(refusal("f", seededBytes(128, "other key"), 0o640)).toBe("KEY_MODE");
+    expect(refusal("g", seededBytes(128, "other key"), 0o604)).toBe("KEY_MODE");
   });
 
   it("must match: another key opens nothing", () => {
-    const other = openerOf({ ...clusterKeyOf(randomBytes(128)), id: KEY.id });
+    const other = openerOf({ ...clusterKeyOf(seededBytes(128, "other key")), id: KEY.id });
     const datagram = sealed(sealerOf(4, 9), heartbeatOf(4, 9));
     expect(other.open(datagram, 0, pass)).toMatchObject({ refusal: "refused_unauthentic" });
   });
@@ -248,7 +247,7 @@ describe("a probe", () => {
     const changed = Buffer.from(probe);
     changed.writeUInt8(changed.readUInt8(changed.length - 1) ^ 1, changed.length - 1);
     expect(openerOf().openProbe(changed, "vmbr1", pass)).toBe("refused_unauthentic");
-    const stranger = openerOf(clusterKeyOf(randomBytes(128)));
+    const stranger = openerOf(clusterKeyOf(seededBytes(128, "other key")));
     expect(stranger.openProbe(probe, "vmbr1", pass)).toBe("refused_foreign_key");
   });
 });

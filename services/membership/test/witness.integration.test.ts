@@ -1,14 +1,14 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { randomBytes } from "node:crypto";
+
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
-import { mkdtempSync, mkdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { heartbeatSendersOf } from "@quorate/contracts";
 import { readClusterConfig } from "@quorate/corosync-conf";
 import { makeHostKey, writeStateFileSync } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
+import { seededBytes, temporaryDirectory } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { clusterKeyOf } from "../src/wire/key-file.ts";
 import { KeyTable } from "../src/wire/key-table.ts";
@@ -22,7 +22,7 @@ const HOST = 2;
 const RING = 7;
 const LIMIT_MS = 30_000;
 
-const directory = mkdtempSync(join(tmpdir(), "quorate-witness-"));
+const directory = temporaryDirectory();
 let port: number;
 let witness: ChildProcess;
 
@@ -38,7 +38,7 @@ witness {\naddress: 127.0.0.1\nport: ${port}\nnodeid: ${WITNESS}\nhost_key: ${ke
   writeStateFileSync(join(directory, "state", name, "witness.state"), { node: WITNESS, ref, text });
   const read = readClusterConfig(text, name);
   if (!read.ok) throw new Error(read.diagnostics.map(({ what }) => what).join("\n"));
-  const common = clusterKeyOf(randomBytes(128));
+  const common = clusterKeyOf(seededBytes(128, "common key"));
   return new KeyTable({ self: HOST, common, own: [own], nodes: heartbeatSendersOf(read.config) });
 }
 

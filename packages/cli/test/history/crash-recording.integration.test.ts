@@ -7,6 +7,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writ
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crashRecordings } from "@quorate/runtime";
+import { mentioning } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { replay } from "../../src/commands/history/recording.ts";
 
@@ -78,13 +79,13 @@ it("replays to the same error, and the log names the file", { timeout: 60_000 },
   expect(statSync(path).mode & 0o777).toBe(0o600);
   const { text, exit, json } = replay(path, false);
   expect(text).toMatch(/cluster crashing.*\nnode 2 quorum-evaluator: 301 steps, .*equal, digest/);
-  expect(text).toMatch(/it crashed at the last step, here too: .*unheard-of/);
+  expect(text).toMatch(mentioning("crashed", "last step", "unheard-of"));
   expect(exit).toBe(0);
   expect(json).toMatchObject({ equal: true });
   // A crash recording has a digest like any other, so truncation is detected.
   const bytes = readFileSync(path);
   writeFileSync(path, bytes.subarray(0, bytes.length - 10));
-  expect(() => replay(path, false)).toThrow(/damaged or cut off/);
+  expect(() => replay(path, false)).toThrow(mentioning("damaged"));
 });
 
 it("still exits when the recording cannot be written", { timeout: 60_000 }, async () => {

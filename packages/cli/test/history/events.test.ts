@@ -18,10 +18,8 @@ describe("quorate events", () => {
     };
     expect(eventLine(event)).toBe("2026-11-22T10:00:00.000Z node 4 quorum.term_raised: Voted. (VOTED)\n");
     expect(eventLine({ ...event, data: { ...event.data, new: "two" } })).toMatch(
-      /: Voted\. \(VOTED\) \[has an unexpected form: data\.new: .+\]\n$/,
+      /: Voted\. \(VOTED\) \[.*data\.new: .+\]\n$/,
     );
-    expect(eventLine({ ...event, type: "quorate.v1.quorum.unheard_of" })).toContain(
-      "[unknown to this version]",
-    );
+    expect(eventLine({ ...event, type: "quorate.v1.quorum.unheard_of" })).toMatch(/\[unknown\b.*\]/);
   });
 });

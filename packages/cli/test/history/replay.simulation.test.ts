@@ -12,7 +12,7 @@ import {
   QUORATE_VERSION,
 } from "@quorate/runtime";
 import { runSeed } from "@quorate/sim";
-import { memoryDirectory } from "@quorate/testing";
+import { memoryDirectory, mentioning } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { replay } from "../../src/commands/history/recording.ts";
 import { recordingBytes } from "../../src/recording/recording-file.ts";
@@ -121,7 +121,7 @@ describe("a recording of the simulator's cores", { timeout: 120_000 }, () => {
     );
     const { code: exit, out } = await runProgram("replay", other);
     expect(exit).toBe(1);
-    expect(out).toContain("differs:  state at nextAttempt");
+    expect(out).toMatch(mentioning("differs", "nextAttempt"));
   });
 });
 
@@ -141,15 +141,15 @@ describe("a recording that cannot be used", () => {
   it("is refused with the cause: truncated, edited, not a recording, or missing", async () => {
     const good = small();
     for (const share of [0.1, 0.5, 0.9, 0.999]) {
-      expect(await refusalError("cut", good.subarray(0, Math.floor(good.length * share)))).toContain(
-        "damaged or cut off",
+      expect(await refusalError("cut", good.subarray(0, Math.floor(good.length * share)))).toMatch(
+        mentioning("damaged"),
       );
     }
     expect(await refusalError("text", Buffer.from("totem { }"))).toContain("not a recording");
     expect(await refusalError("short", zipped(lines().slice(0, -3)))).toMatch(/line \d+/);
     const edited = lines();
     edited[4] = (edited[4] ?? "").replace(/\d/, "7").replace(/"kind"/, '"kind" ');
-    expect(await refusalError("edited", zipped(edited))).toContain("do not match the digest");
+    expect(await refusalError("edited", zipped(edited))).toMatch(mentioning("digest"));
     const { code: exit, errors: errorText } = await runProgram("replay", join(directory, "none"));
     expect({ exit, errorText }).toMatchObject({
       exit: 78,

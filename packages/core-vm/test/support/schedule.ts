@@ -1,6 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
+import { seededRandom } from "@quorate/testing";
 import { runningAt } from "./invariants.ts";
-import { mulberry, recordOf } from "./model.ts";
+import { recordOf } from "./model.ts";
 import { Snapshots } from "./snapshots.ts";
 import { stopHost } from "./stop.ts";
 import { VmWorld } from "./world.ts";
@@ -11,7 +12,7 @@ const FAULT_US = 25_000_000;
 /** Runs one random schedule: 25 s of faults, after which everything is healed and must converge. */
 export function runSchedule(seed: number, calmUs = 100_000_000): VmWorld {
   const world = new VmWorld(seed);
-  const random = mulberry(seed ^ 0x5bd1e995);
+  const random = seededRandom(seed ^ 0x5bd1e995);
   const pick = (): NodeId => 1 + Math.floor(random() * 3);
   world.run(1_000_000);
   VMS.forEach((vm, index) => world.define(1 + index, recordOf(vm, { prio: index })));
@@ -47,7 +48,7 @@ const UNGATED = "u";
  */
 export function runProofSchedule(seed: number): VmWorld {
   const world = new VmWorld(seed);
-  const random = mulberry(seed ^ 0x2545f491);
+  const random = seededRandom(seed ^ 0x2545f491);
   world.run(1_000_000);
   world.define(1 + Math.floor(random() * 3), recordOf(UNGATED, { gated: false }));
   world.define(1, recordOf("a"));
@@ -93,7 +94,7 @@ const RESET_US = 1_000_000 + 3 * (WATCHDOG_US + 1_000_000);
  */
 export function runWatchdogSchedule(seed: number): VmWorld {
   const world = new VmWorld(seed, (node) => (node === 3 && seed % 3 === 0 ? null : WATCHDOG_US));
-  const random = mulberry(seed ^ 0x1b873593);
+  const random = seededRandom(seed ^ 0x1b873593);
   world.run(1_000_000);
   world.define(1 + Math.floor(random() * 2), recordOf(UNGATED, { gated: false }));
   world.define(1, recordOf("a"));
@@ -139,7 +140,7 @@ const KNOWN_US = 1_000_000;
  */
 export function runSnapshotSchedule(seed: number): VmWorld {
   const world = new VmWorld(seed);
-  const random = mulberry(seed ^ 0x3c6ef372);
+  const random = seededRandom(seed ^ 0x3c6ef372);
   world.snapshots = new Snapshots(world);
   world.run(1_000_000);
   VMS.forEach((vm, index) => world.define(1 + index, recordOf(vm)));
@@ -173,7 +174,7 @@ export function runSnapshotSchedule(seed: number): VmWorld {
  */
 export function runStopSchedule(seed: number): VmWorld {
   const world = new VmWorld(seed);
-  const random = mulberry(seed ^ 0x510e527f);
+  const random = seededRandom(seed ^ 0x510e527f);
   const isCalm = seed % 2 === 0;
   world.run(1_000_000);
   VMS.forEach((vm, index) =>

@@ -1,4 +1,5 @@
 import type { NodeId, VmRecord } from "@quorate/contracts";
+import { seededRandom } from "@quorate/testing";
 import {
   createRelocatorState,
   createVmHostState,
@@ -19,7 +20,6 @@ import {
   feed,
   type Host,
   hostConfig,
-  mulberry,
   NODES,
   openGate,
   relocatorConfig,
@@ -70,7 +70,7 @@ export class VmWorld {
 
   constructor(seed: number, watchdogUs: (node: NodeId) => number | null = () => null) {
     this.watchdogUs = watchdogUs;
-    this.random = mulberry(seed);
+    this.random = seededRandom(seed);
     this.oracle = new Oracle(NODES, this.random);
     for (const node of NODES) this.hosts.push(newHost(this, node, 1, []));
     for (const host of this.hosts) this.#startProcess(host);

@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { completeDefinition, prepareDefinition, readDefinition } from "../../src/index.ts";
 import { vmMac } from "../../src/definition/vm-number.ts";
@@ -74,7 +75,7 @@ describe("a definition by virt-install", () => {
       expect(
         messageOf(() => mib(1, unit)),
         unit,
-      ).toContain("memory size is missing or invalid");
+      ).toMatch(mentioning("memory size"));
   });
 });
 
@@ -88,7 +89,7 @@ describe("custom QEMU arguments", () => {
   it("are detected under any namespace prefix", () => {
     for (const prefix of ["qemu", "ns0"])
       expect(obstacles(given(prefix, `${prefix}:commandline`)), prefix).toEqual([
-        expect.stringContaining("its own arguments for QEMU"),
+        mentioning("arguments", "QEMU"),
       ]);
     const own = '<commandline xmlns="http://libvirt.org/schemas/domain/qemu/1.0"/></domain>';
     expect(obstacles(installed().replace("</domain>", own))).toHaveLength(1);
@@ -101,10 +102,10 @@ describe("a VM's host-specific resources", () => {
     readDefinition(installed(parts), "f", ["/srv/all"]).elsewhere;
 
   it("include media, which are optional on another host unless the definition says otherwise", () => {
-    expect(noted({ devices: CD })).toEqual(["a host without /srv/d.iso starts it without that medium (sda)"]);
+    expect(noted({ devices: CD })).toEqual([mentioning("/srv/d.iso", "starts", "sda")]);
     expect(noted({ devices: CD.replace("/srv/", "/srv/all/") })).toEqual([]);
     const needed = CD.replace("<source ", '<source startupPolicy="mandatory" ');
-    expect(noted({ devices: needed })).toEqual(["a host without /srv/d.iso cannot start it (sda)"]);
+    expect(noted({ devices: needed })).toEqual([mentioning("/srv/d.iso", "cannot", "sda")]);
     const started = (disk: string) => prepareDefinition(installed({ devices: disk }), { number: 1 });
     expect(started(CD)).toContain('<source file="/srv/d.iso" startupPolicy="optional"/>');
     expect(started(needed)).toContain('startupPolicy="mandatory"');
@@ -130,19 +131,17 @@ describe("a VM's host-specific resources", () => {
     const card = `<interface type="hostdev"><source><address type="pci" domain="0x0000" bus="0x07" slot="0x10" function="0x1"/></source></interface>`;
     const directory = `<filesystem type="mount"><source dir="/data"/><target dir="data"/></filesystem>`;
     expect(noted({ devices: usb + pci + card + directory })).toEqual([
-      "it needs the USB device 0x0529:0x0001 there too, at the same address",
-      "it needs the PCI device 0000:03:00:0 there too, at the same address",
-      "it needs the PCI device 0000:07:10:1 there too, at the same address",
-      "it uses that host's own /data",
+      mentioning("USB", "0x0529:0x0001"),
+      mentioning("PCI", "0000:03:00:0"),
+      mentioning("PCI", "0000:07:10:1"),
+      mentioning("/data"),
     ]);
   });
 
   it("include the listen address of its display", () => {
     const display = (address: string) =>
       `<graphics type="vnc" port="-1" autoport="yes" listen="${address}"><listen type="address" address="${address}"/></graphics>`;
-    expect(noted({ devices: display("10.0.0.4") })).toEqual([
-      "a host without the address 10.0.0.4 cannot start it (its vnc listens there)",
-    ]);
+    expect(noted({ devices: display("10.0.0.4") })).toEqual([mentioning("10.0.0.4", "vnc")]);
     for (const address of ["127.0.0.1", "0.0.0.0", "::", "::1", ""])
       expect(noted({ devices: display(address) }), address).toEqual([]);
   });
@@ -176,7 +175,7 @@ describe("completing a definition", () => {
     const [disk] = readDefinition(await completeDefinition(named, "f", uuidOf), "f").disks;
     expect(["127.0.0.1", "::1"]).toContain(disk?.endpoints[0]?.address);
     const unknown = await completeDefinition(installed().replace("10.99.0.1", "no such host"), "f", uuidOf);
-    expect(messageOf(() => readDefinition(unknown, "f"))).toContain('"no such host" cannot be cut off');
+    expect(messageOf(() => readDefinition(unknown, "f"))).toMatch(mentioning('"no such host"', "cut off"));
   });
 
   it("leaves a complete definition unchanged", async () => {

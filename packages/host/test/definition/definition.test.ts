@@ -4,6 +4,7 @@ import {
   DEFINITION_LIMIT_TAGS,
   type QuorateError,
 } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { prepareDefinition, readDefinition } from "../../src/index.ts";
 import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
@@ -28,18 +29,18 @@ describe("the size of a definition", () => {
   it("is limited in bytes, tags and namespaces, before anything is parsed", () => {
     const freeBytes = DEFINITION_LIMIT_BYTES - Buffer.byteLength(withMetadata(""));
     expect(refusal(withMetadata("x".repeat(freeBytes)))).toBe("read");
-    const tooLarge = "DEFINITION_BROKEN f: it has 257 KiB; a definition may have 256 KiB at most.";
-    expect(refusal(withMetadata("x".repeat(freeBytes + 1)))).toBe(tooLarge);
+    const tooLarge = mentioning("DEFINITION_BROKEN", "257 KiB", "256 KiB");
+    expect(refusal(withMetadata("x".repeat(freeBytes + 1)))).toMatch(tooLarge);
     // The limit counts bytes, not characters.
-    expect(refusal(withMetadata("ä".repeat(freeBytes / 2 + 1)))).toBe(tooLarge);
+    expect(refusal(withMetadata("ä".repeat(freeBytes / 2 + 1)))).toMatch(tooLarge);
     const tags = withMetadata("").split("<").length - 1;
     expect(refusal(withMetadata("<a/>".repeat(DEFINITION_LIMIT_TAGS - tags)))).toBe("read");
     // This is not XML, so the message proves that the parser never ran.
-    expect(refusal("<".repeat(DEFINITION_LIMIT_TAGS + 1))).toContain("f: it has more than 4000 tags");
+    expect(refusal("<".repeat(DEFINITION_LIMIT_TAGS + 1))).toMatch(mentioning("4000 tags"));
     const spaces = (count: number) => withMetadata("<a xmlns:b='c'/>".repeat(count));
     expect(refusal(spaces(DEFINITION_LIMIT_NAMESPACES))).toBe("read");
-    expect(refusal(spaces(DEFINITION_LIMIT_NAMESPACES + 1))).toContain("64 declarations of namespaces");
-    expect(() => prepareDefinition("<".repeat(900_000), { number: 1 })).toThrow("256 KiB at most");
+    expect(refusal(spaces(DEFINITION_LIMIT_NAMESPACES + 1))).toMatch(mentioning(64, "namespaces"));
+    expect(() => prepareDefinition("<".repeat(900_000), { number: 1 })).toThrow(mentioning("256 KiB"));
   });
 
   it("keeps parsing well within a lease, however deep the nesting", () => {
@@ -74,9 +75,9 @@ describe("the UUID of a definition", () => {
   });
 
   it("is reported when it is missing or invalid", () => {
-    expect(refusal(withUuid(""))).toMatch(/^DEFINITION_BROKEN f:1:\d+: vm1 has no UUID\.$/);
-    expect(refusal(plain.replace(/<uuid>.*<.uuid>/, ""))).toContain("vm1 has no UUID");
-    expect(refusal(withUuid("zzz"))).toMatch(/^DEFINITION_BROKEN f:1:\d+: "zzz" is not a UUID\.$/);
+    expect(refusal(withUuid(""))).toMatch(/^DEFINITION_BROKEN f:1:\d+: .*vm1.*UUID/);
+    expect(refusal(plain.replace(/<uuid>.*<.uuid>/, ""))).toMatch(mentioning("vm1", "UUID"));
+    expect(refusal(withUuid("zzz"))).toMatch(/^DEFINITION_BROKEN f:1:\d+: .*"zzz".*UUID/);
   });
 });
 
@@ -106,10 +107,8 @@ describe("text from a broken definition in an error message", () => {
   it("is quoted, truncated and free of terminal control characters", () => {
     const esc = "\u001b[2J";
     const named = refusal(plain.replace("<name>vm1", `<name>${esc}${"n".repeat(200)}`));
-    expect(named).toContain(`"\\u001b[2J${"n".repeat(76)}…" cannot be used as a VM's name`);
-    expect(refusal(plain.replace(/<uuid>.*<.uuid>/, "<uuid>a\u202eb</uuid>"))).toContain(
-      '"a\\u202eb" is not a UUID',
-    );
+    expect(named).toContain(`"\\u001b[2J${"n".repeat(76)}…"`);
+    expect(refusal(plain.replace(/<uuid>.*<.uuid>/, "<uuid>a\u202eb</uuid>"))).toContain('"a\\u202eb"');
     const tag = `${"t".repeat(500)}\u009b`;
     const mismatch = refusal(`<domain><${tag}></domain>`);
     expect(mismatch).toContain("invalid tagName");

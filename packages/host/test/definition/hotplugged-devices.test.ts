@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { expect, it } from "vitest";
 import { hotpluggedDevices, prepareDefinition, runningDisks, readDefinition } from "../../src/index.ts";
 import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
@@ -60,7 +61,7 @@ it("memory and CPUs that were added to a running VM are named, and its size is t
   const running = prepareDefinition(sized(288, "<vcpu>4", dimm("unit='KiB'>262144")), { number: 7 });
   const size = { memoryMib: 288, vcpus: 4 };
   expect(hotpluggedDevices(running, sized(32, "<vcpu current='1'>4"))).toEqual({
-    names: ["memory (256 MiB)", "a set of 3 CPUs"],
+    names: ["memory (256 MiB)", mentioning("3 CPUs")],
     bypassesGates: false,
     size,
   });

@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { expect, it } from "vitest";
 import { liveObstacles, needsSameProcessor, readDefinition } from "../../src/index.ts";
 import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
@@ -17,24 +18,24 @@ it("a VM on storage that every host reaches can be live-migrated", () => {
 });
 
 it.each([
-  [file("/var/a.raw"), "disk vda counts as on this host only (/var/a.raw)", "virsh blockcopy"],
-  [file("/srv/nfs/a.raw"), "disk vda is a file (/srv/nfs/a.raw)", "quorate vm define --domain a"],
+  [file("/var/a.raw"), ["vda", "/var/a.raw"], "virsh blockcopy"],
+  [file("/srv/nfs/a.raw"), ["vda", "/srv/nfs/a.raw"], "quorate vm define --domain a"],
   [
     file(
       "/var/a.b1",
       network.replace("disk type", "backingStore type").replace("</disk>", "</backingStore>"),
     ),
-    "disk vda is written to a snapshot file on this host (/var/a.b1)",
+    ["vda", "snapshot", "/var/a.b1"],
     "virsh blockcommit a vda --active --pivot",
   ],
   [
     "<hostdev mode='subsystem' type='pci'><source><address domain='0x0000' bus='0x3b' slot='0x00' function='0x0'/></source></hostdev>",
-    "it has the PCI device 0000:3b:00:0 of this host",
+    ["PCI", "0000:3b:00:0"],
     "virsh detach-device",
   ],
-  ["<filesystem type='mount'/>", "it has a directory of this host", "quorate vm define --domain a"],
+  ["<filesystem type='mount'/>", ["directory"], "quorate vm define --domain a"],
 ])("names the obstacle and its remedy: %s", (devices, why, hint) => {
-  expect(obstaclesOf(devices)).toEqual([[expect.stringContaining(why), expect.stringContaining(hint)]]);
+  expect(obstaclesOf(devices)).toEqual([[mentioning(...why), expect.stringContaining(hint)]]);
 });
 
 it("a guest with a passed-through host CPU needs the same CPU on the target", () => {

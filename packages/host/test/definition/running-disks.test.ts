@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { followDisks, keepSnapshots, readDefinition } from "../../src/index.ts";
 import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
@@ -57,7 +58,7 @@ describe("the definition of a VM whose disks were changed while it runs", () => 
           endpoints: [{ address: "127.0.0.1", port: 10_810 }],
         },
       ],
-      obstacles: [expect.stringContaining("until the snapshot is merged into nbd:d")],
+      obstacles: [mentioning("snapshot", "nbd:d")],
     });
     expect(snapshot).toContain('type="qcow2"');
     expect(snapshot).toContain('cache="none"');

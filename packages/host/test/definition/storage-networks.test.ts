@@ -1,3 +1,4 @@
+import { mentioning } from "@quorate/testing";
 import { describe, expect, it, test } from "vitest";
 import {
   completeDefinition,
@@ -72,15 +73,13 @@ describe("a VM whose disks are in Ceph", () => {
           `<source file='/o.qcow2'/><backingStore type='network'><format type='raw'/>${base}</backingStore>`,
       );
     const snapshot = runningDisks(whole, above) ?? "";
-    expect(obstacles(snapshot)).toEqual([
-      expect.stringContaining("until the snapshot is merged into rbd:vms/vda"),
-    ]);
+    expect(obstacles(snapshot)).toEqual([mentioning("snapshot", "rbd:vms/vda")]);
     expect(obstacles(runningDisks(snapshot, live) ?? "")).toEqual([]);
   });
 
   it.each(["10.0.9.0/33", "10.0.9.0/x", "10.0.9.0/", "ceph/24"])("cannot name %s as a host", (name) => {
     const xml = vmWith(ceph(at(name)));
-    expect(() => readDefinition(xml, "f")).toThrow("cannot be cut off");
+    expect(() => readDefinition(xml, "f")).toThrow(mentioning(name, "cut off"));
   });
 });
 

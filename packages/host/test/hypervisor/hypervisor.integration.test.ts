@@ -1,6 +1,6 @@
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { mentioning, temporaryDirectory } from "@quorate/testing";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import {
   createRealHypervisor,
@@ -101,9 +101,7 @@ describe("a definition", () => {
     };
     expect(read("/srv/machines/a/disk.raw")).toEqual({
       kind: "shared-mount",
-      obstacles: [
-        "disk vdb is reached through this host's kernel (/srv/machines/a/disk.raw), which cannot be cut off for one VM alone. A failover needs a power device or a watchdog (section fencing)",
-      ],
+      obstacles: [mentioning("vdb", "/srv/machines/a/disk.raw", "power device", "watchdog", "fencing")],
     });
     for (const path of ["/srv/machines", "/srv/machines2/a.raw", "/srv/machines/../own/a.raw"])
       expect(read(path).kind, path).toBe("local");
@@ -121,10 +119,10 @@ describe("a definition", () => {
       "f",
     );
     expect(obstacles).toEqual([
-      expect.stringContaining("disk vdb counts as on this host only (/a.img)"),
-      expect.stringContaining("the interface of type direct on eth0 cannot be cut off"),
-      expect.stringMatching(/\(openvswitch\) on ovs0 cannot be cut off.*kernel datapath/),
-      "it has 1 <hostdev> of this host",
+      mentioning("vdb", "/a.img"),
+      mentioning("direct", "eth0"),
+      mentioning("openvswitch", "ovs0", "kernel datapath"),
+      mentioning(1, "<hostdev>"),
     ]);
   });
 
@@ -135,12 +133,14 @@ describe("a definition", () => {
     expect(codeOf(() => readDefinition("no XML", "f.xml"))).toMatch(/^DEFINITION_BROKEN f\.xml:1:1: /);
     expect(codeOf(() => readDefinition("<network/>", "f.xml"))).toMatch(/not a <domain>/);
     expect(codeOf(() => readDefinition(plain.replace("vm1", "v:m"), "f"))).toMatch(/"v:m" cannot be/);
-    expect(codeOf(() => readDefinition(plain.replace("00000000-", ""), "f"))).toMatch(/" is not a UUID/);
+    expect(codeOf(() => readDefinition(plain.replace("00000000-", ""), "f"))).toMatch(
+      mentioning("DEFINITION_BROKEN", "UUID"),
+    );
     expect(codeOf(() => readDefinition(plain.replace("MiB", "apples"), "f"))).toMatch(
-      /memory size is missing/,
+      mentioning("DEFINITION_BROKEN", "memory size"),
     );
     expect(codeOf(() => readDefinition(plain.replace("127.0.0.1", "storage.example"), "f"))).toMatch(
-      /"storage\.example" cannot be cut off/,
+      mentioning('"storage.example"', "cut off"),
     );
   });
 
@@ -195,7 +195,7 @@ describe("a definition", () => {
     expect(readDefinition(definitionOf("a", 1, ceph + nowhere + based), "f").obstacles).toEqual([
       expect.stringMatching(/^disk vda .rbd:gone. .*storage_network/),
       expect.stringMatching(/^disk vdb .rbd:p.i. .*storage_network/),
-      "disk vdc (nbd:gone) is based on an image that is on this host only (/base)",
+      mentioning("vdc", "nbd:gone", "/base"),
     ]);
   });
 });
@@ -324,7 +324,7 @@ describe("libvirt", () => {
   it("is absent only while its directory in /run is empty, or missing on the host itself", async ({
     onTestFinished,
   }) => {
-    const run = mkdtempSync(join(tmpdir(), "quorate-run-"));
+    const run = temporaryDirectory();
     onTestFinished(() => rmSync(run, { recursive: true }));
     const statusDirectory = join(run, "libvirt/qemu");
     const isAbsent = (uri = "qemu:///system") =>

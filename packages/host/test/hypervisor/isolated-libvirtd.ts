@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/testing";
 import type { HostContext } from "../../src/index.ts";
 import { monotonicNowUs } from "../../src/tools/host-context.ts";
 import { runTool, runToolOrThrow } from "../../src/tools/run-tool.ts";
@@ -77,7 +77,7 @@ let counter = 0;
 export async function startLibvirtd(): Promise<OwnLibvirtd> {
   counter += 1;
   const name = `own${counter}`;
-  const work = mkdtempSync(join(tmpdir(), "own-libvirtd-"));
+  const work = temporaryDirectory();
   const script = join(work, "run.sh");
   // Libvirt treats a migration to a host with the same UUID or name as a migration to itself.
   const text = SCRIPT.replaceAll("$WORK", join(work, "root")).replaceAll("$UUID", randomUUID());

@@ -1,12 +1,12 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { processorDifference } from "@quorate/contracts";
+import { temporaryDirectory } from "@quorate/testing";
 import { expect, it, onTestFinished } from "vitest";
 import { hostProcessor } from "../../src/index.ts";
 
 async function processorOf(title: string, model: number, flags: string) {
-  const directory = mkdtempSync(join(tmpdir(), "cpuinfo-"));
+  const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const lines = [
     "vendor_id\t: GenuineIntel",

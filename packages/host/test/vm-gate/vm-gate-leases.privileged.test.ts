@@ -1,6 +1,6 @@
-import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { vmUser, tapName } from "../../src/definition/vm-number.ts";
 import type { VmGate } from "../../src/vm-gate/vm-gate.ts";
@@ -120,7 +120,7 @@ describe("the gate on this kernel", () => {
     return behind;
   };
   const scratchFile = () => {
-    const directory = mkdtempSync(join(tmpdir(), "gate-"));
+    const directory = temporaryDirectory();
     onTestFinished(() => rmSync(directory, { recursive: true }));
     return join(directory, "file");
   };
@@ -254,7 +254,7 @@ describe("the gate on this kernel", () => {
   test.runIf(process.arch === "x64")(
     "stops QEMU's writes to an iSCSI portal that it was redirected to",
     async () => {
-      const iscsiDirectory = mkdtempSync(join(tmpdir(), "quorate-iscsi-"));
+      const iscsiDirectory = temporaryDirectory();
       const disk = join(iscsiDirectory, "disk.raw");
       const name = "iqn.2026-01.test.quorate:alpha";
       /** Starts one tgtd, and returns its tgtadm. */

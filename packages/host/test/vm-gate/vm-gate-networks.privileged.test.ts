@@ -1,6 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { StorageNetwork } from "../../src/hypervisor/hypervisor.ts";
 import { LIBVIRT_USER, vmUser } from "../../src/definition/vm-number.ts";
@@ -128,7 +128,7 @@ describe("the gate on this kernel, where storage is a whole network", () => {
   });
 
   test("lets an unmanaged VM keep its storage until it stops", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "quorate-processes-"));
+    const directory = temporaryDirectory();
     await world.server();
     const guest = await world.clientOf(LIBVIRT_USER, WITHIN);
     writeFileSync(join(directory, "web1.pid"), `${guest.pid}\n`);

@@ -1,6 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { vmUser, tapName } from "../../src/definition/vm-number.ts";
 import type { GatedVm, VmGate } from "../../src/vm-gate/vm-gate.ts";
@@ -98,7 +98,7 @@ describe("the VM gate on this kernel", () => {
   });
 
   test("an unmanaged VM that was connected before the gate keeps its storage until it stops", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "quorate-processes-"));
+    const directory = temporaryDirectory();
     const [libvirts, another] = [64_055, 65_534];
     await gate.load([ALPHA, BETA], []);
     const server = await world.server();
@@ -195,7 +195,7 @@ describe("the VM gate on this kernel", () => {
   });
 
   test("adopts open tables and still detects tampering when nft prints rules as 1.1 does", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "quorate-nft-"));
+    const directory = temporaryDirectory();
     const [old, now] = ["tcp flags rst / fin,syn,rst", "tcp flags \\& (fin | syn | rst) == rst"];
     const script = `#!/bin/sh\n[ "$1" = -f ] && exec /usr/sbin/nft "$@"\n/usr/sbin/nft "$@" 2>&1 | sed -u 's#${old}#${now}#'\n`;
     writeFileSync(join(directory, "nft"), script, { mode: 0o755 });

@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
-import { chmodSync, copyFileSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, copyFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryDirectory } from "@quorate/testing";
 import type { LeaseGateOptions } from "../../src/gate/lease-gate.ts";
 import type { StorageEndpoint } from "../../src/hypervisor/hypervisor.ts";
 import { vmUser, tapName } from "../../src/definition/vm-number.ts";
@@ -94,7 +94,7 @@ export class RealVmWorld implements VmWorld {
   readonly #guests = new Map<string, string>();
   readonly #gates: VmGate[] = [];
   readonly #processes: TestProcess[] = [];
-  readonly #directory = mkdtempSync(join(tmpdir(), "machine-gate-"));
+  readonly #directory = temporaryDirectory();
   readonly #script: string;
 
   constructor() {

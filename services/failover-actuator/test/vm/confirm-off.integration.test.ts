@@ -1,6 +1,6 @@
 import { type Peer, receivedCode } from "@quorate/contracts";
 import { monotonicUs } from "@quorate/runtime";
-import { until } from "@quorate/testing";
+import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { failHostWithUngatedVm } from "./support/failed-host.ts";
 import { configFor, type VmHost, VmSite, TOKEN_MS } from "./support/vm-site.ts";
@@ -62,7 +62,7 @@ describe("an operator's confirmation that a host is off", () => {
     // The host may be running, and only its heartbeats to the master may be lost.
     const own = two.bus.serve("membership", "status", () => answer(peersMessage(2, 4, "joined", heard)));
     await answering(four, 2);
-    await expect(confirm(four, 2)).rejects.toThrow("still answers");
+    await expect(confirm(four, 2)).rejects.toThrow(mentioning("node 2", "answers"));
     own.unsubscribe();
     const { term, placed, left } = await confirm(four, 2);
     expect({ term, placed, left }).toEqual({ term: 1, placed: [{ vm: "vm1", to: 4 }], left: [] });
@@ -73,7 +73,7 @@ describe("an operator's confirmation that a host is off", () => {
     four.bus.publishLocal("peers", peersMessage(4, 2, "suspect", monotonicUs()));
     await until("it is void", () => log().includes("HOST_OFF_VOID"));
     expect((await four.ask()).offProofs).toEqual([]);
-    await expect(confirm(four, 2)).rejects.toThrow("was heard");
+    await expect(confirm(four, 2)).rejects.toThrow(mentioning("node 2", "heard"));
   });
 
   it("is refused when another host receives its heartbeats, although the master does not", async () => {
@@ -86,7 +86,7 @@ describe("an operator's confirmation that a host is off", () => {
     const peers = peersMessage(6, 2, "one-way", monotonicUs());
     six.bus.serve("membership", "status", () => ({ peers, counters: {}, problems: [] }));
     await answering(four, 6);
-    await expect(confirm(four, 2)).rejects.toThrow("Node 6 still hears node 2");
+    await expect(confirm(four, 2)).rejects.toThrow(mentioning("node 6", "node 2"));
     await expect(confirm(six, 2)).rejects.toMatchObject({ code: "NOT_MASTER" });
   });
 });

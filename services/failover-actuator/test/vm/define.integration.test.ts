@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DEFINITION_LIMIT_BYTES } from "@quorate/contracts";
-import { until } from "@quorate/testing";
+import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
   configFor,
@@ -28,12 +28,12 @@ describe("a definition that is too large", () => {
       definitionOf("vm1", 1).replace("<devices>", `<metadata>${content}</metadata><devices>`);
     await expect(host.define("vm1", 1, filled("<a/>".repeat(5000)))).rejects.toMatchObject({
       code: "DEFINITION_BROKEN",
-      message: expect.stringContaining("more than 4000 tags"),
+      message: mentioning("4000 tags"),
     });
     await expect(host.define("vm1", 1, filled("ä".repeat(DEFINITION_LIMIT_BYTES / 2)))).rejects.toMatchObject(
       {
         code: "DEFINITION_BROKEN",
-        message: expect.stringContaining("256 KiB at most"),
+        message: mentioning("256 KiB"),
       },
     );
     // The request's schema has the same limit, so the bus rejects this one.
@@ -50,7 +50,7 @@ describe("a VM with another VM's UUID", () => {
     const bare = definitionOf("vm2", 1).replace(uuidOf(1), uuidOf(1).replaceAll("-", ""));
     await expect(host.define("vm2", 1, bare)).rejects.toMatchObject({
       code: "MACHINE_EXISTS",
-      message: `vm1 of node 4 has the UUID ${uuidOf(1)}.`,
+      message: mentioning("vm1", "node 4", uuidOf(1)),
     });
   });
 });
@@ -99,7 +99,7 @@ describe("a VM with another VM's MAC address", () => {
     await until("node 4 knows", () => four.components.inventory.all().length > 0);
     await expect(four.define("vm2", 2, withMac(2))).rejects.toMatchObject({
       code: "MACHINE_EXISTS",
-      message: expect.stringContaining("vm1 of node 2 has the MAC address 52:54:00:aa:00:01 on vmbr0 too"),
+      message: mentioning("vm1", "node 2", "52:54:00:aa:00:01", "vmbr0"),
     });
     await four.define("vm2", 2, withMac(2, "vmbr1"));
     await four.define("vm3", 3);
@@ -146,7 +146,7 @@ describe("a VM with another VM's disk", () => {
     expect(both.find(({ status }) => status === "rejected")).toMatchObject({
       reason: {
         code: "MACHINE_EXISTS",
-        message: expect.stringContaining(`${stored[0]} of node 4 has the disk nbd:vm1, which is `),
+        message: mentioning(String(stored[0]), "node 4", "nbd:vm1"),
       },
     });
   });
@@ -201,11 +201,11 @@ describe("a VM with another VM's disk", () => {
       .replace(/<source.*<.source>/s, "<source file='/b1'/><backingStore type='network'>$&</backingStore>");
     await two.define("vm1", 1, onTop);
     await until("node 4 knows", () => four.components.inventory.all().length > 0);
-    const refused = (message: string) => ({
+    const refused = (message: RegExp) => ({
       code: "MACHINE_EXISTS",
-      message: expect.stringContaining(message),
+      message,
     });
-    const snapshot = "vm1 of node 2 uses an image that is based on the disk nbd:vm1, which is vm2's vda: ";
+    const snapshot = mentioning("vm1", "node 2", "nbd:vm1", "vm2's vda", "based");
     await expect(four.define("vm2", 2, cloned(xml))).rejects.toMatchObject(refused(snapshot));
     // Two overlays on an image that no VM writes to are allowed.
     await two.define("vm2", 2, cloned(onTop).replace("/b1", "/b2"));
@@ -215,7 +215,7 @@ describe("a VM with another VM's disk", () => {
       .replace(uuidOf(1), uuidOf(4))
       .replace("='vm1'", "='vm3'");
     await expect(two.define("vm4", 4, overThird.replace("/b1", "/b4"))).rejects.toMatchObject(
-      refused("vm3 of node 2 has the disk nbd:vm3, on which an image of vm4's vda is based: "),
+      refused(mentioning("vm3", "node 2", "nbd:vm3", "vm4's vda", "based")),
     );
     // Once the overlay's host is lost, the base image may be reused.
     four.publishQuorum({ members: [4], leader: 8 });
@@ -233,7 +233,7 @@ describe("a VM with another VM's disk", () => {
     await host.setDesired("deaf1", "undefined");
     await expect(host.define("vm2", 2, clone)).rejects.toMatchObject({
       code: "MACHINE_BUSY",
-      message: expect.stringContaining("is being removed"),
+      message: mentioning("deaf1", "removed"),
     });
     await until("it is over", () => host.components.vmLoop.host.vms["deaf1"]?.saved?.released != null);
     await host.define("vm2", 2, clone);

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { vmNumber, vmUser } from "@quorate/host";
-import { until } from "@quorate/testing";
+import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
   configFor,
@@ -125,7 +125,7 @@ describe("discovery", () => {
     expect(domains[0]).toMatchObject({ meaning: null, problem: expect.stringContaining("odd:1:") });
     expect(domains[1]).toMatchObject({
       ...{ state: "off", autostart: true, persistent: true },
-      meaning: { memoryMib: 96, obstacles: [expect.stringContaining("on this host only")] },
+      meaning: { memoryMib: 96, obstacles: [mentioning("host", "only")] },
     });
   });
 });
@@ -136,7 +136,7 @@ describe("a VM whose disk is a file", () => {
     const host = await site.host(4, config);
     host.publishQuorum({});
     const { obstacles } = await host.define("vm1", 1, localDefinitionOf("vm1", 1));
-    expect(obstacles).toEqual([expect.stringContaining("on this host only")]);
+    expect(obstacles).toEqual([mentioning("host", "only")]);
     const record = () => host.components.vmLoop.host.vms["vm1"]?.record;
     expect(record()).toMatchObject({ storage: "local", gated: false, revision: 1 });
     const machines = { ...VMS_CONFIG, sharedMounts: ["/var/lib/vm"] };
@@ -144,7 +144,7 @@ describe("a VM whose disk is a file", () => {
     await until("its record says so", () => record()?.storage === "shared");
     expect(record()).toMatchObject({ storage: "shared", gated: false, wanted: "running", revision: 2 });
     const [entry] = (await host.ask()).obstacles;
-    expect(entry?.obstacles).toEqual([expect.stringContaining("cannot be cut off for one VM alone")]);
+    expect(entry?.obstacles).toEqual([mentioning("cut off")]);
     // The record is updated only once. A correct record is left alone, also after a restart.
     await host.restart();
     await host.controller.configure({ ...config, machines });

@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { PowerDeviceConfig } from "@quorate/contracts";
 import { createFenceAgent } from "@quorate/host";
 import { AgentFixture } from "@quorate/host/test/fence-agent";
 import { monotonicUs } from "@quorate/runtime";
+import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { DeviceWatch } from "../../src/vm/fencing/device-watch.ts";
 
@@ -15,7 +15,7 @@ let nowMs: number;
 let devices: PowerDeviceConfig[];
 let watch: DeviceWatch;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "quorate-devices-"));
+  directory = temporaryDirectory();
   fixture = new AgentFixture(directory);
   nowMs = 1000;
   devices = [fixture.config(2), fixture.config(8)];

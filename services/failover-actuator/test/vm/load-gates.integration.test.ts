@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { vmNumber, vmUser } from "@quorate/host";
 import { createFakeVmGate, FakeVmKernel } from "@quorate/host/fakes";
 import { createLogger, monotonicUs } from "@quorate/runtime";
-import { until } from "@quorate/testing";
+import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { loadGates } from "../../src/vm/gates/load-gates.ts";
 import { configFor, definitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
@@ -54,9 +54,7 @@ it("installs closed gates for this host's VMs and the configured storages on a f
   await host.define("vm1", 1);
   await until("it is written down", () => host.isOpen(1));
   const kernel = new FakeVmKernel(monotonicUs);
-  expect(await load(kernel)).toBe(
-    "The packet filter for VMs is loaded, with the storages of 1 VM of this host; all VMs are cut off until the node runs.",
-  );
+  expect(await load(kernel)).toMatch(mentioning("1 VM", "cut off"));
   const user = vmUser(vmNumber(/<uuid>(.*)<\/uuid>/.exec(definitionOf("vm1", 1))?.[1] ?? ""));
   for (const storage of [
     { address: "10.99.0.1", port: 10_809 },
@@ -69,12 +67,12 @@ it("leaves the open gates of a running node alone, and names their VMs", async (
   host.publishQuorum({});
   await host.define("vm1", 1);
   await until("it is open", () => host.isOpen(1));
-  expect(await load(host.kernel)).toContain("vm1 is connected, because a node runs here.");
+  expect(await load(host.kernel)).toMatch(mentioning("vm1", "connected"));
   expect(host.isOpen(1)).toBe(true);
 });
 
 it("does nothing without VM management", async () => {
   const kernel = new FakeVmKernel(monotonicUs);
-  expect(await load(kernel, CONF)).toContain("no section machines");
+  expect(await load(kernel, CONF)).toMatch(mentioning("machines"));
   expect(kernel.storage).toBeUndefined();
 });

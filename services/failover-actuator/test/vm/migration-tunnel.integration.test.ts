@@ -1,8 +1,8 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { connect, createServer, type Server } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { mentioning, temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { MigrationTunnels } from "../../src/vm/migration/tunnel.ts";
 import { configFor, VmSite } from "./support/vm-site.ts";
@@ -15,7 +15,7 @@ let ended: Promise<void>;
 beforeEach(async () => {
   site = new VmSite();
   await site.start();
-  directory = mkdtempSync(join(tmpdir(), "move-tunnel-"));
+  directory = temporaryDirectory();
   let end: () => void = () => {};
   ended = new Promise((resolve) => {
     end = resolve;
@@ -41,7 +41,7 @@ describe("the tunnel to another host's libvirt", () => {
     await two.bus.barrier();
     await expect(four.components.tunnels.open("vm2", 2)).rejects.toMatchObject({
       code: "MACHINE_BUSY",
-      message: "Node 2 does not expect vm2 from node 4.",
+      message: mentioning("node 2", "vm2", "node 4"),
     });
     const tunnel = await four.components.tunnels.open("vm1", 2);
     const sent = Buffer.alloc(300_000, "quorate ");

@@ -1,6 +1,6 @@
 import { type HostOffer, HostOfferSchema } from "@quorate/contracts";
 import type { HostResources, Verdict } from "@quorate/host/resources";
-import { until } from "@quorate/testing";
+import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { indexOffer, summariseOffers } from "../../src/vm/offers/offer-summary.ts";
 import { OwnOffer } from "../../src/vm/offers/own-offer.ts";
@@ -38,7 +38,7 @@ describe("three hosts", () => {
     await four.define("vm1", 1);
     await until("node 8 knows it", () => eight.components.vmLoop.relocator.lacks?.["vm1"] !== undefined);
     expect(eight.components.vmLoop.relocator.lacks).toEqual({
-      vm1: [{ what: "the bridge vmbr0", nodes: [2] }],
+      vm1: [{ what: mentioning("bridge", "vmbr0"), nodes: [2] }],
     });
     await expect
       .poll(async () => (await four.ask()).offers, { timeout: 10_000 })

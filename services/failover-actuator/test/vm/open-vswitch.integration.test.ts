@@ -1,5 +1,5 @@
 import { vmNumber, tapName } from "@quorate/host";
-import { until } from "@quorate/testing";
+import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { configFor, definitionOf, type VmHost, VmSite, uuidOf } from "./support/vm-site.ts";
 
@@ -84,7 +84,9 @@ describe("a VM on Open vSwitch", () => {
     const host = await hostWith(["ovs0"]);
     host.kernel.unhookable.add(TAP);
     await host.define("vm1", 1, ON_OVS);
-    await until("its start fails", () => host.logged.some((line) => line.includes("cannot be cut off")));
+    await until("its start fails", () =>
+      host.logged.some((line) => mentioning("Open vSwitch", "vm1").test(line)),
+    );
     expect(host.state("vm1")).not.toBe("running");
   });
 
@@ -95,7 +97,7 @@ describe("a VM on Open vSwitch", () => {
     host.libvirt.openVswitchBridges.clear();
     host.libvirt.end("vm1");
     await until("its start is refused", () =>
-      host.logged.some((line) => line.includes("could not be cut off on this host")),
+      host.logged.some((line) => mentioning("Open vSwitch", "vm1").test(line)),
     );
     expect(host.state("vm1")).toBe("none");
   });

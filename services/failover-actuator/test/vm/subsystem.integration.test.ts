@@ -1,8 +1,8 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { vmNumber, vmUser } from "@quorate/host";
-import { until } from "@quorate/testing";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { mentioning, until } from "@quorate/testing";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import {
   configFor,
   definitionOf,
@@ -182,9 +182,7 @@ describe("a storage that does not answer", () => {
     host.storages.refusing.add(SAN);
     await until("it is known", () => goneAt(host).includes(SAN));
     const { problems } = await host.ask();
-    expect(problems).toMatchObject([
-      { code: "STORAGE_GONE", message: expect.stringContaining(`${SAN} does not answer`) },
-    ]);
+    expect(problems).toMatchObject([{ code: "STORAGE_GONE", message: mentioning(SAN) }]);
     expect(host.components.storages.reached).toEqual([[SAN, false]]);
     // The host is not at fault, so the VM is not killed, paused or cut off.
     expect(host.isOpen(1)).toBe(true);
@@ -229,7 +227,9 @@ describe("a storage that takes no new connections", () => {
     const instance = () => inventory.reports[0]?.copies[0];
     host.storages.refusing.add("10.99.0.1:10809");
     await until("it is known", () => vmLoop.host.storageGone.length > 0);
-    await new Promise((resolve) => setTimeout(resolve, 1500));
+    // The watcher polls once a second, which is far longer than the patience.
+    const polls = vi.spyOn(host.kernel, "served");
+    await until("it has polled twice", () => polls.mock.calls.length >= 2);
     expect(instance()).not.toHaveProperty("stranded");
     connection.queuedBytes = 512;
     await until("it is stranded", () => instance()?.stranded === true);
@@ -246,12 +246,12 @@ describe("an invalid definition or command", () => {
     });
     await expect(host.define("vm2", 1)).rejects.toMatchObject({
       code: "MACHINE_EXISTS",
-      message: expect.stringContaining("vm1 of node 4 has the UUID"),
+      message: mentioning("vm1", "node 4", uuidOf(1)),
       hint: expect.stringContaining("quorate vm list"),
     });
     await expect(host.setDesired("vm9", "stopped")).rejects.toMatchObject({
       code: "MACHINE_UNKNOWN",
-      message: expect.stringContaining("manages no VM vm9"),
+      message: mentioning("vm9"),
     });
     expect(host.state("vm1")).toBe("running");
     expect(Object.keys(host.components.vmLoop.host.vms)).toEqual(["vm1"]);
@@ -267,7 +267,7 @@ describe("an invalid definition or command", () => {
     await until("it is told", () => host.logged.join("\n").includes("VM_FOREIGN"));
     await expect(host.define("vm1", 1)).rejects.toMatchObject({
       code: "MACHINE_BUSY",
-      message: expect.stringContaining("was not started by Quorate"),
+      message: mentioning("vm1"),
       hint: expect.stringContaining("virsh shutdown vm1"),
     });
     expect(host.state("vm1")).toBe("running");
@@ -283,12 +283,12 @@ describe("an invalid definition or command", () => {
     await until("node 4 knows", () =>
       four.components.inventory.reports.some(({ records }) => records.length > 0),
     );
-    const ofTwo = { code: "MACHINE_EXISTS", message: "vm1 belongs to node 2 already." };
+    const ofTwo = { code: "MACHINE_EXISTS", hint: mentioning("quorate vm define FILE --node 2") };
     await expect(four.define("vm1", 2)).rejects.toMatchObject(ofTwo);
     // The UUID is compared although this node never had the other definition.
     await expect(four.define("vm2", 1)).rejects.toMatchObject({
       code: "MACHINE_EXISTS",
-      message: expect.stringContaining("vm1 of node 2 has the UUID"),
+      message: mentioning("vm1", "node 2", uuidOf(1)),
     });
     await until("it runs", () => two.isOpen(1));
     await two.setDesired("vm1", "stopped");
@@ -313,7 +313,7 @@ describe("an invalid definition or command", () => {
     await until("node 4 knows", () => four.components.inventory.all()[0]?.record.wanted === "undefined");
     await expect(four.define("deaf1", 1)).rejects.toMatchObject({
       code: "MACHINE_BUSY",
-      message: expect.stringContaining("being removed from node 2"),
+      message: mentioning("deaf1", "removed", "node 2"),
     });
   });
 });

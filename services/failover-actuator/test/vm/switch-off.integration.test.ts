@@ -1,10 +1,8 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { createFenceAgent } from "@quorate/host";
 import { AgentFixture } from "@quorate/host/test/fence-agent";
 import { monotonicUs } from "@quorate/runtime";
-import { until } from "@quorate/testing";
+import { mentioning, temporaryDirectory, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { switchOff } from "../../src/vm/fencing/switch-off.ts";
 import { failHostWithUngatedVm } from "./support/failed-host.ts";
@@ -16,7 +14,7 @@ beforeEach(async () => {
   site = new VmSite();
   await site.start();
   // The agent is not in the site's directory, which may be on a noexec tmpfs.
-  const directory = mkdtempSync(join(tmpdir(), "quorate-agent-"));
+  const directory = temporaryDirectory();
   fixture = new AgentFixture(directory);
   return () => rmSync(directory, { recursive: true, force: true });
 });
@@ -45,7 +43,7 @@ describe("a host that is switched off", () => {
 
   it("does not count as off if the device merely accepts the command, or does not answer", async () => {
     await expect(switchOff(device({ trouble: "stuck" }), always)).rejects.toThrow(
-      "still reports the host as on",
+      mentioning("accepted", "ms"),
     );
     await expect(switchOff(device({ trouble: "deaf" }), always)).rejects.toMatchObject({
       code: "TOOL_FAILED",
@@ -81,9 +79,7 @@ describe("the master", () => {
     expect(offAttempts).toMatchObject([
       { node: 2, failures: 1, why: expect.stringContaining("cannot log in") },
     ]);
-    expect(problems.map(({ code, message }) => `${code} ${message}`)).toEqual([
-      expect.stringContaining("TOOL_MISSING The power device of node 4 cannot be used from here"),
-    ]);
+    expect(problems).toMatchObject([{ code: "TOOL_MISSING", facts: { subject: "power-device/4" } }]);
     await until(
       "it is said",
       () => four.components.vmLoop.relocator.blocked["vm1"]?.message.includes("cannot log in") === true,

@@ -1,4 +1,4 @@
-import { until } from "@quorate/testing";
+import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { configFor, definitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
 
@@ -109,7 +109,7 @@ describe("a host's watchdog", () => {
     await until("it is told", () => host.logged.some((line) => line.includes("WATCHDOG_LOST")));
     const why = () => host.components.vmLoop.relocator.blocked["vm1"];
     await until("it waits", () => why()?.code === "VM_FAILED");
-    expect(why()?.message).toContain("s, and this host has none");
+    expect(why()?.message).toMatch(mentioning("watchdog", "none"));
   });
 
   it("is disarmed when VM management is disabled, and the VM keeps running", async () => {
