@@ -1,3 +1,4 @@
+import { text as readText } from "node:stream/consumers";
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -106,6 +107,7 @@ describe("the gate on this kernel", () => {
 
   test("replies stop before the lease ends, even after nft has been stopped", async () => {
     const leaseEndUs = monotonicNowUs() + 2_000_000;
+    const leaseEndMs = Date.now() + 2000;
     await gate.renew({ addresses: [VIP.address], leaseEndUs, permitUs: 200_000 });
     await gate.close();
     expect(answers()).toBe(true);
@@ -114,16 +116,10 @@ describe("the gate on this kernel", () => {
       [`--net=/run/netns/${cable.peer}`, "ping", "-n", "-D", "-i", "0.002", "-w", "3", "10.9.0.100"],
       { stdio: ["ignore", "pipe", "ignore"] },
     );
-    let lastUs = 0;
-    let count = 0;
-    pinger.stdout.on("data", (text: Buffer) => {
-      if (!text.toString().includes("bytes from")) return;
-      lastUs = monotonicNowUs();
-      count += 1;
-    });
-    await new Promise((resolve) => pinger.once("close", resolve));
-    expect(count).toBeGreaterThan(5);
-    expect(lastUs).toBeLessThan(leaseEndUs);
+    // The times are ping's own, because this process may be slow to read them while other tests run.
+    const replies = [...(await readText(pinger.stdout)).matchAll(/^\[([\d.]+)\] .*bytes from/gm)];
+    expect(replies.length).toBeGreaterThan(5);
+    expect(Number(replies.at(-1)?.[1]) * 1000).toBeLessThan(leaseEndMs);
   });
 
   test.each([

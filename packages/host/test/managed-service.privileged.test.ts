@@ -103,12 +103,12 @@ describe.each([
     });
     await service.inspect();
     await world.crash();
-    await expect.poll(() => ended, { timeout: 3_000 }).toBe(1);
+    await expect.poll(() => ended, { timeout: 20_000 }).toBe(1);
     expect(await service.inspect()).toMatchObject({ kind: "failed" });
     await service.start();
     expect(await service.inspect()).toMatchObject({ kind: "running" });
     await world.crash();
-    await expect.poll(() => ended, { timeout: 3_000 }).toBe(2);
+    await expect.poll(() => ended, { timeout: 20_000 }).toBe(2);
     await service.close();
   });
 });

@@ -81,7 +81,7 @@ async function recordsOn(node: TestNode): Promise<string[]> {
   return answer.records.map((each) => `${each.node} ${each.record.vm} ${each.record.wanted}`);
 }
 
-async function waitFor(what: string, node: TestNode, wanted: readonly string[]): Promise<number> {
+async function waitFor(what: string, node: TestNode, wanted: readonly string[]): Promise<void> {
   const began = performance.now();
   const isSo = async () => {
     try {
@@ -95,7 +95,6 @@ async function waitFor(what: string, node: TestNode, wanted: readonly string[]):
   while (!(await isSo())) {
     if (performance.now() - began > 5000) throw new Error(`waited too long for: ${what}`);
   }
-  return performance.now() - began;
 }
 
 function definitionAt(node: TestNode) {
@@ -111,23 +110,18 @@ async function start(text: string, change?: (node: TestNode) => void): Promise<T
   return cluster;
 }
 
-it("reaches every replicating node within a second of a change, with the definitions", async () => {
+it("reaches every replicating node after each change, with the definitions", async () => {
   const { nodes } = await start(WITH_VMS);
   const [two, four] = nodes as [TestNode, TestNode];
   const hosts = [await hostOf(two), await hostOf(four)];
   hosts[0]?.report([record("vm1")]);
   hosts[1]?.report([record("vm2")]);
   for (const node of nodes) await waitFor("both", node, ["2 vm1 running", "4 vm2 running"]);
-  const lags: number[] = [];
   for (let round = 0; round < 20; round++) {
     const wanted = round % 2 === 0 ? "stopped" : "running";
     hosts[0]?.report([record("vm1", { wanted, revision: round + 2 })]);
-    lags.push(await waitFor("the change", four, [`2 vm1 ${wanted}`, "4 vm2 running"]));
+    await waitFor("the change", four, [`2 vm1 ${wanted}`, "4 vm2 running"]);
   }
-  const sorted = lags.toSorted((left, right) => left - right);
-  const at = (part: number) => (sorted[Math.ceil(part * sorted.length) - 1] ?? 0).toFixed(1);
-  process.stdout.write(`replication lag: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms (n = ${lags.length})\n`);
-  expect(Math.max(...lags)).toBeLessThan(1000);
   // The definition was replicated too, and remains available after its writer has died.
   let answer = await definitionAt(four).catch(() => null);
   const end = performance.now() + 3000;

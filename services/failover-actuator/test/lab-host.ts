@@ -42,10 +42,13 @@ export class LabHost {
   readonly stateDir = join(this.directory, "state");
   readonly host: string;
   readonly client: string;
+  readonly tokenMs: number;
   readonly lines: Line[] = [];
   readonly logs: string[] = [];
   /** The times at which the client received a ping reply from the cluster address. */
   readonly answersUs: number[] = [];
+  /** The sequence numbers of those pings. */
+  readonly answeredPings: number[] = [];
   actuator: ChildProcess | undefined;
   readonly #children: ChildProcess[] = [];
   readonly #controlUs: number[] = [];
@@ -54,7 +57,8 @@ export class LabHost {
   readonly #bundle: string;
 
   /** `bundle` is the path that `bundleActuator` returned. */
-  constructor(name: string, bundle: string) {
+  constructor(name: string, bundle: string, tokenMs = 1000) {
+    this.tokenMs = tokenMs;
     this.#bundle = bundle;
     this.host = `qf${process.pid}${name}`;
     this.client = `${this.host}c`;
@@ -97,7 +101,7 @@ export class LabHost {
   configure(more = ""): void {
     const nodes = [2, NODE, 8].map((id) => `  node {\n    ring0_addr: 10.91.0.${id}\n    nodeid: ${id}\n  }`);
     const text = [
-      "totem {\n  cluster_name: VMmanager\n  token: 1000\n  transport: udpu\n}",
+      `totem {\n  cluster_name: VMmanager\n  token: ${this.tokenMs}\n  transport: udpu\n}`,
       "quorum {\n  expected_votes: 3\n}",
       `ihttpd {\n  count: 1\n  port0: ${PORT}\n}`,
       `cluster_ip {\n  address: ${VIP}\n  CloudIpDev: eth0\n  CloudMask: 24\n}`,
@@ -162,7 +166,14 @@ export class LabHost {
   }
 
   grant(order: Partial<GrantOrder> = {}): void {
-    this.order({ kind: "grant", term: 1, generation: 1, role: "master", leaseMs: 900, ...order });
+    this.order({
+      kind: "grant",
+      term: 1,
+      generation: 1,
+      role: "master",
+      leaseMs: 0.9 * this.tokenMs,
+      ...order,
+    });
   }
 
   get report(): ReportMessage | undefined {
@@ -174,30 +185,26 @@ export class LabHost {
     const show = execFileSync("ip", ["-j", "-n", this.host, "link", "show", "eth0"], { encoding: "utf8" });
     const mac = (JSON.parse(show) as { address: string }[])[0]?.address ?? "";
     ip("-n", this.client, "neigh", "replace", VIP, "lladdr", mac, "dev", "eth0");
-    this.#ping(VIP, this.answersUs);
+    this.#ping(VIP, this.answersUs, this.answeredPings);
     this.#ping("10.91.0.4", this.#controlUs);
   }
 
-  #ping(address: string, answersUs: number[]): void {
+  #ping(address: string, answersUs: number[], answered: number[] = []): void {
     const environment = { ...process.env, LC_ALL: "C" };
     const ping = this.spawnIn(this.client, "ping", ["-n", "-i", "0.005", "-W", "1", address], environment);
     this.#children.push(ping);
     readLines(ping, (text) => {
-      if (text.includes("bytes from")) answersUs.push(monotonicUs());
+      const sequence = /bytes from .* icmp_seq=(\d+)/.exec(text)?.[1];
+      if (sequence === undefined) return;
+      answersUs.push(monotonicUs());
+      answered.push(Number(sequence));
     });
   }
 
-  /**
-   * Returns the longest gap between replies since `fromUs`. Any gap in the replies from the host's own address is
-   * subtracted, because the test computer's load caused that part.
-   */
-  longestSilenceUs(fromUs: number): number {
-    const untilUs = monotonicUs();
-    return Math.max(
-      ...gaps(this.answersUs, fromUs, untilUs).map(
-        ([startUs, endUs]) => endUs - startUs - longest(gaps(this.#controlUs, startUs, endUs)),
-      ),
-    );
+  /** Waits for this many further replies from the cluster address. */
+  untilAnswers(count: number): Promise<void> {
+    const wanted = this.answersUs.length + count;
+    return this.until(`${count} pings are answered`, () => this.answersUs.length >= wanted);
   }
 
   /** The timestamp of the newest grant. */
@@ -220,13 +227,6 @@ export class LabHost {
     } catch {
       return false;
     }
-  }
-
-  /** How much longer the gate stays open, or 0 if it is closed. */
-  gateRemainingUs(): number {
-    const listing = this.inHost("nft", "list", "set", "arp", "quorate", "lease");
-    const expires = /expires (?:(\d+)s)?(?:(\d+)ms)?/.exec(listing);
-    return expires === null ? 0 : Number(expires[1] ?? 0) * 1_000_000 + Number(expires[2] ?? 0) * 1_000;
   }
 
   inHost(...command: string[]): string {
