@@ -6,9 +6,11 @@ ARG NODE=node:26-bookworm-slim
 FROM ${NODE} AS build
 WORKDIR /opt/quorate
 COPY . .
-RUN node deploy/setup/setup.mjs --build
-# The image gets only what is needed at run time: the bundles, their launchers and Node.
-RUN deploy/package/programs.sh /out
+# The image gets only what is needed at run time: the bundles, their launchers and Node. The build's tools and caches are
+# removed in the same step, because Docker would otherwise copy all of them into a layer.
+RUN node deploy/setup/setup.mjs --build \
+ && deploy/package/programs.sh /out \
+ && rm -rf node_modules .toolchain /root/.cache /root/.local /root/.npm
 # Debug symbols make up a fifth of the Node binary.
 RUN apt-get update && apt-get install -y --no-install-recommends binutils && strip /out/node
 

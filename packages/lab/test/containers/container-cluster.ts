@@ -104,8 +104,10 @@ export class ContainerCluster {
     const certificates = "/etc/ssl/certs/ca-certificates.crt";
     // npm must trust the same additional certificate authorities as this computer.
     const trust = `ENV NODE_EXTRA_CA_CERTS=${certificates} SSL_CERT_FILE=${certificates}`;
-    await builder.run(`docker import ${BASES}/debian.tar ${this.#base("BASE")}
-docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
+    await Promise.all([
+      builder.run(`docker import ${BASES}/debian.tar ${this.#base("BASE")}`),
+      builder.run(`docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`),
+    ]);
     const [step] = stepsOf("image");
     return await builder.type(step?.text ?? "");
   }
@@ -272,5 +274,5 @@ function stepsOf(procedure: string): Step[] {
 
 /** Raises the token, because three Docker hosts share this computer's CPUs with everything else. */
 function withLongToken(configuration: string): string {
-  return configuration.replace("totem {\n", "totem {\n\ttoken: 5000\n");
+  return configuration.replace("totem {\n", "totem {\n\ttoken: 3000\n");
 }
