@@ -17,6 +17,11 @@ import { ROOT, sweepAbandonedTestLabs, testLabName } from "./stand-in-plan.ts";
 export const LIMIT_MS = 60_000;
 const POLL_MS = 300;
 
+/** Tests take gaps and second holders from ICMP and ARP. HTTP costs the most CPU time, and only shows who serves. */
+const PROBES = { httpIntervalMs: 50 };
+/** Guests without KVM need the CPU to boot and to migrate. */
+const PROBES_BESIDE_GUESTS = { ...PROBES, intervalMs: 20, holdMs: 80 };
+
 const AgeSchema = z.int().min(0).nullable();
 
 /** The part of `quorate status --json` that users' scripts rely on. */
@@ -81,14 +86,23 @@ export class ProductLab {
 
   async down(): Promise<void> {
     for (const log of this.#events) log.end();
-    await this.#observer?.stop();
+    await this.stopObserver();
     await Lab.down(this.lab.place.name);
   }
 
   /** Returns the observer of the cluster address, which the first call starts. */
   async observer(): Promise<Observer> {
-    this.#observer ??= await Observer.start(this.lab);
+    this.#observer ??= await Observer.start(
+      this.lab,
+      this.lab.record().guests > 0 ? PROBES_BESIDE_GUESTS : PROBES,
+    );
     return this.#observer;
+  }
+
+  /** Frees the CPU time of the observer's probes. The next call of `observer` starts a new one. */
+  async stopObserver(): Promise<void> {
+    await this.#observer?.stop();
+    this.#observer = null;
   }
 
   /** Collects the events that a stock NATS client on this host receives from now on. */

@@ -1,5 +1,5 @@
 /** Tests the shipped product on three hosts, as a client, an operator and an integrator see it. */
-import { beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { drillSucceeded, runDrill } from "../../src/drill/drill.ts";
 import { DEFAULT_TOPOLOGY, type Observer, VIP, VIP_V6 } from "../../src/index.ts";
@@ -48,6 +48,8 @@ describe("the product on the original's file", { timeout: TEST_LIMIT_MS }, () =>
     product = await ProductLab.up("product", DEFAULT_TOPOLOGY);
     return () => product.down();
   }, TEST_LIMIT_MS);
+
+  afterEach(() => product.stopObserver());
 
   it("survives the drill: one holder at a time, the next configuration on all nodes", async () => {
     const result = await runDrill(product.lab, () => {});
