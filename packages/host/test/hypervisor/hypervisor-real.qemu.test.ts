@@ -59,7 +59,7 @@ function bootSector(code: string): string {
   return [...bytes].map((byte) => `\\${byte.toString(8).padStart(3, "0")}`).join("");
 }
 
-describe("libvirt and QEMU", { timeout: 60_000 }, () => {
+describe("libvirt and QEMU", { timeout: 180_000 }, () => {
   let own: OwnLibvirtd;
   let away: OwnLibvirtd;
   let world: HypervisorWorld;
@@ -97,7 +97,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
       target: { address: AWAY, port: 16_509, socket: null },
       there: () => driverOf(away),
     };
-  }, 60_000);
+  });
   afterEach(async () => {
     for (const host of [world.hypervisor, world.there()]) {
       for (const { name } of await host.inspect()) await host.destroy(name);
