@@ -164,3 +164,21 @@ test.each([
   expect(end.output).toContain(rule);
   expect(end.exitCode).toBe(1);
 });
+
+test("the internals of libraries and of Node are refused", () => {
+  const lines = [
+    'export { setTransportFactory } from "nats";',
+    'export { symbols } from "pino";',
+    'export { dlopen } from "node:ffi";',
+    'export { deep } from "fastify/lib/symbols.js";',
+    'export { scoped } from "@nats-io/nats-core/lib/protocol.js";',
+    'export { internal } from "@nats-io/nats-core/internal";',
+    'export const natives = process.binding("natives");',
+    "export const definition = (schema: { _zod: unknown }) => schema._zod;",
+  ];
+  const file = "packages/runtime/src/planted.ts";
+  writeFileSync(join(copy, file), `${lines.join("\n")}\n`);
+  const { output } = run("oxlint", "--format=unix", file);
+  for (const [index, line] of lines.entries())
+    expect(output, line).toMatch(new RegExp(`${file}:${index + 1}:.*no-(restricted|underscore)`));
+});

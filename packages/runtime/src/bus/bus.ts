@@ -205,7 +205,7 @@ export class Bus {
         { timeout: timeoutMs },
       );
     } catch (error) {
-      throw requestFailure(target, verb, timeoutMs, error);
+      throw requestFailure(service, node, verb, timeoutMs, error);
     }
     return readAnswer(service, verb, target, message.data);
   }

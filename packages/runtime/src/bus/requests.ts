@@ -1,4 +1,4 @@
-import { QuorateError, REQUESTS, type ServiceName } from "@quorate/contracts";
+import { type NodeId, QuorateError, REQUESTS, type ServiceName } from "@quorate/contracts";
 import type { z } from "zod";
 
 type Requests = typeof REQUESTS;
@@ -72,16 +72,18 @@ export function invalidRequest(target: string, verb: string): QuorateError {
 }
 
 export function requestFailure(
-  target: string,
+  service: ServiceName,
+  node: NodeId,
   verb: string,
   timeoutMs: number,
   error: unknown,
 ): QuorateError {
+  const target = `${service} of node ${node}`;
   const text = error instanceof Error ? `${error.name} ${error.message}` : String(error);
   if (/no responders/i.test(text)) {
     return new QuorateError(
       "BUS_UNREACHABLE",
-      `${target} does not answer: it is down, or cannot be reached yet.`,
+      `Quorate on node ${node} does not answer: its process ${service} is down, or cannot be reached yet.`,
       "After a network failure, wait a few seconds. Otherwise run `quorate status` on that node.",
       { cause: error },
     );
