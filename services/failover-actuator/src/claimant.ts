@@ -55,7 +55,8 @@ export function claimantOf({ address, mac }: Claim, nodes: ClusterConfig["nodes"
       node,
     });
   const silent = [...known.hosts].flatMap(([id, interfaces]) => (interfaces === null ? [id] : []));
-  const caveat = silent.length === 0 ? "" : ` Not checked, because unreachable: node ${silent.join(", ")}.`;
+  const caveat =
+    silent.length === 0 ? "" : ` Not checked, because unreachable: node ${silent.join(", node ")}.`;
   return reasonOf(`${mac}, which answers for ${address}, is not a host of this cluster.${caveat}`, {
     node: null,
     unasked: silent.length === 0 ? null : silent.join(","),

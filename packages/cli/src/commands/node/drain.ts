@@ -163,9 +163,11 @@ function stuckText(node: NodeId, stuck: readonly VmLine[]): string {
     lines.length === 0 ? "" : `Node ${node} still runs ${lines.map(({ vm }) => vm).join(", ")}, ${rest}\n`;
   const local = stuck.filter(({ storage }) => storage === "local");
   const others = stuck.filter((line) => !local.includes(line));
+  const stops = local.map(({ vm }) => `quorate vm stop ${quotedForShell(vm)}`).join("; ");
+  const names = others.map(({ vm }) => quotedForShell(vm)).join(" ");
   return (
-    sentence(local, "on local disks. To stop them: quorate vm stop NAME") +
-    sentence(others, "unprotected. To have them moved: quorate vm protect NAME")
+    sentence(local, `on local disks. To stop them: ${stops}`) +
+    sentence(others, `unprotected. To have them moved: quorate vm protect ${names}`)
   );
 }
 

@@ -171,7 +171,7 @@ export async function setVmDesiredState(
       throw new QuorateError(
         "MACHINE_BUSY",
         `${vm} is being moved from node ${recordHolder} to node ${owner}.`,
-        "Try again when it has arrived: quorate vm show NAME",
+        `Try again when it has arrived: quorate vm show ${quotedForShell(vm)}`,
       );
     }
     const { wanted = null, prio = null, move = null, relocateAfterMs } = desired;
