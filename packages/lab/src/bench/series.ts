@@ -10,6 +10,7 @@ import { withConsoleOpen } from "./console-open.ts";
 import { takeForming } from "./forming.ts";
 import { idleCost } from "./idle-cost.ts";
 import { loadedQuiet } from "./false-failovers.ts";
+import { RESTARTED, takeRestart } from "./restarts.ts";
 import type { Sample } from "./results.ts";
 import { max, p99, type Series } from "./series-types.ts";
 import { latenessOf } from "./stalled-samples.ts";
@@ -228,6 +229,19 @@ export const SERIES: readonly Series[] = [
       NO_TWO_HOLDERS,
     ],
     take: takeCrash,
+  },
+  {
+    name: "restart",
+    title: "from kill -9 on the master to the first decision, token 1000",
+    topology: AT_1000,
+    n: 5 * RESTARTED.length,
+    shown: [
+      ...RESTARTED.map(([, figure]) => max(figure)),
+      max("silence_ms"),
+      max("new_views", 0),
+      NO_TWO_HOLDERS,
+    ],
+    take: takeRestart,
   },
   {
     name: "idle",
