@@ -17,7 +17,7 @@ fi
 mkdir -p "$target/deploy/setup" "$target/packages/cli"
 cp -L "$node" "$target/node"
 cp "$root/VERSION" "$target/"
-cp "$root/deploy/setup/launch" "$target/deploy/setup/"
+cp "$root/deploy/setup/launch" "$root/deploy/setup/node-flags.env" "$target/deploy/setup/"
 for program in packages/cli $(cd "$root" && echo services/*); do
   mkdir -p "$target/$program/dist"
   cp "$root/$program/package.json" "$target/$program/"

@@ -1,5 +1,5 @@
 // The life cycle of a service: start, stop, context, clocks and deferred work.
-export { type Lifecycle, runService } from "./process/lifecycle.ts";
+export { LATE_FLAGS_VARIABLE, type Lifecycle, runService } from "./process/lifecycle.ts";
 export {
   DEFAULT_CONFIG_FILE,
   DEFAULT_HEALTH_BASE,

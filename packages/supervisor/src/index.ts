@@ -1,3 +1,3 @@
 export { RETAINED_LOGS } from "./log-file.ts";
-export { serviceDirectory, serviceEntry, SMALL_HEAPS } from "./programs.ts";
+export { nodeSettings, serviceDirectory, serviceEntry } from "./programs.ts";
 export { runNode } from "./supervisor.ts";

@@ -2,6 +2,7 @@ import { accessSync, constants, existsSync, readdirSync, readFileSync } from "no
 import { delimiter, dirname, join } from "node:path";
 import { type NodeId, QuorateError, SERVICES, type ServiceName } from "@quorate/contracts";
 import { installedVersion } from "@quorate/runtime";
+import { type NodeSettings, readNodeSettings } from "./node-flags.ts";
 
 /** One process of a node. A process without a pid file is recognised by its exact `args`. */
 export interface Program {
@@ -21,41 +22,6 @@ export interface Program {
 
 /** No lease depends on the config store or the journal. */
 const BACKGROUND_SERVICES: readonly ServiceName[] = ["config-distributor", "journal"];
-
-/** V8 flags for every service. ADR 45 lists what they save and cost. */
-const SMALL_NURSERY = [
-  // The services keep few objects alive, and this saves 20 MB per process.
-  "--max-semi-space-size=1",
-  // For so small a heap, helper threads and scheduled tasks cost the garbage collector more than they save.
-  "--single-threaded-gc",
-  "--no-minor-gc-task",
-];
-
-const BACKGROUND_FLAGS = [
-  // Without JIT compilation a process uses 10 MB less and is a tenth slower. It also has no WebAssembly, and so no
-  // fetch().
-  "--lite-mode",
-  "--memory-saver-mode",
-  "--incremental-marking-soft-trigger=15",
-];
-
-const URGENT_FLAGS = [
-  // The code that a failover needs was compiled during the warm-up, and must stay compiled.
-  "--no-flush-bytecode",
-  // Only the middle one of V8's three compilers is used.
-  "--no-sparkplug",
-  "--max-opt=2",
-  // Otherwise garbage accumulates in the old generation until it is as large as the live data.
-  "--incremental-marking-soft-trigger=10",
-];
-
-/** malloc settings for Quorate's processes. `deploy/setup/launch` sets the same ones for the supervisor. */
-export const SMALL_HEAPS = {
-  // Otherwise each V8 thread would keep its own arena of freed memory, 5 MB per process.
-  MALLOC_ARENA_MAX: "1",
-  // Blocks of this size are returned to the kernel when freed. V8 allocates such blocks while compiling, 2 MB in all.
-  MALLOC_MMAP_THRESHOLD_: "32768",
-};
 
 export interface ProgramPaths {
   nodeId: NodeId;
@@ -106,6 +72,11 @@ export function serviceDirectory(service: ServiceName, from: string = import.met
   return join(servicesRoot(from), service);
 }
 
+/** Returns the settings for a process of this installation. An urgent process is one on which leases depend. */
+export function nodeSettings({ urgent }: { urgent: boolean }): NodeSettings {
+  return readNodeSettings(dirname(servicesRoot(import.meta.dirname)), urgent ? "LEASE" : "BACKGROUND");
+}
+
 function servicesRoot(from: string): string {
   for (let directory = from; ; directory = dirname(directory)) {
     if (existsSync(join(directory, "services", "membership"))) return join(directory, "services");
@@ -131,28 +102,19 @@ export function nodePrograms(paths: ProgramPaths): Program[] {
   };
   const services = SERVICES.map((service): Program => {
     const entry = serviceEntry(service);
+    const urgent = !BACKGROUND_SERVICES.includes(service);
+    const { flags, environment } = nodeSettings({ urgent });
     return {
       name: service,
       command: process.execPath,
-      args: [
-        "--disable-warning=ExperimentalWarning",
-        ...SMALL_NURSERY,
-        ...(BACKGROUND_SERVICES.includes(service) ? BACKGROUND_FLAGS : URGENT_FLAGS),
-        entry,
-        "--node-id",
-        String(nodeId),
-        "--state-dir",
-        stateDir,
-        "--run-dir",
-        runDir,
-      ],
+      args: [...flags, entry, "--node-id", String(nodeId), "--state-dir", stateDir, "--run-dir", runDir],
       environment: {
         NODE_COMPILE_CACHE: join(stateDir, "compile-cache"),
         // A hung disk blocks one thread for the log and one for a record, so a third is needed.
         UV_THREADPOOL_SIZE: "3",
-        ...SMALL_HEAPS,
+        ...environment,
       },
-      urgent: !BACKGROUND_SERVICES.includes(service),
+      urgent,
       hasSuccessors: true,
       // A service whose bundle is unchanged is replaced too, because it would keep reporting the previous version.
       content: () => [installedVersion(), process.env["QUORATE_LOG_LEVEL"] ?? "", ...programFiles(entry)],

@@ -29,7 +29,10 @@ export const STOP_LIMIT_MS = 3000;
 const SUCCESSION_WAIT_LIMIT_MS = 300;
 
 /** By this time a service has run all of its start-up code, including the warm-up. */
-const FLUSH_COMPILE_CACHE_AFTER_MS = 5000;
+const SETTLED_AFTER_MS = 5000;
+
+/** In this environment variable the supervisor passes the V8 flags that would slow a start down if they were set earlier. */
+export const LATE_FLAGS_VARIABLE = "QUORATE_LATE_V8_FLAGS";
 
 export interface ServiceOptions<Ready> {
   stopLimitMs?: number;
@@ -129,8 +132,14 @@ export async function runService<Ready = never>(
   } catch (error) {
     fail(error);
   }
+  setTimeout(finishStart, SETTLED_AFTER_MS).unref();
+}
+
+function finishStart(): void {
   // Node writes the compile cache only on a clean exit, but it is a killed process that must restart fastest.
-  setTimeout(flushCompileCache, FLUSH_COMPILE_CACHE_AFTER_MS).unref();
+  flushCompileCache();
+  const flags = process.env[LATE_FLAGS_VARIABLE] ?? "";
+  if (flags !== "") process.getBuiltinModule("node:v8").setFlagsFromString(flags);
 }
 
 /**

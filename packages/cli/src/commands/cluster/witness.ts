@@ -35,7 +35,7 @@ import {
   type Ticket,
 } from "@quorate/provision";
 import { failureText, type Output, type CommandResult } from "../../output.ts";
-import { SMALL_HEAPS, serviceDirectory } from "@quorate/supervisor";
+import { nodeSettings, serviceDirectory } from "@quorate/supervisor";
 import { propose, withBus } from "../config/change.ts";
 import { connected } from "./join.ts";
 
@@ -232,15 +232,10 @@ export function runWitness({ stateDir, port, listen }: RunWitnessOptions): never
   const built = join(directory, "dist", "witness.js");
   const entry = existsSync(built) ? built : join(directory, "src", "witness", "main.ts");
   const where = listen === undefined ? [] : ["--address", listen];
-  const flags = [
-    "--disable-warning=ExperimentalWarning",
-    "--max-semi-space-size=1",
-    "--max-old-space-size=32",
-    // The witness computes little, and compiled code would take more memory than its data.
-    "--lite-mode",
-  ];
+  // The witness computes little, so it takes the settings that save the most memory.
+  const { flags, environment } = nodeSettings({ urgent: false });
   const args = [process.execPath, ...flags, entry, "--state-dir", stateDir, "--port", String(port), ...where];
-  process.execve?.(process.execPath, args, { ...process.env, ...SMALL_HEAPS, UV_THREADPOOL_SIZE: "1" });
+  process.execve?.(process.execPath, args, { ...process.env, ...environment, UV_THREADPOOL_SIZE: "1" });
   throw new QuorateError(
     "TOOL_MISSING",
     "The witness cannot be started from here: this version of Node.js cannot do that.",
