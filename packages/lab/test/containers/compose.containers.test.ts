@@ -84,7 +84,8 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     const { master } = await cluster.converged();
     expect(await cluster.serves([master])).toBe(master);
     for (const id of cluster.ids) {
-      expect(await cluster.ready(id)).toEqual([200, 200, 200, 200, 200]);
+      // A service opens its port only after it has joined in the cluster's work.
+      await expect.poll(() => cluster.ready(id)).toEqual([200, 200, 200, 200, 200]);
       expect(await cluster.inNode(id, "node /opt/quorate/healthy.mjs")).toBe("all five are ready\n");
     }
   });

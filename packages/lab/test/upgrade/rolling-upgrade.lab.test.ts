@@ -1,6 +1,7 @@
 /**
  * A running cluster of the last release is upgraded host by host, used while its versions are mixed, and rolled back.
  */
+import { HEALTH_PORTS } from "@quorate/contracts";
 import { beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { defineGuests, guestsServe } from "../../src/guest/managed-vms.ts";
 import { VmWatchers } from "../../src/guest/watchers.ts";
@@ -74,6 +75,16 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
     expect(writes.verdict()).toEqual({ doubleStarts: [], lostWrites: 0 });
   }
 
+  /** The release's journal serves all health ports, so they pass between processes in both directions. */
+  async function expectHealthPortsServed(): Promise<void> {
+    const urls = Object.values(HEALTH_PORTS).map((port) => `http://127.0.0.1:${port}/livez`);
+    const curl = ["curl", "--fail", "--fail-early", "--max-time", "10", ...urls];
+    for (const id of product.ids) {
+      const isServed = async () => (await product.lab.exec(id, curl)).code === 0;
+      expect(await waitUntil(isServed, LIMIT_MS, 200), `node ${id}`).toBe(true);
+    }
+  }
+
   const priorities = async (id: number) => {
     const { machines: vms } = JSON.parse(await quorate(id, "vm list --json")) as {
       machines: { prio: number }[];
@@ -102,6 +113,7 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
   it("the VMs run on while the other hosts are upgraded, and keep their policies", async () => {
     await change(8, "checkout");
     await change(4, "checkout");
+    await expectHealthPortsServed();
     expect(await priorities(8)).toEqual([7, 3]);
     await quorate(8, "vm policy vm1 --prio 9");
     await expectNoGuestRestarted();
@@ -109,6 +121,7 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
 
   it("rolls back to the release, keeping the changes made meanwhile", async () => {
     for (const id of [8, 4, 2]) await change(id, RELEASE);
+    await expectHealthPortsServed();
     expect(await priorities(8)).toEqual([9, 3]);
     await moveTo(2, "vm2", 8);
     await expectNoGuestRestarted();
