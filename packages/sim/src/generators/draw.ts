@@ -6,7 +6,7 @@ import type { GeneratorInput } from "./generator.ts";
 /** The effects of each process at which a trap may be set; see README.md. */
 export const TRAP_POINTS = {
   membership: ["persist", "send", "heard", "peers"],
-  evaluator: ["persist", "ballot", "grant", "judge", "quorum"],
+  evaluator: ["persist", "ballot", "grant", "keep", "quorum"],
   actuator: [
     "gate-permit",
     "gate-commit",

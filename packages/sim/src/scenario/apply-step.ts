@@ -113,6 +113,7 @@ export function doStep(world: World, { node, nodes }: StepTargets, step: ScriptS
       if (host === undefined || !host.up) return "the node is off";
       host.restart(READERS[step.what], forUs);
       host.lose(step.what);
+      if (step.what === "evaluator") world.checker.noteVotesLost(host);
       return null;
     }
     case "make-anew":
