@@ -120,14 +120,14 @@ describe("bus", () => {
     expect(await bus.barrier()).toBe(true);
   });
 
-  it("reconnects and keeps its subscriptions after the wall clock was set back", async () => {
+  it("reconnects and keeps its subscriptions after the wall clock was set back while the server was down", async () => {
     const bus = await connected();
     const got: number[] = [];
     bus.subscribeLocal("peers", (message) => got.push(message.incarnation));
-    vi.useFakeTimers({ toFake: ["Date"], now: Date.now() - 3_600_000, shouldAdvanceTime: true });
-    onTestFinished(() => void vi.useRealTimers());
     await server.stop();
     await until("noticed", () => !bus.connected);
+    vi.useFakeTimers({ toFake: ["Date"], now: Date.now() - 3_600_000, shouldAdvanceTime: true });
+    onTestFinished(() => void vi.useRealTimers());
     await server.start();
     await until("back", () => bus.connected);
     bus.publishLocal("peers", peersMessage(1));

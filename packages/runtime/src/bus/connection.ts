@@ -10,7 +10,7 @@ export interface ConnectionOptions {
   name: string;
   logger: Logger;
   counters: BusCounters;
-  /** Called for each new client, which has no subscriptions yet. A client keeps them when it reconnects. */
+  /** Called for each new client, which has no subscriptions yet. */
   onClient(client: NatsConnection): void;
 }
 
@@ -29,7 +29,6 @@ export class BusConnection {
   #connected = false;
   #closed = false;
   #lostAtMs = performance.now();
-  #connectedAtWallMs = 0;
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
@@ -77,29 +76,44 @@ export class BusConnection {
     await client.close();
   }
 
+  /**
+   * Each connection has a client of its own. The client's own reconnection is not used: it spaces its attempts by the
+   * wall clock, which may be set back, and it first sends a frozen server whatever was queued for it.
+   */
   async #connectForever(): Promise<void> {
-    while (!this.#closed) {
-      let client: NatsConnection;
-      try {
-        client = await this.#connect();
-      } catch (error) {
-        this.#options.logger.warn({ error: String(error) }, "the bus could not connect");
-        await sleep(200);
-        continue;
-      }
-      if (this.#closed) {
-        await client.close();
-        return;
-      }
+    for (let isFirst = true; ; isFirst = false) {
+      const client = await this.#nextClient();
+      if (client === undefined) return;
+      if (!isFirst) this.#options.counters.reconnects += 1;
       this.#client = client;
       this.#options.onClient(client);
       this.#setConnected(true);
       const watch = this.#watchSilence(client);
-      await this.#followStatus(client);
+      void this.#followStatus(client);
+      await client.closed();
       clearInterval(watch);
       this.#client = undefined;
       this.#setConnected(false);
     }
+  }
+
+  /** Tries until the server accepts a connection. Returns undefined if the bus is closed first. */
+  async #nextClient(): Promise<NatsConnection | undefined> {
+    let lastError = "";
+    while (!this.#closed) {
+      try {
+        const client = await this.#connect();
+        if (!this.#closed) return client;
+        await client.close();
+      } catch (error) {
+        if (String(error) !== lastError) {
+          lastError = String(error);
+          this.#options.logger.info({ error: lastError }, "waiting for the local bus");
+        }
+        await sleep(this.#reconnectDelayMs());
+      }
+    }
+    return undefined;
   }
 
   #connect(): Promise<NatsConnection> {
@@ -109,10 +123,7 @@ export class BusConnection {
       user: credentials.user,
       pass: credentials.password,
       name,
-      waitOnFirstConnect: true,
-      maxReconnectAttempts: -1,
-      reconnectDelayHandler: () => this.#reconnectDelayMs(),
-      ignoreAuthErrorAbort: true,
+      reconnect: false,
       ignoreClusterUpdates: true,
       noRandomize: true,
       noAsyncTraces: true,
@@ -124,31 +135,19 @@ export class BusConnection {
     });
   }
 
-  /** Returns when the client is closed. */
   async #followStatus(client: NatsConnection): Promise<void> {
     for await (const status of client.status()) {
-      switch (status.type) {
-        // These come first. The disconnect follows only when the socket has drained, which a frozen server prevents.
-        case "forceReconnect":
-        case "staleConnection":
-          this.#setConnected(false);
-          break;
-        case "disconnect":
-          this.#setConnected(false);
-          // The client spaces its attempts by the wall clock, and would wait until a clock that was set back has
-          // caught up with its last attempt. A new client starts at once.
-          if (Date.now() < this.#connectedAtWallMs) await client.close();
-          break;
-        case "reconnect":
-          this.#options.counters.reconnects += 1;
-          this.#setConnected(true);
-          break;
-        case "error":
-          this.#options.logger.warn({ error: status.error.message }, "the NATS server refused something");
-          break;
-        default:
+      if (status.type === "disconnect" || status.type === "staleConnection") this.#drop(client);
+      else if (status.type === "error") {
+        this.#options.logger.warn({ error: status.error.message }, "the NATS server refused something");
       }
     }
+  }
+
+  /** Gives up on a connection, and discards the messages that are queued for it. */
+  #drop(client: NatsConnection): void {
+    if (client === this.#client) this.#setConnected(false);
+    client.close().catch(() => undefined);
   }
 
   /**
@@ -163,7 +162,7 @@ export class BusConnection {
       if (!this.#connected || received !== counters.received) silentChecks = 0;
       received = counters.received;
       silentChecks += 1;
-      if (silentChecks > MAX_SILENT_CHECKS) client.reconnect().catch(() => undefined);
+      if (silentChecks > MAX_SILENT_CHECKS) this.#drop(client);
       else if (silentChecks > 1) void this.barrier().then(() => (silentChecks = 0));
     };
     // setImmediate runs the check after the socket has been read, in case it was this process that stalled.
@@ -178,8 +177,7 @@ export class BusConnection {
   #setConnected(connected: boolean): void {
     if (this.#connected === connected) return;
     this.#connected = connected;
-    if (connected) this.#connectedAtWallMs = Date.now();
-    else this.#lostAtMs = performance.now();
+    if (!connected) this.#lostAtMs = performance.now();
     for (const end of this.#barriers) end(false);
     this.#barriers.clear();
     if (!this.#closed) {
