@@ -120,8 +120,8 @@ const ROWS = [
   },
   { codes: ["crash_recorded"], remedy: "Report it with the recording, then remove the recording." },
   { codes: ["renewal_ended"], remedy: "Install the package again, or go back to the previous version." },
-  { codes: ["machine_waits"], remedy: "Run `quorate why NAME`." },
-  { codes: ["machine_keeps_ending"], remedy: "Check the guest's console and `quorate why NAME`." },
+  { codes: ["machine_waits"], remedy: "Run `quorate why vm:NAME`." },
+  { codes: ["machine_keeps_ending"], remedy: "Check the guest's console and `quorate why vm:NAME`." },
   { codes: ["machines_unknown"], remedy: "If it lasts, check the disk and `quorate log failover-actuator`." },
   { codes: ["host_lacks"], remedy: "Add what is missing there." },
   {
@@ -160,7 +160,7 @@ const ROWS = [
   { codes: ["VM_MOVE_WAITS"], remedy: "Wait, or move it with `quorate vm move`." },
   {
     codes: ["VM_FAILED"],
-    remedy: "Read libvirt's error in `quorate why NAME`. If the start hung, check the NBD server.",
+    remedy: "Read libvirt's error in `quorate why vm:NAME`. If the start hung, check the NBD server.",
   },
 ] as const satisfies readonly { codes: readonly ReasonCode[]; remedy: string }[];
 

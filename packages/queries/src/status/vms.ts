@@ -146,7 +146,7 @@ export function vmsThatKeepEnding(reply: ServiceReply<VmKnowledge> | null): Prob
   if (knowledge === null || knowledge.master?.table.some(({ ends = 0 }) => ends > 0) !== true) return [];
   return vmLines(knowledge.own, knowledge.master).flatMap(({ vm, ends }) => {
     if (ends === undefined) return [];
-    const remedy = `Check the guest's console and its definition. How it ended: quorate why ${quotedForShell(vm)}`;
+    const remedy = `Check the guest's console and its definition. How it ended: quorate why vm:${quotedForShell(vm)}`;
     return { code: "machine_keeps_ending", message: `${vm} ${endsText(ends)}.`, facts: { vm, ends, remedy } };
   });
 }

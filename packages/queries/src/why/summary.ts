@@ -72,7 +72,7 @@ function newMasterText({ explanation: { decision }, journals }: IncidentFacts): 
 
 /** Describes what followed from a decision that is its own cause. */
 function consequencesText({ explanation, away, vm }: IncidentFacts): string {
-  if (vm === undefined) return outageText(away) || "No failover followed.";
+  if (vm === undefined) return outageText(away) || "No downtime is recorded.";
   const own = away.filter(({ name }) => name === vm.name);
   return sentences(explanation.since, outageText(own)) || `Nothing more is recorded about ${vm.name}.`;
 }
@@ -98,8 +98,7 @@ export function clusterNowText(status: Status, host: NodeId | null): string {
     leader === null ? noMaster : `node ${leader} is master`,
     ...(state === undefined ? [] : [`node ${host} ${state}`]),
   ];
-  const problems = degraded.length === 1 ? "1 problem" : `${degraded.length} problems`;
-  const verdict = degraded.length === 0 ? "Nothing is degraded." : `\`quorate status\` shows ${problems}.`;
+  const verdict = degraded.length === 0 ? "Nothing is degraded." : "`quorate status` shows what is degraded.";
   return capitalised(`${parts.join(", and ")}. ${verdict}`);
 }
 

@@ -19,7 +19,12 @@ export function explanationText(answer: WhyAnswer, colors: Colors, verbose: bool
     ...(advice === null ? [] : line("Advice", advice)),
     ...notes.flatMap((note) => line("Note", note)),
   ];
-  if (!verbose) return `${[...lines, colors.faint("Add --verbose for the evidence.")].join("\n")}\n`;
+  if (!verbose) {
+    // The cause is provisional while the journal of a host that was involved is missing.
+    const missing = answer.accounts.filter(({ problem }) => problem !== null);
+    lines.push(...missing.flatMap((account) => line("Note", accountText(account))));
+    return `${[...lines, colors.faint("Add --verbose for the evidence.")].join("\n")}\n`;
+  }
   if (lines.at(-1) !== "") lines.push("");
   return `${[...lines, ...details(answer), ...chains(answer, colors)].join("\n")}\n`;
 }

@@ -92,12 +92,16 @@ export async function moveVm(
           throw new QuorateError(
             "MIGRATION_REFUSED",
             message,
-            `The reason: quorate why ${quotedForShell(vm)}`,
+            `The reason: quorate why vm:${quotedForShell(vm)}`,
           );
         }
       } else if (begun && line.node !== null && line.node !== to && line.state === "running") {
         const message = `${vm} stays on node ${line.node}: the move failed.`;
-        throw new QuorateError("MIGRATION_REFUSED", message, `The reason: quorate why ${quotedForShell(vm)}`);
+        throw new QuorateError(
+          "MIGRATION_REFUSED",
+          message,
+          `The reason: quorate why vm:${quotedForShell(vm)}`,
+        );
       }
       const text = log.lines(line, stateText(line.state), entry?.moveFailure, nowMs);
       if (text !== "") progress(text);
