@@ -72,8 +72,14 @@ export async function ensureBuild(root) {
   const versionFile = join(root, "VERSION");
   const version = `${buildVersion(root)}\n`;
   const isCurrent = existsSync(versionFile) && readFileSync(versionFile, "utf8") === version;
-  // A build that fails halfway leaves bundles of two versions, which must claim neither.
-  if (!isCurrent) rmSync(versionFile, { force: true });
+  if (!isCurrent) {
+    // A build that fails halfway leaves bundles of two versions, which must claim neither.
+    rmSync(versionFile, { force: true });
+    // A bundle that only an older version had would otherwise get into the Debian package.
+    for (const name of readdirSync(join(root, "services"))) {
+      rmSync(join(root, "services", name, "dist"), { recursive: true, force: true });
+    }
+  }
   const env = toolchainEnvironment(root);
   const args = ["run", "build", "--output-logs=errors-only", "--ui=stream"];
   const result = await runQuietly("turbo", args, { cwd: root, env });
