@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { until } from "@quorate/testing";
 import { pino } from "pino";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -58,6 +58,17 @@ describe("a service's health port", () => {
     await health.opened;
     expect((await get("/readyz"))[0]).toBe(500);
     expect((await get("/livez"))[0]).toBe(200);
+  });
+
+  it("handles only the first of many pipelined requests", async () => {
+    const port = await freePort();
+    let checks = 0;
+    const { health, get } = serve(port, () => ({ ok: true, message: `check ${(checks += 1)}` }));
+    await health.opened;
+    const client = connect(port, "127.0.0.1").on("error", () => undefined);
+    client.resume().end("GET /readyz HTTP/1.1\r\nHost: localhost\r\n\r\n".repeat(100));
+    await until("the end of the connection", () => client.closed);
+    expect(await get("/readyz")).toEqual([200, '{"ok":true,"message":"check 2"}']);
   });
 
   it("is reported while another program has it, and opened once that lets go", async () => {

@@ -1,4 +1,5 @@
 /** Each service answers its own health port, so that a probe depends on no other process. */
+import type { Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { HEALTH_PORTS, type ServiceName } from "@quorate/contracts";
@@ -40,7 +41,11 @@ const HOST = "127.0.0.1";
 const DELAY_MS = 500;
 const RETRY_MS = 2000;
 /** A client that leaks connections must not use up the file descriptors that the service needs for its work. */
-const CONNECTION_LIMIT = 512;
+const CONNECTION_LIMIT = 16;
+/** A port with further routes serves browsers, which keep several connections open. */
+const EXTENDED_CONNECTION_LIMIT = 512;
+/** However many scrapes arrive, the metrics are collected at most once in this time. */
+const METRICS_MAX_AGE_MS = 100;
 
 /** With a base of 0 the result is 0, which stands for any free port. */
 export function healthPortOf(service: ServiceName, healthBase: number): number {
@@ -88,17 +93,30 @@ export function serveHealth(context: HealthContext, options: HealthOptions): Hea
 async function healthServer(service: ServiceName, options: HealthOptions): Promise<FastifyInstance> {
   const { metrics, readiness, extend } = options;
   const server = await httpServer();
-  server.server.maxConnections = CONNECTION_LIMIT;
+  if (extend === undefined) limitClients(server.server);
+  else server.server.maxConnections = EXTENDED_CONNECTION_LIMIT;
+  let scrape = { atMs: -Infinity, text: "" };
   server.get("/livez", () => ({ ok: true, message: "the loop answers" }));
   server.get("/readyz", (_request, reply) => {
     const answer = readiness();
     return reply.code(answer.ok ? 200 : 503).send(answer);
   });
-  server.get("/metrics", (_request, reply) => reply.type(Metrics.contentType).send(metrics.text()));
+  server.get("/metrics", (_request, reply) => {
+    if (performance.now() - scrape.atMs > METRICS_MAX_AGE_MS)
+      scrape = { text: metrics.text(), atMs: performance.now() };
+    return reply.type(Metrics.contentType).send(scrape.text);
+  });
   server.get("/version", () => ({ service, version: QUORATE_VERSION, node: process.version }));
   extend?.(server);
   await pause();
   return server;
+}
+
+/** Pipelined requests are handled with no timer running between them, so a connection gets only one. */
+function limitClients(server: Server): void {
+  server.maxConnections = CONNECTION_LIMIT;
+  server.maxRequestsPerSocket = 1;
+  server.on("dropRequest", (_request, socket) => socket.destroy());
 }
 
 function problemOf(
