@@ -114,6 +114,9 @@ importers:
       '@preact/signals':
         specifier: ^2.11.4
         version: 2.11.4(preact@11.3.0)
+      '@quorate/contracts':
+        specifier: workspace:*
+        version: link:../contracts
       '@quorate/journal-file':
         specifier: workspace:*
         version: link:../journal-file

@@ -39,7 +39,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
     ...cores,
     ...["commander", "@bomb.sh/tab", "zod"],
   ],
-  "packages/console": [...own("journal-file", "queries"), "preact", "@preact/"],
+  "packages/console": [...own("contracts", "journal-file", "queries"), "preact", "@preact/"],
   "packages/console-server": [
     ...own("contracts", "journal-file", "queries", "runtime"),
     "fastify",

@@ -28,9 +28,14 @@ export class NamingOutput implements Output {
     this.#hosts = (await readHostNames(paths)).keeping(typed);
   }
 
-  /** Protects the names of VMs that Quorate does not manage yet, and so has not reported. */
-  keep(vmNames: readonly string[]): void {
-    this.#hosts = this.#hosts.keeping(vmNames);
+  /** For a command that reaches its cluster over ssh, where this computer may belong to another cluster or to none. */
+  useNames(hosts: HostNames): void {
+    this.#hosts = hosts;
+  }
+
+  /** Protects more of the user's texts, such as the names of VMs that Quorate does not manage yet. */
+  keep(userTexts: readonly string[]): void {
+    this.#hosts = this.#hosts.keeping(userTexts);
   }
 
   write(text: string): void {

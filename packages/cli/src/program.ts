@@ -1,4 +1,4 @@
-import { EXIT_CODES } from "@quorate/contracts";
+import { EXIT_CODES, HostNames, QuorateError } from "@quorate/contracts";
 import { Argument, type Command } from "commander";
 import { choiceOption } from "./argument-types.ts";
 import { showConsole } from "./commands/console/console.ts";
@@ -32,8 +32,22 @@ const LEGACY_NAMES: Record<string, string> = {
   "corosync-quorumtool": "quorum",
 };
 
-/** The commands whose text is about hosts. `status`, `top` and `check` name hosts from the data that they collect. */
-const NAMING_COMMANDS = /^(?:vm (?!dumpxml)|node (?:prio|drain|undrain|confirm-off)|plan|master|drill|links)/;
+/** The commands whose text is about this node's cluster. The others name hosts from the data that they collect. */
+const NAMING_COMMANDS = [
+  /^(?:vm (?!dumpxml)|node (?:prio|drain|undrain|confirm-off)|plan|master|drill|links)/,
+  /^(?:backup|restore|keys(?! make)|config (?:log|apply|restore))/,
+];
+
+function namesHosts(command: Command): boolean {
+  const { json, via, printConfig } = command.opts<{
+    json?: boolean;
+    via?: string[];
+    printConfig?: boolean;
+  }>();
+  // With --via the text is about another host's cluster, and a configuration is printed byte for byte.
+  if (json === true || via !== undefined || printConfig === true) return false;
+  return NAMING_COMMANDS.some((pattern) => pattern.test(commandName(command)));
+}
 
 /** Runs one command line and returns its exit code. Errors are printed with their remedy. */
 export async function runCommand(
@@ -61,10 +75,16 @@ function buildProgram(output: NamingOutput, args: readonly string[], end: (code:
   const setAction: SetAction = (command, run) => {
     command.action(async () => {
       const options: CommonOptions = command.opts();
-      const namesHosts = options.json !== true && NAMING_COMMANDS.test(commandName(command));
       const once = async () => {
-        if (namesHosts) await output.readNames(options, command.args);
-        return await run(options);
+        if (namesHosts(command)) await output.readNames(options, command.args);
+        try {
+          return await run(options);
+        } catch (error) {
+          // These diagnostics cite the user's file, in which a node id may belong to another name.
+          if (error instanceof QuorateError && error.code === "CONFIG_INVALID")
+            output.useNames(new HostNames([]));
+          throw error;
+        }
       };
       end(await show(output, options, once));
     });
@@ -138,8 +158,8 @@ function buildProgram(output: NamingOutput, args: readonly string[], end: (code:
   addInvitation(program, output, setAction);
   addWitness(program, output, setAction);
   addUpgrade(program, output, setAction);
-  addConfig(program, setAction);
-  addBackup(program, setAction);
+  addConfig(program, output, setAction);
+  addBackup(program, output, setAction);
   addNodes(program, output, setAction);
   addVms(program, output, setAction);
   addMastership(program, output, setAction);

@@ -295,7 +295,7 @@ describe("commands on a node whose membership and actuator are down", () => {
       { timeoutMs: 60_000 },
     );
     child.kill("SIGTERM");
-    expect(out).toMatch(/^\S+Z node 4 config\.armed: .+ \(operator_arm\)\n/);
+    expect(out).toMatch(/^[\d-]+ [\d:.]+ node 4 config\.armed: .+ \(operator_arm\)\n/);
   }, 90_000);
 
   it("exit with the documented codes and a remedy", async () => {

@@ -87,7 +87,7 @@ describe("quorate top", () => {
       expect.stringMatching(/^b +2 +moves to zürich$/),
       expect.stringMatching(/^a +2 +running$/),
     ]);
-    expect(lines.at(-1)).toBe("10:15:00 node 4  c waits.");
+    expect(lines.at(-1)).toBe("10:15:00 zürich  c waits.");
   });
 
   it("shows a VM of a host that is away as down only when that is known", () => {
@@ -134,6 +134,6 @@ describe("quorate top", () => {
       "joined; nothing is degraded.",
       "2 of 2 votes, 2 needed: no further host…",
     ]);
-    expect(lines.slice(-2)).toEqual(["10:15:00 node 4, 2  c waits.", "10:16:00 node 4  c waits."]);
+    expect(lines.slice(-2)).toEqual(["10:15:00 zürich and node 2  c waits.", "10:16:00 zürich  c waits."]);
   });
 });

@@ -1,3 +1,4 @@
+import type { HostNames } from "@quorate/contracts/host-names";
 import type { ActionPreview, Status } from "@quorate/queries";
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
@@ -6,6 +7,7 @@ import { type Choice, choicesFor, type Field } from "./choices.ts";
 import { Command, Dialog } from "./dialog.tsx";
 import { machines } from "./feed.ts";
 import { useLostFocus } from "./focus.ts";
+import { failureLine, hostNames } from "./hosts.ts";
 import { LoginForm } from "./login.tsx";
 import { Mark } from "./mark.tsx";
 import { runAction, runningAction } from "./running-action.ts";
@@ -27,7 +29,8 @@ export function ActDialog({ status }: { status: Status }) {
   const close = () => {
     if (at("do") !== "") go({ do: "" });
   };
-  const found = subject === "" ? null : choicesFor(subject, status, machines.value?.machines ?? []);
+  const found =
+    subject === "" ? null : choicesFor(subject, status, machines.value?.machines ?? [], hostNames.value);
   return (
     <Dialog title={found?.title ?? "That no longer exists."} isOpen={subject !== ""} onClose={close}>
       {found !== null && <Choices key={subject} title={found.title} choices={found.choices} />}
@@ -84,13 +87,17 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
   const { answer, failure } = useAnswer<ActionPreview>(
     isFilled || xml !== undefined ? `actions?${queryOf(previewRequest)}` : null,
   );
+  const hosts = hostNames.value.keeping([request["vm"] ?? ""]);
+  // The dialog calls the host by its name, so that name is what confirms it.
+  const isHostTyped = action["node"] !== undefined && answer?.typed === action["node"];
+  const confirmation = isHostTyped ? hosts.short(Number(action["node"])) : (answer?.typed ?? null);
   // The check cannot be left to the button: Enter in a field also submits the form, even for users who see no button.
   const canSubmit =
     session.value?.role === "operator" &&
     answer !== null &&
     isFilled &&
     !isTooLarge &&
-    (answer.typed === null || answer.typed === typed.value.trim());
+    (confirmation === null || confirmation === typed.value.trim());
   const form = useLostFocus<HTMLFormElement>(`${session.value?.by} ${runningAction.value === null}`);
   return (
     <form
@@ -117,16 +124,16 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
           definition may be.
         </p>
       )}
-      {failure !== null && <p>{`${failure.message} ${failure.hint}`}</p>}
-      {answer !== null && <Preview preview={answer} />}
+      {failure !== null && <p>{failureLine(failure, hosts)}</p>}
+      {answer !== null && <Preview preview={answer} hosts={hosts} />}
       {answer !== null && session.value?.role === "viewer" && (
         <p>{session.value.by} may only look, not change anything.</p>
       )}
       {answer !== null && session.value?.role === "operator" && (
         <>
-          {answer.typed !== null && (
+          {confirmation !== null && (
             <label>
-              Type <b>{answer.typed}</b> to confirm:{" "}
+              Type <b>{confirmation}</b> to confirm:{" "}
               <input
                 type="text"
                 autocomplete="off"
@@ -146,18 +153,19 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
   );
 }
 
-function Preview({ preview: { effects, obstacles, command } }: { preview: ActionPreview }) {
+function Preview({ preview, hosts }: { preview: ActionPreview; hosts: HostNames }) {
+  const { effects, obstacles, command } = preview;
   return (
     <>
       {effects.map((text) => (
-        <p key={text}>{text}</p>
+        <p key={text}>{hosts.inText(text)}</p>
       ))}
       {obstacles.map((text) => (
         <p key={text} class="obstacle">
-          <Mark tone="warn" label="Warning:" /> {text}
+          <Mark tone="warn" label="Warning:" /> {hosts.inText(text)}
         </p>
       ))}
-      <Command text={command} />
+      <Command text={hosts.inText(command)} />
     </>
   );
 }

@@ -5,6 +5,7 @@ import { Changes } from "./changes.tsx";
 import { Configuration } from "./configuration.tsx";
 import { ageMs, freshness, heardAt, lastStatus } from "./feed.ts";
 import { Headline, toneOf } from "./headline.tsx";
+import { hostNames } from "./hosts.ts";
 import { Links } from "./links.tsx";
 import { LoginForm } from "./login.tsx";
 import { at, linkTo } from "./route.ts";
@@ -80,7 +81,7 @@ export function App() {
 /** Shows whether the displayed data is up to date. */
 function FreshnessIndicator() {
   const since = heardAt.value === null ? undefined : clock(heardAt.value);
-  const node = lastStatus.value === null ? "" : ` from node ${lastStatus.value.node.id}`;
+  const node = lastStatus.value === null ? "" : ` from ${hostNames.value.of(lastStatus.value.node.id)}`;
   const text = {
     live: `live${node}`,
     old: `as it was ${seconds(ageMs.value ?? 0)} ago`,

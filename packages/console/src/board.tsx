@@ -1,6 +1,8 @@
+import type { HostNames } from "@quorate/contracts/host-names";
 import type { HostVersion, VmLine, NodeLine, Status } from "@quorate/queries";
 import { useAnswer } from "./api.ts";
 import { freshness, linesByHost, machines } from "./feed.ts";
+import { hostNames } from "./hosts.ts";
 import { Mark, type Tone } from "./mark.tsx";
 import { memo } from "./memo.ts";
 import { linkTo, whyBase, whyLink } from "./route.ts";
@@ -14,6 +16,7 @@ const POLL_INTERVAL_MS = 60_000;
 /** Shows each host as a column with its VMs, plus the VMs that have no host and those that cannot fail over. */
 export function Board({ status }: { status: Status }) {
   const base = whyBase();
+  const hosts = hostNames.value;
   const isKnown = freshness.value !== "unknown";
   // A VM that should run but has no host is listed as waiting instead.
   const unplaced = (linesByHost.value.get(null) ?? []).filter(({ wanted }) => wanted !== "running");
@@ -39,6 +42,7 @@ export function Board({ status }: { status: Status }) {
             isSmallCluster={status.nodes.length <= EAGER_PLAN_MAX_HOSTS}
             lines={linesByHost.value.get(node.id) ?? NONE}
             base={base}
+            hosts={hosts}
           />
         ))}
         {unplaced.length > 0 && (
@@ -46,7 +50,7 @@ export function Board({ status }: { status: Status }) {
             <h2>
               <Mark tone="off" label="" /> On no host
             </h2>
-            <VmItems lines={unplaced} here={null} isKnown={isKnown} base={base} />
+            <VmItems lines={unplaced} here={null} isKnown={isKnown} base={base} hosts={hosts} />
           </article>
         )}
       </div>
@@ -75,10 +79,11 @@ interface HostProps extends WhatIfProps {
   fencedBy: string;
   lines: readonly VmLine[];
   base: string;
+  hosts: HostNames;
 }
 
 const Host = memo(
-  ({ node, isKnown, problem, fence, version, fencedBy, lines, base, ...whatIf }: HostProps) => {
+  ({ node, isKnown, problem, fence, version, fencedBy, lines, base, hosts, ...whatIf }: HostProps) => {
     const role = node.letter === "M" ? "master" : node.prio === 0 ? "only votes" : "";
     const state = isKnown ? node.state : "unknown";
     return (
@@ -97,10 +102,10 @@ const Host = memo(
         {isKnown && node.drainedUntil !== null && (
           <p>In maintenance until {moment(Date.parse(node.drainedUntil))}: it gets no VMs.</p>
         )}
-        {isKnown && node.state !== "joined" && problem !== null && <p>{problem}</p>}
+        {isKnown && node.state !== "joined" && problem !== null && <p>{hosts.inText(problem)}</p>}
         {isKnown && fence !== null && <p>{fenceText(fence, lines)}</p>}
         {node.isMember && <Capacity node={node} lines={lines} />}
-        <VmItems lines={lines} here={node.id} isKnown={isKnown} base={base} />
+        <VmItems lines={lines} here={node.id} isKnown={isKnown} base={base} hosts={hosts} />
         {isKnown && node.isMember && <WhatIf node={node.id} {...whatIf} />}
         {isKnown && node.isMember && fencedBy !== "" && <p class="faint">Fenced by {fencedBy}</p>}
         <p class="links">
@@ -108,7 +113,7 @@ const Host = memo(
           <a
             class="button"
             href={linkTo({ do: `node:${node.id}` })}
-            aria-label={`Actions for node ${node.id}`}
+            aria-label={`Actions for ${hosts.of(node.id)}`}
           >
             Actions
           </a>
@@ -146,6 +151,7 @@ interface VmProps {
   /** Whether the page's data is recent enough to be shown. */
   isKnown: boolean;
   base: string;
+  hosts: HostNames;
 }
 
 const VmItems = memo(({ lines, ...props }: VmProps & { lines: readonly VmLine[] }) =>
@@ -158,19 +164,21 @@ const VmItems = memo(({ lines, ...props }: VmProps & { lines: readonly VmLine[] 
   ),
 );
 
-const VmItem = memo(({ line, here, isKnown, base }: VmProps & { line: VmLine }) => (
+const VmItem = memo(({ line, here, isKnown, base, hosts }: VmProps & { line: VmLine }) => (
   <li>
     <a class="machine" href={whyLink(base, `vm:${line.vm}`)}>
       <Mark tone={isKnown ? toneOfVm(line) : "unknown"} label={isKnown ? line.state : "unknown"} />
       <span class="name">{line.vm}</span>
-      <span class="faint">{isKnown ? noteOf(line, here) : "unknown"}</span>
+      <span class="faint">{isKnown ? noteOf(line, here, hosts) : "unknown"}</span>
     </a>
   </li>
 ));
 
-function noteOf(line: VmLine, here: number | null): string {
+function noteOf(line: VmLine, here: number | null, hosts: HostNames): string {
   if (line.movingTo !== null && line.state !== "unknown")
-    return line.movingTo === here ? `comes from node ${line.node ?? "?"}` : `moves to node ${line.movingTo}`;
+    return line.movingTo === here
+      ? `comes from ${line.node === null ? "an unknown host" : hosts.of(line.node)}`
+      : `moves to ${hosts.of(line.movingTo)}`;
   if (line.state !== "running") return line.state;
   return `${gib(line.memoryMib)} GiB`;
 }
@@ -184,7 +192,7 @@ function Waiting({ status }: { status: Status }) {
       {!masterKnown && (
         <p class="card">No master is known, so the VMs are shown as the nodes last reported them.</p>
       )}
-      <Reasons title="VMs that wait" tone="bad" lines={waiting} />
+      <Reasons title="VMs that wait" tone="bad" lines={waiting.map(named)} />
     </>
   );
 }
@@ -198,13 +206,17 @@ function NotCovered({ status }: { status: Status }) {
     <Reasons
       title="If their host fails"
       tone="warn"
-      lines={status.machines.notRelocatable.map(capitalized)}
+      lines={status.machines.notRelocatable.map(capitalized).map(named)}
     />
   );
 }
 
 function capitalized({ vm, why }: { vm: string; why: string }): { vm: string; why: string } {
   return { vm, why: why.slice(0, 1).toUpperCase() + why.slice(1) };
+}
+
+function named({ vm, why }: { vm: string; why: string }): { vm: string; why: string } {
+  return { vm, why: hostNames.value.inText(why) };
 }
 
 function Reasons({

@@ -1,7 +1,9 @@
+import type { HostNames } from "@quorate/contracts/host-names";
 import type { Drill, HandOver, Status } from "@quorate/queries";
 import { useAnswer } from "./api.ts";
 import { type Failover, failoversOf, type Step } from "./failovers.ts";
 import { decisions } from "./feed.ts";
+import { hostNames } from "./hosts.ts";
 import { Mark } from "./mark.tsx";
 import { memo } from "./memo.ts";
 import { moment } from "./format.ts";
@@ -13,10 +15,16 @@ const NONE: readonly Drill[] = [];
 /** Shows how long each step of the latest changes of master took, and the results of drills. */
 export function Changes({ status }: { status: Status }) {
   const drills = useAnswer<Drill[]>("drills", status.leader).answer ?? NONE;
-  return <Bars rows={decisions.value} drills={drills} />;
+  return <Bars rows={decisions.value} drills={drills} hosts={hostNames.value} />;
 }
 
-const Bars = memo(({ rows, drills }: { rows: typeof decisions.value; drills: readonly Drill[] }) => {
+interface BarsProps {
+  rows: typeof decisions.value;
+  drills: readonly Drill[];
+  hosts: HostNames;
+}
+
+const Bars = memo(({ rows, drills, hosts }: BarsProps) => {
   const failovers = failoversOf(rows).slice(0, SHOWN);
   const handOvers = drills
     .flatMap((drill) => drill.handOvers.map((handOver) => ({ ...handOver, at: drill.at })))
@@ -30,7 +38,7 @@ const Bars = memo(({ rows, drills }: { rows: typeof decisions.value; drills: rea
           <h2>How long the last failovers took</h2>
           {failovers.map((failover) => (
             <article key={failover.id}>
-              <h3>{titleOf(failover)}</h3>
+              <h3>{titleOf(failover, hosts)}</h3>
               <Steps steps={failover.steps} isChain={true} />
             </article>
           ))}
@@ -42,8 +50,10 @@ const Bars = memo(({ rows, drills }: { rows: typeof decisions.value; drills: rea
           {handOvers.map((handOver) => (
             <article key={`${handOver.at} ${handOver.from} ${handOver.to}`}>
               <h3>
-                {!handOver.isBack && <Mark tone="bad" label="Not served in time:" />} Node {handOver.from}{" "}
-                {handOver.isLoss === true ? "cut off, node" : "to node"} {handOver.to}
+                {!handOver.isBack && <Mark tone="bad" label="Not served in time:" />}{" "}
+                {hosts.inText(
+                  `Node ${handOver.from} ${handOver.isLoss === true ? "cut off," : "to"} node ${handOver.to}`,
+                )}
                 <span class="faint"> {moment(Date.parse(handOver.at))}</span>
               </h3>
               <Steps steps={stepsOf(handOver)} isChain={false} />
@@ -55,13 +65,13 @@ const Bars = memo(({ rows, drills }: { rows: typeof decisions.value; drills: rea
   );
 });
 
-function titleOf({ from, to, isLoss, atMs }: Failover) {
+function titleOf({ from, to, isLoss, atMs }: Failover, hosts: HostNames) {
   const what = isLoss
     ? `Node ${from ?? "?"} fell silent, node ${to} took over`
     : `Node ${from ?? "?"} handed over to node ${to}`;
   return (
     <>
-      {what}
+      {hosts.inText(what)}
       <span class="faint"> {moment(atMs)}</span>
     </>
   );

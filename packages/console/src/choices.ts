@@ -1,4 +1,5 @@
 /** The actions on offer for a host, a VM or the cluster, and the input that each one needs. */
+import type { HostNames } from "@quorate/contracts/host-names";
 import type { VmLine, Status } from "@quorate/queries";
 
 export interface Field {
@@ -48,6 +49,7 @@ export function choicesFor(
   subject: string,
   status: Status,
   lines: readonly VmLine[],
+  hosts: HostNames,
 ): { title: string; choices: readonly Choice[] } | null {
   const [kind = "", name = ""] = subject.split(/:(.*)/s);
   if (kind === "cluster") return { title: "Automatic failover", choices: forCluster(status) };
@@ -62,10 +64,10 @@ export function choicesFor(
   }
   if (kind === "node") {
     const choices = forNode(name, status);
-    return choices === null ? null : { title: `Node ${name}`, choices };
+    return choices === null ? null : { title: hosts.inText(`Node ${name}`), choices };
   }
   const line = lines.find(({ vm }) => vm === name);
-  return kind !== "vm" || line === undefined ? null : { title: line.vm, choices: forVm(line, status) };
+  return kind !== "vm" || line === undefined ? null : { title: line.vm, choices: forVm(line, status, hosts) };
 }
 
 function forCluster(status: Status): Choice[] {
@@ -107,11 +109,11 @@ function forNode(id: string, status: Status): Choice[] | null {
   ];
 }
 
-function forVm(line: VmLine, status: Status): Choice[] {
+function forVm(line: VmLine, status: Status, hosts: HostNames): Choice[] {
   const { vm, node, prio, wanted } = line;
   const targets = status.nodes
     .filter((each) => each.isMember && each.id !== node && each.prio > 0)
-    .map(({ id, name }) => ({ value: String(id), text: name ?? `node ${id}` }));
+    .map(({ id }) => ({ value: String(id), text: hosts.of(id) }));
   const target: Field = { name: "node", label: "To", form: targets, first: targets[0]?.value ?? "" };
   const how: Field = { name: "move", label: "Moved", form: MOVES, first: line.move ?? "live" };
   const runs = wanted === "running";

@@ -1,13 +1,15 @@
 import type { Status, VersionLine } from "@quorate/queries";
 import { queryOf, useAnswer } from "./api.ts";
 import { differenceOf } from "./difference.ts";
+import { failureLine, hostNames } from "./hosts.ts";
 import { at, linkTo } from "./route.ts";
 import { moment } from "./format.ts";
 
 /** Shows this node's config revisions, which nodes have each one, and what each one changed. */
 export function Configuration({ status }: { status: Status }) {
   const { answer, failure } = useAnswer<VersionLine[]>("config/log", status.configuration.digest);
-  if (failure !== null) return <section class="card">{`${failure.message} ${failure.hint}`}</section>;
+  const hosts = hostNames.value;
+  if (failure !== null) return <section class="card">{failureLine(failure, hosts)}</section>;
   if (answer === null) return <section class="card">Asking this node …</section>;
   const wanted = answer.findIndex(({ ref }) => ref.digest === at("version"));
   const shown = Math.max(0, wanted);
@@ -19,10 +21,10 @@ export function Configuration({ status }: { status: Status }) {
           <li key={ref.digest + ref.term}>
             <a href={linkTo({ version: ref.digest })} aria-current={index === shown ? "true" : undefined}>
               <b>version {ref.version}</b>
-              <span>{reason.message}</span>
+              <span>{hosts.inText(reason.message)}</span>
               <span class="faint">
                 {moment(Date.parse(storedAt))}
-                {from === null ? "" : `, by node ${from}`}
+                {from === null ? "" : `, by ${hosts.of(from)}`}
                 {doubt === null ? "" : `, ${doubt}`}
                 {holdersText(status, ref.digest)}
               </span>
@@ -50,7 +52,9 @@ function holdersText(status: Status, digest: string): string {
   ];
   if (holders.length === 0) return "";
   const isAll = holders.length === status.nodes.length;
-  return isAll ? "; all nodes have it" : `; node ${holders.toSorted((a, b) => a - b).join(", ")} has it`;
+  if (isAll) return "; all nodes have it";
+  const who = hostNames.value.several(holders.toSorted((a, b) => a - b));
+  return `; ${who} ${holders.length === 1 ? "has" : "have"} it`;
 }
 
 function Difference({ now, before }: { now: VersionLine | undefined; before: VersionLine | undefined }) {

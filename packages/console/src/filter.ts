@@ -1,4 +1,5 @@
 /** Filters the decisions that the timeline shows. */
+import type { HostNames } from "@quorate/contracts/host-names";
 import type { JournalRow } from "@quorate/journal-file";
 
 export const KINDS = [
@@ -19,12 +20,16 @@ export interface TimelineFilter {
   weight: string;
 }
 
-export function isWanted(row: JournalRow, { search, isVm, host, kind, weight }: TimelineFilter): boolean {
+export function isWanted(
+  row: JournalRow,
+  { search, isVm, host, kind, weight }: TimelineFilter,
+  hosts: HostNames,
+): boolean {
   return (
     (host === "" || String(row.node) === host) &&
     (weight === "" || row.weight === weight) &&
     (kind === "" || kindOf(row) === kind) &&
-    (search === "" || (isVm ? isAbout(row, search) : has(row, search.toLowerCase())))
+    (search === "" || (isVm ? isAbout(row, search) : has(row, search.toLowerCase(), hosts)))
   );
 }
 
@@ -38,6 +43,7 @@ function isAbout({ facts, message }: JournalRow, vm: string): boolean {
   return facts["vm"] === vm || ` ${message} `.includes(vm.includes(" ") ? ` '${vm}' ` : ` ${vm} `);
 }
 
-function has({ message, code, service }: JournalRow, text: string): boolean {
-  return `${message} ${code} ${service}`.toLowerCase().includes(text);
+/** The message is searched as it is shown, with host names, and as it is stored, with node ids. */
+function has({ message, code, service }: JournalRow, text: string, hosts: HostNames): boolean {
+  return `${hosts.inText(message)} ${message} ${code} ${service}`.toLowerCase().includes(text);
 }

@@ -1,6 +1,7 @@
 import type { Status, Tolerance as Answer } from "@quorate/queries";
 import { useAnswer } from "./api.ts";
 import { freshness, heardAt } from "./feed.ts";
+import { hostNames } from "./hosts.ts";
 import { Mark, type Tone } from "./mark.tsx";
 import { linkTo } from "./route.ts";
 import { EAGER_PLAN_MAX_HOSTS } from "./what-if.tsx";
@@ -71,7 +72,7 @@ function Votes({ status }: { status: Status }) {
         {nodes.flatMap(({ id, votes: count, isMember }) =>
           Array.from({ length: count }, (_, index) => (
             <i key={`${id} ${index}`} class={isMember ? "there" : ""}>
-              {id}
+              {hostNames.value.short(id)}
             </i>
           )),
         )}
@@ -96,7 +97,7 @@ function Tolerance({ status: { machines, quorate, leader, nodes } }: { status: S
   const { answer } = useAnswer<Answer>(isAsked ? "tolerance" : null, when, POLL_INTERVAL_MS);
   // `Votes` already says that the quorum tolerates no failure.
   const isShownAbove = answer?.hosts === 0 && answer.end === "votes";
-  return answer === null || isShownAbove ? null : <p>{answer.sentence}</p>;
+  return answer === null || isShownAbove ? null : <p>{hostNames.value.inText(answer.sentence)}</p>;
 }
 
 /** A countdown that appears on every page while automatic failover is off. */

@@ -1,6 +1,7 @@
-import type { Direction, Links as AllLinks, NodeLine, Status } from "@quorate/queries";
+import type { Direction, Links as AllLinks, Status } from "@quorate/queries";
 import { useAnswer } from "./api.ts";
 import { freshness } from "./feed.ts";
+import { failureLine, hostNames } from "./hosts.ts";
 import { Mark, type Tone } from "./mark.tsx";
 import { seconds } from "./format.ts";
 
@@ -12,6 +13,7 @@ const SLIGHT_PERCENT = 0.5;
 export function Links({ status }: { status: Status }) {
   const { answer, failure } = useAnswer<AllLinks>("links", null, POLL_INTERVAL_MS);
   const { nodes } = status;
+  const hosts = hostNames.value;
   return (
     <section class="card" aria-label="Links between the hosts">
       <h2>Links between the hosts</h2>
@@ -19,7 +21,7 @@ export function Links({ status }: { status: Status }) {
         Rows send, columns receive. If only one direction fails, check the cable, the switch or the firewall
         between the two.
       </p>
-      {failure !== null && <p>{`${failure.message} ${failure.hint}`}</p>}
+      {failure !== null && <p>{failureLine(failure, hosts)}</p>}
       {answer !== null && freshness.value !== "unknown" && (
         <div class="scroll" tabIndex={0} role="region" aria-label="Matrix">
           <table class="matrix">
@@ -28,7 +30,7 @@ export function Links({ status }: { status: Status }) {
                 <th scope="col">from ↓ to →</th>
                 {nodes.map((to) => (
                   <th key={to.id} scope="col">
-                    {nameOf(to)}
+                    {hosts.of(to.id)}
                   </th>
                 ))}
               </tr>
@@ -36,7 +38,7 @@ export function Links({ status }: { status: Status }) {
             <tbody>
               {nodes.map((from) => (
                 <tr key={from.id}>
-                  <th scope="row">{nameOf(from)}</th>
+                  <th scope="row">{hosts.of(from.id)}</th>
                   {nodes.map((to) => (
                     <td key={to.id}>
                       <Cell
@@ -53,17 +55,13 @@ export function Links({ status }: { status: Status }) {
         </div>
       )}
       {answer?.silent.map(({ node, problem }) => (
-        <p key={node}>{`Node ${node} does not report its links: ${problem}`}</p>
+        <p key={node}>{hosts.inText(`Node ${node} does not report its links: ${problem}`)}</p>
       ))}
       <footer>
         <code>quorate links</code>
       </footer>
     </section>
   );
-}
-
-function nameOf({ id, name }: NodeLine): string {
-  return name ?? `node ${id}`;
 }
 
 function Cell({ direction }: { direction: Direction | undefined }) {

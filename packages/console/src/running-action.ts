@@ -2,6 +2,7 @@
 import { effect, signal } from "@preact/signals";
 import { type Failure, failureOf } from "./api.ts";
 import { lastStatus } from "./feed.ts";
+import { hostNames } from "./hosts.ts";
 import { session } from "./session.ts";
 
 export interface RunningAction {
@@ -57,5 +58,5 @@ export async function runAction(action: Record<string, string>): Promise<void> {
 }
 
 function failureText({ message, hint }: Failure): string {
-  return `${message}\n${hint}\n`;
+  return hostNames.value.inText(`${message}\n${hint}\n`);
 }

@@ -1,9 +1,11 @@
+import type { HostNames } from "@quorate/contracts/host-names";
 import type { Status } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import { decisions, machines } from "./feed.ts";
 import { isWanted, KINDS } from "./filter.ts";
+import { hostNames, messageOf } from "./hosts.ts";
 import { memo } from "./memo.ts";
 import { at, go, whyBase, whyLink } from "./route.ts";
 import { rowName } from "./why.tsx";
@@ -18,10 +20,11 @@ export function Timeline({ status }: { status: Status }) {
   const [search, host, kind, weight] = [at("search"), at("host"), at("kind"), at("weight")];
   const isVm = search !== "" && machines.value?.machines.some(({ vm }) => vm === search) === true;
   const all = decisions.value;
+  const hosts = hostNames.value;
   const groups = useMemo(() => {
     const filter = { search, isVm, host, kind, weight };
-    return grouped(all.filter((row) => isWanted(row, filter)));
-  }, [all, search, isVm, host, kind, weight]);
+    return grouped(all.filter((row) => isWanted(row, filter, hosts)));
+  }, [all, search, isVm, host, kind, weight, hosts]);
   const base = whyBase();
   const shown = useSignal(SHOWN);
   let lastDay = "";
@@ -43,9 +46,9 @@ export function Timeline({ status }: { status: Status }) {
           onChange={(event) => go({ host: event.currentTarget.value }, "replace")}
         >
           <option value="">all hosts</option>
-          {status.nodes.map(({ id, name }) => (
+          {status.nodes.map(({ id }) => (
             <option key={id} value={id}>
-              {name ?? `node ${id}`}
+              {hosts.of(id)}
             </option>
           ))}
         </select>
@@ -81,7 +84,7 @@ export function Timeline({ status }: { status: Status }) {
                 {today}
               </li>
             ) : null,
-            <Row key={rowName(row)} row={row} nodes={nodes.join(", ")} base={base} />,
+            <Row key={rowName(row)} row={row} who={hosts.several(nodes)} base={base} hosts={hosts} />,
           ];
         })}
       </ol>
@@ -122,14 +125,21 @@ function grouped(rows: readonly JournalRow[]): Group[] {
   return groups;
 }
 
-const Row = memo(({ row, nodes, base }: { row: JournalRow; nodes: string; base: string }) => {
+interface RowProps {
+  row: JournalRow;
+  who: string;
+  base: string;
+  hosts: HostNames;
+}
+
+const Row = memo(({ row, who, base, hosts }: RowProps) => {
   const time = new Date(row.wallMs).toISOString();
   return (
     <li class={row.weight}>
       <a href={whyLink(base, time, rowName(row))}>
         <time dateTime={time}>{clock(row.wallMs)}</time>
-        <span class="who">node {nodes}</span>
-        <span class="what">{row.message}</span>
+        <span class="who">{who}</span>
+        <span class="what">{messageOf(row, hosts)}</span>
       </a>
     </li>
   );

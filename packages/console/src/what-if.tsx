@@ -2,6 +2,7 @@ import type { Loss, VmPlan } from "@quorate/queries";
 import { useSignal } from "@preact/signals";
 import { queryOf, useAnswer } from "./api.ts";
 import { machines } from "./feed.ts";
+import { hostNames } from "./hosts.ts";
 import { Mark, type Tone } from "./mark.tsx";
 import { plural } from "./format.ts";
 
@@ -33,11 +34,12 @@ export function WhatIf({
   const path = isAsked ? `plan?${queryOf({ if: `node ${node} down` })}` : null;
   const { answer, failure } = useAnswer<VmPlan>(path, machines.value);
   if (loss === null || !hasMaster) return null;
+  const hosts = hostNames.value;
   const { quorate, votesLeft, nextMaster } = loss;
   const tone: Tone =
     !quorate || nextMaster === null ? "bad" : (answer?.left.length ?? 0) > 0 ? "warn" : "good";
   const leads =
-    nextMaster === null ? "no other node could become master" : `node ${nextMaster} becomes master`;
+    nextMaster === null ? "no other node could become master" : `${hosts.of(nextMaster)} becomes master`;
   return (
     <details
       class="what-if"
@@ -56,7 +58,7 @@ export function WhatIf({
           ? `Quorum holds with ${votesLeft} of ${total} votes; ${leads}.`
           : `Quorum is lost: ${votesLeft} of ${total} votes are left, ${needed} are needed.`}
       </p>
-      {failure !== null && <p>{failure.message}</p>}
+      {failure !== null && <p>{hosts.inText(failure.message)}</p>}
       {answer !== null && <Moves plan={answer} />}
       <code>quorate plan --if "node {node} down"</code>
     </details>
@@ -76,6 +78,7 @@ function inShort(plan: VmPlan | null): string {
 }
 
 function Moves({ plan: { placed, left, elsewhere, unreachable, orderedWithinMs } }: { plan: VmPlan }) {
+  const hosts = hostNames.value;
   return (
     <>
       {placed.length > 0 && (
@@ -84,21 +87,21 @@ function Moves({ plan: { placed, left, elsewhere, unreachable, orderedWithinMs }
       <ul>
         {placed.map(({ vm, to }) => (
           <li key={vm}>
-            <b>{vm}</b> → node {to}
+            <b>{vm}</b> → {hosts.of(to)}
             {elsewhere
               .filter((each) => each.vm === vm)
               .flatMap(({ notes }) => notes)
-              .map((note) => `; ${note}`)}
+              .map((note) => `; ${hosts.inText(note)}`)}
           </li>
         ))}
         {left.map(({ vm, reason }) => (
           <li key={vm}>
-            <b>{vm}</b> stays down: {reason.message}
+            <b>{vm}</b> stays down: {hosts.inText(reason.message)}
           </li>
         ))}
         {unreachable.map(({ node, storage }) => (
           <li key={`${node} ${storage}`}>
-            Storage {storage} does not answer node {node}, so VMs that need it are not started there.
+            Storage {storage} does not answer {hosts.of(node)}, so VMs that need it are not started there.
           </li>
         ))}
       </ul>

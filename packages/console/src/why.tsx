@@ -1,8 +1,10 @@
+import type { HostNames } from "@quorate/contracts/host-names";
 import type { WhyJson } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 import { queryOf, useAnswer } from "./api.ts";
 import { Command, Dialog } from "./dialog.tsx";
 import { decisions } from "./feed.ts";
+import { hostNames, messageOf } from "./hosts.ts";
 import { at, go, linkTo } from "./route.ts";
 import { clock } from "./format.ts";
 
@@ -23,12 +25,13 @@ export function WhyDialog() {
   };
   const [kind = "", name = ""] = about.split(/:(.*)/s);
   const isSubject = kind === "vm" || kind === "node";
-  const title = failure?.message ?? answer?.sentence ?? "Reading the journals …";
+  const hosts = hostNames.value.keeping(kind === "vm" ? [name] : []);
+  const title = hosts.inText(failure?.message ?? answer?.sentence ?? "Reading the journals …");
   return (
     <Dialog title={title} isOpen={isOpen} onClose={close}>
       {row !== undefined && <Decision row={row} />}
-      {failure !== null && <p>{failure.hint}</p>}
-      {answer !== null && <Answer answer={answer} />}
+      {failure !== null && <p>{hosts.inText(failure.hint)}</p>}
+      {answer !== null && <Answer answer={answer} hosts={hosts} />}
       {isSubject && (
         <p class="choices">
           <a class="button" href={linkTo({ why: "", row: "", do: about })}>
@@ -57,41 +60,47 @@ export function rowName({ run, seq }: JournalRow): string {
 /** Shows the decision that the user clicked on. The incident around it is shown below. */
 function Decision({ row }: { row: JournalRow }) {
   const { causeId, facts } = row;
+  const hosts = hostNames.value;
   const cause = causeId === null ? undefined : decisions.value.find(({ eventId }) => eventId === causeId);
   const known = Object.entries(facts).filter(([, value]) => value !== null);
   return (
     <section class="decision">
       <p>
-        <time>{clock(row.wallMs)}</time> node {row.node}, {row.service}
+        <time>{clock(row.wallMs)}</time> {hosts.of(row.node)}, {row.service}
       </p>
       <p>
-        <b>{row.message}</b>
+        <b>{messageOf(row, hosts)}</b>
       </p>
-      {cause !== undefined && <p>Caused by: {cause.message}</p>}
+      {cause !== undefined && <p>Caused by: {messageOf(cause, hosts)}</p>}
       {known.length > 0 && (
-        <p class="faint">{known.map(([name, value]) => `${name} ${String(value)}`).join(", ")}</p>
+        <details>
+          <summary>Recorded facts</summary>
+          <p class="faint">{known.map(([name, value]) => `${name} ${String(value)}`).join(", ")}</p>
+        </details>
       )}
     </section>
   );
 }
 
-function Answer({ answer }: { answer: WhyJson }) {
+function Answer({ answer, hosts }: { answer: WhyJson; hosts: HostNames }) {
   const { others, advice, rule, otherwise, before, decision, after, since, notes } = answer;
   return (
     <>
       {others.map(({ node, sentence: account, problem }) => (
         <p key={node}>
-          {problem === null
-            ? `Node ${node} itself reports: ${account ?? "nothing special at that time."}`
-            : `Node ${node} may know more, but does not answer now: ${problem}`}
+          {hosts.inText(
+            problem === null
+              ? `Node ${node} itself reports: ${account ?? "nothing special at that time."}`
+              : `Node ${node} may know more, but does not answer now: ${problem}`,
+          )}
         </p>
       ))}
-      {advice !== null && <p class="advice">{advice}</p>}
-      {since !== "" && <p>{since}</p>}
+      {advice !== null && <p class="advice">{hosts.inText(advice)}</p>}
+      {since !== "" && <p>{hosts.inText(since)}</p>}
       <ol class="chain">
         {[...before, decision, ...after].map((row, index, all) => (
           <li key={rowName(row)} class={row === decision ? "it" : ""}>
-            <time>{timeIn(row, index === 0 ? undefined : all[0])}</time> <span>{row.message}</span>
+            <time>{timeIn(row, index === 0 ? undefined : all[0])}</time> <span>{messageOf(row, hosts)}</span>
           </li>
         ))}
       </ol>
@@ -99,7 +108,7 @@ function Answer({ answer }: { answer: WhyJson }) {
       {otherwise !== null && <p class="faint">Otherwise: {otherwise}</p>}
       {notes.map((note) => (
         <p key={note} class="faint">
-          {note}
+          {hosts.inText(note)}
         </p>
       ))}
     </>

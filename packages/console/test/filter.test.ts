@@ -1,3 +1,4 @@
+import { HostNames } from "@quorate/contracts/host-names";
 import type { JournalRow } from "@quorate/journal-file";
 import { decisionOf } from "@quorate/journal-file/test/decision";
 import { expect, it } from "vitest";
@@ -20,12 +21,15 @@ it.each<[string, Partial<TimelineFilter>, number[]]>([
   ["nothing left out", {}, [0, 1, 2, 3, 4]],
   ["a VM by its name, not those whose names begin alike", { search: "vm1", isVm: true }, [0, 4]],
   ["words, whatever their case", { search: "GATE" }, [2]],
+  ["a host's name, where the stored message has its id", { search: "Oslo is" }, [3]],
   ["a host", { host: "4" }, [2, 3]],
   ["VMs", { kind: "vms" }, [0, 1]],
   ["the address, without the VMs of the same process", { kind: "failover-actuator" }, [2]],
   ["what no other kind has", { kind: "others" }, [4]],
   ["all of it at once", { host: "2", kind: "vms", weight: "important" }, [1]],
 ])("finds %s", (_what, filter, found) => {
-  const wanted = rows.filter((row) => isWanted(row, { ...ALL, ...filter }));
+  const wanted = rows.filter((row) =>
+    isWanted(row, { ...ALL, ...filter }, new HostNames([{ id: 4, name: "oslo" }])),
+  );
   expect(wanted.map(({ id }) => id)).toEqual(found);
 });

@@ -1,9 +1,10 @@
 import type { Command } from "commander";
 import { backUp } from "../commands/backup/backup.ts";
 import { restoreBackup } from "../commands/backup/restore.ts";
+import type { NamingOutput } from "../naming-output.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 
-export function addBackup(program: Command, setAction: SetAction): void {
+export function addBackup(program: Command, output: NamingOutput, setAction: SetAction): void {
   const backup = withNodeOptions(program.command("backup"), "act")
     .summary("save the configuration and the VMs' definitions")
     .description("save the configuration and the VMs' definitions and policies to a file, which is a secret")
@@ -19,5 +20,5 @@ export function addBackup(program: Command, setAction: SetAction): void {
     .option("--node <node>", "the host for VMs with local disks whose own host is not in the cluster")
     .option("--force", "restore VMs although a host, which may still run them, is not a member")
     .option("--print-config", "print the saved configuration, and change nothing");
-  setAction(restore, (options) => restoreBackup(options, restore.args[0] ?? "", restore.opts()));
+  setAction(restore, (options) => restoreBackup(options, restore.args[0] ?? "", restore.opts(), output));
 }

@@ -3,9 +3,10 @@ import { wholeNumber } from "../argument-types.ts";
 import { applyFile } from "../commands/config/change.ts";
 import { checkFile, showConfiguration, showHistory } from "../commands/config/show.ts";
 import { restoreVersion } from "../commands/config/restore-version.ts";
+import type { NamingOutput } from "../naming-output.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 
-export function addConfig(program: Command, setAction: SetAction): void {
+export function addConfig(program: Command, output: NamingOutput, setAction: SetAction): void {
   const config = program.command("config").description("show and change the configuration");
   const check = config
     .command("check")
@@ -26,7 +27,7 @@ export function addConfig(program: Command, setAction: SetAction): void {
   const apply = withNodeOptions(config.command("apply"), "act")
     .description("put a file in force, on all nodes")
     .argument("<file>");
-  setAction(apply, (options) => applyFile(options, apply.args[0] ?? ""));
+  setAction(apply, (options) => applyFile(options, apply.args[0] ?? "", output));
   const restore = withNodeOptions(config.command("restore"), "act")
     .description("put an earlier version in force again")
     .argument("<version>", "its number or the start of its digest, from `quorate config log`");

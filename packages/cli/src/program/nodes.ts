@@ -6,12 +6,12 @@ import { changePrio } from "../commands/config/change.ts";
 import { confirmOff } from "../commands/node/confirm-off.ts";
 import { drain, undrain } from "../commands/node/drain.ts";
 import { changeNodes } from "../commands/node/add-remove.ts";
-import type { Output } from "../output.ts";
+import type { NamingOutput } from "../naming-output.ts";
 import { terminalPrompt } from "../prompt.ts";
 import { addOwnNode } from "./local-node.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 
-export function addNodes(program: Command, output: Output, setAction: SetAction): void {
+export function addNodes(program: Command, output: NamingOutput, setAction: SetAction): void {
   const node = program.command("node").description("manage the nodes of the cluster");
   const prio = withNodeOptions(node.command("prio"), "act")
     .summary("set a node's priority for the master role")
@@ -51,7 +51,7 @@ export function addNodes(program: Command, output: Output, setAction: SetAction)
 }
 
 /** Adds the commands that add, remove and replace hosts over ssh. */
-function addChanges(node: Command, output: Output, setAction: SetAction): void {
+function addChanges(node: Command, output: NamingOutput, setAction: SetAction): void {
   const changing = (command: Command) =>
     command
       .option("--via <host...>", "hosts of the cluster, if this computer is not one", collectList)

@@ -40,6 +40,7 @@ describe("the commands, on a node that does not run", () => {
     expect((await runProgram("why", "--verbose", ...where)).out).toMatch(
       /\nRule .*\n(?:.*\n)*Otherwise .*\n/,
     );
+    expect(result.out).not.toMatch(/\b[a-z]+(?:Us|Ms)\b/);
     expect(result.out).toMatch(/\nNote: .*journal/);
     const json = JSON.parse((await runProgram("why", "term:2", "--json", ...where)).out) as {
       cause: { kind: string };
@@ -49,6 +50,16 @@ describe("the commands, on a node that does not run", () => {
     expect([unknown.code, unknown.errors]).toEqual([105, expect.stringContaining("term 99")]);
     expect((await runProgram("why", "25:99", ...where)).code).toBe(64);
     expect((await runProgram("why", "node:99", ...where)).code).toBe(105);
+  });
+
+  it("log gives a process's times in local time, and with --raw as they are stored", async () => {
+    const time = new Date(2026, 10, 22, 10).toISOString();
+    mkdirSync(join(directory, "log"), { recursive: true });
+    const entry = JSON.stringify({ time, level: "info", message: "one" });
+    writeFileSync(join(directory, "log", "membership.log"), `${entry}\n`);
+    const log = async (argument: string) => (await runProgram("log", argument, ...where)).out;
+    expect(await log("membership")).toBe("2026-11-22 10:00:00.000 membership info: one\n");
+    expect(await log("--raw")).toBe(`${time} membership info: one\n`);
   });
 
   it("log lists the journal, with filters", async () => {

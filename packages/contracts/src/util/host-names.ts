@@ -69,6 +69,12 @@ export class HostNames {
     return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
   }
 
+  /** Like `list`, but shorter where no host has a name: "nodes 1, 2, 3". */
+  several(ids: readonly number[]): string {
+    const isNameless = ids.length > 1 && !ids.some((id) => this.#names.has(id));
+    return isNameless ? `nodes ${ids.join(", ")}` : this.list(ids);
+  }
+
   /** Replaces "node 4", "nodes 1, 2" and the node id in a `quorate` command by names. Pad columns afterwards. */
   inText(text: string): string {
     if (this.#names.size === 0) return text;

@@ -6,7 +6,7 @@
  * No host is touched while an already upgraded host is unhealthy. Before the first one is touched, every host saves its
  * installed package, so that a rollback needs nothing from outside.
  */
-import type { NodeId } from "@quorate/contracts";
+import { HostNames, type NodeId } from "@quorate/contracts";
 import { chooseActor } from "./actor.ts";
 import type { HostFacts } from "./inspect/facts.ts";
 import type { Member } from "./members.ts";
@@ -244,7 +244,8 @@ function hostsOf(upgradeHosts: readonly UpgradeHost[]): Hosts {
 
 function findUnreachable({ node, host, facts, problem }: Member): Finding[] {
   if (facts !== null) return [];
-  const what = `(node ${node.id}) cannot be reached: ${problem}`;
+  const hosts = new HostNames([node]);
+  const what = `${node.name === host ? "" : `(${hosts.of(node.id)}) `}cannot be reached: ${problem}`;
   const remedy = `Bring it back, or go on without it: --without ${node.id}. Run this command again later to upgrade that host.`;
   return [{ code: "HOST_UNREACHABLE", host, what, remedy, isFatal: true }];
 }

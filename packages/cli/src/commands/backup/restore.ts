@@ -4,6 +4,7 @@ import {
   failureJson,
   findNode,
   fetchVmKnowledge,
+  localTime,
   vmLines,
   parseConfiguration,
   type NodeDirs,
@@ -18,6 +19,7 @@ import {
 import { withMissingSettings } from "@quorate/corosync-conf";
 import { type Bus, issuer } from "@quorate/runtime";
 import { readBackup, type SavedVm } from "./backup-file.ts";
+import type { NamingOutput } from "../../naming-output.ts";
 import { failureText, type CommandResult } from "../../output.ts";
 import { propose, withBus } from "../config/change.ts";
 import { notesText } from "../vm/definition-notes.ts";
@@ -39,10 +41,12 @@ export async function restoreBackup(
   paths: NodeDirs,
   file: string,
   options: RestoreOptions,
+  output: NamingOutput,
 ): Promise<CommandResult> {
   const backup = readBackup(file);
   const { configuration } = backup;
   if (options.printConfig === true) return { json: { configuration }, text: configuration };
+  output.keep(namesOf(backup.vms));
   const saved = parseConfiguration(configuration, `the configuration in ${file}`);
   return withBus(paths, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
@@ -75,6 +79,7 @@ export async function restoreBackup(
     const refused: { vm: string; error: QuorateError }[] = [];
     const missing = backup.vms.filter(({ vm }) => !managed.has(vm));
     const unmanaged = await askForUnmanaged(bus, missing.length === 0 ? [] : hosts);
+    output.keep(unmanaged.domains.map(({ name }) => name));
     const absent = config.nodes.map(({ id }) => id).filter((id) => !hosts.includes(id));
     for (const each of missing) {
       try {
@@ -94,7 +99,7 @@ export async function restoreBackup(
     const untried = backup.vms.length - present.length - restored.length - refused.length;
     const unasked = restored.length === 0 ? [] : [...absent, ...unmanaged.unasked];
     const lines = [
-      `Backup of ${backup.cluster} from ${backup.madeAt}.`,
+      `Backup of ${backup.cluster} from ${localTime(backup.madeAt)}.`,
       added.length === 0
         ? "Nothing was added to the configuration."
         : `Added to the configuration: ${added.join(", ")}.`,

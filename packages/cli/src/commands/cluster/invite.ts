@@ -2,6 +2,7 @@
 import { findNode, takeSnapshot } from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
 import { createInvitation } from "@quorate/provision";
+import { NamingOutput } from "../../naming-output.ts";
 import { failureText, type Output, type CommandResult } from "../../output.ts";
 import type { SessionOptions } from "../../ssh-session.ts";
 import { changeNodes } from "../node/add-remove.ts";
@@ -32,7 +33,7 @@ export async function invite(options: InviteOptions, output: Output): Promise<Co
     },
   };
   try {
-    const result = await changeNodes({ join: host.name, leave: null }, options, both, host);
+    const result = await changeNodes({ join: host.name, leave: null }, options, new NamingOutput(both), host);
     await host.end(result.text, true);
     return result;
   } catch (error) {

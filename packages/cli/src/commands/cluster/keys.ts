@@ -4,6 +4,7 @@ import { findNode, parseConfiguration, type NodeDirs } from "@quorate/queries";
 import {
   type ClusterConfig,
   COMMON_KEY,
+  HostNames,
   type NodeConfig,
   type NodeId,
   QuorateError,
@@ -89,9 +90,10 @@ export async function showKeys(options: KeysOptions, output: Output): Promise<Co
       answers: host !== undefined,
     };
   });
+  const hosts = new HostNames(config.nodes);
   const rows = lines.map(({ host, node, key, before, since, certificateUntil, answers }) => [
     host,
-    String(node),
+    hosts.short(node),
     shortName(key),
     answers ? (since?.slice(0, 10) ?? "") : "no answer",
     certificateUntil?.slice(0, 10) ?? "",
@@ -168,12 +170,13 @@ function refuseSilent(silent: readonly NodeConfig[], nodes: readonly NodeConfig[
   const isFirst = common || nodes.some(({ keys = [COMMON_KEY] }) => keys.includes(COMMON_KEY));
   if (silent.length === 0 || !isFirst) return;
   const ids = silent.map(({ id }) => id);
+  const hosts = new HostNames(nodes);
   const who =
     ids.length === 1 ? `Node ${ids[0]} is down, or has` : `Nodes ${ids.join(", ")} are down, or have`;
   throw new QuorateError(
     "HOST_UNREACHABLE",
     `Nothing was done. ${who} a version that knows the common key alone: the others would not be understood there any more.`,
-    `Start it and install this version there. If it has this version already and stays down, add: --without ${ids.join(" ")}`,
+    `Start it and install this version there. If it has this version already and stays down, add: --without ${ids.map((id) => hosts.argument(id)).join(" ")}`,
   );
 }
 

@@ -1,5 +1,5 @@
 /** `quorate recover`: rebuilds the cluster after half or more of its hosts are permanently lost. */
-import { HostNames, QuorateError } from "@quorate/contracts";
+import { HostNames, type NodeConfig, QuorateError } from "@quorate/contracts";
 import {
   type Hosts,
   planRecovery,
@@ -24,7 +24,7 @@ import { terminalPrompt } from "../../prompt.ts";
 export interface RecoverOptions extends SessionOptions {
   /** The remaining hosts. Defaults to this host and the nodes in its configuration. */
   via?: string[];
-  /** The ids of nodes that the operator confirms are powered off. */
+  /** The ids or names of nodes that the operator confirms are powered off. */
   off?: string[];
 }
 
@@ -54,7 +54,8 @@ export async function recover(options: RecoverOptions, output: Output): Promise<
       steps: steps.flat().map(({ kind, host }) => ({ kind, host })),
     };
     if (options.dryRun === true) return { json, text: "Nothing was done (--dry-run).\n" };
-    if (steps.length > 0) await confirmHostsOff(recovery, options.off ?? null, output);
+    if (steps.length > 0)
+      await confirmHostsOff(cluster.config.nodes, recovery.unseen, options.off ?? null, output);
     await confirm(false);
     const set = new HostSet([...found.shells.values()], found.inspectOptions);
     const next = (hosts: Hosts) => nextBatch(hosts, set);
@@ -101,14 +102,15 @@ function nextBatch(hosts: Hosts, set: HostSet): Batch<RecoveryStep> | null {
  * Makes the operator confirm that every unreachable voter is off. Safety depends on that, and Quorate cannot check it.
  * Throws QuorateError UNSAFE or USAGE.
  */
-async function confirmHostsOff(
-  { unseen, cluster }: Recovery,
+export async function confirmHostsOff(
+  nodes: readonly NodeConfig[],
+  unseen: readonly NodeConfig[],
   off: readonly string[] | null,
   output: Output,
 ): Promise<void> {
   const voters = unseen.filter(({ votes }) => votes > 0);
   if (voters.length === 0) return;
-  const hosts = new HostNames(cluster.config.nodes);
+  const hosts = new HostNames(nodes);
   // The answer is split at blanks and commas, so a name that has one cannot be typed.
   const wordFor = (id: number) => (/^[\w.-]+$/.test(hosts.short(id)) ? hosts.short(id) : String(id));
   const all = voters.map(({ id }) => wordFor(id)).join(" ");

@@ -1,6 +1,6 @@
 /** `quorate upgrade`: installs another version on all hosts of a running cluster, one host at a time. */
 import { findNode } from "@quorate/queries";
-import { type NodeId, QuorateError } from "@quorate/contracts";
+import { type NodeId, printable, QuorateError } from "@quorate/contracts";
 import {
   UPLOAD_PACKAGE_SCRIPT,
   chooseActor,
@@ -278,7 +278,7 @@ function upgradePlanText(
 ): string {
   const order = steps.flatMap((step) => (step.kind === "install" ? [step.host] : []));
   const rows = members.map(({ node, host, facts, problem }) => [
-    host,
+    node.name === undefined || node.name === host ? host : `${host} (${printable(node.name)})`,
     String(node.id),
     facts?.version ?? problem ?? "not there",
     facts?.status?.leader === node.id ? "master" : "",

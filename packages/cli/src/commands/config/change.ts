@@ -29,6 +29,7 @@ import {
   withHostKeysOf,
 } from "@quorate/corosync-conf";
 import { type Bus, issuer } from "@quorate/runtime";
+import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { retryTransient } from "../../retry.ts";
 
@@ -148,8 +149,10 @@ function committedResult(base: ConfigRef, ref: ConfigRef, reason: Reason): Comma
   };
 }
 
-export async function applyFile(paths: NodeDirs, file: string): Promise<CommandResult> {
+export async function applyFile(paths: NodeDirs, file: string, output: NamingOutput): Promise<CommandResult> {
   const { config, document, warnings } = loadConfiguration(file);
+  // Warnings cite the user's file.
+  output.keep(warnings);
   refuseDangerous(config, file);
   const reason: Reason = { code: "operator_apply", message: `The operator applied ${file}.` };
   const replaced: Edit = (current) => {

@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import {
   askVersions,
+  localTime,
   locateNode,
   openBus,
   type NodeDirs,
@@ -77,7 +78,7 @@ export async function showHistory(paths: NodeDirs, limit: number): Promise<Comma
   const lines = json.map(({ ref, storedAt, from, reason, doubt }) => {
     const who = from === null ? "" : ` from node ${from}`;
     const doubtNote = doubt === null ? "" : ` (${doubt})`;
-    return `version ${ref.version} term ${ref.term} ${ref.digest.slice(0, 12)} ${storedAt}${who}: ${reason.message}${doubtNote}\n`;
+    return `version ${ref.version} term ${ref.term} ${ref.digest.slice(0, 12)} ${localTime(storedAt)}${who}: ${reason.message}${doubtNote}\n`;
   });
   return { json, text: [...lines, ...found.leftOut.map((why) => `left out: ${why}\n`)].join("") };
 }

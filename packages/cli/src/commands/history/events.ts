@@ -1,4 +1,4 @@
-import { locateNode, openBus, type NodeDirs } from "@quorate/queries";
+import { clock, day, inLocalTime, locateNode, openBus, type NodeDirs, readHostNames } from "@quorate/queries";
 import {
   EVENT_DOMAINS,
   type EventDomain,
@@ -6,6 +6,7 @@ import {
   EventEnvelopeSchema,
   eventDataSchema,
   eventSubject,
+  type HostNames,
 } from "@quorate/contracts";
 import type { Output } from "../../output.ts";
 
@@ -19,6 +20,7 @@ export async function followEvents(
   options: { json?: boolean | undefined; domains: readonly EventDomain[] },
 ): Promise<never> {
   const where = locateNode(paths);
+  const hosts = await readHostNames(paths);
   const bus = await openBus(where);
   const domains = options.domains.length === 0 ? EVENT_DOMAINS : options.domains;
   let invalidCount = 0;
@@ -26,7 +28,7 @@ export async function followEvents(
     const subject = eventSubject(where.clusterName, "*", domain, "*");
     bus.subscribe(subject, EventEnvelopeSchema, (event) => {
       if (options.json !== true) {
-        output.write(eventLine(event));
+        output.write(eventLine(event, hosts));
         return;
       }
       output.write(`${JSON.stringify(event)}\n`);
@@ -39,11 +41,15 @@ export async function followEvents(
   return new Promise(() => undefined);
 }
 
-export function eventLine(event: EventEnvelope): string {
+export function eventLine(event: EventEnvelope, hosts: HostNames): string {
   const name = event.type.replace("quorate.v1.", "");
   const violation = schemaViolationOf(event);
   const mark = violation === null ? "" : ` [${violation}]`;
-  return `${event.time} node ${event.nodeid} ${name}: ${event.data.message} (${event.data.reason})${mark}\n`;
+  const wallMs = Date.parse(event.time);
+  // The VM may have been defined after the names were read.
+  const vm = event.data.facts["vm"];
+  const message = hosts.keeping(typeof vm === "string" ? [vm] : []).inText(inLocalTime(event.data.message));
+  return `${day(wallMs)} ${clock(wallMs)} ${hosts.of(Number(event.nodeid))} ${name}: ${message} (${event.data.reason})${mark}\n`;
 }
 
 /** Describes how an event violates the schema of its type. Returns null if it is valid. */

@@ -1,6 +1,6 @@
 import { closeSync, existsSync, fstatSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { locateNode, type NodeDirs } from "@quorate/queries";
+import { clock, day, locateNode, type NodeDirs } from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
 import type { Output } from "../../output.ts";
 import { RETAINED_LOGS } from "@quorate/supervisor";
@@ -11,6 +11,7 @@ const FOLLOW_EVERY_MS = 300;
 
 interface Line {
   time: string;
+  /** The formatted line, without its time. */
   text: string;
   raw: string;
 }
@@ -19,6 +20,8 @@ export interface LogOptions {
   limit: number;
   follow?: boolean | undefined;
   json?: boolean | undefined;
+  /** Whether times stay in UTC, as they are stored. */
+  raw?: boolean | undefined;
   /** The processes whose logs are shown. Empty means all. */
   names: readonly string[];
 }
@@ -44,7 +47,8 @@ export async function showLog(output: Output, paths: NodeDirs, options: LogOptio
   const chosen = options.names.length === 0 ? names : options.names;
   const files = chosen.map((name) => ({ name, path: join(directory, `${name}.log`), offset: -1 }));
   const print = (lines: Line[]) => {
-    for (const line of lines) output.write(options.json === true ? line.raw : line.text);
+    for (const line of lines)
+      output.write(options.json === true ? line.raw : `${timeOf(line, options.raw === true)}${line.text}`);
   };
   const read = () =>
     files.flatMap((file) => readNew(file)).sort((left, right) => compare(left.time, right.time));
@@ -54,6 +58,12 @@ export async function showLog(output: Output, paths: NodeDirs, options: LogOptio
     await new Promise((resolve) => setTimeout(resolve, FOLLOW_EVERY_MS));
     print(read());
   }
+}
+
+function timeOf({ time }: Line, isRaw: boolean): string {
+  if (time === "") return "";
+  const wallMs = Date.parse(time);
+  return isRaw || Number.isNaN(wallMs) ? `${time} ` : `${day(wallMs)} ${clock(wallMs)} `;
 }
 
 function compare(left: string, right: string): number {
@@ -120,10 +130,10 @@ const STANDARD_FIELDS = new Set([
 export function logLine(name: string, raw: string): Line {
   const nats = /^\[\d+\] (\d{4})\/(\d\d)\/(\d\d) ([\d:]+\.\d{3})\d* \[(\w+)\] (.*)$/.exec(raw);
   if (nats !== null) {
-    const [, year, month, day, clock, level = "", message = ""] = nats;
-    const at = new Date(`${year}-${month}-${day}T${clock}`);
+    const [, year, month, date, timeOfDay, level = "", message = ""] = nats;
+    const at = new Date(`${year}-${month}-${date}T${timeOfDay}`);
     const time = Number.isNaN(at.getTime()) ? "" : at.toISOString();
-    return { time, raw: `${raw}\n`, text: `${time} ${name} ${level.toLowerCase()}: ${message}\n` };
+    return { time, raw: `${raw}\n`, text: `${name} ${level.toLowerCase()}: ${message}\n` };
   }
   let entry: Record<string, unknown>;
   try {
@@ -142,6 +152,6 @@ export function logLine(name: string, raw: string): Line {
     .map((key) => `${key}=${field(key)}`);
   const hint = entry["hint"] === undefined ? "" : ` What to do: ${field("hint")}`;
   const facts = rest.length === 0 ? "" : ` (${rest.join(" ")})`;
-  const text = `${time} ${name} ${field("level")}: ${event}${field("message")}${hint}${facts}\n`;
+  const text = `${name} ${field("level")}: ${event}${field("message")}${hint}${facts}\n`;
   return { time, raw: `${raw}\n`, text };
 }

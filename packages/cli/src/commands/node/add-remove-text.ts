@@ -46,32 +46,33 @@ export function changePlanText({ change, members, hosts, findings, steps }: Chan
   const list =
     steps.length === 0
       ? "Nothing to do.\n"
-      : `These steps will be done:\n${steps.map((step, index) => `  ${index + 1}. ${phrase(step)}\n`).join("")}`;
+      : `These steps will be done:\n${steps.map((step, index) => `  ${index + 1}. ${phrase(step, join?.name ?? "")}\n`).join("")}`;
   return `\n${formatTable(rows)}${notes.join("")}\n${list}\n`;
 }
 
-function phrase(step: ChangeStep): string {
+/** The node list has no name for a joining host yet, so it is called as the user typed it. */
+function phrase(step: ChangeStep, joining: string): string {
   switch (step.kind) {
     case "install":
       return `install Quorate on ${step.host}`;
     case "key":
       return `create a key for ${step.host}`;
     case "accept":
-      return `tell the other nodes the new key of node ${step.node}`;
+      return `tell the other nodes the new key of ${joining}`;
     case "equip":
-      return `copy the cluster's keys and configuration to ${step.host}, and prepare it as node ${step.node}`;
+      return `copy the cluster's keys and configuration to ${step.host}, and give it the node id ${step.node}`;
     case "revive":
       return `copy keys and configuration to ${step.host} again; it has lost its votes, so it gets its vote back later`;
     case "rekey":
       return `copy the cluster's current keys to ${step.host}, which has different ones`;
     case "list":
-      return `add node ${step.node} to the node list`;
+      return `add ${joining} to the node list`;
     case "vote":
-      return `give node ${step.node} its vote`;
+      return `give ${joining} its vote`;
     case "start":
       return `enable and start Quorate on ${step.host}`;
     case "await":
-      return `wait until node ${step.node} is joined`;
+      return `wait until ${joining} is joined`;
     case "stop":
       return `stop Quorate on ${step.host}; its VMs are moved away first`;
     case "clear":

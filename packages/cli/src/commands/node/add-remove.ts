@@ -1,7 +1,7 @@
 /** `quorate node add`, `remove` and `replace`: these change one node of a running cluster at a time. */
 import { randomUUID } from "node:crypto";
 import { findNode } from "@quorate/queries";
-import { type ClusterConfig, haveOwnKeys, QuorateError } from "@quorate/contracts";
+import { type ClusterConfig, haveOwnKeys, HostNames, QuorateError } from "@quorate/contracts";
 import {
   acceptKeyScript,
   addressesFor,
@@ -42,7 +42,8 @@ import {
   type HostShell,
   type ShellResult,
 } from "@quorate/provision";
-import type { Output, CommandResult } from "../../output.ts";
+import type { NamingOutput } from "../../naming-output.ts";
+import type { CommandResult } from "../../output.ts";
 import { withSession, type SessionOptions } from "../../ssh-session.ts";
 import { connectToNewHosts } from "../cluster/new-host-keys.ts";
 import { CHANGE_STEP_LABELS, changePlanText } from "./add-remove-text.ts";
@@ -62,13 +63,18 @@ const POLL_MS = 300;
 export async function changeNodes(
   wanted: { join: string | null; leave: string | null },
   options: ChangeOptions,
-  output: Output,
+  output: NamingOutput,
   invitee: HostShell | null = null,
 ): Promise<CommandResult> {
   return withSession(options, output, async ({ connections, print, progress, seconds, confirm }) => {
     print("Checking the hosts…\n");
     if (invitee !== null) connections.adopt(invitee);
     const found = await findMembers(connections, options.via ?? [], { isAlone: invitee !== null });
+    // The node list changes on the way, and so do the names.
+    const nameHostsOf = (running: RunningCluster | null) => {
+      if (options.json !== true && running !== null) output.useNames(new HostNames(running.config.nodes));
+    };
+    nameHostsOf(found.cluster);
     const joining = wanted.join === null ? [] : [wanted.join];
     const newcomers = await connectToNewHosts(connections, joining, options, output);
     const shells = new Map([...found.shells, ...newcomers.map((shell) => [shell.name, shell] as const)]);
@@ -89,6 +95,7 @@ export async function changeNodes(
     let last = hosts;
     let done: ChangeStep | null = null;
     const next = (seen: Hosts) => {
+      nameHostsOf(planChange(change, seen).cluster);
       const batch = nextBatch(change, seen, { set, packages, service: found.inspectOptions.service });
       done = batch?.steps[0] ?? null;
       return batch;
@@ -101,7 +108,7 @@ export async function changeNodes(
     const members = ended.actor?.view ?? [];
     const note = change.leave === null ? "" : await rotateKeysAfterLeave(ended, set, progress);
     const took = seconds();
-    const text = `\nDone after ${took} s. These nodes are joined: ${members.join(", ")}.${note}\n`;
+    const text = `\nDone after ${took} s. These nodes are joined: ${members.map((id) => output.hosts.short(id)).join(", ")}.${note}\n`;
     return { json: { ...planned, members, seconds: took }, text };
   });
 }

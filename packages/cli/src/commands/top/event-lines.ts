@@ -1,4 +1,5 @@
-import { clock } from "@quorate/queries";
+import type { HostNames } from "@quorate/contracts";
+import { clock, inLocalTime } from "@quorate/queries";
 
 export interface TopEvent {
   wallMs: number;
@@ -10,7 +11,7 @@ export interface TopEvent {
 const SAME_MS = 5000;
 
 /** Formats one line per event, in order of arrival, and merges duplicates. */
-export function eventLines(all: readonly TopEvent[]): string[] {
+export function eventLines(all: readonly TopEvent[], hosts: HostNames): string[] {
   const merged: { first: TopEvent; nodes: Set<number> }[] = [];
   const last = new Map<string, (typeof merged)[number]>();
   for (const event of all) {
@@ -24,6 +25,7 @@ export function eventLines(all: readonly TopEvent[]): string[] {
     merged.push(begun);
   }
   return merged.map(({ first, nodes }) => {
-    return `${clock(first.wallMs).slice(0, 8)} node ${[...nodes].join(", ")}  ${first.message}`;
+    const message = hosts.inText(inLocalTime(first.message));
+    return `${clock(first.wallMs).slice(0, 8)} ${hosts.several([...nodes])}  ${message}`;
   });
 }

@@ -31,6 +31,10 @@ interface Row {
 
 /** Renders one screen: the summary, the votes, the hosts and VMs with their problems first, and the latest events. */
 export function topText({ status, machines, events }: TopData, size: Size, colors: Colors): string {
+  const names = new HostNames(
+    status.nodes,
+    machines?.machines.map(({ vm }) => vm),
+  );
   const isGood = status.degraded.length === 0;
   const head = [
     ...wrapped(status.summary, size, SUMMARY_MAX).map(isGood ? colors.good : colors.bad),
@@ -45,9 +49,9 @@ export function topText({ status, machines, events }: TopData, size: Size, color
   const hosts = section(HOST_TITLES, hostRows(status, machines, hostsMax), size, colors);
   const above = [...head, ...capped(hosts, hostsMax), ""];
   const left = Math.max(0, size.rows - above.length);
-  const vms = section(VM_TITLES, vmRows(machines?.machines ?? [], status), size, colors);
+  const vms = section(VM_TITLES, vmRows(machines?.machines ?? [], status, names), size, colors);
   const middle = vms.length === 0 ? [] : [...capped(vms, Math.max(2, left - EVENTS_MIN - 1)), ""];
-  const newest = eventLines(events)
+  const newest = eventLines(events, names)
     .slice(-Math.max(EVENTS_MIN, left - middle.length))
     .map((text) => cut(text, size));
   return [...above, ...middle, ...newest].slice(0, size.rows).join("\n");
@@ -99,12 +103,8 @@ function linkText({ id, isLocal }: NodeLine, { peers }: Status): string {
 
 const VM_TITLES = ["VM", "NODE", "STATE", ""];
 
-function vmRows(lines: readonly VmLine[], { nodes }: Status): Row[] {
+function vmRows(lines: readonly VmLine[], { nodes }: Status, hosts: HostNames): Row[] {
   const away = new Set(nodes.filter(({ isMember }) => !isMember).map(({ id }) => id));
-  const hosts = new HostNames(
-    nodes,
-    lines.map(({ vm }) => vm),
-  );
   return lines
     .toSorted((one, other) => rankOf(one) - rankOf(other))
     .map((line) => {
