@@ -26,7 +26,8 @@ export async function invite(options: InviteOptions, output: Output): Promise<Co
   );
   const host = await invitee;
   const both: Output = {
-    ...output,
+    isTerminal: output.isTerminal,
+    writeError: (text) => output.writeError(text),
     write(text) {
       output.write(text);
       host.print(text);
