@@ -23,6 +23,9 @@ describe("the whole cluster under faults", () => {
       mustHold({ seed: nodes, nodes, generator: "mixed", faultUs: 8_000_000, healUs: 10_000_000 }));
   }
 
+  test("a master whose evaluator resumes, crashes before its first grant and resumes again keeps its term", () =>
+    mustHold({ seed: 1_226_004_864, nodes: 3 }));
+
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {
     for (let seed = SEED; seed < SEED + SEEDS; seed += 1) await mustHold({ seed });
   });

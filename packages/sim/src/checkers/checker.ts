@@ -38,6 +38,8 @@ type Lease = {
   untilUs: number;
   /** When the node last sent its voter state as master. Voters may have acknowledged that message too. */
   lastSentUs: number;
+  /** The latest evaluator that resumed this mastership without issuing a grant. */
+  resumed?: { incarnation: number; lastSentUs: number };
 };
 type Chosen = { ref: ConfigRef; atUs: number };
 
@@ -208,6 +210,7 @@ export class Checker {
       this.noteMaster(host, voterState.term, voterState.stored);
       const lease = this.leases.get(host.id);
       if (lease?.incarnation === voterIncarnation(host)) lease.lastSentUs = this.world.nowUs;
+      else if (lease?.term === voterState.term) noteResumed(host, lease, this.world.nowUs);
     }
     if (voterState.committed !== null) this.noteCommitted(host, voterState.committed);
   }
@@ -267,7 +270,11 @@ export class Checker {
     // A delayed acknowledgement can show in hindsight that a lease never lapsed, so the check is skipped while delayed
     // datagrams may arrive.
     const isPrompt = nowUs > this.world.network.delayedUntilUs;
-    if (known?.term === grant.term && isPrompt && isMasterAgain(host, grant, known))
+    if (
+      known?.term === grant.term &&
+      isPrompt &&
+      isMasterAgain(host, host.clock.realUs(grant.stampUs), known)
+    )
       this.violate("INV-2", `the mastership of node ${host.id} in term ${grant.term} lapsed and came back`);
     for (const [node, lease] of this.leases) {
       if (node !== host.id && lease.untilUs > nowUs)
@@ -424,20 +431,36 @@ export class Checker {
 }
 
 /**
- * Whether the lease had lapsed for a token before this grant. A restarted evaluator learns from the voters about
+ * Whether the lease had lapsed for a token at `atUs`. A restarted evaluator learns from the voters about
  * acknowledgements that its predecessor never received, so its lease counts from the predecessor's last voter state.
  * Two cases are exempt because no other master can be elected without this node's vote: a node that is a majority by
  * itself, and one of two hosts that have been in contact.
  */
-function isMasterAgain(host: Host, grant: GrantMessage, known: Lease): boolean {
+function isMasterAgain(host: Host, atUs: number, known: Lease): boolean {
   const tokenUs = host.tokensUs().longest;
   const untilUs =
     known.incarnation === voterIncarnation(host)
       ? known.untilUs
-      : Math.max(known.untilUs, known.lastSentUs + tokenUs);
-  const lapsedUs = host.clock.realUs(grant.stampUs) - untilUs;
+      : Math.max(known.untilUs, predecessorSentUs(host, known) + tokenUs);
+  const lapsedUs = atUs - untilUs;
   const isReplaceable = !isMajorityAlone(host) && host.disk.evaluator?.other === undefined;
   return lapsedUs > tokenUs * (1 + CLOCK_RATE_ERROR + LEASE_SLACK_TOKENS) && isReplaceable;
+}
+
+/**
+ * Records a voter state of an evaluator that has resumed the mastership in time and has not issued a grant yet. The
+ * voters' acknowledgements of it renew the lease, even if the process crashes before it receives them.
+ */
+function noteResumed(host: Host, lease: Lease, nowUs: number): void {
+  if (isMasterAgain(host, nowUs, lease)) return;
+  lease.lastSentUs = predecessorSentUs(host, lease);
+  lease.resumed = { incarnation: voterIncarnation(host), lastSentUs: nowUs };
+}
+
+/** When an earlier evaluator of this host last sent a voter state as master. */
+function predecessorSentUs(host: Host, { resumed, lastSentUs }: Lease): number {
+  const isEarlier = resumed !== undefined && resumed.incarnation !== voterIncarnation(host);
+  return isEarlier ? Math.max(resumed.lastSentUs, lastSentUs) : lastSentUs;
 }
 
 /** The incarnation of the process that votes on this host: the evaluator or the witness. */
