@@ -108,7 +108,11 @@ describe("a host", () => {
     await out(2, `mkfifo /tmp/pipe; /usr/bin/python3 -c 'import os; ${spawn}' > /dev/null 2>&1 &`);
     const states = () =>
       processesOfHost(initPid).map(({ pid }) => /^State:\s(.)/m.exec(readProc(pid, "status") ?? "")?.[1]);
-    expect(await waitUntil(() => states().includes("Z") && states().includes("D"), 5000)).toBe(true);
+    // Python is also in state D while it is read from the disk, so its child must exist as well.
+    const hasForked = () =>
+      processesOfHost(initPid).filter(({ pid }) => readProc(pid, "comm")?.trim() === "python3").length === 2;
+    const isReady = () => hasForked() && states().includes("Z") && states().includes("D");
+    expect(await waitUntil(isReady, 5000)).toBe(true);
     await lab.freeze(2);
     expect(new Set(states())).toEqual(new Set(["S", "T", "Z", "D"]));
     expect(states().filter((state) => state === "S")).toHaveLength(1);
