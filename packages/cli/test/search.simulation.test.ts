@@ -33,7 +33,7 @@ async function saveFailedRun(): Promise<string> {
   };
   const result = await runSeed(run);
   expect(result.violations.map(({ invariant }) => invariant)).toEqual(["INV-1"]);
-  return new SearchDirectory(directory).keep(run, result, false);
+  return new SearchDirectory(directory).saveRun(run, result, false);
 }
 
 describe("a search for faults", () => {

@@ -9,7 +9,7 @@ import {
   votersOf,
 } from "@quorate/contracts";
 import { mayPromise } from "./health.ts";
-import { promise } from "./promise.ts";
+import { extendPromise } from "./promise.ts";
 import { compareRank, isQuorum, otherHostOf, sameElectorate } from "./quorum.ts";
 import {
   electoratesOf,
@@ -51,7 +51,7 @@ export function takeStored(state: QuorumState, stored: StoredInput): Reason | nu
   if (changed) state.jointCommittedAtUs = null;
   // Voter states carry the new token from now on, so the master may count its lease by it. The promise must last as
   // long.
-  if (changed && master !== undefined) promise(state, master.receivedAtUs);
+  if (changed && master !== undefined) extendPromise(state, master.receivedAtUs);
   const what = joined.every(({ tokenMs }) => tokenMs === voters.tokenMs) ? "votes" : "token";
   const joint = changed
     ? `. It changes the ${what}, so the old quorum has to agree as well until it is committed`

@@ -8,7 +8,7 @@ import {
 } from "@quorate/contracts";
 import { DRAINED, mayPromise } from "./health.ts";
 import { isMember } from "./lease.ts";
-import { isFreeFor, promise, runningPromise } from "./promise.ts";
+import { activePromise, extendPromise, isFreeFor } from "./promise.ts";
 import { compareRank, countVotes, isQuorum } from "./quorum.ts";
 import { apartFrom, notReached } from "./reach.ts";
 import {
@@ -141,7 +141,7 @@ function findStandBlocker(state: QuorumState, nowUs: number): ReceivedReason | n
   const eligibility = ownEligibility(state, nowUs);
   if (!eligibility.ok && !isLastResort(eligibility.code))
     return { code: eligibility.code, message: eligibility.message };
-  const promised = runningPromise(state, nowUs);
+  const promised = activePromise(state, nowUs);
   if (promised !== null)
     return blockedBy(
       "PROMISED",
@@ -423,7 +423,7 @@ function follow(state: QuorumState, voterState: VoterState, nowUs: number): void
   // Another node has won, so the wait after a release or a lost election is over.
   if (voterState.master) state.standNotBeforeUs = 0;
   // The previous promise has ended, or was made to this same node.
-  promise(state, nowUs);
+  extendPromise(state, nowUs);
 }
 
 /** Makes this node master of its term once a quorum has voted for it. */

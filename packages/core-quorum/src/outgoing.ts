@@ -15,7 +15,7 @@ import { compareConfigRefs, compareViews, isSameJson } from "@quorate/contracts"
 import { mayVote, ownEligibility } from "./election.ts";
 import { absentNodes } from "./fencing.ts";
 import { DRAINED } from "./health.ts";
-import { runningPromise } from "./promise.ts";
+import { activePromise } from "./promise.ts";
 import { countVotes } from "./quorum.ts";
 import { absenceOf } from "./removals.ts";
 import { rollbackReason } from "./witness-rollback.ts";
@@ -207,7 +207,7 @@ function withStandBlocker({ standBlocker }: QuorumState, code: ReasonCode, what:
 
 /** The node that this node is promised to, if its last voter state shows it as master. */
 function knownMaster(state: QuorumState, nowUs: number): NodeId | null {
-  const running = runningPromise(state, nowUs);
+  const running = activePromise(state, nowUs);
   if (running === null || running.to === state.durable.node) return null;
   return state.peers.get(running.to)?.ballot.master === true ? running.to : null;
 }
@@ -216,7 +216,7 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
   const { durable } = state;
   const { tokenUs, heartbeatUs } = promiseTiming(state);
   const role = roleOf(state, nowUs);
-  const running = runningPromise(state, nowUs);
+  const running = activePromise(state, nowUs);
   const leader = role === "master" ? durable.node : knownMaster(state, nowUs);
   const { present, total } = countVotes([durable.voters], (node) => {
     const peer = state.peers.get(node);

@@ -2,8 +2,9 @@ import type { VoterState, NodeId } from "@quorate/contracts";
 import { promiseTiming, type QuorumState } from "./state.ts";
 
 /**
- * Whether the promise to `node` has ended early. That is so when `node` has released its mastership or candidacy of
- * `term`, or follows another node, which it may do only once its own lease has ended and its gate is closed.
+ * Whether the promise to `node` has ended early. That is so when `node` has announced the end of its mastership or
+ * candidacy of `term` (`released` in its voter state), or follows another node, which it may do only once its own lease
+ * has ended and its gate is closed.
  */
 function hasReleased(state: QuorumState, node: NodeId, term: number): boolean {
   const voterState = state.peers.get(node)?.ballot;
@@ -18,11 +19,12 @@ function hasReleased(state: QuorumState, node: NodeId, term: number): boolean {
 }
 
 /** The node that this node is promised to, and until when. Null when this node may vote for any candidate. */
-export function runningPromise(state: QuorumState, nowUs: number): { to: NodeId; untilUs: number } | null {
+export function activePromise(state: QuorumState, nowUs: number): { to: NodeId; untilUs: number } | null {
   const { follows, node, term } = state.durable;
   if (follows === null) return null;
   if (follows === node) {
     // This node's own mastership or candidacy binds it until it is over, and then for as long as its lease could run.
+    // `overTerm` is the last term in which it is over.
     if (state.durable.overTerm < term) return { to: node, untilUs: Number.POSITIVE_INFINITY };
     return nowUs < state.selfPromiseUntilUs ? { to: node, untilUs: state.selfPromiseUntilUs } : null;
   }
@@ -35,12 +37,15 @@ export function runningPromise(state: QuorumState, nowUs: number): { to: NodeId;
  * a term.
  */
 export function isFreeFor(state: QuorumState, candidate: NodeId, nowUs: number): boolean {
-  const promise = runningPromise(state, nowUs);
+  const promise = activePromise(state, nowUs);
   return promise === null || promise.to === candidate;
 }
 
-/** Extends the promise to T(1 + rho) after `fromUs`. It never shortens a promise, because leases rely on it. */
-export function promise(state: QuorumState, fromUs: number): void {
+/**
+ * Extends the promise to T(1 + rho) after `fromUs`: one token plus the allowed clock drift. It never shortens a promise,
+ * because leases rely on it.
+ */
+export function extendPromise(state: QuorumState, fromUs: number): void {
   state.promiseUntilUs = Math.max(state.promiseUntilUs, fromUs + promiseTiming(state).promiseUs);
 }
 
@@ -51,5 +56,5 @@ export function promise(state: QuorumState, fromUs: number): void {
 export function renewPromise(state: QuorumState, voterState: VoterState, receivedAtUs: number): void {
   if (voterState.amnesic || voterState.follows !== voterState.node) return;
   if (voterState.node === state.durable.follows && voterState.node !== state.durable.node)
-    promise(state, receivedAtUs);
+    extendPromise(state, receivedAtUs);
 }

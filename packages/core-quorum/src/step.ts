@@ -46,7 +46,7 @@ import {
   isSameVoterState,
 } from "./outgoing.ts";
 import { isAnswerDue, missedAfterUs, nextVoterStateAtUs, noteUrgency, shouldSendWithMaster } from "./pace.ts";
-import { renewPromise, runningPromise } from "./promise.ts";
+import { activePromise, renewPromise } from "./promise.ts";
 import { considerProof } from "./prove-off.ts";
 import { learnCommitted, takeStored } from "./config-commit.ts";
 import { isRolledBack, noteRollback } from "./witness-rollback.ts";
@@ -399,7 +399,7 @@ function isGrantDue(state: QuorumState, grant: GrantMessage): boolean {
 
 /** The parts of the status that can change without a reason or a changed voter state of this node. */
 function quorumKey(state: QuorumState, nowUs: number): (string | number | boolean | null)[] {
-  const promised = runningPromise(state, nowUs)?.to ?? null;
+  const promised = activePromise(state, nowUs)?.to ?? null;
   const leads = promised === null ? null : (state.peers.get(promised)?.ballot.master ?? null);
   const { standBlocker, committed, forkedWith, disarmedUntil } = state;
   return [

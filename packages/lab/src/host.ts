@@ -127,8 +127,10 @@ export function namedProcess(host: HostRecord, name: string): HostProcess | null
   if (host.init === null) return null;
   const text = readProc(host.init.pid, `root/run/quorate/pids/${name}.pid`);
   if (text === null) return null;
-  const [pidInHost, startTime] = text.trim().split(/\s+/);
-  const found = processesOfHost(host.init.pid).find((candidate) => candidate.pidInHost === Number(pidInHost));
+  const [pidInNamespace, startTime] = text.trim().split(/\s+/);
+  const found = processesOfHost(host.init.pid).find(
+    (candidate) => candidate.pidInNamespace === Number(pidInNamespace),
+  );
   if (found === undefined) return null;
   // The host counts start times on its own clock, which is ahead of the computer's by the offset.
   const outside = Number(identifyProcess(found.pid)?.startTime);

@@ -34,8 +34,9 @@ export function isAlive(process: ProcessId): boolean {
 }
 
 /**
- * True when the process runs none of its code before a SIGCONT. Two kinds never show as stopped: a zombie whose parent
- * was stopped first, and a parent that waits in vfork for a stopped child, with its own SIGSTOP pending.
+ * Whether the process cannot run until it gets SIGCONT. Usually its state is then T (stopped). Two cases never reach T
+ * and count as frozen too: a zombie (Z) that its stopped parent cannot reap, and a parent that waits in vfork (D) for a
+ * stopped child while its own SIGSTOP is pending.
  */
 export function isFrozen(pid: number): boolean {
   const state = readStat(pid)?.state;
@@ -75,7 +76,7 @@ export function allPids(): number[] {
     .sort((left, right) => left - right);
 }
 
-export type HostProcess = { pid: number; pidInHost: number; command: string };
+export type HostProcess = { pid: number; pidInNamespace: number; command: string };
 
 /** Every process of the pid namespace that `initPid` is PID 1 of, PID 1 itself included. */
 export function processesOfHost(initPid: number): HostProcess[] {
@@ -86,7 +87,7 @@ export function processesOfHost(initPid: number): HostProcess[] {
     const [status, line] = [readProc(pid, "status"), readProc(pid, "cmdline")];
     if (status === null || line === null) return [];
     const pids = /^NSpid:\s*(.*)$/m.exec(status)?.[1]?.split(/\s+/) ?? [];
-    return { pid, pidInHost: Number(pids.at(-1)), command: line.split("\0").filter(Boolean).join(" ") };
+    return { pid, pidInNamespace: Number(pids.at(-1)), command: line.split("\0").filter(Boolean).join(" ") };
   });
 }
 

@@ -103,7 +103,7 @@ export {
   unlessVmsOff,
 } from "./vm/requests.ts";
 export { otherNodes, whyFrom, type WhyAnswer, whyJson, whyOf } from "./why/answer.ts";
-export { type Account, type Outage, type WhyJson, WhySchema } from "./why/schema.ts";
+export { type HostExplanation, type Outage, type WhyJson, WhySchema } from "./why/schema.ts";
 export { failureJson } from "./failure.ts";
 export { type Direction, type Links, LinksSchema } from "./links-schema.ts";
 export { peerReports, linksOf } from "./links.ts";

@@ -1,6 +1,6 @@
 /** Builds the list of recent incidents from the journals of all hosts. */
 import {
-  type Account,
+  type HostExplanation,
   accountOf,
   accountText,
   type Outage,
@@ -63,7 +63,7 @@ function isFirstStart(rows: Journal["rows"], { cause }: Explanation): boolean {
  * Adds each lost host's own account. To the other hosts a crash and a cut cable look alike; only that host knows which
  * it was.
  */
-function withAccounts(explanation: Explanation, accounts: readonly Account[]): string {
+function withAccounts(explanation: Explanation, accounts: readonly HostExplanation[]): string {
   const { sentence, cause } = withoutGuesses(explanation, accounts);
   const relevant = cause?.sure === undefined ? [] : accounts.filter((account) => account.sentence !== null);
   return [sentence, ...relevant.map(accountText)].join(" ");

@@ -8,7 +8,10 @@ export interface RealGateOptions extends LeaseGateOptions {
   readonly answerTimeoutMs?: number;
 }
 
-/** Creates the gate on the real kernel's nftables. It needs root and nft, and Linux 5.16 for `holdsRawFrames`. */
+/**
+ * Creates the gate on the real kernel's nftables. It needs root and nft. To block raw frames too, such as a process's
+ * gratuitous ARP, it needs Linux 5.16.
+ */
 export function createRealGate(context: HostContext, options: RealGateOptions = {}): Gate {
   return new LeaseGate(context, new NftFilter(context, options.answerTimeoutMs ?? 200), options);
 }

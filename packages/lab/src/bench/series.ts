@@ -99,7 +99,7 @@ const thawAlone: InjectFault = async (bench, master, round) => {
   await Promise.all([bench.waitForTakeover(master), bench.lab.freeze(master)]);
   const processes = bench.lab
     .processes(master)
-    .filter((one) => one.pidInHost !== 1 && !isManagedService(one));
+    .filter((one) => one.pidInNamespace !== 1 && !isManagedService(one));
   const alone = processes[round % processes.length];
   if (alone === undefined) throw bench.error(`node-${master} runs nothing`);
   process.kill(alone.pid, "SIGCONT");

@@ -7,7 +7,7 @@ import { asRows, inOrder, type JournalRow } from "@quorate/journal-file";
 import { adviceFor } from "./advice.ts";
 import type { Cause } from "./cause.ts";
 import { type Explanation, explain } from "./explain.ts";
-import type { Account } from "./schema.ts";
+import type { HostExplanation } from "./schema.ts";
 import { headlineOf, INCIDENT_FROM, type Severities, severitiesOf, incidents } from "./headlines.ts";
 import { wentDown } from "./local-causes.ts";
 import { nodeNamed } from "./phrases.ts";
@@ -54,7 +54,7 @@ export function beganMs({ cause, decision }: Explanation): number {
 }
 
 /** Builds a host's account from its decisions, whose times must already be converted to the local clock. */
-export function accountOf(node: NodeId, decisions: readonly Decision[], sinceMs: number): Account {
+export function accountOf(node: NodeId, decisions: readonly Decision[], sinceMs: number): HostExplanation {
   const rows: JournalRow[] = inOrder(asRows(decisions, []));
   const severities = severitiesOf(rows);
   const headline = firstHeadlineSince(rows, severities, sinceMs);
@@ -95,7 +95,7 @@ function firstHeadlineSince(
 }
 
 /** Returns the cause without the asking host's guesses, once every host involved has given its account. */
-function certainPhrase(cause: Cause, accounts: readonly Account[]): string {
+function certainPhrase(cause: Cause, accounts: readonly HostExplanation[]): string {
   if (accounts.length === 0) return cause.phrase;
   if (cause.kind === "cut-off" && accounts.every((account) => account.cause?.kind === "cut-off")) {
     return "all hosts lost contact with each other: the network between them was down (a switch, or its power)";
@@ -104,7 +104,7 @@ function certainPhrase(cause: Cause, accounts: readonly Account[]): string {
 }
 
 /** Removes the guesses from the explanation's sentence once every host involved has given its account. */
-export function withoutGuesses(explanation: Explanation, accounts: readonly Account[]): Explanation {
+export function withoutGuesses(explanation: Explanation, accounts: readonly HostExplanation[]): Explanation {
   const { cause, decision, sentence } = explanation;
   if (cause === null) return explanation;
   const certain = nodeNamed(certainPhrase(cause, accounts), decision.node);
@@ -115,7 +115,7 @@ export function withoutGuesses(explanation: Explanation, accounts: readonly Acco
 }
 
 /** Returns the deepest known cause as a clause: the affected host's own if it has one, or else the observed one. */
-export function rootCauseText(explanation: Explanation, accounts: readonly Account[]): string | null {
+export function rootCauseText(explanation: Explanation, accounts: readonly HostExplanation[]): string | null {
   const { cause, decision } = explanation;
   if (cause === null) return null;
   // A host that lost all others is itself the affected one. So is one whose heartbeats were dropped.
@@ -131,7 +131,7 @@ export function rootCauseText(explanation: Explanation, accounts: readonly Accou
 /** Returns advice on preventing the cause. The cause that the affected host itself reports takes precedence. */
 export function advise(
   { cause }: Explanation,
-  accounts: readonly Account[],
+  accounts: readonly HostExplanation[],
   tokenMs: number | null,
 ): string | null {
   const reportedKinds = [...accounts.map((account) => account.cause?.kind), cause?.kind];
@@ -142,7 +142,7 @@ export function advise(
   return kinds.map((kind) => adviceFor(kind, tokenMs)).find((advice) => advice !== null) ?? null;
 }
 
-export function accountText({ node, sentence, problem }: Account): string {
+export function accountText({ node, sentence, problem }: HostExplanation): string {
   if (problem !== null) return `Node ${node} may know more, but cannot be reached: ${problem}`;
   return `Node ${node} itself reports: ${sentence ?? "nothing unusual at that time."}`;
 }

@@ -10,7 +10,7 @@ import { accountsOf, asJournal, type PeerLog, peerLogs, type TimeSpan } from "./
 import { outagesIn, outagesSinceRemoval } from "./outages.ts";
 import { NEAR_MS } from "./choose.ts";
 import { type Explanation, explain } from "./explain.ts";
-import type { Account, LaterEvent, Outage, Summary, WhyJson } from "./schema.ts";
+import type { HostExplanation, LaterEvent, Outage, Summary, WhyJson } from "./schema.ts";
 import { ago, dayAndTime, nodesText } from "./phrases.ts";
 import { parseTarget, targetText, type WhyTarget } from "./target.ts";
 import type { IncidentView } from "./journal.ts";
@@ -34,7 +34,7 @@ export interface WhyAnswer {
   later: LaterEvent | null;
   /** The VM or the host that the answer is about. */
   subject: { vm: string | null; host: NodeId | null };
-  accounts: Account[];
+  accounts: HostExplanation[];
   away: Outage[];
   advice: string | null;
   /** The current problems from this host's status. They are only included when `why` is run without an argument. */
@@ -164,7 +164,7 @@ function incomplete(rows: readonly JournalRow[], problem: string | null, nowMs: 
 }
 
 /** Returns notes on the hosts that could not be asked, except those whose account already says so. */
-function unreachableNotes(logs: readonly PeerLog[], accounts: readonly Account[]): string[] {
+function unreachableNotes(logs: readonly PeerLog[], accounts: readonly HostExplanation[]): string[] {
   const byProblem = Map.groupBy(
     logs.filter(
       ({ node, problem }) => problem !== null && !accounts.some((account) => account.node === node),

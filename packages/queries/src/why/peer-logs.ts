@@ -3,7 +3,7 @@ import { asRows, inOrder } from "@quorate/journal-file";
 import type { Bus } from "@quorate/runtime";
 import { ASK_LIMIT_MS, openBus } from "../bus-client.ts";
 import { accountOf } from "./accounts.ts";
-import type { Account } from "./schema.ts";
+import type { HostExplanation } from "./schema.ts";
 import type { Journal } from "./journal.ts";
 
 /** If a host's clock is off by more than this, the request is repeated with a corrected time span. */
@@ -29,7 +29,7 @@ export function asJournal({ node, decisions }: PeerLog): Journal {
   return { node, rows: inOrder(asRows(decisions, [])) };
 }
 
-export function accountsOf(logs: readonly PeerLog[], sinceMs: number): Account[] {
+export function accountsOf(logs: readonly PeerLog[], sinceMs: number): HostExplanation[] {
   return logs.map(({ node, decisions, problem }) =>
     problem === null ? accountOf(node, decisions, sinceMs) : { node, sentence: null, cause: null, problem },
   );

@@ -7,7 +7,7 @@ const CauseSchema = z.object({
   phrase: z.string().describe('A clause that can follow "because".'),
 });
 
-const AccountSchema = z.object({
+const HostExplanationSchema = z.object({
   node: NodeIdSchema,
   sentence: z
     .string()
@@ -16,21 +16,24 @@ const AccountSchema = z.object({
   cause: CauseSchema.nullable(),
   problem: z.string().nullable().describe("Why it could not be asked; null when it could."),
 });
-const AwaySchema = z.object({
+const OutageSchema = z.object({
   what: z.enum(["address", "service", "vm"]),
-  name: z.string().nullable().describe("Of the VM."),
+  name: z.string().nullable().describe("The VM's name; null for the address and the service."),
   ms: z.number().describe("The time until it was served or started again, according to the journals."),
   resumed: z.boolean().optional().describe("The VM was not started again: it resumed with its memory."),
 });
-export type Outage = z.infer<typeof AwaySchema>;
+export type Outage = z.infer<typeof OutageSchema>;
 
 /** Another host's own explanation of the same incident. */
-export type Account = z.infer<typeof AccountSchema>;
+export type HostExplanation = z.infer<typeof HostExplanationSchema>;
 
 const SummarySchema = z.object({
   cause: z.string(),
   effect: z.string(),
-  now: z.string().nullable().describe("The current state; null for an incident file."),
+  now: z
+    .string()
+    .nullable()
+    .describe("The current state; null when `why` reads a file from `quorate incident --bundle`."),
 });
 export type Summary = z.infer<typeof SummarySchema>;
 
@@ -40,7 +43,7 @@ export type LaterEvent = z.infer<typeof LaterSchema>;
 export const RowSchema = DecisionSchema.extend({
   // A code from another version is passed through unchanged.
   code: DecisionSchema.shape.code as unknown as z.ZodType<ReasonCode>,
-  id: z.int().describe("In the order in which the journal learnt of them."),
+  id: z.int().describe("The row's number in the journal, which rises with each decision that it stores."),
   weight: z.enum(["detail", "notable", "important"]),
 });
 
@@ -48,19 +51,26 @@ export const WhySchema = z.object({
   node: NodeIdSchema,
   sentence: z.string().describe("Names the cause."),
   summary: SummarySchema.describe("The three lines with which `quorate why` begins."),
-  later: LaterSchema.nullable().describe("A minor event since, such as a restarted process; null: none."),
+  later: LaterSchema.nullable().describe(
+    "A minor event after the explained one, such as a restarted process; null if there was none.",
+  ),
   decision: RowSchema,
   cause: CauseSchema.nullable(),
-  others: z.array(AccountSchema),
-  away: z.array(AwaySchema).describe("What was down, and for how long."),
+  others: z.array(HostExplanationSchema),
+  away: z.array(OutageSchema).describe("What was down, and for how long."),
   advice: z.string().nullable(),
   wrongNow: z.array(z.string()).describe("The current problems; empty if `why` was given an argument."),
-  rule: z.string().nullable(),
-  otherwise: z.string().nullable(),
+  rule: z.string().nullable().describe("The rule behind the decision; null if its code has none."),
+  otherwise: z
+    .string()
+    .nullable()
+    .describe("What would have changed the outcome; null if that is not known."),
   before: z.array(RowSchema).describe("What led to it, oldest first; noise left out."),
   after: z.array(RowSchema).describe("What followed at once."),
-  since: z.string().describe("What has become of it since; empty when nothing has."),
-  notes: z.array(z.string()),
+  since: z.string().describe("Sentences on what has happened since the decision; empty if nothing has."),
+  notes: z
+    .array(z.string())
+    .describe("Why the answer may be incomplete, such as a host that could not be asked."),
 });
 /** The output of `quorate why --json`. */
 export type WhyJson = z.infer<typeof WhySchema>;

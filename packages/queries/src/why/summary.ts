@@ -11,11 +11,11 @@ import type { IncidentView } from "./journal.ts";
 import { outageText } from "./outages.ts";
 import { ago, capitalised, clock, day, duration, withoutMillis } from "./phrases.ts";
 import { INCIDENT_US, roleAfter } from "./rows.ts";
-import type { Account, Outage, Summary } from "./schema.ts";
+import type { HostExplanation, Outage, Summary } from "./schema.ts";
 
 export interface IncidentFacts {
   explanation: Explanation;
-  accounts: readonly Account[];
+  accounts: readonly HostExplanation[];
   away: readonly Outage[];
   vm: IncidentView["vm"];
   journals: readonly (readonly JournalRow[])[];

@@ -36,7 +36,7 @@ export const PROMISES = guards({
   },
   "promise-renewed": {
     rule: "The promise runs from the last receipt of a new voter state of Y.",
-    edits: [{ file: PROMISE, find: "    promise(state, receivedAtUs);", replace: "    return;" }],
+    edits: [{ file: PROMISE, find: "    extendPromise(state, receivedAtUs);", replace: "    return;" }],
     attempts: [seedsOf("clean-cut", 5)],
   },
   "promise-from-vote": {
@@ -44,7 +44,7 @@ export const PROMISES = guards({
     edits: [
       {
         file: ELECTION,
-        find: "promise(state, nowUs);",
+        find: "extendPromise(state, nowUs);",
         replace: "",
       },
     ],

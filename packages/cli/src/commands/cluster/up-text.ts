@@ -39,7 +39,7 @@ export function upPlanText({ spec, hosts, cluster, findings, steps, worstMs }: U
 }
 
 function columns({ hostName, system, version, status }: HostFacts): string[] {
-  const quorate = version === null ? "not there" : `${version}${status === null ? "" : ", runs"}`;
+  const quorate = version === null ? "not installed" : `${version}${status === null ? "" : ", runs"}`;
   return [hostName, system.name.replace(/^(\S+) GNU\/Linux (\d+).*$/, "$1 $2"), quorate];
 }
 

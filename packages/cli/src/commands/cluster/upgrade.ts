@@ -280,7 +280,7 @@ function upgradePlanText(
   const rows = members.map(({ node, host, facts, problem }) => [
     node.name === undefined || node.name === host ? host : `${host} (${printable(node.name)})`,
     String(node.id),
-    facts?.version ?? problem ?? "not there",
+    facts?.version ?? problem ?? "not installed",
     facts?.status?.leader === node.id ? "master" : "",
   ]);
   const head = formatTable([["host", "node", "has", ""], ...rows]);

@@ -29,7 +29,7 @@ export class DrillMonitor {
 
   /** The resolution of the measurements. */
   get finestMs(): number {
-    return PROBE_EVERY_MS + Math.max(0, ...this.#probes.map(({ lateMs }) => lateMs));
+    return PROBE_EVERY_MS + Math.max(0, ...this.#probes.map((probe) => probe.maxTimerDelayMs));
   }
 
   /** Records what responds before the drill. Throws QuorateError if an address does not respond. */

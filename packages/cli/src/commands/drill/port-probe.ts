@@ -17,24 +17,24 @@ export class PortProbe {
   readonly service = new ResponseLog();
   readonly #timer: NodeJS.Timeout;
   /** The longest delay of this process's own timer, which limits the resolution of the measurements. */
-  #latestMs = 0;
+  #maxTimerDelayMs = 0;
 
   constructor(host: string, port: number) {
     this.host = host;
     this.port = port;
     let expectedMs = performance.now();
-    const ask = () => {
+    const tick = () => {
       const nowMs = performance.now();
-      this.#latestMs = Math.max(this.#latestMs, nowMs - expectedMs);
+      this.#maxTimerDelayMs = Math.max(this.#maxTimerDelayMs, nowMs - expectedMs);
       expectedMs = nowMs + PROBE_EVERY_MS;
       this.#probe();
     };
-    ask();
-    this.#timer = setInterval(ask, PROBE_EVERY_MS);
+    tick();
+    this.#timer = setInterval(tick, PROBE_EVERY_MS);
   }
 
-  get lateMs(): number {
-    return Math.round(this.#latestMs);
+  get maxTimerDelayMs(): number {
+    return Math.round(this.#maxTimerDelayMs);
   }
 
   stop(): void {

@@ -28,7 +28,7 @@ export function changePlanText({ change, members, hosts, findings, steps }: Chan
     ...members.map(({ host, node: { id }, facts }) => [
       host,
       facts?.hostName ?? "?",
-      facts === null ? "not looked at" : (facts.version ?? "not there"),
+      facts === null ? "not checked" : (facts.version ?? "not installed"),
       `${id}${id === leave ? ", leaves" : ""}`,
     ]),
     ...(newcomer === undefined || !isNew
@@ -37,7 +37,7 @@ export function changePlanText({ change, members, hosts, findings, steps }: Chan
           [
             join?.name ?? "",
             newcomer.hostName,
-            newcomer.version ?? "not there",
+            newcomer.version ?? "not installed",
             node !== undefined && "node" in node ? `becomes ${node.node}` : "",
           ],
         ]),
@@ -50,7 +50,10 @@ export function changePlanText({ change, members, hosts, findings, steps }: Chan
   return `\n${formatTable(rows)}${notes.join("")}\n${list}\n`;
 }
 
-/** The node list has no name for a joining host yet, so it is called as the user typed it. */
+/**
+ * Describes one step; `ChangeStep` defines the kinds. `joining` is the new host as the user typed it, because the node
+ * list has no name for it yet.
+ */
 function phrase(step: ChangeStep, joining: string): string {
   switch (step.kind) {
     case "install":
@@ -62,7 +65,7 @@ function phrase(step: ChangeStep, joining: string): string {
     case "equip":
       return `copy the cluster's keys and configuration to ${step.host}, and give it the node id ${step.node}`;
     case "revive":
-      return `copy keys and configuration to ${step.host} again; it has lost its votes, so it gets its vote back later`;
+      return `copy keys and configuration to ${step.host} again; it has lost its election state, so it votes only after the master has updated it`;
     case "rekey":
       return `copy the cluster's current keys to ${step.host}, which has different ones`;
     case "list":
@@ -72,7 +75,7 @@ function phrase(step: ChangeStep, joining: string): string {
     case "start":
       return `enable and start Quorate on ${step.host}`;
     case "await":
-      return `wait until ${joining} is joined`;
+      return `wait until ${joining} has joined`;
     case "stop":
       return `stop Quorate on ${step.host}; its VMs are moved away first`;
     case "clear":
@@ -109,9 +112,9 @@ export const CHANGE_STEP_LABELS: StepLabels<ChangeStep["kind"]> = {
   },
   start: { begin: "Starting Quorate", done: "runs", failed: "start Quorate" },
   await: {
-    begin: "Waiting until the node is joined",
-    done: "sees the node joined",
-    failed: "see the node joined",
+    begin: "Waiting until the node has joined",
+    done: "sees that the node has joined",
+    failed: "see the node join",
   },
   stop: { begin: "Stopping Quorate", done: "has left the cluster", failed: "stop Quorate" },
   clear: {

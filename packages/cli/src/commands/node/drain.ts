@@ -30,32 +30,32 @@ export interface DrainOptions {
  */
 export async function drain(
   paths: NodeDirs,
-  wanted: string,
+  nodeArg: string,
   forMs: number,
   { wait, progress }: DrainOptions,
 ): Promise<CommandResult> {
   const log = new MoveLog(performance.now());
-  const nextMaster = await nextMasterAfter(paths, wanted);
+  const nextMaster = await nextMasterAfter(paths, nodeArg);
   if (nextMaster !== null) progress((await moveMaster(paths, String(nextMaster))).text);
   const untilMs = Date.now() + forMs;
   const until = new Date(untilMs).toISOString().replace(/\.\d+Z$/, "Z");
-  const message = `${hostAsTyped(wanted)} is drained until ${until}: its VMs are moved away, and it gets no others.`;
+  const message = `${hostAsTyped(nodeArg)} is drained until ${until}: its VMs are moved away, and it gets no others.`;
   const committed = await propose(paths, { code: "operator_drain", message }, ({ document, text }) => {
     const { config } = parseConfiguration(text, "running.conf");
-    return setMaintenanceUntil(document, findNode(config, wanted).id, until);
+    return setMaintenanceUntil(document, findNode(config, nodeArg).id, until);
   });
   const shown = withLocalTime(committed, until);
   if (!wait) return shown;
   progress(shown.text);
-  return waitUntilEmpty(paths, wanted, until, { untilMs, progress, log });
+  return waitUntilEmpty(paths, nodeArg, until, { untilMs, progress, log });
 }
 
-export async function undrain(paths: NodeDirs, wanted: string): Promise<CommandResult> {
-  const message = `${hostAsTyped(wanted)} gets VMs again.`;
+export async function undrain(paths: NodeDirs, nodeArg: string): Promise<CommandResult> {
+  const message = `${hostAsTyped(nodeArg)} gets VMs again.`;
   let node: NodeId | undefined;
   const committed = await propose(paths, { code: "operator_undrain", message }, ({ document, text }) => {
     const { config } = parseConfiguration(text, "running.conf");
-    const { id } = findNode(config, wanted);
+    const { id } = findNode(config, nodeArg);
     if (config.machines !== undefined) node = id;
     return setMaintenanceUntil(document, id, null);
   });
@@ -64,9 +64,9 @@ export async function undrain(paths: NodeDirs, wanted: string): Promise<CommandR
     : { ...committed, text: committed.text + (await movesInProgressText(paths, node)) };
 }
 
-/** An id becomes "Node 4", which the output replaces by the host's name. A name or an address stands for itself. */
-function hostAsTyped(wanted: string): string {
-  return /^\d+$/.test(wanted) ? `Node ${wanted}` : wanted;
+/** An id becomes "Node 4", which the output replaces by the host's name. A name or an address is unchanged. */
+function hostAsTyped(nodeArg: string): string {
+  return /^\d+$/.test(nodeArg) ? `Node ${nodeArg}` : nodeArg;
 }
 
 /**
@@ -89,11 +89,11 @@ async function movesInProgressText(paths: NodeDirs, node: NodeId): Promise<strin
 }
 
 /** Returns the member that should take over the master role from the given node, or null if that node is not master. */
-export async function nextMasterAfter(paths: NodeDirs, wanted: string): Promise<NodeId | null> {
+export async function nextMasterAfter(paths: NodeDirs, nodeArg: string): Promise<NodeId | null> {
   return withBus(paths, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     const { config } = parseConfiguration(text, "running.conf");
-    const node = findNode(config, wanted).id;
+    const node = findNode(config, nodeArg).id;
     const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
     if (quorum.leader !== node) return null;
     const members = quorum.view.members.map((member) => member.node);
@@ -109,19 +109,20 @@ export async function nextMasterAfter(paths: NodeDirs, wanted: string): Promise<
 
 async function waitUntilEmpty(
   paths: NodeDirs,
-  wanted: string,
+  nodeArg: string,
   until: string,
   { untilMs, progress, log }: { untilMs: number; progress: (text: string) => void; log: MoveLog },
 ): Promise<CommandResult> {
   return withBus(paths, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     const { config } = parseConfiguration(text, "running.conf");
-    const node = findNode(config, wanted).id;
+    const node = findNode(config, nodeArg).id;
     const empty = async (): Promise<CommandResult> => {
       const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
       const members = quorum.view.members.map((member) => member.node);
       const warning = quorumWarningWithout(config, members, node);
       const text = `Node ${node} is empty${warning === null ? ". It can be switched off without an interruption." : `. ${warning}`}\n`;
+      // `left` lists the VMs that remain on the node, and `mayGo` says whether the quorum holds without it.
       return { json: { node, until, left: [], mayGo: warning === null }, text };
     };
     // With VM management off there are no VMs to wait for, and no service would answer the request.
@@ -152,7 +153,7 @@ async function waitUntilEmpty(
     }
     throw new QuorateError(
       "REQUEST_TIMEOUT",
-      `Node ${node} was not empty when its maintenance ended.`,
+      `Node ${node} was not empty when its drain ended.`,
       "See: quorate vm list",
     );
   });
@@ -181,12 +182,14 @@ export function quorumWarningWithout(
 ): string | null {
   const { quorumVotes, totalVotes } = config;
   const others = votersOf(config).nodes.filter(({ id }) => id !== node);
-  const left = others.filter(({ id }) => members.includes(id)).reduce((sum, { votes }) => sum + votes, 0);
-  if (left >= quorumVotes) return null;
+  const remainingVotes = others
+    .filter(({ id }) => members.includes(id))
+    .reduce((sum, { votes }) => sum + votes, 0);
+  if (remainingVotes >= quorumVotes) return null;
   const away = others.filter(({ id }) => !members.includes(id)).map(({ id }) => id);
   const first = away.length === 0 ? "" : ` First bring back node ${away.join(", node ")}.`;
   return (
-    `Do not switch it off: without it ${left} of ${totalVotes} votes are left and ${quorumVotes} are needed, so the ` +
+    `Do not switch it off: without it ${remainingVotes} of ${totalVotes} votes are left and ${quorumVotes} are needed, so the ` +
     `cluster address, the service and all VMs would stop.${first}`
   );
 }

@@ -57,7 +57,7 @@ export class SearchDirectory {
    * Saves a failed run with its cluster and schedule, because a later version might generate different ones from the
    * same seed.
    */
-  keep(run: RunOptions, result: RunResult, isShrunk: boolean): string {
+  saveRun(run: RunOptions, result: RunResult, isShrunk: boolean): string {
     const file = join(this.path, `seed-${run.seed}.json`);
     const { cluster, schedule } = result;
     const violations = result.violations.map(({ invariant, message }) => ({ invariant, message }));

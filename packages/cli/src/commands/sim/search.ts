@@ -26,6 +26,7 @@ const FAILED_MAX = 100;
 
 interface SearchOptions {
   minutes: number;
+  /** The directory for failed runs and the progress, from `--keep`. */
   keep: string;
   resume?: boolean;
   workers?: number;
@@ -38,19 +39,19 @@ export async function search(
   output: Output,
 ): Promise<ExitCode> {
   const directory = new SearchDirectory(options.keep);
-  const before = firstSeed(directory, options.resume === true);
+  const initial = initialProgress(directory, options.resume === true);
   const endMs = performance.now() + options.minutes * 60_000;
   const done = new Set<number>();
-  let { next } = before;
+  let { next } = initial;
   let simulatedUs = 0;
   let failed = 0;
   const save = () => {
     while (done.delete(next)) next += 1;
-    const seeds = before.seeds + next - before.next;
+    const seeds = initial.seeds + next - initial.next;
     directory.saveProgress({
       next,
       seeds,
-      simulatedHours: before.simulatedHours + simulatedUs / 3_600_000_000,
+      simulatedHours: initial.simulatedHours + simulatedUs / 3_600_000_000,
     });
     return seeds;
   };
@@ -66,7 +67,7 @@ export async function search(
       simulatedUs += each.simulatedUs;
       if (each.violations.length > 0) {
         failed += 1;
-        const file = directory.keep({ ...run, seed: each.seed }, each, false);
+        const file = directory.saveRun({ ...run, seed: each.seed }, each, false);
         output.writeError(`${file}: ${each.violations[0]?.invariant ?? ""}\n`);
       }
       if (performance.now() - savedMs < SAVE_EVERY_MS) return;
@@ -81,7 +82,7 @@ export async function search(
   return result.failed.length === 0 ? EXIT_CODES.ok : EXIT_CODES.error;
 }
 
-function firstSeed(directory: SearchDirectory, isResumed: boolean) {
+function initialProgress(directory: SearchDirectory, isResumed: boolean) {
   const progress = directory.progress();
   if (isResumed) {
     if (progress !== null) return progress;
@@ -104,7 +105,7 @@ async function shrinkSaved(directory: SearchDirectory, output: Output): Promise<
     const found = await runSeed(run);
     if (found.violations.length === 0) continue;
     const shortest = await shrink(run, found, { runsMax: SHRINK_RUNS });
-    directory.keep(run, shortest, true);
+    directory.saveRun(run, shortest, true);
     output.write(`${runText(shortest, false)}again: quorate sim --replay ${file}\n\n`);
   }
 }

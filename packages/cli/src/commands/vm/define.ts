@@ -17,7 +17,7 @@ import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./vms.ts";
 import { nodeToAsk, pendingJson, pendingText } from "./pending.ts";
 import { vmNameIn, watchReplacement } from "./replacement-warning.ts";
 
-/** This allows for validating the definition, loading the gate and disabling autostart. */
+/** The node needs this time to validate the definition, install the VM's nftables rules and disable its autostart. */
 export const DEFINE_LIMIT_MS = 15_000;
 /** The limit on concurrent requests. The node validates one definition at a time, so a longer queue could time out. */
 const MAX_CONCURRENT_REQUESTS = 16;
@@ -50,7 +50,7 @@ export async function defineVms(
   const { domain } = options;
   if ((files.length === 0) === (domain === undefined)) {
     const hint = "Write: quorate vm define FILE..., or: quorate vm define --domain NAME";
-    throw new QuorateError("USAGE", "Name one or more files, or one VM of libvirt.", hint);
+    throw new QuorateError("USAGE", "Name either XML files or one libvirt domain.", hint);
   }
   const [file] = files;
   // A single file is read first, so that its errors are reported even if the node is not running.
@@ -76,9 +76,9 @@ async function defineAll(
   options: DefineOptions,
 ): Promise<CommandResult> {
   const results: (DefinedVm | QuorateError)[] = [];
-  const left = files.entries();
+  const remaining = files.entries();
   const takeNext = async () => {
-    for (const [index, file] of left) {
+    for (const [index, file] of remaining) {
       try {
         results[index] = await define(
           bus,
@@ -141,17 +141,18 @@ async function define(
   const wanted = stopped === true ? ("stopped" as const) : null;
   const body = { xml, prio: prio ?? null, wanted, anywhere, by: issuer() };
   const via = await nodeToAsk(bus, bus.nodeId, node);
-  const replaced = await watchReplacement(bus, via, xml);
-  const home = via === node ? {} : { node };
+  const findLostParts = await watchReplacement(bus, via, xml);
+  const targetNode = via === node ? {} : { node };
   const asked = bus.request(
     "failover-actuator",
     "machine-define",
     via,
-    { ...body, ...home },
+    { ...body, ...targetNode },
     DEFINE_LIMIT_MS,
   );
+  // `recorded` says which host stores the VM's record and whether it has confirmed. It is set if a quorum stored the command.
   const { vm, obstacles, elsewhere = [], warnings = [], recorded } = await withDefinitionSource(name, asked);
-  const [lacking, replaces] = await Promise.all([unmetNeeds(bus, via, xml), replaced()]);
+  const [lacking, replaces] = await Promise.all([unmetNeeds(bus, via, xml), findLostParts()]);
   return {
     vm,
     node: recorded?.node ?? node,

@@ -3,11 +3,14 @@ import type { UnmetRequirement } from "@quorate/contracts";
 
 /** What an administrator should know about a definition that was accepted. */
 export interface DefinitionNotes {
+  /** Why an expired lease does not fence the VM. With any, it is not relocated merely because its host is silent. */
   readonly obstacles: readonly string[];
   /** What the previous VM of that name had and the new definition lacks, such as its UUID or a disk. */
   readonly replaces?: readonly string[] | undefined;
+  /** What the VM would lose if another host started it, such as a CD or a USB device. */
   readonly elsewhere?: readonly string[] | undefined;
   readonly warnings?: readonly string[] | undefined;
+  /** What the VM needs and some host does not offer. */
   readonly lacking?: readonly UnmetRequirement[] | undefined;
 }
 
