@@ -96,7 +96,7 @@ describe("completion", () => {
     expect(files).toEqual(["a file.conf"]);
     expect(limit).toEqual([]);
     expect(shells).toEqual(["bash", "zsh", "fish"]);
-    expect(unknown).toEqual(["status"]);
+    expect(unknown).toEqual(["status", "storage"]);
   });
 
   it("names every command and every long option for zsh and fish too", async () => {
