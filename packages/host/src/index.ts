@@ -44,7 +44,7 @@ export { prepareDefinition } from "./definition/prepare-definition.ts";
 export { readDefinition } from "./definition/read-definition.ts";
 export { isHostLocalDisk } from "./definition/read-disks.ts";
 export { completeDefinition, needsConfinement } from "./definition/complete-definition.ts";
-export { couldBePortal, hasUnnamedServers, usesIscsi } from "./definition/iscsi-portals.ts";
+export { couldBePortal, hasUnnamedServers, usesIscsi } from "./storage/iscsi/portals.ts";
 export { ownUserWarnings } from "./definition/own-user-warnings.ts";
 export { hotpluggedDevices } from "./definition/hotplugged-devices.ts";
 export { liveObstacles, needsSameProcessor } from "./definition/migration-obstacles.ts";
@@ -52,7 +52,13 @@ export { vmNumber, vmUser, tapName } from "./definition/vm-number.ts";
 export { hostProcessor } from "./hypervisor/processor.ts";
 export { snapshotObstacle } from "./hypervisor/migration-job.ts";
 export { followDisks, keepSnapshots, runningDisks } from "./definition/running-disks.ts";
-export { withStorageNetworks } from "./definition/storage-networks.ts";
+
+// The kinds of storage.
+export { applyStorageConfig, dependsOnStorageConfig } from "./storage/apply-config.ts";
+export { createStorageDrivers, type StorageDriverContext } from "./storage/drivers.ts";
+export { type DefinedVm, HostStorage } from "./storage/host-storage.ts";
+export { kindOf } from "./storage/kinds.ts";
+export type { StorageConfig, StorageDriver } from "./storage/storage-kind.ts";
 
 // Fencing: power devices and watchdogs.
 export type { PowerDevice } from "./power-device/power-device.ts";

@@ -18,6 +18,8 @@ import type {
   ManagedService,
   PowerDevice,
   ReadinessProbe,
+  StorageDriver,
+  StorageDriverContext,
   StorageProbe,
   Watchdog,
 } from "@quorate/host";
@@ -30,6 +32,8 @@ export interface VmDrivers {
   firmwareDisk(): FirmwareDisk;
   powerDevice(config: PowerDeviceConfig): PowerDevice;
   storageProbe(): StorageProbe;
+  /** By the name of the kind of storage. */
+  storage(context: Omit<StorageDriverContext, "host">): ReadonlyMap<string, StorageDriver>;
   watchdog(config: WatchdogConfig): Watchdog;
 }
 

@@ -16,6 +16,7 @@ import {
   createRealVmGate,
   createRealStorageProbe,
   createRealWatchdog,
+  createStorageDrivers,
   createUnitService,
   type HostContext,
   type VmGate,
@@ -56,6 +57,7 @@ export function createRealDrivers(options: RealDriversOptions, vmGate?: VmGate):
       powerDevice: (config) => createFenceAgent(context, config),
       firmwareDisk: () => new FirmwareDisk(context),
       storageProbe: () => createRealStorageProbe(context),
+      storage: (cluster) => createStorageDrivers({ host: context, ...cluster }),
       watchdog: (config) => createRealWatchdog(context, config),
     },
     serviceDriversOf: (config) => ({

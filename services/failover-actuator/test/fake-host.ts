@@ -83,6 +83,7 @@ export class FakeHost {
         powerDevice: (config) => createFenceAgent(context, config),
         watchdog: () => createFakeWatchdog(new FakeWatchdogDevice()),
         firmwareDisk: () => new FirmwareDisk({ nowUs: monotonicUs }, "/nonexistent"),
+        storage: () => new Map(),
         storageProbe: () => createFakeStorageProbe(new FakeStorages()),
       },
       readiness: createFakeReadinessProbe(({ address }) => this.answers(address)),

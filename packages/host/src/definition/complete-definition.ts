@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import { parseDomain } from "./parse-domain.ts";
 import { child, children, isOnWebServer } from "./disk-layers.ts";
-import { usesWebServer } from "./iscsi-portals.ts";
+import { usesWebServer } from "../storage/iscsi/portals.ts";
 
 const HOST_NAME = /<host\s[^>]*\bname\s*=\s*["']([^"']+)["']/g;
 const WEB_PORTS: Readonly<Record<string, string>> = { http: "80", https: "443", ftp: "21", ftps: "990" };

@@ -2,8 +2,8 @@
 import { printable } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import type { VmDisk, VmNic } from "../hypervisor/hypervisor.ts";
-import { isWithin } from "../tools/subnets.ts";
-import { children, layersOf, targetOf } from "./disk-layers.ts";
+import { kindOf, obstacleOfStorage, storageOf } from "../storage/kinds.ts";
+import { children, dataStoresOf, type DiskLayer, layersOf, nameOfLayer, targetOf } from "./disk-layers.ts";
 import { networkOfNic, obstacleOfNetwork } from "./libvirt-networks.ts";
 import { obstacleOfVolume } from "./libvirt-volumes.ts";
 import {
@@ -13,10 +13,6 @@ import {
   obstacleOfSharedFile,
 } from "./obstacle-texts.ts";
 
-/**
- * The protocols whose every connection is named in the definition. For Ceph it names only the monitors, not the OSDs.
- */
-const FULLY_NAMED_PROTOCOLS: ReadonlySet<string> = new Set(["nbd", "iscsi"]);
 const QEMU_NAMESPACE = "http://libvirt.org/schemas/domain/qemu/1.0";
 
 export function obstaclesOf(
@@ -25,14 +21,8 @@ export function obstaclesOf(
   devices: Element | null,
 ): string[] {
   const obstacles: string[] = [];
-  const unnamed: VmDisk[] = [];
   for (const disk of disks) {
-    const { target, kind, source, endpoints, networks, snapshotOf, standsOn } = disk;
-    const [protocol = ""] = source.split(":", 1);
-    const isNamed =
-      FULLY_NAMED_PROTOCOLS.has(protocol) ||
-      (networks !== undefined && endpoints.every((endpoint) => isWithin(endpoint, networks)));
-    if (kind === "network" && (endpoints.length === 0 || !isNamed)) unnamed.push(disk);
+    const { target, kind, source, storage, snapshotOf, standsOn } = disk;
     if (kind === "local" && snapshotOf === undefined)
       obstacles.push(obstacleOfVolume(devices, target) ?? obstacleOfPath(disk));
     if (standsOn !== undefined)
@@ -43,7 +33,7 @@ export function obstaclesOf(
       obstacles.push(
         `disk ${target} is written to a snapshot file on this host (${source}) until the snapshot is merged into ${snapshotOf}`,
       );
-    if (kind === "shared-mount") obstacles.push(obstacleOfSharedFile(disk));
+    if (kind === "shared-mount" && storage === undefined) obstacles.push(obstacleOfSharedFile(disk));
   }
   const interfaces = devices === null ? [] : children(devices, "interface");
   for (const [index, nic] of nics.entries()) {
@@ -61,12 +51,30 @@ export function obstaclesOf(
     const known = disks.find(({ target }) => target === targetOf(disk));
     // A disk with a local image is already listed as an obstacle.
     if (known?.kind === "local" || known?.standsOn !== undefined) continue;
-    if (layersOf(disk).length > 1) obstacles.push(`disk ${targetOf(disk)} is based on another image`);
+    if (layersOf(disk).length > 1 && !layersOf(disk).every(isFencedInChain))
+      obstacles.push(`disk ${targetOf(disk)} is based on another image`);
   }
   if (hasQemuArguments(devices.parentNode as Element))
     obstacles.push("it has its own arguments for QEMU, which Quorate cannot check");
-  const connections = unnamed.map((disk) => obstacleOfConnections(disk, obstacles.length > 0));
-  return [...connections, ...obstacles].map(printable);
+  const hasOthers = obstacles.length > 0;
+  return [...disks.flatMap((disk) => unfencedStorage(disk, devices, hasOthers)), ...obstacles].map(printable);
+}
+
+function unfencedStorage(disk: VmDisk, devices: Element, hasOthers: boolean): string[] {
+  const { target, kind, source, storage } = disk;
+  if (storage === undefined) return kind === "network" ? [obstacleOfConnections(disk)] : [];
+  if (storage.fencing !== "none") return [];
+  const layer = children(devices, "disk")
+    .filter((element) => targetOf(element) === target)
+    .flatMap((element) => [...layersOf(element), ...dataStoresOf(element)])
+    .find((each) => nameOfLayer(each) === source);
+  const why = layer === undefined ? "cannot be fenced" : obstacleOfStorage(layer, storage, hasOthers);
+  return [`disk ${target} (${source}) ${why}`];
+}
+
+function isFencedInChain(layer: DiskLayer): boolean {
+  const storage = storageOf(layer);
+  return storage !== null && storage.fencing !== "none" && kindOf(storage)?.fencesBackingChains === true;
 }
 
 /** Matches by namespace rather than prefix, because many programs write `ns0:` where libvirt writes `qemu:`. */

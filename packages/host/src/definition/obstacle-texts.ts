@@ -25,17 +25,8 @@ export function obstacleOfSharedFile({ target, source }: VmDisk): string {
   return `disk ${target} is reached through this host's kernel (${source}), which cannot be cut off for one VM alone. A failover needs a power device or a watchdog (section fencing)`;
 }
 
-/** `hasOthers`: something else keeps the VM from failing over; `storage_network` is not applied then, even if it is set. */
-export function obstacleOfConnections({ target, source, endpoints }: VmDisk, hasOthers: boolean): string {
-  const disk = `disk ${target} (${source})`;
-  if (!source.startsWith("rbd:"))
-    return `${disk} uses connections that its definition does not name. Only NBD, iSCSI and Ceph with a <host> can be cut off`;
-  if (endpoints.length === 0)
-    return `${disk} names no monitor. Add a <host> for each, and name their network and that of the OSDs in machines.storage_network`;
-  if (hasOthers)
-    return `${disk} is cut off by machines.storage_network only once nothing else of this VM is in the way`;
-  const monitors = endpoints.map(({ address, port }) => `${address} port ${port}`).join(", ");
-  return `${disk} can be cut off only if machines.storage_network includes Ceph's OSDs and its monitors (${monitors})`;
+export function obstacleOfConnections({ target, source }: VmDisk): string {
+  return `disk ${target} (${source}) uses connections that its definition does not name. Only NBD, iSCSI and Ceph with a <host> can be cut off`;
 }
 
 export function obstacleOfNic({ kind, source }: VmNic, element: Element | undefined): string {

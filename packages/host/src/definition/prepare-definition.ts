@@ -4,7 +4,7 @@ import { child, children, layersOf } from "./disk-layers.ts";
 import { isEmulated, mediumOf } from "./host-differences.ts";
 import { restoreNics } from "./libvirt-networks.ts";
 import { isVmUser, vmMac, vmUser, tapName } from "./vm-number.ts";
-import { dropNetworkHosts } from "./network-hosts.ts";
+import { rewriteDisks, storageOf } from "../storage/kinds.ts";
 import { parseDomain, textOf } from "./parse-domain.ts";
 import { readNic } from "./read-definition.ts";
 
@@ -21,11 +21,13 @@ const LIBVIRT_SOCKET_PATH = /^\/(var\/)?(run|lib)\/libvirt\/qemu\/channel\//;
 export function prepareDefinition(xml: string, { number }: { readonly number: number }): string {
   const domain = parseDomain(xml, "the definition");
   setUser(domain, vmUser(number));
-  dropNetworkHosts(domain);
   const devices = child(domain, "devices");
   const disks = devices === null ? [] : children(devices, "disk");
-  for (const disk of disks) if (layersOf(disk).some(({ type }) => type === "network")) pauseOnIoError(disk);
+  for (const disk of disks)
+    if (layersOf(disk).some((layer) => layer.type === "network" || storageOf(layer) !== null))
+      pauseOnIoError(disk);
   for (const disk of disks) if (mediumOf(disk) !== null) makeMediumOptional(disk);
+  rewriteDisks(domain, number);
   for (const tpm of devices === null ? [] : children(devices, "tpm"))
     if (isEmulated(tpm)) persistTpmState(tpm);
   for (const channel of devices === null ? [] : children(devices, "channel")) dropGeneratedSocket(channel);

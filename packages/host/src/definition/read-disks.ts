@@ -17,6 +17,9 @@ import {
   pathOf,
   targetOf,
 } from "./disk-layers.ts";
+import { storageOf } from "../storage/kinds.ts";
+import type { HostImage } from "../storage/storage-kind.ts";
+import { devicesOf } from "./xml-elements.ts";
 import { definitionError, positionOf, textOf } from "./parse-domain.ts";
 
 /** Returns an empty list for a drive without a medium. */
@@ -33,6 +36,7 @@ export function readDisk(disk: Element, fileName: string, sharedMounts: readonly
   return [
     {
       ...{ target: targetOf(disk), kind: top.kind, source: top.source, writing, images },
+      ...(top.storage === undefined ? {} : { storage: top.storage }),
       ...(top.networks === undefined ? {} : { networks: top.networks }),
       // Backing images are read through their own connections.
       endpoints: images.flatMap(({ endpoints }) => endpoints),
@@ -73,21 +77,34 @@ export function readPersistentMemory(
 
 function readImage(layer: DiskLayer, fileName: string, sharedMounts: readonly string[]): DiskImage {
   const { type, source } = layer;
-  if (type !== "network")
-    return {
-      kind: isBelow(sharedMounts, pathOf(source)) ? "shared-mount" : "local",
-      source: pathOf(source),
-      endpoints: [],
-    };
+  const found = storageOf(layer);
+  const storage = found === null ? {} : { storage: found };
+  if (type !== "network") {
+    const isShared = found !== null || isBelow(sharedMounts, pathOf(source));
+    return { kind: isShared ? "shared-mount" : "local", source: pathOf(source), endpoints: [], ...storage };
+  }
   const protocol = source.getAttribute("protocol") ?? "?";
   const endpoints = (isOnWebServer(source) ? [] : hostsOf(source)).map((host) =>
     readEndpoint(host, protocol, fileName),
   );
   const networks = networksOf(source);
   return {
-    ...{ kind: "network", source: nameOfLayer(layer), endpoints },
+    ...{ kind: "network", source: nameOfLayer(layer), endpoints, ...storage },
     ...(networks.length === 0 ? {} : { networks }),
   };
+}
+
+/** The files and block devices that the domain's disks name, media included. */
+export function hostImagesOf(domain: Element): HostImage[] {
+  return devicesOf(domain, "disk").flatMap((disk) => {
+    const top = child(disk, "source");
+    return [...layersOf(disk), ...dataStoresOf(disk)].flatMap(({ type, source }): HostImage[] => {
+      const path = pathOf(source);
+      const isTop = source === top || source.parentNode?.parentNode === top;
+      const isWritten = isTop && writingOf(disk) !== "none";
+      return (type === "file" || type === "block") && path.startsWith("/") ? [{ path, type, isWritten }] : [];
+    });
+  });
 }
 
 /** Whether the disk depends on a local image, so that no other host can start the VM. */

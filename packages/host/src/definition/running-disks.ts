@@ -2,7 +2,7 @@ import { type Document, type Element, XMLSerializer } from "@xmldom/xmldom";
 import { child, children, dataStoresOf, keyOfLayer, layersOf, networksOf, targetOf } from "./disk-layers.ts";
 import { parseDomain } from "./parse-domain.ts";
 import { applyResolvedVolumes } from "./libvirt-volumes.ts";
-import { cephSourcesOf, setNetworkHosts } from "./network-hosts.ts";
+import { cephSourcesOf, setNetworkHosts } from "../storage/ceph/network-hosts.ts";
 
 /**
  * Updates the definition to the disks that the VM really uses, or returns null if it names them already. Other tools

@@ -1,16 +1,18 @@
 import type { HostResources } from "./host-resources.ts";
 import type { MigrationProgress } from "@quorate/contracts";
+import type { ImageStorage } from "../storage/storage-kind.ts";
 
 /** One image of a disk's backing chain. */
 export interface DiskImage {
   /**
    * - `network`: QEMU itself connects to `endpoints` over TCP (NBD, rbd, or iSCSI through libiscsi).
    * - `local`: a file or device that only this host has.
-   * - `shared-mount`: a file on a mount that other hosts have too (NFS). The kernel sends its traffic, so a VM's gate
-   * cannot block it.
+   * - `shared-mount`: a file or device that other hosts have too, and that QEMU reaches through this host's kernel.
    */
   readonly kind: "network" | "local" | "shared-mount";
   readonly source: string;
+  /** Missing if no kind of storage knows the image. */
+  readonly storage?: ImageStorage;
   readonly endpoints: readonly StorageEndpoint[];
   /** For Ceph, the networks to which the VM's process is restricted. Nothing else names the addresses of the OSDs. */
   readonly networks?: readonly StorageNetwork[];
@@ -213,6 +215,8 @@ export interface MigrationTarget {
   readonly port: number;
   /** A local Unix socket that tunnels to the target's libvirtd. */
   readonly socket: string | null;
+  /** The stored definition, whose storage marks a VM that was started outside Quorate gets on the target. */
+  readonly definition?: string | undefined;
   /** Whether the target makes its own copies of an incoming VM's boot files. */
   readonly copiesBootFiles?: boolean;
   /** The bandwidth limit in MiB/s. If it is 0 or missing, only a limit set with `virsh migrate-setspeed` applies. */

@@ -27,6 +27,7 @@ import { vmNumber } from "../definition/vm-number.ts";
 import { MigrationTracker } from "./migration-tracker.ts";
 import { createRealResources } from "./real-resources.ts";
 import { resolveDefinition } from "../definition/resolve-definition.ts";
+import { restoreDisks, withMarksOf } from "../storage/kinds.ts";
 import { StateQuery } from "./state-query.ts";
 import { runTool } from "../tools/run-tool.ts";
 import {
@@ -119,7 +120,7 @@ class RealHypervisor implements Hypervisor {
     const found = await domainXml(this.#context, this.#options(), running);
     return found.flatMap((xml) => {
       const name = nameOfRunning(xml);
-      return name === null ? [] : [{ name, xml }];
+      return name === null ? [] : [{ name, xml: restoreDisks(xml) }];
     });
   }
 
@@ -286,7 +287,10 @@ class RealHypervisor implements Hypervisor {
   /**
    * Returns the gated XML for the target if the VM was started outside Quorate, or null if it can migrate unchanged.
    */
-  async #gatedXml(name: string, { copiesBootFiles }: MigrationTarget): Promise<string | null> {
+  async #gatedXml(
+    name: string,
+    { copiesBootFiles, definition = "" }: MigrationTarget,
+  ): Promise<string | null> {
     const [live] = await this.live([name]);
     if (live === undefined || !isStartedOutside(parseDomain(live.xml, name))) return null;
     // The migratable XML omits the process's user if libvirt chose it.
@@ -296,7 +300,7 @@ class RealHypervisor implements Hypervisor {
     // The NICs and storage must match the stored definition, from which the target's gates are loaded.
     const resolved = await resolveDefinition(xml, name, this.resources);
     const complete = await completeDefinition(resolved, name, () => Promise.resolve(uuid));
-    const prepared = prepareDefinition(complete, { number: vmNumber(uuid) });
+    const prepared = prepareDefinition(withMarksOf(definition, complete), { number: vmNumber(uuid) });
     return copiesBootFiles === true ? await this.copyBootFiles(name, prepared) : prepared;
   }
 

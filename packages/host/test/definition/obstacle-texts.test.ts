@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { readDefinition, withStorageNetworks } from "../../src/index.ts";
+import { readDefinition, applyStorageConfig } from "../../src/index.ts";
 import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
 
 const disk = (type: string, source: string) => `<disk type='${type}'>${source}<target dev='vda'/></disk>`;
@@ -40,8 +40,8 @@ it.each(["10.0.9.1", "[fd00::1]"])("the XML that is suggested for a LUN at %s ca
 });
 
 it("a disk in Ceph is not blamed if storage_network is set and there is another obstacle", () => {
-  const xml = withStorageNetworks(definitionOf("a", 1, RBD + HOSTDEV), [
-    { network: "10.0.9.0/24", ports: "6789" },
-  ]);
+  const xml = applyStorageConfig(definitionOf("a", 1, RBD + HOSTDEV), {
+    storageNetworks: [{ network: "10.0.9.0/24", ports: "6789" }],
+  });
   expect(readDefinition(xml, "f").obstacles[0]).toContain("once nothing else");
 });

@@ -6,7 +6,7 @@ import {
   prepareDefinition,
   readDefinition,
   runningDisks,
-  withStorageNetworks,
+  applyStorageConfig,
 } from "../../src/index.ts";
 import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
 
@@ -25,7 +25,9 @@ const vmWith = (devices: string) =>
 const obstacles = (xml: string) => readDefinition(xml, "f").obstacles;
 
 describe("a VM whose disks are in Ceph", () => {
-  const whole = withStorageNetworks(vmWith(ceph(at("10.0.9.1") + at("fd00:9::1", 3300))), NETWORKS);
+  const whole = applyStorageConfig(vmWith(ceph(at("10.0.9.1") + at("fd00:9::1", 3300))), {
+    storageNetworks: NETWORKS,
+  });
 
   it("is fenced by its lease if its monitors are in the configured networks", () => {
     expect(obstacles(vmWith(ceph(at("10.0.9.1"))))).toHaveLength(1);
@@ -41,13 +43,13 @@ describe("a VM whose disks are in Ceph", () => {
   });
 
   it("has one definition per configuration, and its original one without networks", () => {
-    expect(withStorageNetworks(whole, NETWORKS)).toBe(whole);
-    const bare = withStorageNetworks(whole, []);
+    expect(applyStorageConfig(whole, { storageNetworks: NETWORKS })).toBe(whole);
+    const bare = applyStorageConfig(whole, {});
     expect(obstacles(bare)).toHaveLength(1);
-    expect(withStorageNetworks(bare, [])).toBe(bare);
-    expect(withStorageNetworks(bare, NETWORKS)).toBe(whole);
+    expect(applyStorageConfig(bare, {})).toBe(bare);
+    expect(applyStorageConfig(bare, { storageNetworks: NETWORKS })).toBe(whole);
     const nbd = vmWith("<disk type='network'><source protocol='nbd' name='a'/></disk>");
-    expect(withStorageNetworks(nbd, NETWORKS)).toBe(nbd);
+    expect(applyStorageConfig(nbd, { storageNetworks: NETWORKS })).toBe(nbd);
   });
 
   it.each([
@@ -57,7 +59,7 @@ describe("a VM whose disks are in Ceph", () => {
     ["another disk's is elsewhere", ceph(at("10.0.9.1")) + ceph(at("10.0.8.1"), "vdb")],
     ["an interface passes by the gates", `${ceph(at("10.0.9.1"))}<interface type='direct'/>`],
   ])("stays unrestricted if %s, because a lease would not fence it", (_why, devices) => {
-    const xml = withStorageNetworks(vmWith(devices), NETWORKS);
+    const xml = applyStorageConfig(vmWith(devices), { storageNetworks: NETWORKS });
     expect(xml).not.toContain("10.0.9.0/24");
     expect(obstacles(xml).length).toBeGreaterThan(0);
   });

@@ -13,7 +13,7 @@ import {
 } from "@quorate/contracts";
 import { VmsLoop, type VmsSettings } from "@quorate/core-vm";
 import type { FailoverEvent } from "@quorate/core-failover";
-import type { VmGate } from "@quorate/host";
+import { HostStorage, type VmGate } from "@quorate/host";
 import {
   type Bus,
   type Logger,
@@ -47,6 +47,7 @@ import { RunningWatch } from "./watchers/running-watch.ts";
 import { ServedWatch } from "./watchers/served-watch.ts";
 import { SettingsWatch } from "./settings.ts";
 import { StorageWatcher } from "./watchers/storage-watcher.ts";
+import { VmStorage } from "./storage/vm-storage.ts";
 import { UpgradeWatch } from "./compat/upgrade-watch.ts";
 import { Migrations } from "./migration/migrations.ts";
 
@@ -106,6 +107,13 @@ export function createComponents(
     },
     (): boolean => heardHostsHave("confinement"),
   );
+  const { clusterName } = config();
+  const probe = drivers.storageProbe();
+  const storage = new VmStorage({
+    host: new HostStorage(drivers.storage({ node: nodeId, clusterName, probe })),
+    ...{ definitions, ruleset, otherNodes, logFailure },
+    loop: (): VmsLoop => vmLoop,
+  });
   const watchdog = new ConfiguredWatchdog(
     () => config().watchdog,
     (wanted) => drivers.watchdog(wanted),
@@ -128,6 +136,7 @@ export function createComponents(
     ...{ bus, hypervisor, definitions, tunnels },
     targetOf: (node) => networks.migrationTarget(node),
     reportOf: (node) => vmLoop.relocator.reports[node],
+    recordOf: (vm) => vmLoop.host.vms[vm]?.record ?? null,
     bandwidthMibPerS: () => config().machines?.migrationBandwidthMibPerS,
     progressed: (vm, progress) => vmLoop.toHost({ kind: "migration", vm, progress }),
   });
@@ -144,7 +153,7 @@ export function createComponents(
   };
 
   const deps: VmDeps = {
-    ...{ hypervisor, gate, ruleset, store, definitions, watchdog },
+    ...{ hypervisor, gate, ruleset, store, definitions, watchdog, storage },
     pauses: new OwnPauses(context.runDir),
     migrations,
     firmware: () => firmware,
@@ -165,7 +174,6 @@ export function createComponents(
   const upgrade = new UpgradeWatch();
   const boottime = new BoottimeJumpDetector();
   const { inventory: stored, lost } = store.readRecords(logger);
-  const { clusterName } = config();
   const shell = new VmLoopShell(nodeId, {
     suspendedUs: () => options.kernelPauseUs?.() ?? boottime.check(),
     executeStep: (step) => executeVmStep(step, deps),
@@ -176,6 +184,7 @@ export function createComponents(
         ...migrations.reported(report),
         ...(lost ? { recordsLost: true } : {}),
         ...portals.reported,
+        ...storage.reported(report),
         ...upgrade.reported(vmLoop.relocator),
         offer: offers.own.offer.digest,
         firmware: firmware.revision,
@@ -198,9 +207,9 @@ export function createComponents(
   /** A watchdog that cannot be armed is reported as absent, so that no VM that needs one is placed here. */
   const withWatchdog = (next: VmsSettings): VmsSettings =>
     watchdog.problem() === null ? next : { ...next, watchdog: null };
-  const applyStorageSettings = ({ machines: { storage, storageNetworks, sharedMounts } }: VmsSettings) => {
-    ruleset.configure(storage, storageNetworks);
-    definitions.configure(sharedMounts, storageNetworks);
+  const applyStorageSettings = ({ machines }: VmsSettings) => {
+    ruleset.configure(machines.storage, machines.storageNetworks);
+    definitions.configure(machines);
   };
 
   // CLOCK_MONOTONIC starts at boot, so the boot time is 0.
@@ -263,7 +272,8 @@ export function createComponents(
   });
   const storages = new StorageWatcher({
     node: nodeId,
-    probe: drivers.storageProbe(),
+    probe,
+    kinds: storage.host,
     names: () => storageNames(config(), inventory),
     nowUs: monotonicUs,
     goneChanged: (gone) => {
@@ -288,7 +298,7 @@ export function createComponents(
   applyStorageSettings(settings);
 
   return {
-    ...{ records, desiredReconciler, logReason },
+    ...{ records, desiredReconciler, logReason, storage },
     ...{
       vmLoop,
       shell,

@@ -16,6 +16,7 @@ import type { GateRuleset } from "./gates/ruleset.ts";
 import type { OwnPauses } from "./pause-markers.ts";
 import type { Migrations } from "./migration/migrations.ts";
 import type { RecordStore } from "./inventory/record-store.ts";
+import type { VmStorage } from "./storage/vm-storage.ts";
 import { hasGatedPorts, refuseBypassedPorts } from "./gates/open-vswitch.ts";
 
 export interface VmDeps {
@@ -26,6 +27,7 @@ export interface VmDeps {
   readonly definitions: Definitions;
   readonly watchdog: ConfiguredWatchdog;
   readonly pauses: OwnPauses;
+  readonly storage: VmStorage;
   readonly migrations: Pick<Migrations, "send" | "checkArrival" | "cancel">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   /** The nodes that may have a record's definition, the most likely first. */
@@ -119,6 +121,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       if (!ruleset.has(step.vm)) return DONE;
       await ruleset.load();
       await gate.resetStorage(step.vm);
+      await deps.storage.reset(step.vm, step.ended);
       return DONE;
     }
     case "save-records":
@@ -142,10 +145,11 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await ruleset
         .hookPorts(step.vm)
         .catch((error: unknown) => deps.logFailure(error, "a port is not gated"));
+      await deps.storage.beforeResume(step.vm);
       await resume(step.vm, deps);
       return DONE;
     case "destroy-copy":
-      await hypervisor.destroy(step.vm);
+      await Promise.all([hypervisor.destroy(step.vm), deps.storage.abort(step.vm)]);
       await deps.firmware().captureLast(step.vm);
       return DONE;
     case "shutdown-copy": {
@@ -200,6 +204,7 @@ async function renew(step: VmStep & { kind: "renew-gates" }, deps: VmDeps): Prom
   if (renewal.outcome === "open") {
     // Other changes are loaded after the renewal, because a load may be slow, or fail because of another VM.
     void ruleset.load().catch(logFailure);
+    deps.storage.opened(open.flatMap(({ vm, storage }) => (storage ? vm : [])));
     return { kind: "renewed", leaseEndUs: renewal.leaseEndUs };
   }
   if (renewal.refusal === "not-loaded" || renewal.refusal === "tool-failed") ruleset.invalidate();
@@ -222,6 +227,7 @@ async function start(
     if (runs !== undefined) await refuseBypassedPorts(runs.parsed, deps.hypervisor);
     await deps.migrations.checkArrival(step.record, step.from);
     if (runs !== undefined) await deps.firmware().expectArrival(runs.xml);
+    await deps.storage.prepareArrival(step.record, step.from);
     await deps.hypervisor.receive();
     if (runs !== undefined) await deps.hypervisor.copyBootFiles(step.vm, runs.xml);
     return DONE;
@@ -230,16 +236,19 @@ async function start(
   await refuseUngatedNetworks(xml, resources);
   await refuseBypassedPorts(parsed, deps.hypervisor);
   await deps.firmware().install(xml, step.record.placement);
+  const [storage, defined] = [deps.storage.host, { vm: step.vm, xml }];
+  await storage.prepare(defined, null);
   const number = vmNumber(parsed.uuid);
   const prepared = prepareDefinition(xml, { number });
   const own = deps.allCopyBootFiles() ? await deps.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
-  // The tap of an Open vSwitch port can be gated only once it exists, so the guest starts paused.
-  const paused = hasGatedPorts(parsed);
+  // The tap of an Open vSwitch port can be gated only once it exists, and so can a process, so the guest starts paused.
+  const paused = hasGatedPorts(parsed) || storage.needsConfining(defined);
   if (paused) deps.pauses.add(step.vm);
   else deps.pauses.delete(step.vm);
   await deps.hypervisor.start(step.vm, own, { paused });
   if (!paused) return DONE;
   await deps.ruleset.hookPorts(step.vm);
+  await storage.confine(defined);
   await resume(step.vm, deps);
   return DONE;
 }

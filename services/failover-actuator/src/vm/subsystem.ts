@@ -146,7 +146,7 @@ export class VmSubsystem {
     tunnels.close();
     await Promise.all([storages.close(), running.close()]);
     watchdog.close();
-    await Promise.allSettled([hypervisor.close(), gate.close()]);
+    await Promise.allSettled([hypervisor.close(), gate.close(), this.components.storage.host.close()]);
   }
 
   /**

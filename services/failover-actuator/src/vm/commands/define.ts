@@ -1,6 +1,12 @@
 import { randomUUID } from "node:crypto";
 import { setImmediate as yieldToEventLoop, setTimeout as delay } from "node:timers/promises";
-import { type FirmwareContent, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
+import {
+  type FirmwareContent,
+  printable,
+  QuorateError,
+  quotedForShell,
+  type VmRecord,
+} from "@quorate/contracts";
 import { desiredOf } from "@quorate/core-vm";
 import { hotpluggedDevices, keepSnapshots, type VmDefinition, ownUserWarnings } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
@@ -34,6 +40,8 @@ interface Prefetched {
 interface Staged extends StagedDefinition {
   /** The digest of the VM's definition from which this one took its UUID and snapshots. */
   readonly completedBy: string | undefined;
+  /** What the VM's storage still needs. */
+  readonly warnings: readonly string[];
 }
 
 /**
@@ -80,7 +88,7 @@ export class Definer {
       await untilEndedIsGone(components, vm);
       if (isShared && request.running !== true) return await this.#record(request, prefetched, first, stage);
       const hasAutostart = prefetched.autostarting.includes(vm);
-      const { digest, xml, parsed, isNew } = await this.#commitQueue(async () => {
+      const { digest, xml, parsed, warnings, isNew } = await this.#commitQueue(async () => {
         // The VM may have been redefined or snapshotted since this definition was completed, which makes it stale.
         const isOld = components.vmLoop.host.vms[vm]?.record?.definition !== vms[vm]?.record?.definition;
         const known = isOld ? await stage() : first;
@@ -92,7 +100,7 @@ export class Definer {
       await gateAcceptedVm(components, vm, parsed);
       // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
       if (isShared) await recordAdopted(components, vm);
-      return await answerFor({ xml, parsed });
+      return await answerFor({ xml, parsed, warnings });
     } finally {
       for (const each of staged) each.settle(isReferenced(components, each.digest));
     }
@@ -148,7 +156,7 @@ export class Definer {
   async #stage(request: string, isRunning: boolean): Promise<Staged> {
     const { definitions } = this.#components;
     const before = this.#components.records.desired;
-    const { xml, parsed } = await this.#parseQueue(async () => {
+    const { xml, parsed, warnings } = await this.#parseQueue(async () => {
       // Parsing blocks the event loop, which also renews the leases, so it yields before each definition.
       await yieldToEventLoop();
       const resolved = await resolveDefinition(
@@ -160,23 +168,22 @@ export class Definer {
       const complete = await definitions.complete(marked, "the definition", (name) =>
         uuidOf(this.#components, name),
       );
-      const whole = definitions.addStorageNetworks(complete);
-      const read = definitions.read(whole, "the definition");
-      const followed = await withSnapshots(this.#components, read.name, whole);
-      if (followed === null) return { xml: whole, parsed: read };
-      const xml = definitions.addStorageNetworks(followed);
-      return { xml, parsed: definitions.read(xml, "the definition") };
+      const { name } = definitions.read(complete, "the definition");
+      const followed = (await withSnapshots(this.#components, name, complete)) ?? complete;
+      const recognised = await this.#components.storage.recognise(followed);
+      const whole = definitions.withConfig(recognised.xml);
+      return { ...recognised, xml: whole, parsed: definitions.read(whole, "the definition") };
     });
     // If the record changed during the completion, the empty digest forces another completion.
     const isSame =
       desiredOf(before, parsed.name) === desiredOf(this.#components.records.desired, parsed.name);
     const completedBy = isSame ? knownRecord(this.#components, parsed.name)?.definition : "";
-    return { ...(await definitions.stage(xml, parsed)), completedBy };
+    return { ...(await definitions.stage(xml, parsed)), completedBy, warnings };
   }
 }
 
-async function answerFor({ xml, parsed }: Pick<KnownDefinition, "xml" | "parsed">) {
-  const warnings = await ownUserWarnings(xml, parsed);
+async function answerFor({ xml, parsed, warnings: ofStorage }: Pick<Staged, "xml" | "parsed" | "warnings">) {
+  const warnings = [...ofStorage.map(printable), ...(await ownUserWarnings(xml, parsed))];
   return {
     ...{ vm: parsed.name, obstacles: [...parsed.obstacles], elsewhere: [...parsed.elsewhere] },
     ...(warnings.length === 0 ? {} : { warnings }),

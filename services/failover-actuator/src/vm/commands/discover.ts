@@ -7,7 +7,7 @@ import {
   needsSameProcessor,
   snapshotObstacle,
 } from "@quorate/host";
-import { type LibvirtObjects, resolveDefinition } from "@quorate/host/resources";
+import { resolveDefinition } from "@quorate/host/resources";
 import { storagesOf } from "../inventory/definitions.ts";
 import type { VmComponents } from "../components.ts";
 
@@ -24,7 +24,7 @@ export async function discover(components: VmComponents) {
   const running = seen.flatMap(({ name, state }) =>
     state === "running" && outside.includes(name) ? name : [],
   );
-  const resolve = resolver(components.hypervisor.resources);
+  const resolve = resolver(components);
   const resolved = new Map<string, string>();
   for (const { name, xml } of known) if (!managed.has(name)) resolved.set(name, await resolve(xml, name));
   const leaving = new Map<string, Awaited<ReturnType<typeof migrationNeedsOf>>>();
@@ -45,7 +45,10 @@ export async function discover(components: VmComponents) {
 }
 
 /** Resolves a domain's XML as `vm define` would, and queries libvirt only once for each network and pool. */
-function resolver(resources: LibvirtObjects): (xml: string, name: string) => Promise<string> {
+function resolver({
+  hypervisor: { resources },
+  storage,
+}: VmComponents): (xml: string, name: string) => Promise<string> {
   const once = (ask: (name: string) => Promise<string | null>) => {
     const answers = new Map<string, Promise<string | null>>();
     return (name: string) => {
@@ -61,9 +64,9 @@ function resolver(resources: LibvirtObjects): (xml: string, name: string) => Pro
   };
   return async (xml, name) => {
     try {
-      return await completeDefinition(await resolveDefinition(xml, name, objects), name, () =>
-        Promise.resolve(""),
-      );
+      const resolved = await resolveDefinition(xml, name, objects);
+      const complete = await completeDefinition(resolved, name, () => Promise.resolve(""));
+      return (await storage.recognise(complete)).xml;
     } catch (error) {
       // An error in one domain's XML is reported for that domain alone, when it is parsed.
       if (error instanceof QuorateError && error.code === "DEFINITION_BROKEN") return xml;

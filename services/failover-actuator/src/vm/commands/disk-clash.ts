@@ -47,6 +47,8 @@ function writtenBy({ parsed }: Writer): readonly VmDisk[] {
 }
 
 function isSame(left: DiskImage, right: DiskImage, oneHost: boolean): boolean {
+  const [leftId, rightId] = [left.storage?.imageId, right.storage?.imageId];
+  if (leftId !== undefined && rightId !== undefined) return leftId === rightId;
   if (left.kind === "network" || right.kind === "network") {
     if (left.kind !== right.kind || left.source !== right.source) return false;
     // Two monitor lists of one Ceph cluster need only overlap. If both are empty, both mean the host's configured

@@ -87,6 +87,10 @@ export class GateRuleset {
     return this.#vms.has(vm);
   }
 
+  numberOf(vm: string): number | undefined {
+    return this.#vms.get(vm)?.number;
+  }
+
   /** Whether the kernel's tables have this VM in its current form, so that its gate can be renewed without a load. */
   isLoaded(vm: string): boolean {
     const [wanted, loaded] = [this.#vms.get(vm), this.#inKernel?.get(vm)];

@@ -10,7 +10,9 @@ import {
   readDefinition,
   type StorageEndpoint,
   type StorageNetwork,
-  withStorageNetworks,
+  applyStorageConfig,
+  dependsOnStorageConfig,
+  type StorageConfig,
 } from "@quorate/host";
 import { definitionDigest, type RecordStore } from "./record-store.ts";
 
@@ -51,9 +53,9 @@ export class Definitions {
   /** For each staged definition, the number of pending commands, and whether it is retained if they are all refused. */
   readonly #staged = new Map<string, { commands: number; stays: boolean }>();
   #sharedMounts: readonly string[] = [];
-  #networks: readonly StorageNetwork[] = [];
-  /** The digests of the definitions that are known to name the configured storage networks. */
-  readonly #withNetworks = new Set<string>();
+  #config: StorageConfig = {};
+  /** The digests of the definitions that are known to agree with the configuration. */
+  readonly #configured = new Set<string>();
 
   readonly #allConfine: () => boolean;
 
@@ -68,9 +70,10 @@ export class Definitions {
    * `sharedMounts` are the directories that every host has. Only definitions that mention an added or removed mount are
    * parsed again: a thousand definitions take a second, during which no lease is renewed.
    */
-  configure(sharedMounts: readonly string[], networks: readonly StorageNetwork[] = []): void {
-    if (JSON.stringify(networks) !== JSON.stringify(this.#networks)) this.#withNetworks.clear();
-    this.#networks = networks;
+  configure(config: StorageConfig): void {
+    const { sharedMounts = [] } = config;
+    if (JSON.stringify(config) !== JSON.stringify(this.#config)) this.#configured.clear();
+    this.#config = config;
     const [before, after] = [new Set(this.#sharedMounts), new Set(sharedMounts)];
     const changed = [...before.symmetricDifference(after)].map((mount) => `${posix.basename(mount)}/`);
     this.#sharedMounts = sharedMounts;
@@ -123,21 +126,21 @@ export class Definitions {
     return null;
   }
 
-  /** Returns the XML with the currently configured storage networks. Throws QuorateError DEFINITION_BROKEN. */
-  addStorageNetworks(xml: string): string {
-    return withStorageNetworks(xml, this.#networks);
+  /** Returns the XML with the current storage settings. Throws QuorateError DEFINITION_BROKEN. */
+  withConfig(xml: string): string {
+    return applyStorageConfig(xml, this.#config);
   }
 
-  /** Whether the definition is known, without parsing, to name the configured storage networks or to need none. */
-  hasStorageNetworks({ digest, xml }: KnownDefinition): boolean {
-    return this.#withNetworks.has(digest) || !/\brbd\b/.test(xml);
+  /** Whether the definition is known, without parsing, to agree with the storage settings. */
+  isConfigured({ digest, xml }: KnownDefinition): boolean {
+    return this.#configured.has(digest) || !dependsOnStorageConfig(xml);
   }
 
-  /** Returns the XML with updated storage networks, for the VM's next start, or null if they are up to date. */
-  updateStorageNetworks({ digest, xml }: KnownDefinition): string | null {
-    const updated = this.addStorageNetworks(xml);
+  /** Returns the XML with the current storage settings, for the VM's next start, or null if it has them. */
+  reconfigured({ digest, xml }: KnownDefinition): string | null {
+    const updated = this.withConfig(xml);
     if (updated !== xml) return updated;
-    this.#withNetworks.add(digest);
+    this.#configured.add(digest);
     return null;
   }
 
@@ -307,9 +310,10 @@ export function networksOf({ disks }: VmDefinition): StorageNetwork[] {
 
 /** The sorted names of the storages that a VM's disks need. */
 export function storagesOf(parsed: VmDefinition): string[] {
-  const names = parsed.disks.flatMap(({ endpoints, kind, source }) => [
+  const names = parsed.disks.flatMap(({ endpoints, kind, source, storage, images }) => [
     ...endpoints.map(({ address, port }) => `${address}:${port}`),
-    ...(kind === "network" ? [] : [source]),
+    ...(kind === "network" || storage !== undefined ? [] : [source]),
+    ...images.flatMap((image) => (image.kind === "network" ? [] : (image.storage?.name ?? []))),
   ]);
   return [...new Set(names)].sort();
 }

@@ -111,7 +111,7 @@ export class DesiredStateReconciler {
       known = await definitions.get(definition, otherNodes());
       const ran = isNewHere ? null : await definitions.find(own.definition, otherNodes()).catch(() => null);
       const followed = ran === null ? null : keepSnapshots(known.xml, ran.xml);
-      if (followed !== null) known = await definitions.add(definitions.addStorageNetworks(followed));
+      if (followed !== null) known = await definitions.add(definitions.withConfig(followed));
       if (isNewHere && isFromElsewhere)
         await turnAutostartOff(hypervisor, vm).catch((error: unknown) =>
           logFailure(error, `the autostart of ${vm} is unknown`),

@@ -32,7 +32,7 @@ export function isActive({ vms, orders }: Readonly<VmHostState>, vm: string): bo
  */
 export class RecordReconciler {
   readonly #options: RecordReconcilerOptions;
-  /** The earliest time for the next update of storage networks. It is infinite while an update is running. */
+  /** The earliest time for the next update of the definitions. It is infinite while an update is running. */
   #nextUpdateAtMs = 0;
 
   constructor(options: RecordReconcilerOptions) {
@@ -80,26 +80,26 @@ export class RecordReconciler {
     for (const { record, known } of this.#own()) {
       const { storage, gated } = record;
       const relocatability = relocatabilityOf(known.parsed);
-      if (!this.#options.definitions.hasStorageNetworks(known)) void this.#updateStorageNetworks();
+      if (!this.#options.definitions.isConfigured(known)) void this.#reconfigure();
       else if (relocatability.storage !== storage || relocatability.gated !== gated)
         this.#define(record, relocatability);
     }
   }
 
   /**
-   * Rewrites definitions to name the currently configured storage networks, with effect from each VM's next start. It
+   * Rewrites definitions to the current storage settings, with effect from each VM's next start. It
    * yields before each one, because parsing blocks the event loop, which also renews the leases.
    */
-  async #updateStorageNetworks(): Promise<void> {
+  async #reconfigure(): Promise<void> {
     const { definitions, logFailure } = this.#options;
     if (performance.now() < this.#nextUpdateAtMs) return;
     this.#nextUpdateAtMs = Number.POSITIVE_INFINITY;
     let hasFailed = false;
     for (const { record, known } of this.#own()) {
-      if (definitions.hasStorageNetworks(known)) continue;
+      if (definitions.isConfigured(known)) continue;
       await yieldToEventLoop();
       try {
-        const xml = definitions.updateStorageNetworks(known);
+        const xml = definitions.reconfigured(known);
         if (xml === null) continue;
         const { digest, parsed } = await definitions.add(xml);
         const now = this.#own().find((each) => each.record.vm === record.vm)?.record;
@@ -107,7 +107,7 @@ export class RecordReconciler {
           this.#define(now, { ...relocatabilityOf(parsed), definition: digest });
       } catch (error) {
         hasFailed = true;
-        logFailure(error, `the definition of ${record.vm} does not name the networks of its storage yet`);
+        logFailure(error, `the definition of ${record.vm} does not have the current storage settings yet`);
       }
     }
     this.#nextUpdateAtMs = hasFailed ? performance.now() + UPDATE_RETRY_MS : 0;

@@ -26,6 +26,8 @@ export interface MigrationsOptions {
    */
   targetOf(node: NodeId): { address: string; port: number } | null;
   reportOf(node: NodeId): VmReport | undefined;
+  /** This host's own record of a VM. */
+  recordOf(vm: VmId): VmRecord | null;
   /** The value of `machines.migration_bandwidth`. */
   bandwidthMibPerS(): number | undefined;
   progressed(vm: VmId, progress: MigrationProgress): void;
@@ -76,8 +78,10 @@ export class Migrations {
     try {
       const limit = bandwidthMibPerS ?? this.#options.bandwidthMibPerS();
       const copiesBootFiles = this.#options.reportOf(to)?.features?.includes("boot-file-copies") === true;
+      const record = this.#options.recordOf(vm);
       await hypervisor.migrate(vm, {
         ...target,
+        definition: record === null ? undefined : this.#options.definitions.peek(runsWith(record))?.xml,
         socket: tunnel?.path ?? null,
         bandwidthMibPerS: limit,
         copiesBootFiles,

@@ -9,13 +9,15 @@ import {
   type StorageWatchInput,
   type StorageWatchState,
 } from "@quorate/core-vm";
-import type { StorageEndpoint, StorageProbe } from "@quorate/host";
+import type { HostStorage, StorageEndpoint, StorageProbe } from "@quorate/host";
 import type { InputRecorder } from "@quorate/runtime";
 import { recorderFor } from "../recorder.ts";
 
 export interface StorageWatcherOptions {
   readonly node: NodeId;
   readonly probe: StorageProbe;
+  /** Probes the storages whose names are no endpoints. */
+  readonly kinds: Pick<HostStorage, "canProbe" | "probe">;
   /** The names of the storages that VMs need. It is called at every tick. */
   names(): readonly string[];
   nowUs(): number;
@@ -27,7 +29,7 @@ export interface StorageWatcherOptions {
 const REFRESH_MS = 1000;
 
 /**
- * The shell of the core that tracks which storages this host can reach. Only storages with an IP address are probed.
+ * The shell of the core that tracks which storages this host can reach. Local paths are not probed.
  */
 export class StorageWatcher {
   readonly recorder: InputRecorder<StorageWatchState, StepArguments<StorageWatchInput>>;
@@ -45,7 +47,9 @@ export class StorageWatcher {
   start(): void {
     this.#input({
       kind: "storages",
-      names: this.#options.names().filter((name) => endpointOf(name) !== null),
+      names: this.#options
+        .names()
+        .filter((name) => endpointOf(name) !== null || this.#options.kinds.canProbe(name)),
     });
   }
 
@@ -103,9 +107,9 @@ export class StorageWatcher {
   async #probe(name: string): Promise<StorageProbeResult> {
     const endpoint = endpointOf(name);
     try {
-      if (endpoint !== null)
-        return await this.#options.probe.check(endpoint, STORAGE_PROBE_TIMEOUT_US / 1000);
-      throw new Error(`no endpoint: ${name}`);
+      const { probe, kinds } = this.#options;
+      const timeoutMs = STORAGE_PROBE_TIMEOUT_US / 1000;
+      return await (endpoint === null ? kinds.probe(name, timeoutMs) : probe.check(endpoint, timeoutMs));
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       const { code, message, hint } = error;

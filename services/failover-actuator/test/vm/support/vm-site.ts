@@ -191,6 +191,7 @@ export class VmHost {
       gate: () => createFakeVmGate({ nowUs: monotonicUs }, { kernel: this.kernel }),
       powerDevice: (config: PowerDeviceConfig) => createFenceAgent({ nowUs: monotonicUs }, config),
       firmwareDisk: () => this.firmwareDisk,
+      storage: () => new Map(),
       storageProbe: () => createFakeStorageProbe(this.storages),
       watchdog: () => createFakeWatchdog(this.watchdog),
     };

@@ -1,8 +1,7 @@
 import { XMLSerializer } from "@xmldom/xmldom";
-import { parseDomain } from "./parse-domain.ts";
-import { readDefinition } from "./read-definition.ts";
-import { networksOf } from "./disk-layers.ts";
-import type { StorageNetwork } from "../hypervisor/hypervisor.ts";
+import { parseDomain } from "../../definition/parse-domain.ts";
+import { networksOf } from "../../definition/disk-layers.ts";
+import type { StorageNetwork } from "../../hypervisor/hypervisor.ts";
 import { cephSources, setNetworkHosts } from "./network-hosts.ts";
 
 /**
@@ -11,8 +10,11 @@ import { cephSources, setNetworkHosts } from "./network-hosts.ts";
  * process to them, whatever its own configuration, and a version that cannot do so sees an invalid address and refuses
  * the VM. The networks are added only if that makes the VM fully gated; any other VM stays unrestricted.
  */
-export function withStorageNetworks(xml: string, networks: readonly StorageNetwork[]): string {
-  if (!/\bprotocol\s*=\s*["']rbd["']/.test(xml)) return xml;
+export function withStorageNetworks(
+  xml: string,
+  networks: readonly StorageNetwork[],
+  failsOver: (xml: string) => boolean,
+): string {
   const domain = parseDomain(xml, "the definition");
   const sources = cephSources(domain);
   const before = sources.map((source) => JSON.stringify(networksOf(source)));
@@ -21,8 +23,7 @@ export function withStorageNetworks(xml: string, networks: readonly StorageNetwo
     return new XMLSerializer().serializeToString(domain);
   };
   const withNetworks = put(networks);
-  const isFullyGated =
-    networks.length > 0 && readDefinition(withNetworks, "the definition").obstacles.length === 0;
+  const isFullyGated = networks.length > 0 && failsOver(withNetworks);
   const wanted = JSON.stringify(isFullyGated ? networks : []);
   // Unchanged XML must be returned byte for byte, or it would count as a new definition each time.
   if (before.every((each) => each === wanted)) return xml;

@@ -1,0 +1,125 @@
+import type { NodeId, VmFeature } from "@quorate/contracts";
+import { type Element, XMLSerializer } from "@xmldom/xmldom";
+import { parseDomain } from "../definition/parse-domain.ts";
+import { readUuid } from "../definition/read-definition.ts";
+import { hostImagesOf } from "../definition/read-disks.ts";
+import { vmNumber } from "../definition/vm-number.ts";
+import type { StorageReachability } from "../storage-probe/storage-probe.ts";
+import { STORAGE_KINDS } from "./kinds.ts";
+import { marksOf, mayHaveMarks, setMarks } from "./marks.ts";
+import type { Admission, StorageDriver, StorageVm } from "./storage-kind.ts";
+
+/** A VM's name, and the stored definition that its instance runs with. */
+export interface DefinedVm {
+  readonly vm: string;
+  readonly xml: string;
+}
+
+/** What each kind tells the target of a live migration, by the kind's name. */
+export type StorageHandover = Readonly<Record<string, string>>;
+
+/** Calls the drivers of the kinds that a VM uses. `StorageDriver` documents each call. */
+export class HostStorage {
+  readonly #drivers: ReadonlyMap<string, StorageDriver>;
+
+  constructor(drivers: ReadonlyMap<string, StorageDriver>) {
+    this.#drivers = drivers;
+  }
+
+  /**
+   * Replaces the definition's marks with what this host finds. A definition without any is returned byte for byte.
+   * `allHave` tells whether every host has a feature.
+   */
+  async recognise(xml: string, allHave: (feature: VmFeature) => boolean) {
+    const domain = parseDomain(xml, "the definition");
+    const [images, warnings] = [hostImagesOf(domain), [] as string[]];
+    let isChanged = false;
+    for (const { name, feature } of STORAGE_KINDS) {
+      const driver = images.length === 0 ? undefined : this.#drivers.get(name);
+      const found = await driver?.recognise(images, numberOf(domain));
+      const isTooEarly = (found?.marks.length ?? 0) > 0 && feature !== undefined && !allHave(feature);
+      warnings.push(...(isTooEarly ? [tooEarly(name)] : (found?.warnings ?? [])));
+      const marks = isTooEarly ? [] : (found?.marks ?? []);
+      if (JSON.stringify(marks) === JSON.stringify(marksOf(domain, name))) continue;
+      setMarks(domain, name, marks);
+      isChanged = true;
+    }
+    return { xml: isChanged ? new XMLSerializer().serializeToString(domain) : xml, warnings };
+  }
+
+  async fence(vm: DefinedVm, nodes: readonly NodeId[], view: Admission): Promise<void> {
+    for (const { driver, used } of this.#usedBy(vm)) await driver.fence?.(used, nodes, view);
+  }
+
+  /** `handover` is null for a start, and otherwise comes from the source of the live migration. */
+  async prepare(vm: DefinedVm, handover: StorageHandover | null): Promise<void> {
+    for (const { kind, driver, used } of this.#usedBy(vm))
+      await driver.prepare(
+        used,
+        handover === null ? { by: "start" } : { by: "migration", handover: handover[kind] ?? null },
+      );
+  }
+
+  /** Whether the guest must start paused, and wait for `confine`. */
+  needsConfining(vm: DefinedVm): boolean {
+    return this.#usedBy(vm).some(({ driver }) => driver.confine !== undefined);
+  }
+
+  async confine(vm: DefinedVm): Promise<void> {
+    for (const { driver, used } of this.#usedBy(vm)) await driver.confine?.(used);
+  }
+
+  async reconnect(vm: DefinedVm): Promise<void> {
+    for (const { driver, used } of this.#usedBy(vm)) await driver.reconnect?.(used);
+  }
+
+  handover(number: number): StorageHandover {
+    return Object.fromEntries(
+      [...this.#drivers].flatMap(([kind, driver]) => {
+        const value = driver.handover?.(number) ?? null;
+        return value === null ? [] : [[kind, value]];
+      }),
+    );
+  }
+
+  /** This and `release` ask every driver, because the instance's definition may be lost or replaced. */
+  async abort(number: number): Promise<void> {
+    await Promise.all([...this.#drivers.values()].map(async (driver) => await driver.abort?.(number)));
+  }
+
+  async release(number: number): Promise<void> {
+    for (const driver of this.#drivers.values()) await driver.release(number);
+  }
+
+  canProbe(name: string): boolean {
+    return [...this.#drivers.values()].some((driver) => driver.canProbe(name));
+  }
+
+  async probe(name: string, timeoutMs: number): Promise<StorageReachability> {
+    const driver = [...this.#drivers.values()].find((each) => each.canProbe(name));
+    if (driver === undefined) throw new Error(`no driver probes ${name}`);
+    return await driver.probe(name, timeoutMs);
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled([...this.#drivers.values()].map((driver) => driver.close()));
+  }
+
+  #usedBy({ vm, xml }: DefinedVm): { kind: string; driver: StorageDriver; used: StorageVm }[] {
+    if (!mayHaveMarks(xml)) return [];
+    const domain = parseDomain(xml, vm);
+    const [number, images] = [numberOf(domain), hostImagesOf(domain)];
+    return [...this.#drivers].flatMap(([kind, driver]) => {
+      const marks = marksOf(domain, kind);
+      return marks.length === 0 ? [] : [{ kind, driver, used: { vm, number, images, marks } }];
+    });
+  }
+}
+
+function numberOf(domain: Element): number {
+  return vmNumber(readUuid(domain, "the VM", "the definition"));
+}
+
+function tooEarly(kind: string): string {
+  return `its ${kind} storage is not fenced, because a host runs an older version or has not reported yet. Define the VM again once every host is upgraded and up`;
+}

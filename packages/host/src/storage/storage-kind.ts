@@ -1,0 +1,129 @@
+/**
+ * The interface for kinds of storage. A kind is a directory beside this file. Its pure part, a `StorageKind`, is listed in
+ * kinds.ts. If it must act on the host, its `StorageDriver` is listed in drivers.ts.
+ */
+import type { NodeId, VmFeature, VmsConfig } from "@quorate/contracts";
+import type { Element } from "@xmldom/xmldom";
+import type { DiskLayer } from "../definition/disk-layers.ts";
+import type { StorageReachability } from "../storage-probe/storage-probe.ts";
+
+/**
+ * What a kind has found out about a VM's storage, such as the export behind a path. Marks are stored in the definition's
+ * `<metadata>`, so that every host fences the VM alike, whatever it has mounted or configured.
+ */
+export type StorageMark = Readonly<Record<string, string>>;
+
+/** The shared storage that holds one image. */
+export interface ImageStorage {
+  /** The name of its `StorageKind`. */
+  readonly kind: string;
+  /** The same on every host, such as `10.0.9.1:/srv/vms`. */
+  readonly name: string;
+  /**
+   * What stops the writes of a silent host.
+   * - `lease`: that host's own gate.
+   * - `storage`: the storage, once the next owner has called `StorageDriver.fence`.
+   * - `none`: nothing, so a failover needs proof that the host is off.
+   */
+  readonly fencing: "lease" | "storage" | "none";
+  /** Identifies the image on every host, if its path does not. Two VMs with the same one would corrupt it. */
+  readonly imageId?: string;
+}
+
+export type StorageConfig = Partial<VmsConfig>;
+
+/** The part of a kind that only reads and rewrites definitions. `marks` are always this kind's own. */
+export interface StorageKind {
+  readonly name: string;
+  /** A definition gets this kind's marks only once all hosts have the feature. */
+  readonly feature?: VmFeature;
+  /** Whether a disk with backing images fails over, provided that all of them are on kinds that say so. */
+  readonly fencesBackingChains?: true;
+  /** Returns null if the image is not on this kind of storage. */
+  identify(layer: DiskLayer, marks: readonly StorageMark[]): ImageStorage | null;
+  /**
+   * Says why an image with the fencing `none` cannot be fenced, and what would help. The text follows
+   * "disk vda (SOURCE) ". `hasOthers` is true if something else keeps the VM from failing over too.
+   */
+  obstacle?(layer: DiskLayer, marks: readonly StorageMark[], hasOthers: boolean): string;
+  /** Whether `applyConfig` may change this definition. It runs often, so it must not parse the XML. */
+  dependsOnConfig?(xml: string): boolean;
+  /**
+   * Brings a stored definition in line with the cluster's configuration, for the VM's next start. It must return
+   * unchanged XML byte for byte. `failsOver` tells whether a definition has no obstacles.
+   */
+  applyConfig?(xml: string, config: StorageConfig, failsOver: (xml: string) => boolean): string;
+  /** Changes a domain into what libvirt starts. `number` is the VM's. */
+  rewrite?(domain: Element, marks: readonly StorageMark[], number: number): void;
+  /** Undoes the paths of `rewrite` in a running domain's XML, so that it can be compared with the definition. */
+  restore?(live: string): string;
+}
+
+/** A file or block device that a definition names. */
+export interface HostImage {
+  readonly path: string;
+  readonly type: "file" | "block";
+  /** False for media and backing images. */
+  readonly isWritten: boolean;
+}
+
+/** A VM as a driver sees it. */
+export interface StorageVm {
+  readonly vm: string;
+  /** The result of `vmNumber(uuid)`. */
+  readonly number: number;
+  readonly images: readonly HostImage[];
+  readonly marks: readonly StorageMark[];
+}
+
+export interface Recognition {
+  readonly marks: readonly StorageMark[];
+  /** What the host or the server still needs, or why a storage cannot be fenced. `vm define` prints them. */
+  readonly warnings: readonly string[];
+}
+
+/** How an instance comes to this host. `handover` is what `StorageDriver.handover` returned on the source. */
+export type Arrival =
+  | { readonly by: "start" }
+  | { readonly by: "migration"; readonly handover: string | null };
+
+/** Names one admission of a host to the view. A later one is greater, by term and then by number. */
+export interface Admission {
+  readonly term: number;
+  readonly number: number;
+}
+
+/**
+ * The part of a kind that acts on this host. Every call can be repeated, also by a new process after a crash, so a driver
+ * keeps its state in the kernel or in /run. It never touches a mount or device from this process, which renews the
+ * leases, but only from child processes with a timeout. Calls throw QuorateError with a remedy.
+ */
+export interface StorageDriver {
+  /** Finds the images that are on this kind, when a VM is defined on this host. Changes nothing. */
+  recognise(images: readonly HostImage[], number: number): Promise<Recognition>;
+  /** Makes the storage refuse these fenced hosts, unless one was admitted again after `view`. */
+  fence?(vm: StorageVm, nodes: readonly NodeId[], view: Admission): Promise<void>;
+  /** Makes the images usable by an instance that is about to be created. The VM's storage gate is open. */
+  prepare(vm: StorageVm, arrival: Arrival): Promise<void>;
+  /** Called once the instance's process exists, and before its guest first runs. A kind that has it starts VMs paused. */
+  confine?(vm: StorageVm): Promise<void>;
+  /** Called when the storage gate of a surviving instance has opened again, and before each resume. */
+  reconnect?(vm: StorageVm): Promise<void>;
+  /** What the target of a live migration must know about this host's use of the storage. It does no I/O that can block. */
+  handover?(number: number): string | null;
+  /**
+   * Called while the instance is being destroyed behind a closed gate. It fails the requests that would keep the process
+   * from exiting. Does nothing, quickly, for a VM that does not use this kind.
+   */
+  abort?(number: number): Promise<void>;
+  /**
+   * Called when the instance is gone and its gate is closed. Once it resolves, nothing that the instance wrote can leave
+   * this host, even if the gate opens for a later instance. Does nothing, quickly, for a VM that does not use this kind.
+   */
+  release(number: number): Promise<void>;
+  /** Whether `name` has the form of this kind's `ImageStorage.name`. */
+  canProbe(name: string): boolean;
+  /** Checks whether this host reaches the storage. An error says nothing about the storage. */
+  probe(name: string, timeoutMs: number): Promise<StorageReachability>;
+  close(): Promise<void>;
+}

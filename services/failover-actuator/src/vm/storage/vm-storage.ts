@@ -1,0 +1,132 @@
+import {
+  type FeatureInUse,
+  hostsWithout,
+  type NodeId,
+  type VmId,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
+import { samePlacement, type VmsLoop } from "@quorate/core-vm";
+import { type DefinedVm, type HostStorage, kindOf } from "@quorate/host";
+import type { GateRuleset } from "../gates/ruleset.ts";
+import type { Definitions } from "../inventory/definitions.ts";
+import type { Inventory } from "../inventory/inventory.ts";
+
+export interface VmStorageOptions {
+  readonly host: HostStorage;
+  readonly definitions: Pick<Definitions, "peek" | "find">;
+  readonly ruleset: Pick<GateRuleset, "numberOf">;
+  loop(): Pick<VmsLoop, "host" | "relocator">;
+  otherNodes(): readonly NodeId[];
+  logFailure(error: unknown, what: string): void;
+}
+
+/** Connects the storage drivers to this host's records and to the other hosts' reports. */
+export class VmStorage {
+  readonly host: HostStorage;
+  readonly #options: VmStorageOptions;
+  /** The surviving instances whose connections were reset, and whose storage gate has not opened since. */
+  readonly #disconnected = new Set<VmId>();
+
+  constructor(options: VmStorageOptions) {
+    this.host = options.host;
+    this.#options = options;
+  }
+
+  /** Marks the shared storage that this host finds behind a definition's paths. */
+  recognise(xml: string) {
+    const { loop, otherNodes } = this.#options;
+    return this.host.recognise(
+      xml,
+      (feature) => hostsWithout(feature, otherNodes(), loop().relocator.reports).length === 0,
+    );
+  }
+
+  /** Prepares the storage for a live migration from `from`, whose record this is. */
+  async prepareArrival(record: VmRecord, from: NodeId): Promise<void> {
+    const handovers = this.#options.loop().relocator.reports[from]?.storageHandovers ?? [];
+    // What the source said about an earlier instance could make this host take over the running one's connection.
+    const found = handovers.find(
+      ({ vm, placement }) => vm === record.vm && samePlacement(placement, record.placement),
+    );
+    await this.host.prepare(await this.#definedBy(record), found?.kinds ?? {});
+  }
+
+  /** The report field from which the target of a live migration prepares its storage. */
+  reported({ copies }: Pick<VmReport, "copies">): Pick<VmReport, "storageHandovers"> {
+    const storageHandovers = copies.flatMap(({ vm, placement, state }) => {
+      const number = this.#options.ruleset.numberOf(vm);
+      const hasRun = state === "running" || state === "paused" || state === "migrating";
+      const kinds = number === undefined || !hasRun ? {} : this.host.handover(number);
+      return placement === null || Object.keys(kinds).length === 0 ? [] : [{ vm, placement, kinds }];
+    });
+    return storageHandovers.length === 0 ? {} : { storageHandovers };
+  }
+
+  /** The guest's memory exists only here, so a failure is logged and does not keep it paused. */
+  async beforeResume(vm: VmId): Promise<void> {
+    await this.#withInstance(vm, async (defined) => {
+      await this.host.reconnect(defined);
+      await this.host.confine(defined);
+    });
+  }
+
+  /** Follows a reset of the VM's connections behind its closed gate. */
+  async reset(vm: VmId, hasEnded: boolean): Promise<void> {
+    if (!hasEnded) return void this.#disconnected.add(vm);
+    this.#disconnected.delete(vm);
+    const number = this.#options.ruleset.numberOf(vm);
+    if (number !== undefined) await this.host.release(number);
+  }
+
+  /** Follows a renewal that opened the storage gates of these VMs. It does not wait, because the next renewal must not. */
+  opened(vms: readonly VmId[]): void {
+    for (const vm of vms)
+      if (this.#disconnected.delete(vm))
+        void this.#withInstance(vm, (defined) => this.host.reconnect(defined));
+  }
+
+  /** A failure is only logged, because the process may exit anyway, and the release checks what is left. */
+  async abort(vm: VmId): Promise<void> {
+    const { ruleset, logFailure } = this.#options;
+    const number = ruleset.numberOf(vm);
+    if (number === undefined) return;
+    await this.host
+      .abort(number)
+      .catch((error: unknown) => logFailure(error, `${vm} may hang in its storage`));
+  }
+
+  async #withInstance(vm: VmId, act: (defined: DefinedVm) => Promise<void>): Promise<void> {
+    const { loop, logFailure } = this.#options;
+    const record = loop().host.vms[vm]?.record ?? null;
+    try {
+      if (record !== null) await act(await this.#definedBy(record));
+    } catch (error) {
+      logFailure(error, `the storage of ${vm} is not set up completely`);
+    }
+  }
+
+  async #definedBy({ vm, definition, started }: VmRecord): Promise<DefinedVm> {
+    const { definitions, otherNodes } = this.#options;
+    return { vm, xml: (await definitions.find(started?.definition ?? definition, otherNodes())).xml };
+  }
+}
+
+/** The kinds of storage that VMs are marked for, and that an older version would not fence. */
+export function storageKindsInUse(inventory: Inventory, definitions: Definitions): FeatureInUse[] {
+  const uses = inventory.all().flatMap(({ record: { vm, wanted, definition, started } }) => {
+    const digests = wanted === "undefined" ? [] : [definition, started?.definition ?? definition];
+    const disks = digests.flatMap((digest) => definitions.peek(digest)?.parsed.disks ?? []);
+    const kinds = disks.flatMap(({ images }) =>
+      images.flatMap(({ storage }) => (storage && kindOf(storage)) ?? []),
+    );
+    return [...new Set(kinds)].flatMap(({ name, feature }) =>
+      feature === undefined ? [] : { vm, name, feature },
+    );
+  });
+  return [...Map.groupBy(uses, ({ feature }) => feature)].map(([feature, each]) => ({
+    feature,
+    message: `The disks of ${each.map(({ vm }) => vm).join(", ")} are on ${each[0]?.name} storage, which an older version cannot fence.`,
+    remedy: "Remove these VMs with quorate vm forget, and define them again afterwards.",
+  }));
+}
