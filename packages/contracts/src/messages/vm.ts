@@ -311,11 +311,7 @@ export const VmReportSchema = z.object({
   /** iSCSI portals that VMs here are connected to, but that neither their definitions nor the configuration name. */
   portals: z.array(UnnamedPortalSchema).optional(),
   /** What the target of a live migration must know about each instance's storage, by the name of the kind. */
-  storageHandovers: z
-    .array(
-      z.object({ vm: VmIdSchema, placement: PlacementNameSchema, kinds: z.record(z.string(), z.string()) }),
-    )
-    .optional(),
+  storageHandovers: z.array(z.object({ vm: VmIdSchema, kinds: z.record(z.string(), z.string()) })).optional(),
   /** This host hears one of an earlier version, or did until a moment ago. */
   upgrading: z.boolean().optional(),
   /** The entries of `VM_FEATURES` that this host's version supports. */

@@ -51,6 +51,10 @@ export class HostStorage {
     for (const { driver, used } of this.#usedBy(vm)) await driver.fence?.(used, nodes, view);
   }
 
+  needsPreparing(vm: DefinedVm): boolean {
+    return this.#usedBy(vm).length > 0;
+  }
+
   /** `handover` is null for a start, and otherwise comes from the source of the live migration. */
   async prepare(vm: DefinedVm, handover: StorageHandover | null): Promise<void> {
     for (const { kind, driver, used } of this.#usedBy(vm))

@@ -82,7 +82,10 @@ export interface Recognition {
   readonly warnings: readonly string[];
 }
 
-/** How an instance comes to this host. `handover` is what `StorageDriver.handover` returned on the source. */
+/**
+ * How an instance comes to this host. `handover` is what `StorageDriver.handover` returned on the source, for the running
+ * instance. It is null if the source has prepared nothing, as for a VM that is being adopted.
+ */
 export type Arrival =
   | { readonly by: "start" }
   | { readonly by: "migration"; readonly handover: string | null };

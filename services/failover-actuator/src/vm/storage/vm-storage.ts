@@ -1,7 +1,9 @@
 import {
   type FeatureInUse,
   hostsWithout,
+  type InstanceState,
   type NodeId,
+  QuorateError,
   type VmId,
   type VmRecord,
   type VmReport,
@@ -44,21 +46,26 @@ export class VmStorage {
 
   /** Prepares the storage for a live migration from `from`, whose record this is. */
   async prepareArrival(record: VmRecord, from: NodeId): Promise<void> {
-    const handovers = this.#options.loop().relocator.reports[from]?.storageHandovers ?? [];
-    // What the source said about an earlier instance could make this host take over the running one's connection.
-    const found = handovers.find(
-      ({ vm, placement }) => vm === record.vm && samePlacement(placement, record.placement),
-    );
-    await this.host.prepare(await this.#definedBy(record), found?.kinds ?? {});
+    const { copies = [], storageHandovers = [] } = this.#options.loop().relocator.reports[from] ?? {};
+    const defined = await this.#definedBy(record);
+    const source = copies.find(({ vm }) => vm === record.vm);
+    // A report about an earlier instance could make this host take over the running one's connection.
+    const isCurrent = samePlacement(source?.placement, record.placement) && hasStarted(source?.state);
+    if (!isCurrent && this.host.needsPreparing(defined))
+      throw new QuorateError(
+        "MIGRATION_REFUSED",
+        `Node ${from} has not reported how ${record.vm} uses its storage.`,
+        "Try again in a moment.",
+      );
+    await this.host.prepare(defined, storageHandovers.find(({ vm }) => vm === record.vm)?.kinds ?? {});
   }
 
   /** The report field from which the target of a live migration prepares its storage. */
   reported({ copies }: Pick<VmReport, "copies">): Pick<VmReport, "storageHandovers"> {
-    const storageHandovers = copies.flatMap(({ vm, placement, state }) => {
+    const storageHandovers = copies.flatMap(({ vm, state }) => {
       const number = this.#options.ruleset.numberOf(vm);
-      const hasRun = state === "running" || state === "paused" || state === "migrating";
-      const kinds = number === undefined || !hasRun ? {} : this.host.handover(number);
-      return placement === null || Object.keys(kinds).length === 0 ? [] : [{ vm, placement, kinds }];
+      const kinds = number === undefined || !hasStarted(state) ? {} : this.host.handover(number);
+      return Object.keys(kinds).length === 0 ? [] : [{ vm, kinds }];
     });
     return storageHandovers.length === 0 ? {} : { storageHandovers };
   }
@@ -110,6 +117,10 @@ export class VmStorage {
     const { definitions, otherNodes } = this.#options;
     return { vm, xml: (await definitions.find(started?.definition ?? definition, otherNodes())).xml };
   }
+}
+
+function hasStarted(state: InstanceState | undefined): boolean {
+  return state === "running" || state === "paused" || state === "migrating";
 }
 
 /** The kinds of storage that VMs are marked for, and that an older version would not fence. */
