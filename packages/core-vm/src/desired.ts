@@ -10,7 +10,14 @@ import {
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
-import { comparePlacements, compareRecords, FIRST_PLACEMENT, isGated, isGivenUp } from "./placement.ts";
+import {
+  comparePlacements,
+  compareRecords,
+  FIRST_PLACEMENT,
+  isGated,
+  isGivenUp,
+  startedFrom,
+} from "./placement.ts";
 
 export type DesiredVms = Readonly<Record<VmId, DesiredVm>>;
 
@@ -72,7 +79,7 @@ export function withDesired(stored: StoredRecord | undefined, desired: DesiredVm
     return { node, record: { ...record, ...Object.fromEntries(policies) } };
   }
   // An instance that may still run is fenced according to the definition that it was started from.
-  const started = record.started ?? { definition: record.definition, gated: record.gated };
+  const started = record.started ?? startedFrom(record);
   const runs = record.released === null && "definition" in settings ? { started } : {};
   const next = { ...record, ...settings, ...runs, applied: desired.serial };
   // The result names the old host for as long as the VM can start only after proof that this host is off.

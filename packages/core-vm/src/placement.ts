@@ -33,6 +33,15 @@ export function isGated({ gated, started }: VmRecord): boolean {
   return gated && started?.gated !== false;
 }
 
+/** Describes an instance that is started from the record's definition. */
+export function startedFrom({
+  definition,
+  gated,
+  fencedByStorage,
+}: VmRecord): NonNullable<VmRecord["started"]> {
+  return { definition, gated, ...(fencedByStorage === true ? { fencedByStorage } : {}) };
+}
+
 /** Whether the VM is fenced by its host's watchdog: it is not gated, and its record has a watchdog guarantee. */
 export function reliesOnWatchdog(record: VmRecord): boolean {
   return record.watchdogUs !== undefined && !isGated(record);

@@ -101,6 +101,11 @@ export const VmRecordSchema = z.object({
    */
   gated: z.boolean(),
   /**
+   * The lease does not stop the writes to some disk. Its storage does, once the next owner has had it refuse the old host.
+   * Missing means false.
+   */
+  fencedByStorage: z.boolean().optional(),
+  /**
    * Describes the instance under this placement, and is written before it starts. The VM's definition may have changed
    * since, and applies from the next start. It is null or missing if nothing was started, or if an older version
    * started it.
@@ -109,6 +114,7 @@ export const VmRecordSchema = z.object({
     .object({
       definition: z.string(),
       gated: z.boolean(),
+      fencedByStorage: z.boolean().optional(),
       /**
        * Descriptions of what was added to the running instance but is not in its definition, and so is lost at a
        * restart.
@@ -323,6 +329,18 @@ export const VmReportSchema = z.object({
 });
 export type VmReport = z.infer<typeof VmReportSchema>;
 
+/**
+ * The hosts that a VM's storage must refuse before the VM starts: all but the `spared` ones, including any that were
+ * removed from the node list. A host that has registered under a later view than `view` was readmitted, and is spared too.
+ */
+export const StorageFenceSchema = z.object({
+  /** The fenced hosts that are known to matter, because they may still have an instance. */
+  nodes: z.array(NodeIdSchema),
+  spared: z.array(NodeIdSchema),
+  view: ViewNameSchema,
+});
+export type StorageFence = z.infer<typeof StorageFenceSchema>;
+
 /** What the master wants a host to do with one VM. A VM without an order is left as it is, with its gates closed. */
 export const VmOrderSchema = z.discriminatedUnion("kind", [
   z.object({
@@ -336,6 +354,8 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
      * The host delays the start by this long after receipt, because writes of the fenced owner may still be in transit.
      */
     waitUs: z.int().min(0),
+    /** Set for a VM that is `fencedByStorage`, by the master that created the placement. No such VM starts without it. */
+    fence: StorageFenceSchema.optional(),
     /** No other host can take the VM, so it keeps running if its host is stopped only briefly. */
     stays: z.boolean().optional(),
     /** Every host has stored the mark for the record's `unprotected`. */

@@ -52,6 +52,8 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
       return applyGatesSeen(context, outcome);
     case "renewed":
       return applyRenewed(context, operation, outcome.leaseEndUs);
+    case "joined":
+      return;
     case "armed":
       context.state.watchdogChecked = true;
       forgetWatchdogFailures(context);
@@ -73,6 +75,8 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "cancel-migration":
     case "announce-copy":
     case "arm-watchdog":
+    case "join-storage":
+    case "fence-storage":
       // A plain "done" changes nothing for these steps. The end of a migration comes with the outcome of
       // `migrate-copy`.
       return;
@@ -242,6 +246,8 @@ function applyFailed(context: VmContext, operation: VmOperation, error: StepErro
     case "renew-gates":
     case "shut-gates":
     case "save-records":
+    case "join-storage":
+    case "fence-storage":
     case "adopt-watchdog":
     case "arm-watchdog":
     case "disarm-watchdog":

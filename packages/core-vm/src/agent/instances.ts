@@ -25,6 +25,7 @@ import {
   nameOf,
   shorterGuarantee,
   samePlacement,
+  startedFrom,
 } from "../placement.ts";
 import { hasFailed, orderStep, sortedValues, wakeAt, backOffUs } from "@quorate/core-step";
 import { beginMigration, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
@@ -181,7 +182,7 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   const { returns: _elsewhere, unprotected: _ofThatRun, firstNode: _used, ...record } = newest;
   // An instance that already exists, for example after a live migration, runs with the definition that its source
   // started.
-  const fresh = { definition: record.definition, gated: record.gated };
+  const fresh = startedFrom(record);
   const started = facts.instance === null ? fresh : (ordered.started ?? fresh);
   const guarantee = shorterGuarantee(own?.watchdogUs, ordered.watchdogUs);
   const isSame = own?.definition === record.definition && own.snapshot !== undefined;
@@ -301,7 +302,8 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
 function resetStorage(context: VmContext, facts: VmFacts): void {
   // A reset proves nothing while the gate may still pass traffic.
   if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
-  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm });
+  const ended = facts.instance === null || facts.destroyed;
+  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm, ended });
 }
 
 /**

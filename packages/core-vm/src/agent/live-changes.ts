@@ -8,7 +8,7 @@ export interface RunningVm {
   /** The definitions in the record that the running VM was compared with. */
   seen: { definition: string; started: string | null };
   /** The record's new values: `next` describes the next start, and `started` the running instance. */
-  next: Pick<VmRecord, "definition" | "storage" | "gated" | "storages" | "snapshot">;
+  next: Pick<VmRecord, "definition" | "storage" | "gated" | "fencedByStorage" | "storages" | "snapshot">;
   started: NonNullable<VmRecord["started"]>;
 }
 

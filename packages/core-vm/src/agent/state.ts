@@ -4,6 +4,7 @@ import type {
   InstanceState,
   NodeId,
   PlacementName,
+  StorageFence,
   UnprotectedMark,
   ViewName,
   VmId,
@@ -33,6 +34,13 @@ export interface GateOpening {
   endless?: true;
 }
 
+/** A VM on this host that is fenced by its storage. */
+export interface StorageUser {
+  record: VmRecord;
+  /** False promises that the VM issues no new write until the step has completed. */
+  mayWrite: boolean;
+}
+
 /** An operation for the shell to perform. The shell returns one outcome for each, in any order. */
 export type VmStep =
   /**
@@ -47,8 +55,19 @@ export type VmStep =
    * Closes the gates and reads them back from the kernel. A closed storage gate resets the connections that reach it.
    */
   | { kind: "shut-gates"; vms: VmId[] }
-  /** Completes when none of the VM's earlier connections, and no bytes queued in one, remain on this host. */
-  | { kind: "reset-storage"; vm: VmId }
+  /**
+   * Completes when none of the VM's earlier connections, and no bytes queued in one, remain on this host. With `ended` no
+   * instance is left, and the writes that the kernel has queued for it are discarded too.
+   */
+  | { kind: "reset-storage"; vm: VmId; ended: boolean }
+  /**
+   * Registers this host, under `view`, with the storages that fence these VMs. An existing registration is replaced
+   * atomically. A missing one is created only where no VM that `mayWrite` has a disk and no request is in flight. It
+   * begins only when no earlier such step, of any incarnation, can still take effect.
+   */
+  | { kind: "join-storage"; view: ViewName; users: StorageUser[] }
+  /** Completes when the storage of the VM's next start refuses those hosts, and has finished or aborted their requests. */
+  | ({ kind: "fence-storage"; vm: VmId; record: VmRecord } & StorageFence)
   /** Writes all records of this host, atomically and durably. */
   | ({ kind: "save-records" } & VmInventory)
   | { kind: "start-copy"; vm: VmId; record: VmRecord }
@@ -82,6 +101,11 @@ export type VmOutcome =
   | { kind: "copies-seen"; copies: SeenInstance[]; ends?: Readonly<Record<VmId, InstanceEnd>> }
   | { kind: "gates-seen"; open: (GateOpening & { remainingUs: number })[] }
   | { kind: "renewed"; leaseEndUs: number }
+  /**
+   * This host is registered for all users but these. The `blocked` ones need a new registration on a storage that is
+   * being written to.
+   */
+  | { kind: "joined"; blocked: VmId[]; failures: { vm: VmId; error: StepError }[] }
   | { kind: "armed"; timeoutUs: number };
 
 export type InstanceEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked";

@@ -158,6 +158,9 @@ export function execute(
       if (migration !== undefined) migration.cancelled = true;
       return { kind: "done" };
     }
+    case "join-storage":
+      return { kind: "joined", blocked: [], failures: [] };
+    case "fence-storage":
     case "announce-copy":
       return { kind: "done" };
     case "migrate-copy":

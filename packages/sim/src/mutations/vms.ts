@@ -198,7 +198,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: INSTANCES,
-        find: '  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm });',
+        find: '  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm, ended });',
         replace: '  facts.storage = "clean";',
       },
     ],

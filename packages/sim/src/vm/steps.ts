@@ -41,6 +41,9 @@ export function executeVmStep(
       });
     case "reset-storage":
       return command(() => (kernel.resetStorage(step.vm) ? DONE : failed("GATE_OPEN")));
+    case "join-storage":
+    case "fence-storage":
+      return command(() => failed("TOOL_FAILED"));
     case "save-records":
       return actuator.performIfAlive(incarnation, step.kind, () => {
         host.world.after(host.writeCostUs(), () => {

@@ -124,6 +124,9 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await deps.storage.reset(step.vm, step.ended);
       return DONE;
     }
+    case "join-storage":
+    case "fence-storage":
+      return failed("TOOL_FAILED", "This version cannot fence a host at its storage.", "Upgrade this host.");
     case "save-records":
       await store.writeRecords(step);
       return DONE;
