@@ -181,9 +181,9 @@ export interface Hypervisor {
   destroy(name: string): Promise<void>;
   /**
    * Asks the guest to shut down, repeats the request every few seconds, and destroys the VM after `graceMs`. Resolves
-   * once the VM has stopped, with false if it had to be destroyed.
+   * once the VM has stopped, with false if it had to be destroyed. `whileDestroying` then runs concurrently with that.
    */
-  shutDown(name: string, graceMs: number): Promise<boolean>;
+  shutDown(name: string, graceMs: number, whileDestroying?: () => Promise<void>): Promise<boolean>;
   /**
    * Live-migrates the VM to the libvirtd at `target`, where it stays paused. Resolves when the target instance is
    * complete and the local one has stopped for good. After MIGRATION_REFUSED, the local instance keeps running.

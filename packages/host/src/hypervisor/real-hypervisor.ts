@@ -250,13 +250,13 @@ class RealHypervisor implements Hypervisor {
     await removeBootFiles(this.#context, name);
   }
 
-  async shutDown(name: string, graceMs: number): Promise<boolean> {
+  async shutDown(name: string, graceMs: number, whileDestroying?: () => Promise<void>): Promise<boolean> {
     const press = () => this.#runOnActive(name, (domain) => ["shutdown", domain]);
     if ((await press()) === null) return true;
     // The first request was accepted, so the failure of a later one does not matter.
     const again = setInterval(() => void press().catch(() => null), PRESS_AGAIN_MS);
     if (await this.#endsWithin(name, graceMs).finally(() => clearInterval(again))) return true;
-    await this.destroy(name);
+    await Promise.all([this.destroy(name), whileDestroying?.()]);
     return false;
   }
 

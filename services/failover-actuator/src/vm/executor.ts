@@ -156,7 +156,9 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await deps.firmware().captureLast(step.vm);
       return DONE;
     case "shutdown-copy": {
-      const isInTime = await hypervisor.shutDown(step.vm, Math.round(step.graceUs / 1000));
+      const isInTime = await hypervisor.shutDown(step.vm, Math.round(step.graceUs / 1000), () =>
+        deps.storage.abort(step.vm),
+      );
       return isInTime ? DONE : { kind: "done", forced: true };
     }
     case "migrate-copy":

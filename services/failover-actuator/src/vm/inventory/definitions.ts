@@ -283,8 +283,14 @@ export function relocatabilityOf({ disks, obstacles }: VmDefinition) {
   return {
     storage: disks.some(isHostLocalDisk) ? ("local" as const) : ("shared" as const),
     gated: obstacles.length === 0,
+    // Records are merged by spreading, so the key is always there. JSON omits it unless it is true.
+    fencedByStorage: isFencedByStorage(disks) || undefined,
     snapshot: disks.find(({ snapshotOf }) => snapshotOf !== undefined)?.source ?? null,
   };
+}
+
+function isFencedByStorage(disks: VmDefinition["disks"]): boolean {
+  return disks.some(({ images }) => images.some(({ storage }) => storage?.fencing === "storage"));
 }
 
 /** The fields of a record that are derived from its definition. */

@@ -230,6 +230,9 @@ export class RunningWatch {
       started: {
         definition: held.digest,
         gated,
+        ...(held.parsed !== null && relocatabilityOf(held.parsed).fencedByStorage
+          ? { fencedByStorage: true }
+          : {}),
         ...(given.names.length === 0 ? {} : { given: [...given.names] }),
         ...(given.size === undefined ? {} : { size: given.size }),
       },
