@@ -36,5 +36,5 @@ export { renderShow, shownValues } from "./render-show.ts";
 export { parseDocument, printDocument } from "./syntax/parser.ts";
 export { decodeText, encodeText } from "./syntax/text-encoding.ts";
 export type { Timing } from "./timing.ts";
-export { timingOf } from "./timing.ts";
+export { outlivesRestart, timingOf } from "./timing.ts";
 export { bareWord } from "./values/pasted-text.ts";

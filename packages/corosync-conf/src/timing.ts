@@ -1,4 +1,10 @@
-import { CLOCK_RATE_ERROR, HEARTBEATS_PER_TOKEN, KERNEL_TICK_US, permitUsOf } from "@quorate/contracts";
+import {
+  CLOCK_RATE_ERROR,
+  HEARTBEATS_PER_TOKEN,
+  idleHeartbeatUsOf,
+  KERNEL_TICK_US,
+  permitUsOf,
+} from "@quorate/contracts";
 
 /** The durations that derive from the token, in milliseconds. */
 export interface Timing {
@@ -19,8 +25,11 @@ const KERNEL_TICKS_MS = (2 * KERNEL_TICK_US) / 1000;
 const LOST_HEARTBEATS = 2;
 /** A renewal takes one interval until the next heartbeat is sent, and one until it is acknowledged. */
 const RENEWAL_HEARTBEATS = 2;
-/** A crashed Quorate process has restarted within this time. */
-const RESTART_MS = 300;
+/**
+ * The time from the crash of a Quorate process to its successor's first decision. It covers the longest restart that was
+ * measured on a slow, busy computer (docs/evidence/figures.md), where a fast one needs less than half of it.
+ */
+export const RESTART_MS = 650;
 
 /** The safety condition on the token T, as the error message and the manual state it. */
 export const TIMING_INEQUALITY =
@@ -45,10 +54,14 @@ export function isSafeToken(tokenMs: number): boolean {
   return leaseMs >= leaseNeedMs;
 }
 
-/** Whether a lease also outlives the crash and restart of a Quorate process. */
+/**
+ * Whether the master's gate stays open over the crash and restart of a Quorate process. The worst moment for the crash is
+ * just before a renewal, one idle heartbeat interval after the last. Heartbeats are not assumed to be lost as well.
+ */
 export function outlivesRestart(tokenMs: number): boolean {
-  const { leaseMs, leaseNeedMs } = timingOf(tokenMs);
-  return leaseMs >= leaseNeedMs + RESTART_MS;
+  const { leaseMs, permitMs } = timingOf(tokenMs);
+  const idleHeartbeatMs = idleHeartbeatUsOf(tokenMs * 1000) / 1000;
+  return leaseMs - idleHeartbeatMs - permitMs - KERNEL_TICKS_MS >= RESTART_MS;
 }
 
 /** The smallest token that satisfies `holds`, which must be monotonic. */
@@ -60,7 +73,7 @@ function smallest(holds: (tokenMs: number) => boolean): number {
 
 /** The smallest `totem.token` that is accepted: 102. */
 export const TOKEN_MINIMUM_MS = smallest(isSafeToken);
-/** The smallest token with which a Quorate process can restart without losing a lease: 654. */
+/** The smallest token with which a Quorate process can restart without losing a lease: 972. */
 export const TOKEN_RESTART_MS = smallest(outlivesRestart);
 /** A larger token is more likely a mistake than a deliberate choice. */
 export const TOKEN_MAXIMUM_MS = 600_000;

@@ -265,8 +265,8 @@ describe("corosync features that are not honoured", () => {
 });
 
 describe("timing", () => {
-  test("102 ms is the smallest token, and 654 the smallest that outlives a process restart", () => {
-    expect([TOKEN_MINIMUM_MS, TOKEN_RESTART_MS]).toEqual([102, 654]);
+  test("102 ms is the smallest token, and 972 the smallest that outlives a process restart", () => {
+    expect([TOKEN_MINIMUM_MS, TOKEN_RESTART_MS]).toEqual([102, 972]);
     expect(read(`${nodelist(3)}totem {\ntoken: 102\n}\n`).config.tokenMs).toBe(102);
   });
 

@@ -1,6 +1,6 @@
 import { CONFIG_REFERENCE, REFERENCE_SECTIONS } from "./reference.ts";
 import type { ReferenceKey, ReferenceSection } from "./types.ts";
-import { TOKEN_MINIMUM_MS, TOKEN_RESTART_MS, timingOf } from "../timing.ts";
+import { RESTART_MS, TOKEN_MINIMUM_MS, TOKEN_RESTART_MS, timingOf } from "../timing.ts";
 import { expectation } from "../values/value-types.ts";
 
 const INTRODUCTION = `# Configuration reference
@@ -81,7 +81,8 @@ function timingTable(): string {
     cells("address on the next master after a host's death, up to 1.3 T", ({ tokenMs }) => tokenMs * 1.3),
     "",
     `T = ${TOKEN_MINIMUM_MS} is the smallest that is accepted: a lease just outlives two lost heartbeats and the renewal that`,
-    `follows. From ${TOKEN_RESTART_MS} on it also outlives the crash and restart (about 300 ms) of one of our own processes.`,
+    `follows. From ${TOKEN_RESTART_MS} on, the master's gate also stays open while a crashed Quorate process restarts, which takes up to`,
+    `${RESTART_MS} ms on a slow host. Before a renewal, the gate has the lease minus T/4, M and 20 ms left.`,
     "",
   ].join("\n");
 }

@@ -6,7 +6,7 @@ import { sectionsNamed } from "../syntax/document.ts";
 import type { Findings } from "./findings.ts";
 import type { LocatedNode } from "./nodes.ts";
 import { interfaceSections, linksOf } from "../members.ts";
-import { outlivesRestart, TOKEN_RESTART_MS } from "../timing.ts";
+import { outlivesRestart, RESTART_MS, TOKEN_RESTART_MS } from "../timing.ts";
 import { TypedSection } from "./typed-section.ts";
 
 type Transport = ClusterConfig["transport"];
@@ -43,7 +43,7 @@ function checkToken(tokenMs: number, position: Position, findings: Findings): vo
     findings.note(
       position,
       what,
-      `a restart takes about 300 ms; use ${TOKEN_RESTART_MS} ms or more to avoid that`,
+      `a restart takes up to ${RESTART_MS} ms on a slow host; use ${TOKEN_RESTART_MS} ms or more to avoid that`,
     );
   }
   if (tokenMs <= LONG_TOKEN_MS) return;

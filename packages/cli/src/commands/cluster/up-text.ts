@@ -1,4 +1,5 @@
 import { printable } from "@quorate/contracts";
+import { outlivesRestart } from "@quorate/corosync-conf";
 import {
   type Cluster,
   type Finding,
@@ -58,6 +59,14 @@ function planText(
       "Token",
       `${config.tokenMs} ms${worstMs === null ? "" : `; the longest delay on hosts and network was ${worstMs} ms`}`,
     ],
+    ...(outlivesRestart(config.tokenMs)
+      ? []
+      : [
+          [
+            "",
+            "with a token this short, the crash of a Quorate process may cause a failover; 1000 ms avoids that",
+          ],
+        ]),
     ...(spec.service === null ? [] : [["Service", `${spec.service}, only on the master`]]),
     ...(config.machines === undefined
       ? []
