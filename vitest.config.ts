@@ -2,6 +2,7 @@
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { defineConfig, type TestUserConfig } from "vitest/config";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 const setupFile = (name: string) => join(import.meta.dirname, "packages/testing/src", name);
 const testFiles = (suffix: string) => [`{packages,services,deploy}/*/test/**/*${suffix}.test.ts`];
@@ -39,7 +40,8 @@ const pure = {
 };
 
 const suffixed: Record<string, TestUserConfig> = {
-  simulation: { ...pure, testTimeout: 300_000 },
+  // The timeout allows for running in the background, with a tenth of a core.
+  simulation: { ...pure, testTimeout: 900_000, hookTimeout: 900_000 },
   integration: parallel,
   privileged: parallel,
   smoke: serial(120_000),
@@ -60,8 +62,21 @@ export const unit = {
   exclude: ["**/node_modules/**", ...Object.keys(suffixed).map((name) => `**/*.${name}.test.ts`)],
 };
 
+/** These files are short but slow. Started last, each would run alone while the other workers idle. */
+const SLOW_FILES =
+  /\/(firmware\.vms|(firmware|killed-writer|mutations)\.integration|vm-gate\.privileged)\.test\.ts$/;
+
+/** On a clean clone vitest knows no durations, and starts the largest files first. */
+class SlowFirstSequencer extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification) => (SLOW_FILES.test(moduleId) ? 0 : 1);
+    return (await super.sort(files)).toSorted((one, other) => rank(one) - rank(other));
+  }
+}
+
 export default defineConfig({
   test: {
+    sequence: { sequencer: SlowFirstSequencer },
     projects: [
       { test: { ...unit, name: "unit", include: testFiles("") } },
       ...Object.entries(suffixed).map(([name, options], index) => ({

@@ -8,7 +8,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } fro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { prepare } from "./prerequisites.ts";
-import { endPrograms, type Output } from "./programs.ts";
+import { endPrograms, type Placement } from "./programs.ts";
 import { readRequest, type Request } from "./request.ts";
 import { runCheck } from "./run-check.ts";
 import { scheduleOf, type Slot } from "./schedule.ts";
@@ -20,39 +20,46 @@ let isInterrupted = false;
 async function runAll({ chosen, forVitest }: Request): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
   let obstacles: ReadonlyMap<string, string> = new Map();
-  const run = async (check: Check, output: Output) => {
+  const run = async (check: Check, placement: Placement) => {
     const { name, description } = check;
     const obstacle = obstacles.get(name);
     if (obstacle !== undefined) outcomes.push({ name, obstacle });
     if (obstacle !== undefined || isInterrupted) return;
     const heading = `\n== ${name}: ${description}\n`;
-    if (output === "inherit") process.stdout.write(heading);
-    else writeSync(output, heading);
+    if (placement.output === "inherit") process.stdout.write(heading);
+    else writeSync(placement.output, heading);
     const startMs = performance.now();
-    const result = await runCheck(check, forVitest, output);
+    const result = await runCheck(check, forVitest, placement);
     outcomes.push({ ...result, name, seconds: (performance.now() - startMs) / 1000 });
   };
-  const runSlot = ({ check, beside }: Slot) =>
+  const runBeside = (work: () => Promise<void>, beside: readonly Check[], isLowPriority = false) =>
     withDeferredOutput(async (output) => {
-      const runBeside = async () => {
-        for (const each of beside) await run(each, output);
+      const runInOrder = async () => {
+        for (const each of beside) await run(each, { output, isLowPriority });
       };
-      await Promise.all([run(check, "inherit"), runBeside()]);
+      await Promise.all([work(), runInOrder()]);
     });
+  const runSlots = async (slots: readonly Slot[]) => {
+    for (const { check, beside } of slots) await runBeside(() => run(check, { output: "inherit" }), beside);
+  };
 
-  const { duringSetup, afterSetup } = scheduleOf(chosen);
+  const { background, duringSetup, shared, alone } = scheduleOf(chosen);
   const preparing = prepare(chosen);
-  for (const slot of duringSetup) await runSlot(slot);
-  const waitStartMs = performance.now();
-  const preparation = await preparing;
-  obstacles = preparation.obstacles;
-
-  if (afterSetup.length > 0) {
-    const { failure } = preparation;
-    const seconds = (performance.now() - waitStartMs) / 1000;
-    outcomes.push({ name: "set-up", passed: 0, failures: failure === undefined ? [] : [failure], seconds });
-  }
-  for (const slot of afterSetup) await runSlot(slot);
+  const runForeground = async () => {
+    await runSlots(duringSetup);
+    const waitStartMs = performance.now();
+    const preparation = await preparing;
+    obstacles = preparation.obstacles;
+    if (shared.length + alone.length > 0) {
+      const { failure } = preparation;
+      const seconds = (performance.now() - waitStartMs) / 1000;
+      outcomes.push({ name: "set-up", passed: 0, failures: failure === undefined ? [] : [failure], seconds });
+    }
+    await runSlots(shared);
+  };
+  // Beside unit tests alone there is no lease to protect, and equal shares keep every core busy until the end.
+  await runBeside(runForeground, background, shared.length > 0);
+  await runSlots(alone);
   return outcomes;
 }
 

@@ -1,5 +1,6 @@
 // Runs a check's program until it exits or times out, and then kills every process that it started.
 import { spawn } from "node:child_process";
+import { writeFileSync } from "node:fs";
 
 export type ProgramEnd = { readonly exitCode: number; readonly timedOut: boolean };
 
@@ -46,13 +47,27 @@ function send(pid: number, signal: NodeJS.Signals): void {
   }
 }
 
-/** Where a program writes its stdout and stderr: to those of this process, or to a file descriptor. */
-export type Output = "inherit" | number;
+export type Placement = {
+  /** Where the program writes its stdout and stderr: to those of this process, or to a file descriptor. */
+  readonly output: "inherit" | number;
+  readonly isLowPriority?: boolean;
+};
 
-type ProgramOptions = {
+/** This leaves a program a tenth of a busy core, so that its own timeouts do not expire. */
+const LOW_PRIORITY_NICE = "10";
+
+/** Where Linux groups processes by session, a nice value counts only within the session, and each program has its own. */
+function lowerSessionPriority(pid: number): void {
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, LOW_PRIORITY_NICE);
+  } catch {
+    // The kernel has no autogroups, or the program has already exited.
+  }
+}
+
+type ProgramOptions = Placement & {
   readonly cwd: string;
   readonly timeoutMs: number;
-  readonly output: Output;
   readonly env?: NodeJS.ProcessEnv | undefined;
 };
 
@@ -61,7 +76,8 @@ export async function runProgram(
   command: readonly [string, ...string[]],
   options: ProgramOptions,
 ): Promise<ProgramEnd> {
-  const [file, ...args] = command;
+  const { isLowPriority = false } = options;
+  const [file, ...args] = isLowPriority ? (["nice", "-n", LOW_PRIORITY_NICE, ...command] as const) : command;
   const child = spawn(file, args, {
     cwd: options.cwd,
     env: { ...process.env, ...options.env },
@@ -74,6 +90,7 @@ export async function runProgram(
     process.stderr.write(`cannot run ${file}: ${reason.message}\n`);
     return { exitCode: 127, timedOut: false };
   }
+  if (isLowPriority) lowerSessionPriority(pid);
   const state = { isAsked: false };
   running.set(pid, state);
   let timedOut = false;

@@ -2,7 +2,7 @@
 import { existsSync, globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
-import { type Output, runProgram } from "./programs.ts";
+import { type Placement, runProgram } from "./programs.ts";
 import type { Failure, Result } from "./summary.ts";
 import type { Check, ProgramCheck, TestCheck } from "./table.ts";
 import { countReport, fileDurations, parseReport, type TestFailure } from "./test-report.ts";
@@ -13,20 +13,24 @@ const root = dirname(dirname(import.meta.dirname));
 const PACKAGE_REPORT = "test-report.json";
 
 /** `forVitest` selects some of the tests; empty means all. */
-export async function runCheck(check: Check, forVitest: readonly string[], output: Output): Promise<Result> {
-  if (check.kind === "program") return await runProgramCheck(check, output);
-  if (check.isCached === true && forVitest.length === 0) return await runPackageTests(check, output);
-  return await runProject(check, forVitest, output);
+export async function runCheck(
+  check: Check,
+  forVitest: readonly string[],
+  placement: Placement,
+): Promise<Result> {
+  if (check.kind === "program") return await runProgramCheck(check, placement);
+  if (check.isCached === true && forVitest.length === 0) return await runPackageTests(check, placement);
+  return await runProject(check, forVitest, placement);
 }
 
-async function runProgramCheck(check: ProgramCheck, output: Output): Promise<Result> {
-  const end = await runProgram(check.command, { cwd: root, timeoutMs: check.timeoutMs, output });
+async function runProgramCheck(check: ProgramCheck, placement: Placement): Promise<Result> {
+  const end = await runProgram(check.command, { cwd: root, timeoutMs: check.timeoutMs, ...placement });
   if (end.exitCode === 0 && !end.timedOut) return { passed: 1, failures: [] };
   const what = end.timedOut ? timeoutText(check) : check.description;
   return { passed: 0, failures: [{ what, remedy: check.remedy, rerun: rerunOf(check) }] };
 }
 
-async function runPackageTests(check: TestCheck, output: Output): Promise<Result> {
+async function runPackageTests(check: TestCheck, placement: Placement): Promise<Result> {
   // Every directory with tests must deliver a report, so that a package without a `test` script is noticed.
   const packages = globSync("{packages,services}/*/test", { cwd: root }).map(dirname).toSorted();
   const reports = [...packages, "."].map((directory) => join(root, directory, PACKAGE_REPORT));
@@ -35,11 +39,15 @@ async function runPackageTests(check: TestCheck, output: Output): Promise<Result
   return await runTests(check, ["turbo", "run", "test", "test:deploy", ...options, concurrency], {
     reports,
     isPartial: false,
-    output,
+    placement,
   });
 }
 
-async function runProject(check: TestCheck, forVitest: readonly string[], output: Output): Promise<Result> {
+async function runProject(
+  check: TestCheck,
+  forVitest: readonly string[],
+  placement: Placement,
+): Promise<Result> {
   const directory = mkdtempSync(join(tmpdir(), "quorate-checks-"));
   const report = join(directory, "report.json");
   const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
@@ -48,7 +56,7 @@ async function runProject(check: TestCheck, forVitest: readonly string[], output
     return await runTests(check, [...command, ...forVitest], {
       reports: [report],
       isPartial: forVitest.length > 0,
-      output,
+      placement,
     });
   } finally {
     rmSync(directory, { recursive: true, force: true });
@@ -58,14 +66,14 @@ async function runProject(check: TestCheck, forVitest: readonly string[], output
 async function runTests(
   check: TestCheck,
   command: readonly [string, ...string[]],
-  { reports, isPartial, output }: { reports: readonly string[]; isPartial: boolean; output: Output },
+  { reports, isPartial, placement }: { reports: readonly string[]; isPartial: boolean; placement: Placement },
 ): Promise<Result> {
   for (const file of reports) rmSync(file, { force: true });
   const { exitCode, timedOut } = await runProgram(command, {
     cwd: root,
     timeoutMs: check.timeoutMs,
     env: check.env,
-    output,
+    ...placement,
   });
   const rerun = rerunOf(check);
   if (timedOut) return { passed: 0, failures: [{ what: timeoutText(check), rerun }], files: [] };

@@ -1,5 +1,4 @@
-// Every check, in the order in which they run. Checks without prerequisites come first, because they run while the
-// set-up for the others is still under way. schedule.ts has the exceptions.
+// Every check. One without `isBackground`, `toleratesLoad` or `runsBeside` runs alone; schedule.ts has the order.
 import { join } from "node:path";
 
 /** `npm run test:quick` runs "quick", `npm test` adds "standard", and `npm run test:system` runs "system". */
@@ -32,6 +31,10 @@ type CheckBase = {
    * leases must outlast the other's load.
    */
   readonly runsBeside?: string;
+  /** The check only computes, so it can use the CPU time that the checks with `toleratesLoad` leave over. */
+  readonly isBackground?: true;
+  /** The check asserts no wall-clock time, and its leases outlast the load of a background check. */
+  readonly toleratesLoad?: true;
   readonly description: string;
   readonly timeoutMs: number;
 };
@@ -76,14 +79,16 @@ export const checks: readonly Check[] = [
     kind: "program",
     name: "lint",
     suite: "quick",
+    isBackground: true,
     description: "oxlint with types: promises, imports, the purity of the cores",
     command: ["oxlint", "--type-aware", "--format=stylish"],
-    timeoutMs: 5 * minuteMs,
+    timeoutMs: 20 * minuteMs,
   },
   {
     kind: "program",
     name: "types",
     suite: "quick",
+    isBackground: true,
     description: "tsc over every package, service and test",
     // The check is incremental, so unchanged files are not checked again.
     command: [
@@ -91,12 +96,13 @@ export const checks: readonly Check[] = [
       "-c",
       `tsc -p tsconfig.json --noEmit --incremental --tsBuildInfoFile ${typesFile} && tsc -p packages/console --noEmit`,
     ],
-    timeoutMs: 5 * minuteMs,
+    timeoutMs: 20 * minuteMs,
   },
   {
     kind: "tests",
     name: "unit",
     suite: "quick",
+    toleratesLoad: true,
     description: "pure tests, package by package; turbo skips a package whose inputs have not changed",
     isCached: true,
     env: compileCache,
@@ -139,10 +145,10 @@ export const checks: readonly Check[] = [
     kind: "tests",
     name: "simulation",
     suite: "standard",
-    runsBeside: "containers",
+    isBackground: true,
     description: "simulated clusters: the scenarios, and random faults with fixed seeds",
     env: compileCache,
-    timeoutMs: 12 * minuteMs,
+    timeoutMs: 30 * minuteMs,
   },
   {
     kind: "program",
@@ -172,6 +178,7 @@ export const checks: readonly Check[] = [
     suite: "standard",
     needs: ["programs"],
     description: "tests with real processes and sockets, in parallel",
+    env: compileCache,
     timeoutMs: 12 * minuteMs,
   },
   {
@@ -179,7 +186,9 @@ export const checks: readonly Check[] = [
     name: "privileged",
     suite: "standard",
     needs: ["root", "programs", "machines"],
+    toleratesLoad: true,
     description: "integration tests that need root for namespaces and mounts, in parallel",
+    env: compileCache,
     timeoutMs: 8 * minuteMs,
   },
   {
@@ -196,15 +205,17 @@ export const checks: readonly Check[] = [
     suite: "system",
     needs: ["root", "programs", "machines", "browser"],
     description: "tests on real hosts made of namespaces, one after the other",
+    env: compileCache,
     timeoutMs: 35 * minuteMs,
   },
   {
     kind: "tests",
     name: "vms",
     suite: "system",
+    toleratesLoad: true,
     needs: ["root", "programs", "machines", "firmware"],
     description: "VM operations on lab hosts with a long token, two files at a time",
-    timeoutMs: 14 * minuteMs,
+    timeoutMs: 18 * minuteMs,
   },
   {
     kind: "tests",
@@ -218,6 +229,7 @@ export const checks: readonly Check[] = [
     kind: "tests",
     name: "containers",
     suite: "system",
+    toleratesLoad: true,
     needs: ["root", "programs", "machines", "containers"],
     description: "deploy/compose as its page says, on three hosts with Debian's Docker",
     timeoutMs: 16 * minuteMs,

@@ -1,18 +1,10 @@
 // These tests prove that the import boundaries are enforced. They plant forbidden imports in a copy of the sources, and
 // the commands that `npm test` runs must reject them.
 import { spawnSync } from "node:child_process";
-import {
-  appendFileSync,
-  cpSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 
 const root = dirname(dirname(dirname(import.meta.dirname)));
 const sources = [
@@ -30,7 +22,7 @@ const sources = [
 
 let copy = "";
 
-beforeEach(() => {
+beforeAll(() => {
   copy = mkdtempSync(join(tmpdir(), "quorate-boundaries-"));
   for (const name of sources) {
     cpSync(join(root, name), join(copy, name), {
@@ -40,9 +32,9 @@ beforeEach(() => {
     });
   }
   symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
-});
+}, 120_000);
 
-afterEach(() => {
+afterAll(() => {
   rmSync(copy, { recursive: true, force: true });
 });
 
@@ -55,23 +47,32 @@ function run(command: string, ...args: readonly string[]): { exitCode: number | 
   return { exitCode: end.status, output: end.stdout + end.stderr };
 }
 
+/** Changes or creates a file until the test ends. The tests share one copy, because copying takes seconds. */
+function plant(file: string, change: (text: string) => string): void {
+  const path = join(copy, file);
+  const before = existsSync(path) ? readFileSync(path, "utf8") : null;
+  writeFileSync(path, change(before ?? ""));
+  onTestFinished(() => (before === null ? rmSync(path) : writeFileSync(path, before)));
+}
+
 function plantImport(file: string, specifier: string): void {
-  appendFileSync(
-    join(copy, file),
-    `\nimport * as planted from ${JSON.stringify(specifier)};\nexport { planted };\n`,
+  plant(
+    file,
+    (text) => `${text}\nimport * as planted from ${JSON.stringify(specifier)};\nexport { planted };\n`,
   );
 }
 
 function plantDependency(packageDirectory: string, dependency: string): void {
-  const file = join(copy, packageDirectory, "package.json");
-  const manifest = JSON.parse(readFileSync(file, "utf8")) as { dependencies?: Record<string, string> };
-  manifest.dependencies = { ...manifest.dependencies, [dependency]: "workspace:*" };
-  writeFileSync(file, JSON.stringify(manifest));
+  plant(join(packageDirectory, "package.json"), (text) => {
+    const manifest = JSON.parse(text) as { dependencies?: Record<string, string> };
+    manifest.dependencies = { ...manifest.dependencies, [dependency]: "workspace:*" };
+    return JSON.stringify(manifest);
+  });
 }
 
 function lintPlanted(text: string): { exitCode: number | null; output: string } {
-  const file = join(copy, "packages/core-quorum/src/planted.ts");
-  writeFileSync(file, `${text}\n`);
+  const file = "packages/core-quorum/src/planted.ts";
+  plant(file, () => `${text}\n`);
   return run("oxlint", file);
 }
 
@@ -112,14 +113,15 @@ test("a service may not use another service", () => {
 
 test("circular imports are refused, even of types", () => {
   const files = ["packages/sim/src", "packages/cli/src", "services/membership/src"].map((directory) => {
-    const plant = (name: string, other: string) =>
-      writeFileSync(
-        join(copy, directory, `${name}.ts`),
-        `import type { ${other} } from "./${other}.ts";\nexport type ${name} = { next: ${other} | null };\n`,
+    const plantType = (name: string, other: string) =>
+      plant(
+        join(directory, `${name}.ts`),
+        () =>
+          `import type { ${other} } from "./${other}.ts";\nexport type ${name} = { next: ${other} | null };\n`,
       );
-    plant("One", "Two");
-    plant("Two", "Three");
-    plant("Three", "One");
+    plantType("One", "Two");
+    plantType("Two", "Three");
+    plantType("Three", "One");
     return `${directory}/One.ts`;
   });
   const { output } = run("oxlint", "--format=unix", ...files);
@@ -177,7 +179,7 @@ test("the internals of libraries and of Node are refused", () => {
     "export const definition = (schema: { _zod: unknown }) => schema._zod;",
   ];
   const file = "packages/runtime/src/planted.ts";
-  writeFileSync(join(copy, file), `${lines.join("\n")}\n`);
+  plant(file, () => `${lines.join("\n")}\n`);
   const { output } = run("oxlint", "--format=unix", file);
   for (const [index, line] of lines.entries())
     expect(output, line).toMatch(new RegExp(`${file}:${index + 1}:.*no-(restricted|underscore)`));

@@ -6,8 +6,15 @@ const namesOf = (slots: readonly Slot[]) =>
   slots.map(({ check, beside }) => [check, ...beside].map(({ name }) => name));
 
 function schedule(...names: string[]) {
-  const { duringSetup, afterSetup } = scheduleOf(checks.filter(({ name }) => names.includes(name)));
-  return { duringSetup: namesOf(duringSetup), afterSetup: namesOf(afterSetup) };
+  const { background, duringSetup, shared, alone } = scheduleOf(
+    checks.filter(({ name }) => names.includes(name)),
+  );
+  return {
+    background: background.map(({ name }) => name),
+    duringSetup: namesOf(duringSetup),
+    shared: namesOf(shared),
+    alone: namesOf(alone),
+  };
 }
 
 test("every check is scheduled exactly once", () => {
@@ -19,16 +26,22 @@ test("every check is scheduled exactly once", () => {
   ).toEqual(names.toSorted());
 });
 
-test("a check runs beside the one that it names", () => {
-  expect(schedule("lint", "simulation", "lab", "containers", "qemu")).toEqual({
-    duringSetup: [["lint"]],
-    afterSetup: [["lab"], ["containers", "simulation", "qemu"]],
+test("background checks share the computer only with checks that tolerate load", () => {
+  expect(
+    schedule("lint", "unit", "simulation", "smoke", "lab", "vms", "hosts", "containers", "qemu"),
+  ).toEqual({
+    background: ["lint", "simulation"],
+    duringSetup: [["unit"]],
+    shared: [["vms"], ["containers", "qemu"]],
+    alone: [["smoke"], ["lab"], ["hosts"]],
   });
 });
 
-test("a check keeps its own place if the one that it names is not chosen", () => {
+test("a check keeps its own place if nothing is chosen that it could run beside", () => {
   expect(schedule("simulation", "lab", "qemu")).toEqual({
+    background: [],
     duringSetup: [["simulation"]],
-    afterSetup: [["lab"], ["qemu"]],
+    shared: [],
+    alone: [["lab"], ["qemu"]],
   });
 });

@@ -4,14 +4,10 @@ import { runSeed } from "../src/run.ts";
 
 const SEEDS = 2;
 
-it.each(narrowDisks.map(({ name }) => name))(
-  "%s",
-  async (generator) => {
-    for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const { violations, faults } = await runSeed({ seed, generator });
-      expect(violations, `seed ${seed}`).toEqual([]);
-      expect(faults["disk-full"]).toBeGreaterThan(0);
-    }
-  },
-  120_000,
-);
+it.each(narrowDisks.map(({ name }) => name))("%s", async (generator) => {
+  for (let seed = 1; seed <= SEEDS; seed += 1) {
+    const { violations, faults } = await runSeed({ seed, generator });
+    expect(violations, `seed ${seed}`).toEqual([]);
+    expect(faults["disk-full"]).toBeGreaterThan(0);
+  }
+});

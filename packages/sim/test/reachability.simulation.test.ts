@@ -8,16 +8,12 @@ describe.each([
   { by: "a ring", addressApart: false },
   { by: "probes", addressApart: true },
 ])("the network of the cluster address, monitored by $by", ({ addressApart }) => {
-  it.each(narrowReach.map(({ name }) => name))(
-    "%s",
-    async (generator) => {
-      for (let seed = 1; seed <= SEEDS; seed += 1) {
-        const cluster = { ...clusterOf(seed, 3, 1000), rings: 2, addressApart };
-        const { violations, faults } = await runSeed({ seed, generator, cluster });
-        expect(violations, `seed ${seed}`).toEqual([]);
-        expect(faults["cut"]).toBeGreaterThan(0);
-      }
-    },
-    120_000,
-  );
+  it.each(narrowReach.map(({ name }) => name))("%s", async (generator) => {
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      const cluster = { ...clusterOf(seed, 3, 1000), rings: 2, addressApart };
+      const { violations, faults } = await runSeed({ seed, generator, cluster });
+      expect(violations, `seed ${seed}`).toEqual([]);
+      expect(faults["cut"]).toBeGreaterThan(0);
+    }
+  });
 });

@@ -27,7 +27,7 @@ describe("a run", () => {
     expect(frozen.digest).toBe((await runSeed(options)).digest);
   });
 
-  test("modifies no state that was passed to a core", { timeout: 120_000 }, async () => {
+  test("modifies no state that was passed to a core", async () => {
     const changed = new Set<string>();
     const recorderOf: RecorderOf = (core) => ({
       run: (state, _input, step) => {

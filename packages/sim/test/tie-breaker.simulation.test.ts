@@ -26,7 +26,7 @@ describe.each([{ count: 2 }, { count: 4 }])("$count hosts, one of which breaks t
     expect(faults).toMatchObject({ partition: 1, expect: 1 });
   });
 
-  test.each(["halves", "mixed"])("no invariant is violated: %s", { timeout: 60_000 }, async (generator) => {
+  test.each(["halves", "mixed"])("no invariant is violated: %s", async (generator) => {
     for (const seed of [1, 2]) {
       const { violations } = await runSeed({ seed, generator, cluster: withTieBreaker(seed, count) });
       expect(violations, `seed ${seed}`).toEqual([]);

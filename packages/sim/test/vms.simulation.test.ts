@@ -21,7 +21,6 @@ describe("virtual machines in the simulated world", () => {
       expect(counts.starts).toBeGreaterThan(3 * SEEDS);
       expect(counts.resumes).toBeGreaterThan(0);
     },
-    120_000,
   );
 
   it.each(["machines-unprotected", "machines-unprotected-unheard"])(
@@ -31,7 +30,6 @@ describe("virtual machines in the simulated world", () => {
       expect(violations).toEqual([]);
       expect(faults["vm-protection"]).toBeGreaterThan(0);
     },
-    120_000,
   );
 
   it.each([
@@ -47,7 +45,6 @@ describe("virtual machines in the simulated world", () => {
         expect(faults["expect-started"]).toBeGreaterThan(0);
       }
     },
-    120_000,
   );
 
   it("shrinking keeps the VMs of a run that fails because of them", async () => {
@@ -64,5 +61,5 @@ describe("virtual machines in the simulated world", () => {
     const again = await runSeed({ seed: 3, generator: "machines-mixed" });
     expect(again.digest).toBe(once.digest);
     expect(again.faults).toEqual(once.faults);
-  }, 120_000);
+  });
 });

@@ -63,7 +63,7 @@ beforeAll(async () => {
     steps.set(core, Math.max(steps.get(core) ?? 0, recorder.steps));
   }
   writeFileSync(path, recordingBytes(header(), all));
-}, 240_000);
+});
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 type Line = { kind: string; decided?: Record<string, unknown[]>; state?: object };
@@ -82,7 +82,7 @@ function changed(core: string, change: (line: Line) => Line | null): string {
   throw new Error(`no life of ${core} has a line to change`);
 }
 
-describe("a recording of the simulator's cores", { timeout: 120_000 }, () => {
+describe("a recording of the simulator's cores", () => {
   it("replays identically for every core, under faults", () => {
     for (const core of CORES) expect(steps.get(core), core).toBeGreaterThan(50);
     const { json, exit, text } = replay(path, false);
@@ -157,7 +157,7 @@ describe("a recording that cannot be used", () => {
     });
   });
 
-  it("every single bit flip is refused or changes nothing", { timeout: 120_000 }, () => {
+  it("every single bit flip is refused or changes nothing", () => {
     const tiny = recordingBytes(header(), []);
     const bad = join(directory, "flip");
     for (let bit = 0; bit < tiny.length * 8; bit++) {
