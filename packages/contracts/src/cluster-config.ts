@@ -82,6 +82,9 @@ export const ManagedServiceSchema = z.discriminatedUnion("kind", [
 ]);
 export type ManagedServiceConfig = z.infer<typeof ManagedServiceSchema>;
 
+/** A LUN's worldwide identifier, as Linux shows it in sysfs. Other forms than these two need not be unique. */
+export const WWID = /^(?:naa|eui)\.[0-9a-f]{16,32}$/;
+
 /** The `machines` section, which configures managed VMs. Without it Quorate neither changes nor inspects any VM. */
 export const VmsConfigSchema = z.object({
   /** The libvirt URI of the local host. */
@@ -118,6 +121,8 @@ export const VmsConfigSchema = z.object({
   storageNetworks: z.array(z.object({ network: z.string(), ports: z.string() })).optional(),
   /** Directories that every host's kernel mounts from the same file server or cluster file system. */
   sharedMounts: z.array(z.string()),
+  /** The WWIDs of the LUNs that are fenced by SCSI reservations. Missing means none. */
+  luns: z.array(z.string()).optional(),
   /** Affinity groups: the VMs of each group run on one host. */
   together: z.array(z.array(z.string())),
   /** Anti-affinity groups: the VMs of each group run on different hosts. */

@@ -56,6 +56,7 @@ export const REFERENCE_SECTIONS: readonly ReferenceSection[] = [
     "honoured",
     "Directories that all hosts have from one place: one section for each.",
   ),
+  repeatable("machines.lun", "honoured", "LUNs on a SAN that reservations fence: one section for each."),
   repeatable("machines.group", "honoured", "VMs that must run together or apart."),
   section("fencing", "honoured", "What switches hosts off."),
   repeatable(

@@ -1,4 +1,4 @@
-import { RELOCATE_AFTER_MAXIMUM_MS } from "@quorate/contracts";
+import { RELOCATE_AFTER_MAXIMUM_MS, WWID } from "@quorate/contracts";
 import type { ReferenceKey } from "./types.ts";
 import { PORT, TEXT } from "./types.ts";
 
@@ -170,6 +170,17 @@ export const VM_KEYS: readonly ReferenceKey[] = [
       "A directory that every host mounts from the same place (NFS, a cluster file system). Disk files below it are on every host, but no gate holds what a host's kernel writes there.",
     tradeOff:
       "A VM with such a disk is moved on your command, and after a failure once its host is proved to be off. A directory that is each host's own, named here, would have it started elsewhere without its disk.",
+  },
+  {
+    section: "machines.lun",
+    key: "wwid",
+    type: { kind: "pattern", name: "a WWID", pattern: WWID, rule: "naa. or eui. and its hexadecimal digits" },
+    use: "honoured",
+    defaultDescription: "none: needed in each section",
+    description:
+      "A LUN whose array is proved to honour SCSI-3 reservations. `quorate storage test` adds it. Every host registers with it, and its VMs fail over without a power device from their next start on.",
+    tradeOff:
+      "Only the cluster's hosts can write to the LUN. If you add one without the test, a silent host may go on writing to it after a failover.",
   },
   {
     section: "machines.group",

@@ -14,6 +14,7 @@ export function readVms(root: ConfSection, findings: Findings): VmsConfig | unde
   const groups = sections.flatMap((section) => readGroups(section, findings));
   refuseContradictions(groups, findings);
   const bandwidth = typed.integer("migration_bandwidth")?.value;
+  const luns = [...new Set(sections.flatMap((section) => readLuns(section, findings)))];
   return {
     hypervisor: typed.stringOrDefault("hypervisor").value,
     migrationPort: typed.integerOrDefault("migration_port").value,
@@ -30,6 +31,7 @@ export function readVms(root: ConfSection, findings: Findings): VmsConfig | unde
     storage: sections.flatMap((section) => readStorage(section, findings)),
     storageNetworks: sections.flatMap((section) => readStorageNetwork(section, findings)),
     sharedMounts: sections.flatMap((section) => readSharedMount(section, findings)),
+    ...(luns.length === 0 ? {} : { luns }),
     together: groups.flatMap(({ placement, members }) => (placement === "together" ? [members] : [])),
     apart: groups.flatMap(({ placement, members }) => (placement === "apart" ? [members] : [])),
   };
@@ -65,6 +67,14 @@ function readSharedMount(machines: ConfSection, findings: Findings): string[] {
     requireKey(typed, "path", section, findings);
     const path = typed.string("path");
     return path === undefined ? [] : [path.value];
+  });
+}
+
+function readLuns(machines: ConfSection, findings: Findings): string[] {
+  return sectionsNamed(machines, "lun").flatMap((section) => {
+    const typed = new TypedSection("machines.lun", [section], findings, section);
+    requireKey(typed, "wwid", section, findings);
+    return typed.string("wwid")?.value ?? [];
   });
 }
 
