@@ -15,6 +15,7 @@ export const VM_FEATURES = [
   "confinement",
   "boot-file-copies",
   "firmware-state",
+  "nfs-gate",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 

@@ -23,36 +23,48 @@ const LinksSchema = z.array(z.object({ ifname: z.string().optional() }));
 
 /** Inspects nftables, which includes the rules of Debian's iptables, and the filter table of iptables-legacy. */
 export function createBridgeFilter(context: HostContext): BridgeFilter {
-  const list = (...what: string[]) =>
-    runToolOrThrow(context, ["nft", "--json", "--terse", "list", ...what], LISTING);
   return async (devices) => {
     // The file is missing while the module br_netfilter is not loaded.
     if (devices.length === 0 || (await runTool(context, ["cat", SETTING])).output.trim() !== "1") return [];
-    try {
-      const chains = forwardChains(await list("chains"));
-      // Asking iptables-legacy for a table that is not in use would create it.
-      const hasLegacy = /^filter$/m.test((await runTool(context, ["cat", LEGACY_TABLES])).output);
-      if (chains.length === 0 && !hasLegacy) return [];
-      // Open vSwitch does not pass the packet filter, so only Linux bridges count.
+    // Open vSwitch does not pass the packet filter, so only Linux bridges count.
+    return await forwardDrops(context, async () => {
       const links = await runToolOrThrow(context, ["ip", "-json", "link", "show", "type", "bridge"]);
       const present = LinksSchema.parse(JSON.parse(links)).map(({ ifname }) => ifname);
-      const candidates = devices.filter((device) => present.includes(device));
-      const drops: BridgeDrop[] = [];
-      for (const chain of chains) {
-        const bridges = bridgesDroppedBy(
-          chain,
-          rulesIn(await list("table", chain.family, chain.table)),
-          candidates,
-        );
-        if (bridges.length > 0)
-          drops.push({ bridges, chain: `${chain.family} ${chain.table} ${chain.name}` });
-      }
-      return hasLegacy ? [...drops, ...(await legacyDrops(context, candidates))] : drops;
-    } catch (error) {
-      if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
-      throw toolFailed("nft", `its listing cannot be read: ${error.message}`);
-    }
+      return devices.filter((device) => present.includes(device));
+    });
   };
+}
+
+/**
+ * Finds the chains that drop what the host forwards from these bridges. `bridgesOf` is called only if there are any
+ * chains. Throws QuorateError.
+ */
+export async function forwardDrops(
+  context: HostContext,
+  bridgesOf: () => Promise<readonly string[]>,
+): Promise<BridgeDrop[]> {
+  const list = (...what: string[]) =>
+    runToolOrThrow(context, ["nft", "--json", "--terse", "list", ...what], LISTING);
+  try {
+    const chains = forwardChains(await list("chains"));
+    // Asking iptables-legacy for a table that is not in use would create it.
+    const hasLegacy = /^filter$/m.test((await runTool(context, ["cat", LEGACY_TABLES])).output);
+    if (chains.length === 0 && !hasLegacy) return [];
+    const candidates = await bridgesOf();
+    const drops: BridgeDrop[] = [];
+    for (const chain of chains) {
+      const bridges = bridgesDroppedBy(
+        chain,
+        rulesIn(await list("table", chain.family, chain.table)),
+        candidates,
+      );
+      if (bridges.length > 0) drops.push({ bridges, chain: `${chain.family} ${chain.table} ${chain.name}` });
+    }
+    return hasLegacy ? [...drops, ...(await legacyDrops(context, candidates))] : drops;
+  } catch (error) {
+    if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
+    throw toolFailed("nft", `its listing cannot be read: ${error.message}`);
+  }
 }
 
 async function legacyDrops(context: HostContext, candidates: readonly string[]): Promise<BridgeDrop[]> {

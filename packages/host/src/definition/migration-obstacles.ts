@@ -48,7 +48,8 @@ function obstacleOfDisk(name: string, disk: VmDisk, restart: string): LiveObstac
     const hint = `Copy the disk to a storage that every host reaches (virsh blockcopy). To let Quorate manage the VM as it is: ${restart}`;
     return [{ why, hint }];
   }
-  if (kind !== "shared-mount") return [];
+  // A kind of storage gives the target's user access without taking it from the source's.
+  if (kind !== "shared-mount" || disk.images.every(({ storage }) => storage !== undefined)) return [];
   // Libvirt hands the file to the target process's user, and a file server may then refuse the source's remaining
   // writes.
   const why = `disk ${target} is a file (${source}), which only one of the two hosts can write to during a live migration`;

@@ -18,7 +18,7 @@ export function obstacleOfPath({ target, source }: VmDisk): string {
   if (source.startsWith("/dev/"))
     return `${counts}. For a failover, make it a <disk type='network'> on NBD, iSCSI or Ceph`;
   if (!source.startsWith("/")) return counts;
-  return `${counts}. If all hosts share ${posix.dirname(source)}, as over NFS, name it in machines.shared_mount`;
+  return `${counts}. If ${posix.dirname(source)} is on NFS, define the VM again on a host that has mounted it. If all hosts share it in another way, name it in machines.shared_mount`;
 }
 
 export function obstacleOfSharedFile({ target, source }: VmDisk): string {

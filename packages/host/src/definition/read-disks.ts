@@ -102,7 +102,12 @@ export function hostImagesOf(domain: Element): HostImage[] {
       const path = pathOf(source);
       const isTop = source === top || source.parentNode?.parentNode === top;
       const isWritten = isTop && writingOf(disk) !== "none";
-      return (type === "file" || type === "block") && path.startsWith("/") ? [{ path, type, isWritten }] : [];
+      if ((type !== "file" && type !== "block") || !path.startsWith("/")) return [];
+      const format = child(source.parentNode as Element, source === top ? "driver" : "format")?.getAttribute(
+        "type",
+      );
+      const medium = writingOf(disk) === "none" ? { isMedium: true as const } : {};
+      return [{ path, type, isWritten, ...medium, ...(format ? { format } : {}) }];
     });
   });
 }

@@ -41,6 +41,14 @@ export function tapName(number: number, nic: number): string {
   return `${TAP_PREFIX}${number.toString(16).padStart(7, "0")}.${nic}`;
 }
 
+/**
+ * Returns the name of the interface through which the kernel reaches storage on the VM's behalf. As a port of a bridge it
+ * is filtered like a tap, but it opens and closes with the VM's storage gate.
+ */
+export function storageLinkName(number: number): string {
+  return `${TAP_PREFIX}${number.toString(16).padStart(7, "0")}.s`;
+}
+
 /** Returns a stable MAC address in QEMU's range, for a NIC whose definition names none. */
 export function vmMac(number: number, nic: number): string {
   const digest = createHash("sha256").update(`${number}/${nic}`).digest("hex");

@@ -47,7 +47,7 @@ const KNOWN_ERRORS: readonly (readonly [RegExp, QuorateError["code"], string])[]
   [
     /Permission denied/i,
     "TOOL_FAILED",
-    "The VM's process has its own user and the group kvm. Let it read the file named here and enter the directories above it: namei -l PATH. Other files than disks (ISO images) need o+r. On NFS with root_squash libvirt cannot give a disk to that user: quorate vm define prints the chown for the server.",
+    "The VM's process has its own user and the group kvm. Let it read the file named here and enter the directories above it: namei -l PATH. Other files than disks (ISO images) need o+r. On NFS, quorate vm define prints what the server needs.",
   ],
   [
     /already exists|already active|is already defined|already running/i,

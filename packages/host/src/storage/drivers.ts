@@ -2,6 +2,7 @@
 import type { NodeId } from "@quorate/contracts";
 import type { StorageProbe } from "../storage-probe/storage-probe.ts";
 import type { HostContext } from "../tools/host-context.ts";
+import { createNfsDriver } from "./nfs/nfs-driver.ts";
 import type { StorageDriver } from "./storage-kind.ts";
 
 export interface StorageDriverContext {
@@ -13,7 +14,9 @@ export interface StorageDriverContext {
 }
 
 /** By the name of the kind. A factory starts no process, because most hosts never use its kind. */
-const DRIVERS: Readonly<Record<string, (context: StorageDriverContext) => StorageDriver>> = {};
+const DRIVERS: Readonly<Record<string, (context: StorageDriverContext) => StorageDriver>> = {
+  nfs: createNfsDriver,
+};
 
 export function createStorageDrivers(context: StorageDriverContext): ReadonlyMap<string, StorageDriver> {
   return new Map(Object.entries(DRIVERS).map(([kind, create]) => [kind, create(context)]));

@@ -6,9 +6,10 @@ import { ceph } from "./ceph/ceph.ts";
 import { iscsi } from "./iscsi/iscsi.ts";
 import { marksOf, mayHaveMarks, setMarks } from "./marks.ts";
 import { nbd } from "./nbd/nbd.ts";
+import { nfs } from "./nfs/nfs.ts";
 import type { ImageStorage, StorageKind } from "./storage-kind.ts";
 
-export const STORAGE_KINDS: readonly StorageKind[] = [nbd, iscsi, ceph];
+export const STORAGE_KINDS: readonly StorageKind[] = [nbd, iscsi, ceph, nfs];
 
 /** Returns the shared storage that holds this image, or null if no kind knows it. */
 export function storageOf(layer: DiskLayer): ImageStorage | null {

@@ -65,6 +65,10 @@ export interface HostImage {
   readonly type: "file" | "block";
   /** False for media and backing images. */
   readonly isWritten: boolean;
+  /** Set for a CD, a floppy or a read-only disk. The VM can start without it. */
+  readonly isMedium?: true;
+  /** Such as `qcow2`, if the definition says. */
+  readonly format?: string;
 }
 
 /** A VM as a driver sees it. */

@@ -10,6 +10,7 @@ const PACKAGE_OF_TOOL: Readonly<Record<string, string>> = {
   nsenter: "util-linux",
   "ovs-vsctl": "openvswitch-switch",
   perl: "perl-base",
+  "qemu-img": "qemu-utils",
   setpriv: "util-linux",
   sh: "dash",
   ss: "iproute2",

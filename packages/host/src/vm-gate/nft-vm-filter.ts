@@ -17,6 +17,7 @@ import {
   NOTHING_GATED,
   readOpenings,
   type SelectedOpening,
+  storageLinkOf,
   tapsOf,
   userOf,
 } from "./vm-filter.ts";
@@ -151,8 +152,11 @@ export class NftVmFilter implements VmFilter {
     const open = (wanted: boolean, timeout: string): readonly string[] => {
       const these = openings.filter(({ endless }) => endless === wanted);
       const taps = these.filter(({ network }) => network).flatMap(({ gatedVm }) => tapsOf(gatedVm));
-      const users = these.filter(({ storage }) => storage).map(({ gatedVm }) => userOf(gatedVm));
-      return [...addOpen(taps, users, timeout), ...this.#hooks.open(taps, timeout)];
+      const withStorage = these.filter(({ storage }) => storage).map(({ gatedVm }) => gatedVm);
+      return [
+        ...addOpen([...taps, ...withStorage.map(storageLinkOf)], withStorage.map(userOf), timeout),
+        ...this.#hooks.open(taps, timeout),
+      ];
     };
     return this.#nft.transact([
       `delete element bridge quorate_machines permit { ${permitNumber} }`,
@@ -174,7 +178,7 @@ export class NftVmFilter implements VmFilter {
         REVOKE_PERMITS,
       ]);
     const gatedVms = this.#gated.gatedVms.filter(({ vm }) => vmNames.includes(vm));
-    const taps = gatedVms.flatMap(tapsOf);
+    const taps = [...gatedVms.flatMap(tapsOf), ...gatedVms.map(storageLinkOf)];
     const users = gatedVms.map(userOf);
     // nft cannot delete an element that may have expired, so it is added first. The transaction is atomic, so that
     // opens nothing.

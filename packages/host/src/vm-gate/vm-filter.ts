@@ -1,7 +1,7 @@
 import type { QuorateError } from "@quorate/contracts";
 import type { LeaseFilter } from "../gate/kernel-filter.ts";
 import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
-import { vmUser, tapName } from "../definition/vm-number.ts";
+import { storageLinkName, vmUser, tapName } from "../definition/vm-number.ts";
 import type { LeasedUsers } from "./lease-ruleset.ts";
 import type { GatedVm, VmOpening } from "./vm-gate.ts";
 
@@ -69,7 +69,7 @@ export function readOpenings(
   const open: (VmOpening & { remainingUs: number })[] = [];
   for (const gatedVm of gatedVms) {
     const networkUs = Math.max(0, ...tapsOf(gatedVm).map((tap) => take(taps, tap)));
-    const storageUs = take(users, userOf(gatedVm));
+    const storageUs = Math.max(take(users, userOf(gatedVm)), take(taps, storageLinkOf(gatedVm)));
     const remainingUs = Math.max(networkUs, storageUs);
     if (remainingUs > 0) {
       open.push({ vm: gatedVm.vm, network: networkUs > 0, storage: storageUs > 0, remainingUs });
@@ -81,6 +81,11 @@ export function readOpenings(
 
 export function tapsOf({ number, nicCount }: GatedVm): readonly string[] {
   return Array.from({ length: nicCount }, (_, nic) => tapName(number, nic));
+}
+
+/** Every VM has this entry, used or not, so that its gate does not depend on what is known about its disks. */
+export function storageLinkOf({ number }: GatedVm): string {
+  return storageLinkName(number);
 }
 
 export function hookedTapsOf({ number, hookedNics = [] }: GatedVm): readonly string[] {

@@ -48,6 +48,9 @@ export interface VmGateInspection {
  * started outside Quorate, and are connected when their storage becomes gated, keep their access: their user passes as
  * long as one of them remains.
  *
+ * The kernel's own clients reach storage for a VM through its storage link (`storageLinkName`), which is a port of a bridge.
+ * It passes frames only while the VM's storage gate is open.
+ *
  * The gate does not cover taps that are neither on a Linux bridge nor hooked, or frames that a process sends straight
  * into a tap through a packet socket. A connection that another process handed to a VM keeps that process's user, so it
  * stays blocked.

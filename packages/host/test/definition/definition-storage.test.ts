@@ -3,8 +3,7 @@ import { describe, expect, it } from "vitest";
 import { completeDefinition } from "../../src/definition/complete-definition.ts";
 import { prepareDefinition } from "../../src/definition/prepare-definition.ts";
 import { readDefinition } from "../../src/definition/read-definition.ts";
-import { vmNumber, vmUser } from "../../src/definition/vm-number.ts";
-import { type FileFacts, ownUserWarnings } from "../../src/definition/own-user-warnings.ts";
+import { ownUserWarnings } from "../../src/definition/own-user-warnings.ts";
 import { followDisks } from "../../src/definition/running-disks.ts";
 
 const UUID = "00000000-0000-4000-8000-000000000001";
@@ -86,26 +85,13 @@ it("reports that a CD from a storage pool may be missing on another host", () =>
 });
 
 describe("a VM's own user", () => {
-  const user = vmUser(vmNumber(UUID));
-
   it.each([
     ["<seclabel type='none'/>", 1, 1],
     ["<seclabel type='none' model='apparmor'/>", 2, 0],
-  ])("can be combined with %s", async (label, labels, warnings) => {
+  ])("can be combined with %s", (label, labels, warnings) => {
     const xml = domain("", label);
     expect(prepareDefinition(xml, { number: 1 }).match(/<seclabel [^>]*model=/g)).toHaveLength(labels);
     expect(prepareDefinition(xml, { number: 1 }).match(/<seclabel /g)).toHaveLength(labels);
-    expect(await ownUserWarnings(xml, read(xml))).toHaveLength(warnings);
-  });
-
-  it.each<[FileFacts, string[]]>([
-    [{ isOnNfs: true, uid: 64_055, mode: 0o600 }, [`chown ${user} /srv/shared/vm1.raw`]],
-    [{ isOnNfs: true, uid: user, mode: 0o600 }, []],
-    [{ isOnNfs: true, uid: 64_055, mode: 0o666 }, []],
-    [{ isOnNfs: false, uid: 64_055, mode: 0o600 }, []],
-  ])("is named in a warning if root_squash would deny it a disk: %j", async (facts, expected) => {
-    const xml = domain(disk("<source file='/srv/shared/vm1.raw'/>", "file"));
-    const warnings = await ownUserWarnings(xml, read(xml), () => Promise.resolve(facts));
-    expect(warnings).toEqual(expected.map((text): unknown => expect.stringContaining(text)));
+    expect(ownUserWarnings(xml)).toHaveLength(warnings);
   });
 });

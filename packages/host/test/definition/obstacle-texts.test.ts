@@ -10,7 +10,7 @@ const RBD = disk("network", "<source protocol='rbd' name='p/a'><host name='10.0.
 const HOSTDEV = `<interface type='hostdev'><source><address type='pci' domain='0x0000' bus='0x03' slot='0x10' function='0x1'/></source></interface>`;
 
 it.each([
-  ["a file", FILE, ["/mnt/nfs,", "machines.shared_mount"]],
+  ["a file", FILE, ["/mnt/nfs is", "machines.shared_mount"]],
   ["a logical volume", disk("block", "<source dev='/dev/vg/a'/>"), ["<disk type='network'>"]],
   ["a disk in Ceph", RBD, ["machines.storage_network", "10.0.9.1"]],
   [

@@ -100,7 +100,7 @@ export class Definer {
       await gateAcceptedVm(components, vm, parsed);
       // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
       if (isShared) await recordAdopted(components, vm);
-      return await answerFor({ xml, parsed, warnings });
+      return answerFor({ xml, parsed, warnings });
     } finally {
       for (const each of staged) each.settle(isReferenced(components, each.digest));
     }
@@ -149,7 +149,7 @@ export class Definer {
     const { parsed } = known;
     const recorded = await confirmation(components, entry);
     if (entry.node === components.vmLoop.host.config.node) await gateAcceptedVm(components, vm, parsed);
-    return { ...(await answerFor(known)), recorded };
+    return { ...answerFor(known), recorded };
   }
 
   /** Completes the definition and writes it to disk. */
@@ -182,8 +182,8 @@ export class Definer {
   }
 }
 
-async function answerFor({ xml, parsed, warnings: ofStorage }: Pick<Staged, "xml" | "parsed" | "warnings">) {
-  const warnings = [...ofStorage.map(printable), ...(await ownUserWarnings(xml, parsed))];
+function answerFor({ xml, parsed, warnings: ofStorage }: Pick<Staged, "xml" | "parsed" | "warnings">) {
+  const warnings = [...ofStorage.map(printable), ...ownUserWarnings(xml)];
   return {
     ...{ vm: parsed.name, obstacles: [...parsed.obstacles], elsewhere: [...parsed.elsewhere] },
     ...(warnings.length === 0 ? {} : { warnings }),

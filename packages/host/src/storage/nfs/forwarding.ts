@@ -1,0 +1,82 @@
+/** Keeps the host's bridge, routing rules and NAT table in line with the NFS servers that its VMs use. */
+import { QuorateError } from "@quorate/contracts";
+import { forwardDrops } from "../../bridge-filter/bridge-filter.ts";
+import type { HostContext } from "../../tools/host-context.ts";
+import { runToolOrThrow } from "../../tools/run-tool.ts";
+import type { HostShell } from "./host-shell.ts";
+import { BRIDGE, GATEWAY, renderTable, SUBNET, TABLE } from "./network.ts";
+
+/** A firewall's reload deletes the table, and the VMs' disks stall until it is back. */
+const REPAIR_INTERVAL_MS = 2_000;
+
+export class Forwarding {
+  readonly #shell: HostShell;
+  readonly #servers: () => readonly string[];
+  /** The servers and the listing of the table when this process last wrote it. */
+  #written = "";
+  #last: Promise<unknown> = Promise.resolve();
+  #next: Promise<void> | null = null;
+  #timer: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(shell: HostShell, servers: () => readonly string[]) {
+    this.#shell = shell;
+    this.#servers = servers;
+  }
+
+  /**
+   * Creates or repairs everything, and goes on doing so until no server is left. Then it removes everything. Callers that
+   * arrive during a pass share the next one. Throws QuorateError.
+   */
+  reconcile(): Promise<void> {
+    if (this.#next !== null) return this.#next;
+    const next = this.#last.then(() => {
+      this.#next = null;
+      return this.#reconcileNow();
+    });
+    this.#next = next;
+    this.#last = next.catch(() => undefined).then(() => this.watch());
+    return next;
+  }
+
+  /** Schedules the next repair, if there is anything to repair. */
+  watch(): void {
+    if (this.#timer !== undefined || this.#isClosed || this.#servers().length === 0) return;
+    this.#timer = setTimeout(() => {
+      this.#timer = undefined;
+      // The next pass tries again, and a start or a resume reports the error.
+      this.reconcile().catch(() => undefined);
+    }, REPAIR_INTERVAL_MS).unref();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+    await this.#last;
+  }
+
+  async #reconcileNow(): Promise<void> {
+    const servers = [...new Set(this.#servers())].sort();
+    const values = [BRIDGE, GATEWAY.cidr, GATEWAY.mac, SUBNET, TABLE, ...servers];
+    const listing = await this.#shell.run("forward", values);
+    if (servers.length === 0 || this.#written === `${servers.join()}\n${listing}`) return;
+    const { context } = this.#shell;
+    await runToolOrThrow(context, ["nft", renderTable(servers)]);
+    this.#written = `${servers.join()}\n${await runToolOrThrow(context, ["nft", `list table ${TABLE}`])}`;
+  }
+}
+
+/** Says which chain of the host's firewall drops the clients' connections, and what lets them pass. Null if none is found. */
+export async function firewallRemedy(context: HostContext): Promise<string | null> {
+  const drops = await forwardDrops(context, () => Promise.resolve([BRIDGE])).catch((error: unknown) => {
+    if (error instanceof QuorateError) return [];
+    throw error;
+  });
+  const chain = drops.find((drop) => !drop.chain.startsWith(TABLE))?.chain;
+  if (chain === undefined) return null;
+  const iptables = chain.includes("legacy") ? "iptables-legacy" : "iptables";
+  const commands = /^(ip filter )?FORWARD/.test(chain)
+    ? ["-i", "-o"].map((flag) => `${iptables} -I FORWARD ${flag} ${BRIDGE} -j ACCEPT`)
+    : ["iifname", "oifname"].map((key) => `nft insert rule ${chain} ${key} ${BRIDGE} accept`);
+  return `the firewall chain ${chain} drops the VMs' connections to NFS servers. Run on every host, and after each boot: ${commands.join("; ")}`;
+}

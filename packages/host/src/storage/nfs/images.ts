@@ -1,0 +1,110 @@
+/** Gives a VM's user access to its images. libvirt does not, because it is told to leave their owners alone. */
+import { posix } from "node:path";
+import { QuorateError, quotedForShell } from "@quorate/contracts";
+import { z } from "zod";
+import { LIBVIRT_USER, vmUser } from "../../definition/vm-number.ts";
+import { runTool } from "../../tools/run-tool.ts";
+import type { Arrival, HostImage, StorageVm } from "../storage-kind.ts";
+import { exportOf, type NfsExport, pathOnServer, privatePath, withoutPrivatePaths } from "./exports.ts";
+import type { HostShell } from "./host-shell.ts";
+
+/** The exit codes of access.sh. */
+export const Access = { missing: 3, refused: 4, needsAclTool: 5 } as const;
+/** An NFSv4 server opens no file during the grace period after its restart. The start is then tried again. */
+const OPEN_TIMEOUT_MS = 20_000;
+/** This is libvirt's limit too. It ends a chain that refers to itself. */
+const MAX_CHAIN_LENGTH = 200;
+
+const ImageInfoSchema = z.object({
+  "backing-filename": z.string().optional(),
+  "backing-filename-format": z.string().optional(),
+});
+
+/** Grants access to the images that the definition names, and to the backing images that their headers name. */
+export async function grantImages(shell: HostShell, vm: StorageVm, by: Arrival["by"]): Promise<void> {
+  const seen = new Set(vm.images.map(({ path }) => path));
+  for (const named of vm.images) {
+    let image: HostImage | null = named;
+    while (image !== null && seen.size < MAX_CHAIN_LENGTH && (await grantImage(shell, vm, image, by))) {
+      image = await backingImageOf(shell, vm, image);
+      if (image === null || seen.has(image.path)) break;
+      seen.add(image.path);
+    }
+  }
+}
+
+/** Returns false if the image is not on one of the VM's exports, or is a medium that the VM must do without. */
+export async function grantImage(
+  shell: HostShell,
+  { vm, number, marks }: StorageVm,
+  image: HostImage,
+  by: Arrival["by"],
+  timeoutMs = OPEN_TIMEOUT_MS,
+): Promise<boolean> {
+  const nfsExport = exportOf(marks, image.path);
+  if (nfsExport === undefined) return false;
+  const values = accessValues(by, privatePath(number, image.path), image, nfsExport, number);
+  const { exitCode } = await shell.attempt("access", values, timeoutMs);
+  if (exitCode === 0 || image.isMedium) return exitCode === 0;
+  const { message, remedy } = accessProblem(exitCode, image, nfsExport, number);
+  throw new QuorateError("TOOL_FAILED", `${vm} cannot use its disk: ${message}.`, remedy);
+}
+
+/** The arguments of access.sh. `check` only predicts what a start would achieve. */
+export function accessValues(
+  action: Arrival["by"] | "check",
+  file: string,
+  { isWritten }: HostImage,
+  { version }: NfsExport,
+  number: number,
+): (string | number)[] {
+  return [action, file, isWritten ? "rw" : "r", vmUser(number), version, LIBVIRT_USER];
+}
+
+export function accessProblem(exitCode: number, image: HostImage, nfsExport: NfsExport, number: number) {
+  const [user, onServer] = [vmUser(number), quotedForShell(pathOnServer(nfsExport, image.path))];
+  if (exitCode === Access.missing)
+    return {
+      message: `${image.path} does not exist, or the VM's user ${user} may not enter its directory`,
+      remedy: `Check it on the NFS server ${nfsExport.address}: namei -l ${onServer}`,
+    };
+  const command = image.isWritten ? `chown ${user} ${onServer}` : `chmod o+r ${onServer}`;
+  const aclPackage = nfsExport.version === "3" ? "acl" : "nfs4-acl-tools";
+  const install = exitCode === Access.needsAclTool ? `Install ${aclPackage} on every host, or run` : "Run";
+  return {
+    message: `the VM's user ${user} may not ${image.isWritten ? "write" : "read"} ${image.path}, and this host cannot change that`,
+    remedy: `${install} on the NFS server ${nfsExport.address}: ${command}`,
+  };
+}
+
+/** The format is never guessed, because a guest can write any header into a raw image. */
+async function backingImageOf(
+  shell: HostShell,
+  { number }: StorageVm,
+  image: HostImage,
+): Promise<HostImage | null> {
+  if (image.format !== "qcow2") return null;
+  const user = vmUser(number);
+  const asUser = ["setpriv", `--reuid=${user}`, `--regid=${user}`, "--clear-groups"];
+  const info = [
+    "qemu-img",
+    "info",
+    "--force-share",
+    "--output=json",
+    "-f",
+    "qcow2",
+    privatePath(number, image.path),
+  ];
+  const { exitCode, output } = await runTool(shell.context, [...asUser, ...info], {
+    timeoutMs: OPEN_TIMEOUT_MS,
+  });
+  // libvirt reports a broken image better than this could.
+  if (exitCode !== 0) return null;
+  const { "backing-filename": name, "backing-filename-format": format } = ImageInfoSchema.parse(
+    JSON.parse(output),
+  );
+  if (name === undefined) return null;
+  // libvirt writes the path under which the VM had opened the image into the header of a snapshot.
+  const path = posix.resolve(posix.dirname(image.path), withoutPrivatePaths(name));
+  return { path, type: "file", isWritten: false, ...(format === undefined ? {} : { format }) };
+}

@@ -1,0 +1,193 @@
+/** Gives each instance an NFS client of its own, in a network namespace whose only link is behind the VM's gate. */
+import { randomInt } from "node:crypto";
+import { existsSync } from "node:fs";
+import { QuorateError } from "@quorate/contracts";
+import { storageLinkName, vmUser } from "../../definition/vm-number.ts";
+import type { StorageProbe, StorageReachability } from "../../storage-probe/storage-probe.ts";
+import type { StorageDriverContext } from "../drivers.ts";
+import type { Arrival, HostImage, Recognition, StorageDriver, StorageVm } from "../storage-kind.ts";
+import { Attachments } from "./attachments.ts";
+import { chooseClient, type ClientChoice, clientHostName } from "./client-names.ts";
+import { confine, parseProcesses } from "./confinement.ts";
+import {
+  exportsOf,
+  mountOptions,
+  mountsDirectoryOf,
+  type NfsExport,
+  privatePath,
+  serverOf,
+  storageName,
+} from "./exports.ts";
+import { firewallRemedy, Forwarding } from "./forwarding.ts";
+import { HostShell } from "./host-shell.ts";
+import { grantImage, grantImages } from "./images.ts";
+import { BRIDGE, freeSlot, GATEWAY, stationAt } from "./network.ts";
+import { recognise } from "./recognise.ts";
+
+/** A container shares this directory with its host, and with the container that replaces it. */
+const STATE_DIRECTORY = "/run/quorate/nfs";
+/** An NFSv4 mount waits until the server has finished the requests of the instance that it replaces. */
+const MOUNT_TIMEOUT_MS = 30_000;
+const RELEASE_TIMEOUT_MS = 60_000;
+const REGRANT_TIMEOUT_MS = 2_000;
+
+export function createNfsDriver(
+  context: Pick<StorageDriverContext, "host" | "probe">,
+  stateDirectory = STATE_DIRECTORY,
+): StorageDriver {
+  return new NfsDriver(context, stateDirectory);
+}
+
+class NfsDriver implements StorageDriver {
+  readonly #shell: HostShell;
+  readonly #probe: StorageProbe;
+  readonly #attachments: Attachments;
+  readonly #forwarding: Forwarding;
+
+  constructor({ host, probe }: Pick<StorageDriverContext, "host" | "probe">, stateDirectory: string) {
+    this.#shell = new HostShell(host);
+    this.#probe = probe;
+    this.#attachments = new Attachments(stateDirectory);
+    this.#forwarding = new Forwarding(this.#shell, () =>
+      this.#attachments.all().flatMap(({ servers }) => servers),
+    );
+  }
+
+  recognise(images: readonly HostImage[], number: number): Promise<Recognition> {
+    return recognise(this.#shell, images, number);
+  }
+
+  async prepare(vm: StorageVm, arrival: Arrival): Promise<void> {
+    const { number } = vm;
+    const exports = exportsOf(vm.marks);
+    if (exports.length === 0) return;
+    if (this.#isAttached(number)) {
+      // The step is being repeated after its instance was created. Otherwise these are leftovers, which are never reused.
+      if (parseProcesses(await this.#shell.run("processes", [vmUser(number)])).length > 0) return;
+      await this.release(number);
+    }
+    const choice = chooseClient(arrival);
+    const servers = [...new Set(exports.map(({ address }) => address))];
+    const slot = this.#freeSlot();
+    this.#attachments.set(number, { slot, client: choice.client, servers });
+    await this.#forwarding.reconcile();
+    const { address, cidr, mac } = stationAt(slot);
+    const link = [storageLinkName(number), address, cidr, mac, BRIDGE, GATEWAY.address, GATEWAY.mac];
+    await this.#shell.run("link", [mountsDirectoryOf(number), ...link, ...servers]);
+    await this.#mountAll(vm, exports, choice);
+    await grantImages(this.#shell, vm, arrival.by);
+  }
+
+  async confine(vm: StorageVm): Promise<void> {
+    if (this.#attachments.get(vm.number) !== undefined) await confine(this.#shell, vm);
+  }
+
+  async reconnect(vm: StorageVm): Promise<void> {
+    if (this.#attachments.get(vm.number) === undefined) return;
+    await this.#forwarding.reconcile();
+    await this.#shell.run("reconnect", [mountsDirectoryOf(vm.number)]);
+    // The libvirt of an earlier owner gives an overlay that it has created back to root when its instance ends. If this
+    // fails, QEMU pauses the guest at its next write, and the next resume tries again.
+    const written = vm.images.filter(({ isWritten }) => isWritten);
+    await Promise.allSettled(
+      written.map((image) => grantImage(this.#shell, vm, image, "start", REGRANT_TIMEOUT_MS)),
+    );
+  }
+
+  handover(number: number): string | null {
+    // A new process gets here with its first report, and so takes care of the VMs that were running before it.
+    this.#forwarding.watch();
+    return this.#attachments.get(number)?.client ?? null;
+  }
+
+  async abort(number: number): Promise<void> {
+    await this.release(number);
+  }
+
+  async release(number: number): Promise<void> {
+    if (!this.#isAttached(number)) return;
+    const values = [mountsDirectoryOf(number), storageLinkName(number), vmUser(number)];
+    await this.#shell.run("release", values, RELEASE_TIMEOUT_MS);
+    this.#attachments.delete(number);
+    // What remains if this fails carries no write, and the next pass removes it.
+    await this.#forwarding.reconcile().catch(() => undefined);
+  }
+
+  canProbe(name: string): boolean {
+    return serverOf(name) !== null;
+  }
+
+  async probe(name: string, timeoutMs: number): Promise<StorageReachability> {
+    const server = serverOf(name);
+    if (server === null) throw new Error(`${name} is no NFS export`);
+    return await this.#probe.check(server, timeoutMs);
+  }
+
+  close(): Promise<void> {
+    return this.#forwarding.close();
+  }
+
+  /** The link counts too, so that safety does not depend on a file. */
+  #isAttached(number: number): boolean {
+    return (
+      this.#attachments.get(number) !== undefined || existsSync(`/sys/class/net/${storageLinkName(number)}`)
+    );
+  }
+
+  #freeSlot(): number {
+    const slot = freeSlot(
+      this.#attachments.all().map((each) => each.slot),
+      randomInt(2 ** 16),
+    );
+    if (slot !== null) return slot;
+    throw new QuorateError(
+      "TOOL_FAILED",
+      "This host has no address left for an NFS client.",
+      "Use another host.",
+    );
+  }
+
+  async #mountAll(
+    vm: StorageVm,
+    exports: readonly NfsExport[],
+    { client, evicted }: ClientChoice,
+  ): Promise<void> {
+    const withLocks = exports.filter(({ version }) => version !== "3");
+    // A client covers all exports of one server and version. The other name goes first, because a namespace has only one
+    // client for each, and the first mount gives it its name.
+    const oneOfEach = new Map(
+      withLocks.map((each) => [`${each.address} ${each.port} ${each.version}`, each]),
+    );
+    if (evicted !== null)
+      for (const each of oneOfEach.values())
+        await this.#mount(vm, each, "evict", clientHostName(vm.number, evicted));
+    for (const each of exports) await this.#mount(vm, each, "keep", clientHostName(vm.number, client));
+  }
+
+  async #mount(
+    { vm, number }: StorageVm,
+    from: NfsExport,
+    mode: "evict" | "keep",
+    hostName: string,
+  ): Promise<void> {
+    const what = [`${from.address}:${from.directory}`, privatePath(number, from.path), mountOptions(from)];
+    const problem = await this.#shell
+      .attempt("mount", [mountsDirectoryOf(number), mode, hostName, ...what], MOUNT_TIMEOUT_MS)
+      .then(
+        ({ exitCode, errorOutput }) => (exitCode === 0 ? null : (errorOutput.split("\n")[0] ?? "")),
+        (error: unknown) => {
+          if (!(error instanceof QuorateError) || error.code !== "TOOL_FAILED") throw error;
+          return `no answer within ${MOUNT_TIMEOUT_MS / 1000} s`;
+        },
+      );
+    if (problem === null) return;
+    const firewall = await firewallRemedy(this.#shell.context);
+    throw new QuorateError(
+      "TOOL_FAILED",
+      `${storageName(from)} could not be mounted for ${vm}: ${problem}`,
+      firewall === null
+        ? `Check that the server exports it to this host, and that this host's firewall forwards from and to ${BRIDGE}.`
+        : `On this host ${firewall}`,
+    );
+  }
+}

@@ -1,0 +1,73 @@
+/** Files on NFS. Each instance reaches them through a mount of its own, behind its gate (ADR 55). */
+import type { Document, Element } from "@xmldom/xmldom";
+import {
+  child,
+  children,
+  dataStoresOf,
+  type DiskLayer,
+  layersOf,
+  pathOf,
+} from "../../definition/disk-layers.ts";
+import { devicesOf } from "../../definition/xml-elements.ts";
+import type { StorageKind, StorageMark } from "../storage-kind.ts";
+import {
+  exportOf,
+  type NfsExport,
+  pathOnServer,
+  privatePath,
+  storageName,
+  withoutPrivatePaths,
+} from "./exports.ts";
+
+export const nfs: StorageKind = {
+  name: "nfs",
+  feature: "nfs-gate",
+  fencesBackingChains: true,
+
+  identify(layer, marks) {
+    const found = exportOfLayer(layer, marks);
+    if (found === undefined) return null;
+    const imageId = `nfs:${found.address}:${pathOnServer(found, pathOf(layer.source))}`;
+    return { kind: "nfs", name: storageName(found), fencing: "lease", imageId };
+  },
+
+  rewrite(domain, marks, number) {
+    for (const disk of devicesOf(domain, "disk")) {
+      const layers = [...layersOf(disk), ...dataStoresOf(disk)].filter((each) => exportOfLayer(each, marks));
+      for (const { source } of layers) {
+        source.setAttribute("file", privatePath(number, pathOf(source)));
+        keepOwner(source);
+      }
+      if (layers.length > 0) bypassPageCache(disk);
+    }
+  },
+
+  restore: withoutPrivatePaths,
+};
+
+function exportOfLayer({ type, source }: DiskLayer, marks: readonly StorageMark[]): NfsExport | undefined {
+  return type === "file" ? exportOf(marks, pathOf(source)) : undefined;
+}
+
+/** Otherwise libvirt gives the file back to root when an old instance ends, although a new one may be writing to it. */
+function keepOwner(source: Element): void {
+  for (const label of children(source, "seclabel"))
+    if (label.getAttribute("model") === "dac") source.removeChild(label);
+  const label = append(source, "seclabel");
+  label.setAttribute("model", "dac");
+  label.setAttribute("relabel", "no");
+}
+
+/** With the host's page cache, a write that fails cannot be retried, and libvirt refuses a live migration. */
+function bypassPageCache(disk: Element): void {
+  const driver = child(disk, "driver") ?? append(disk, "driver");
+  if (!driver.hasAttribute("name")) driver.setAttribute("name", "qemu");
+  const writesThrough = ["writethrough", "directsync"].includes(driver.getAttribute("cache") ?? "");
+  driver.setAttribute("cache", writesThrough ? "directsync" : "none");
+}
+
+function append(parent: Element, tag: string): Element {
+  const element = (parent.ownerDocument as Document).createElement(tag);
+  parent.appendChild(element);
+  return element;
+}

@@ -1,0 +1,17 @@
+/** The text of this kind's shell programs; deploy/build/embed.ts puts it into the bundles. They run under `sh -eu`. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+
+const read = (name: string) => readFileSync(join(import.meta.dirname, "scripts", `${name}.sh`), "utf8");
+
+export const NFS_SCRIPTS = {
+  access: read("access"),
+  bind: read("bind"),
+  forward: read("forward"),
+  link: read("link"),
+  mount: read("mount"),
+  processes: read("processes"),
+  reconnect: read("reconnect"),
+  release: read("release"),
+  survey: read("survey"),
+};

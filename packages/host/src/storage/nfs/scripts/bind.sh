@@ -1,0 +1,10 @@
+# shellcheck shell=sh
+# Binds each source over its target in the mount namespace of a process. libvirt made that namespace a slave of the
+# host's, so the host does not see these mounts.
+# Usage: bind PID [SOURCE TARGET]...
+pid=$1
+shift
+while [ $# -gt 0 ]; do
+  nsenter --target "$pid" --mount mount --internal-only --no-mtab --no-canonicalize -o bind,X-mount.mkdir "$1" "$2"
+  shift 2
+done
