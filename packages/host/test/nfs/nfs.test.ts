@@ -85,7 +85,9 @@ describe("recognising an export", () => {
   it("refuses pNFS", () => {
     const statistics = (path: string, layout: string) =>
       `device s:/e mounted on ${path} with fstype nfs4 statvers=1.1\n\tnfsv4:\tbm0=0x1,sessions,pnfs=${layout},lease_time=90\n`;
-    const pnfs = pnfsMountsIn(statistics("/srv/iso", "not configured") + statistics("/srv/vms", "LAYOUT_SCSI"));
+    const pnfs = pnfsMountsIn(
+      statistics("/srv/iso", "not configured") + statistics("/srv/vms", "LAYOUT_SCSI"),
+    );
     expect(pnfs).toEqual(["/srv/vms"]);
     expect(recognised([nfsLine()], ["/srv/vms/a"], pnfs).marks).toEqual([]);
   });
