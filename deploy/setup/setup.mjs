@@ -9,6 +9,7 @@ import {
   cephPackages,
   containerPackages,
   debianPackages,
+  emulatedHostPackages,
   firmwarePackages,
   hostPackages,
   vmPackages,
@@ -17,6 +18,7 @@ import {
 } from "./steps/debian-packages.mjs";
 import { ensureDebianTrees } from "./steps/debian-trees.mjs";
 import { ensureGuestKernel } from "./steps/guest-kernel.mjs";
+import { ensureHostImage } from "./steps/host-image.mjs";
 import { ensureImageBases } from "./steps/image-bases.mjs";
 import { ensurePromtool } from "./steps/promtool.mjs";
 import { stdoutOf, withLock } from "./steps/process.mjs";
@@ -31,17 +33,19 @@ export const root = dirname(dirname(dirname(realpathSync(fileURLToPath(import.me
  * Runs the whole set-up. Throws a SetupStop with the problem and its remedy. The options add prerequisites:
  * - `vms`: what the lab's VMs need; `firmware` adds UEFI and a TPM for guests
  * - `hosts`: the Debian 12 system from which tests boot whole hosts, and Quorate's package; `trixie` adds Debian 13
+ * - `emulated`: with `hosts` and `vms`, the image from which tests boot hosts with their own kernel
  * - `containers`, `browser`, `ceph`: what the tests of containers, of the console and of Ceph need
  * - `alerts`: promtool, which checks the alert rules
  * - `scripts`: the tools that check shell scripts and Perl files
  * - `packaging`: the tools that build Quorate's Debian package
  * `onlyBuild` skips the base list of Debian packages, which building and packaging do not need.
- * @param {{ vms?: boolean, hosts?: boolean, trixie?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, alerts?: boolean, scripts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
+ * @param {{ vms?: boolean, hosts?: boolean, trixie?: boolean, emulated?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, alerts?: boolean, scripts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
  */
 export async function setup({
   vms = false,
   hosts = false,
   trixie = false,
+  emulated = false,
   containers = false,
   browser = false,
   firmware = false,
@@ -62,6 +66,7 @@ export async function setup({
     ...(firmware ? firmwarePackages : []),
     ...(ceph ? cephPackages : []),
     ...(hosts ? hostPackages : []),
+    ...(emulated ? emulatedHostPackages : []),
     ...(containers ? containerPackages : []),
   ]);
   if (packages.size > 0) await ensureDebianPackages([...packages]);
@@ -72,7 +77,7 @@ export async function setup({
     // These run concurrently, because each spends time waiting for a mirror or a disk.
     const ends = await Promise.allSettled([
       ensureWorkspace({ hosts }),
-      hosts && ensureDebianTrees(root, trixie ? ["bookworm", "trixie"] : ["bookworm"]),
+      hosts && ensureSystems({ trixie, emulated }),
       containers && ensureImageBases(root),
     ]);
     for (const end of ends) if (end.status === "rejected") throw end.reason;
@@ -106,6 +111,12 @@ async function withCheckoutLock(work) {
   await withLock(join(root, ".toolchain/setup.lock"), onWait, work);
 }
 
+/** @param {{ trixie: boolean, emulated: boolean }} wanted */
+async function ensureSystems({ trixie, emulated }) {
+  await ensureDebianTrees(root, trixie ? ["bookworm", "trixie"] : ["bookworm"]);
+  if (emulated) await ensureHostImage(root);
+}
+
 /** @param {{ hosts: boolean }} wanted */
 async function ensureWorkspace({ hosts }) {
   await ensureDependencies(root);
@@ -116,7 +127,9 @@ async function ensureWorkspace({ hosts }) {
 
 if (process.argv[1] !== undefined && realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
   try {
-    await setup({ vms: process.argv.includes("--vms"), onlyBuild: process.argv.includes("--build") });
+    const emulated = process.argv.includes("--emulated");
+    const vms = emulated || process.argv.includes("--vms");
+    await setup({ vms, hosts: emulated, emulated, onlyBuild: process.argv.includes("--build") });
     log("ready. Try: npx quorate --help, npm start, npm test");
   } catch (error) {
     process.exitCode = explainStop(error);

@@ -137,3 +137,16 @@ export const debianTrees = [
     later: ["libatomic1", "nats-server"],
   },
 ];
+
+/** The packages for the tests that boot hosts with their own kernel under QEMU. */
+export const emulatedHostPackages = [
+  { name: "binutils", why: "assembles the boot sector that writes numbered blocks" },
+  { name: "e2fsprogs", why: "makes the hosts' root file system" },
+];
+
+/** What the image of those hosts has in addition to the Debian 12 tree. One image serves hosts and storage servers. */
+export const hostImagePackages = [
+  ...["apparmor", "libatomic1", "nats-server", "conntrack", "acl", "nfs4-acl-tools"],
+  ...["nfs-common", "nfs-kernel-server", "drbd-utils"],
+  ...["open-iscsi", "multipath-tools", "lvm2", "sg3-utils", "targetcli-fb"],
+];

@@ -1,9 +1,11 @@
 /** `quorate-lab`: the lab's command line. */
-import { readFileSync } from "node:fs";
+import { once } from "node:events";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { Command, CommanderError, Option } from "commander";
 import { DEFAULT_TOPOLOGY } from "./configuration.ts";
+import { startSingleHost } from "./emulated/single-host.ts";
 import { reportFailure } from "./failure.ts";
 import { Lab } from "./lab.ts";
 import { labText, observationText } from "./status-text.ts";
@@ -53,6 +55,27 @@ addTopologyOptions(command("up", "build the lab and boot its hosts"), DEFAULT_TO
   });
 
 command("down", "end every process of the lab and remove its directories").action(() => Lab.down(labName));
+
+program
+  .command("emulate")
+  .description(
+    "boot one Debian host with its own kernel, outside any lab, and keep it until this command is ended",
+  )
+  .argument("<file>", "a new file, which becomes the command that runs its argument on the host")
+  .action(async (file: string) => {
+    const { host, stop } = await startSingleHost(ROOT);
+    try {
+      const shell = host.shell().map((word) => `'${word}'`);
+      writeFileSync(file, `#!/bin/sh\nexec ${shell.join(" ")} "$@"\n`, { mode: 0o700, flag: "wx" });
+      print(
+        `The host is up (QEMU has pid ${host.pid}). Try: ${file} uname -r\nTo end it: kill ${process.pid}\n`,
+      );
+      await Promise.race([once(process, "SIGINT"), once(process, "SIGTERM")]);
+      rmSync(file, { force: true });
+    } finally {
+      await stop();
+    }
+  });
 
 command("status", "hosts, cables, namespaces and pids")
   .option("--json", "print JSON")

@@ -16,7 +16,7 @@ import type { ObservedNetwork } from "../watch/observed-network.ts";
 import { isAlive, type ProcessId, signalProcess, waitUntil } from "../processes.ts";
 import { buildSwitch } from "../switch.ts";
 import { forNode, readManual, type Where } from "./manual.ts";
-import { DebianHost, HOST_SCRIPT } from "./debian-host.ts";
+import { type DebianBedResources, DebianHost, HOST_SCRIPT } from "./debian-host.ts";
 
 /**
  * The hosts' and the guests' disks are mounted in two subdirectories. Both look empty outside the test bed's
@@ -69,8 +69,7 @@ export class DebianHosts {
     }
     const nodes = [...LAB_NODES, ...(plan.later ?? [])];
     const record = bedRecord(`hosts-${process.pid}`, plan.root, CACHE, nodes, plan.guests ?? 0);
-    mkdirSync(DISKS, { recursive: true });
-    const holder = await hold(["sh", HOST_SCRIPT, "hold", DISKS]);
+    const { holder } = await holdSwitchAndDisks();
     const client = await hold(IDLE_HOLDER);
     const network = networkOf(record, holder.pid, client.pid);
     await buildSwitch(record, holder.pid, client.pid);
@@ -140,6 +139,12 @@ export class DebianHosts {
     for (const process of held) signalProcess(process, "SIGKILL");
     await waitUntil(() => !held.some(isAlive), 10_000);
   }
+}
+
+/** Makes the switch's network namespace and a directory for the hosts' disks. Both vanish when this process exits. */
+export async function holdSwitchAndDisks(): Promise<DebianBedResources> {
+  mkdirSync(DISKS, { recursive: true });
+  return { holder: await hold(["sh", HOST_SCRIPT, "hold", DISKS]), directory: DISKS };
 }
 
 /**

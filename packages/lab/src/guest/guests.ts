@@ -14,7 +14,7 @@ const MEMORY_MIB = 96;
 const WRITE_EVERY_MS = 100;
 
 /** Tracing, BTF and signature checks, which no guest uses. Without KVM they take a quarter of the boot's CPU time. */
-const UNUSED_INITCALLS = [
+export const UNUSED_INITCALLS = [
   ...["init_kprobe_trace", "tracer_init_tracefs", "trace_eval_init", "ftrace_check_for_weak_functions"],
   ...["btf_module_init", "slab_sysfs_init", "crypto_kdf108_init", "init_ima", "load_system_certificate_list"],
   // The first of these that runs parses the kernel's BTF. TCP uses Reno instead of CUBIC.

@@ -1,0 +1,237 @@
+/**
+ * One Debian 12 host with its own kernel, under QEMU without KVM, for what the computer's kernel may lack: NFS, iSCSI,
+ * the device mapper and AppArmor. It boots the image of deploy/setup/steps/host-image.sh.
+ */
+import { type ChildProcess, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, realpathSync } from "node:fs";
+import { join, relative } from "node:path";
+import { invariant, QuorateError } from "@quorate/contracts";
+import { command, type CommandOptions, type CommandResult, DIE_WITH_PARENT, tryCommand } from "../command.ts";
+import type { DebianBedResources } from "../debian/debian-host.ts";
+import { UNUSED_INITCALLS } from "../guest/guests.ts";
+import { waitUntil } from "../processes.ts";
+import type { PortRecord } from "../record.ts";
+import { ipBatch } from "../switch.ts";
+import { ShellHost } from "../test-bed.ts";
+
+/** The timeouts only catch hangs. */
+const BOOT_LIMIT_MS = 600_000;
+const COMMAND_LIMIT_MS = 300_000;
+const CONSOLE_TAIL_CHARS = 20_000;
+
+/** This model has no feature that is slow to emulate, such as AVX or SMAP. The image's caches were filled on it. */
+const CPU = "Nehalem,+rdrand";
+const KERNEL_ARGUMENTS = [
+  "console=ttyS0 quiet panic=-1 no_timer_check net.ifnames=0",
+  // With random addresses, QEMU translates the shared libraries again for every process.
+  "norandmaps nokaslr",
+  "mitigations=off audit=0 init_on_alloc=0 rodata=off noreplace-smp nowatchdog cryptomgr.notests tsc=reliable",
+  `initcall_blacklist=${UNUSED_INITCALLS.join(",")}`,
+].join(" ");
+const CHECKOUT = "/root/quorate";
+/** The address of eth1 in the image. Only QEMU's own network stack reaches it. */
+const LOGIN_ADDRESS = "192.0.2.15";
+
+export type EmulatedHostPlan = {
+  /** A number up to 999 that no other host of the test bed has. */
+  id: number;
+  name: string;
+  port: Pick<PortRecord, "name" | "mac" | "bridge" | "address">;
+  /** The checkout, whose set-up has built the image. The host sees it read-only at /root/quorate. */
+  root: string;
+  memoryMiB: number;
+};
+
+export class EmulatedHost extends ShellHost {
+  readonly id: number;
+  readonly name: string;
+  readonly address: string;
+  readonly #plan: EmulatedHostPlan;
+  readonly #resources: DebianBedResources;
+  readonly #image: string;
+  readonly #uuid = randomUUID();
+  #isInstalled = false;
+  #qemu: ChildProcess | null = null;
+  /** The ssh connection that all commands share, because a login takes seconds under emulation. */
+  #login: ChildProcess | null = null;
+  #console = "";
+
+  constructor(plan: EmulatedHostPlan, resources: DebianBedResources) {
+    super();
+    this.id = plan.id;
+    this.name = plan.name;
+    this.address = plan.port.address;
+    this.#plan = plan;
+    this.#resources = resources;
+    const image = join(plan.root, ".toolchain/host-image");
+    if (!existsSync(image)) {
+      throw new QuorateError(
+        "TOOL_MISSING",
+        `${image} is not there`,
+        "Run as root: npm run setup -- --emulated",
+      );
+    }
+    this.#image = realpathSync(image);
+  }
+
+  /** The most recent output of the kernel and of QEMU. */
+  get console(): string {
+    return this.#console;
+  }
+
+  get pid(): number | undefined {
+    return this.#qemu?.pid;
+  }
+
+  /** Powers the host on, and resolves when systemd has finished starting. The host's disk outlasts a power cut. */
+  async boot(): Promise<void> {
+    invariant(this.#qemu === null, "a host that runs is not switched on");
+    if (!this.#isInstalled) await this.#createHardware();
+    const qemu = this.#spawn(this.#qemuCommand());
+    this.#qemu = qemu;
+    for (const stream of [qemu.stdout, qemu.stderr]) {
+      stream?.setEncoding("utf8").on("data", (text: string) => {
+        this.#console = (this.#console + text).slice(-CONSOLE_TAIL_CHARS);
+      });
+    }
+    await this.#logIn(qemu);
+    if (!this.#isInstalled) await this.run(this.#firstBoot());
+    this.#isInstalled = true;
+    await this.try("systemctl is-system-running --wait", { timeoutMs: BOOT_LIMIT_MS });
+  }
+
+  /** The host loses its memory, including what its kernel has not yet written to a disk. */
+  async cutPower(): Promise<void> {
+    const running = [this.#qemu, this.#login].filter(isRunning);
+    this.#qemu = null;
+    this.#login = null;
+    for (const child of running) child.kill("SIGKILL");
+    await Promise.all(running.map((child) => once(child, "exit")));
+  }
+
+  /** Stops the whole host, including its kernel. Its clocks show the gap after `thaw`. */
+  freeze(): void {
+    this.#qemu?.kill("SIGSTOP");
+  }
+
+  thaw(): void {
+    this.#qemu?.kill("SIGCONT");
+  }
+
+  /** Commands reach the host by a network card of their own, so no fault of the test bed's network affects them. */
+  async try(script: string, options: CommandOptions = {}): Promise<CommandResult> {
+    if (this.#qemu === null) throw new QuorateError("USAGE", `${this.name} has no power`, "Boot it first.");
+    return await tryCommand([...this.shell(), script], { timeoutMs: COMMAND_LIMIT_MS, ...options });
+  }
+
+  /** The command line that runs a further argument as a script on the host. */
+  shell(): string[] {
+    return this.#inBed(this.#ssh());
+  }
+
+  async #createHardware(): Promise<void> {
+    const { port } = this.#plan;
+    const base = ["-F", "raw", "-b", join(this.#image, "root.img")];
+    await command(this.#inBed(["qemu-img", "create", "-f", "qcow2", ...base, this.#file("qcow2")]));
+    await ipBatch(this.#resources.holder.pid, [
+      `tuntap add ${port.name} mode tap`,
+      `link set ${port.name} master ${port.bridge} up`,
+    ]);
+  }
+
+  #qemuCommand(): string[] {
+    const { name, port, root, memoryMiB } = this.#plan;
+    const forward = `hostfwd=tcp:127.0.0.1:${this.#loginPort()}-${LOGIN_ADDRESS}:22`;
+    return [
+      ...["qemu-system-x86_64", "-accel", "tcg", "-cpu", CPU, "-m", String(memoryMiB), "-uuid", this.#uuid],
+      ...["-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot"],
+      ...["-kernel", join(this.#image, "vmlinuz"), "-initrd", join(this.#image, "initrd")],
+      ...["-append", `${KERNEL_ARGUMENTS} systemd.hostname=${name}`],
+      ...["-drive", `file=${this.#file("qcow2")},if=virtio,cache=unsafe`],
+      ...["-device", "virtio-rng-pci"],
+      ...["-netdev", `tap,id=lan,ifname=${port.name},script=no,downscript=no`],
+      ...["-device", `virtio-net-pci,netdev=lan,mac=${port.mac},romfile=`],
+      ...["-netdev", `user,id=login,restrict=on,ipv6=off,net=192.0.2.0/24,${forward}`],
+      ...["-device", "virtio-net-pci,netdev=login,romfile="],
+      ...["-virtfs", `local,path=${root},mount_tag=checkout,security_model=none,readonly=on,multidevs=remap`],
+    ];
+  }
+
+  async #logIn(qemu: ChildProcess): Promise<void> {
+    await command(this.#inBed(["rm", "-f", this.#file("ssh")]));
+    const isIn = async () => {
+      if (!isRunning(qemu)) throw this.#failed("has stopped");
+      if (!isRunning(this.#login)) this.#login = this.#spawn(this.#ssh("-M", "-N"));
+      return (await tryCommand(this.#inBed(this.#ssh("-O", "check")))).code === 0;
+    };
+    if (!(await waitUntil(isIn, BOOT_LIMIT_MS, 500))) throw this.#failed("did not boot");
+  }
+
+  /** Sets what an installer asks for, and what must differ between copies of one image. */
+  #firstBoot(): string {
+    const { name, address } = this;
+    const node = relative(
+      this.#plan.root,
+      realpathSync(join(this.#plan.root, ".toolchain/node_modules/.bin/node")),
+    );
+    return `echo ${name} > /etc/hostname
+printf '127.0.0.1 localhost\\n${address} ${name}\\n' > /etc/hosts
+echo InitiatorName=iqn.2026-01.test.quorate:${name} > /etc/iscsi/initiatorname.iscsi
+echo 'checkout ${CHECKOUT} 9p ro,trans=virtio,msize=512000,cache=mmap 0 0' >> /etc/fstab
+mount ${CHECKOUT}
+ln -s ${CHECKOUT}/${node} /usr/local/bin/node
+cat > /etc/network/interfaces.d/vmbr0 <<END
+auto vmbr0
+iface vmbr0 inet static
+  address ${address}/24
+  bridge_ports eth0
+  bridge_stp off
+  bridge_fd 0
+  bridge_maxwait 0
+  bridge_hw ${this.#plan.port.mac}
+END
+ifup vmbr0
+sync`;
+  }
+
+  #ssh(...flags: string[]): string[] {
+    const options = [
+      ...[`ControlPath=${this.#file("ssh")}`, "BatchMode=yes", "ConnectTimeout=30", "LogLevel=ERROR"],
+      ...["StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "KexAlgorithms=curve25519-sha256"],
+    ];
+    return [
+      ...["ssh", "-F", "none", "-i", join(this.#image, "id_ed25519"), "-p", String(this.#loginPort())],
+      ...options.flatMap((option) => ["-o", option]),
+      ...flags,
+      "root@127.0.0.1",
+    ];
+  }
+
+  /** The port is on the loopback device of the test bed's network namespace. */
+  #loginPort(): number {
+    return 22_000 + this.id;
+  }
+
+  #file(suffix: string): string {
+    return join(this.#resources.directory, `${this.name}.${suffix}`);
+  }
+
+  #inBed(argv: readonly string[]): string[] {
+    return ["nsenter", "--target", String(this.#resources.holder.pid), "--net", "--mount", "--", ...argv];
+  }
+
+  #spawn(argv: readonly string[]): ChildProcess {
+    const [file = "", ...rest] = [...DIE_WITH_PARENT, ...this.#inBed(argv)];
+    return spawn(file, rest, { stdio: ["ignore", "pipe", "pipe"], cwd: "/" });
+  }
+
+  #failed(what: string): QuorateError {
+    return new QuorateError("TOOL_FAILED", `${this.name} ${what}: ${this.#console}`, "See its console.");
+  }
+}
+
+function isRunning(child: ChildProcess | null): child is ChildProcess {
+  return child !== null && child.exitCode === null && child.signalCode === null;
+}
