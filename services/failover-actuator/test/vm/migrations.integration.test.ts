@@ -30,6 +30,7 @@ async function hostWith(xml: string, peer: Peer) {
     targetOf: () => ({ address: "there", port: 1 }),
     reportOf: () =>
       peer !== "silent" && "reports" in peer ? ({ processor: peer.reports } as VmReport) : undefined,
+    recordOf: () => null,
     bandwidthMibPerS: () => undefined,
     progressed: () => {},
   } as unknown as MigrationsOptions);
