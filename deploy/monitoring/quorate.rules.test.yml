@@ -143,3 +143,21 @@ tests:
             exp_annotations:
               summary: "prod has no quorum: the cluster address, the service and all VMs are down."
               remedy: "Bring hosts back: `quorate status` says who is away and how many votes are needed. If half or more are gone for good: `quorate recover`."
+  - name: a storage that two hosts lose is one alert, and a short loss is none
+    interval: 1m
+    input_series:
+      - series: 'quorate_storage_reached{cluster="prod",node="2",storage="10.0.9.1:3260"}'
+        values: "1 0 1x8"
+      - series: 'quorate_storage_reached{cluster="prod",node="4",storage="10.0.9.1:3260"}'
+        values: "1x4 0x5"
+      - series: 'quorate_storage_reached{cluster="prod",node="8",storage="10.0.9.1:3260"}'
+        values: "1x4 0x5"
+    alert_rule_test:
+      - { eval_time: 4m, alertname: QuorateStorageUnreachable }
+      - eval_time: 9m
+        alertname: QuorateStorageUnreachable
+        exp_alerts:
+          - exp_labels: { cluster: prod, storage: "10.0.9.1:3260", severity: warning }
+            exp_annotations:
+              summary: "Storage 10.0.9.1:3260 does not answer 2 of the hosts of prod."
+              remedy: "`quorate storage list` names the hosts and the VMs. No VM that needs it is started on those hosts."

@@ -91,6 +91,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.node }} and node {{ $labels.peer }} do not reach each other on {{ $labels.device }}."
           remedy: "Look at cable, switch port and VLAN of {{ $labels.device }}; `quorate links` shows the direction."
+      - alert: QuorateStorageUnreachable
+        expr: "count by (cluster, storage) (quorate_storage_reached == 0)"
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Storage {{ $labels.storage }} does not answer {{ $value }} of the hosts of {{ $labels.cluster }}."
+          remedy: "`quorate storage list` names the hosts and the VMs. No VM that needs it is started on those hosts."
       - alert: QuorateLinkLossy
         expr: "quorate_membership_link_loss_percent > 10"
         for: 5m

@@ -4,6 +4,7 @@ import {
   askVersions,
   downNode,
   type Drill,
+  fetchStorageList,
   findNode,
   peerReports,
   type HostVersion,
@@ -20,6 +21,7 @@ import {
   readVersions,
   runningConfiguration,
   type Status,
+  type StorageList,
   type Tolerance,
   toleranceOf,
   unlessVmsOff,
@@ -82,6 +84,12 @@ export class Queries {
       "Quorate manages no VMs, or the failover-actuator does not answer.",
       hint,
     );
+  }
+
+  async storages(): Promise<StorageList> {
+    const { nodeId } = locateNode(this.#paths);
+    const bus = await this.#bus();
+    return unlessVmsOff(bus, nodeId, () => fetchStorageList(bus, nodeId, this.#nodes()));
   }
 
   async why(about: string | undefined): Promise<WhyJson> {

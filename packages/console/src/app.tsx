@@ -10,6 +10,7 @@ import { Links } from "./links.tsx";
 import { LoginForm } from "./login.tsx";
 import { at, linkTo } from "./route.ts";
 import { isLoginNeeded, logout, session } from "./session.ts";
+import { Storages } from "./storages.tsx";
 import { SEARCH_ID, Timeline } from "./timeline.tsx";
 import { WhyDialog } from "./why.tsx";
 import { clock, seconds } from "./format.ts";
@@ -17,6 +18,7 @@ import { clock, seconds } from "./format.ts";
 const PAGES = [
   { page: "", title: "Hosts" },
   { page: "links", title: "Links" },
+  { page: "storage", title: "Storage" },
   { page: "configuration", title: "Configuration" },
 ];
 
@@ -66,6 +68,7 @@ export function App() {
         <main class={`is-${freshness.value}`}>
           <Headline status={status} />
           {at("page") === "links" && <Links status={status} />}
+          {at("page") === "storage" && <Storages />}
           {at("page") === "configuration" && <Configuration status={status} />}
           {at("page") === "" && <Board status={status} />}
           {at("page") === "" && <Changes status={status} />}

@@ -25,6 +25,7 @@ export * from "./vm/features.ts";
 export * from "./vm/firmware.ts";
 export * from "./vm/offers.ts";
 export * from "./vm/portals.ts";
+export * from "./vm/storages.ts";
 export * from "./voters.ts";
 export * from "./vm/migration.ts";
 export * from "./vm/names.ts";

@@ -122,7 +122,7 @@ export async function startFailoverActuator(
     await actuator.close();
   });
   exportMetrics(metrics, actuator.loop, drivers.gate, () => vmController.subsystem?.vmLoop);
-  exportStorages(metrics, () => vmController.subsystem?.components.storages.reached ?? []);
+  exportStorages(metrics, () => vmController.subsystem?.components);
 
   bus.subscribeLocal("grant", (grant) => actuator.loop.input({ kind: "grant", grant }));
   const intake = new ConfigIntake({

@@ -2,6 +2,8 @@ import type { FailoverEvent, FailoverLoop } from "@quorate/core-failover";
 import { type VmsLoop, runsUnprotected, vmsNotRunning } from "@quorate/core-vm";
 import type { Gate } from "@quorate/host";
 import { type Metrics, monotonicUs } from "@quorate/runtime";
+import type { VmComponents } from "./vm/components.ts";
+import { storagesSeenHere } from "./vm/storage/describe-storages.ts";
 
 /** Registers this service's Prometheus metrics. Their values are computed at each scrape. */
 export function exportMetrics(
@@ -77,14 +79,46 @@ export function eventMeter(metrics: Metrics): (event: FailoverEvent) => void {
   };
 }
 
-export function exportStorages(metrics: Metrics, reached: () => [storage: string, answers: boolean][]): void {
+export function exportStorages(metrics: Metrics, components: () => VmComponents | undefined): void {
   metrics.gauge(
     "quorate_storage_reached",
     "0 while a storage that VMs need does not answer this host, else 1",
     ["storage"],
     (gauge) => {
       gauge.reset();
-      for (const [storage, answers] of reached()) gauge.set({ storage }, answers ? 1 : 0);
+      for (const [storage, answers] of components()?.storages.reached ?? [])
+        gauge.set({ storage }, answers ? 1 : 0);
+    },
+  );
+  const storages = () => {
+    const found = components();
+    return found === undefined ? [] : storagesSeenHere(found);
+  };
+  metrics.gauge(
+    "quorate_storage_vms",
+    "This host's VMs, running or not, with a disk on each storage of `quorate storage list`",
+    ["storage", "kind", "fencing"],
+    (gauge) => {
+      gauge.reset();
+      for (const { name, kind, fencing, vms } of storages())
+        gauge.set({ storage: name, kind, fencing }, vms.length);
+    },
+  );
+  metrics.gauge(
+    "quorate_storage_answering_ratio",
+    "The share of a storage's servers that answer this host; absent while that is unknown",
+    ["storage", "kind"],
+    (gauge) => {
+      gauge.reset();
+      const { answering = [], failing = [] } = components()?.storages.probes ?? {};
+      const [up, gone] = [
+        new Set(answering),
+        new Set(failing.flatMap(({ name, isGone }) => (isGone ? name : []))),
+      ];
+      for (const { name, kind, probes } of storages()) {
+        if (probes.length > 0 && probes.every((probe) => up.has(probe) || gone.has(probe)))
+          gauge.set({ storage: name, kind }, probes.filter((probe) => up.has(probe)).length / probes.length);
+      }
     },
   );
 }

@@ -3,6 +3,7 @@ import {
   HostVersionSchema,
   LinksSchema,
   StatusSchema,
+  StorageListSchema,
   ToleranceSchema,
   VersionLineSchema,
   VmListSchema,
@@ -40,6 +41,18 @@ export const queryRoutes: FastifyPluginAsyncZod = async (app) => {
       response: responses(VmListSchema.meta({ id: "MachineList" })),
     },
     handler: () => app.backend.queries.vms(),
+  });
+
+  app.route({
+    method: "GET",
+    url: "/storages",
+    schema: {
+      operationId: "get-storages",
+      summary: "quorate storage list --json",
+      querystring: NoParameters,
+      response: responses(StorageListSchema.meta({ id: "StorageList" })),
+    },
+    handler: () => app.backend.queries.storages(),
   });
 
   app.route({

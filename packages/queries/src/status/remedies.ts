@@ -126,7 +126,8 @@ const ROWS = [
   { codes: ["host_lacks"], remedy: "Add what is missing there." },
   {
     codes: ["storage_gone", "STORAGE_GONE"],
-    remedy: "Repair the storage or its network. Paused guests resume.",
+    remedy:
+      "Repair the storage or its network; `quorate storage list` shows the error. Paused guests resume.",
   },
   { codes: ["PORTAL_UNNAMED"], remedy: "Name the portal under `machines.storage`." },
   { codes: ["BRIDGE_FILTERED"], remedy: "Let the firewall accept the bridge's traffic." },

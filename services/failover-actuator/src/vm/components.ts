@@ -270,11 +270,13 @@ export function createComponents(
     gate,
     logFailure: (error) => logFailure(error, "whether a storage serves its VMs is not known"),
   });
+  const configuredStorages = (): string[] =>
+    (config().machines?.storage ?? []).map(({ address, port }) => `${address}:${port}`);
   const storages = new StorageWatcher({
     node: nodeId,
     probe,
     kinds: storage.host,
-    names: () => storageNames(config(), inventory),
+    names: () => storageNames(configuredStorages(), inventory),
     nowUs: monotonicUs,
     goneChanged: (gone) => {
       vmLoop.toHost({ kind: "storage", gone });
@@ -318,6 +320,7 @@ export function createComponents(
       served,
       portals,
       storages,
+      configuredStorages,
       devices,
       watchdog,
       tunnels,
@@ -329,10 +332,9 @@ export function createComponents(
 }
 
 /** The storages of all VMs in the cluster, because a host must know what it can reach before it is given a VM. */
-function storageNames({ machines }: ClusterConfig, inventory: Inventory): string[] {
-  const configured = machines?.storage ?? [];
+function storageNames(configured: readonly string[], inventory: Inventory): string[] {
   const needed = inventory
     .all()
     .flatMap(({ record }) => (record.wanted === "undefined" ? [] : record.storages));
-  return [...new Set([...configured.map(({ address, port }) => `${address}:${port}`), ...needed])];
+  return [...new Set([...configured, ...needed])];
 }

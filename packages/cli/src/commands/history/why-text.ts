@@ -1,6 +1,7 @@
 import { accountText, clock, day, duration, type WhyAnswer, withoutMillis } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 import type { Colors } from "../status/status-text.ts";
+import { wrap } from "../../wrap.ts";
 
 const WIDTH = 110;
 const SUMMARY_INDENT = 8;
@@ -92,19 +93,6 @@ export function valueText(value: unknown): string {
 }
 
 function field(name: string, text: string, indent: number): string[] {
-  const [first = "", ...rest] = wrap(text, indent);
+  const [first = "", ...rest] = wrap(text, WIDTH - indent);
   return [`${name.padEnd(indent)}${first}`, ...rest.map((line) => `${" ".repeat(indent)}${line}`)];
-}
-
-/** Wraps the text so that each line fits into 110 columns after an indent of `indent`. Units stay with their numbers. */
-function wrap(text: string, indent: number): string[] {
-  const lines: string[] = [];
-  let line = "";
-  for (const part of text.split(/ (?!(?:ms|s|min|h)\b)/)) {
-    if (line !== "" && line.length + 1 + part.length > WIDTH - indent) {
-      lines.push(line);
-      line = part;
-    } else line = line === "" ? part : `${line} ${part}`;
-  }
-  return [...lines, line];
 }

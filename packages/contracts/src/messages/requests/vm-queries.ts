@@ -14,6 +14,7 @@ import { FeatureInUseSchema } from "../../vm/features.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { OfferSummarySchema } from "../../vm/offers.ts";
 import { FencingNoteSchema } from "../../vm/portals.ts";
+import { StorageCatalogSchema, StorageProbesSchema } from "../../vm/storages.ts";
 import { answer, verb } from "./verb.ts";
 
 /** What a VM would lose if another host started it, such as a CD or a USB device. Only affected VMs are listed. */
@@ -134,6 +135,11 @@ export const VM_QUERIES = {
   "machine-needs": verb(() => ({
     request: z.object({ xml: z.string().max(DEFINITION_LIMIT_BYTES) }),
     answer: answer({ offers: OfferSummarySchema }),
+  })),
+  /** Reports which storages this host reaches and, on request, which VMs of the cluster use each. */
+  "machine-storages": verb(() => ({
+    request: z.object({ withCatalog: z.boolean() }),
+    answer: answer({ probes: StorageProbesSchema, catalog: StorageCatalogSchema.optional() }),
   })),
   /** Returns the newest record of a VM on any host, and the text of its definition. */
   "machine-export": verb(() => ({

@@ -9,6 +9,7 @@ import { exportVm } from "./export.ts";
 import { serveFirmware } from "../firmware/commands.ts";
 import type { VmComponents } from "../components.ts";
 import { serveOffers } from "../offers/serve-offers.ts";
+import { storageCatalog } from "../storage/describe-storages.ts";
 import { renameVm } from "./rename.ts";
 import { changeDesiredState } from "./desired-state.ts";
 import { cancelMigration } from "./cancel-migration.ts";
@@ -19,6 +20,10 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
   const definer = new Definer(components);
   return [
     bus.serve(service, "machines", () => describe(components)),
+    bus.serve(service, "machine-storages", ({ withCatalog }) => ({
+      probes: components.storages.probes,
+      ...(withCatalog ? { catalog: storageCatalog(components) } : {}),
+    })),
     ...serveOffers(bus, components),
     ...serveFirmware(bus, components.firmware),
     bus.serve(service, "machine-discover", () => discover(components)),

@@ -12,6 +12,7 @@ import { firmwareOf, type HostResources, requirementsOf, type VmFirmware } from 
 import type { Definitions } from "../inventory/definitions.ts";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { Inventory, StoredRecord } from "../inventory/inventory.ts";
+import { type StorageUse, storageUsesOf } from "../storage/storage-uses.ts";
 import {
   type IndexedOffer,
   indexOffer,
@@ -36,7 +37,10 @@ export interface OfferWatchOptions {
   logFailure(error: unknown): void;
 }
 
-type Notes = Pick<VmDefinition, "obstacles" | "elsewhere">;
+type Notes = Pick<VmDefinition, "obstacles" | "elsewhere"> & {
+  /** Missing if the definition cannot be parsed. */
+  storages?: readonly StorageUse[];
+};
 type Lack = { what: string; nodes: NodeId[]; only?: "start" | "live" };
 
 export const NEWEST_FIRMWARE_STATE =
@@ -58,7 +62,7 @@ export class OfferWatch {
   readonly #options: OfferWatchOptions;
   /** The keys of each definition's requirements, by its digest. */
   readonly #keys = new Map<string, readonly string[]>();
-  /** The failover obstacles and notes of each definition, by digest. They depend on the shared mounts. */
+  /** The failover obstacles, notes and storages of each definition, by digest. They depend on the shared mounts. */
   readonly #notes = new Map<string, Notes & { sharedMounts: string }>();
   /** The time at which each missing definition may be fetched again, by digest. */
   readonly #missing = new Map<string, number>();
@@ -240,8 +244,16 @@ export class OfferWatch {
         const sharedMounts = this.#sharedMounts;
         // If parsing throws, these empty notes remain and prevent the definition from being parsed again.
         this.#notes.set(digest, { obstacles: [], elsewhere: [], sharedMounts });
-        const { obstacles, elsewhere } = this.#options.definitions.read(xml, "the definition");
-        this.#notes.set(digest, { obstacles, elsewhere, sharedMounts });
+        const { definitions } = this.#options;
+        const parsed = definitions.read(xml, "the definition");
+        // The copy lets go of the XML, which V8 keeps alive for as long as a substring of it.
+        const storages = structuredClone(storageUsesOf(parsed, definitions.sharedMounts));
+        this.#notes.set(digest, {
+          obstacles: parsed.obstacles,
+          elsewhere: parsed.elsewhere,
+          storages,
+          sharedMounts,
+        });
       }
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;

@@ -1,5 +1,11 @@
 import { isIP } from "node:net";
-import { type ReceivedReason, type StepArguments, type NodeId, QuorateError } from "@quorate/contracts";
+import {
+  type ReceivedReason,
+  type StepArguments,
+  type NodeId,
+  QuorateError,
+  type StorageProbes,
+} from "@quorate/contracts";
 import {
   createStorageWatch,
   STORAGE_PROBE_TIMEOUT_US,
@@ -27,6 +33,8 @@ export interface StorageWatcherOptions {
 
 /** The storages of new VMs are noticed within this time. */
 const REFRESH_MS = 1000;
+/** An answer counts for this long. Probes queue when many storages are silent, so the last one can be much older. */
+const ANSWER_VALID_US = 15_000_000;
 
 /**
  * The shell of the core that tracks which storages this host can reach. Local paths are not probed.
@@ -35,6 +43,8 @@ export class StorageWatcher {
   readonly recorder: InputRecorder<StorageWatchState, StepArguments<StorageWatchInput>>;
   readonly #options: StorageWatcherOptions;
   #state: StorageWatchState = createStorageWatch();
+  /** The last probe of each storage. The core keeps only what decides whether a storage is gone. */
+  readonly #latest = new Map<string, { result: StorageProbeResult; atUs: number }>();
   #gone = "";
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
@@ -45,6 +55,7 @@ export class StorageWatcher {
   }
 
   start(): void {
+    for (const name of this.#latest.keys()) if (!(name in this.#state.storages)) this.#latest.delete(name);
     this.#input({
       kind: "storages",
       names: this.#options
@@ -55,6 +66,21 @@ export class StorageWatcher {
 
   get reached(): [storage: string, answers: boolean][] {
     return Object.entries(this.#state.storages).map(([storage, { gone }]) => [storage, !gone]);
+  }
+
+  /** Unlike `reached`, this leaves out a storage that has not answered yet, or whose failed probe is being repeated. */
+  get probes(): StorageProbes {
+    const probes: StorageProbes = { answering: [], failing: [] };
+    const nowUs = this.#options.nowUs();
+    for (const [name, { gone }] of Object.entries(this.#state.storages)) {
+      const { result, atUs = 0 } = this.#latest.get(name) ?? {};
+      if (result?.kind === "unknown") probes.failing.push({ name, isGone: false, why: result.error.message });
+      else if (result?.kind === "answers") {
+        if (nowUs - atUs < ANSWER_VALID_US) probes.answering.push(name);
+      } else if (result !== undefined && gone)
+        probes.failing.push({ name, isGone: true, why: result.message });
+    }
+    return probes;
   }
 
   /** The failures of storages or of their probes, sorted by storage name. */
@@ -101,7 +127,9 @@ export class StorageWatcher {
   }
 
   async #poll(name: string): Promise<void> {
-    this.#input({ kind: "seen", name, look: await this.#probe(name) });
+    const result = await this.#probe(name);
+    this.#latest.set(name, { result, atUs: this.#options.nowUs() });
+    this.#input({ kind: "seen", name, look: result });
   }
 
   async #probe(name: string): Promise<StorageProbeResult> {

@@ -1,0 +1,107 @@
+import {
+  type NodeId,
+  QuorateError,
+  type StorageCatalog,
+  type StorageProbes,
+  type UsedStorage,
+} from "@quorate/contracts";
+import type { Bus } from "@quorate/runtime";
+import { ASK_LIMIT_MS } from "../bus-client.ts";
+import type { StorageLine, StorageList } from "./schema.ts";
+
+/** The probes of each host. Null: the host did not answer. */
+export type ProbesByHost = ReadonlyMap<NodeId, StorageProbes | null>;
+
+type Failure = Pick<StorageLine["failures"][number], "isGone" | "why">;
+/** One host's results by probe. */
+type Results = ReadonlyMap<string, "answers" | Failure>;
+
+/**
+ * Asks every host for its probes, and this one for the storages. Another host stands in if this one's
+ * failover-actuator is down or of an older version. Throws QuorateError if none answers.
+ */
+export async function fetchStorageList(
+  bus: Bus,
+  nodeId: NodeId,
+  nodes: readonly NodeId[],
+): Promise<StorageList> {
+  const ask = (node: NodeId, withCatalog: boolean) =>
+    bus.request("failover-actuator", "machine-storages", node, { withCatalog }, ASK_LIMIT_MS);
+  const probes = new Map<NodeId, StorageProbes | null>(nodes.map((node) => [node, null]));
+  let catalog: StorageCatalog | undefined;
+  let ownError: unknown;
+  await Promise.all(
+    [...new Set([nodeId, ...nodes])].map(async (node) => {
+      try {
+        const answer = await ask(node, node === nodeId);
+        if (probes.has(node)) probes.set(node, answer.probes);
+        catalog ??= answer.catalog;
+      } catch (error) {
+        if (!(error instanceof QuorateError)) throw error;
+        if (node === nodeId) ownError = error;
+      }
+    }),
+  );
+  const other = nodes.find((node) => probes.get(node) !== null);
+  if (catalog === undefined && other !== undefined) ({ catalog } = await ask(other, true));
+  if (catalog === undefined) throw ownError;
+  return storageList(catalog, probes);
+}
+
+export function storageList(catalog: StorageCatalog, probes: ProbesByHost): StorageList {
+  const nodes = [...probes.keys()].sort((left, right) => left - right);
+  const older = new Map(catalog.olderHosts.map(({ node, gone }) => [node, gone]));
+  const results = new Map(nodes.map((node) => [node, resultsOf(probes.get(node) ?? null, older.get(node))]));
+  const unanswered = nodes.filter((node) => probes.get(node) === null);
+  // Numeric order puts port 9999 before 10809, and vm2 before vm10.
+  const { compare } = new Intl.Collator("en", { numeric: true });
+  const storages = catalog.storages
+    .map((storage) => ({ ...storage, vms: storage.vms.toSorted(compare), ...reachOf(storage, results) }))
+    .sort(
+      (left, right) =>
+        (left.node ?? 0) - (right.node ?? 0) ||
+        compare(left.name, right.name) ||
+        compare(left.fencing, right.fencing),
+    );
+  return {
+    storages,
+    silentHosts: unanswered.filter((node) => !older.has(node)),
+    olderHosts: unanswered.filter((node) => older.has(node)),
+    unreadVms: catalog.unreadVms.toSorted(compare),
+  };
+}
+
+function resultsOf(probes: StorageProbes | null, reportedGone: readonly string[] = []): Results {
+  if (probes === null) return new Map(reportedGone.map((name) => [name, { isGone: true, why: null }]));
+  return new Map<string, "answers" | Failure>([
+    ...probes.answering.map((name) => [name, "answers"] as const),
+    ...probes.failing.map(({ name, ...failure }) => [name, failure] as const),
+  ]);
+}
+
+function reachOf(
+  { probes }: UsedStorage,
+  results: ReadonlyMap<NodeId, Results>,
+): Pick<StorageLine, "reach" | "failures"> {
+  if (probes.length === 0) return { reach: null, failures: [] };
+  const reach: NonNullable<StorageLine["reach"]> = { yes: [], partly: [], no: [], unknown: [] };
+  const failures = new Map<string, StorageLine["failures"][number]>();
+  for (const [node, ofHost] of results) {
+    let [answering, gone] = [0, 0];
+    for (const probe of probes) {
+      const result = ofHost.get(probe);
+      if (result === "answers") answering += 1;
+      else if (result !== undefined) {
+        if (result.isGone) gone += 1;
+        const key = `${probe} ${result.isGone} ${result.why}`;
+        const failure = failures.get(key) ?? { probe, nodes: [], ...result };
+        failures.set(key, failure);
+        failure.nodes.push(node);
+      }
+    }
+    if (answering === probes.length) reach.yes.push(node);
+    else if (gone === probes.length) reach.no.push(node);
+    else reach[answering > 0 && gone > 0 ? "partly" : "unknown"].push(node);
+  }
+  return { reach, failures: [...failures.values()] };
+}

@@ -1,0 +1,105 @@
+/** The words that the command and the console share. The console's page bundles this file, so it imports only types. */
+import type { HostNames, NodeId, StorageFencing } from "@quorate/contracts";
+import type { StorageLine, StorageList } from "./schema.ts";
+
+export const FENCING_TEXTS: Readonly<Record<StorageFencing, string>> = {
+  lease: "lease",
+  storage: "reservations",
+  proof: "needs proof",
+  local: "no failover",
+};
+
+/** How many storages or VMs one note names. */
+const NAMED_AT_MOST = 3;
+/** How many different failures are described. A broken network can cause thousands. */
+const FAILURES_AT_MOST = 10;
+/** Longer lists of hosts are given as a count. */
+const HOSTS_WIDTH = 16;
+
+export function storageName({ name, node }: StorageLine, hosts: HostNames): string {
+  return node === undefined ? name : `disks of ${hosts.of(node)}`;
+}
+
+/** Says which hosts reach the storage. The notes name those that do not. */
+export function reachText({ reach, node }: StorageLine, hosts: HostNames): string {
+  if (reach === null) return node === undefined ? "not probed" : `only ${hosts.of(node)}`;
+  const { yes, partly, no, unknown } = reach;
+  const total = yes.length + partly.length + no.length + unknown.length;
+  if (yes.length === total) return "all hosts";
+  if (unknown.length === total) return "unknown";
+  if (no.length === total) return "NO HOST";
+  const counted = (nodes: readonly NodeId[], isFirst: boolean) => {
+    const names = nodes.map((each) => hosts.short(each)).join(" ");
+    if (names.length <= (isFirst ? HOSTS_WIDTH : HOSTS_WIDTH / 2)) return names;
+    return `${nodes.length} ${nodes.length === 1 ? "host" : "hosts"}`;
+  };
+  const groups = [
+    ["", yes],
+    ["partly ", partly],
+    ["NOT ", no],
+    ["unknown ", unknown],
+  ] as const;
+  return groups
+    .filter(([, nodes]) => nodes.length > 0)
+    .map(([prefix, nodes], index) => `${prefix}${counted(nodes, index === 0)}`)
+    .join(", ");
+}
+
+/** The sentences below the table: what fails, what is unknown and why, and what cannot fail over by itself. */
+export function storageNotes(list: StorageList, hosts: HostNames): string[] {
+  const { storages, silentHosts, olderHosts, unreadVms } = list;
+  const unexplained = (line: StorageLine) =>
+    (line.reach?.unknown ?? []).filter(
+      (node) =>
+        !silentHosts.includes(node) &&
+        !olderHosts.includes(node) &&
+        !line.failures.some(({ nodes }) => nodes.includes(node)),
+    );
+  const unprobed = [...new Set(storages.flatMap(unexplained))].sort((left, right) => left - right);
+  const unknownOn = (nodes: readonly NodeId[], why: string) =>
+    nodes.length === 0 ? [] : [`Unknown on ${hosts.several(nodes)}: ${why}`];
+  return [
+    ...failureNotes(storages, hosts),
+    ...unknownOn(silentHosts, "Quorate does not answer there. See: quorate status"),
+    ...unknownOn(olderHosts, "an older version of Quorate reports only what it cannot reach."),
+    ...unknownOn(unprobed, "there is no recent result of a probe yet."),
+    ...(unreadVms.length === 0
+      ? []
+      : [`The storage of ${someOf(unreadVms)} is not known yet: a definition has not been read.`]),
+    ...(storages.some(({ fencing }) => fencing === "proof")
+      ? ['"needs proof": a failover waits for proof that the old host is off. See why: quorate vm list']
+      : []),
+  ];
+}
+
+/** One server often has many storages, so those that fail alike share a note. */
+function failureNotes(storages: readonly StorageLine[], hosts: HostNames): string[] {
+  const groups = new Map<
+    string,
+    { failure: StorageLine["failures"][number]; probes: Set<string>; vms: Set<string> }
+  >();
+  for (const { failures, vms } of storages) {
+    for (const failure of failures) {
+      const key = `${failure.nodes.join()} ${failure.isGone} ${failure.why}`;
+      const group = groups.get(key) ?? { failure, probes: new Set(), vms: new Set() };
+      groups.set(key, group);
+      group.probes.add(failure.probe);
+      for (const vm of vms) group.vms.add(vm);
+    }
+  }
+  const notes = [...groups.values()].map(({ failure: { nodes, isGone, why }, probes, vms }) => {
+    const verb = isGone ? "reach" : "probe";
+    const because = why === null ? "" : `: ${why.replace(/\.$/, "")}`;
+    const users = vms.size === 0 ? "" : ` Used by ${someOf([...vms])}.`;
+    return `${hosts.several(nodes)} cannot ${verb} ${someOf([...probes])}${because}.${users}`;
+  });
+  const more = notes.length - FAILURES_AT_MOST;
+  const rest = more > 0 ? [`${more} more failures are in: quorate storage list --json`] : [];
+  return [...notes.slice(0, FAILURES_AT_MOST), ...rest];
+}
+
+/** Returns "a, b, c and 12 more". */
+export function someOf(names: readonly string[], atMost = NAMED_AT_MOST): string {
+  const more = names.length - atMost;
+  return more > 0 ? `${names.slice(0, atMost).join(", ")} and ${more} more` : names.join(", ");
+}
