@@ -22,6 +22,7 @@ export * from "./util/same-json.ts";
 export * from "./messages/subjects.ts";
 export * from "./timing.ts";
 export * from "./vm/features.ts";
+export * from "./vm/fence-test.ts";
 export * from "./vm/firmware.ts";
 export * from "./vm/offers.ts";
 export * from "./vm/portals.ts";

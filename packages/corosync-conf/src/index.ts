@@ -6,6 +6,7 @@ export type { ConfPath, PathStep } from "./edit/edit.ts";
 export { setConfigVersion, setDisarmedUntil, setValue } from "./edit/edit.ts";
 export { addConsoleToken, removeConsoleToken } from "./edit/console.ts";
 export { renameGroupMember } from "./edit/groups.ts";
+export { addLuns } from "./edit/luns.ts";
 export { addNode, changeExpectedVotes, type NewNode, removeNode, setNodeVotes } from "./edit/nodes.ts";
 export {
   setHostKeys,

@@ -58,7 +58,8 @@ export { applyStorageConfig, dependsOnStorageConfig } from "./storage/apply-conf
 export { createStorageDrivers, type StorageDriverContext } from "./storage/drivers.ts";
 export { type DefinedVm, HostStorage } from "./storage/host-storage.ts";
 export { kindOf } from "./storage/kinds.ts";
-export type { StorageConfig, StorageDriver } from "./storage/storage-kind.ts";
+export { watchKernelPortals } from "./storage/san/kernel-portals.ts";
+export type { DiskUser, StorageConfig, StorageDriver } from "./storage/storage-kind.ts";
 
 // Fencing: power devices and watchdogs.
 export type { PowerDevice } from "./power-device/power-device.ts";

@@ -153,6 +153,11 @@ export const CONFIG_DECISIONS = {
     rule: "A change that an operator makes is in force when a quorum has stored it as the next version.",
     otherwise: "Without that command the configuration would not have changed.",
   },
+  operator_storage_test: {
+    weight: "notable",
+    rule: "Reservations fence a LUN only after a test has shown that its array refuses a preempted host.",
+    otherwise: "Without that command the LUN's VMs would need a power device or a watchdog to fail over.",
+  },
   operator_token: {
     weight: "notable",
     rule: "The configuration lists who may use the console from other computers. It has only a fingerprint of each access token.",

@@ -16,6 +16,7 @@ export const VM_FEATURES = [
   "boot-file-copies",
   "firmware-state",
   "nfs-gate",
+  "san-storage",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 

@@ -2,7 +2,7 @@
 import { printable } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import type { VmDisk, VmNic } from "../hypervisor/hypervisor.ts";
-import { kindOf, obstacleOfStorage, storageOf } from "../storage/kinds.ts";
+import { kindOf, obstacleOfStorage, storageOf, whyLocal } from "../storage/kinds.ts";
 import { children, dataStoresOf, type DiskLayer, layersOf, nameOfLayer, targetOf } from "./disk-layers.ts";
 import { networkOfNic, obstacleOfNetwork } from "./libvirt-networks.ts";
 import { obstacleOfVolume } from "./libvirt-volumes.ts";
@@ -24,7 +24,9 @@ export function obstaclesOf(
   for (const disk of disks) {
     const { target, kind, source, storage, snapshotOf, standsOn } = disk;
     if (kind === "local" && snapshotOf === undefined)
-      obstacles.push(obstacleOfVolume(devices, target) ?? obstacleOfPath(disk));
+      obstacles.push(
+        obstacleOfLocal(disk, devices) ?? obstacleOfVolume(devices, target) ?? obstacleOfPath(disk),
+      );
     if (standsOn !== undefined)
       obstacles.push(
         `disk ${target} (${source}) is based on an image that is on this host only (${standsOn})`,
@@ -64,12 +66,22 @@ function unfencedStorage(disk: VmDisk, devices: Element, hasOthers: boolean): st
   const { target, kind, source, storage } = disk;
   if (storage === undefined) return kind === "network" ? [obstacleOfConnections(disk)] : [];
   if (storage.fencing !== "none") return [];
-  const layer = children(devices, "disk")
+  const layer = layerOf(disk, devices);
+  const why = layer === undefined ? "cannot be fenced" : obstacleOfStorage(layer, storage, hasOthers);
+  return [`disk ${target} (${source}) ${why}`];
+}
+
+function obstacleOfLocal(disk: VmDisk, devices: Element | null): string | null {
+  const layer = devices === null ? undefined : layerOf(disk, devices);
+  const why = layer === undefined ? null : whyLocal(layer);
+  return why === null ? null : `disk ${disk.target} counts as on this host only (${disk.source}): it ${why}`;
+}
+
+function layerOf({ target, source }: VmDisk, devices: Element): DiskLayer | undefined {
+  return children(devices, "disk")
     .filter((element) => targetOf(element) === target)
     .flatMap((element) => [...layersOf(element), ...dataStoresOf(element)])
     .find((each) => nameOfLayer(each) === source);
-  const why = layer === undefined ? "cannot be fenced" : obstacleOfStorage(layer, storage, hasOthers);
-  return [`disk ${target} (${source}) ${why}`];
 }
 
 function isFencedInChain(layer: DiskLayer): boolean {

@@ -5,6 +5,7 @@
 import { posix } from "node:path";
 import type { Document, Element } from "@xmldom/xmldom";
 import { child, children, pathOf, targetOf } from "./disk-layers.ts";
+import { SAN_REMEDY } from "./obstacle-texts.ts";
 import { appendCopy, attribute, descendant, devicesOf, parseLibvirtXml, textAt } from "./xml-elements.ts";
 
 /**
@@ -145,9 +146,7 @@ export function obstacleOfVolume(devices: Element | null, target: string): strin
     return `${what}, which was not resolved when the VM was defined, so it counts as on this host only. Define the VM again on a host that has the pool`;
   if (poolType === "netfs")
     return `${what} (${path}). It counts as on this host only. If the pool is on NFS, start it and define the VM again; otherwise see that machines.shared_mount names ${posix.dirname(path)}`;
-  if (poolType === "iscsi")
-    return `${what}, used through this host's kernel (${path}), so it counts as on this host only. With mode='direct' in its <source>, QEMU connects by itself`;
   return BELOW_TARGET[poolType] === "file"
     ? null
-    : `${what}, a block device of this host (${path}), so it counts as on this host only`;
+    : `${what}, a block device of this host (${path}), so it counts as on this host only. ${SAN_REMEDY}`;
 }

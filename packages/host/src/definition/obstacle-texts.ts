@@ -4,19 +4,13 @@ import type { Element } from "@xmldom/xmldom";
 import { nameOfDevice } from "./host-differences.ts";
 import type { VmDisk, VmNic } from "../hypervisor/hypervisor.ts";
 
-/** The path that udev gives to a LUN of the kernel's iSCSI initiator. */
-const ISCSI_BY_PATH = /^\/dev\/disk\/by-path\/ip-\[?(.+?)\]?:(\d+)-iscsi-(.+)-lun-(\d+)$/;
+export const SAN_REMEDY =
+  "If it is on a SAN (iSCSI, Fibre Channel), define the VM again on a host that is connected to it";
 
 /** The wording is cautious, because a path does not reveal whether other hosts have it too. */
 export function obstacleOfPath({ target, source }: VmDisk): string {
   const counts = `disk ${target} counts as on this host only (${source})`;
-  const [, address, port, name, lun] = ISCSI_BY_PATH.exec(source) ?? [];
-  if (lun !== undefined) {
-    const xml = `<source protocol='iscsi' name='${name}/${lun}'><host name='${address}' port='${port}'/></source>`;
-    return `${counts}, because this host's kernel connects to it. For a failover, make it a <disk type='network'> with ${xml}`;
-  }
-  if (source.startsWith("/dev/"))
-    return `${counts}. For a failover, make it a <disk type='network'> on NBD, iSCSI or Ceph`;
+  if (source.startsWith("/dev/")) return `${counts}. ${SAN_REMEDY}`;
   if (!source.startsWith("/")) return counts;
   return `${counts}. If ${posix.dirname(source)} is on NFS, define the VM again on a host that has mounted it. If all hosts share it in another way, name it in machines.shared_mount`;
 }

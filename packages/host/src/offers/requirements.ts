@@ -8,6 +8,7 @@ import { child, children, layersOf } from "../definition/disk-layers.ts";
 import { networkOfNic } from "../definition/libvirt-networks.ts";
 import { volumeOf } from "../definition/libvirt-volumes.ts";
 import { attribute, descendant, devicesOf, textAt } from "../definition/xml-elements.ts";
+import { storageOf } from "../storage/kinds.ts";
 import type { Requirement } from "./types.ts";
 
 /** Addresses that every host can listen on. */
@@ -92,6 +93,8 @@ function disks(domain: Element): Requirement[] {
       // Quorate starts a VM without a medium whose file is missing, unless the definition forbids that.
       const policy = attribute(source, "startupPolicy") || (isMedium && type !== "volume" ? "optional" : "");
       if (type === "network" || policy === "optional") return [];
+      // The storage's probe tells which hosts can have it.
+      if (storageOf({ type, source })?.appearsAtStart === true) return [];
       const pool = volumeOf(source)?.pool ?? "";
       if (type === "volume") return [{ kind: "pool", name: pool }];
       const path = attribute(source, "file") || attribute(source, "dev") || attribute(source, "dir");

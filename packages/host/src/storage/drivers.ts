@@ -3,6 +3,7 @@ import type { NodeId } from "@quorate/contracts";
 import type { StorageProbe } from "../storage-probe/storage-probe.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { createNfsDriver } from "./nfs/nfs-driver.ts";
+import { createSanDriver } from "./san/san-driver.ts";
 import type { StorageDriver } from "./storage-kind.ts";
 
 export interface StorageDriverContext {
@@ -16,6 +17,7 @@ export interface StorageDriverContext {
 /** By the name of the kind. A factory starts no process, because most hosts never use its kind. */
 const DRIVERS: Readonly<Record<string, (context: StorageDriverContext) => StorageDriver>> = {
   nfs: createNfsDriver,
+  san: createSanDriver,
 };
 
 export function createStorageDrivers(context: StorageDriverContext): ReadonlyMap<string, StorageDriver> {

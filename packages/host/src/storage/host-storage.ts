@@ -1,13 +1,14 @@
-import type { NodeId, VmFeature } from "@quorate/contracts";
+import { QuorateError, type StorageFence, type VmFeature } from "@quorate/contracts";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { readUuid } from "../definition/read-definition.ts";
 import { hostImagesOf } from "../definition/read-disks.ts";
 import { vmNumber } from "../definition/vm-number.ts";
 import type { StorageReachability } from "../storage-probe/storage-probe.ts";
+import { mergeJoinResults } from "./join-results.ts";
 import { STORAGE_KINDS } from "./kinds.ts";
 import { marksOf, mayHaveMarks, setMarks } from "./marks.ts";
-import type { Admission, StorageDriver, StorageVm } from "./storage-kind.ts";
+import type { FenceTest, JoinOrder, JoinResult, StorageDriver, StorageVm } from "./storage-kind.ts";
 
 /** A VM's name, and the stored definition that its instance runs with. */
 export interface DefinedVm {
@@ -47,8 +48,36 @@ export class HostStorage {
     return { xml: isChanged ? new XMLSerializer().serializeToString(domain) : xml, warnings };
   }
 
-  async fence(vm: DefinedVm, nodes: readonly NodeId[], view: Admission): Promise<void> {
-    for (const { driver, used } of this.#usedBy(vm)) await driver.fence?.(used, nodes, view);
+  async join(
+    users: readonly (DefinedVm & { mayWrite: boolean })[],
+    order: Omit<JoinOrder, "users">,
+  ): Promise<JoinResult> {
+    const uses = users.flatMap((user) =>
+      this.#usedBy(user).map((use) => ({ ...use, mayWrite: user.mayWrite })),
+    );
+    const results: JoinResult[] = [];
+    for (const driver of this.#drivers.values()) {
+      const own = uses.flatMap((use) =>
+        use.driver === driver ? { vm: use.used, mayWrite: use.mayWrite } : [],
+      );
+      if (driver.join !== undefined) results.push(await driver.join({ ...order, users: own }));
+    }
+    return mergeJoinResults(results);
+  }
+
+  async fence(vm: DefinedVm, order: StorageFence): Promise<void> {
+    for (const { driver, used } of this.#usedBy(vm)) await driver.fence?.(used, order);
+  }
+
+  /** Throws QuorateError if no kind has such a test. */
+  fenceTest(): FenceTest {
+    const [found] = [...this.#drivers.values()].flatMap(({ fenceTest }) => fenceTest ?? []);
+    if (found !== undefined) return found;
+    throw new QuorateError(
+      "USAGE",
+      "This host has no storage that can be tested.",
+      "See: quorate storage list",
+    );
   }
 
   needsPreparing(vm: DefinedVm): boolean {

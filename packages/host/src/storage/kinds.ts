@@ -7,9 +7,10 @@ import { iscsi } from "./iscsi/iscsi.ts";
 import { marksOf, mayHaveMarks, setMarks } from "./marks.ts";
 import { nbd } from "./nbd/nbd.ts";
 import { nfs } from "./nfs/nfs.ts";
+import { san } from "./san/san.ts";
 import type { ImageStorage, StorageKind } from "./storage-kind.ts";
 
-export const STORAGE_KINDS: readonly StorageKind[] = [nbd, iscsi, ceph, nfs];
+export const STORAGE_KINDS: readonly StorageKind[] = [nbd, iscsi, ceph, nfs, san];
 
 /** Returns the shared storage that holds this image, or null if no kind knows it. */
 export function storageOf(layer: DiskLayer): ImageStorage | null {
@@ -30,6 +31,14 @@ export function obstacleOfStorage(layer: DiskLayer, storage: ImageStorage, hasOt
   return (
     kindOf(storage)?.obstacle?.(layer, marks, hasOthers) ?? `is on ${storage.name}, which cannot be fenced`
   );
+}
+
+/** Says why an image on shared storage counts as local, or returns null if no kind knows. The text follows "it". */
+export function whyLocal(layer: DiskLayer): string | null {
+  const reasons = STORAGE_KINDS.map(
+    (kind) => kind.whyLocal?.(layer, marksOf(domainOf(layer), kind.name)) ?? null,
+  );
+  return reasons.find((reason) => reason !== null) ?? null;
 }
 
 /** Changes the disks of a domain into what libvirt starts. */

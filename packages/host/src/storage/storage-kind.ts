@@ -2,7 +2,18 @@
  * The interface for kinds of storage. A kind is a directory beside this file. Its pure part, a `StorageKind`, is listed in
  * kinds.ts. If it must act on the host, its `StorageDriver` is listed in drivers.ts.
  */
-import type { NodeId, VmFeature, VmsConfig } from "@quorate/contracts";
+import type {
+  FenceTestResult,
+  FenceTestStep,
+  NodeId,
+  QuorateError,
+  SanPlace,
+  SanSurvey,
+  StorageFence,
+  ViewName,
+  VmFeature,
+  VmsConfig,
+} from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import type { DiskLayer } from "../definition/disk-layers.ts";
 import type { StorageReachability } from "../storage-probe/storage-probe.ts";
@@ -28,6 +39,8 @@ export interface ImageStorage {
   readonly fencing: "lease" | "storage" | "none";
   /** Identifies the image on every host, if its path does not. Two VMs with the same one would corrupt it. */
   readonly imageId?: string;
+  /** The image's path exists only on the VM's owner, from `StorageDriver.prepare` on. */
+  readonly appearsAtStart?: true;
 }
 
 export type StorageConfig = Partial<VmsConfig>;
@@ -46,6 +59,8 @@ export interface StorageKind {
    * "disk vda (SOURCE) ". `hasOthers` is true if something else keeps the VM from failing over too.
    */
   obstacle?(layer: DiskLayer, marks: readonly StorageMark[], hasOthers: boolean): string;
+  /** Says why an image that is on this kind of storage must stay on one host all the same. The text follows "it". */
+  whyLocal?(layer: DiskLayer, marks: readonly StorageMark[]): string | null;
   /** Whether `applyConfig` may change this definition. It runs often, so it must not parse the XML. */
   dependsOnConfig?(xml: string): boolean;
   /**
@@ -94,10 +109,33 @@ export type Arrival =
   | { readonly by: "start" }
   | { readonly by: "migration"; readonly handover: string | null };
 
-/** Names one admission of a host to the view. A later one is greater, by term and then by number. */
-export interface Admission {
-  readonly term: number;
-  readonly number: number;
+/** The core's step `join-storage` documents what a driver must guarantee. */
+export interface JoinOrder {
+  readonly view: ViewName;
+  /** The VMs of this kind that are, or are about to be, on this host. One may be listed with two definitions. */
+  readonly users: readonly { readonly vm: StorageVm; readonly mayWrite: boolean }[];
+  readonly otherNodes: readonly NodeId[];
+  readonly config: StorageConfig;
+}
+
+export interface JoinResult {
+  /** The VMs that must be paused before this host can register with their storage. */
+  readonly blocked: readonly string[];
+  readonly failures: readonly { readonly vm: string; readonly error: QuorateError }[];
+  /** What is wrong, but keeps no VM here from running. */
+  readonly problems: readonly QuorateError[];
+}
+
+/** Something on this host that uses block devices. */
+export interface DiskUser extends Pick<SanSurvey["users"][number], "kind" | "name" | "isActive"> {
+  readonly paths: readonly string[];
+}
+
+/** This host's part in `quorate storage test`. Only `run` changes anything. */
+export interface FenceTest {
+  find(name: string, mustBeActive: boolean): Promise<SanPlace>;
+  survey(luns: readonly string[], scratch: SanPlace, users: readonly DiskUser[]): Promise<SanSurvey>;
+  run(scratch: SanPlace, step: FenceTestStep): Promise<FenceTestResult>;
 }
 
 /**
@@ -108,8 +146,11 @@ export interface Admission {
 export interface StorageDriver {
   /** Finds the images that are on this kind, when a VM is defined on this host. Changes nothing. */
   recognise(images: readonly HostImage[], number: number): Promise<Recognition>;
-  /** Makes the storage refuse these fenced hosts, unless one was admitted again after `view`. */
-  fence?(vm: StorageVm, nodes: readonly NodeId[], view: Admission): Promise<void>;
+  /** Lets this host write to the storages that fence hosts. Does nothing, quickly, if there are none. */
+  join?(order: JoinOrder): Promise<JoinResult>;
+  /** Resolves when the storage refuses all hosts but the spared ones, and none of their writes is left in it. */
+  fence?(vm: StorageVm, order: StorageFence): Promise<void>;
+  readonly fenceTest?: FenceTest;
   /** Makes the images usable by an instance that is about to be created. The VM's storage gate is open. */
   prepare(vm: StorageVm, arrival: Arrival): Promise<void>;
   /** Called once the instance's process exists, and before its guest first runs. A kind that has it starts VMs paused. */

@@ -11,7 +11,7 @@ const HOSTDEV = `<interface type='hostdev'><source><address type='pci' domain='0
 
 it.each([
   ["a file", FILE, ["/mnt/nfs is", "machines.shared_mount"]],
-  ["a logical volume", disk("block", "<source dev='/dev/vg/a'/>"), ["<disk type='network'>"]],
+  ["a logical volume", disk("block", "<source dev='/dev/vg/a'/>"), ["SAN"]],
   ["a disk in Ceph", RBD, ["machines.storage_network", "10.0.9.1"]],
   [
     "one without monitors",
@@ -27,16 +27,6 @@ it.each([
 
 it("a file in a shared directory needs fencing", () => {
   expect(obstacles(FILE, ["/mnt/nfs"])).toEqual([expect.stringContaining("section fencing")]);
-});
-
-it.each(["10.0.9.1", "[fd00::1]"])("the XML that is suggested for a LUN at %s can fail over", (portal) => {
-  const device = `/dev/disk/by-path/ip-${portal}:3260-iscsi-iqn.2026-01.org.example:vms-lun-2`;
-  const [obstacle = ""] = obstacles(disk("block", `<source dev='${device}'/>`));
-  const suggested = definitionOf("a", 1, disk("network", obstacle.slice(obstacle.indexOf("<source"))));
-  expect(readDefinition(suggested, "f")).toMatchObject({
-    obstacles: [],
-    disks: [{ source: "iscsi:iqn.2026-01.org.example:vms/2", endpoints: [{ port: 3260 }] }],
-  });
 });
 
 it("a disk in Ceph is not blamed if storage_network is set and there is another obstacle", () => {

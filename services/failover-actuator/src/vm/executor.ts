@@ -125,8 +125,10 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       return DONE;
     }
     case "join-storage":
+      return await deps.storage.join(step);
     case "fence-storage":
-      return failed("TOOL_FAILED", "This version cannot fence a host at its storage.", "Upgrade this host.");
+      await deps.storage.fence(step);
+      return DONE;
     case "save-records":
       await store.writeRecords(step);
       return DONE;

@@ -1,4 +1,4 @@
-/** The requests with which failover-actuators exchange offers, firmware state and definitions, and set up migrations. */
+/** The requests with which failover-actuators exchange offers, firmware state and definitions, set up migrations and test storage. */
 import { z } from "zod";
 import { NodeIdSchema } from "../../cluster-config.ts";
 import { DEFINITION_LIMIT_BYTES, VmIdSchema } from "../vm.ts";
@@ -8,6 +8,12 @@ import {
   FirmwareVersionSchema,
   VmUuidSchema,
 } from "../../vm/firmware.ts";
+import {
+  FenceTestResultSchema,
+  FenceTestStepSchema,
+  SanPlaceSchema,
+  SanSurveySchema,
+} from "../../vm/fence-test.ts";
 import { HostOfferSchema } from "../../vm/offers.ts";
 import { answer, verb } from "./verb.ts";
 
@@ -41,5 +47,18 @@ export const VM_PEER_REQUESTS = {
   "machine-receive": verb(() => ({
     request: z.object({ vm: VmIdSchema, id: z.string(), from: NodeIdSchema }),
     answer: answer({}),
+  })),
+  /** Locates a device, a logical volume or a volume group of this host on a SAN. */
+  "storage-find": verb(() => ({
+    request: z.object({ name: z.string().max(4096), mustBeActive: z.boolean() }),
+    answer: answer({ place: SanPlaceSchema }),
+  })),
+  "storage-survey": verb(() => ({
+    request: z.object({ luns: z.array(z.string()), scratch: SanPlaceSchema }),
+    answer: answer({ survey: SanSurveySchema }),
+  })),
+  "storage-test-step": verb(() => ({
+    request: z.object({ scratch: SanPlaceSchema, step: FenceTestStepSchema }),
+    answer: answer({ result: FenceTestResultSchema }),
   })),
 } as const;

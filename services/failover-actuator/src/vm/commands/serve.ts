@@ -8,6 +8,7 @@ import { discover } from "./discover.ts";
 import { exportVm } from "./export.ts";
 import { serveFirmware } from "../firmware/commands.ts";
 import type { VmComponents } from "../components.ts";
+import { serveFenceTest } from "../storage/serve-fence-test.ts";
 import { serveOffers } from "../offers/serve-offers.ts";
 import { storageCatalog } from "../storage/describe-storages.ts";
 import { renameVm } from "./rename.ts";
@@ -25,6 +26,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
       ...(withCatalog ? { catalog: storageCatalog(components) } : {}),
     })),
     ...serveOffers(bus, components),
+    ...serveFenceTest(bus, components),
     ...serveFirmware(bus, components.firmware),
     bus.serve(service, "machine-discover", () => discover(components)),
     bus.serve(service, "machine-define", (request) => definer.define(request)),

@@ -10,6 +10,7 @@ import {
   vmNumber,
   type StorageEndpoint,
   type StorageNetwork,
+  watchKernelPortals,
 } from "@quorate/host";
 import { endpointsOf, gatedVm, type KnownDefinition, networksOf } from "../inventory/definitions.ts";
 
@@ -39,6 +40,7 @@ export class GateRuleset {
    * The NICs that are or were Open vSwitch ports, by VM number. None is removed, because an instance may still use it.
    */
   readonly #hooked = new Map<number, number[]>();
+  readonly #isKernelPortal = watchKernelPortals();
   #configured: readonly StorageEndpoint[] = [];
   #loaded = "";
   /** The VMs with such ports at the last attempt to hook them, as JSON. It is empty when another attempt is due. */
@@ -227,7 +229,9 @@ export class GateRuleset {
       .sort()
       .flatMap((key) => storage.get(key) ?? [])
       // An endpoint inside a storage network is covered by that network's rule, which allows for users other than VMs.
-      .filter((endpoint) => !isWithin(endpoint, networks));
+      .filter((endpoint) => !isWithin(endpoint, networks))
+      // The rule would cut the kernel off from its LUNs. The lease still covers every connection of a VM (ADR 47).
+      .filter((endpoint) => !this.#isKernelPortal(endpoint));
     const wanted = JSON.stringify([vms, endpoints, networks]);
     if (wanted === this.#loaded) return;
     const atMs = performance.now();

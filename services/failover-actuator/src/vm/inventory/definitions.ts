@@ -126,6 +126,10 @@ export class Definitions {
     return null;
   }
 
+  get storageConfig(): StorageConfig {
+    return this.#config;
+  }
+
   /** Returns the XML with the current storage settings. Throws QuorateError DEFINITION_BROKEN. */
   withConfig(xml: string): string {
     return applyStorageConfig(xml, this.#config);

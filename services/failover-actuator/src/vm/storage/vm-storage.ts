@@ -8,7 +8,7 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import { samePlacement, type VmsLoop } from "@quorate/core-vm";
+import { samePlacement, type VmOutcome, type VmsLoop, type VmStep } from "@quorate/core-vm";
 import { type DefinedVm, type HostStorage, kindOf } from "@quorate/host";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -16,7 +16,7 @@ import type { Inventory } from "../inventory/inventory.ts";
 
 export interface VmStorageOptions {
   readonly host: HostStorage;
-  readonly definitions: Pick<Definitions, "peek" | "find">;
+  readonly definitions: Pick<Definitions, "peek" | "find" | "storageConfig">;
   readonly ruleset: Pick<GateRuleset, "numberOf">;
   loop(): Pick<VmsLoop, "host" | "relocator">;
   otherNodes(): readonly NodeId[];
@@ -29,6 +29,8 @@ export class VmStorage {
   readonly #options: VmStorageOptions;
   /** The surviving instances whose connections were reset, and whose storage gate has not opened since. */
   readonly #disconnected = new Set<VmId>();
+  /** The messages of the last join's problems. Joins repeat, and each problem is logged once. */
+  #logged: readonly string[] = [];
 
   constructor(options: VmStorageOptions) {
     this.host = options.host;
@@ -42,6 +44,34 @@ export class VmStorage {
       xml,
       (feature) => hostsWithout(feature, otherNodes(), loop().relocator.reports).length === 0,
     );
+  }
+
+  /** An unknown definition fails the whole step, because nobody can tell where its VM writes. */
+  async join({ view, users }: VmStep & { kind: "join-storage" }): Promise<VmOutcome> {
+    const { definitions, otherNodes, logFailure } = this.#options;
+    const defined = [];
+    for (const { record, mayWrite } of users)
+      for (const digest of new Set([record.definition, record.started?.definition ?? record.definition]))
+        defined.push({ vm: record.vm, xml: (await definitions.find(digest, otherNodes())).xml, mayWrite });
+    const order = { view, otherNodes: otherNodes(), config: definitions.storageConfig };
+    const { blocked, failures, problems } = await this.host.join(defined, order);
+    for (const problem of problems)
+      if (!this.#logged.includes(problem.message)) logFailure(problem, "a LUN is not ready for a failover");
+    this.#logged = problems.map(({ message }) => message);
+    return {
+      kind: "joined",
+      blocked: [...blocked],
+      failures: failures.map(({ vm, error: { code, message, hint } }) => ({
+        vm,
+        error: { code, message, hint },
+      })),
+    };
+  }
+
+  async fence({ vm, record, nodes, spared, view }: VmStep & { kind: "fence-storage" }): Promise<void> {
+    const { definitions, otherNodes } = this.#options;
+    const { xml } = await definitions.find(record.definition, otherNodes());
+    await this.host.fence({ vm, xml }, { nodes, spared, view });
   }
 
   /** Prepares the storage for a live migration from `from`, whose record this is. */

@@ -7,7 +7,7 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import type { VmsLoop } from "@quorate/core-vm";
-import { couldBePortal, type VmGate, usesIscsi } from "@quorate/host";
+import { couldBePortal, type VmGate, usesIscsi, watchKernelPortals } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import { olderMembers } from "../compat/upgrade-watch.ts";
@@ -33,6 +33,7 @@ const UPGRADE_OVER_MS = 30_000;
  */
 export class PortalWatch {
   readonly #options: PortalWatchOptions;
+  readonly #isKernelPortal = watchKernelPortals();
   #portals: readonly UnnamedPortal[] = [];
   /** The VMs with an iSCSI disk that run on hosts of an earlier version. */
   #unconfined: readonly { vm: string; node: NodeId }[] = [];
@@ -112,7 +113,10 @@ export class PortalWatch {
       // A migrating VM keeps its previous result, because the migration stream would be mistaken for a portal.
       if (vmLoop.host.vms[vm]?.instance?.state !== "running")
         return this.#portals.filter((each) => each.vm === vm);
-      const found = (peers.get(vm) ?? []).filter(({ port }) => couldBePortal(xml, port));
+      // The gate leaves out the portals of the host's own initiator, even if a definition names them.
+      const found = (peers.get(vm) ?? []).filter(
+        (peer) => couldBePortal(xml, peer.port) && !this.#isKernelPortal(peer),
+      );
       return [...new Map(found.map((each) => [`${each.address} ${each.port}`, { vm, ...each }])).values()];
     });
   }

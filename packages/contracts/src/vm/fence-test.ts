@@ -1,0 +1,57 @@
+/** What `quorate storage test` and the hosts tell each other. */
+import { z } from "zod";
+import { NodeIdSchema, WWID } from "../cluster-config.ts";
+
+/** A whole LUN, or a logical volume and the LUNs of its group. */
+export const SanPlaceSchema = z.object({
+  /** The name on the host where the command runs. That of a logical volume is the same everywhere. */
+  path: z.string(),
+  luns: z.array(z.string().regex(WWID)).min(1),
+  /** The device mapper's UUID of a logical volume, or empty. */
+  volume: z.string(),
+  /** The number of a partition, or empty. */
+  partition: z.string(),
+});
+export type SanPlace = z.infer<typeof SanPlaceSchema>;
+
+/** One host's view of the LUNs that the test concerns. */
+export const SanSurveySchema = z.object({
+  /** Only those that the host is connected to. */
+  luns: z.array(
+    z.object({
+      wwid: z.string(),
+      /** The array's vendor and model with each of its ports that lead to the LUN. */
+      ports: z.array(z.string()),
+      downPaths: z.array(z.string()),
+      /** Why the LUN's keys or reservation are not Quorate's to change, or null. */
+      foreign: z.string().nullable(),
+    }),
+  ),
+  users: z.array(
+    z.object({
+      kind: z.enum(["vm", "unmanaged-vm", "mount"]),
+      name: z.string(),
+      isActive: z.boolean(),
+      luns: z.array(z.string()),
+      usesScratch: z.boolean(),
+    }),
+  ),
+  /** What shows that the scratch device holds data, such as `ext4`. */
+  scratchContent: z.array(z.string()),
+});
+export type SanSurvey = z.infer<typeof SanSurveySchema>;
+
+export const FenceTestStepSchema = z.discriminatedUnion("kind", [
+  z.object({ kind: z.enum(["register", "reserve", "attach", "write", "read", "detach", "erase", "clear"]) }),
+  z.object({ kind: z.literal("fence"), spared: z.array(NodeIdSchema) }),
+]);
+export type FenceTestStep = z.infer<typeof FenceTestStepSchema>;
+
+export const FenceTestResultSchema = z.object({
+  /** Of `write`: the devices through which the array took the write, and those through which it refused it. */
+  written: z.array(z.string()).optional(),
+  refused: z.array(z.string()).optional(),
+  /** Of `read`: a hash of the scratch area. */
+  digest: z.string().optional(),
+});
+export type FenceTestResult = z.infer<typeof FenceTestResultSchema>;

@@ -1,0 +1,105 @@
+/** The SAN driver against LIO, in one guest with three initiators. packages/host/test/san has the scenarios. */
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { type SingleHost, startSingleHost } from "../../src/emulated/single-host.ts";
+
+const ROOT = join(import.meta.dirname, "../../../..");
+const TIMEOUT_MS = 600_000;
+const written = (count: number) => Array.from({ length: count }, () => "written");
+const refused = (count: number) => Array.from({ length: count }, () => "refused");
+
+let guest: SingleHost;
+
+beforeAll(async () => {
+  const bundling = [join(ROOT, "deploy/build/bundle.ts"), "test/san/san-guest.ts", "san-guest.mjs"];
+  execFileSync(process.execPath, bundling, { cwd: join(ROOT, "packages/host") });
+  guest = await startSingleHost(ROOT);
+  const script = "cp -L /usr/local/bin/node /root/node; bash /root/quorate/packages/host/test/san/array.sh";
+  await guest.host.run(script, { timeoutMs: TIMEOUT_MS });
+}, 2 * TIMEOUT_MS);
+
+afterAll(() => guest.stop());
+
+async function scenario(name: string): Promise<Record<string, unknown>> {
+  const command = `/root/node /root/quorate/packages/host/dist/san-guest.mjs ${name}`;
+  return JSON.parse(await guest.host.run(command, { timeoutMs: TIMEOUT_MS })) as Record<string, unknown>;
+}
+
+it("recognises a LUN and its map by WWID, but neither a local disk nor another LUN of the same name", async () => {
+  const seen = await scenario("recognition");
+  expect(seen).toMatchObject({
+    ...{ path: [seen["wwid"]], map: [seen["wwid"]], local: [], localWwid: expect.stringMatching(/^naa\./) },
+    ...{ here: "done", onOtherLun: "STORAGE_UNREACHABLE" },
+    ...{ probes: ["answers", "refused"], portals: [true, false] },
+  });
+});
+
+it("activates a thick volume on its owner until the release, and names the obstacles of other volumes", async () => {
+  expect(await scenario("volumes")).toEqual({
+    ...{ isOnLun: true, active: [false, true], written: "written", below: "b1", withSnapshot: "UNSAFE" },
+    obstacles: {
+      snapshot: expect.stringContaining("snapshot"),
+      origin: expect.stringContaining("snapshot"),
+      thin: expect.stringContaining("thin"),
+      spanning: expect.stringContaining("/dev/loop"),
+    },
+  });
+});
+
+it("lets no delayed write land after a fence, although one does after a bare preempt", async () => {
+  expect(await scenario("lateWrite")).toEqual({
+    withoutReset: { wasHeld: true, landedLate: true },
+    fenced: { wasHeld: true, landedLate: false },
+  });
+});
+
+it("refuses a fenced host on both paths until it registers with no VM running", async () => {
+  const round = {
+    ...{ before: written(3), fenced: refused(4), others: written(3) },
+    ...{ blocked: ["vm1"], whileRunning: refused(2), start: "STORAGE_UNREACHABLE", rejoined: written(3) },
+  };
+  expect(await scenario("rejoin")).toEqual([round, round]);
+});
+
+it("lets two hosts fence a third at the same time", async () => {
+  expect(await scenario("twoFencers")).toEqual({
+    codes: ["done", "done"],
+    fenced: refused(1),
+    others: written(4),
+  });
+});
+
+it("misses a readmitted host with a late preempt", async () => {
+  expect(await scenario("latePreempt")).toEqual({ blocked: [], hasHit: false, writes: written(2) });
+});
+
+it("registers a new path only while the VMs are paused, and fences it too", async () => {
+  expect(await scenario("newPath")).toMatchObject({
+    blocked: ["vm1"],
+    afterPause: written(2),
+    fenced: refused(2),
+  });
+});
+
+it("rejoins after new logins, even if a late preempt then takes the keys of the old ones", async () => {
+  const round = { codes: [], rejoined: written(2), afterLatePreempt: written(2) };
+  expect(await scenario("reboot")).toEqual({
+    results: [round, round],
+    fenced: refused(2),
+    others: written(3),
+  });
+});
+
+it("neither reserves nor fences a LUN with another program's key", async () => {
+  expect(await scenario("foreignKey")).toEqual({
+    codes: ["UNSAFE"],
+    fence: "UNSAFE",
+    reservation: "none",
+    writes: written(3),
+  });
+});
+
+it("restores a reservation that has vanished", async () => {
+  expect(await scenario("lostReservation")).toEqual({ fenced: refused(1), own: written(2) });
+});
