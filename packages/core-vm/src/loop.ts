@@ -314,6 +314,7 @@ export class VmsLoop {
       ...this.#capacity,
       shutdownGraceUs: vmsConfig.shutdownGraceMs * 1000,
       storageSettleUs: vmsConfig.storageSettleMs * 1000,
+      joinsStorage: (vmsConfig.luns?.length ?? 0) > 0,
       watchdogUs: watchdog === null ? null : watchdog.timeoutMs * 1000,
       storageTimeoutUs: vmsConfig.storagePatienceMs === undefined ? null : vmsConfig.storagePatienceMs * 1000,
     };

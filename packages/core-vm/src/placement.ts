@@ -33,6 +33,11 @@ export function isGated({ gated, started }: VmRecord): boolean {
   return gated && started?.gated !== false;
 }
 
+/** Whether the running instance or the next start has a disk that is fenced by its storage. */
+export function usesFencingStorage({ fencedByStorage, started }: VmRecord): boolean {
+  return fencedByStorage === true || started?.fencedByStorage === true;
+}
+
 /** Describes an instance that is started from the record's definition. */
 export function startedFrom({
   definition,

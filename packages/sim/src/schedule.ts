@@ -116,6 +116,8 @@ export type FaultKind =
   | { kind: "wall-step"; node: NodeRef; byMs: number }
   /** The VM's instance exits, wherever it runs. VMs are named vm1, vm2, … */
   | { kind: "vm-end"; vm: string }
+  /** The guest writes nothing more until it is restarted or migrated. */
+  | { kind: "vm-idle"; vm: string }
   /** Another tool, such as a backup, pauses the VM and later resumes it. */
   | { kind: "vm-pause"; vm: string; forUs: number }
   /** The operator lets a VM run without a lease, or makes it require one again. */
@@ -150,7 +152,13 @@ export type FaultKind =
    */
   | { kind: "expect-reached"; notAt?: NodeRef }
   /** An assertion: the VM runs with network and storage, and was started `times` times within the last `withinUs`. */
-  | { kind: "expect-started"; vm: string; times: number; withinUs: number };
+  | { kind: "expect-started"; vm: string; times: number; withinUs: number; node?: NodeId }
+  /** An assertion: the SAN has not preempted this host within the last `withinUs`. */
+  | { kind: "expect-spared"; node: NodeId; withinUs: number }
+  /** The host's reservation commands are held up until `forUs` has passed. */
+  | { kind: "array-slow"; node: NodeRef; forUs: number }
+  /** The SAN forgets the host's key. */
+  | { kind: "key-lost"; node: NodeRef };
 
 export type FaultAction = { atUs: number } & FaultKind;
 
@@ -168,10 +176,19 @@ export type Noise = {
 
 export const QUIET: Noise = { loss: 0, duplicate: 0, late: 0, replay: 0, busLate: 0 };
 
+/**
+ * - `nbd`: the VM's process has the connections, and the gate holds them.
+ * - `nfs`: the kernel has them. The gate holds them too, but queued writes outlive the process.
+ * - `san`: no gate holds the writes. The array refuses those of a host without a key.
+ */
+export type StorageKind = "nbd" | "nfs" | "san";
+
 export type Schedule = {
   noise: Noise;
   /** The number of VMs, all on shared storage. The default is 0. */
   machines?: number;
+  /** The VMs are on these kinds of storage, in turn. The default is NBD. */
+  storageKinds?: StorageKind[];
   /** The setting `machines.relocate_after`. The default is 0. */
   relocateAfterUs?: number;
   /** Sorted by time. Actions after the end of the fault phase are ignored. */

@@ -47,6 +47,24 @@ describe("virtual machines in the simulated world", () => {
     },
   );
 
+  it.each([
+    "nfs-return",
+    "nfs-crash",
+    "nfs-blocked-migration",
+    "nfs-no-quorum",
+    "san-return",
+    "san-no-quorum",
+    "san-late-fence",
+  ])(
+    "%s: no write of an old instance arrives late, and the cluster recovers",
+    async (generator) => {
+      const { violations, faults } = await runSeed({ seed: 1, generator });
+      expect(violations).toEqual([]);
+      if (generator === "san-return") expect(faults["san-preempted"]).toBeGreaterThan(0);
+    },
+    120_000,
+  );
+
   it("shrinking keeps the VMs of a run that fails because of them", async () => {
     const wrong = { atUs: 4_000_000, kind: "expect-started", vm: "vm1", times: 9, withinUs: 1 } as const;
     const idle = { atUs: 3_000_000, kind: "vm-end", vm: "vm2" } as const;

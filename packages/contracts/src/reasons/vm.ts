@@ -131,6 +131,23 @@ export const VM_DECISIONS = {
     otherwise:
       "If the host were known to be gone (it left, rebooted or is off), or `relocate_after` were 0, the VM would not have waited for it.",
   },
+  VM_STORAGE_FENCED: {
+    weight: "important",
+    rule: "No lease stops a host's writes to a SAN. So before a VM starts, its new host has the storage refuse every fenced host that may still have it, and waits `storage_settle`.",
+    otherwise:
+      "If those hosts had reported that they do not have the VM, the storage would still accept their writes.",
+  },
+  VM_PAUSED_TO_JOIN: {
+    weight: "notable",
+    rule: "A host registers anew with a SAN only while none of its VMs can write there, because the registration might take effect after those VMs were started elsewhere.",
+    otherwise: "If the host had still been registered on every path, the VM would not have been paused.",
+  },
+  STORAGE_NOT_JOINED: {
+    weight: "notable",
+    rule: "A VM on a SAN is started or resumed only while its host is registered there. A missing registration is repaired once all of the host's VMs on that storage are paused.",
+    otherwise:
+      "If no VM on this host could have written to that storage, the host would have registered at once.",
+  },
   VM_WAITS_FOR_RETURN: {
     weight: "notable",
     rule: "A VM that was left running on a host whose node is away for a moment is not started elsewhere for 90 seconds: that would end the running one.",

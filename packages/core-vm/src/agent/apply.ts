@@ -18,7 +18,10 @@ import {
   type VmContext,
 } from "./state.ts";
 import { type StepError, clearFailure, count, completeOperation, noteFailure } from "@quorate/core-step";
+import { killKey, takeKilled } from "./blocked.ts";
 import { cancellationOf } from "./migration.ts";
+import { JOIN_KEY, refuseArrival, takeFenced, takeJoined } from "./storage-fence.ts";
+import { samePlacement } from "../placement.ts";
 
 /** QEMU's NBD client doubles the time between its attempts to reconnect, up to 16 s, and fails requests meanwhile. */
 const RECONNECT_US = 20_000_000;
@@ -33,6 +36,7 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
   const completed = completeOperation(state, id);
   if (completed === null) return;
   const { key, operation } = completed;
+  if (key === JOIN_KEY) return takeJoined(context, operation, outcome);
   if (outcome.kind === "failed") {
     // A migration that this host cancelled does not count as a failed step.
     const cancellation = cancellationOf(state, operation);
@@ -44,6 +48,8 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
   clearFailure(state, key, operation.step.kind);
   switch (outcome.kind) {
     case "done":
+      if ("vm" in operation.step && key === killKey(operation.step.vm))
+        return takeKilled(state, operation.step.vm);
       if (outcome.forced === true) noteForced(context, operation);
       return applyDone(context, operation);
     case "copies-seen":
@@ -76,10 +82,11 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "announce-copy":
     case "arm-watchdog":
     case "join-storage":
-    case "fence-storage":
       // A plain "done" changes nothing for these steps. The end of a migration comes with the outcome of
       // `migrate-copy`.
       return;
+    case "fence-storage":
+      return takeFenced(context, operation);
     case "adopt-watchdog":
       context.state.watchdogChecked = true;
       return;
@@ -100,6 +107,8 @@ function applyDone(context: VmContext, operation: VmOperation): void {
       const facts = factsFor(context.state, step.vm);
       // If the gate was opened meanwhile, the VM may have connections again, so the reset proves nothing.
       if (facts.storage === "dirty" && context.nowUs >= facts.openUntilUs) facts.storage = "clean";
+      if (step.ended && facts.storage === "clean")
+        Object.assign(facts, { hasLeftovers: false, wasFoundOpen: false });
       return;
     }
     case "start-copy":
@@ -225,6 +234,13 @@ function applyFailed(context: VmContext, operation: VmOperation, error: StepErro
     case "migrate-copy":
       factsFor(context.state, step.vm).migration = null;
       return fail(context, step.vm, error, "running");
+    case "fence-storage": {
+      const facts = factsFor(context.state, step.vm);
+      facts.joinedFor = null;
+      if (samePlacement(facts.begun?.placement, step.record.placement))
+        refuseArrival(context.state, facts, error);
+      return;
+    }
     case "announce-copy":
       factsFor(context.state, step.vm).unannounced = true;
       return;
@@ -247,7 +263,6 @@ function applyFailed(context: VmContext, operation: VmOperation, error: StepErro
     case "shut-gates":
     case "save-records":
     case "join-storage":
-    case "fence-storage":
     case "adopt-watchdog":
     case "arm-watchdog":
     case "disarm-watchdog":
@@ -397,6 +412,8 @@ function notePause(context: VmContext, facts: VmFacts, held: boolean): void {
 function noteRelapse(context: VmContext, facts: VmFacts): void {
   const { nowUs } = context;
   const { vm, relapses: known } = facts;
+  // The storage may have failed the write because this host is no longer registered.
+  facts.joinedFor = null;
   const again = known !== null && nowUs < known.atUs + RELAPSE_RESET_US;
   const times = again ? known.times + 1 : 1;
   facts.relapses =
@@ -422,6 +439,7 @@ function applyGatesSeen(context: VmContext, outcome: Outcome<"gates-seen">): voi
     if (remainingUs <= 0 || facts.storage !== "dirty" || facts.open.storage) continue;
     // An earlier incarnation with a longer token may have opened the gate for longer than the current token.
     facts.openUntilUs = Math.max(facts.openUntilUs, nowUs + remainingUs);
+    facts.wasFoundOpen = storage;
     const { record } = facts;
     // An endless opening proves nothing about a lease.
     if (facts.openUntilUs === ENDLESS_US) {

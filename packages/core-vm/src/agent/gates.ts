@@ -17,18 +17,21 @@ import {
   isUnprotected,
   leaseEndUs,
   leaseVerdict,
+  needsReset,
   type VmFacts,
   type VmOperation,
   type VmHostState,
   type VmContext,
 } from "./state.ts";
 import { wantsEndless } from "./protection.ts";
+import { forgetJoins } from "./storage-fence.ts";
 import { samePlacement } from "../placement.ts";
 
 /** Applies expired leases and gates before anything else, so that a host that was frozen does not act on them. */
 export function noteLapses(context: VmContext): void {
   const { state, nowUs } = context;
   const verdict = leaseVerdict(state, nowUs);
+  if (verdict === "no") forgetJoins(state);
   for (const facts of sortedValues(state.vms)) {
     const { vm } = facts;
     if (verdict === "no" && facts.confirmed !== null) {
@@ -39,6 +42,7 @@ export function noteLapses(context: VmContext): void {
           : "this host has lost its quorum";
       if (!isUnprotected(facts)) context.recordReason("VM_LEASE_LAPSED", `${vm}: ${why}.`, { vm });
     }
+    if (facts.instance !== null && !facts.destroyed) facts.hasLeftovers = true;
     if (facts.instance === null) facts.outInTerm = null;
     else if (!facts.wasOut) facts.outInTerm = state.grant?.outInTerm ?? null;
     if (state.grant?.out === true && facts.instance !== null) facts.wasOut = true;
@@ -66,8 +70,8 @@ function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateO
   const { order } = held;
   if (order.kind === "destroy") return closed;
   const { placement } = order;
-  if (!samePlacement(facts.confirmed, placement) || facts.storage === "dirty") return closed;
-  if (mayReadStorage(state, facts, order)) return { vm, network: false, storage: true };
+  if (!samePlacement(facts.confirmed, placement) || needsReset(facts)) return closed;
+  if (mayReadStorage(facts, order)) return { vm, network: false, storage: true };
   if (order.kind === "incoming" || !isClaimed(facts)) return closed;
   if (!samePlacement(record?.placement, placement)) return closed;
   if (instance === null) {
@@ -95,16 +99,16 @@ function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateO
 /**
  * Whether a migration target may open its storage while the source still runs. A receiving QEMU opens the images but
  * does not write to them until it is resumed (ADR 17). After the migration, the access continues while the claim is
- * being stored.
+ * being stored. It begins before the target is prepared, because that may mount the storage.
  */
 function mayReadStorage(
-  { operations }: VmHostState,
-  { vm, instance }: VmFacts,
+  { instance, receiveTried }: VmFacts,
   { kind, placement }: Exclude<VmOrder, { kind: "destroy" }>,
 ): boolean {
-  if (instance === null || !samePlacement(instance.placement, placement)) return false;
+  if (instance === null) return kind === "incoming" && !samePlacement(receiveTried, placement);
+  if (!samePlacement(instance.placement, placement)) return false;
   if (instance.state === "incoming-complete") return kind === "incoming" || kind === "run";
-  return kind === "incoming" && instance.state === "incoming" && operations[`copy:${vm}`] === undefined;
+  return kind === "incoming" && instance.state === "incoming";
 }
 
 /**

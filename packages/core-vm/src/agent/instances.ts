@@ -1,7 +1,9 @@
 import { assertNever, type PlacementName, type VmOrder, type VmRecord } from "@quorate/contracts";
+import { killIfBlocked, killKey } from "./blocked.ts";
 import { isClaimed } from "./gates.ts";
 import { graceUs, noteReturns, orderWhileLeaving } from "./host-stop.ts";
 import { planProtection } from "./protection.ts";
+import { blocksRegistration, isJoined, planFence, planJoin } from "./storage-fence.ts";
 import { guardOf, isGuarded, isWatchdogLost } from "./watchdog.ts";
 import {
   type HeldOrder,
@@ -9,6 +11,7 @@ import {
   isToBegin,
   isUnmanaged,
   leaseVerdict,
+  needsReset,
   INSPECT_KEY,
   inspectEveryUs,
   setSuspended,
@@ -71,12 +74,17 @@ export function planInstances(context: VmContext): void {
     giveUpStalled(context, facts);
     planAnnouncement(context, facts);
     suspendUnconfirmed(context, facts);
+    suspendToRegister(context, facts);
     endUnguarded(context, facts);
     if (facts.instance?.state === "ended" && isUnmanaged(state, facts)) dropUnmanaged(context, facts);
     else if (facts.instance?.state === "ended" || facts.instance?.state === "moved-out")
       retire(context, facts);
+    // The target of a live migration has no record, and may have prepared its storage before it has an instance.
+    if (facts.instance === null && facts.wasFoundOpen && discardLeftovers(context, facts))
+      facts.wasFoundOpen = false;
     releaseWhatIsOver(context, facts);
   }
+  planJoin(context);
   noteReturns(context);
   saveRecords(context);
 }
@@ -95,6 +103,7 @@ function planVm(context: VmContext, facts: VmFacts, held: HeldOrder): void {
   // An instance that does not belong to this placement is destroyed first.
   if (facts.instance !== null && !samePlacement(facts.instance.placement, order.placement))
     return retire(context, facts);
+  if (samePlacement(facts.confirmed, order.placement)) resetActive(context, facts);
   if (order.kind === "run") return planRun(context, facts, order, held.notBeforeUs);
   if (!samePlacement(facts.confirmed, order.placement)) return;
   switch (order.kind) {
@@ -107,6 +116,17 @@ function planVm(context: VmContext, facts: VmFacts, held: HeldOrder): void {
     default:
       assertNever(order);
   }
+}
+
+/**
+ * Resets the old connections of a VM whose gate expired while it was active, so that old writes cannot arrive after new
+ * ones. Only then does the gate open again.
+ */
+function resetActive(context: VmContext, facts: VmFacts): void {
+  const { instance } = facts;
+  const isActive =
+    instance?.state === "running" || instance?.state === "migrating" || instance?.held === true;
+  if (isActive && facts.storage === "dirty") resetStorage(context, facts);
 }
 
 /** A placement allows one start, so a VM is never started again under a released placement. */
@@ -137,14 +157,10 @@ function planRun(
     const { watchdog } = context.state;
     const guarantee = guard === "armed" && watchdog !== null ? { watchdogUs: watchdog.timeoutUs } : {};
     facts.record = { ...guarantee, ...record };
-    if (instance === null) facts.begun = { placement: order.placement, started: false };
+    if (instance === null) facts.begun = { placement: order.placement, started: false, fence: order.fence };
   }
   if (instance !== null) {
     if (instance.state === "migrating") cancelMigration(context, facts);
-    // The gate expired while the VM was active. Its old connections are reset, so that old writes cannot arrive after
-    // new ones.
-    if ((instance.state === "running" || instance.held === true) && facts.storage === "dirty")
-      resetStorage(context, facts);
     // A pause that was given up may still take effect. Only a resume rules that out, so `suspended` stays on disk until
     // then.
     const isOurs = instance.state === "running" && facts.record?.suspended === true;
@@ -160,8 +176,10 @@ function planRun(
   }
   if (!isClaimed(facts) || facts.begun === null || facts.begun.started) return;
   if (context.state.leaving !== null) return;
+  const isFenced = planFence(context, facts);
   if (nowUs < notBeforeUs) return wakeAt(context, notBeforeUs);
-  if (facts.storage === "dirty") return resetStorage(context, facts);
+  if (needsReset(facts)) return resetStorage(context, facts);
+  if (!isFenced || !isJoined(context.state, facts)) return;
   if (!facts.open.storage || facts.record === null || !isGuarded(context, facts.record)) return;
   if (!orderStep(context, key(facts), { kind: "start-copy", vm: facts.vm, record: facts.record })) return;
   facts.begun = { ...facts.begun, started: true };
@@ -240,6 +258,7 @@ function resume(context: VmContext, facts: VmFacts): void {
   if (facts.storage === "dirty") return resetStorage(context, facts);
   const dueUs = resumeAtUs(facts);
   if (context.nowUs < dueUs) return wakeAt(context, dueUs);
+  if (!isJoined(context.state, facts)) return;
   if (facts.open.storage) orderStep(context, key(facts), { kind: "resume-copy", vm: facts.vm });
 }
 
@@ -269,7 +288,7 @@ function planStop(context: VmContext, facts: VmFacts): void {
 
 function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "incoming" }): void {
   // Writes that an older instance left in its connections must not pass when the storage gate opens for the target.
-  if (facts.storage === "dirty") return resetStorage(context, facts);
+  if (needsReset(facts)) return resetStorage(context, facts);
   if (facts.instance !== null || samePlacement(facts.receiveTried, order.placement)) return;
   const { record, from, placement } = order;
   const guard = guardOf(context, record, isGated(record));
@@ -279,6 +298,7 @@ function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kin
     facts.receiveTried = placement;
     return noteUnguarded(context, facts, record, placement);
   }
+  if (!facts.open.storage || !isJoined(context.state, facts)) return;
   if (!orderStep(context, key(facts), { kind: "receive-copy", vm: facts.vm, record, from })) return;
   facts.receiveTried = placement;
   facts.instance = { state: "incoming", placement, sinceUs: context.nowUs };
@@ -332,12 +352,13 @@ function retire(context: VmContext, facts: VmFacts): void {
     if (facts.storage === "dirty" && context.state.unserved[facts.vm] !== undefined)
       resetStorage(context, facts);
   }
-  if (context.state.operations[key(facts)] !== undefined) return;
+  if (context.state.operations[key(facts)] !== undefined) return killIfBlocked(context, facts);
+  if (context.state.operations[killKey(facts.vm)] !== undefined) return;
   if (!facts.destroyed) {
     orderStep(context, key(facts), { kind: "destroy-copy", vm: facts.vm });
     return;
   }
-  if (facts.storage !== "clean") return resetStorage(context, facts);
+  if (facts.storage !== "clean" || facts.hasLeftovers) return resetStorage(context, facts);
   if (!isQuiet(context, facts)) return;
   facts.instance = null;
   facts.destroyed = false;
@@ -369,6 +390,16 @@ function suspendUnconfirmed(context: VmContext, facts: VmFacts): void {
   if (instance.state === "migrating") cancelMigration(context, facts);
   if (instance.state === "running") suspend(context, facts);
   if (instance.state === "paused" && facts.storage === "dirty") resetStorage(context, facts);
+}
+
+function suspendToRegister(context: VmContext, facts: VmFacts): void {
+  if (!blocksRegistration(context.state, facts)) return;
+  const { vm } = facts;
+  if (facts.record?.suspended !== true) {
+    const message = `${vm} is being paused for a moment, so that this host can register with its storage again.`;
+    context.recordReason("VM_PAUSED_TO_JOIN", message, { vm });
+  }
+  suspend(context, facts);
 }
 
 /**
@@ -403,12 +434,24 @@ function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
   // A stopping host starts nothing, and releases the placement so that another host can.
   const stillWanted = isRun && context.state.leaving === null;
   if (stillWanted && isToBegin(facts, record.placement)) return;
+  if (record.started != null && facts.hasLeftovers && !discardLeftovers(context, facts)) return;
   // If the instance was found gone at start-up, it may have sent something just before this process or the host
   // restarted.
   if (!isQuiet(context, facts)) return;
   facts.record = { ...record, started: null, released: { to: facts.movedTo } };
   facts.movedTo = null;
   facts.confirmed = null;
+}
+
+/**
+ * Resets the storage of an instance that an earlier incarnation started. Returns true if that has failed behind a closed
+ * gate. The placement can then be released, because the gate does not open again before a reset has succeeded.
+ */
+function discardLeftovers(context: VmContext, facts: VmFacts): boolean {
+  const hasTried = hasFailed(context.state, `storage:${facts.vm}`, "reset-storage");
+  if (hasTried && isGateClosed(facts, context.nowUs)) return true;
+  resetStorage(context, facts);
+  return false;
 }
 
 function saveRecords(context: VmContext): void {

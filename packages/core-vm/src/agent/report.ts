@@ -10,6 +10,7 @@ import {
   type VmFacts,
   type VmContext,
 } from "./state.ts";
+import { isBlockedByGate, waitsForGate } from "./blocked.ts";
 import { staysBehind } from "./host-stop.ts";
 import { isUnguarded } from "./watchdog.ts";
 import { isGated, samePlacement } from "../placement.ts";
@@ -67,14 +68,16 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
   const { state, nowUs } = context;
   const { vm, instance, saved, wasOut, relapses } = facts;
   if (instance === null) {
-    if (saved === null || saved.released !== null) return null;
+    // An earlier incarnation may have prepared the storage for a live migration, and that client still reaches the server.
+    if (saved === null || saved.released !== null)
+      return facts.wasFoundOpen ? { vm, state: "ended", placement: null, confirmed: false, wasOut } : null;
     const { placement } = saved;
     // The instance is gone, but its writes may still be in transit, or the release is not yet on disk.
     if (!isToBegin(facts, placement)) return { vm, state: "ended", placement, confirmed: false, wasOut };
     // The gate opens before the start, and from then on any new master must see an instance here.
     return isGateClosed(facts, nowUs) ? null : { vm, state: "starting", placement, confirmed: false, wasOut };
   }
-  const confirmed = samePlacement(facts.confirmed, instance.placement) && isReceptive(facts);
+  const confirmed = samePlacement(facts.confirmed, instance.placement) && isReceptive(context, facts);
   const report: InstanceReport = {
     vm,
     state: instance.state,
@@ -127,9 +130,9 @@ function isStranded(context: VmContext, { vm, record }: VmFacts): boolean {
   return context.nowUs >= endUs;
 }
 
-/** The source of a live migration may begin to send only when the target can read its storage. */
-function isReceptive({ instance, open }: VmFacts): boolean {
-  return instance?.state !== "incoming" || open.storage;
+/** The source of a live migration may begin to send only when the target is prepared and can read its storage. */
+function isReceptive({ state }: VmContext, { vm, instance, open }: VmFacts): boolean {
+  return instance?.state !== "incoming" || (open.storage && state.operations[`copy:${vm}`] === undefined);
 }
 
 /**
@@ -145,7 +148,7 @@ export function cleanUnderTerm(context: VmContext): number | null {
   const facts = Object.values(state.vms).filter((each) => !isUnprotected(each));
   if (!facts.every((each) => isGateClosed(each, nowUs))) return null;
   const isBusy = Object.entries(state.operations).some(
-    ([key, { step }]) => key === "gates" || (key.startsWith("copy:") && step.kind !== "pause-copy"),
+    ([key, { step }]) => key === "gates" || (key.startsWith("copy:") && !waitsForGate(step)),
   );
   if (isBusy) return null;
   const present = facts.filter((each) => each.instance !== null && !isUnmanaged(state, each));
@@ -159,20 +162,15 @@ function isRetainedAndPaused(context: VmContext, facts: VmFacts): boolean {
   if (order === undefined || order.kind === "destroy" || order.kind === "incoming") return false;
   if (!samePlacement(facts.instance?.placement, order.placement)) return false;
   if (facts.instance?.state === "running") return isPauseBlocked(context, facts);
+  if (facts.instance?.state === "migrating") return isBlockedByGate(context, facts);
   return facts.instance?.state === "paused" && facts.storage === "clean";
 }
 
 /**
- * QEMU completes a pause only when the guest's requests are done, and its iSCSI client retries them for as long as the gate
- * is closed. The gate opens only after the host is readmitted, so readmission cannot wait for such a pause. Safety rests on
- * the gate, which opens after the old connections are reset, as for any other VM.
+ * QEMU completes a pause only when the guest's requests are done, and an iSCSI or NFS client retries them for as long as
+ * the gate is closed. The gate opens only after the host is readmitted, so readmission cannot wait for such a pause. Safety
+ * rests on the gate, which opens after the old connections are reset, as for any other VM.
  */
-function isPauseBlocked(context: VmContext, { vm }: VmFacts): boolean {
-  const { state } = context;
-  if (hasFailed(state, `copy:${vm}`, "pause-copy")) return true;
-  const operation = state.operations[`copy:${vm}`];
-  return (
-    operation?.step.kind === "pause-copy" &&
-    !waitsUntil(context, operation.startedAtUs + state.config.tokenUs)
-  );
+function isPauseBlocked(context: VmContext, facts: VmFacts): boolean {
+  return hasFailed(context.state, `copy:${facts.vm}`, "pause-copy") || isBlockedByGate(context, facts);
 }

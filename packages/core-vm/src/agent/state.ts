@@ -152,6 +152,8 @@ export interface VmHostConfig {
   watchdogUs: number | null;
   /** How long a VM waits on this host for a storage that does not serve it. Null means no limit. */
   storageTimeoutUs: number | null;
+  /** The configuration names storage that fences, so this host stays registered with it even without a VM there. */
+  joinsStorage?: boolean;
 }
 
 export type VmOperation = Operation<VmStep>;
@@ -205,8 +207,26 @@ export interface VmFacts {
   quietSinceUs: number;
   /** The state of the storage connections. `dirty` ones may hold bytes from before the gate closed. */
   storage: "dirty" | "clean" | "in-use";
+  /**
+   * The kernel may hold writes of an instance. They outlive its process, and pass whenever the storage gate is open, until
+   * a reset after its end.
+   */
+  hasLeftovers: boolean;
+  /** An earlier incarnation left the storage gate open, and the leftovers have not been discarded since. */
+  wasFoundOpen: boolean;
+  /** The definition for whose disks this host has registered during the current lease, if its storage fences. */
+  joinedFor: string | null;
+  /** This host cannot register with the VM's storage, because a VM here may write to it. */
+  awaitsRegistration: boolean;
   /** The placement that this incarnation claimed, and whether its one start was ordered. */
-  begun: { placement: PlacementName; started: boolean } | null;
+  begun: {
+    placement: PlacementName;
+    started: boolean;
+    /** It is kept from the order, because a new master that finds the VM starting does not repeat it. */
+    fence?: StorageFence | undefined;
+    /** When the fence was complete, and for the disks of which definition. */
+    fenced?: { definition: string; atUs: number };
+  } | null;
   /**
    * The target placements of the last outgoing and incoming migrations that this incarnation tried. Each is tried only
    * once.
@@ -282,6 +302,8 @@ export interface VmHostState extends StepLedger<VmStep> {
     cutOffAs?: Readonly<Record<VmId, InstanceReport["cutOffAs"]>> | undefined;
     used: readonly string[];
   };
+  /** When the next periodic `join-storage` is due. */
+  joinDueUs: number;
   leaving: Leaving | null;
   /** Whether this incarnation has checked for a watchdog that an earlier one left armed. */
   watchdogChecked: boolean;
@@ -331,6 +353,7 @@ export function createVmHostState(
     storageGone: [],
     unserved: {},
     network: { gone: [], cutOff: {}, used: [] },
+    joinDueUs: 0,
     leaving: null,
     watchdogChecked: false,
     watchdog: null,
@@ -367,6 +390,10 @@ export function factsFor(state: VmHostState, vm: VmId): VmFacts {
     renewedUntilUs: 0,
     isEndless: false,
     storage: "dirty",
+    hasLeftovers: true,
+    wasFoundOpen: false,
+    joinedFor: null,
+    awaitsRegistration: false,
     begun: null,
     migrationTried: null,
     receiveTried: null,
@@ -442,6 +469,11 @@ export function isToBegin({ begun }: VmFacts, placement: PlacementName): boolean
 export function isUnmanaged({ orders }: VmHostState, { vm, record, instance }: VmFacts): boolean {
   const isWanted = record !== null && (record.released === null || record.wanted === "running");
   return !isWanted && instance?.placement === null && orders[vm] === undefined;
+}
+
+/** Whether the storage gate must stay closed until the next reset. */
+export function needsReset({ storage, instance, hasLeftovers }: VmFacts): boolean {
+  return storage === "dirty" || (instance === null && hasLeftovers);
 }
 
 export function isGateClosed(facts: VmFacts, nowUs: number): boolean {

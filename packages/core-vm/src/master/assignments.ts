@@ -153,7 +153,8 @@ function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): Vm
   const waitUs = Math.max(0, entry.notBeforeUs - context.nowUs);
   const stays = entry.staysBehind ? { stays: true } : {};
   const marked = state.name !== "migrating" && isMarkedEverywhere(context, vm) ? { marked: true } : {};
-  return { kind: "run", vm, placement, record, waitUs, ...stays, ...marked };
+  const fence = entry.fence === undefined ? {} : { fence: entry.fence };
+  return { kind: "run", vm, placement, record, waitUs, ...fence, ...stays, ...marked };
 }
 
 /** Whether the source may send the VM: the target is ready for it, or the migration began under an earlier master. */

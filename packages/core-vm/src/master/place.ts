@@ -17,6 +17,7 @@ import {
   reportOf,
   settledAtUs,
 } from "./queries.ts";
+import { fenceFor, waitsToFence } from "./storage-fence.ts";
 import { waitFor, waitForHolders, waitForDiskHost, waitForReturn } from "./wait-reasons.ts";
 import { reliesOnWatchdog, nameOf } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
@@ -89,6 +90,7 @@ function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRe
     return false;
   }
   if (entry.state.owner !== null && waitForHost(context, entry.state.owner, newest.record)) return false;
+  if (waitsToFence(context, newest.record)) return false;
   if (waitsForDesired(context, vm)) return false;
   return masterState.replica !== "asked" && !waitsUntil(context, entry.retryAtUs);
 }
@@ -239,6 +241,8 @@ function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): v
   entry.moveBroken = false;
   entry.refusedBy = [];
   entry.givenAtUs = nowUs;
+  const isFencedByStorage = newestRecord(context, entry.vm)?.record.fencedByStorage === true;
+  entry.fence = isFencedByStorage ? fenceFor(context, entry.vm) : undefined;
   // The host measures the wait on its own clock, which may run faster.
   const waitUs = Math.max(0, settledAtUs(context, entry.vm) - nowUs);
   entry.notBeforeUs = nowUs + Math.ceil(waitUs * (1 + 2 * CLOCK_RATE_ERROR));

@@ -6,6 +6,7 @@ import type {
   QuorumMessage,
   Reason,
   ReasonCode,
+  StorageFence,
   UnprotectedMark,
   ViewName,
   VmId,
@@ -86,6 +87,8 @@ export interface VmEntry {
   givenAtUs: number;
   /** The owner must not start the VM before this time, on the master's clock. */
   notBeforeUs: number;
+  /** The hosts that the storage must refuse before the start under `placement`, if the VM is fenced by its storage. */
+  fence?: StorageFence | undefined;
   /** The hosts to avoid for the next start, usually because the VM failed there, newest last. */
   tries: NodeId[];
   failures: number;

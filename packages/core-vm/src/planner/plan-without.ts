@@ -2,7 +2,8 @@ import type { NodeId, Reason, VmId } from "@quorate/contracts";
 import { placeAll } from "../master/place.ts";
 import { relocateAfterUs } from "../master/relocate-after.ts";
 import type { VmQuorumStatus, RelocatorState, RelocatorContext } from "../master/state.ts";
-import { newestRecord, forecastContext } from "../master/queries.ts";
+import { managedVms, newestRecord, forecastContext } from "../master/queries.ts";
+import { usesFencingStorage } from "../placement.ts";
 import { sortedKeys, sortedValues } from "@quorate/core-step";
 
 /**
@@ -44,7 +45,9 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
     ].map((fence) => ({ ...fence, gone: true })),
   };
   const context = forecastContext({ ...state, masterState, quorumStatus: supposed }, nowUs);
+  const fenceWaitsMs = longestFenceWaitsMs(context);
   placeAll(context, true);
+  let orderedWithinMs = fencedWithinMs;
   const placed: PlanWithout["placed"] = [];
   for (const entry of sortedValues(context.masterState.table)) {
     const { vm } = entry;
@@ -52,14 +55,17 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
     const from = masterState.table[vm]?.state.owner ?? null;
     if (to === null || to === from) continue;
     const record = newestRecord(context, vm)?.record;
-    const relocateAfterMs =
-      from === null || record === undefined ? 0 : relocateAfterUs(config, record) / 1000;
+    const ownMs = from === null || record === undefined ? 0 : relocateAfterUs(config, record) / 1000;
+    const relocateAfterMs = Math.max(
+      ownMs,
+      ...(entry.fence?.nodes ?? []).map((node) => fenceWaitsMs.get(node) ?? 0),
+    );
+    // The storage is fenced only after the wait, and its writes must settle then.
+    if (entry.fence !== undefined)
+      orderedWithinMs = Math.max(orderedWithinMs, Math.ceil(relocateAfterMs + settleMs));
+    orderedWithinMs = Math.max(orderedWithinMs, relocateAfterMs);
     placed.push({ vm, from, to, ...(relocateAfterMs === 0 ? {} : { relocateAfterMs }) });
   }
-  const orderedWithinMs = Math.max(
-    fencedWithinMs,
-    ...placed.map(({ relocateAfterMs = 0 }) => relocateAfterMs),
-  );
   const left = sortedKeys(context.state.blocked).flatMap((vm) => {
     const reason = context.state.blocked[vm];
     return reason === undefined ? [] : [{ vm, reason: withDeviceWait(context, reason) }];
@@ -68,6 +74,18 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
     (state.reports[node]?.storageGone ?? []).map((storage) => ({ node, storage })),
   );
   return { placed, left, unreachable, orderedWithinMs };
+}
+
+/** A storage refuses a host only after the longest `relocate_after` of its VMs that are fenced by their storage. */
+function longestFenceWaitsMs(context: RelocatorContext): Map<NodeId, number> {
+  const waitsMs = new Map<NodeId, number>();
+  for (const { entry, newest } of managedVms(context)) {
+    const { owner } = entry.state;
+    if (owner === null || newest.record.wanted !== "running" || !usesFencingStorage(newest.record)) continue;
+    const waitMs = relocateAfterUs(context.state.config, newest.record) / 1000;
+    waitsMs.set(owner, Math.max(waitMs, waitsMs.get(owner) ?? 0));
+  }
+  return waitsMs;
 }
 
 /** A host is switched off only after the longest `relocate_after` of its VMs. */

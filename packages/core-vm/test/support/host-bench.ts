@@ -142,6 +142,8 @@ export class HostBench {
         return { kind: "gates-seen", open: this.open };
       case "renew-gates":
         return { kind: "renewed", leaseEndUs: step.leaseEndUs };
+      case "join-storage":
+        return { kind: "joined", blocked: [], failures: [] };
       case "adopt-watchdog":
         return this.armedUs === null ? { kind: "done" } : { kind: "armed", timeoutUs: this.armedUs };
       case "arm-watchdog":

@@ -39,6 +39,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     obstacles: byName(known?.obstacles),
     elsewhere: byName(known?.elsewhere),
   }));
+  const unprotectedWriters = unprotectedOnSan(newest);
   const lines = [...newest.keys()].sort().flatMap((vm): VmLine[] => {
     const stored = newest.get(vm);
     if (stored === undefined || stored.record.wanted === "undefined") return [];
@@ -56,6 +57,9 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     const migration = state === "migrating" ? instance?.migration?.progress : undefined;
     const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
     const offers = offersOf(vm, node ?? stored.node);
+    const neighbour =
+      record.fencedByStorage === true && node !== null ? unprotectedWriters.get(node) : undefined;
+    const isHeldBack = neighbour !== undefined && record.unprotected === undefined;
     const isChecked = master?.noOtherHost !== undefined && entry !== undefined && record.storage !== "local";
     return [
       {
@@ -69,14 +73,14 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         vcpus: size.vcpus,
         storage: record.storage,
         snapshot: record.snapshot ?? null,
-        obstacles: obstaclesOf(obstacles, record),
+        obstacles: [...obstaclesOf(obstacles, record), ...(isHeldBack ? [neighbourText(neighbour)] : [])],
         elsewhere: [...new Set(notes)],
         ...(offers === undefined ? {} : { offers }),
         ...(isChecked ? { noOtherHost: noOtherHost.get(vm) ?? null } : {}),
-        hasDevice: own.powerDevices?.includes(node ?? stored.node) === true,
+        hasDevice: !isHeldBack && own.powerDevices?.includes(node ?? stored.node) === true,
         // A watchdog that no longer guards the instance guarantees nothing.
         watchdogS:
-          record.watchdogUs === undefined || instance?.unguarded === true
+          record.watchdogUs === undefined || instance?.unguarded === true || isHeldBack
             ? null
             : record.watchdogUs / 1_000_000,
         unprotected: record.unprotected !== undefined,
@@ -111,6 +115,20 @@ export function unprotectedOf({ reports }: KnownVms): { vm: string; node: NodeId
   for (const [vm, { node, record }] of newestOf(reports))
     if (record.unprotected !== undefined) nodes.set(vm, node);
   return [...nodes].map(([vm, node]) => ({ vm, node })).sort((left, right) => (left.vm < right.vm ? -1 : 1));
+}
+
+/** Returns an unprotected VM on a SAN for each host that has one. Such a host is not cut off from the SAN for another VM. */
+function unprotectedOnSan(newest: ReturnType<typeof newestOf>): ReadonlyMap<NodeId, string> {
+  const unprotected = [...newest.values()].filter(
+    ({ record }) =>
+      record.unprotected !== undefined &&
+      (record.fencedByStorage === true || record.started?.fencedByStorage === true),
+  );
+  return new Map(unprotected.map(({ node, record }) => [node, record.vm]));
+}
+
+function neighbourText(vm: string): string {
+  return `its storage could refuse its host only by stopping ${vm} too, which is unprotected (to end that: quorate vm protect ${quotedForShell(vm)})`;
 }
 
 /** Builds an index, because a linear search would be too slow with thousands of VMs. */

@@ -12,6 +12,7 @@ import type { Journal, IncidentView } from "./journal.ts";
 /** Codes that are always the effect of something else, such as a placement, a start or opening gates. */
 const CONSEQUENCES: readonly ReasonCode[] = [
   "VM_PLACED",
+  "VM_STORAGE_FENCED",
   "VM_STARTED",
   "VM_REACHABLE",
   "VM_RECOGNISED",

@@ -5,6 +5,7 @@ import { vmGenerators } from "./vms.ts";
 import { mixed } from "./mixed.ts";
 import { narrow } from "./narrow/index.ts";
 import { relocateAfter } from "./relocate-after.ts";
+import { storageGenerators } from "./storage.ts";
 import { twoHosts } from "./two-hosts.ts";
 import { witness } from "./witness.ts";
 
@@ -17,6 +18,7 @@ export const GENERATORS: readonly Generator[] = [
   ...witness,
   ...twoHosts,
   ...relocateAfter,
+  ...storageGenerators,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

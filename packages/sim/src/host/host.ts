@@ -71,6 +71,8 @@ export abstract class Host {
    * connections.
    */
   storageGone: "silent" | "refuses" | null = null;
+  /** The host's reservation commands reach the SAN no earlier than this. */
+  arraySlowUntilUs = 0;
   up = false;
   boot = 0;
   /** Whether the announcer is listening for other hosts' claims to the cluster address. */
@@ -278,12 +280,23 @@ export abstract class Host {
     // reset.
     if (this.storageGone === "silent") return;
     const random = this.random("storage way");
+    const mount = kernel.mounts.get(vm);
+    if (mount !== undefined && kernel.isOpen(vm, "storage")) world.storage.connect(mount, `node ${this.id}`);
+    const isSan = world.storage.kindOf(vm) === "san";
+    const writer = kernel.instances.get(vm);
     for (const execution of kernel.flush(vm)) {
+      if (isSan && !world.storage.reservations.has(this.id)) return kernel.failWrite(vm);
       const slowUs = random.chance(0.1) ? random.between(0, HELD_BACK_US) : 0;
       const atUs = world.nowUs + random.between(STORAGE_MIN_US, STORAGE_MAX_US) + slowUs;
-      world.at(atUs, () => world.storage.arrive(execution, `node ${this.id}`));
+      world.at(atUs, () => {
+        // A process exits only after its requests to a block device are done.
+        if (!isSan || kernel.instances.get(vm) === writer) world.storage.arrive(execution, `node ${this.id}`);
+      });
     }
   }
+
+  /** Tells the actuator that the hypervisor's instances have changed. */
+  protected abstract vmsChanged(): void;
 
   private newClock(minUs: number, maxUs: number): HostClock {
     const random = this.random("clock");
@@ -306,6 +319,8 @@ export abstract class Host {
     const kernel: VmKernel = new VmKernel({
       localUs: () => this.localUs(),
       tickUs: () => random.between(0, 10_000),
+      kindOf: (vm) => this.world.storage.kindOf(vm),
+      changed: () => this.vmsChanged(),
       opened: (vm) => {
         this.world.vmChecker?.noteOpened(this, vm);
         // Writes that are queued in a socket leave with the next retransmission.

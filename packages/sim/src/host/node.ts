@@ -75,6 +75,10 @@ export class Node extends Host {
     (this.witness ?? this.membership).datagram(datagram);
   }
 
+  protected vmsChanged(): void {
+    this.actuator.vmsChanged();
+  }
+
   protected reconnected(process: ProcessName): void {
     if (process === "actuator") this.actuator.repeatReport();
     else if (process === "distributor") this.distributor.repeatAnnouncement();

@@ -7,6 +7,7 @@ import { PROMISES } from "./promises.ts";
 import { REACH } from "./reachability.ts";
 import { CONFIG_STORE_GUARDS } from "./config-store.ts";
 import { STAYING } from "./relocation.ts";
+import { STORAGE_GUARDS } from "./storage.ts";
 import { TWO_HOSTS_GUARDS } from "./two-hosts.ts";
 import { UNPROTECTED } from "./unprotected.ts";
 import { VIEWS } from "./views.ts";
@@ -24,4 +25,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...VM_GUARDS,
   ...STAYING,
   ...UNPROTECTED,
+  ...STORAGE_GUARDS,
 ];

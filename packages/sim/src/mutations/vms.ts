@@ -170,7 +170,7 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: GATES,
-        find: '  if (!samePlacement(facts.confirmed, placement) || facts.storage === "dirty") return closed;',
+        find: "  if (!samePlacement(facts.confirmed, placement) || needsReset(facts)) return closed;",
         replace: '  if (facts.storage === "dirty") return closed;',
       },
       {
@@ -187,8 +187,8 @@ export const VM_GUARDS = guards({
     edits: [
       {
         file: GATES,
-        find: "  if (mayReadStorage(state, facts, order)) return { vm, network: false, storage: true };",
-        replace: "  if (mayReadStorage(state, facts, order)) return { vm, network: true, storage: true };",
+        find: "  if (mayReadStorage(facts, order)) return { vm, network: false, storage: true };",
+        replace: "  if (mayReadStorage(facts, order)) return { vm, network: true, storage: true };",
       },
     ],
     attempts: [seedsOf("machines-mixed", 40)],

@@ -159,6 +159,7 @@ export class VmActor {
       tokenUs: tokenMs * 1000,
       machines: {
         ...machines,
+        ...(this.world.storage.hasSan ? { luns: ["lun"] } : {}),
         storageSettleMs: STORAGE_SETTLE_MS,
         relocateAfterMs: this.world.relocateAfterUs / 1000,
         bootGraceMs: BOOT_GRACE_MS,

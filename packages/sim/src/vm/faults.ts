@@ -6,7 +6,7 @@ import type { World } from "../world/world.ts";
 
 type VmFault = Extract<
   FaultKind,
-  { kind: "vm-end" | "vm-pause" | "vm-protection" | "vm-move" | "storage-gone" | "expect-started" }
+  { kind: `vm-${string}` | "storage-gone" | "array-slow" | "key-lost" | "expect-started" | "expect-spared" }
 >;
 
 /** Applies one VM action. Returns false if the run has no VMs or the action had no target. */
@@ -16,9 +16,14 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     case "vm-end": {
       const host = world.all.find((each) => each.up && each.vmKernel?.instances.has(action.vm));
       if (host === undefined) return false;
-      host.vmKernel?.instances.delete(action.vm);
+      host.vmKernel?.end(action.vm);
       host.actuator.vmsChanged();
       return true;
+    }
+    case "vm-idle": {
+      const instances = world.all.flatMap((host) => host.vmKernel?.instances.get(action.vm) ?? []);
+      for (const instance of instances) instance.isIdle = true;
+      return instances.length > 0;
     }
     case "vm-pause": {
       const { vm } = action;
@@ -57,6 +62,23 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
       });
       return true;
     }
+    case "array-slow": {
+      const host = resolve(action.node);
+      if (host !== null) host.arraySlowUntilUs = Math.min(world.nowUs + action.forUs, world.faultsEndUs);
+      return host !== null;
+    }
+    case "key-lost": {
+      const host = resolve(action.node);
+      if (host !== null) world.storage.reservations.lose(host.id);
+      return host !== null;
+    }
+    case "expect-spared":
+      if (world.storage.reservations.wasPreemptedSince(action.node, world.nowUs - action.withinUs))
+        world.checker.violate(
+          "LIVENESS",
+          `node ${action.node} was preempted while it was still expected back`,
+        );
+      return true;
     case "expect-started": {
       const { vm, times, withinUs } = action;
       const started = world.storage.startsSince(vm, world.nowUs - withinUs);
@@ -67,6 +89,8 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
           "LIVENESS",
           `${vm} should have been started ${times} times by now and be served; it was started ${started} times, and is served on ${served.length} nodes`,
         );
+      else if (action.node !== undefined && served[0]?.id !== action.node)
+        world.checker.violate("LIVENESS", `${vm} should run on node ${action.node} by now`);
       return true;
     }
     default:
@@ -81,6 +105,10 @@ export function healVms(world: World): void {
 function setStorage(host: Node, gone: Node["storageGone"]): void {
   host.storageGone = gone;
   host.actuator.storageChanged();
+  const { vmKernel: kernel } = host;
+  if (gone !== null || kernel === null || !host.up) return;
+  // The kernel's own clients send their queued requests again, even if the guest makes no new ones.
+  for (const vm of kernel.vms) if (host.world.storage.kindOf(vm) !== "nbd") host.flushSockets(kernel, vm);
 }
 
 /** Pauses a running VM with the hypervisor's own tools and resumes it later, as a backup does. */

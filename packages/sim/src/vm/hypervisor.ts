@@ -10,6 +10,7 @@ import type { SharedStorage } from "./storage.ts";
 
 const WRITE_MIN_US = 15_000;
 const WRITE_MAX_US = 45_000;
+const POLL_US = 20_000;
 
 /** The target host of a live migration. */
 type Target = Host & { readonly actuator: { vmsChanged(): void } };
@@ -45,6 +46,7 @@ export class Hypervisor {
         if (instance !== undefined) return failed("EXISTS");
         if (host.storageGone !== null || !kernel.isOpen(vm, "storage")) return failed("STORAGE_GONE");
         const execution = this.world.storage.begin(vm, host.nowUs());
+        this.mount(vm);
         kernel.instances.set(vm, { state: "running", execution, migration: null });
         this.world.vmChecker?.noteActing(host, vm);
         this.world.log(() => `node ${host.id} execution ${execution.id} of ${vm} runs`);
@@ -53,12 +55,17 @@ export class Hypervisor {
       }
       case "receive-copy":
         // The target instance is created only when the source begins to send.
-        return instance === undefined ? { kind: "done" } : failed("EXISTS");
+        if (instance !== undefined) return failed("EXISTS");
+        if (this.isOnNfs(vm) && (host.storageGone !== null || !kernel.isOpen(vm, "storage")))
+          return failed("STORAGE_GONE");
+        this.mount(vm);
+        return { kind: "done" };
       case "pause-copy":
         if (instance?.state !== "running") return failed("NOT_RUNNING");
         instance.state = "paused";
         return { kind: "done" };
       case "resume-copy":
+        if (instance !== undefined) Object.assign(instance, { hasDiskError: false, hasLatePause: false });
         // As with the real driver, resuming a running instance succeeds.
         if (instance?.state === "running") return { kind: "done" };
         if (instance?.state !== "paused" && instance?.state !== "incoming-complete")
@@ -69,13 +76,39 @@ export class Hypervisor {
         return { kind: "done" };
       case "destroy-copy":
       case "shutdown-copy":
-        kernel.instances.delete(vm);
+        kernel.end(vm);
         return { kind: "done" };
       case "migrate-copy":
         return this.migrated(vm, step.to);
       default:
         return failed("NOT_HERE");
     }
+  }
+
+  isOnNfs(vm: string): boolean {
+    return this.world.storage.kindOf(vm) === "nfs";
+  }
+
+  /** Mounts the VM's export. A mount that was not released is still there, and stays the client of its old execution. */
+  private mount(vm: string): void {
+    const { mounts } = this.kernel;
+    if (this.isOnNfs(vm) && !mounts.has(vm)) mounts.set(vm, this.world.storage.currentOf(vm));
+  }
+
+  /** Completes a pause that had timed out, unless the VM was resumed meanwhile. */
+  pauseLate(vm: string): void {
+    const { kernel, host } = this;
+    const instance = kernel.instances.get(vm);
+    if (instance === undefined || instance.hasLatePause === true) return;
+    instance.hasLatePause = true;
+    const poll = (): void => {
+      if (kernel.instances.get(vm) !== instance || instance.hasLatePause !== true) return;
+      if (kernel.cannotDrain(vm)) return host.inThisBoot(POLL_US, poll);
+      instance.hasLatePause = false;
+      if (instance.state === "running") instance.state = "paused";
+      this.world.hosts.get(host.id)?.actuator.vmsChanged();
+    };
+    poll();
   }
 
   /** Returns the target host of a live migration, or null if it is off or unreachable. */
@@ -92,6 +125,7 @@ export class Hypervisor {
     const kernel = other?.vmKernel;
     if (source?.state !== "running" || other === null || kernel === undefined || kernel === null) return;
     if (other.storageGone !== null || !kernel.isOpen(vm, "storage") || kernel.instances.has(vm)) return;
+    if (this.isOnNfs(vm) && !kernel.mounts.has(vm)) return;
     kernel.instances.set(vm, { state: "incoming", execution: null, migration: null });
     source.migration = { to, cancelled: false };
     other.actuator.vmsChanged();
@@ -103,6 +137,7 @@ export class Hypervisor {
    */
   migrationHangs(vm: string): boolean {
     const migration = this.kernel.instances.get(vm)?.migration ?? null;
+    if (this.world.storage.kindOf(vm) !== "nbd") return migration !== null && this.kernel.cannotDrain(vm);
     return migration !== null && migration.lostStorage !== true && this.host.storageGone === "silent";
   }
 
@@ -152,7 +187,7 @@ export function startGuestWrites(host: Host, kernel: VmKernel, vm: string): void
       instance?.state !== "running"
     )
       return;
-    if (instance.execution !== null) kernel.queue(vm, instance.execution);
+    if (instance.execution !== null && instance.isIdle !== true) kernel.queue(vm, instance.execution);
     host.flushSockets(kernel, vm);
     host.world.after(random.between(WRITE_MIN_US, WRITE_MAX_US), write);
   };
@@ -160,5 +195,9 @@ export function startGuestWrites(host: Host, kernel: VmKernel, vm: string): void
 }
 
 export function failed(code: string): VmOutcome {
-  return { kind: "failed", error: { code: receivedCode(code), message: code, hint: "It is tried again." } };
+  return { kind: "failed", error: failure(code) };
+}
+
+export function failure(code: string) {
+  return { code: receivedCode(code), message: code, hint: "It is tried again." };
 }

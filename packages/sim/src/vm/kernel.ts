@@ -1,11 +1,17 @@
 import type { NodeId } from "@quorate/contracts";
 import type { GateOpening, SeenInstance } from "@quorate/core-vm";
+import type { StorageKind } from "../schedule.ts";
 import type { Execution } from "./storage.ts";
 
 export type GuestInstance = {
   state: SeenInstance["state"];
   execution: Execution | null;
   migration: { to: NodeId; cancelled: boolean; lostStorage?: true } | null;
+  /** QEMU paused the guest because a write failed. */
+  hasDiskError?: boolean;
+  isIdle?: boolean;
+  /** A pause has timed out, and takes effect once the guest's writes are done. */
+  hasLatePause?: boolean;
 };
 
 export type VmKernelDeps = {
@@ -15,6 +21,9 @@ export type VmKernelDeps = {
   tickUs(): number;
   /** Called when a gate is opened or renewed. */
   opened(vm: string): void;
+  kindOf(vm: string): StorageKind;
+  /** Called when an instance changes its state by itself. */
+  changed(): void;
 };
 
 const SOCKET_LIMIT = 8;
@@ -30,6 +39,10 @@ export class VmKernel {
   readonly pausedByUs = new Set<string>();
   /** The number of hypervisor commands in flight. A restarted actuator waits for them before it lists the instances. */
   pending = 0;
+  /** The VMs' NFS mounts, each with the execution that it was made for. They outlive the instances. */
+  readonly mounts = new Map<string, Execution>();
+  /** The lock that the SAN driver's child processes hold. */
+  isJoining = false;
   private readonly gates = new Map<string, { network: boolean; storage: boolean; untilUs: number }>();
   private readonly permits = new Map<number, number>();
   /** Writes queued in sockets. They leave when the gate is open, even if the instance that wrote them is gone. */
@@ -82,9 +95,33 @@ export class VmKernel {
     this.sockets.set(vm, waiting);
   }
 
-  /** Removes and returns the queued writes if the storage gate is open. */
+  hasQueued(vm: string): boolean {
+    return this.sockets.has(vm);
+  }
+
+  /** Whether QEMU cannot drain the guest's requests, because the kernel retries them without an end. */
+  cannotDrain(vm: string): boolean {
+    return this.deps.kindOf(vm) !== "nbd" && this.instances.has(vm) && this.hasQueued(vm);
+  }
+
+  /** Ends the VM's process. It has no request in flight on a block device by then. */
+  end(vm: string): void {
+    this.instances.delete(vm);
+    if (this.deps.kindOf(vm) === "san") this.sockets.delete(vm);
+  }
+
+  /** Pauses the guest as QEMU does with `error_policy='stop'`. */
+  failWrite(vm: string): void {
+    const instance = this.instances.get(vm);
+    if (instance?.state !== "running") return;
+    instance.state = "paused";
+    instance.hasDiskError = true;
+    this.deps.changed();
+  }
+
+  /** Removes and returns the queued writes if the storage gate is open, or does not hold them. */
   flush(vm: string): Execution[] {
-    if (!this.isOpen(vm, "storage")) return [];
+    if (!this.isOpen(vm, "storage") && this.deps.kindOf(vm) !== "san") return [];
     const waiting = this.sockets.get(vm) ?? [];
     this.sockets.delete(vm);
     return waiting;
@@ -95,8 +132,11 @@ export class VmKernel {
   }
 
   /** Resets all storage connections of the VM. It fails while the gate is open, because the VM would reconnect. */
-  resetStorage(vm: string): boolean {
+  resetStorage(vm: string, ended: boolean): boolean {
     if (this.isOpen(vm, "storage")) return false;
+    // The kernel's own clients send their requests again on a new connection, for as long as the mount or device exists.
+    if (this.deps.kindOf(vm) !== "nbd" && !ended) return true;
+    this.mounts.delete(vm);
     this.sockets.delete(vm);
     const migration = this.instances.get(vm)?.migration ?? null;
     if (migration !== null) migration.lostStorage = true;

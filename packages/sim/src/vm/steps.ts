@@ -3,6 +3,7 @@ import type { VmOutcome, VmStep } from "@quorate/core-vm";
 import type { LoopProcess } from "../processes/loop-process.ts";
 import { failed, type Hypervisor } from "./hypervisor.ts";
 import type { VmKernel } from "./kernel.ts";
+import { fence, join } from "./san-steps.ts";
 
 const DONE: VmOutcome = { kind: "done" };
 const LIBVIRT_MIN_US = 20_000;
@@ -11,6 +12,10 @@ const START_MIN_US = 60_000;
 const START_MAX_US = 200_000;
 const MIGRATE_MIN_US = 150_000;
 const MIGRATE_MAX_US = 900_000;
+const MOUNT_MIN_US = 100_000;
+const MOUNT_MAX_US = 400_000;
+/** A pause or resume that waits for the guest's requests is given up after this long. */
+const LIBVIRT_TIMEOUT_US = 4_000_000;
 const POLL_US = 20_000;
 
 type Answer = (outcome: VmOutcome) => void;
@@ -40,10 +45,11 @@ export function executeVmStep(
         return DONE;
       });
     case "reset-storage":
-      return command(() => (kernel.resetStorage(step.vm) ? DONE : failed("GATE_OPEN")));
+      return command(() => (kernel.resetStorage(step.vm, step.ended) ? DONE : failed("GATE_OPEN")));
     case "join-storage":
+      return join(actuator, kernel, step, answer);
     case "fence-storage":
-      return command(() => failed("TOOL_FAILED"));
+      return fence(actuator, step, answer);
     case "save-records":
       return actuator.performIfAlive(incarnation, step.kind, () => {
         host.world.after(host.writeCostUs(), () => {
@@ -61,7 +67,7 @@ export function executeVmStep(
     case "destroy-copy":
     case "shutdown-copy":
     case "migrate-copy": {
-      const [minUs, maxUs] = durationRangeUs(step);
+      const [minUs, maxUs] = durationRangeUs(step, hypervisor);
       const { boot } = host;
       const finish: Answer = (outcome) => {
         if (host.boot === boot) kernel.pending -= 1;
@@ -82,8 +88,12 @@ export function executeVmStep(
         const end = (): void => {
           if (!host.up || host.boot !== boot) return;
           if (step.kind === "migrate-copy" && hypervisor.migrationHangs(step.vm))
-            host.world.after(POLL_US, end);
-          else finish(hypervisor.execute(step));
+            return host.world.after(POLL_US, end);
+          const drains = step.kind === "pause-copy" || step.kind === "resume-copy";
+          if (!drains || !kernel.cannotDrain(step.vm)) return finish(hypervisor.execute(step));
+          if (host.nowUs() < fromUs + LIBVIRT_TIMEOUT_US) return host.world.after(POLL_US, end);
+          if (step.kind === "pause-copy") hypervisor.pauseLate(step.vm);
+          finish(failed("TIMEOUT"));
         };
         host.world.at(fromUs + random.between(minUs, maxUs), end);
       });
@@ -109,7 +119,8 @@ export function executeVmStep(
   }
 }
 
-function durationRangeUs(step: VmStep): [number, number] {
+function durationRangeUs(step: VmStep, hypervisor: Hypervisor): [number, number] {
+  if (step.kind === "receive-copy" && hypervisor.isOnNfs(step.vm)) return [MOUNT_MIN_US, MOUNT_MAX_US];
   if (step.kind === "start-copy") return [START_MIN_US, START_MAX_US];
   if (step.kind === "migrate-copy") return [MIGRATE_MIN_US, MIGRATE_MAX_US];
   return [LIBVIRT_MIN_US, LIBVIRT_MAX_US];
@@ -121,9 +132,11 @@ function inspect(actuator: LoopProcess, kernel: VmKernel, isFirst: boolean, answ
   const poll = () => {
     if (actuator.incarnation !== incarnation) return;
     if (isFirst && kernel.pending > 0) return host.world.after(POLL_US, poll);
-    const instances = [...kernel.instances].map(([vm, { state }]) => ({
+    const instances = [...kernel.instances].map(([vm, { state, hasDiskError }]) => ({
       ...{ vm, state },
-      ...(state === "paused" && !kernel.pausedByUs.has(vm) ? { held: true as const } : {}),
+      ...(state === "paused" && !kernel.pausedByUs.has(vm) && hasDiskError !== true
+        ? { held: true as const }
+        : {}),
     }));
     actuator.sendCommand(
       incarnation,

@@ -1,4 +1,6 @@
 import type { Violate } from "../options.ts";
+import type { StorageKind } from "../schedule.ts";
+import { Reservations } from "./reservations.ts";
 
 /**
  * Identifies the execution of a VM that made a write. A start begins a new execution, and a live migration continues
@@ -11,13 +13,38 @@ export type Execution = { vm: string; id: number };
  * from a superseded execution would therefore corrupt the disk, and is reported as a violation of INV-3.
  */
 export class SharedStorage {
+  readonly reservations = new Reservations();
+  private readonly kinds: ReadonlyMap<string, StorageKind>;
   private readonly current = new Map<string, number>();
   private readonly starts = new Map<string, number[]>();
   private nextId = 1;
   private readonly violate: Violate;
 
-  constructor(violate: Violate) {
+  constructor(kinds: ReadonlyMap<string, StorageKind>, violate: Violate) {
+    this.kinds = kinds;
     this.violate = violate;
+  }
+
+  kindOf(vm: string): StorageKind {
+    return this.kinds.get(vm) ?? "nbd";
+  }
+
+  get hasSan(): boolean {
+    return [...this.kinds.values()].includes("san");
+  }
+
+  /** The execution that the VM's disk belongs to. */
+  currentOf(vm: string): Execution {
+    return { vm, id: this.current.get(vm) ?? 0 };
+  }
+
+  /** A start takes over the VM's NFS client names. An older client that reaches the server takes them back. */
+  connect({ vm, id }: Execution, from: string): void {
+    if (this.current.get(vm) !== id)
+      this.violate(
+        "INV-3",
+        `the NFS client of execution ${id} of ${vm}, on ${from}, takes its successor's locks`,
+      );
   }
 
   /** Begins a new execution. It reads the disk, so no write of an older execution may arrive from now on. */

@@ -137,6 +137,10 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "vm-protection":
     case "vm-move":
     case "storage-gone":
+    case "vm-idle":
+    case "array-slow":
+    case "key-lost":
+    case "expect-spared":
     case "expect-started":
       return applyVmFault(world, action, (ref) => resolve(world, ref));
     case "set-prio":

@@ -61,7 +61,13 @@ export class World extends Timeline {
     this.vmNames = vmNames(schedule.machines ?? 0);
     this.relocateAfterUs = schedule.relocateAfterUs ?? 0;
     this.vmChecker = this.vmNames.length > 0 ? new VmChecker(this) : null;
-    this.storage = new SharedStorage((invariant, message) => this.checker.violate(invariant, message));
+    const { storageKinds = ["nbd"] } = schedule;
+    const kinds = this.vmNames.map(
+      (vm, index) => [vm, storageKinds[index % storageKinds.length] ?? "nbd"] as const,
+    );
+    this.storage = new SharedStorage(new Map(kinds), (invariant, message) =>
+      this.checker.violate(invariant, message),
+    );
     const { hosts } = this;
     this.network = new Network(this, {
       hosts,
@@ -80,7 +86,9 @@ export class World extends Timeline {
     const firstText = formatConfig(1, cluster, cluster.nodes);
     for (const [index, { id }] of cluster.nodes.entries()) {
       const host = this.addHost(id, firstText);
-      host.disk.vmInventory = { records: firstRecords(this.vmNames, index, cluster.nodes.length) };
+      host.disk.vmInventory = {
+        records: firstRecords(this.vmNames, index, cluster.nodes.length, this.storage),
+      };
       host.powerOn();
     }
     if (cluster.witness !== undefined) this.addHost(cluster.witness, firstText).powerOn();

@@ -136,6 +136,7 @@ function completeMove(context: RelocatorContext, entry: MigratingEntry): void {
   context.recordReason("VM_MOVED", message, { vm, from: owner, to: migration.to });
   changeState(context, entry, { name: "placed", owner: migration.to });
   entry.placement = migration.target;
+  entry.fence = undefined;
   entry.givenAtUs = context.nowUs;
   entry.notBeforeUs = context.nowUs;
   entry.retryAtUs = context.nowUs;

@@ -1,0 +1,83 @@
+/**
+ * The master's part for VMs that are fenced by their storage (ADR 56): which hosts the storage must refuse before a start,
+ * and when they may be refused. That cuts a host off for all of its VMs on that storage.
+ */
+import type { NodeId, StorageFence, VmId, VmRecord } from "@quorate/contracts";
+import { usesFencingStorage } from "../placement.ts";
+import { holdsNone, isFenced, isRemoved, newestRecord } from "./queries.ts";
+import { isHostAwaited } from "./relocate-after.ts";
+import { block, type RelocatorContext } from "./state.ts";
+import { isAwaited } from "./wait-reasons.ts";
+
+/** Returns the fence for a start of the VM at this moment. */
+export function fenceFor(context: RelocatorContext, vm: VmId): StorageFence {
+  const nodes = context.nodes.filter((node) => mayWriteTo(context, node, vm));
+  const spared = context.nodes.filter((node) => !nodes.includes(node));
+  const newest = newestRecord(context, vm);
+  if (
+    newest?.record.released === null &&
+    isRemoved(context, newest.node) &&
+    !context.nodes.includes(newest.node)
+  )
+    nodes.push(newest.node);
+  return { nodes, spared, view: context.quorumStatus.view };
+}
+
+/** Whether a fenced host may have an instance of the VM, or of a VM whose disks may have been given to this one. */
+function mayWriteTo(context: RelocatorContext, node: NodeId, vm: VmId): boolean {
+  if (!isFenced(context, node)) return false;
+  return !holdsNone(context, node, vm) || lostHosts(context).withOutdated.has(node);
+}
+
+/** Whether the start must wait, because a host that it would cut off from the storage is still expected back. */
+export function waitsToFence(context: RelocatorContext, record: VmRecord): boolean {
+  if (record.fencedByStorage !== true) return false;
+  const { vm } = record;
+  const { awaited, unprotected } = lostHosts(context);
+  for (const node of fenceFor(context, vm).nodes) {
+    const kept = unprotected.get(node);
+    if (kept !== undefined) {
+      const message = `${vm} waits: its storage must first refuse node ${node}, and that would stop ${kept}, which is unprotected there. If that host is off, confirm it: quorate node confirm-off ${node}`;
+      block(context, vm, "VM_NEEDS_HUMAN", message, node);
+      return true;
+    }
+    const other = isHostAwaited(context, node, record) ? vm : awaited.get(node);
+    if (other === undefined) continue;
+    const whose = other === vm ? "its relocate_after has ended" : `${other} no longer waits for that host`;
+    const message = `${vm} waits: its storage must first refuse node ${node}, which may still return. That is done when ${whose}.`;
+    block(context, vm, "VM_WAITS_FOR_HOST", message, node);
+    return true;
+  }
+  return false;
+}
+
+/** What the fenced hosts have of the VMs that are fenced by their storage. The maps name one such VM for each host. */
+interface LostHosts {
+  awaited: Map<NodeId, VmId>;
+  unprotected: Map<NodeId, VmId>;
+  /** The hosts with an instance that was forgotten or redefined, so that no record claims its disks any longer. */
+  withOutdated: Set<NodeId>;
+}
+
+/** Caches `lostHosts` for one call of the core, because every waiting VM needs it, and it takes a pass over all VMs. */
+const lostByContext = new WeakMap<RelocatorContext, LostHosts>();
+
+function lostHosts(context: RelocatorContext): LostHosts {
+  const cached = lostByContext.get(context);
+  if (cached !== undefined) return cached;
+  const { known, masterState } = context;
+  const lost: LostHosts = { awaited: new Map(), unprotected: new Map(), withOutdated: new Set() };
+  for (const [vm, { node: holder, record }] of known.newest) {
+    if (!usesFencingStorage(record)) continue;
+    const marked = known.marks.get(vm)?.node;
+    if (marked !== undefined && masterState.proofs[marked] === undefined) lost.unprotected.set(marked, vm);
+    if (record.released !== null) continue;
+    const node = masterState.table[vm]?.state.owner ?? holder;
+    if (isHostAwaited(context, node, record) || isAwaited(context, { node, record }))
+      lost.awaited.set(node, vm);
+    const isRedefined = (record.started?.definition ?? record.definition) !== record.definition;
+    if (record.wanted === "undefined" || isRedefined) lost.withOutdated.add(holder);
+  }
+  lostByContext.set(context, lost);
+  return lost;
+}
