@@ -7,6 +7,8 @@ config=/sys/kernel/config/target
 
 # One multipathd would merge the paths of all hosts, so the tests make the maps themselves.
 systemctl stop multipathd.socket multipathd.service
+# udev would probe a disk after each write, which takes longer under emulation than the tests themselves.
+echo 'SUBSYSTEM=="block", OPTIONS:="nowatch"' > /etc/udev/rules.d/99-nowatch.rules
 modprobe -a target_core_mod target_core_iblock iscsi_target_mod iscsi_tcp dm-delay dm-multipath dm-round-robin loop
 mkdir -p /var/target/pr "$config/iscsi"
 

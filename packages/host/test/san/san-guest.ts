@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { until } from "@quorate/testing";
-import { hasRequestsInFlight, readBlockDevice } from "../../src/storage/san/block-devices.ts";
+import { readBlockDevice } from "../../src/storage/san/block-devices.ts";
 import { watchKernelPortals } from "../../src/storage/san/kernel-portals.ts";
 import { keyOf } from "../../src/storage/san/reservation-keys.ts";
 import { CLUSTER, codeOf, Host, shell, write } from "./hosts.ts";
@@ -41,8 +41,8 @@ async function landsLate(stop: () => Promise<unknown>) {
   setDelay(DELAY_MS);
   const options = ["if=/dev/urandom", `of=${c.path(0)}`, "bs=4K", "count=1", "seek=200", "oflag=direct"];
   const [before, writer] = [block(), once(spawn("dd", options, { stdio: "ignore" }), "exit")];
-  const store = readBlockDevice("/dev/mapper/lun0");
-  await until("the write to reach the array", () => store !== null && hasRequestsInFlight(store));
+  // The device's status counts the reads and the writes that it holds.
+  await until("the write to reach the array", () => / delay 0 [1-9]/.test(shell("dmsetup status lun0")));
   const wasHeld = block() === before;
   await stop();
   const afterStop = block();
