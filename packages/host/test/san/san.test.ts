@@ -136,15 +136,9 @@ describe("a definition", () => {
 describe("a fence", () => {
   const key = (node: number, term: number, number: number) => keyOf("a", node, { term, number });
 
-  it("takes the keys of every node that is neither spared nor readmitted", () => {
-    const old = [key(2, 4, 9), key(2, 5, 7), key(7, 1, 1)];
-    const kept = [
-      key(1, 5, 7),
-      key(3, 5, 2),
-      key(3, 5, 8),
-      key(4, 6, 1),
-      keyOf("b", 2, { term: 5, number: 7 }),
-    ];
+  it("takes every key that is neither of a spared node nor of a later view", () => {
+    const old = [key(2, 4, 9), key(2, 5, 7), key(7, 1, 1), key(3, 5, 2)];
+    const kept = [key(1, 5, 7), key(3, 5, 8), key(4, 6, 1), keyOf("b", 2, { term: 5, number: 7 })];
     expect(keysToPreempt([...old, ...old, ...kept], "a", [1], { term: 5, number: 7 })).toEqual(old);
   });
 

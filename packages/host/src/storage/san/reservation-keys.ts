@@ -22,8 +22,8 @@ export function foreignKeys(keys: readonly string[], cluster: string): string[] 
 }
 
 /**
- * The cluster's keys, except those of the spared nodes. A node that has registered after `view` has ended the instances
- * that it lost, and is spared too.
+ * The cluster's keys, except those of the spared nodes and those from after `view`, whose host has ended the instances that
+ * it lost. Such a key does not protect its node's others, because it may be left from an earlier cluster of this name.
  */
 export function keysToPreempt(
   keys: readonly string[],
@@ -31,12 +31,10 @@ export function keysToPreempt(
   spared: readonly NodeId[],
   view: ViewName,
 ): string[] {
-  const ours = [...new Set(keys)].filter((key) => isOfCluster(key, cluster));
-  const kept = new Set([
-    ...spared.map((node) => nodePrefix(cluster, node)),
-    ...ours.filter((key) => isAfter(key, view)).map((key) => key.slice(0, 10)),
-  ]);
-  return ours.filter((key) => !kept.has(key.slice(0, 10)));
+  const isSpared = (key: string) => spared.some((node) => key.startsWith(nodePrefix(cluster, node)));
+  return [...new Set(keys)].filter(
+    (key) => isOfCluster(key, cluster) && !isSpared(key) && !isAfter(key, view),
+  );
 }
 
 /** Another node whose keys could not be told from this node's. */
