@@ -28,6 +28,8 @@ import { MigrationTracker } from "./migration-tracker.ts";
 import { createRealResources } from "./real-resources.ts";
 import { resolveDefinition } from "../definition/resolve-definition.ts";
 import { restoreDisks, withMarksOf } from "../storage/kinds.ts";
+import { mayHaveMarks } from "../storage/marks.ts";
+import { withMigratedDisks } from "../storage/migrated-disks.ts";
 import { StateQuery } from "./state-query.ts";
 import { runTool } from "../tools/run-tool.ts";
 import {
@@ -285,17 +287,21 @@ class RealHypervisor implements Hypervisor {
   }
 
   /**
-   * Returns the gated XML for the target if the VM was started outside Quorate, or null if it can migrate unchanged.
+   * Returns the gated XML for the target if the VM was started outside Quorate or has new images, or null if it can
+   * migrate unchanged.
    */
   async #gatedXml(
     name: string,
     { copiesBootFiles, definition = "" }: MigrationTarget,
   ): Promise<string | null> {
     const [live] = await this.live([name]);
-    if (live === undefined || !isStartedOutside(parseDomain(live.xml, name))) return null;
+    if (live === undefined) return null;
+    const isOutside = isStartedOutside(parseDomain(live.xml, name));
+    if (!isOutside && !mayHaveMarks(live.xml)) return null;
     // The migratable XML omits the process's user if libvirt chose it.
     const command = (domain: string) => ["dumpxml", domain, "--migratable", "--security-info"];
     const xml = (await this.#runOnActive(name, command)) ?? "";
+    if (!isOutside) return withMigratedDisks(xml);
     const uuid = uuidOf(xml) ?? "";
     // The NICs and storage must match the stored definition, from which the target's gates are loaded.
     const resolved = await resolveDefinition(xml, name, this.resources);

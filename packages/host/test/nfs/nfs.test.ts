@@ -5,8 +5,10 @@ import { parseDomain } from "../../src/definition/parse-domain.ts";
 import { prepareDefinition } from "../../src/definition/prepare-definition.ts";
 import { readDefinition } from "../../src/definition/read-definition.ts";
 import { followDisks } from "../../src/definition/running-disks.ts";
+import { vmNumber } from "../../src/definition/vm-number.ts";
 import { restoreDisks } from "../../src/storage/kinds.ts";
 import { setMarks } from "../../src/storage/marks.ts";
+import { withMigratedDisks } from "../../src/storage/migrated-disks.ts";
 import { classify } from "../../src/storage/nfs/classify.ts";
 import { chooseClient } from "../../src/storage/nfs/client-names.ts";
 import { bypassedMount, parseProcesses, unboundPaths } from "../../src/storage/nfs/confinement.ts";
@@ -148,6 +150,13 @@ describe("a definition with disks on NFS", () => {
     expect(started).toMatch(/cache="none"/);
     expect(started).toMatch(/ error_policy="stop"/);
     expect(followDisks(chain, restoreDisks(started), chain)).toBeNull();
+  });
+
+  it("gives the target of a live migration its own mount's path for an overlay that a backup has added", () => {
+    const started = prepareDefinition(chain, { number: vmNumber(readDefinition(chain, "a", []).uuid) });
+    expect(withMigratedDisks(started)).toBeNull();
+    const withOverlay = started.replace(/\/run\/quorate-storage\/\d+(?=\/srv\/vms\/a\.)/, "");
+    expect([withOverlay === started, withMigratedDisks(withOverlay)]).toEqual([false, started]);
   });
 });
 

@@ -7,7 +7,10 @@ import type { HostShell } from "./host-shell.ts";
 import { BRIDGE, GATEWAY, renderTable, SUBNET, TABLE } from "./network.ts";
 
 /** A firewall's reload deletes the table, and the VMs' disks stall until it is back. */
-const REPAIR_INTERVAL_MS = 2_000;
+const REPAIR_INTERVAL_MS = { least: 2_000, most: 30_000 };
+/** On an overloaded host, the repairs take no more than a twentieth of the time. */
+const PAUSE_PER_PASS = 20;
+const NFT = { timeoutMs: 15_000 };
 
 export class Forwarding {
   readonly #shell: HostShell;
@@ -18,6 +21,7 @@ export class Forwarding {
   #next: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
+  #lastPassMs = 0;
 
   constructor(shell: HostShell, servers: () => readonly string[]) {
     this.#shell = shell;
@@ -42,11 +46,13 @@ export class Forwarding {
   /** Schedules the next repair, if there is anything to repair. */
   watch(): void {
     if (this.#timer !== undefined || this.#isClosed || this.#servers().length === 0) return;
+    const { least, most } = REPAIR_INTERVAL_MS;
+    const pauseMs = Math.min(Math.max(least, PAUSE_PER_PASS * this.#lastPassMs), most);
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
       // The next pass tries again, and a start or a resume reports the error.
       this.reconcile().catch(() => undefined);
-    }, REPAIR_INTERVAL_MS).unref();
+    }, pauseMs).unref();
   }
 
   async close(): Promise<void> {
@@ -58,11 +64,13 @@ export class Forwarding {
   async #reconcileNow(): Promise<void> {
     const servers = [...new Set(this.#servers())].sort();
     const values = [BRIDGE, GATEWAY.cidr, GATEWAY.mac, SUBNET, TABLE, ...servers];
+    const startMs = performance.now();
     const listing = await this.#shell.run("forward", values);
+    this.#lastPassMs = performance.now() - startMs;
     if (servers.length === 0 || this.#written === `${servers.join()}\n${listing}`) return;
     const { context } = this.#shell;
-    await runToolOrThrow(context, ["nft", renderTable(servers)]);
-    this.#written = `${servers.join()}\n${await runToolOrThrow(context, ["nft", `list table ${TABLE}`])}`;
+    await runToolOrThrow(context, ["nft", renderTable(servers)], NFT);
+    this.#written = `${servers.join()}\n${await runToolOrThrow(context, ["nft", `list table ${TABLE}`], NFT)}`;
   }
 }
 

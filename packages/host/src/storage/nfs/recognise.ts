@@ -13,7 +13,7 @@ import { accessProblem, accessValues } from "./images.ts";
 import { isNfs, mountOf, parseMounts, pnfsMountsIn } from "./mount-table.ts";
 
 const NOTHING: Recognition = { marks: [], warnings: [] };
-const TIMEOUT_MS = 5_000;
+const TIMEOUT_MS = 10_000;
 
 export async function recognise(
   shell: HostShell,

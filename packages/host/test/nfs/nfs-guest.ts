@@ -1,0 +1,313 @@
+/**
+ * Proves the NFS driver on Debian's kernel, with its nfsd, libvirt and AppArmor. It runs on a throwaway host, started by
+ * packages/lab/test/storage/nfs-driver.storage.test.ts.
+ * Usage: nfs-guest SCENARIO:NFS_VERSION...
+ */
+import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { inspect } from "node:util";
+import { readDefinition } from "../../src/definition/read-definition.ts";
+import { followDisks } from "../../src/definition/running-disks.ts";
+import { privatePath } from "../../src/storage/nfs/exports.ts";
+import { toolCommand } from "../../src/tools/run-tool.ts";
+import {
+  crashes,
+  define,
+  destroy,
+  disk,
+  domain,
+  first,
+  guestIo,
+  holds,
+  type Host,
+  hypervisor,
+  leftovers,
+  onServer,
+  pidOf,
+  second,
+  sh,
+  start,
+  timed,
+  until,
+  untilQueued,
+  type Vm,
+  WORLD,
+} from "./world.ts";
+
+let version = "";
+
+/** Creates an image on the server, as libvirt does: only its owner may open it. Its first blocks hold the pattern 1. */
+async function image(exported = "open", owner = "root"): Promise<string> {
+  const path = `/srv/${version}/${exported}/${randomUUID().slice(0, 8)}`;
+  await sh(`cd /export; file=${onServer(path)}; qemu-img create -q -f qcow2 $file 64M
+    qemu-io -f qcow2 -c 'write -P 1 0 1M' $file; chmod 600 $file; chown ${owner}: $file`);
+  return path;
+}
+
+/** Starts a VM and closes its gate, so that a write of the pattern 2 waits in its client. */
+async function cutOffWhileWriting(path: string): Promise<Vm> {
+  const vm = await define(disk(path));
+  await start(vm);
+  await first.closeGate(vm);
+  await guestIo(vm, "aio_write -P 2 0 256k");
+  await untilQueued(vm);
+  return vm;
+}
+
+/** Keeps an image open for writing on a host, until the returned function is called. */
+async function holdOpen(host: Host, vm: Vm, path: string) {
+  const writer = spawn(...toolCommand(host.context, host.qemuIo(vm, path)), {
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  await once(writer.stdout, "data");
+  return async () => {
+    writer.stdin.end("write -P 9 512k 256k\n");
+    equal((await once(writer, "exit"))[0], 0);
+  };
+}
+
+/** Lists the mounts on which the VM's process has files open for writing. */
+async function writtenMounts({ vm }: Vm): Promise<string[]> {
+  const text = await sh(`cd /proc/$(cat /run/libvirt/qemu/${vm}.pid)
+    for id in $(cat fdinfo/* | grep -A1 '^flags:.*2$' | sed -n 's/^mnt_id:\\s*//p'); do
+      grep "^$id .* - nfs" mountinfo | cut -d ' ' -f 3
+    done | sort -u`);
+  return text.trim().split("\n");
+}
+
+const deviceOf = async (path: string) => (await sh(`findmnt -n -o MAJ:MIN -T ${path} | tail -n 1`)).trim();
+
+const SCENARIOS: Record<string, () => Promise<void>> = {
+  async failover() {
+    const path = await image();
+    const vm = await cutOffWhileWriting(path);
+    deepEqual([vm.warnings, readDefinition(vm.xml, vm.vm, []).obstacles], [[], []]);
+    // QEMU does not wait for a lock, so this fails if the old instance's are still there.
+    await second.attach(vm);
+    await second.write(vm, path, 3);
+    await destroy(vm);
+    equal(await leftovers(vm), "");
+    await first.open(vm);
+    await second.write(vm, path, 4);
+    await second.release(vm);
+    await start(vm);
+    await first.storage.reconnect(vm);
+    await guestIo(vm, "write -P 5 256k 256k");
+    ok((await holds(path, 4)) && (await holds(path, 5, "256k")));
+    await destroy(vm);
+  },
+
+  /** The control for `failover`: the old write does land if the gate opens again without a release. */
+  async unfenced() {
+    const path = await image();
+    const vm = await cutOffWhileWriting(path);
+    await second.attach(vm);
+    await second.write(vm, path, 3);
+    ok(await holds(path, 3));
+    await first.open(vm);
+    await first.storage.reconnect(vm);
+    await until("the late write", () => holds(path, 2));
+    await destroy(vm);
+    await second.release(vm);
+  },
+
+  async outages() {
+    const path = await image();
+    const vm = await cutOffWhileWriting(path);
+    await until("TCP's back-off", async () =>
+      /backoff:[6-9]/.test(await sh(`nsenter --net=/run/quorate-storage/${vm.number}.net ss -Hti`)),
+    );
+    ok(await holds(path, 1));
+    await first.open(vm);
+    await timed("after the gate has opened", async () => {
+      await first.storage.reconnect(vm);
+      await guestIo(vm, "aio_flush");
+    });
+    ok(await holds(path, 2));
+    await sh(`${WORLD} stop-server`);
+    await guestIo(vm, "aio_write -P 3 0 256k");
+    await sh(`${WORLD} start-server`);
+    await timed("after the server's restart", () => until("the write", () => holds(path, 3)));
+    await sh("nft flush ruleset");
+    await first.open(vm);
+    await timed("after a firewall's reload", () => guestIo(vm, "write -P 4 0 256k"));
+    ok(await holds(path, 4));
+    await destroy(vm);
+  },
+
+  /** The server forgets the client during an outage, as one does that is not courteous. */
+  async expiry() {
+    const path = await image();
+    const vm = await cutOffWhileWriting(path);
+    await sh(`nsenter --target ${pidOf("server")} --mount sh -ec '
+      echo expire > $(dirname $(grep -l quorate-${vm.number}-a /proc/fs/nfsd/clients/*/info))/ctl'`);
+    await first.open(vm);
+    await first.storage.reconnect(vm);
+    await guestIo(vm, "aio_flush");
+    await guestIo(vm, "write -P 3 256k 256k");
+    ok((await holds(path, 2)) && (await holds(path, 3, "256k")));
+    await destroy(vm);
+  },
+
+  async squashed() {
+    const ofRoot = await define(disk(await image("squashed")));
+    const [, command = ""] = /: (chown .*)$/.exec(ofRoot.warnings.join()) ?? [];
+    await rejects(first.attach(ofRoot), ({ hint }: { hint: string }) => hint.endsWith(command));
+    await sh(command);
+    await first.attach(ofRoot);
+    await first.release(ofRoot);
+
+    const [base, iso] = [await image("squashed", "libvirt-qemu"), await image("squashed", "libvirt-qemu")];
+    const top = `${base}-top`;
+    await sh(`cd /export/squashed; qemu-img create -q -f qcow2 -F qcow2 -b $(basename ${base}) ${onServer(top)}
+      chown libvirt-qemu: ${onServer(top)}; chmod 600 ${onServer(top)}`);
+    const cd = `<disk type='file' device='cdrom'><source file='${iso}'/><target dev='hdc' bus='ide'/></disk>`;
+    const vm = await define(disk(top) + cd, { hasAppArmor: true });
+    deepEqual([vm.warnings, readDefinition(vm.xml, vm.vm, []).obstacles], [[], []]);
+    await start(vm);
+    match(await sh(`cat /proc/$(cat /run/libvirt/qemu/${vm.vm}.pid)/attr/current`), /^libvirt-.*\(enforce\)/);
+    ok((await sh(`virsh domblklist ${vm.vm}`)).includes(iso));
+    await guestIo(vm, "write -P 2 0 256k");
+    await sh(
+      `virsh snapshot-create-as ${vm.vm} backup --disk-only --no-metadata --diskspec vda,file=${top}.backup`,
+    );
+    await guestIo(vm, "write -P 3 256k 256k");
+    await sh(`virsh blockcommit ${vm.vm} vda --active --shallow --pivot`);
+    await destroy(vm);
+    ok((await holds(top, 2)) && (await holds(top, 3, "256k")) && (await holds(top, 1, "512k")));
+  },
+
+  async snapshots() {
+    const base = await image();
+    const top = `${base}-top`;
+    await sh(`qemu-img create -q -f qcow2 -F qcow2 -b ${base} ${top}; chmod 600 ${top}`);
+    let vm = await define(disk(top));
+    await start(vm);
+    const own = [await deviceOf(privatePath(vm.number, top))];
+    await sh(`virsh snapshot-create-as ${vm.vm} one --disk-only --no-metadata`);
+    await guestIo(vm, "write -P 2 0 256k");
+    await sh(
+      `virsh snapshot-create-as ${vm.vm} two --disk-only --no-metadata --diskspec vda,file=${top}.two`,
+    );
+    await guestIo(vm, "write -P 3 256k 256k");
+    deepEqual(await writtenMounts(vm), own);
+
+    const [live] = await hypervisor.live([vm.vm]);
+    vm = { ...vm, xml: followDisks(vm.xml, live?.xml ?? "", vm.xml) ?? "" };
+    const { disks, obstacles } = readDefinition(vm.xml, vm.vm, []);
+    const chain = disks.flatMap(({ images }) => images.map(({ source }) => source));
+    deepEqual([chain, obstacles], [[`${top}.two`, `${top}.one`, top, base], []]);
+    await destroy(vm);
+    await start(vm);
+    await sh(`virsh blockcommit ${vm.vm} vda --active --base 'vda[3]' --pivot`);
+    deepEqual(await writtenMounts(vm), [await deviceOf(privatePath(vm.number, top))]);
+    await destroy(vm);
+    ok((await holds(top, 2)) && (await holds(top, 3, "256k")));
+  },
+
+  async migration() {
+    const path = await image();
+    const vm = await define(disk(path));
+    await first.attach(vm);
+    const closeSource = await holdOpen(first, vm, path);
+    await second.attach(vm, first.storage.handover(vm.number));
+    deepEqual(
+      [first, second].map(({ storage }) => storage.handover(vm.number)),
+      [{ nfs: "a" }, { nfs: "b" }],
+    );
+    if (version !== "3") await rejects(second.write(vm, path, 2), /lock/);
+    await closeSource();
+    await first.release(vm);
+    // The target is cut off with its locks, and a start must take over its name too.
+    const closeTarget = await holdOpen(second, vm, path);
+    await second.closeGate(vm);
+    await first.attach(vm);
+    await first.write(vm, path, 3);
+    await Promise.allSettled([closeTarget(), second.storage.abort(vm.number)]);
+    ok((await holds(path, 3)) && (await holds(path, 9, "512k")));
+    await first.release(vm);
+  },
+
+  async adoption() {
+    const [path, uuid] = [await image(), randomUUID()];
+    const vm = await define(disk(path), { uuid });
+    await hypervisor.start(vm.vm, domain(vm.vm, uuid, disk(path).replace("'qcow2'", "$& cache='none'")), {
+      paused: true,
+    });
+    await second.attach(vm, {});
+    await guestIo(vm, "write -P 2 0 256k");
+    ok(await holds(path, 2));
+    await sh(`setpriv --reuid=${vm.user} --regid=${vm.user} --clear-groups test -w ${onServer(path)}`);
+    await hypervisor.destroy(vm.vm);
+    await second.release(vm);
+  },
+
+  async crashes() {
+    const path = await image();
+    const vm = await define(disk(path));
+    const release = (calls = 1000) => crashes(calls, (storage) => storage.release(vm.number));
+    const prepare = (calls = 1000) => crashes(calls, (storage) => storage.prepare(vm, null));
+    await first.open(vm);
+    let calls = 0;
+    for (; await prepare(calls); calls += 1) {
+      await release();
+      equal(await leftovers(vm), "", `after ${calls} calls of prepare`);
+    }
+    process.stdout.write(`prepare: ${calls} calls\n`);
+    for (let hasDied = true, calls = 0; hasDied; calls += 1) {
+      const writer = spawn(...toolCommand(first.context, first.qemuIo(vm, path)));
+      const exited = once(writer, "exit");
+      await once(writer.stdout, "data");
+      await first.closeGate(vm);
+      writer.stdin.write("write -P 2 0 256k\n");
+      await untilQueued(vm);
+      writer.kill("SIGKILL");
+      hasDied = await release(calls);
+      await release();
+      await exited;
+      equal(await leftovers(vm), "", `after ${calls} calls of release`);
+      await first.open(vm);
+      await prepare();
+      ok(await holds(path, 1), `a late write after ${calls} calls of release`);
+    }
+    await release();
+  },
+
+  async many() {
+    const path = await image();
+    await sh(`chmod 666 ${onServer(path)}`);
+    const vms = [];
+    for (let count = 0; count < 50; count += 1) vms.push(await define(disk(path).replace("qcow2", "raw")));
+    await first.open(...vms);
+    for (let from = 0; from < vms.length; from += 10) {
+      const ten = vms.slice(from, from + 10);
+      await timed(`prepare ${from} to ${from + 9}`, () =>
+        Promise.all(ten.map((vm) => first.storage.prepare(vm, null))),
+      );
+      process.stdout.write(await sh("grep -E '^(MemAvailable|Slab)' /proc/meminfo"));
+    }
+    for (const vm of vms)
+      await sh(`dd if=${privatePath(vm.number, path)} iflag=direct count=1 status=none of=/dev/null`);
+    const ports = await sh(
+      `nsenter --target ${pidOf("server")} --net ss -Htn state established 'sport = 2049 and dport < 1024'`,
+    );
+    ok(ports.split("\n").length > vms.length);
+    for (const vm of vms) await first.release(vm);
+    for (const vm of vms) equal(await leftovers(vm), "");
+  },
+};
+
+for (const argument of process.argv.slice(2)) {
+  const [name = "", ofArgument = ""] = argument.split(":");
+  const scenario = SCENARIOS[name];
+  ok(scenario, `no scenario ${name}`);
+  version = ofArgument;
+  await timed(`passed ${argument}`, scenario).catch((error: unknown) => {
+    process.stdout.write(`failed ${argument}: ${inspect(error)}\n`);
+    process.exitCode = 1;
+  });
+}
+// The gates' tools and the drivers' timers would keep the process alive.
+process.exit();
