@@ -35,6 +35,8 @@ export class Lun {
   /** The paths and keys when every path was last seen to have this host's key. It only saves commands. */
   #verified = "";
   #registered: readonly string[] = [];
+  /** How many entries this host had in the list of keys when its paths could last write. */
+  #entries = 0;
 
   constructor(wwid: string, context: LunContext) {
     this.wwid = wwid;
@@ -61,7 +63,7 @@ export class Lun {
 
   /** Gives every path the key for `view`. A path without any key gets one only if `mayRegister`. */
   async register(view: ViewName, mayRegister: boolean): Promise<Registration> {
-    const { cluster, node } = this.#context;
+    const { scsi, cluster, node } = this.#context;
     const key = keyOf(cluster, node, view);
     const [paths, before] = [this.paths, await this.read()];
     const summary = ({ keys }: LunState) => JSON.stringify([key, paths, keysOfNode(keys, cluster, node)]);
@@ -72,6 +74,10 @@ export class Lun {
     const isOthers =
       before.reservation !== "none" && foreignKeys(before.keys, cluster).length === new Set(before.keys).size;
     if (isOthers) throw usedByOthers(this.wwid, before, cluster);
+    if (this.#hasLostEntries(before)) {
+      if (!mayRegister) return { missing: paths.map(({ device }) => device), problems: [], state: before };
+      for (const { device } of paths) for (const old of known) await scsi.unregister(device, old);
+    }
     const results = await Promise.allSettled(
       paths.map(({ device }) => this.#registerPath(device, known, key, mayRegister)),
     );
@@ -85,10 +91,20 @@ export class Lun {
     this.#registered = having(true);
     if (problems[0] !== undefined && problems.length === paths.length) throw problems[0];
     const state = await this.read();
+    this.#entries = keysOfNode(state.keys, cluster, node).length;
     // A preempt since the last command has removed the key from all paths.
     if (!state.keys.includes(key)) return { missing: paths.map(({ device }) => device), problems, state };
     if (this.#registered.length === paths.length) this.#verified = summary(state);
     return { missing: having(false), problems, state };
+  }
+
+  /**
+   * A late preempt may take the keys of this host's earlier logins. LIO then refuses its other paths too, although it still
+   * lists them, until they register anew. That needs another host's key, or the reservation would end with the last one.
+   */
+  #hasLostEntries({ keys }: LunState): boolean {
+    const { length } = keysOfNode(keys, this.#context.cluster, this.#context.node);
+    return length > 0 && length < this.#entries && length < keys.length;
   }
 
   /** Only a command can tell whether a path is registered, because the list of keys does not name the paths. */
