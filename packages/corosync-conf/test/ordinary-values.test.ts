@@ -191,7 +191,11 @@ test.each([
   ],
   [
     section("machines", "affinity {", "members: a b", "}"),
-    mentioning("f:16:2: warning:", '"machines.affinity"', "storage, storage_network, shared_mount, lun, group"),
+    mentioning(
+      "f:16:2: warning:",
+      '"machines.affinity"',
+      "storage, storage_network, shared_mount, lun, group",
+    ),
   ],
 ])("an unknown entry in one of Quorate's own sections is a warning, not a note: %#", (text, message) => {
   expect(warnings(text)).toEqual([message]);

@@ -79,6 +79,7 @@ describe("a definition", () => {
       kind: "network",
       source: "nbd:gone",
       endpoints: [{ address: "127.0.0.1", port: 10809 }],
+      storage: { kind: "nbd", name: "127.0.0.1:10809", fencing: "lease" },
     };
     expect(readDefinition(plain, "f")).toEqual({
       name: "vm1",
