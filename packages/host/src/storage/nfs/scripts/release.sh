@@ -11,9 +11,12 @@ flock --wait 45 9
 # Safety rests on this step alone. A namespace never gets a second link, so what is left in it has no way out.
 if [ -e "/proc/sys/net/ipv4/conf/$link" ]; then ip link delete "$link"; fi
 
+# libvirt examines each image when the instance ends, and would hang in a mount without a link. Now it finds no such file.
+[ ! -e "$directory" ] || mv "$directory" "$(mktemp -d "$directory.old.XXXXXX")/"
+
 # The innermost mount comes first.
 mounts() {
-  grep " $directory/" /proc/self/mountinfo | cut -d ' ' -f 5 | sed 's/\\/\\0/g' | sort -r
+  grep -F " $directory.old." /proc/self/mountinfo | cut -d ' ' -f 5 | sed 's/\\/\\0/g' | sort -r
 }
 
 # The last unmount of NFSv4 tries for minutes to reach the server. The mount is gone by then, and a signal ends the wait.
@@ -37,7 +40,7 @@ while [ -n "$(mounts)" ] && is_running && [ "$(date +%s)" -lt $deadline ]; do
 done
 
 # A program that keeps a file open, such as a backup, must not keep the VM from starting here again.
-for round in force:0.3 force:0.6 force:1 lazy:2 lazy:5; do
+for round in force:0.3 force:0.6 force:1 force:1 force:2 force:2 lazy:2 lazy:5; do
   [ -n "$(mounts)" ] || break
   mounts | while read -r path; do
     unmount "${round#*:}" umount --internal-only --no-canonicalize "--${round%:*}" "$(printf %b "$path")"
@@ -45,7 +48,7 @@ for round in force:0.3 force:0.6 force:1 lazy:2 lazy:5; do
 done
 [ -z "$(mounts)" ] || { echo "$directory is still mounted" >&2 && exit 1; }
 # Removing a mount point also removes the copies of its mount in other mount namespaces.
-[ ! -e "$directory" ] || find "$directory" -xdev -depth -type d -exec timeout --foreground --signal=KILL 1 rmdir {} + 9>&- || true
+find "$directory".old.* -xdev -depth -type d -exec timeout --foreground --signal=KILL 1 rmdir {} + 2>/dev/null 9>&- || true
 
 # Linux 6.1 frees a namespace although closed sockets with queued data still point to it. So it is kept until they are gone.
 is_empty() {
