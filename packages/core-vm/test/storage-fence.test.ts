@@ -78,7 +78,7 @@ describe("a host with a VM that is fenced by its storage", () => {
     const bench = started();
     bench.run(1_200_000, "none");
     bench.held.add("join-storage");
-    for (const _lapse of [1, 2]) {
+    for (let lapses = 0; lapses < 2; lapses++) {
       bench.run(1_200_000, "none");
       bench.run(200_000);
       bench.assign([order()]);

@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { STORAGE_PROBE_USER } from "../src/definition/vm-number.ts";
-import type { StorageEndpoint } from "../src/hypervisor/hypervisor.ts";
+import type { StorageEndpoint } from "../src/storage/endpoints.ts";
 import { createFakeStorageProbe, FakeStorages } from "../src/storage-probe/fake-storage-probe.ts";
 import { createRealStorageProbe } from "../src/storage-probe/real-storage-probe.ts";
 import type { StorageProbe } from "../src/storage-probe/storage-probe.ts";

@@ -1,6 +1,6 @@
 import type { Element } from "@xmldom/xmldom";
 import { isStorageNetwork } from "../tools/subnets.ts";
-import type { StorageNetwork } from "../hypervisor/hypervisor.ts";
+import type { StorageNetwork } from "../storage/endpoints.ts";
 
 /** The ports that libvirt uses if the definition names none. */
 export const DEFAULT_PORTS: Readonly<Record<string, number>> = { nbd: 10809, iscsi: 3260, rbd: 6789 };

@@ -3,7 +3,8 @@ import { isIP } from "node:net";
 import { posix } from "node:path";
 import { quotedShort } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
-import type { DiskImage, VmDisk, StorageEndpoint } from "../hypervisor/hypervisor.ts";
+import type { DiskImage, VmDisk } from "../hypervisor/hypervisor.ts";
+import type { StorageEndpoint } from "../storage/endpoints.ts";
 import {
   child,
   dataStoresOf,

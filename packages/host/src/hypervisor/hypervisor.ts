@@ -1,5 +1,6 @@
 import type { HostResources } from "./host-resources.ts";
 import type { MigrationProgress } from "@quorate/contracts";
+import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import type { ImageStorage } from "../storage/storage-kind.ts";
 
 /** One image of a disk's backing chain. */
@@ -30,20 +31,6 @@ export interface VmDisk extends DiskImage {
   readonly snapshotOf?: string;
   /** A local backing image below a shared top image. Other hosts cannot read the disk without it. */
   readonly standsOn?: string;
-}
-
-export interface StorageEndpoint {
-  /** A numeric address. Host names are resolved when the VM is defined. */
-  readonly address: string;
-  readonly port: number;
-}
-
-/** A set of ports on all addresses of a subnet. */
-export interface StorageNetwork {
-  /** The subnet in CIDR notation, with no host bits set: `10.0.9.0/24`. */
-  readonly network: string;
-  /** Ports and port ranges, such as `3300,6789,6800-7568`. */
-  readonly ports: string;
 }
 
 export interface VmNic {

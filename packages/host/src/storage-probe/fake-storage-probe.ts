@@ -1,4 +1,4 @@
-import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
+import type { StorageEndpoint } from "../storage/endpoints.ts";
 import type { StorageProbe, StorageReachability } from "./storage-probe.ts";
 
 /** The storage servers that a fake host sees, by `address:port`. Any server that is not listed answers. */

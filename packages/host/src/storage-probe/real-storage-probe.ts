@@ -1,4 +1,4 @@
-import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
+import type { StorageEndpoint } from "../storage/endpoints.ts";
 import { STORAGE_PROBE_USER } from "../definition/vm-number.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { PerlHelper } from "../tools/perl-helper.ts";

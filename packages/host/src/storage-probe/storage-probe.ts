@@ -1,4 +1,4 @@
-import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
+import type { StorageEndpoint } from "../storage/endpoints.ts";
 
 /** `refused`: the server is up, but nothing listens on the port. `silent`: there was no reply in time, or no route. */
 export type StorageReachability =

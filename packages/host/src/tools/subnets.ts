@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import { isInNetwork } from "@quorate/contracts/addresses";
-import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
+import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 
 /** Whether the endpoint lies in one of the networks, on one of its ports. */
 export function isWithin({ address, port }: StorageEndpoint, networks: readonly StorageNetwork[]): boolean {

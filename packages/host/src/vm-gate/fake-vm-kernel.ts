@@ -1,4 +1,4 @@
-import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
+import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import { LIBVIRT_USER, VM_USER_FIRST, VM_USER_LAST, TAP_PREFIX } from "../definition/vm-number.ts";
 import { isWithin } from "../tools/subnets.ts";
 import type { LeasedUsers } from "./lease-ruleset.ts";

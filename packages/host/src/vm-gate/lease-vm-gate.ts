@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/contracts";
 import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
 import { LeaseRule, type LeaseGateOptions, type LeaseRequest } from "../gate/lease-gate.ts";
-import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
+import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import { vmUser } from "../definition/vm-number.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import {

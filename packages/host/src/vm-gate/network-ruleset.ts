@@ -1,6 +1,6 @@
 import { isInNetwork } from "@quorate/contracts/addresses";
 import { LIBVIRT_USER, VM_USER_FIRST, VM_USER_LAST, STORAGE_PROBE_USER } from "../definition/vm-number.ts";
-import type { StorageNetwork } from "../hypervisor/hypervisor.ts";
+import type { StorageNetwork } from "../storage/endpoints.ts";
 import { portRanges } from "../tools/subnets.ts";
 
 /**

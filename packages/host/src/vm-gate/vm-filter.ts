@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/contracts";
 import type { LeaseFilter } from "../gate/kernel-filter.ts";
-import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
+import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import { storageLinkName, vmUser, tapName } from "../definition/vm-number.ts";
 import type { LeasedUsers } from "./lease-ruleset.ts";
 import type { GatedVm, VmOpening } from "./vm-gate.ts";

@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/contracts";
 import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
-import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
+import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 
 /** A VM behind the gate. */
 export interface GatedVm {

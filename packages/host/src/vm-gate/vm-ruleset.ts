@@ -1,6 +1,6 @@
 import { isIPv4, isIPv6 } from "node:net";
 import { QuorateError } from "@quorate/contracts";
-import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
+import type { StorageEndpoint } from "../storage/endpoints.ts";
 import { VM_USER_FIRST, VM_USER_LAST, STORAGE_PROBE_USER, TAP_PREFIX } from "../definition/vm-number.ts";
 import { normaliseAddress } from "@quorate/contracts/addresses";
 import { isStorageNetwork } from "../tools/subnets.ts";

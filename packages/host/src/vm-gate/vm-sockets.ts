@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
-import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
+import type { StorageEndpoint } from "../storage/endpoints.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { normaliseAddress } from "@quorate/contracts/addresses";
 import { isVmUser } from "../definition/vm-number.ts";

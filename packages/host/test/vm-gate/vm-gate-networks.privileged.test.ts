@@ -2,7 +2,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { StorageNetwork } from "../../src/hypervisor/hypervisor.ts";
+import type { StorageNetwork } from "../../src/storage/endpoints.ts";
 import { LIBVIRT_USER, vmUser } from "../../src/definition/vm-number.ts";
 import type { VmGate } from "../../src/vm-gate/vm-gate.ts";
 import { createRealVmGate } from "../../src/vm-gate/real-vm-gate.ts";

@@ -3,7 +3,7 @@ import { chmodSync, copyFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/testing";
 import type { LeaseGateOptions } from "../../src/gate/lease-gate.ts";
-import type { StorageEndpoint } from "../../src/hypervisor/hypervisor.ts";
+import type { StorageEndpoint } from "../../src/storage/endpoints.ts";
 import { vmUser, tapName } from "../../src/definition/vm-number.ts";
 import { createFakeVmGate } from "../../src/vm-gate/fake-vm-gate.ts";
 import { FakeVmKernel } from "../../src/vm-gate/fake-vm-kernel.ts";

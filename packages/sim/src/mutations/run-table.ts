@@ -1,4 +1,4 @@
-import { type ExecFileException, execFile } from "node:child_process";
+import { type ExecException, execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { ROOT } from "./load-mutated.ts";
@@ -32,14 +32,14 @@ async function inChild(order: Order): Promise<Answer> {
     timeout: TIME_LIMIT_MS,
     killSignal: "SIGKILL",
     maxBuffer: 64 * 1024 * 1024,
-  }).catch((error: ExecFileException) => {
+  }).catch((error: ExecException) => {
     throw new Error(causeOf(error));
   });
   return JSON.parse(stdout.trim().split("\n").at(-1) ?? "") as Answer;
 }
 
 /** Node's own message begins with the child's command line, which has this computer's paths and not the cause. */
-function causeOf({ killed, signal, code, stderr = "" }: ExecFileException): string {
+function causeOf({ killed, signal, code, stderr = "" }: ExecException): string {
   if (killed === true) return `did not end in ${TIME_LIMIT_MS / 60_000} minutes`;
   const thrown = /^[\w ]*error\b.*/im.exec(String(stderr))?.[0];
   return thrown?.replaceAll(`${ROOT}/`, "").replaceAll("file://", "") ?? `ended with ${signal ?? code}`;

@@ -1,6 +1,6 @@
 import type { Document, Element } from "@xmldom/xmldom";
 import { child, children, isCeph, isSubnetEntry, layersOf } from "../../definition/disk-layers.ts";
-import type { StorageNetwork } from "../../hypervisor/hypervisor.ts";
+import type { StorageNetwork } from "../endpoints.ts";
 
 /** Removes the `<host>` elements that stand for subnets, which libvirt does not understand. */
 export function dropNetworkHosts(domain: Element): void {

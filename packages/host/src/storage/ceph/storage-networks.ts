@@ -1,7 +1,7 @@
 import { XMLSerializer } from "@xmldom/xmldom";
 import { parseDomain } from "../../definition/parse-domain.ts";
 import { networksOf } from "../../definition/disk-layers.ts";
-import type { StorageNetwork } from "../../hypervisor/hypervisor.ts";
+import type { StorageNetwork } from "../endpoints.ts";
 import { cephSources, setNetworkHosts } from "./network-hosts.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** The NFS exports of a VM, as its marks record them, and where Quorate mounts them. */
 import { isIPv4 } from "node:net";
 import { posix } from "node:path";
-import type { StorageEndpoint } from "../../hypervisor/hypervisor.ts";
+import type { StorageEndpoint } from "../endpoints.ts";
 import type { StorageMark } from "../storage-kind.ts";
 import { contains } from "./mount-table.ts";
 

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { QuorateError } from "@quorate/contracts";
 import { storageLinkName, vmUser } from "../../definition/vm-number.ts";
 import type { StorageProbe, StorageReachability } from "../../storage-probe/storage-probe.ts";
-import type { StorageDriverContext } from "../drivers.ts";
+import type { HostContext } from "../../tools/host-context.ts";
 import type { Arrival, HostImage, Recognition, StorageDriver, StorageVm } from "../storage-kind.ts";
 import { Attachments } from "./attachments.ts";
 import { chooseClient, type ClientChoice, clientHostName } from "./client-names.ts";
@@ -31,10 +31,12 @@ const MOUNT_TIMEOUT_MS = 30_000;
 const RELEASE_TIMEOUT_MS = 60_000;
 const REGRANT_TIMEOUT_MS = 2_000;
 
-export function createNfsDriver(
-  context: Pick<StorageDriverContext, "host" | "probe">,
-  stateDirectory = STATE_DIRECTORY,
-): StorageDriver {
+interface NfsContext {
+  readonly host: HostContext;
+  readonly probe: StorageProbe;
+}
+
+export function createNfsDriver(context: NfsContext, stateDirectory = STATE_DIRECTORY): StorageDriver {
   return new NfsDriver(context, stateDirectory);
 }
 
@@ -44,7 +46,7 @@ class NfsDriver implements StorageDriver {
   readonly #attachments: Attachments;
   readonly #forwarding: Forwarding;
 
-  constructor({ host, probe }: Pick<StorageDriverContext, "host" | "probe">, stateDirectory: string) {
+  constructor({ host, probe }: NfsContext, stateDirectory: string) {
     this.#shell = new HostShell(host);
     this.#probe = probe;
     this.#attachments = new Attachments(stateDirectory);

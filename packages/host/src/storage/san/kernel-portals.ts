@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { normaliseAddress } from "@quorate/contracts/addresses";
-import type { StorageEndpoint } from "../../hypervisor/hypervisor.ts";
+import type { StorageEndpoint } from "../endpoints.ts";
 import { attributeOf, entriesOf } from "./block-devices.ts";
 
 /** Where open-iscsi records its targets, on Debian 12 and 13. They are there before the first login after a boot. */
