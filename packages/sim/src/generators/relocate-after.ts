@@ -82,6 +82,21 @@ const loss = lostHostCase(
   },
 );
 
+const staleClaim = lostHostCase(
+  "machines-stale-claim",
+  "A host returns in time and reports that it is clean, but is cut off again until its VMs run elsewhere; its failover-actuator hangs meanwhile, so the report stands.",
+  (round) => {
+    const [host] = round.assignRoles().others;
+    gatherVms(round, host);
+    const backAt = LOST_AT + 4;
+    // Readmission takes a token, and the report must be made before that.
+    const hangsAt = backAt + round.between(0.4, 0.9);
+    round.isolate(LOST_AT, host, backAt - LOST_AT);
+    round.pause(hangsAt, host, "actuator", WAIT_TOKENS + 8);
+    round.isolate(hangsAt, host, WAIT_TOKENS + 3);
+  },
+);
+
 const overtaken = inRounds({
   name: "machines-overtaken",
   about:
@@ -109,4 +124,4 @@ const heirWithWait = narrowVms
   .filter(({ name }) => name === "machines-heir")
   .map((base) => withWait(base, 2));
 
-export const relocateAfter: readonly Generator[] = [blip, loss, overtaken, ...heirWithWait];
+export const relocateAfter: readonly Generator[] = [blip, loss, staleClaim, overtaken, ...heirWithWait];

@@ -269,7 +269,7 @@ export const VM_GUARDS = guards({
   "no-return-with-anothers-copy": {
     rule: "The present placement counts, not the one that it was clean under †.",
     edits: [STRAYS_COME_BACK],
-    attempts: [seedsOf("machines-restart-near-cut", 600), seedsOf("machines-mixed", 1500)],
+    attempts: [seedsOf("machines-stale-claim", 60)],
   },
   "owner-in-this-view": {
     rule: "Only the word of a member of this very view says that its copy was never given away.",
