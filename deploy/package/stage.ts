@@ -6,7 +6,7 @@ import { dirname, join, relative } from "node:path";
 import { gzipSync } from "node:zlib";
 import { cliOutput } from "../../packages/cli/src/index.ts";
 import { VM_FEATURES } from "../../packages/contracts/src/index.ts";
-import { changelogPages } from "./changelog.ts";
+import { documentationPages } from "./documentation.ts";
 import { copyright } from "./licences.ts";
 import { manualPages } from "./manual-pages.ts";
 import type { Architecture } from "./node-release.ts";
@@ -58,7 +58,7 @@ export async function stage({ root, tree, node, architecture, release }: Plan): 
 
   const docDirectory = "usr/share/doc/quorate";
   cpSync(join(root, "docs"), join(tree, docDirectory), { recursive: true });
-  for (const [path, text] of changelogPages(root)) save(`${docDirectory}/${path}`, text);
+  for (const [path, text] of documentationPages(root)) save(`${docDirectory}/${path}`, text);
   cpSync(join(root, "deploy/monitoring"), join(tree, docDirectory, "examples"), { recursive: true });
   save(`${docDirectory}/examples/node.env`, readFileSync(join(units, "node.env.example")));
   save(`${docDirectory}/copyright`, copyright(bundles(root), node));
