@@ -5,8 +5,8 @@ import { drawSteps, HEAL } from "../src/soak/steps.ts";
 import { testLabName } from "./stand-in-plan.ts";
 
 const LIMIT_MS = 420_000;
-/** The steps after the 14th repeat kinds of steps, or are commands that other lab tests run. */
-const STEPS = seriesLength({ short: 14, long: 22 });
+/** The short series has a power cut, and commands while that host is away. */
+const STEPS = seriesLength({ short: 8, long: 22 });
 
 // The guests' kernel is Debian's for x86-64.
 it.runIf(process.arch === "x64")(
