@@ -52,6 +52,7 @@ const suffixed: Record<string, TestUserConfig> = {
   containers: serial(240_000),
   extended: serial(240_000),
   ceph: serial(240_000),
+  storage: serial(1_800_000),
 };
 
 export const projectNames = ["unit", ...Object.keys(suffixed)];

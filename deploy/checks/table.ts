@@ -18,6 +18,7 @@ export type Prerequisite =
   | "firmware"
   | "hosts"
   | "trixie"
+  | "emulated"
   | "containers"
   | "ceph";
 
@@ -267,5 +268,13 @@ export const checks: readonly Check[] = [
     needs: ["root", "programs", "machines", "ceph"],
     description: "virtual machines whose disks are in a real Ceph, on the lab's hosts",
     timeoutMs: 20 * minuteMs,
+  },
+  {
+    kind: "tests",
+    name: "storage",
+    suite: "on request",
+    needs: ["root", "programs", "machines", "hosts", "emulated"],
+    description: "VMs on NFS and on a SAN, on hosts with Debian's own kernel under QEMU",
+    timeoutMs: 60 * minuteMs,
   },
 ];

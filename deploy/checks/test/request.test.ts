@@ -26,6 +26,7 @@ test("CI runs what `npm test` and `npm run test:system` run, and that is every c
     { name: "extended" },
     { name: "series" },
     { name: "ceph" },
+    { name: "storage" },
   ]);
 });
 

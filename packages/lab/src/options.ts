@@ -69,7 +69,7 @@ export function selectByName<One extends { name: string }>(
   throw new QuorateError("USAGE", `there is no ${noun} ${unknown}`, `There are: ${names}`);
 }
 
-function upTo(min: number, max: number): (text: string) => number {
+export function upTo(min: number, max: number): (text: string) => number {
   return (text) => {
     const count = wholeNumber(text);
     if (count < min || count > max) throw new InvalidArgumentError(`From ${min} to ${max}.`);

@@ -7,7 +7,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { Command, Option } from "commander";
 import { DEFAULT_TOPOLOGY } from "./configuration.ts";
-import { drillSucceeded, runDrill } from "./drill/drill.ts";
+import { type DrillResult, drillSucceeded, runDrill } from "./drill/drill.ts";
+import { runStorageDrill } from "./drill/storage.ts";
+import { BED_STORAGES } from "./emulated/storage-kinds.ts";
 import { hostLogTails, INTERRUPTED, reportFailure } from "./failure.ts";
 import { defineGuests, readVms } from "./guest/managed-vms.ts";
 import { Lab } from "./lab.ts";
@@ -19,7 +21,13 @@ import { quoratePlan } from "./plan.ts";
 
 const STATUS_EVERY_MS = 3000;
 
-type StartOptions = TopologyOptions & { lab: string; drill?: boolean; json?: boolean; keep?: boolean };
+type StartOptions = TopologyOptions & {
+  lab: string;
+  drill?: boolean;
+  json?: boolean;
+  keep?: boolean;
+  storage?: string;
+};
 
 const stop = new AbortController();
 const interrupted = once(stop.signal, "abort").then(() => false as const);
@@ -29,6 +37,11 @@ async function main(): Promise<number> {
   program.option("--lab <name>", "the lab's name", "main");
   program.option("--drill", "kill the master's host, show the failover, end");
   program.option("--json", "with --drill: the figures as the last line");
+  program.addOption(
+    new Option("--storage <kind>", "with --drill --vms: a VM on this storage, on hosts with their own kernel")
+      .choices(BED_STORAGES.map(({ name }) => name))
+      .conflicts(["nodes", "token", "transport", "rings", "ipv6", "relocateAfter", "keep"]),
+  );
   program.addOption(new Option("--keep", "leave the lab up at the end").hideHelp());
   addTopologyOptions(program, DEFAULT_TOPOLOGY);
   program.parse();
@@ -36,11 +49,19 @@ async function main(): Promise<number> {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => stop.abort());
   }
+  const storage = BED_STORAGES.find(({ name }) => name === options.storage);
+  if (storage !== undefined) {
+    if (options.drill !== true || options.vms !== true) {
+      const hint = `Run: npm start -- --drill --vms --storage ${storage.name}`;
+      throw new QuorateError("USAGE", "--storage needs --drill, and --vms without a count", hint);
+    }
+    return await drill(runStorageDrill(ROOT, storage, print), options);
+  }
   await Lab.clearAbandoned(options.lab);
   const plan = quoratePlan(ROOT, options.lab, topologyOf(options));
   const lab = await Lab.up(options.lab, plan, { own: true });
   try {
-    return options.drill === true ? await drill(lab, options) : await live(lab);
+    return options.drill === true ? await drill(runDrill(lab, print), options) : await live(lab);
   } catch (error) {
     if (stop.signal.aborted) return INTERRUPTED;
     process.stderr.write(`${hostLogTails(lab)}\n`);
@@ -50,8 +71,8 @@ async function main(): Promise<number> {
   }
 }
 
-async function drill(lab: Lab, options: StartOptions): Promise<number> {
-  const result = await Promise.race([runDrill(lab, print), interrupted]);
+async function drill(running: Promise<DrillResult>, options: StartOptions): Promise<number> {
+  const result = await Promise.race([running, interrupted]);
   if (result === false) return INTERRUPTED;
   if (options.json === true) print(JSON.stringify(result));
   return drillSucceeded(result) ? EXIT_CODES.ok : EXIT_CODES.error;

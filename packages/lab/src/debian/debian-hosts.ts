@@ -150,7 +150,7 @@ export async function holdSwitchAndDisks(): Promise<DebianBedResources> {
 /**
  * Runs a program that holds new network and mount namespaces until this process exits. Resolves when it prints "ready".
  */
-function hold(argv: readonly string[]): Promise<ProcessId> {
+export function hold(argv: readonly string[]): Promise<ProcessId> {
   const [file = "", ...rest] = [...DIE_WITH_PARENT, "unshare", "--net", "--mount", "--", ...argv];
   return whenReady(spawn(file, rest, { stdio: ["ignore", "pipe", "inherit"], cwd: "/" }));
 }

@@ -26,6 +26,10 @@ export type DrillResult = {
   all_nodes_on_new_config: boolean;
   /** Present only in a lab with VMs. */
   relocate_after_ms?: number;
+  /** Present only with --storage. */
+  storage?: string;
+  lost_writes?: number;
+  late_writes?: number;
 } & Partial<VmFigures>;
 
 /** These timeouts only end a drill that hangs. The figures show whether it was fast enough. */
@@ -111,10 +115,11 @@ export async function runDrill(
   };
 }
 
-/** True if another node took over, nothing was active twice, and all nodes have the new configuration. */
+/** True if another node took over, nothing was active twice, no write was lost or late, and all nodes have the new configuration. */
 export function drillSucceeded(result: DrillResult): boolean {
   const { dual_ms, new_master, old_master, all_nodes_on_new_config, double_starts = 0 } = result;
-  return dual_ms === 0 && new_master !== old_master && all_nodes_on_new_config && double_starts === 0;
+  const harm = dual_ms + double_starts + (result.lost_writes ?? 0) + (result.late_writes ?? 0);
+  return harm === 0 && new_master !== old_master && all_nodes_on_new_config;
 }
 
 /**

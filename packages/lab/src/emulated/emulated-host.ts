@@ -7,6 +7,7 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, realpathSync } from "node:fs";
 import { join, relative } from "node:path";
+import { createInterface } from "node:readline";
 import { invariant, QuorateError } from "@quorate/contracts";
 import { command, type CommandOptions, type CommandResult, DIE_WITH_PARENT, tryCommand } from "../command.ts";
 import type { DebianBedResources } from "../debian/debian-host.ts";
@@ -15,21 +16,31 @@ import { waitUntil } from "../processes.ts";
 import type { PortRecord } from "../record.ts";
 import { ipBatch } from "../switch.ts";
 import { ShellHost } from "../test-bed.ts";
+import { slowTimeVariables } from "./slow-time.ts";
 
-/** The timeouts only catch hangs. */
-const BOOT_LIMIT_MS = 600_000;
-const COMMAND_LIMIT_MS = 300_000;
+/** The timeout only catches hangs. */
+export const LIMIT_MS = 900_000;
 const CONSOLE_TAIL_CHARS = 20_000;
 
 /** This model has no feature that is slow to emulate, such as AVX or SMAP. The image's caches were filled on it. */
 const CPU = "Nehalem,+rdrand";
+/** Each of these costs seconds of a boot. Without udev's first scan, only the drivers that are named below are loaded. */
+const UNUSED_UNITS = [
+  ...["systemd-udev-trigger", "ifupdown-pre", "systemd-logind", "systemd-binfmt", "systemd-update-utmp"],
+  ...["modprobe@drm", "modprobe@fuse", "modprobe@efi_pstore", "systemd-sysusers", "rpc-statd-notify"],
+  ...["dev-hugepages.mount", "dev-mqueue.mount", "sys-kernel-debug.mount", "sys-kernel-tracing.mount"],
+  "proc-sys-fs-binfmt_misc.automount",
+];
 const KERNEL_ARGUMENTS = [
   "console=ttyS0 quiet panic=-1 no_timer_check net.ifnames=0",
   // With random addresses, QEMU translates the shared libraries again for every process.
   "norandmaps nokaslr",
   "mitigations=off audit=0 init_on_alloc=0 rodata=off noreplace-smp nowatchdog cryptomgr.notests tsc=reliable",
   `initcall_blacklist=${UNUSED_INITCALLS.join(",")}`,
+  "modules_load=virtio_net,virtio_rng,9pnet_virtio",
+  ...UNUSED_UNITS.map((unit) => `systemd.mask=${unit}`),
 ].join(" ");
+const MEMORY_MIB = 2048;
 const CHECKOUT = "/root/quorate";
 /** The address of eth1 in the image. Only QEMU's own network stack reaches it. */
 const LOGIN_ADDRESS = "192.0.2.15";
@@ -41,7 +52,12 @@ export type EmulatedHostPlan = {
   port: Pick<PortRecord, "name" | "mac" | "bridge" | "address">;
   /** The checkout, whose set-up has built the image. The host sees it read-only at /root/quorate. */
   root: string;
-  memoryMiB: number;
+  /** A second network card, eth2, on a network for storage. */
+  storagePort?: { name: string; mac: string; bridge: string; addresses: readonly string[] };
+  /** The size of an empty second disk, /dev/vdb, in qemu-img's syntax. */
+  dataDisk?: string;
+  /** Whether the host's clocks run slowly (slow-time.ts). */
+  hasSlowTime?: true;
 };
 
 export class EmulatedHost extends ShellHost {
@@ -99,7 +115,7 @@ export class EmulatedHost extends ShellHost {
     await this.#logIn(qemu);
     if (!this.#isInstalled) await this.run(this.#firstBoot());
     this.#isInstalled = true;
-    await this.try("systemctl is-system-running --wait", { timeoutMs: BOOT_LIMIT_MS });
+    await this.try("systemctl is-system-running --wait");
   }
 
   /** The host loses its memory, including what its kernel has not yet written to a disk. */
@@ -123,7 +139,14 @@ export class EmulatedHost extends ShellHost {
   /** Commands reach the host by a network card of their own, so no fault of the test bed's network affects them. */
   async try(script: string, options: CommandOptions = {}): Promise<CommandResult> {
     if (this.#qemu === null) throw new QuorateError("USAGE", `${this.name} has no power`, "Boot it first.");
-    return await tryCommand([...this.shell(), script], { timeoutMs: COMMAND_LIMIT_MS, ...options });
+    return await tryCommand([...this.shell(), script], { timeoutMs: LIMIT_MS, ...options });
+  }
+
+  /** Runs a script until it ends or the host loses power, and passes each line of its output to `onLine`. */
+  follow(script: string, onLine: (line: string) => void): void {
+    const { stdout, stderr } = this.#spawn([...this.#ssh(), script]);
+    stderr?.resume();
+    if (stdout !== null) createInterface({ input: stdout }).on("line", onLine);
   }
 
   /** The command line that runs a further argument as a script on the host. */
@@ -132,29 +155,35 @@ export class EmulatedHost extends ShellHost {
   }
 
   async #createHardware(): Promise<void> {
-    const { port } = this.#plan;
+    const { port, storagePort, dataDisk } = this.#plan;
     const base = ["-F", "raw", "-b", join(this.#image, "root.img")];
     await command(this.#inBed(["qemu-img", "create", "-f", "qcow2", ...base, this.#file("qcow2")]));
-    await ipBatch(this.#resources.holder.pid, [
-      `tuntap add ${port.name} mode tap`,
-      `link set ${port.name} master ${port.bridge} up`,
-    ]);
+    if (dataDisk !== undefined)
+      await command(this.#inBed(["qemu-img", "create", this.#file("data"), dataDisk]));
+    for (const { name, bridge } of storagePort === undefined ? [port] : [port, storagePort]) {
+      const lines = [`tuntap add ${name} mode tap`, `link set ${name} master ${bridge} up`];
+      await ipBatch(this.#resources.holder.pid, lines);
+    }
   }
 
   #qemuCommand(): string[] {
-    const { name, port, root, memoryMiB } = this.#plan;
+    const { name, port, storagePort, dataDisk, root } = this.#plan;
     const forward = `hostfwd=tcp:127.0.0.1:${this.#loginPort()}-${LOGIN_ADDRESS}:22`;
     return [
-      ...["qemu-system-x86_64", "-accel", "tcg", "-cpu", CPU, "-m", String(memoryMiB), "-uuid", this.#uuid],
+      ...(this.#plan.hasSlowTime === true ? ["env", ...slowTimeVariables()] : []),
+      ...["qemu-system-x86_64", "-accel", "tcg", "-cpu", CPU, "-m", String(MEMORY_MIB), "-uuid", this.#uuid],
       ...["-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot"],
       ...["-kernel", join(this.#image, "vmlinuz"), "-initrd", join(this.#image, "initrd")],
       ...["-append", `${KERNEL_ARGUMENTS} systemd.hostname=${name}`],
       ...["-drive", `file=${this.#file("qcow2")},if=virtio,cache=unsafe`],
       ...["-device", "virtio-rng-pci"],
-      ...["-netdev", `tap,id=lan,ifname=${port.name},script=no,downscript=no`],
-      ...["-device", `virtio-net-pci,netdev=lan,mac=${port.mac},romfile=`],
+      ...networkCard(port),
       ...["-netdev", `user,id=login,restrict=on,ipv6=off,net=192.0.2.0/24,${forward}`],
       ...["-device", "virtio-net-pci,netdev=login,romfile="],
+      ...(storagePort === undefined ? [] : networkCard(storagePort)),
+      ...(dataDisk === undefined
+        ? []
+        : ["-drive", `file=${this.#file("data")},format=raw,if=virtio,cache=unsafe`]),
       ...["-virtfs", `local,path=${root},mount_tag=checkout,security_model=none,readonly=on,multidevs=remap`],
     ];
   }
@@ -166,19 +195,20 @@ export class EmulatedHost extends ShellHost {
       if (!isRunning(this.#login)) this.#login = this.#spawn(this.#ssh("-M", "-N"));
       return (await tryCommand(this.#inBed(this.#ssh("-O", "check")))).code === 0;
     };
-    if (!(await waitUntil(isIn, BOOT_LIMIT_MS, 500))) throw this.#failed("did not boot");
+    if (!(await waitUntil(isIn, LIMIT_MS, 500))) throw this.#failed("did not boot");
   }
 
   /** Sets what an installer asks for, and what must differ between copies of one image. */
   #firstBoot(): string {
     const { name, address } = this;
+    const storage = this.#plan.storagePort?.addresses ?? [];
     const node = relative(
       this.#plan.root,
       realpathSync(join(this.#plan.root, ".toolchain/node_modules/.bin/node")),
     );
     return `echo ${name} > /etc/hostname
 printf '127.0.0.1 localhost\\n${address} ${name}\\n' > /etc/hosts
-echo InitiatorName=iqn.2026-01.test.quorate:${name} > /etc/iscsi/initiatorname.iscsi
+echo InitiatorName=iqn.2026-01.com.example:${name} > /etc/iscsi/initiatorname.iscsi
 echo 'checkout ${CHECKOUT} 9p ro,trans=virtio,msize=512000,cache=mmap 0 0' >> /etc/fstab
 mount ${CHECKOUT}
 ln -s ${CHECKOUT}/${node} /usr/local/bin/node
@@ -191,8 +221,8 @@ iface vmbr0 inet static
   bridge_fd 0
   bridge_maxwait 0
   bridge_hw ${this.#plan.port.mac}
-END
-ifup vmbr0
+${storage.map((own) => `auto eth2\niface eth2 inet static\n  address ${own}/24\n`).join("")}END
+ifup -a
 sync`;
   }
 
@@ -224,7 +254,7 @@ sync`;
 
   #spawn(argv: readonly string[]): ChildProcess {
     const [file = "", ...rest] = [...DIE_WITH_PARENT, ...this.#inBed(argv)];
-    return spawn(file, rest, { stdio: ["ignore", "pipe", "pipe"], cwd: "/" });
+    return spawn(file, rest, { stdio: ["ignore", "pipe", "pipe"], cwd: "/", detached: true });
   }
 
   #failed(what: string): QuorateError {
@@ -234,4 +264,9 @@ sync`;
 
 function isRunning(child: ChildProcess | null): child is ChildProcess {
   return child !== null && child.exitCode === null && child.signalCode === null;
+}
+
+function networkCard({ name, mac }: { name: string; mac: string }): string[] {
+  const tap = `tap,id=${name},ifname=${name},script=no,downscript=no`;
+  return ["-netdev", tap, "-device", `virtio-net-pci,netdev=${name},mac=${mac},romfile=`];
 }

@@ -13,7 +13,7 @@ export async function startSingleHost(root: string): Promise<SingleHost> {
   requireRoot();
   const resources = await holdSwitchAndDisks();
   await ipBatch(resources.holder.pid, ["link set lo up", `link add ${PORT.bridge} up type bridge`]);
-  const host = new EmulatedHost({ id: 2, name: "node-2", port: PORT, root, memoryMiB: 2048 }, resources);
+  const host = new EmulatedHost({ id: 2, name: "node-2", port: PORT, root }, resources);
   const stop = async () => {
     await host.cutPower();
     signalProcess(resources.holder, "SIGKILL");

@@ -1,0 +1,146 @@
+/** Installs Quorate on the storage test bed by the manual's commands, and reads the cluster's state. */
+import { readFileSync } from "node:fs";
+import { QuorateError } from "@quorate/contracts";
+import { z } from "zod";
+import { question } from "../cluster/query.ts";
+import { SERVICE_PORT, VIP } from "../configuration.ts";
+import type { DebianHost } from "../debian/debian-host.ts";
+import { parseOrNull } from "../or-null.ts";
+import { poll } from "../processes.ts";
+import { type EmulatedHost, LIMIT_MS } from "./emulated-host.ts";
+import { FAKETIME_LIBRARY, slowTimeVariables } from "./slow-time.ts";
+import type { StorageBed } from "./storage-bed.ts";
+
+/** Like all durations in the configuration, this is in the test bed's slow time. */
+export const TOKEN_MS = 10_000;
+/** This is the product's default. */
+export const RELOCATE_AFTER_MS = 10_000;
+/** Each query takes CPU time from the host that answers it. */
+const POLL_MS = 5000;
+
+const PACKAGE = "/root/quorate/dist/quorate_*_amd64.deb";
+
+/** The managed service is in Perl, because Node takes seconds to start here. */
+const SERVICE = `cat > /usr/local/lib/vmmgr.pl <<'END'
+use IO::Socket::INET;
+$SIG{PIPE} = "IGNORE";
+$server = IO::Socket::INET->new(LocalPort => ${SERVICE_PORT}, Listen => 64, ReuseAddr => 1) or die $!;
+while ($client = $server->accept) { sysread $client, $_, 4096; print $client "HTTP/1.0 200 OK\\r\\n\\r\\n"; close $client }
+END
+printf '[Service]\\nExecStart=perl /usr/local/lib/vmmgr.pl\\n' > /etc/systemd/system/vmmgr.service`;
+
+function configuration(hosts: readonly EmulatedHost[]): string {
+  const nodes = hosts.map(({ id, address }) => `node {\nring0_addr: ${address}\nnodeid: ${id}\n}\n`);
+  return `totem {\nversion: 2\ncluster_name: storage\nconfig_version: 1\ntransport: udpu\ntoken: ${TOKEN_MS}\n}
+cluster_ip {\naddress: ${VIP}\nCloudIpDev: vmbr0\nCloudMask: 24\n}
+ihttpd {\ncount: 1\nport0: ${SERVICE_PORT}\n}
+managed_service {\nunit: vmmgr.service\n}
+machines {\nvcpu_percent: 1000\nrelocate_after: ${RELOCATE_AFTER_MS}\n}
+nodelist {\n${nodes.join("")}}\n`;
+}
+
+/** Boots the hosts and the witness, and resolves when they form a cluster. */
+export async function startCluster(bed: StorageBed, print: (line: string) => void): Promise<void> {
+  const install = async (computer: EmulatedHost | DebianHost, script: string) => {
+    await computer.boot();
+    print(`${computer.name} has booted.`);
+    await computer.run(script, { timeoutMs: LIMIT_MS });
+  };
+  await Promise.all([
+    // apt-get is slow under emulation, and would only add the dependencies, which the image has.
+    ...bed.hosts.map((host) => install(host, `${SERVICE}\ndpkg --force-unsafe-io --install ${PACKAGE}`)),
+    install(bed.witness, `apt-get install -y ${PACKAGE}`),
+  ]);
+  print("Quorate is installed.");
+  await formCluster(bed);
+  print("The hosts form a cluster.");
+  await addWitness(bed);
+  print("The witness votes.");
+}
+
+export async function formCluster(bed: StorageBed): Promise<void> {
+  const [first, second] = bed.hosts;
+  const files = await first.run(
+    `cat > /etc/quorate/cluster.conf; quorate init --node-id ${first.id} >&2; tar -cC /etc quorate | base64`,
+    { input: configuration(bed.hosts) },
+  );
+  await second.run(`base64 -d | tar -xC /etc; quorate init --node-id ${second.id}`, { input: files });
+  await Promise.all(
+    bed.hosts.map((host) =>
+      host.run(`echo QUORATE_NODE_ID=${host.id} > /etc/quorate/node.env
+systemctl enable --no-reload quorate-gates quorate; systemctl start quorate`),
+    ),
+  );
+  await untilWhole(bed, 2);
+}
+
+export async function addWitness(bed: StorageBed): Promise<void> {
+  const [host] = bed.hosts;
+  await host.run("quorate keys rotate --yes");
+  const printed = "until grep -os 'quorate witness join .*' /tmp/invitation; do sleep 1; done";
+  const library = "/usr/local/lib/libfaketime.so";
+  const slowly = slowTimeVariables(library)
+    .map((variable) => `'${variable}'`)
+    .join(" ");
+  await bed.witness.run(
+    `cat > ${library}
+mkdir -p /etc/systemd/system/quorate-witness.service.d; cd "$_"
+printf '[Service]\\nEnvironment=%s\\n' "${slowly}" > slow-time.conf; systemctl daemon-reload`,
+    { input: readFileSync(FAKETIME_LIBRARY) },
+  );
+  const join = async () =>
+    bed.witness.run(`env ${slowly} ${await host.run(printed)}`, { timeoutMs: LIMIT_MS });
+  await Promise.all([host.run("quorate invite --witness 2> /tmp/invitation"), join()]);
+  await untilWhole(bed);
+}
+
+const StatusSchema = z.object({
+  leader: z.int().nullable(),
+  votes: z.object({ present: z.int() }).nullable(),
+  view: z.object({ members: z.array(z.int()) }).nullable(),
+  configuration: z.object({ version: z.int().nullable(), committed: z.boolean() }),
+  degraded: z.array(z.object({ code: z.string(), message: z.string() })),
+});
+
+export type ClusterState = { master: EmulatedHost; configVersion: number };
+
+/** Waits until both hosts are in the view of one master, on one configuration, and nothing is degraded. */
+export async function untilWhole(bed: StorageBed, votes = 3): Promise<ClusterState> {
+  let last: (z.infer<typeof StatusSchema> | null)[] = [];
+  const read = async (host: EmulatedHost) =>
+    parseOrNull(StatusSchema, (await host.try(question("status").join(" "))).stdout);
+  const check = async () => {
+    last = await Promise.all(bed.hosts.map(read));
+    const master = bed.hosts.find(({ id }) => id === last[0]?.leader);
+    const configVersion = last[0]?.configuration.version ?? null;
+    if (master === undefined || configVersion === null) return null;
+    const isWhole = last.every(
+      (status) =>
+        status?.leader === master.id &&
+        status.votes?.present === votes &&
+        bed.hosts.every(({ id }) => status.view?.members.includes(id) === true) &&
+        status.configuration.version === configVersion &&
+        status.configuration.committed &&
+        // Two hosts without their witness are degraded by design.
+        (votes < 3 || status.degraded.length === 0),
+    );
+    return isWhole ? { master, configVersion } : null;
+  };
+  const state = await poll(check, LIMIT_MS, POLL_MS);
+  if (state === null) throw bedError(`the cluster is not whole: ${JSON.stringify(last)}`);
+  return state;
+}
+
+/** Returns what each host that has power has decided lately, to explain a failure. */
+export async function recentLogs(bed: StorageBed): Promise<string> {
+  const script = "tail -n 25 /var/lib/quorate/log/{failover-actuator,quorum-evaluator}.log; dmesg | tail";
+  const logs = bed.hosts.map(async (host) => {
+    const result = await host.try(script, { timeoutMs: 30_000 }).catch(() => null);
+    return `--- ${host.name}\n${result?.stdout ?? host.console}`;
+  });
+  return (await Promise.all(logs)).join("\n");
+}
+
+export function bedError(what: string): QuorateError {
+  return new QuorateError("SERVICE_FAILED", what, "The hosts' logs say more.");
+}

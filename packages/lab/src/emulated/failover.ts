@@ -1,0 +1,112 @@
+/** Starts the writing VMs on the storage test bed, and takes them through a failover. */
+import { waitUntil } from "../processes.ts";
+import { parseDecision } from "../watch/decision-log.ts";
+import type { WriteVerdict } from "./block-writer.ts";
+import { bedError, type ClusterState, startCluster, untilWhole } from "./cluster.ts";
+import { type EmulatedHost, LIMIT_MS } from "./emulated-host.ts";
+import type { HostFault } from "./faults.ts";
+import { inBedTime } from "./slow-time.ts";
+import type { StorageBed } from "./storage-bed.ts";
+import type { BedStorage } from "./storage-kinds.ts";
+import { type Acknowledgement, WriterVm } from "./writer-vm.ts";
+
+type Print = (line: string) => void;
+
+/** A guest counts as running once it has written this many blocks. */
+const SOME_BLOCKS = 5;
+
+/** Boots everything, and resolves when a VM on each storage writes on the master's host. */
+export async function startWriters(bed: StorageBed, storages: readonly BedStorage[], print: Print) {
+  await Promise.all([bed.server.boot(), startCluster(bed, print)]);
+  const { master } = await untilWhole(bed);
+  const vms = storages.map((storage) => new WriterVm(bed, storage));
+  for (const vm of vms) {
+    await vm.storage.setUp(bed);
+    print((await vm.define(master)).trim());
+  }
+  await Promise.all(vms.map((vm) => vm.untilWrites(master, 0, SOME_BLOCKS)));
+  return vms;
+}
+
+/** The times count from the beginning of the fault, on the test bed's slow clocks. */
+export type VmFailover = WriteVerdict & {
+  vm: WriterVm;
+  /** The master orders the start when `relocate_after` has ended. */
+  orderedMs: number;
+  runningMs: number;
+  firstWriteMs: number;
+  /** Whether the old instance was told that a write had succeeded which the new one had not seen. */
+  hasRunTwice: boolean;
+};
+
+export type Failover = { from: EmulatedHost; to: EmulatedHost; vms: VmFailover[]; after: ClusterState };
+
+/**
+ * Fails the host on which the VMs run, waits until they write on the other one, and brings the first back. The disks are
+ * checked when it has rejoined and its instances are gone.
+ */
+export async function failOver(
+  bed: StorageBed,
+  vms: readonly WriterVm[],
+  fault: HostFault,
+  print: Print,
+): Promise<Failover> {
+  const from = hostOf(vms);
+  const to = bed.other(from);
+  const clockMs = Number(await to.run("date +%s%3N"));
+  const beganMs = Date.now();
+  await fault.begin(bed, from);
+  print(`${from.name}: ${fault.name}`);
+  const started = await Promise.all(
+    vms.map(async (vm) => {
+      const first = await vm.untilWrites(to, beganMs, SOME_BLOCKS);
+      print(`${vm.name} writes on ${to.name}, ${inBedTime(first.atMs - beganMs)} ms after the fault began.`);
+      return { vm, first };
+    }),
+  );
+  const timeOf = await readDecisions(to, clockMs);
+  await fault.end(bed, from, vms);
+  const after = await untilWhole(bed);
+  await untilNoInstance(from);
+  print(`${from.name} is back in the cluster.`);
+  const endedMs = Date.now();
+  const judge = async ({ vm, first }: { vm: WriterVm; first: Acknowledgement }): Promise<VmFailover> => {
+    // The old host's return must not have harmed the new instance.
+    const { run } = await vm.untilWrites(to, endedMs, SOME_BLOCKS);
+    if (run !== first.run) throw bedError(`${vm.name} was restarted when ${from.name} came back`);
+    const { lost, late } = await vm.check(run - 1);
+    return {
+      ...{ vm, lost, late, firstWriteMs: inBedTime(first.atMs - beganMs) },
+      ...{ orderedMs: timeOf("VM_PLACED", vm), runningMs: timeOf("VM_STARTED", vm) },
+      hasRunTwice: lost.some((one) =>
+        late.some((other) => one.run === other.run && one.number === other.number),
+      ),
+    };
+  };
+  return { from, to, after, vms: await Promise.all(started.map(judge)) };
+}
+
+export function hostOf(vms: readonly WriterVm[]): EmulatedHost {
+  const [host, ...others] = vms.map((vm) => vm.acknowledged.at(-1)?.host);
+  if (host === undefined || others.some((other) => other !== host))
+    throw bedError("the VMs are not on one host");
+  return host;
+}
+
+async function untilNoInstance(host: EmulatedHost): Promise<void> {
+  const isGone = async () => (await host.try("pgrep qemu-system")).code === 1;
+  if (!(await waitUntil(isGone, LIMIT_MS, 2000))) throw bedError(`an old instance remains on ${host.name}`);
+}
+
+/** Returns a function that tells how long after `sinceMs`, on its own clock, the host first logged a decision for a VM. */
+async function readDecisions(host: EmulatedHost, sinceMs: number) {
+  const lines = await host.run("grep -hE 'VM_(PLACED|STARTED)' /var/lib/quorate/log/*.log");
+  const decisions = lines.split("\n").flatMap((line) => parseDecision(host.id, line) ?? []);
+  return (code: string, { name }: WriterVm): number => {
+    const found = decisions.find(
+      (one) => one.code === code && one.facts["vm"] === name && one.atMs > sinceMs,
+    );
+    if (found === undefined) throw bedError(`${host.name} has not logged ${code} for ${name}`);
+    return found.atMs - sinceMs;
+  };
+}

@@ -1,0 +1,96 @@
+/** Sets up each kind of storage on the test bed, by typing the steps of its page in the manual. */
+import { QuorateError } from "@quorate/contracts";
+import { readManual } from "../debian/manual.ts";
+import { WRITER_DISK_BYTES } from "./block-writer.ts";
+import type { EmulatedHost } from "./emulated-host.ts";
+import { PORTALS, type StorageBed } from "./storage-bed.ts";
+
+export type BedStorage = {
+  readonly name: string;
+  /** Prepares the server, and then the hosts, which already run Quorate. The disk is empty afterwards. */
+  setUp(bed: StorageBed): Promise<void>;
+  /** The disk's type and source in a domain's XML. */
+  readonly disk: { type: "network" | "file" | "block"; source: string };
+  /** Where the server itself has the disk's first byte. */
+  readonly onServer: { path: string; offset: number };
+  /** A script that lets a fenced host write again, for the control experiment. */
+  readonly removeFence: string;
+};
+
+const REMOVE_GATES = "nft delete table inet quorate_machines; nft delete table bridge quorate_machines";
+
+const NBD_IMAGE = "/srv/images/web1.raw";
+
+const nbd: BedStorage = {
+  name: "nbd",
+  async setUp(bed) {
+    await bed.server.run(`mkdir /srv/images; truncate -s ${WRITER_DISK_BYTES} ${NBD_IMAGE}`);
+    await follow(bed, "nbd-server");
+  },
+  disk: {
+    type: "network",
+    source: `<source protocol='nbd' name='web1'><host name='${PORTALS[0]}' port='10809'/></source>`,
+  },
+  onServer: { path: NBD_IMAGE, offset: 0 },
+  removeFence: REMOVE_GATES,
+};
+
+/** `adapt` changes the manual's steps, which are for /srv/vms and the default version, 4.2. */
+function nfs(name: string, adapt: (text: string) => string): BedStorage {
+  const path = adapt("/srv/vms/writer.raw");
+  return {
+    name,
+    async setUp(bed) {
+      // Installing the package would have started the server.
+      await bed.server.run("systemctl start nfs-server");
+      await follow(bed, "nfs-server", adapt);
+      await bed.server.run(`truncate -s ${WRITER_DISK_BYTES} ${path}`);
+      await follow(bed, "nfs-mount", adapt);
+    },
+    disk: { type: "file", source: `<source file='${path}'/>` },
+    onServer: { path, offset: 0 },
+    removeFence: REMOVE_GATES,
+  };
+}
+
+/** The host registers each of its paths again. Its VM has paused at the first refused write. */
+const REGISTER_AGAIN = `for path in /dev/sd?; do sg_turs -n 3 $path || true; sg_persist --out --register-ignore --param-sark=1 $path; done
+for domain in $(virsh list --name --state-paused); do virsh resume $domain; done`;
+
+const san: BedStorage = {
+  name: "san",
+  async setUp(bed) {
+    for (const procedure of ["san-server", "san-hosts", "san-volumes", "san-test"])
+      await follow(bed, procedure);
+  },
+  disk: { type: "block", source: "<source dev='/dev/vms/web1'/>" },
+  // LVM puts its first volume after 1 MiB of metadata.
+  onServer: { path: "/dev/vdb", offset: 1024 * 1024 },
+  removeFence: REGISTER_AGAIN,
+};
+
+export const BED_STORAGES: readonly BedStorage[] = [
+  nbd,
+  nfs("nfs", (text) => text),
+  nfs("nfs3", (text) => text.replaceAll("/vms", "/version3").replace("defaults,", "vers=3,")),
+  san,
+];
+
+/** Runs a procedure of the manual. Its steps for node 8, a computer outside the cluster, run on the storage server. */
+export async function follow(
+  bed: StorageBed,
+  procedure: string,
+  adapt = (text: string) => text,
+): Promise<void> {
+  const steps = readManual(bed.root).filter((step) => step.procedure === procedure);
+  if (steps.length === 0) {
+    throw new QuorateError("USAGE", `the manual has no steps "${procedure}"`, "See docs/manual.");
+  }
+  const [first, second] = bed.hosts;
+  const groups = { "first host": [first], "every other host": [second], "every host": [first, second] };
+  for (const { where, file, text } of steps) {
+    const type = (host: EmulatedHost) =>
+      file === null ? host.run(adapt(text)) : host.run(`cat > ${file}`, { input: adapt(text) });
+    await Promise.all((typeof where === "object" ? [bed.server] : groups[where]).map(type));
+  }
+}

@@ -1,0 +1,47 @@
+/** Runs the scenarios of packages/host/test/nfs/nfs-guest.ts on one host with Debian's kernel. */
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { command } from "../../src/command.ts";
+import { type SingleHost, startSingleHost } from "../../src/emulated/single-host.ts";
+import { ROOT } from "../stand-in-plan.ts";
+
+const PACKAGE = "packages/host";
+const IN_GUEST = `/root/quorate/${PACKAGE}`;
+/** This only catches hangs. */
+const LIMIT_MS = 900_000;
+
+let single: SingleHost;
+
+beforeAll(async () => {
+  const bundle = [join(ROOT, "deploy/build/bundle.ts"), "test/nfs/nfs-guest.ts", "nfs-guest.mjs"];
+  await command(["env", "-C", join(ROOT, PACKAGE), process.execPath, ...bundle]);
+  single = await startSingleHost(ROOT);
+  await single.host.run(`cp -L /usr/local/bin/node /root/node; ${IN_GUEST}/test/nfs/world.sh create`);
+}, LIMIT_MS);
+
+afterAll(() => single.stop());
+
+async function expectToPass(scenario: string, version: string): Promise<void> {
+  const script = `/root/node ${IN_GUEST}/dist/nfs-guest.mjs ${scenario}:${version}`;
+  const { code, stdout, stderr } = await single.host.try(script, { timeoutMs: LIMIT_MS });
+  expect(code, stdout + stderr).toBe(0);
+}
+
+describe.each(["3", "4.2"])("a VM on NFS %s", { timeout: LIMIT_MS }, (version) => {
+  it.each([
+    ["starts elsewhere despite its locks, and no old write lands after a heal or a new mount", "failover"],
+    ["does overwrite the new owner's data if its client is not released", "unfenced"],
+    ["loses nothing behind a closed gate, or when the server or the firewall restarts", "outages"],
+    ["runs on an export with root_squash, with a backing image, an ISO image and a snapshot", "squashed"],
+    ["writes snapshots and merges them through its own mount only", "snapshots"],
+    ["keeps its locks while the target of a live migration mounts, and a start evicts both", "migration"],
+    ["keeps its access while a host prepares to adopt it", "adoption"],
+    ["is released and starts again after a crash at any step", "crashes"],
+  ])("%s", (_what, scenario) => expectToPass(scenario, version));
+});
+
+describe("on NFS 4.2", { timeout: LIMIT_MS }, () => {
+  it("a VM goes on after the server has forgotten its locks", () => expectToPass("expiry", "4.2"));
+
+  it("50 VMs on one export each have a connection", () => expectToPass("many", "4.2"));
+});
