@@ -199,7 +199,7 @@ export const VM_GUARDS = guards({
       {
         file: INSTANCES,
         find: '  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm, ended });',
-        replace: '  facts.storage = "clean";',
+        replace: '  Object.assign(facts, { storage: "clean", hasLeftovers: false, wasFoundOpen: false });',
       },
     ],
     attempts: [seedsOf("machines-away-and-back", 20)],
@@ -228,7 +228,13 @@ export const VM_GUARDS = guards({
         find: '  if (facts.storage === "clean" && facts.instance?.state !== "running") facts.storage = "dirty";',
         replace: "",
       },
+      {
+        file: GATES,
+        find: "!facts.destroyed) facts.hasLeftovers = true;",
+        replace: "!facts.destroyed) facts.hasLeftovers = false;",
+      },
     ],
+    note: "The reset that follows the end of every instance stands behind this rule, so both are removed.",
     attempts: [seedsOf("machines-paused", 40)],
   },
   "one-start-per-placement": {
