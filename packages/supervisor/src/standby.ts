@@ -9,29 +9,34 @@ const POLL_MS = 5000;
 /** A program that does not load is broken or half installed, and each attempt costs a second of CPU. */
 const RETRY_MS = 300_000;
 
+/** The processes on which every renewal of a VM's gates depends, the slowest to start first. */
+const RENEWING: readonly string[] = ["failover-actuator", "quorum-evaluator", "membership"];
+
 /**
- * Keeps a standby process for the failover-actuator while the configuration has VMs, until `signal` aborts. The VMs' gates
- * stay open for half a token after a crash, and on a busy host a cold start takes longer (ADR 15).
+ * Keeps standby processes while the configuration has VMs, until `signal` aborts. The VMs' gates stay open for half a
+ * token after a crash, and on a slow or busy host a cold start takes longer (ADR 15).
  */
 export async function keepStandby(
   supervised: readonly SupervisedProcess[],
   { stateDir, logger }: { stateDir: string; logger: Logger },
   signal: AbortSignal,
 ): Promise<void> {
-  const actuator = supervised.find(({ program }) => program.name === "failover-actuator");
-  if (actuator === undefined) return;
+  const renewing = RENEWING.flatMap((name) => supervised.filter(({ program }) => program.name === name));
   const managesVms = vmManagementOf(join(stateDir, "config", "running.conf"));
   let waitMs = POLL_MS;
   while (await sleep(waitMs, true, { signal }).catch(() => false)) {
     waitMs = POLL_MS;
-    try {
-      if (managesVms()) await actuator.loadStandby(signal);
-      else actuator.endStandby();
-    } catch (error) {
-      if (signal.aborted) return;
-      waitMs = RETRY_MS;
-      const cause = error instanceof Error ? error.message : String(error);
-      logger.warn(`No standby for ${actuator.program.name}, so a restart after a crash is slower: ${cause}`);
+    // They load one after the other, so that the running processes keep their share of the CPU.
+    for (const each of renewing) {
+      try {
+        if (managesVms()) await each.loadStandby(signal);
+        else each.endStandby();
+      } catch (error) {
+        if (signal.aborted) return;
+        waitMs = RETRY_MS;
+        const cause = error instanceof Error ? error.message : String(error);
+        logger.warn(`No standby for ${each.program.name}, so a restart after a crash is slower: ${cause}`);
+      }
     }
   }
 }
