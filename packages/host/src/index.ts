@@ -50,7 +50,7 @@ export { followDisks, keepSnapshots, runningDisks } from "./definition/running-d
 export { applyStorageConfig, dependsOnStorageConfig } from "./storage/apply-config.ts";
 export { createStorageDrivers, type StorageDriverContext } from "./storage/drivers.ts";
 export { type DefinedVm, HostStorage } from "./storage/host-storage.ts";
-export { kindOf } from "./storage/kinds.ts";
+export { kindOf, restoreDisks } from "./storage/kinds.ts";
 export { watchKernelPortals } from "./storage/san/kernel-portals.ts";
 export type { DiskUser, StorageConfig, StorageDriver } from "./storage/storage-kind.ts";
 

@@ -14,6 +14,7 @@ import type {
   MigrationTarget,
   ObservedVm,
 } from "./hypervisor.ts";
+import { restoreDisks } from "../storage/kinds.ts";
 
 interface Guest {
   readonly name: string;
@@ -100,7 +101,7 @@ class FakeHypervisor implements Hypervisor {
     this.#assertAvailable();
     return names.flatMap((name) => {
       const guest = this.#vms.guests.get(name);
-      return guest === undefined ? [] : [{ name, xml: guest.xml }];
+      return guest === undefined ? [] : [{ name, xml: restoreDisks(guest.xml) }];
     });
   }
 

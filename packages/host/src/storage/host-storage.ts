@@ -1,5 +1,6 @@
 import { QuorateError, type StorageFence, type VmFeature } from "@quorate/contracts";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
+import { otherWrittenFilesOf } from "../definition/other-files.ts";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { readUuid } from "../definition/read-definition.ts";
 import { hostImagesOf } from "../definition/read-disks.ts";
@@ -7,8 +8,16 @@ import { vmNumber } from "../definition/vm-number.ts";
 import type { StorageReachability } from "../storage-probe/storage-probe.ts";
 import { mergeJoinResults } from "./join-results.ts";
 import { STORAGE_KINDS } from "./kinds.ts";
+import { refuseLostMarks } from "./lost-marks.ts";
 import { marksOf, mayHaveMarks, setMarks } from "./marks.ts";
-import type { FenceTest, JoinOrder, JoinResult, StorageDriver, StorageVm } from "./storage-kind.ts";
+import type {
+  FenceTest,
+  HostImage,
+  JoinOrder,
+  JoinResult,
+  StorageDriver,
+  StorageVm,
+} from "./storage-kind.ts";
 
 /** A VM's name, and the stored definition that its instance runs with. */
 export interface DefinedVm {
@@ -29,22 +38,32 @@ export class HostStorage {
 
   /**
    * Replaces the definition's marks with what this host finds. A definition without any is returned byte for byte.
-   * `allHave` tells whether every host has a feature.
+   * `allHave` tells whether every host has a feature, and `before` is the definition that this one replaces. Throws
+   * QuorateError if an image would lose its mark.
    */
-  async recognise(xml: string, allHave: (feature: VmFeature) => boolean) {
+  async recognise(
+    xml: string,
+    allHave: (feature: VmFeature) => boolean,
+    { before = "", marksOnly = false } = {},
+  ) {
     const domain = parseDomain(xml, "the definition");
+    const earlier = mayHaveMarks(before) ? parseDomain(before, "the VM's definition") : null;
+    const options = { otherFiles: otherWrittenFilesOf(domain), marksOnly };
     const [images, warnings] = [hostImagesOf(domain), [] as string[]];
     let isChanged = false;
     for (const { name, feature } of STORAGE_KINDS) {
       const driver = images.length === 0 ? undefined : this.#drivers.get(name);
-      const found = await driver?.recognise(images, numberOf(domain));
-      const isTooEarly = (found?.marks.length ?? 0) > 0 && feature !== undefined && !allHave(feature);
-      warnings.push(...(isTooEarly ? [tooEarly(name)] : (found?.warnings ?? [])));
+      const found = await driver?.recognise(images, numberOf(domain), options);
+      const isOn =
+        feature === undefined || allHave(feature) || (earlier && marksOf(earlier, name).length > 0);
+      const isTooEarly = (found?.marks.length ?? 0) > 0 && isOn !== true;
+      warnings.push(...(isTooEarly ? [tooEarly(name, images)] : (found?.warnings ?? [])));
       const marks = isTooEarly ? [] : (found?.marks ?? []);
       if (JSON.stringify(marks) === JSON.stringify(marksOf(domain, name))) continue;
       setMarks(domain, name, marks);
       isChanged = true;
     }
+    if (earlier !== null) refuseLostMarks(earlier, domain, warnings);
     return { xml: isChanged ? new XMLSerializer().serializeToString(domain) : xml, warnings };
   }
 
@@ -153,6 +172,10 @@ function numberOf(domain: Element): number {
   return vmNumber(readUuid(domain, "the VM", "the definition"));
 }
 
-function tooEarly(kind: string): string {
-  return `its ${kind} storage is not fenced, because a host runs an older version or has not reported yet. Define the VM again once every host is upgraded and up`;
+function tooEarly(kind: string, images: readonly HostImage[]): string {
+  const hasDevices = images.some(({ type }) => type === "block");
+  const volumes = hasDevices
+    ? " Nor are its logical volumes activated, so it starts only where they are active."
+    : "";
+  return `its ${kind} storage is not fenced, because a host runs an older version or has not reported yet.${volumes} Define the VM again once every host is upgraded and up`;
 }

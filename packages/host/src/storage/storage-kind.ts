@@ -95,6 +95,13 @@ export interface StorageVm {
   readonly marks: readonly StorageMark[];
 }
 
+export interface RecogniseOptions {
+  /** The files other than disks that the VM's process writes, such as its UEFI variables. */
+  readonly otherFiles?: readonly string[];
+  /** Nobody reads the warnings, so the checks that only produce some are skipped. */
+  readonly marksOnly?: boolean;
+}
+
 export interface Recognition {
   readonly marks: readonly StorageMark[];
   /** What the host or the server still needs, or why a storage cannot be fenced. `vm define` prints them. */
@@ -145,7 +152,7 @@ export interface FenceTest {
  */
 export interface StorageDriver {
   /** Finds the images that are on this kind, when a VM is defined on this host. Changes nothing. */
-  recognise(images: readonly HostImage[], number: number): Promise<Recognition>;
+  recognise(images: readonly HostImage[], number: number, options?: RecogniseOptions): Promise<Recognition>;
   /** Lets this host write to the storages that fence hosts. Does nothing, quickly, if there are none. */
   join?(order: JoinOrder): Promise<JoinResult>;
   /** Resolves when the storage refuses all hosts but the spared ones, and none of their writes is left in it. */

@@ -141,6 +141,27 @@ describe("the network of a VM's NFS client", () => {
     expect([routesForOthers(), seenAs(SERVER, 20)]).toEqual([false, HOST]);
   });
 
+  it("gets a namespace of its own from a container, whose pids are not those of /proc", async () => {
+    const [name, { address, cidr, mac }] = [storageLinkName(8), stationAt(301)];
+    // The outer PID namespace stands for the host. Its /proc shows only these processes, so a wrong pid leads to this
+    // test's network namespace and never to the real one.
+    const host = `for _ in $(seq 40); do sleep 60 & done
+      unshare --pid --fork "$@" || true
+      stat --dereference --format=%i ${root}/8.net /proc/self/ns/net
+      nsenter --net=${root}/8.net ip route show ${SERVER}
+      ip link delete ${name}`;
+    const inHostPids = ["unshare", "--pid", "--fork", "--mount-proc", "sh", "-ec", host, "host"];
+    const commandPrefix = [...(storage.context.commandPrefix ?? []), ...inHostPids];
+    const container = new HostShell({ ...storage.context, commandPrefix });
+    const link = [name, address, cidr, mac, BRIDGE, GATEWAY.address, GATEWAY.mac];
+    const [client, ofHost, route] = (await container.run("link", [join(root, "8"), ...link, SERVER])).split(
+      "\n",
+    );
+    expect(client).not.toBe(ofHost);
+    expect(route).toContain(GATEWAY.address);
+    expect(inHost(`ip route show ${SERVER}`)).toBe("");
+  });
+
   it("leaves nothing behind", async () => {
     await release();
     servers = [];

@@ -1,6 +1,7 @@
 import { XMLSerializer } from "@xmldom/xmldom";
 import { describe, expect, it } from "vitest";
 import { liveObstacles } from "../../src/definition/migration-obstacles.ts";
+import { otherWrittenFilesOf } from "../../src/definition/other-files.ts";
 import { parseDomain } from "../../src/definition/parse-domain.ts";
 import { prepareDefinition } from "../../src/definition/prepare-definition.ts";
 import { readDefinition } from "../../src/definition/read-definition.ts";
@@ -109,6 +110,22 @@ describe("recognising an export", () => {
     const { marks } = recognised([nfsLine(), scratch], ["/srv/vms/a", [path, realPath]]);
     expect(obstaclesOf(definition(disk("/srv/vms/a"), marks))).toEqual([]);
     expect(obstaclesOf(definition(disk(path), marks))).toHaveLength(1);
+  });
+
+  it("does not mark an export on which the VM also writes its UEFI variables or persistent memory", () => {
+    const host = { mounts: parseMounts(`${ROOT}\n${nfsLine()}`), pnfs: [], ownAddresses: [] };
+    const images = [{ path: "/srv/vms/a", realPath: "/srv/vms/a", isMedium: false }];
+    const found = (xml: string) =>
+      classify(
+        images,
+        host,
+        1234,
+        otherWrittenFilesOf(parseDomain(`<domain><name>a</name>${xml}</domain>`, "a")),
+      );
+    const nvdimm = "<memory model='nvdimm'><source><path>/srv/vms/b</path></source></memory>";
+    for (const xml of ["<os firmware='efi'><nvram>/srv/vms/b</nvram></os>", `<devices>${nvdimm}</devices>`])
+      expect(found(xml)).toEqual({ marks: [], warnings: [expect.stringContaining("/srv/vms/b")] });
+    expect(found("<os firmware='efi'/>")).toEqual({ marks: MARKS, warnings: [] });
   });
 
   it("names the host's settings that are in the way", () => {

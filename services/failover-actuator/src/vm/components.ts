@@ -1,5 +1,6 @@
 import {
   type ClusterConfig,
+  type FeatureInUse,
   hostsWithout,
   type ReceivedReason,
   vmSubject,
@@ -47,7 +48,7 @@ import { RunningWatch } from "./watchers/running-watch.ts";
 import { ServedWatch } from "./watchers/served-watch.ts";
 import { SettingsWatch } from "./settings.ts";
 import { StorageWatcher } from "./watchers/storage-watcher.ts";
-import { VmStorage } from "./storage/vm-storage.ts";
+import { storageKindsInUse, VmStorage } from "./storage/vm-storage.ts";
 import { UpgradeWatch } from "./compat/upgrade-watch.ts";
 import { Migrations } from "./migration/migrations.ts";
 
@@ -113,6 +114,7 @@ export function createComponents(
     host: new HostStorage(drivers.storage({ node: nodeId, clusterName, probe })),
     ...{ definitions, ruleset, otherNodes, logFailure },
     loop: (): VmsLoop => vmLoop,
+    kindsInUse: (): FeatureInUse[] => storageKindsInUse(inventory, definitions),
   });
   const watchdog = new ConfiguredWatchdog(
     () => config().watchdog,
@@ -256,7 +258,7 @@ export function createComponents(
     logFailure,
   });
   const running = new RunningWatch({
-    ...{ hypervisor, definitions, ruleset, likelyHolders: otherNodes, logReason },
+    ...{ hypervisor, definitions, ruleset, storage, likelyHolders: otherNodes, logReason },
     host: () => vmLoop.host,
     found: (found) => vmLoop.toHost({ kind: "runs", running: found }),
     logFailure: (error) => logFailure(error, "what runs here could not be compared with its records"),

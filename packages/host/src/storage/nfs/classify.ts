@@ -29,18 +29,23 @@ export interface HostMounts {
 
 /**
  * A medium alone does not mark its export. It is only read and the VM starts without it, so it can stay on the host's
- * mount. `user` is the VM's.
+ * mount. `user` is the VM's, and `otherFiles` are the real paths of what it writes besides its disks.
  */
-export function classify(images: readonly ResolvedImage[], host: HostMounts, user: number): Recognition {
+export function classify(
+  images: readonly ResolvedImage[],
+  host: HostMounts,
+  user: number,
+  otherFiles: readonly string[] = [],
+): Recognition {
   const exports = new Map<string, NfsExport>();
   const warnings = new Set<string>();
   const others: string[] = [];
   for (const { path, realPath, isMedium } of images) {
     const mount = mountOf(host.mounts, realPath);
     const isLink = posix.normalize(path) !== realPath;
-    if (!isNfs(mount) || isLink || problemOf(mount, host) !== null) others.push(path);
+    const problem = isNfs(mount) ? (problemOf(mount, host) ?? otherFileOn(mount, host, otherFiles)) : null;
+    if (!isNfs(mount) || isLink || problem !== null) others.push(path);
     if (!isNfs(mount) || isMedium) continue;
-    const problem = problemOf(mount, host);
     if (problem !== null)
       warnings.add(
         `the NFS mount ${mount.path} cannot be cut off for one VM, because ${problem}. Until then, if the export has root_squash, give its disks to user ${user} on the server`,
@@ -85,6 +90,13 @@ function problemOf({ path, options }: Mount, { pnfs, ownAddresses }: HostMounts)
   if (ownAddresses.includes(address) || address.startsWith("127."))
     return `its server ${address} is this host. Use a server outside the cluster`;
   return null;
+}
+
+/** QEMU opens such a file through the host's mount, before it can be confined. */
+function otherFileOn(mount: Mount, { mounts }: HostMounts, files: readonly string[]): string | null {
+  const file = files.find((path) => mountOf(mounts, path) === mount);
+  if (file === undefined) return null;
+  return `the VM also writes ${file} there, which is not a disk. Stop the VM, move that file to a local directory, and define the VM again. Quorate copies UEFI variables to every host itself`;
 }
 
 function exportAt({ path, source, options }: Mount): NfsExport {

@@ -5,11 +5,18 @@ import { z } from "zod";
 import { LIBVIRT_USER, vmUser } from "../../definition/vm-number.ts";
 import { runTool } from "../../tools/run-tool.ts";
 import type { Arrival, HostImage, StorageVm } from "../storage-kind.ts";
-import { exportOf, type NfsExport, pathOnServer, privatePath, withoutPrivatePaths } from "./exports.ts";
+import {
+  exportOf,
+  mountsDirectoryOf,
+  type NfsExport,
+  pathOnServer,
+  privatePath,
+  withoutPrivatePaths,
+} from "./exports.ts";
 import type { HostShell } from "./host-shell.ts";
 
 /** The exit codes of access.sh. */
-export const Access = { missing: 3, refused: 4, needsAclTool: 5 } as const;
+export const Access = { missing: 3, refused: 4, needsAclTool: 5, leavesMount: 6 } as const;
 /** An NFSv4 server opens no file during the grace period after its restart. The start is then tried again. */
 const OPEN_TIMEOUT_MS = 20_000;
 /** This is libvirt's limit too. It ends a chain that refers to itself. */
@@ -44,7 +51,14 @@ export async function grantImage(
   const nfsExport = exportOf(marks, image.path);
   if (nfsExport === undefined) return false;
   const values = accessValues(by, privatePath(number, image.path), image, nfsExport, number);
-  const { exitCode } = await shell.attempt("access", values, timeoutMs);
+  const { exitCode } = await shell.attempt("access", values, timeoutMs).catch((error: unknown) => {
+    if (!(error instanceof QuorateError) || error.code !== "TOOL_FAILED") throw error;
+    throw new QuorateError(
+      "TOOL_FAILED",
+      `${vm} cannot use its disk: the NFS server ${nfsExport.address} did not open ${image.path} within ${timeoutMs / 1000} s.`,
+      "After its restart a server opens no file for up to 90 s. If this lasts longer, check the server.",
+    );
+  });
   if (exitCode === 0 || image.isMedium) return exitCode === 0;
   const { message, remedy } = accessProblem(exitCode, image, nfsExport, number);
   throw new QuorateError("TOOL_FAILED", `${vm} cannot use its disk: ${message}.`, remedy);
@@ -58,7 +72,15 @@ export function accessValues(
   { version }: NfsExport,
   number: number,
 ): (string | number)[] {
-  return [action, file, isWritten ? "rw" : "r", vmUser(number), version, LIBVIRT_USER];
+  return [
+    action,
+    file,
+    isWritten ? "rw" : "r",
+    vmUser(number),
+    version,
+    LIBVIRT_USER,
+    mountsDirectoryOf(number),
+  ];
 }
 
 export function accessProblem(exitCode: number, image: HostImage, nfsExport: NfsExport, number: number) {
@@ -67,6 +89,11 @@ export function accessProblem(exitCode: number, image: HostImage, nfsExport: Nfs
     return {
       message: `${image.path} does not exist, or the VM's user ${user} may not enter its directory`,
       remedy: `Check it on the NFS server ${nfsExport.address}: namei -l ${onServer}`,
+    };
+  if (exitCode === Access.leavesMount)
+    return {
+      message: `${image.path} leads through a symbolic link out of the VM's own mount, so no gate would cover its writes`,
+      remedy: `Define the VM again with the path that this prints: realpath ${quotedForShell(image.path)}`,
     };
   const command = image.isWritten ? `chown ${user} ${onServer}` : `chmod o+r ${onServer}`;
   const aclPackage = nfsExport.version === "3" ? "acl" : "nfs4-acl-tools";

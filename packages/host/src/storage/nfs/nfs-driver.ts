@@ -5,7 +5,14 @@ import { QuorateError } from "@quorate/contracts";
 import { storageLinkName, vmUser } from "../../definition/vm-number.ts";
 import type { StorageProbe, StorageReachability } from "../../storage-probe/storage-probe.ts";
 import type { HostContext } from "../../tools/host-context.ts";
-import type { Arrival, HostImage, Recognition, StorageDriver, StorageVm } from "../storage-kind.ts";
+import type {
+  Arrival,
+  HostImage,
+  RecogniseOptions,
+  Recognition,
+  StorageDriver,
+  StorageVm,
+} from "../storage-kind.ts";
 import { Attachments } from "./attachments.ts";
 import { chooseClient, type ClientChoice, clientHostName } from "./client-names.ts";
 import { confine, parseProcesses } from "./confinement.ts";
@@ -55,8 +62,8 @@ class NfsDriver implements StorageDriver {
     );
   }
 
-  recognise(images: readonly HostImage[], number: number): Promise<Recognition> {
-    return recognise(this.#shell, images, number);
+  recognise(images: readonly HostImage[], number: number, options?: RecogniseOptions): Promise<Recognition> {
+    return recognise(this.#shell, images, number, options);
   }
 
   async prepare(vm: StorageVm, arrival: Arrival): Promise<void> {

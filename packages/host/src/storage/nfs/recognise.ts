@@ -4,7 +4,7 @@ import { networkInterfaces } from "node:os";
 import { posix } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { vmUser } from "../../definition/vm-number.ts";
-import type { HostImage, Recognition } from "../storage-kind.ts";
+import type { HostImage, RecogniseOptions, Recognition } from "../storage-kind.ts";
 import { classify } from "./classify.ts";
 import { exportOf, exportsOf } from "./exports.ts";
 import { firewallRemedy } from "./forwarding.ts";
@@ -13,12 +13,15 @@ import { accessProblem, accessValues } from "./images.ts";
 import { isNfs, mountOf, parseMounts, pnfsMountsIn } from "./mount-table.ts";
 
 const NOTHING: Recognition = { marks: [], warnings: [] };
+/** A command waits 15 s for the list of a host's domains, which must arrive even if an export hangs. */
+const SURVEY_TIMEOUT_MS = 7_000;
 const TIMEOUT_MS = 10_000;
 
 export async function recognise(
   shell: HostShell,
   all: readonly HostImage[],
   number: number,
+  options: RecogniseOptions = {},
 ): Promise<Recognition> {
   const images = all.filter(({ type }) => type === "file");
   if (images.every(({ isMedium }) => isMedium)) return NOTHING;
@@ -30,7 +33,7 @@ export async function recognise(
   // Most hosts have no NFS, and need no process to find that out.
   if (!mounts.some((mount) => isNfs(mount) || mount.type === "autofs")) return NOTHING;
   try {
-    return await survey(shell, images, number);
+    return await survey(shell, images, number, options);
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     const onNfs = images.find(({ path, isMedium }) => !isMedium && isNfs(mountOf(mounts, path)));
@@ -49,10 +52,15 @@ export async function recognise(
   }
 }
 
-async function survey(shell: HostShell, images: readonly HostImage[], number: number): Promise<Recognition> {
-  const paths = images.map(({ path }) => path);
+async function survey(
+  shell: HostShell,
+  images: readonly HostImage[],
+  number: number,
+  { otherFiles = [], marksOnly = false }: RecogniseOptions,
+): Promise<Recognition> {
+  const paths = [...images.map(({ path }) => path), ...otherFiles];
   const [mountinfo = "", mountstats = "", settings = "", ...realPaths] = splitSurvey(
-    await shell.run("survey", paths, TIMEOUT_MS),
+    await shell.run("survey", paths, SURVEY_TIMEOUT_MS),
     paths.length,
   );
   const { marks, warnings } = classify(
@@ -69,8 +77,9 @@ async function survey(shell: HostShell, images: readonly HostImage[], number: nu
       ),
     },
     vmUser(number),
+    otherFiles.map((path, index) => realPaths[images.length + index] || path),
   );
-  if (marks.length === 0) return { marks, warnings };
+  if (marks.length === 0 || marksOnly) return { marks, warnings };
   const hasLocks = exportsOf(marks).some(({ version }) => version !== "3");
   const needs = [...settingWarnings(settings, hasLocks), (await firewallRemedy(shell.context)) ?? []].flat();
   for (const image of images) {

@@ -8,7 +8,13 @@ import {
   type VmRecord,
 } from "@quorate/contracts";
 import { desiredOf } from "@quorate/core-vm";
-import { hotpluggedDevices, keepSnapshots, type VmDefinition, ownUserWarnings } from "@quorate/host";
+import {
+  hotpluggedDevices,
+  keepSnapshots,
+  restoreDisks,
+  type VmDefinition,
+  ownUserWarnings,
+} from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import { decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
 import {
@@ -160,7 +166,8 @@ export class Definer {
       // Parsing blocks the event loop, which also renews the leases, so it yields before each definition.
       await yieldToEventLoop();
       const resolved = await resolveDefinition(
-        request,
+        // `virsh dumpxml` of a running VM has the paths of that instance.
+        restoreDisks(request),
         "the definition",
         this.#components.hypervisor.resources,
       );
@@ -169,8 +176,10 @@ export class Definer {
         uuidOf(this.#components, name),
       );
       const { name } = definitions.read(complete, "the definition");
-      const followed = (await withSnapshots(this.#components, name, complete)) ?? complete;
-      const recognised = await this.#components.storage.recognise(followed);
+      const current = await currentDefinition(this.#components, name);
+      // The new definition's file may predate the VM's snapshot overlays.
+      const followed = (current === null ? null : keepSnapshots(complete, current)) ?? complete;
+      const recognised = await this.#components.storage.recognise(followed, { before: current ?? "" });
       const whole = definitions.withConfig(recognised.xml);
       return { ...recognised, xml: whole, parsed: definitions.read(whole, "the definition") };
     });
@@ -347,17 +356,15 @@ async function uuidOf(components: VmComponents, vm: string): Promise<string> {
 }
 
 /**
- * Carries the VM's snapshot overlays over to a new definition, whose file may predate them. Returns null if there are
- * none.
- * The current definition is the source, not the record: a record names only snapshots that are local to this host, and
- * none at all once a master of the released version has issued an order from it.
+ * Returns the XML that a new definition replaces, or null if there is none.
+ * It is the source of the VM's snapshot overlays, not the record: a record names only snapshots that are local to this
+ * host, and none at all once a master of the released version has issued an order from it.
  */
-async function withSnapshots(components: VmComponents, vm: string, xml: string): Promise<string | null> {
+async function currentDefinition(components: VmComponents, vm: string): Promise<string | null> {
   const record = knownRecord(components, vm);
   if (record === null || record.wanted === "undefined") return null;
   try {
-    const known = await components.definitions.find(record.definition, components.otherNodes());
-    return keepSnapshots(xml, known.xml);
+    return (await components.definitions.find(record.definition, components.otherNodes())).xml;
   } catch (error) {
     // A definition that no host has any more is replaced by the new one, unless the record shows a snapshot overlay.
     const isLost = error instanceof QuorateError && error.code === "DEFINITION_MISSING";

@@ -1,8 +1,8 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { QuorateError } from "@quorate/contracts";
 import {
   completeDefinition,
   hostProcessor,
-  type KnownDomain,
   liveObstacles,
   needsSameProcessor,
   snapshotObstacle,
@@ -10,6 +10,15 @@ import {
 import { resolveDefinition } from "@quorate/host/resources";
 import { storagesOf } from "../inventory/definitions.ts";
 import type { VmComponents } from "../components.ts";
+
+/** How long the next domain waits for one whose storage is slow to examine. */
+const STAGGER_MS = 50;
+
+/** A domain's XML as `vm define` would store it, or as it is if its storage could not be examined. */
+interface Resolved {
+  readonly xml: string;
+  readonly error?: QuorateError;
+}
 
 /** Lists the unmanaged domains of this host's libvirt, sorted by name. Throws QuorateError HYPERVISOR_DOWN. */
 export async function discover(components: VmComponents) {
@@ -25,30 +34,47 @@ export async function discover(components: VmComponents) {
     state === "running" && outside.includes(name) ? name : [],
   );
   const resolve = resolver(components);
-  const resolved = new Map<string, string>();
-  for (const { name, xml } of known) if (!managed.has(name)) resolved.set(name, await resolve(xml, name));
+  const [resolved, live] = await Promise.all([
+    resolveAll(
+      known.filter(({ name }) => !managed.has(name)),
+      resolve,
+    ),
+    components.hypervisor.live(running).then((found) => resolveAll(found, resolve)),
+  ]);
   const leaving = new Map<string, Awaited<ReturnType<typeof migrationNeedsOf>>>();
-  for (const { name, xml } of await components.hypervisor.live(running)) {
-    const found = await migrationNeedsOf(components, name, await resolve(xml, name));
-    leaving.set(name, found);
-  }
+  for (const [name, each] of live) leaving.set(name, await migrationNeedsOf(components, name, each));
   const domains = known
     .filter(({ name }) => !managed.has(name))
     .sort((left, right) => (left.name < right.name ? -1 : 1))
     .map((domain) => ({
       ...domain,
       state: seen.find(({ name }) => name === domain.name)?.state ?? "off",
-      ...summaryOf(components, { ...domain, xml: resolved.get(domain.name) ?? domain.xml }),
+      ...summaryOf(components, domain.name, resolved.get(domain.name) ?? domain),
       ...(leaving.has(domain.name) ? { leaving: leaving.get(domain.name) } : {}),
     }));
   return { domains, processor: (await hostProcessor()).name };
+}
+
+/** The waits for a hung file server overlap, so that its domains cost one timeout together. */
+async function resolveAll(
+  domains: readonly { name: string; xml: string }[],
+  resolve: ReturnType<typeof resolver>,
+): Promise<Map<string, Resolved>> {
+  const all = [];
+  for (const { name, xml } of domains) {
+    const next = resolve(xml, name).then((resolved) => [name, resolved] as const);
+    all.push(next);
+    await Promise.race([next.catch(() => undefined), delay(STAGGER_MS)]);
+  }
+  return new Map(await Promise.all(all));
 }
 
 /** Resolves a domain's XML as `vm define` would, and queries libvirt only once for each network and pool. */
 function resolver({
   hypervisor: { resources },
   storage,
-}: VmComponents): (xml: string, name: string) => Promise<string> {
+  definitions,
+}: VmComponents): (xml: string, name: string) => Promise<Resolved> {
   const once = (ask: (name: string) => Promise<string | null>) => {
     const answers = new Map<string, Promise<string | null>>();
     return (name: string) => {
@@ -66,18 +92,23 @@ function resolver({
     try {
       const resolved = await resolveDefinition(xml, name, objects);
       const complete = await completeDefinition(resolved, name, () => Promise.resolve(""));
-      return (await storage.recognise(complete)).xml;
+      return { xml: definitions.withConfig((await storage.recognise(complete, { marksOnly: true })).xml) };
     } catch (error) {
-      // An error in one domain's XML is reported for that domain alone, when it is parsed.
-      if (error instanceof QuorateError && error.code === "DEFINITION_BROKEN") return xml;
-      throw error;
+      // An error in one domain's XML or storage is reported for that domain alone.
+      if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
+      return error.code === "DEFINITION_BROKEN" ? { xml } : { xml, error };
     }
   };
 }
 
 /** Derives from a domain's live XML what a live migration away from this host requires, and what prevents it. */
-async function migrationNeedsOf(components: VmComponents, name: string, live: string) {
+async function migrationNeedsOf(
+  components: VmComponents,
+  name: string,
+  { xml: live, error: failure }: Resolved,
+) {
   try {
+    if (failure !== undefined) throw failure;
     const parsed = components.definitions.read(live, name);
     const snapshots = await components.hypervisor.snapshots(name);
     const obstacles = liveObstacles(live, parsed);
@@ -90,8 +121,9 @@ async function migrationNeedsOf(components: VmComponents, name: string, live: st
   }
 }
 
-function summaryOf(components: VmComponents, { name, xml }: KnownDomain) {
+function summaryOf(components: VmComponents, name: string, { xml, error: failure }: Resolved) {
   try {
+    if (failure !== undefined) throw failure;
     const { memoryMib, vcpus, disks, obstacles } = components.definitions.read(xml, name);
     const shown = disks.map(({ target, kind, source }) => ({ target, kind, source }));
     return { meaning: { memoryMib, vcpus, disks: shown, obstacles: [...obstacles] }, problem: null };

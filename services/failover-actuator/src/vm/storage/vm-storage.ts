@@ -4,6 +4,7 @@ import {
   type InstanceState,
   type NodeId,
   QuorateError,
+  type VmFeature,
   type VmId,
   type VmRecord,
   type VmReport,
@@ -13,6 +14,7 @@ import { type DefinedVm, type HostStorage, kindOf } from "@quorate/host";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { Inventory } from "../inventory/inventory.ts";
+import { Confinements } from "./confinements.ts";
 
 export interface VmStorageOptions {
   readonly host: HostStorage;
@@ -20,30 +22,43 @@ export interface VmStorageOptions {
   readonly ruleset: Pick<GateRuleset, "numberOf">;
   loop(): Pick<VmsLoop, "host" | "relocator">;
   otherNodes(): readonly NodeId[];
+  kindsInUse(): readonly FeatureInUse[];
   logFailure(error: unknown, what: string): void;
 }
 
 /** Connects the storage drivers to this host's records and to the other hosts' reports. */
 export class VmStorage {
   readonly host: HostStorage;
+  readonly confinements: Confinements;
   readonly #options: VmStorageOptions;
   /** The surviving instances whose connections were reset, and whose storage gate has not opened since. */
   readonly #disconnected = new Set<VmId>();
+  /** The targets of live migrations that have not run yet, and whose connections were never reset. */
+  readonly #arriving = new Set<VmId>();
   /** The messages of the last join's problems. Joins repeat, and each problem is logged once. */
   #logged: readonly string[] = [];
 
   constructor(options: VmStorageOptions) {
     this.host = options.host;
     this.#options = options;
+    this.confinements = new Confinements({
+      confine: (vm) => this.#withInstance(vm, (defined) => this.host.confine(defined)),
+      logFailure: (error, what) => options.logFailure(error, what),
+    });
   }
 
   /** Marks the shared storage that this host finds behind a definition's paths. */
-  recognise(xml: string) {
-    const { loop, otherNodes } = this.#options;
-    return this.host.recognise(
-      xml,
-      (feature) => hostsWithout(feature, otherNodes(), loop().relocator.reports).length === 0,
-    );
+  recognise(xml: string, options: Parameters<HostStorage["recognise"]>[2]) {
+    return this.host.recognise(xml, (feature) => this.#allHave(feature), options);
+  }
+
+  /** A host that is silent has a feature which is in use, because it had it then, and a downgrade is refused since. */
+  #allHave(feature: VmFeature): boolean {
+    const { loop, otherNodes, kindsInUse } = this.#options;
+    const { reports } = loop().relocator;
+    const without = hostsWithout(feature, otherNodes(), reports);
+    if (without.some((node) => node in reports)) return false;
+    return without.length === 0 || kindsInUse().some((each) => each.feature === feature);
   }
 
   /** An unknown definition fails the whole step, because nobody can tell where its VM writes. */
@@ -88,6 +103,7 @@ export class VmStorage {
         "Try again in a moment.",
       );
     await this.host.prepare(defined, storageHandovers.find(({ vm }) => vm === record.vm)?.kinds ?? {});
+    this.#arriving.add(record.vm);
   }
 
   /** The report field from which the target of a live migration prepares its storage. */
@@ -102,25 +118,24 @@ export class VmStorage {
 
   /** The guest's memory exists only here, so a failure is logged and does not keep it paused. */
   async beforeResume(vm: VmId): Promise<void> {
-    await this.#withInstance(vm, async (defined) => {
-      await this.host.reconnect(defined);
-      await this.host.confine(defined);
-    });
+    // The connections of a fresh arrival are healthy, and its guest is waiting.
+    if (!this.#arriving.delete(vm)) await this.#reconnect(vm);
+    await this.confinements.attempt(vm);
   }
 
   /** Follows a reset of the VM's connections behind its closed gate. */
   async reset(vm: VmId, hasEnded: boolean): Promise<void> {
+    this.#arriving.delete(vm);
     if (!hasEnded) return void this.#disconnected.add(vm);
     this.#disconnected.delete(vm);
+    this.confinements.ended(vm);
     const number = this.#options.ruleset.numberOf(vm);
     if (number !== undefined) await this.host.release(number);
   }
 
   /** Follows a renewal that opened the storage gates of these VMs. It does not wait, because the next renewal must not. */
   opened(vms: readonly VmId[]): void {
-    for (const vm of vms)
-      if (this.#disconnected.delete(vm))
-        void this.#withInstance(vm, (defined) => this.host.reconnect(defined));
+    for (const vm of vms) if (this.#disconnected.delete(vm)) void this.#reconnect(vm);
   }
 
   /** A failure is only logged, because the process may exit anyway, and the release checks what is left. */
@@ -133,14 +148,15 @@ export class VmStorage {
       .catch((error: unknown) => logFailure(error, `${vm} may hang in its storage`));
   }
 
+  async #reconnect(vm: VmId): Promise<void> {
+    await this.#withInstance(vm, (defined) => this.host.reconnect(defined)).catch((error: unknown) =>
+      this.#options.logFailure(error, `the storage of ${vm} is not set up completely`),
+    );
+  }
+
   async #withInstance(vm: VmId, act: (defined: DefinedVm) => Promise<void>): Promise<void> {
-    const { loop, logFailure } = this.#options;
-    const record = loop().host.vms[vm]?.record ?? null;
-    try {
-      if (record !== null) await act(await this.#definedBy(record));
-    } catch (error) {
-      logFailure(error, `the storage of ${vm} is not set up completely`);
-    }
+    const record = this.#options.loop().host.vms[vm]?.record ?? null;
+    if (record !== null) await act(await this.#definedBy(record));
   }
 
   async #definedBy({ vm, definition, started }: VmRecord): Promise<DefinedVm> {

@@ -5,11 +5,13 @@ import { followDisks, hotpluggedDevices, type Hypervisor, runningDisks } from "@
 import { type Definitions, relocatabilityOf, storagesOf } from "../inventory/definitions.ts";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import { hasGatedPorts } from "../gates/open-vswitch.ts";
+import type { VmStorage } from "../storage/vm-storage.ts";
 
 export interface RunningWatchOptions {
   readonly hypervisor: Hypervisor;
   readonly definitions: Definitions;
   readonly ruleset: GateRuleset;
+  readonly storage: Pick<VmStorage, "host" | "confinements">;
   host(): Readonly<VmHostState>;
   likelyHolders(): readonly NodeId[];
   found(running: RunningVm): void;
@@ -21,7 +23,7 @@ export interface RunningWatchOptions {
 const POLL_MS = 5000;
 
 interface Comparison {
-  /** What the last comparison saw: libvirt's change mark, the live XML, and the record's digests. */
+  /** What the last comparison saw: libvirt's change mark, the live XML, and the result of `#basisOf`. */
   readonly mark: string | null;
   readonly xml: string;
   readonly basis: string;
@@ -108,6 +110,7 @@ export class RunningWatch {
       this.#isPollDue = false;
       try {
         await this.#pollOnce();
+        void this.#confine();
         await this.#replug();
         this.#problem = null;
       } catch (error) {
@@ -133,7 +136,7 @@ export class RunningWatch {
     for (const [vm, record] of records) {
       const mark = await hypervisor.liveStamp(vm);
       const known = this.#compared.get(vm);
-      const isAsBefore = mark !== null && known?.mark === mark && known.basis === basisOf(record);
+      const isAsBefore = mark !== null && known?.mark === mark && known.basis === this.#basisOf(record);
       if (!isAsBefore) marks.set(vm, mark);
     }
     if (marks.size === 0) return;
@@ -141,7 +144,7 @@ export class RunningWatch {
       const record = records.get(name);
       if (record === undefined || this.#closed) continue;
       const known = this.#compared.get(name);
-      const basis = basisOf(record);
+      const basis = this.#basisOf(record);
       if (known?.xml !== xml || known.basis !== basis) {
         const isCompared = await this.#compareOne(record, xml);
         // Parsing XML blocks the event loop, which also renews the leases.
@@ -150,6 +153,18 @@ export class RunningWatch {
       }
       this.#compared.set(name, { mark: marks.get(name) ?? null, xml, basis });
     }
+  }
+
+  /** A poll does not wait for this, because it hangs while a file server does. */
+  async #confine(): Promise<void> {
+    const { storage, host } = this.#options;
+    if (this.#closed) return;
+    if (await storage.confinements.retry([...runningRecords(host()).keys()])) this.poll();
+  }
+
+  #basisOf({ vm, definition, started }: VmRecord): string {
+    const confinement = this.#options.storage.confinements.stateOf(vm);
+    return `${definition} ${started?.definition ?? ""} ${confinement}`;
   }
 
   async #replug(): Promise<void> {
@@ -189,7 +204,7 @@ export class RunningWatch {
 
   /** Returns the reason why the VM could not be restarted from its current state, or null if it could. */
   async #compare(record: VmRecord, live: string): Promise<QuorateError | null> {
-    const { definitions, ruleset, likelyHolders, found } = this.#options;
+    const { definitions, ruleset, storage, likelyHolders, found } = this.#options;
     const ran = await definitions.find(record.started?.definition ?? record.definition, likelyHolders());
     const next = await definitions.find(record.definition, likelyHolders());
     // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
@@ -200,8 +215,11 @@ export class RunningWatch {
       given.names.join() === (record.started?.given ?? []).join() &&
       JSON.stringify(given.size) === JSON.stringify(record.started?.size);
     const isBound = record.started?.gated === false;
-    const hasPorts = ran.parsed !== null && hasGatedPorts(ran.parsed);
-    if (runs === null && starts === null && isGiven && !hasPorts)
+    const needsConfining =
+      ran.parsed !== null && storage.host.needsConfining({ vm: record.vm, xml: ran.xml });
+    const isUnconfined = needsConfining && storage.confinements.mayBypass(record);
+    const mayLoseGate = needsConfining || (ran.parsed !== null && hasGatedPorts(ran.parsed));
+    if (runs === null && starts === null && isGiven && !mayLoseGate)
       return next.parsed === null ? next.problem : null;
     const [running, following] = [
       runs === null ? ran : await definitions.addLive(runs),
@@ -212,9 +230,9 @@ export class RunningWatch {
     const problem = following.parsed === null ? following.problem : null;
     // XML that differs only in spelling, such as a storage given by name, completes to the same digest.
     const isSame = held.digest === ran.digest && following.digest === next.digest;
-    const isBypassed = given.bypassesGates || this.#unhooked.has(record.vm);
+    const isBypassed = given.bypassesGates || this.#unhooked.has(record.vm) || isUnconfined;
     const gated = running.parsed !== null && relocatabilityOf(running.parsed).gated && !isBypassed;
-    const isGatedAsBefore = !hasPorts || gated === (record.started?.gated ?? record.gated);
+    const isGatedAsBefore = !mayLoseGate || gated === (record.started?.gated ?? record.gated);
     if (isGiven && isSame && isGatedAsBefore && (running.parsed !== null || isBound)) return problem;
     // The next lease renewal loads these storages into the kernel.
     for (const { parsed } of [running, following]) if (parsed !== null) ruleset.addStorage(parsed);
@@ -251,8 +269,4 @@ function runningRecords({ vms }: Readonly<VmHostState>): Map<string, VmRecord> {
     if (instance.placement?.term === term && instance.placement.number === number) found.set(vm, record);
   }
   return found;
-}
-
-function basisOf({ definition, started }: VmRecord): string {
-  return `${definition} ${started?.definition ?? ""}`;
 }

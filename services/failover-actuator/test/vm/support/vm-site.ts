@@ -13,7 +13,7 @@ import {
   type QuorumMessage,
   type ReportMessage,
 } from "@quorate/contracts";
-import { createFenceAgent, vmNumber, vmUser, tapName } from "@quorate/host";
+import { createFenceAgent, type StorageDriver, vmNumber, vmUser, tapName } from "@quorate/host";
 import {
   createFakeHypervisor,
   createFakeVmGate,
@@ -151,6 +151,8 @@ export class VmHost {
   readonly libvirt = new FakeVms();
   readonly kernel = new FakeVmKernel(monotonicUs);
   readonly storages = new FakeStorages();
+  /** By the name of the kind. A change takes effect at once. */
+  readonly storageDrivers = new Map<string, StorageDriver>();
   readonly watchdog = new FakeWatchdogDevice();
   readonly bus: Bus;
   readonly stateDir: string;
@@ -191,7 +193,7 @@ export class VmHost {
       gate: () => createFakeVmGate({ nowUs: monotonicUs }, { kernel: this.kernel }),
       powerDevice: (config: PowerDeviceConfig) => createFenceAgent({ nowUs: monotonicUs }, config),
       firmwareDisk: () => this.firmwareDisk,
-      storage: () => new Map(),
+      storage: () => this.storageDrivers,
       storageProbe: () => createFakeStorageProbe(this.storages),
       watchdog: () => createFakeWatchdog(this.watchdog),
     };

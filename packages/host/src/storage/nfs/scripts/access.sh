@@ -1,8 +1,9 @@
 # shellcheck shell=sh
 # Lets a VM's user open an image on NFS. The action "check" changes nothing, and predicts whether "start" would succeed.
-# Exits with 3 if the file cannot be found, 4 if access cannot be granted, and 5 if that needs a tool that is missing.
-# Usage: access start|migration|check FILE r|rw USER NFS_VERSION LIBVIRT_USER
-action=$1 file=$2 access=$3 user=$4 version=$5 libvirt_user=$6
+# Exits with 3 if the file cannot be found, 4 if access cannot be granted, 5 if that needs a tool that is missing, and
+# 6 if the VM would write outside DIRECTORY, which holds its own mounts.
+# Usage: access start|migration|check FILE r|rw USER NFS_VERSION LIBVIRT_USER DIRECTORY
+action=$1 file=$2 access=$3 user=$4 version=$5 libvirt_user=$6 directory=$7
 
 as() {
   id=$1
@@ -18,6 +19,12 @@ can_open() {
     "$@" dd if=/dev/null of="$file" conv=nocreat,notrunc status=none 2>/dev/null
   fi
 }
+
+# A symbolic link may be newer than the definition, and lead to a mount that no gate covers.
+if [ "$action" != check ] && [ "$access" = rw ]; then
+  real=$(as "$user" realpath --canonicalize-missing -- "$file") || exit 3
+  case $real in "$directory"/*) ;; *) exit 6 ;; esac
+fi
 
 if can_open as "$user"; then exit; fi
 owners=$(as "$user" stat --dereference --format=%u:%g "$file" 2>/dev/null) || exit 3

@@ -5,6 +5,7 @@
 pid=$1
 shift
 while [ $# -gt 0 ]; do
-  nsenter --target "$pid" --mount mount --internal-only --no-mtab --no-canonicalize -o bind,X-mount.mkdir "$1" "$2"
+  # The pid is the host's. In a container it is valid in /proc, but not in a system call.
+  nsenter --mount="/proc/$pid/ns/mnt" mount --internal-only --no-mtab --no-canonicalize -o bind,X-mount.mkdir "$1" "$2"
   shift 2
 done

@@ -23,7 +23,8 @@ for server; do
 done
 
 : >"$namespace"
-unshare --net="$namespace" true
+# "unshare --net=FILE" finds itself in /proc by its pid. In a container that would be another process, one of the host.
+unshare --net mount --internal-only --no-mtab --no-canonicalize --bind /proc/self/ns/net "$namespace"
 # The link is a port of the bridge before it is up, so no frame ever bypasses the gate. Neighbours are permanent, so
 # nothing waits for ARP when the gate opens, and the client cannot find the host if the port leaves the bridge.
 ip -batch - <<EOF

@@ -1,0 +1,119 @@
+/** VMs whose definitions have storage marks. The driver is a stand-in, because this kernel may lack NFS. */
+import { QuorateError } from "@quorate/contracts";
+import type { StorageDriver } from "@quorate/host";
+import { until } from "@quorate/testing";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { configFor, localDefinitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
+
+const MARK = { path: "/srv/vms", address: "10.0.9.1", port: "2049", directory: "/vms", version: "4.2" };
+const onNfs = (index: number, directory = "/srv/vms") =>
+  localDefinitionOf(`vm${index}`, index).replace("/var/lib/vm", directory);
+const failure = () => Promise.reject(new QuorateError("TOOL_FAILED", "It hangs.", "Check the server."));
+
+let site: VmSite;
+let host: VmHost;
+let nfs: { isMounted: boolean; canConfine: boolean; canReconnect: boolean; confinements: number };
+
+const driver: StorageDriver = {
+  async recognise(images) {
+    if (images.some(({ path }) => path.startsWith("/srv/hung/"))) await failure();
+    return { marks: nfs.isMounted ? [MARK] : [], warnings: [] };
+  },
+  async confine() {
+    nfs.confinements += 1;
+    if (!nfs.canConfine) await failure();
+  },
+  reconnect: () => (nfs.canReconnect ? Promise.resolve() : failure()),
+  prepare: () => Promise.resolve(),
+  release: () => Promise.resolve(),
+  canProbe: () => false,
+  probe: failure,
+  close: () => Promise.resolve(),
+};
+
+beforeEach(async () => {
+  nfs = { isMounted: true, canConfine: true, canReconnect: true, confinements: 0 };
+  site = new VmSite();
+  await site.start();
+  host = await site.host(2, configFor([2]));
+  host.storageDrivers.set("nfs", driver);
+  host.publishQuorum({ leader: 2 });
+  expect((await host.define("vm1", 1, onNfs(1))).obstacles).toEqual([]);
+  await until("vm1 runs", () => host.state("vm1") === "running" && confinement() === "confined");
+});
+afterEach(() => site.remove());
+
+const record = () => host.components.vmLoop.host.vms["vm1"]?.saved;
+const confinement = () => host.components.storage.confinements.stateOf("vm1");
+
+async function pauseAndResume(): Promise<void> {
+  host.publishQuorum({ out: true });
+  await until("vm1 is paused", () => host.state("vm1") === "paused");
+  host.publishQuorum({ out: false });
+  await until("vm1 runs again", () => host.state("vm1") === "running");
+}
+
+describe("an instance that cannot be confined", () => {
+  it("is resumed, but does not count as gated until a retry succeeds, even in a new process", async () => {
+    nfs.canConfine = false;
+    await pauseAndResume();
+    await until("it is not gated", () => record()?.started?.gated === false);
+    expect((await host.ask()).problems).toMatchObject([{ facts: { subject: "mounts/vm1" } }]);
+    const changes = () => host.logged.filter((line) => line.includes("VM_CHANGED")).length;
+    const changesBefore = changes();
+    await host.restart();
+    await until("it is tried again", () => confinement() === "unconfined");
+    expect([record()?.started?.gated, changes()]).toEqual([false, changesBefore]);
+    nfs.canConfine = true;
+    host.components.running.poll();
+    await until("it is gated again", () => record()?.started?.gated === true);
+    expect((await host.ask()).problems).toEqual([]);
+  });
+
+  it("is found by a new process", async () => {
+    nfs.canConfine = false;
+    await host.restart();
+    await until("it is not gated", () => record()?.started?.gated === false);
+  });
+});
+
+it("confines an instance before it resumes, although its reconnection fails", async () => {
+  nfs = { ...nfs, canReconnect: false, confinements: 0 };
+  await pauseAndResume();
+  expect(nfs.confinements).toBeGreaterThan(0);
+});
+
+describe("a new definition", () => {
+  const larger = onNfs(1).replace(">96<", ">128<");
+
+  it("keeps its marks while a host has not reported, and so does a new VM on the same kind", async () => {
+    await host.controller.configure(configFor([2, 4]));
+    expect(await host.define("vm1", 1, larger)).toMatchObject({ obstacles: [] });
+    const { xml } = await host.components.storage.recognise(onNfs(2), {});
+    expect(host.components.definitions.read(xml, "vm2").obstacles).toEqual([]);
+  });
+
+  it("is refused on a host that lacks the storage, unless the disk has another path", async () => {
+    const before = record()?.definition;
+    nfs.isMounted = false;
+    await expect(host.define("vm1", 1, larger)).rejects.toMatchObject({ code: "STORAGE_UNREACHABLE" });
+    expect(record()?.definition).toBe(before);
+    expect((await host.define("vm1", 1, onNfs(1, "/var/vms"))).obstacles).toHaveLength(1);
+  });
+
+  it("gets the administrator's paths back if it was dumped from the running VM", async () => {
+    const dumped = host.libvirt.guests.get("vm1")?.xml ?? "";
+    expect(dumped).toContain("/run/quorate-storage/");
+    expect((await host.define("vm1", 1, dumped.replace(">96<", ">128<"))).obstacles).toEqual([]);
+  });
+});
+
+it("lists a host's other domains although the storage of one cannot be examined", async () => {
+  host.libvirt.persistentDomains.set("vm2", { xml: onNfs(2, "/srv/hung"), autostart: false });
+  host.libvirt.persistentDomains.set("vm3", { xml: onNfs(3), autostart: false });
+  const { domains } = await host.bus.request("failover-actuator", "machine-discover", 2, {}, 20_000);
+  expect(domains).toMatchObject([
+    { name: "vm2", meaning: null, problem: expect.any(String) },
+    { name: "vm3", meaning: { obstacles: [] }, problem: null },
+  ]);
+});
