@@ -6,6 +6,7 @@ import { readUuid } from "../definition/read-definition.ts";
 import { hostImagesOf } from "../definition/read-disks.ts";
 import { vmNumber } from "../definition/vm-number.ts";
 import type { StorageReachability } from "../storage-probe/storage-probe.ts";
+import { withBackingImages } from "./backing-images.ts";
 import { mergeJoinResults } from "./join-results.ts";
 import { STORAGE_KINDS } from "./kinds.ts";
 import { refuseLostMarks } from "./lost-marks.ts";
@@ -112,6 +113,14 @@ export class HostStorage {
       );
   }
 
+  /** Returns the definition of a prepared VM with its whole backing chains. */
+  withBackingImages(vm: DefinedVm): string {
+    const found = this.#usedBy(vm).flatMap(({ driver, used }) => [
+      ...(driver.backingImages?.(used.number) ?? []),
+    ]);
+    return withBackingImages(vm.xml, new Map(found));
+  }
+
   /** Whether the guest must start paused, and wait for `confine`. */
   needsConfining(vm: DefinedVm): boolean {
     return this.#usedBy(vm).some(({ driver }) => driver.confine !== undefined);
@@ -151,6 +160,16 @@ export class HostStorage {
     const driver = [...this.#drivers.values()].find((each) => each.canProbe(name));
     if (driver === undefined) throw new Error(`no driver probes ${name}`);
     return await driver.probe(name, timeoutMs);
+  }
+
+  async served(name: string): Promise<readonly number[]> {
+    return (await [...this.#drivers.values()].find((each) => each.canProbe(name))?.served?.(name)) ?? [];
+  }
+
+  async review(): Promise<QuorateError[]> {
+    const problems = [];
+    for (const driver of this.#drivers.values()) problems.push(...((await driver.review?.()) ?? []));
+    return problems;
   }
 
   async close(): Promise<void> {

@@ -86,6 +86,9 @@ export interface HostImage {
   readonly format?: string;
 }
 
+/** The backing image that an image's header names, by the path of that image. */
+export type BackingImages = ReadonlyMap<string, { readonly path: string; readonly format: string }>;
+
 /** A VM as a driver sees it. */
 export interface StorageVm {
   readonly vm: string;
@@ -160,9 +163,11 @@ export interface StorageDriver {
   readonly fenceTest?: FenceTest;
   /** Makes the images usable by an instance that is about to be created. The VM's storage gate is open. */
   prepare(vm: StorageVm, arrival: Arrival): Promise<void>;
+  /** What `prepare` has found in the images' headers, and libvirt must be told. It does no I/O. */
+  backingImages?(number: number): BackingImages;
   /** Called once the instance's process exists, and before its guest first runs. A kind that has it starts VMs paused. */
   confine?(vm: StorageVm): Promise<void>;
-  /** Called when the storage gate of a surviving instance has opened again, and before each resume. */
+  /** Called when the storage gate of a surviving instance has opened again, and before it is resumed after a pause. */
   reconnect?(vm: StorageVm): Promise<void>;
   /** What the target of a live migration must know about this host's use of the storage. It does no I/O that can block. */
   handover?(number: number): string | null;
@@ -180,5 +185,9 @@ export interface StorageDriver {
   canProbe(name: string): boolean;
   /** Checks whether this host reaches the storage. An error says nothing about the storage. */
   probe(name: string, timeoutMs: number): Promise<StorageReachability>;
+  /** The numbers of the VMs whose own connections to this storage work, whatever its probe says. */
+  served?(name: string): Promise<readonly number[]>;
+  /** Called about twice a minute, and never at once after the start. Removes litter, and returns what is wrong on this host. */
+  review?(): Promise<readonly QuorateError[]>;
   close(): Promise<void>;
 }

@@ -4,8 +4,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "@quorate/testing";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { storageLinkName, vmUser } from "../../src/definition/vm-number.ts";
+import { readConnections, servedBy } from "../../src/storage/nfs/connections.ts";
 import { firewallRemedy, Forwarding } from "../../src/storage/nfs/forwarding.ts";
 import { HostShell } from "../../src/storage/nfs/host-shell.ts";
 import { BRIDGE, GATEWAY, stationAt } from "../../src/storage/nfs/network.ts";
@@ -18,6 +19,8 @@ const [HOST, SERVER, BYSTANDER] = ["10.9.0.1", "10.9.0.2", "10.9.0.3"];
 const VM = { vm: "vm1", number: 7, nicCount: 1 };
 /** Answers each connection with the address that it came from. */
 const TELL_PEER = `require("node:net").createServer((s) => s.on("error", () => {}).end(s.remoteAddress)).listen(2049, "0.0.0.0")`;
+/** Keeps each connection open. */
+const SINK = `require("node:net").createServer((s) => s.on("error", () => {}).resume()).listen(2050, "0.0.0.0")`;
 const COUNTER = "table ip seen { chain in { type filter hook input priority 0; udp dport 9 counter; }; }";
 
 describe("the network of a VM's NFS client", () => {
@@ -42,7 +45,12 @@ describe("the network of a VM's NFS client", () => {
     storage.inPeer("ip", "route", "add", "10.8.0.0/24", "via", HOST);
     office.inPeer("ip", "address", "add", "10.8.0.2/24", "dev", "net0");
     office.inPeer("ip", "route", "add", "default", "via", "10.8.0.1");
-    server = spawn("nsenter", [`--net=/run/netns/${storage.peer}`, process.execPath, "-e", TELL_PEER]);
+    server = spawn("nsenter", [
+      `--net=/run/netns/${storage.peer}`,
+      process.execPath,
+      "-e",
+      `${SINK}; ${TELL_PEER}`,
+    ]);
     await until("the server", () => storage.inPeer("ss", "-Htln").includes(":2049"));
     gate = createRealVmGate(storage.context, { answerTimeoutMs: 10_000 });
     await gate.load([VM], []);
@@ -130,6 +138,23 @@ describe("the network of a VM's NFS client", () => {
     expect(seenAs(SERVER, 20)).toBe(HOST);
     expect(await firewallRemedy(storage.context)).toBeNull();
     inHost("iptables -P FORWARD ACCEPT");
+  });
+
+  it("counts as served while its own connection works, and as stalled once a firewall drops that", async () => {
+    const connect = ["bash", "--norc", "-c", `exec cat > /dev/tcp/${SERVER}/2050`];
+    const client = spawn("nsenter", [`--net=${directory}.net`, ...connect]);
+    onTestFinished(() => void client.kill());
+    const connections = () => readConnections(shell, [directory, join(root, "9")]);
+    const served = async (port = 2050) => servedBy(await connections(), { address: SERVER, port });
+    await until("it is served", async () => (await served()).includes(VM.number));
+    expect(await served(2051)).toEqual([]);
+    inHost("iptables -I FORWARD -j DROP");
+    client.stdin.write("data");
+    await until("it is stalled", async () =>
+      (await connections()).some(({ peer, isStalled }) => isStalled && peer.endsWith(":2050")),
+    );
+    expect(await served()).toEqual([]);
+    inHost("iptables -D FORWARD -j DROP");
   });
 
   it("steps aside when another program makes the host a router", async () => {

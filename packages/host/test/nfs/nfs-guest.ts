@@ -21,7 +21,7 @@ import {
   first,
   guestIo,
   holds,
-  type Host,
+  Host,
   hypervisor,
   leftovers,
   onServer,
@@ -273,6 +273,36 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
       ok(await holds(path, 1), `a late write after ${calls} calls of release`);
     }
     await release();
+  },
+
+  /** A link that is newer than the definition leads to the host's mount of another export. */
+  async links() {
+    const [path, other] = [await image(), await image("squashed", "libvirt-qemu")];
+    const vm = await define(disk(path));
+    await sh(`ln -sf ${other} ${onServer(path)}`);
+    await rejects(first.attach(vm), ({ hint }: { hint: string }) => hint.includes("realpath"));
+    await first.release(vm);
+  },
+
+  /** A new process removes the client of a migration that never came, and watches that of a running VM. */
+  async successor() {
+    const [orphan, vm] = [await define(disk(await image())), await define(disk(await image()))];
+    await first.attach(orphan, {});
+    await start(vm);
+    const { storage } = new Host("first");
+    deepEqual(await storage.review(), []);
+    equal(await leftovers(orphan), "");
+    await guestIo(vm, "write -P 2 0 256k");
+    await until("it is served", async () =>
+      (await storage.served("10.0.9.1:/export/open")).includes(vm.number),
+    );
+    await sh("nft 'table ip other { chain forward { type filter hook forward priority 0; policy drop; }; }'");
+    await guestIo(vm, "aio_write -P 3 0 256k");
+    await until("the firewall is named", async () => (await storage.review()).length > 0);
+    await sh("nft delete table ip other");
+    await storage.close();
+    await destroy(vm);
+    await first.release(orphan);
   },
 
   async many() {

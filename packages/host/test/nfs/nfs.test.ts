@@ -7,6 +7,7 @@ import { prepareDefinition } from "../../src/definition/prepare-definition.ts";
 import { readDefinition } from "../../src/definition/read-definition.ts";
 import { followDisks } from "../../src/definition/running-disks.ts";
 import { vmNumber } from "../../src/definition/vm-number.ts";
+import { withBackingImages } from "../../src/storage/backing-images.ts";
 import { restoreDisks } from "../../src/storage/kinds.ts";
 import { setMarks } from "../../src/storage/marks.ts";
 import { withMigratedDisks } from "../../src/storage/migrated-disks.ts";
@@ -167,6 +168,21 @@ describe("a definition with disks on NFS", () => {
     expect(started).toMatch(/cache="none"/);
     expect(started).toMatch(/ error_policy="stop"/);
     expect(followDisks(chain, restoreDisks(started), chain)).toBeNull();
+  });
+
+  it("names the backing images that only headers name, unless the definition ends the chain", () => {
+    const below = (name: string) => ({ path: `/srv/vms/${name}`, format: "qcow2" });
+    const found = new Map([
+      ["/srv/vms/a", below("b")],
+      ["/srv/vms/b", below("c")],
+    ]);
+    const pathsOf = (xml: string) =>
+      prepareDefinition(withBackingImages(definition(xml), found), { number: 7 }).match(
+        /(?<=storage\/7\/srv\/vms\/)\w/g,
+      );
+    expect(pathsOf(disk("/srv/vms/a"))).toEqual(["a", "b", "c"]);
+    expect(pathsOf(disk("/srv/vms/a", backing("/srv/vms/b")))).toEqual(["a", "b", "c"]);
+    expect(pathsOf(disk("/srv/vms/a", "<backingStore/>"))).toEqual(["a"]);
   });
 
   it("gives the target of a live migration its own mount's path for an overlay that a backup has added", () => {

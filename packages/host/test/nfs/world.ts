@@ -162,7 +162,9 @@ export async function define(
 /** Does what the failover-actuator does, but leaves the guest paused, because its firmware would only burn CPU. */
 export async function start(vm: Vm): Promise<void> {
   await first.attach(vm);
-  await timed("create", () => hypervisor.start(vm.vm, prepareDefinition(vm.xml, vm), { paused: true }));
+  await timed("create", () =>
+    hypervisor.start(vm.vm, prepareDefinition(first.storage.withBackingImages(vm), vm), { paused: true }),
+  );
   await timed("confine", () => first.storage.confine(vm));
 }
 

@@ -43,5 +43,10 @@ describe.each(["3", "4.2"])("a VM on NFS %s", { timeout: LIMIT_MS }, (version) =
 describe("on NFS 4.2", { timeout: LIMIT_MS }, () => {
   it("a VM goes on after the server has forgotten its locks", () => expectToPass("expiry", "4.2"));
 
+  it("a VM does not start through a symbolic link to another mount", () => expectToPass("links", "4.2"));
+
+  it("a new process removes unused clients, and names a firewall that stalls one", () =>
+    expectToPass("successor", "4.2"));
+
   it("50 VMs on one export each have a connection", () => expectToPass("many", "4.2"));
 });

@@ -268,8 +268,7 @@ export function createComponents(
     logFailure: (error) => logFailure(error, "the iSCSI portals of the VMs here are not known"),
   });
   const served = new ServedWatch({
-    vmLoop,
-    gate,
+    ...{ vmLoop, gate, ruleset, kinds: storage.host },
     logFailure: (error) => logFailure(error, "whether a storage serves its VMs is not known"),
   });
   const configuredStorages = (): string[] =>

@@ -246,7 +246,7 @@ async function start(
   const [storage, defined] = [deps.storage.host, { vm: step.vm, xml }];
   await storage.prepare(defined, null);
   const number = vmNumber(parsed.uuid);
-  const prepared = prepareDefinition(xml, { number });
+  const prepared = prepareDefinition(storage.withBackingImages(defined), { number });
   const own = deps.allCopyBootFiles() ? await deps.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
   // The tap of an Open vSwitch port can be gated only once it exists, and so can a process, so the guest starts paused.
   const paused = hasGatedPorts(parsed) || storage.needsConfining(defined);

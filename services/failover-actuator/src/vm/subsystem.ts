@@ -93,6 +93,7 @@ export class VmSubsystem {
     this.components.offers.start();
     this.components.firmware.start();
     running.start();
+    this.components.storage.start();
     this.components.portals.start();
     devices.start();
     void learnCapacity(
@@ -146,7 +147,7 @@ export class VmSubsystem {
     tunnels.close();
     await Promise.all([storages.close(), running.close()]);
     watchdog.close();
-    await Promise.allSettled([hypervisor.close(), gate.close(), this.components.storage.host.close()]);
+    await Promise.allSettled([hypervisor.close(), gate.close(), this.components.storage.close()]);
   }
 
   /**

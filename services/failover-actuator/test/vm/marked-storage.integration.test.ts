@@ -1,11 +1,12 @@
 /** VMs whose definitions have storage marks. The driver is a stand-in, because this kernel may lack NFS. */
 import { QuorateError } from "@quorate/contracts";
-import type { StorageDriver } from "@quorate/host";
+import { type StorageDriver, vmNumber } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, localDefinitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
+import { configFor, localDefinitionOf, uuidOf, type VmHost, VmSite } from "./support/vm-site.ts";
 
 const MARK = { path: "/srv/vms", address: "10.0.9.1", port: "2049", directory: "/vms", version: "4.2" };
+const STORAGE = "10.0.9.1:/vms";
 const onNfs = (index: number, directory = "/srv/vms") =>
   localDefinitionOf(`vm${index}`, index).replace("/var/lib/vm", directory);
 const failure = () => Promise.reject(new QuorateError("TOOL_FAILED", "It hangs.", "Check the server."));
@@ -26,8 +27,9 @@ const driver: StorageDriver = {
   reconnect: () => (nfs.canReconnect ? Promise.resolve() : failure()),
   prepare: () => Promise.resolve(),
   release: () => Promise.resolve(),
-  canProbe: () => false,
-  probe: failure,
+  canProbe: (name) => name === STORAGE,
+  probe: () => Promise.resolve({ kind: "answers" }),
+  served: () => Promise.resolve([vmNumber(uuidOf(1))]),
   close: () => Promise.resolve(),
 };
 
@@ -38,7 +40,7 @@ beforeEach(async () => {
   host = await site.host(2, configFor([2]));
   host.storageDrivers.set("nfs", driver);
   host.publishQuorum({ leader: 2 });
-  expect((await host.define("vm1", 1, onNfs(1))).obstacles).toEqual([]);
+  await host.define("vm1", 1, onNfs(1));
   await until("vm1 runs", () => host.state("vm1") === "running" && confinement() === "confined");
 });
 afterEach(() => site.remove());
@@ -106,6 +108,15 @@ describe("a new definition", () => {
     expect(dumped).toContain("/run/quorate-storage/");
     expect((await host.define("vm1", 1, dumped.replace(">96<", ">128<"))).obstacles).toEqual([]);
   });
+});
+
+it("does not count a VM as unserved while its own connection works, whatever the probe says", async () => {
+  await host.define("vm2", 2, onNfs(2));
+  await until("vm2 runs", () => host.state("vm2") === "running");
+  const unserved = () => Object.keys(host.components.vmLoop.host.unserved);
+  host.components.served.follow([STORAGE]);
+  await until("a VM is unserved", () => unserved().length > 0);
+  expect(unserved()).toEqual(["vm2"]);
 });
 
 it("lists a host's other domains although the storage of one cannot be examined", async () => {

@@ -29,6 +29,10 @@ export class Attachments {
     return [...this.#read().values()];
   }
 
+  numbers(): number[] {
+    return [...this.#read().keys()];
+  }
+
   set(number: number, attachment: Attachment): void {
     const path = this.#pathOf(number);
     mkdirSync(this.#directory, { recursive: true });

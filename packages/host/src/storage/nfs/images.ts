@@ -4,7 +4,7 @@ import { QuorateError, quotedForShell } from "@quorate/contracts";
 import { z } from "zod";
 import { LIBVIRT_USER, vmUser } from "../../definition/vm-number.ts";
 import { runTool } from "../../tools/run-tool.ts";
-import type { Arrival, HostImage, StorageVm } from "../storage-kind.ts";
+import type { Arrival, BackingImages, HostImage, StorageVm } from "../storage-kind.ts";
 import {
   exportOf,
   mountsDirectoryOf,
@@ -27,17 +27,29 @@ const ImageInfoSchema = z.object({
   "backing-filename-format": z.string().optional(),
 });
 
-/** Grants access to the images that the definition names, and to the backing images that their headers name. */
-export async function grantImages(shell: HostShell, vm: StorageVm, by: Arrival["by"]): Promise<void> {
+/**
+ * Grants access to the images that the definition names, and to the backing images that their headers name. Returns those
+ * of the latter that are certainly files on the VM's exports.
+ */
+export async function grantImages(
+  shell: HostShell,
+  vm: StorageVm,
+  by: Arrival["by"],
+): Promise<BackingImages> {
+  const found = new Map<string, { path: string; format: string }>();
   const seen = new Set(vm.images.map(({ path }) => path));
   for (const named of vm.images) {
     let image: HostImage | null = named;
     while (image !== null && seen.size < MAX_CHAIN_LENGTH && (await grantImage(shell, vm, image, by))) {
-      image = await backingImageOf(shell, vm, image);
+      const below = await backingImageOf(shell, vm, image);
+      if (below?.isCertain === true && below.format !== undefined && exportOf(vm.marks, below.path))
+        found.set(image.path, { path: below.path, format: below.format });
+      image = below;
       if (image === null || seen.has(image.path)) break;
       seen.add(image.path);
     }
   }
+  return found;
 }
 
 /** Returns false if the image is not on one of the VM's exports, or is a medium that the VM must do without. */
@@ -109,7 +121,7 @@ async function backingImageOf(
   shell: HostShell,
   { number }: StorageVm,
   image: HostImage,
-): Promise<HostImage | null> {
+): Promise<(HostImage & { isCertain: boolean }) | null> {
   if (image.format !== "qcow2") return null;
   const user = vmUser(number);
   const asUser = ["setpriv", `--reuid=${user}`, `--regid=${user}`, "--clear-groups"];
@@ -133,5 +145,7 @@ async function backingImageOf(
   if (name === undefined) return null;
   // libvirt writes the path under which the VM had opened the image into the header of a snapshot.
   const path = posix.resolve(posix.dirname(image.path), withoutPrivatePaths(name));
-  return { path, type: "file", isWritten: false, ...(format === undefined ? {} : { format }) };
+  // A colon may belong to a protocol, and what ".." means depends on symbolic links.
+  const isCertain = !name.includes(":") && !name.split("/").includes("..");
+  return { path, type: "file", isWritten: false, isCertain, ...(format === undefined ? {} : { format }) };
 }

@@ -5,8 +5,10 @@ import { QuorateError } from "@quorate/contracts";
 import { storageLinkName, vmUser } from "../../definition/vm-number.ts";
 import type { StorageProbe, StorageReachability } from "../../storage-probe/storage-probe.ts";
 import type { HostContext } from "../../tools/host-context.ts";
+import { runToolOrThrow } from "../../tools/run-tool.ts";
 import type {
   Arrival,
+  BackingImages,
   HostImage,
   RecogniseOptions,
   Recognition,
@@ -16,6 +18,7 @@ import type {
 import { Attachments } from "./attachments.ts";
 import { chooseClient, type ClientChoice, clientHostName } from "./client-names.ts";
 import { confine, parseProcesses } from "./confinement.ts";
+import { readConnections, servedBy } from "./connections.ts";
 import {
   exportsOf,
   mountOptions,
@@ -52,6 +55,9 @@ class NfsDriver implements StorageDriver {
   readonly #probe: StorageProbe;
   readonly #attachments: Attachments;
   readonly #forwarding: Forwarding;
+  /** Has an entry for each client that this process has prepared, or begun to. */
+  readonly #prepared = new Map<number, BackingImages>();
+  #sweep: Promise<void> | undefined;
 
   constructor({ host, probe }: NfsContext, stateDirectory: string) {
     this.#shell = new HostShell(host);
@@ -70,9 +76,11 @@ class NfsDriver implements StorageDriver {
     const { number } = vm;
     const exports = exportsOf(vm.marks);
     if (exports.length === 0) return;
+    this.#prepared.set(number, new Map());
+    await this.#sweep?.catch(() => undefined);
     if (this.#isAttached(number)) {
       // The step is being repeated after its instance was created. Otherwise these are leftovers, which are never reused.
-      if (parseProcesses(await this.#shell.run("processes", [vmUser(number)])).length > 0) return;
+      if (await this.#hasProcess(number)) return;
       await this.release(number);
     }
     const choice = chooseClient(arrival);
@@ -84,7 +92,11 @@ class NfsDriver implements StorageDriver {
     const link = [storageLinkName(number), address, cidr, mac, BRIDGE, GATEWAY.address, GATEWAY.mac];
     await this.#shell.run("link", [mountsDirectoryOf(number), ...link, ...servers]);
     await this.#mountAll(vm, exports, choice);
-    await grantImages(this.#shell, vm, arrival.by);
+    this.#prepared.set(number, await grantImages(this.#shell, vm, arrival.by));
+  }
+
+  backingImages(number: number): BackingImages {
+    return this.#prepared.get(number) ?? new Map();
   }
 
   async confine(vm: StorageVm): Promise<void> {
@@ -118,8 +130,8 @@ class NfsDriver implements StorageDriver {
     const values = [mountsDirectoryOf(number), storageLinkName(number), vmUser(number)];
     await this.#shell.run("release", values, RELEASE_TIMEOUT_MS);
     this.#attachments.delete(number);
-    // What remains if this fails carries no write, and the next pass removes it.
-    await this.#forwarding.reconcile().catch(() => undefined);
+    // What remains carries no write, so the guest of a live migration need not wait for its removal.
+    this.#forwarding.reconcile().catch(() => undefined);
   }
 
   canProbe(name: string): boolean {
@@ -132,8 +144,46 @@ class NfsDriver implements StorageDriver {
     return await this.#probe.check(server, timeoutMs);
   }
 
+  async served(name: string): Promise<number[]> {
+    const server = serverOf(name);
+    return server === null ? [] : servedBy(await this.#connections(), server);
+  }
+
+  async review(): Promise<QuorateError[]> {
+    this.#sweep ??= this.#releaseOrphans();
+    await this.#sweep.catch((error: unknown) => {
+      this.#sweep = undefined;
+      throw error;
+    });
+    // The probe of the server does not notice this, because its packets are not forwarded.
+    if (!(await this.#connections()).some(({ isStalled }) => isStalled)) return [];
+    const firewall = await firewallRemedy(this.#shell.context);
+    if (firewall === null) return [];
+    return [new QuorateError("STORAGE_UNREACHABLE", "Disks on NFS hang.", `On this host ${firewall}`)];
+  }
+
   close(): Promise<void> {
     return this.#forwarding.close();
+  }
+
+  /** A predecessor may have crashed while it prepared for a live migration, of which this host keeps no record. */
+  async #releaseOrphans(): Promise<void> {
+    for (const number of this.#attachments.numbers())
+      if (!this.#prepared.has(number) && !(await this.#isUsed(number))) await this.release(number);
+  }
+
+  /** Unlike `#hasProcess`, this also finds an instance that has no mount namespace of its own. */
+  async #isUsed(number: number): Promise<boolean> {
+    const find = ["find", "/proc", "-maxdepth", "1", "-ignore_readdir_race", "-name", "[0-9]*"];
+    return (await runToolOrThrow(this.#shell.context, [...find, "-uid", String(vmUser(number))])) !== "";
+  }
+
+  async #hasProcess(number: number): Promise<boolean> {
+    return parseProcesses(await this.#shell.run("processes", [vmUser(number)])).length > 0;
+  }
+
+  #connections() {
+    return readConnections(this.#shell, this.#attachments.numbers().map(mountsDirectoryOf));
   }
 
   /** The link counts too, so that safety does not depend on a file. */

@@ -7,6 +7,7 @@ const read = (name: string) => readFileSync(join(import.meta.dirname, "scripts",
 export const NFS_SCRIPTS = {
   access: read("access"),
   bind: read("bind"),
+  connections: read("connections"),
   forward: read("forward"),
   link: read("link"),
   mount: read("mount"),

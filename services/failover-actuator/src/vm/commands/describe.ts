@@ -79,7 +79,7 @@ export function describe(components: VmComponents) {
       ...components.portals.problems(),
       ...runningProblems(components),
       ...components.running.portProblems,
-      ...components.storage.confinements.problems,
+      ...components.storage.problems,
       ...deviceProblems(components),
     ],
   };

@@ -50,7 +50,7 @@ export class Confinements {
   attempt(vm: VmId): Promise<void> {
     const { confine, logFailure } = this.#options;
     const instance = this.#instanceOf(vm);
-    instance.lastAttempt = instance.lastAttempt.then(async () => {
+    const tryOnce = async () => {
       try {
         await confine(vm);
         instance.problem = null;
@@ -62,7 +62,8 @@ export class Confinements {
         if (problem.message !== instance.problem?.message) logFailure(error, `${vm} may bypass its gate`);
         instance.problem = problem;
       }
-    });
+    };
+    instance.lastAttempt = instance.lastAttempt.then(tryOnce);
     return instance.lastAttempt;
   }
 

@@ -4,6 +4,7 @@ import {
   type InstanceState,
   type NodeId,
   QuorateError,
+  type Reason,
   type VmFeature,
   type VmId,
   type VmRecord,
@@ -26,6 +27,8 @@ export interface VmStorageOptions {
   logFailure(error: unknown, what: string): void;
 }
 
+const REVIEW_MS = 30_000;
+
 /** Connects the storage drivers to this host's records and to the other hosts' reports. */
 export class VmStorage {
   readonly host: HostStorage;
@@ -37,6 +40,9 @@ export class VmStorage {
   readonly #arriving = new Set<VmId>();
   /** The messages of the last join's problems. Joins repeat, and each problem is logged once. */
   #logged: readonly string[] = [];
+  #reviewed: readonly QuorateError[] = [];
+  #timer: NodeJS.Timeout | undefined;
+  #isReviewing = false;
 
   constructor(options: VmStorageOptions) {
     this.host = options.host;
@@ -45,6 +51,39 @@ export class VmStorage {
       confine: (vm) => this.#withInstance(vm, (defined) => this.host.confine(defined)),
       logFailure: (error, what) => options.logFailure(error, what),
     });
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => void this.#review(), REVIEW_MS);
+  }
+
+  close(): Promise<void> {
+    clearInterval(this.#timer);
+    return this.host.close();
+  }
+
+  get problems(): Reason[] {
+    const ofHost = this.#reviewed.map(({ code, message, hint }) => ({
+      code,
+      message: `${message} ${hint}`,
+      facts: { subject: "storage-clients" },
+    }));
+    return [...ofHost, ...this.confinements.problems];
+  }
+
+  async #review(): Promise<void> {
+    if (this.#isReviewing) return;
+    this.#isReviewing = true;
+    const { logFailure } = this.#options;
+    const problems = await this.host.review().catch((error: unknown) => {
+      logFailure(error, "the storage clients could not be checked");
+      return [];
+    });
+    for (const problem of problems)
+      if (!this.#reviewed.some(({ message }) => message === problem.message))
+        logFailure(problem, "a storage cannot be used");
+    this.#reviewed = problems;
+    this.#isReviewing = false;
   }
 
   /** Marks the shared storage that this host finds behind a definition's paths. */

@@ -1,10 +1,14 @@
 import type { VmsLoop } from "@quorate/core-vm";
-import type { VmGate } from "@quorate/host";
+import type { HostStorage, VmGate } from "@quorate/host";
+import type { GateRuleset } from "../gates/ruleset.ts";
 import { endpointOf } from "./storage-watcher.ts";
 
 export interface ServedWatchOptions {
   readonly vmLoop: Pick<VmsLoop, "host" | "toHost">;
   readonly gate: Pick<VmGate, "served">;
+  /** Knows the connections to the storages whose names are no endpoints. */
+  readonly kinds: Pick<HostStorage, "served">;
+  readonly ruleset: Pick<GateRuleset, "numberOf">;
   logFailure(error: unknown): void;
 }
 
@@ -52,14 +56,22 @@ export class ServedWatch {
   }
 
   async #unserved(gone: readonly string[]): Promise<string[]> {
-    const { vmLoop, gate, logFailure } = this.#options;
-    const needing = Object.values(vmLoop.host.vms).flatMap(({ vm, instance, record }) =>
-      instance !== null && record?.storages.some((storage) => gone.includes(storage)) === true ? vm : [],
-    );
+    const { vmLoop, gate, kinds, ruleset, logFailure } = this.#options;
+    const needing = Object.values(vmLoop.host.vms).flatMap(({ vm, instance, record }) => {
+      const storages =
+        instance === null ? [] : (record?.storages.filter((name) => gone.includes(name)) ?? []);
+      return storages.length === 0 ? [] : { vm, storages };
+    });
     if (needing.length === 0) return [];
     try {
       const served = await gate.served(gone.flatMap((name) => endpointOf(name) ?? []));
-      return needing.filter((vm) => !served.includes(vm)).sort();
+      const byKind = new Map<string, readonly number[]>();
+      for (const name of gone) if (endpointOf(name) === null) byKind.set(name, await kinds.served(name));
+      const isServed = (vm: string, name: string) =>
+        byKind.get(name)?.some((number) => number === ruleset.numberOf(vm)) ?? served.includes(vm);
+      return needing
+        .flatMap(({ vm, storages }) => (storages.every((name) => isServed(vm, name)) ? [] : vm))
+        .sort();
     } catch (error) {
       // A VM whose state is unknown is not reported as unserved.
       logFailure(error);
