@@ -97,6 +97,66 @@ describe("a host with a VM that is fenced by its storage", () => {
       expect(storageSteps(bench).length).toBeGreaterThan(1);
     }
   });
+
+  it("joins once more when the last storage leaves the configuration, so that the driver forgets it", () => {
+    const bench = idle();
+    for (const joinsStorage of [true, false]) {
+      bench.done = [];
+      bench.input({ kind: "config", config: { ...bench.state.config, joinsStorage } });
+      bench.run(11_000_000);
+    }
+    expect(storageSteps(bench)).toEqual(["join-storage"]);
+  });
+});
+
+describe("a host that must register a new path while two VMs run", () => {
+  function withSecond(change: Partial<VmRecord> = {}): HostBench {
+    const bench = idle();
+    bench.input({ kind: "config", config: { ...bench.state.config, joinsStorage: true } });
+    const second = { ...recordAt(OURS), ...SAN, vm: "b", ...change };
+    bench.assign([order(), order({ vm: "b", record: second, fence: FENCE })]);
+    bench.run(300_000);
+    bench.done = [];
+    bench.isUnregistered = true;
+    return bench;
+  }
+  const paused = ({ done }: HostBench) => done.flatMap((step) => (step.kind === "pause-copy" ? step.vm : []));
+
+  it.each(["shutdown-copy", "migrate-copy"] as const)("pauses neither during the %s of one", (kind) => {
+    const bench = withSecond();
+    bench.held.add(kind);
+    const [ofSecond, target] = [
+      { vm: "b", placement: OURS },
+      { term: 1, number: 11 },
+    ];
+    const isStop = kind === "shutdown-copy";
+    bench.assign([
+      order(),
+      isStop ? { kind: "stop", ...ofSecond } : { kind: "migrate", ...ofSecond, to: 2, target },
+    ]);
+    bench.run(7_000_000);
+    expect([bench.reasons.includes("STORAGE_NOT_JOINED"), paused(bench)]).toEqual([true, []]);
+    bench.held.clear();
+    bench.copies = bench.copies.filter(({ vm }) => vm === "a");
+    bench.run(7_000_000);
+    expect([bench.isUnregistered, bench.copies]).toEqual([false, [{ vm: "a", state: "running" }]]);
+  });
+
+  it.each([{ state: "running" }, { state: "paused", held: true }] as const)(
+    "does not wait for an ungated one that is $state",
+    (seen) => {
+      const bench = withSecond({ gated: false });
+      bench.copies = [
+        { vm: "a", state: "running" },
+        { vm: "b", ...seen },
+      ];
+      bench.run(7_000_000);
+      expect([bench.isUnregistered, paused(bench)]).toEqual([false, ["a"]]);
+      expect(bench.done.findLast(({ kind }) => kind === "join-storage")).toMatchObject({
+        users: [{ isUngated: false }, { isUngated: true }],
+      });
+    },
+  );
 });
 
 function fenceOf(master: MasterBench) {
@@ -127,6 +187,41 @@ describe("the master of a VM that is fenced by its storage", () => {
     for (const node of [2, 3]) master.fence(node);
     master.advance([1], 11_000_000);
     expect(fenceOf(master)).toMatchObject({ nodes: [2, 3], spared: [1] });
+  });
+
+  it.each<[string, Partial<VmRecord>, number[]]>([
+    ["redefined", { definition: "d".repeat(64) }, [2, 3]],
+    ["forgotten", { wanted: "undefined", released: { to: null } }, [2, 3]],
+    ["left as it was", {}, [2]],
+  ])(
+    "judges a fenced host by its last report, after its VM has left it and was %s",
+    (_how, change, nodes) => {
+      const master = withNeighbour({});
+      master.fence(3);
+      const moved = record({
+        ...SAN,
+        vm: "b",
+        placement: { term: 2, number: 99 },
+        wanted: "stopped",
+        ...change,
+      });
+      master.hosts.get(1)?.records.push({ ...moved, released: { to: null } });
+      master.advance([1, 2], 11_000_000);
+      master.fence(2);
+      master.advance([1], 11_000_000);
+      expect(fenceOf(master)).toMatchObject({ nodes });
+    },
+  );
+
+  it("does not spare a host that was given a VM, and never reported with which disks it started it", () => {
+    const master = withRunningVm(SAN, WAIT);
+    master.hosts.get(3)?.records.push(record({ ...SAN, vm: "b", storage: "local", released: { to: null } }));
+    master.answer(3);
+    master.advance([1, 2]);
+    expect(master.assignments.get(3)?.orders).toMatchObject([{ kind: "run", vm: "b" }]);
+    for (const node of [2, 3]) master.fence(node);
+    master.advance([1], 11_000_000);
+    expect(fenceOf(master)).toMatchObject({ nodes: [2, 3] });
   });
 
   it("names an owner that was removed from the node list", () => {

@@ -39,6 +39,8 @@ export interface StorageUser {
   record: VmRecord;
   /** False promises that the VM issues no new write until the step has completed. */
   mayWrite: boolean;
+  /** The instance starts elsewhere only once this host is off, so not even its requests in flight hold up a registration. */
+  isUngated: boolean;
 }
 
 /** An operation for the shell to perform. The shell returns one outcome for each, in any order. */
@@ -304,6 +306,8 @@ export interface VmHostState extends StepLedger<VmStep> {
   };
   /** When the next periodic `join-storage` is due. */
   joinDueUs: number;
+  /** Whether the last `join-storage` concerned any storage. If so another follows, by which the driver forgets unused ones. */
+  hasJoinedAny?: boolean;
   leaving: Leaving | null;
   /** Whether this incarnation has checked for a watchdog that an earlier one left armed. */
   watchdogChecked: boolean;

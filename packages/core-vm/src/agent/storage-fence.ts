@@ -74,16 +74,20 @@ export function planJoin(context: VmContext): void {
   const { grant } = state;
   if (grant === null || state.instancesSeenAtUs === null || leaseVerdict(state, nowUs) !== "yes") return;
   const isNeeded = Object.values(state.vms).some((each) => each.confirmed !== null && !isJoined(state, each));
-  const isDue = state.config.joinsStorage === true && !waitsUntil(context, state.joinDueUs);
+  const isListed = state.config.joinsStorage === true;
+  const isDue = (isListed || state.hasJoinedAny === true) && !waitsUntil(context, state.joinDueUs);
   if (!isNeeded && !isDue) return;
   const all = sortedValues(state.vms);
   if (all.some((facts) => isInDoubt(state, facts))) return;
   const users = all.flatMap((facts) => {
     const record = fencedRecord(state, facts);
-    return record === null ? [] : { record, mayWrite: mayBeSuperseded(record) && mayWrite(state, facts) };
+    if (record === null) return [];
+    const isUngated = !mayBeSuperseded(record);
+    return { record, mayWrite: mayBeSuperseded(record) && mayWrite(state, facts), isUngated };
   });
   if (!orderStep(context, JOIN_KEY, { kind: "join-storage", view: grant.view, users })) return;
   state.joinDueUs = nowUs + JOIN_EVERY_US;
+  state.hasJoinedAny = isListed || users.length > 0;
   // The step may take effect after this host has been fenced, so the VMs that do not write now must wait for its end.
   const writers = new Set(users.flatMap((user) => (user.mayWrite ? user.record.vm : [])));
   for (const facts of all) if (!writers.has(facts.vm)) facts.joinedFor = null;
@@ -120,21 +124,27 @@ function blockedError(blocked: readonly VmId[]): StepError {
   return {
     code: "STORAGE_NOT_JOINED",
     message: `This host must register again with the storage of ${blocked.join(", ")}, which is safe only while no VM here can write to it.`,
-    hint: "Quorate pauses these VMs for a moment. If one of them was paused outside Quorate, resume or stop it.",
+    hint: "Quorate pauses these VMs for that, once none of them is migrating or shutting down. If one of them was paused outside Quorate, resume or stop it.",
   };
 }
 
 /**
- * Whether the running VM must be paused so that this host can register. That is pointless while another VM that blocks the
- * registration is paused outside Quorate, and may be resumed at any time.
+ * Whether the running VM must be paused so that this host can register. That is pointless while a VM that blocks the
+ * registration cannot be paused.
  */
 export function blocksRegistration(state: VmHostState, facts: VmFacts): boolean {
   if (!facts.awaitsRegistration || facts.confirmed === null || facts.instance?.state !== "running")
     return false;
   if (facts.record === null || !mayBeSuperseded(facts.record) || isJoined(state, facts)) return false;
-  return !Object.values(state.vms).some(
-    (other) => other.awaitsRegistration && other.instance?.held === true && mayWrite(state, other),
-  );
+  return !Object.values(state.vms).some((other) => other.awaitsRegistration && keepsWriting(state, other));
+}
+
+/** Whether the VM is migrating or shutting down, or was paused outside Quorate and may be resumed at any time. */
+function keepsWriting(state: VmHostState, facts: VmFacts): boolean {
+  const { vm, record, instance } = facts;
+  if (record === null || !mayBeSuperseded(record) || !mayWrite(state, facts)) return false;
+  const isShuttingDown = state.operations[`copy:${vm}`]?.step.kind === "shutdown-copy";
+  return instance?.held === true || instance?.state === "migrating" || isShuttingDown;
 }
 
 /** Fails a start or a live migration that has not begun, so that the master can try another host. */

@@ -3,8 +3,8 @@
  * and when they may be refused. That cuts a host off for all of its VMs on that storage.
  */
 import type { NodeId, StorageFence, VmId, VmRecord } from "@quorate/contracts";
-import { usesFencingStorage } from "../placement.ts";
-import { holdsNone, isFenced, isRemoved, newestRecord } from "./queries.ts";
+import { samePlacement, usesFencingStorage } from "../placement.ts";
+import { holdsNone, isFenced, isRemoved, newestRecord, recordAt } from "./queries.ts";
 import { isHostAwaited } from "./relocate-after.ts";
 import { block, type RelocatorContext } from "./state.ts";
 import { isAwaited } from "./wait-reasons.ts";
@@ -55,7 +55,7 @@ export function waitsToFence(context: RelocatorContext, record: VmRecord): boole
 interface LostHosts {
   awaited: Map<NodeId, VmId>;
   unprotected: Map<NodeId, VmId>;
-  /** The hosts with an instance that was forgotten or redefined, so that no record claims its disks any longer. */
+  /** The hosts for which `mayRunOutdated` holds. */
   withOutdated: Set<NodeId>;
 }
 
@@ -66,7 +66,8 @@ function lostHosts(context: RelocatorContext): LostHosts {
   const cached = lostByContext.get(context);
   if (cached !== undefined) return cached;
   const { known, masterState } = context;
-  const lost: LostHosts = { awaited: new Map(), unprotected: new Map(), withOutdated: new Set() };
+  const outdated = context.nodes.filter((node) => isFenced(context, node) && mayRunOutdated(context, node));
+  const lost: LostHosts = { awaited: new Map(), unprotected: new Map(), withOutdated: new Set(outdated) };
   for (const [vm, { node: holder, record }] of known.newest) {
     if (!usesFencingStorage(record)) continue;
     const marked = known.marks.get(vm)?.node;
@@ -75,9 +76,26 @@ function lostHosts(context: RelocatorContext): LostHosts {
     const node = masterState.table[vm]?.state.owner ?? holder;
     if (isHostAwaited(context, node, record) || isAwaited(context, { node, record }))
       lost.awaited.set(node, vm);
-    const isRedefined = (record.started?.definition ?? record.definition) !== record.definition;
-    if (record.wanted === "undefined" || isRedefined) lost.withOutdated.add(holder);
   }
   lostByContext.set(context, lost);
   return lost;
+}
+
+/**
+ * Whether the host may have an instance whose disks no record claims any longer, because its VM was forgotten or redefined.
+ * The host's own last report decides. After a failover the newest record describes the new instance, and its fence covered
+ * only that instance's disks.
+ */
+function mayRunOutdated(context: RelocatorContext, node: NodeId): boolean {
+  for (const own of context.known.at.get(node)?.records.values() ?? []) {
+    const newest = newestRecord(context, own.vm)?.record ?? own;
+    if (own.released !== null || !(usesFencingStorage(own) || usesFencingStorage(newest))) continue;
+    const running = own.started?.definition ?? own.definition;
+    if (newest.wanted === "undefined" || running !== newest.definition) return true;
+  }
+  // Nobody knows the definition of an instance that was ordered, but never reported.
+  return Object.entries(context.masterState.lastSent[node]?.given ?? {}).some(
+    ([vm, { placement }]) =>
+      !holdsNone(context, node, vm) && !samePlacement(recordAt(context, node, vm)?.placement, placement),
+  );
 }

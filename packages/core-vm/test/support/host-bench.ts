@@ -47,6 +47,8 @@ export class HostBench {
   readonly held = new Set<VmStep["kind"]>();
   /** The kinds of step that fail. */
   readonly failing = new Set<VmStep["kind"]>();
+  /** Whether the storage lacks this host's key, which a join gives it only while no VM may write. */
+  isUnregistered = false;
   number = 0;
   term = 1;
 
@@ -143,24 +145,33 @@ export class HostBench {
       case "renew-gates":
         return { kind: "renewed", leaseEndUs: step.leaseEndUs };
       case "join-storage":
-        return { kind: "joined", blocked: [], failures: [] };
+        this.isUnregistered &&= step.users.some(({ mayWrite }) => mayWrite);
+        return {
+          kind: "joined",
+          blocked: this.isUnregistered ? step.users.map(({ record }) => record.vm) : [],
+          failures: [],
+        };
       case "adopt-watchdog":
         return this.armedUs === null ? { kind: "done" } : { kind: "armed", timeoutUs: this.armedUs };
       case "arm-watchdog":
         return { kind: "armed", timeoutUs: step.timeoutUs };
       case "start-copy":
       case "resume-copy":
-        this.copies = [{ vm: step.vm, state: "running" }];
+        this.copies = [...this.#others(step.vm), { vm: step.vm, state: "running" }];
         return { kind: "done" };
       case "pause-copy":
-        this.copies = [{ vm: step.vm, state: "paused", held: true }];
+        this.copies = [...this.#others(step.vm), { vm: step.vm, state: "paused", held: true }];
         return { kind: "done" };
       case "destroy-copy":
-        this.copies = [];
+        this.copies = this.#others(step.vm);
         return { kind: "done" };
       default:
         return { kind: "done" };
     }
+  }
+
+  #others(vm: string) {
+    return this.copies.filter((each) => each.vm !== vm);
   }
 
   kinds(): string[] {

@@ -40,7 +40,9 @@ export function join(
     if (kernel.isJoining) return host.inThisBoot(POLL_US, begin);
     kernel.isJoining = true;
     const hadKey = reservations.has(host.id);
-    const isBusy = users.some(({ mayWrite }) => mayWrite) || vms.some((vm) => kernel.hasQueued(vm));
+    const isBusy = users.some(
+      (user) => user.mayWrite || (!user.isUngated && kernel.hasQueued(user.record.vm)),
+    );
     host.inThisBoot(commandUs(host), () => {
       if (host.storageGone === "silent") return finish("failed");
       if (hadKey) return finish(reservations.swap(host.id, view) ? "joined" : "blocked");
