@@ -35,7 +35,7 @@ export { isWithin } from "./tools/subnets.ts";
 // VM definitions: parsing, preparing them for any host, and comparing them with the running VM.
 export { prepareDefinition } from "./definition/prepare-definition.ts";
 export { readDefinition } from "./definition/read-definition.ts";
-export { isHostLocalDisk } from "./definition/read-disks.ts";
+export { imagePathsOf, isHostLocalDisk } from "./definition/read-disks.ts";
 export { completeDefinition, needsConfinement } from "./definition/complete-definition.ts";
 export { couldBePortal, hasUnnamedServers, usesIscsi } from "./storage/iscsi/portals.ts";
 export { ownUserWarnings } from "./definition/own-user-warnings.ts";

@@ -37,6 +37,14 @@ it("a scratch LUN needs no drained host, and the other users of the storage are 
   });
 });
 
+it("a managed VM whose disk counts as local is named once, although every host lists it", () => {
+  const users = [{ ...LEGACY, kind: "vm", name: "web" } as const, { ...LEGACY, kind: "local-vm" } as const];
+  expect(planTest(ON_LUN, [host(1, { users }), host(2, { users })])).toMatchObject({
+    others: [],
+    localVms: ["legacy"],
+  });
+});
+
 it("a scratch volume preempts a drained host, and all others register", () => {
   const hosts = [host(1), host(2), host(3, { isDrained: true, users: [{ ...LEGACY, isActive: false }] })];
   expect(planTest(ON_VOLUME, hosts)).toMatchObject({ victim: 3, registrants: [1, 2, 3] });

@@ -29,7 +29,8 @@ export const SanSurveySchema = z.object({
   ),
   users: z.array(
     z.object({
-      kind: z.enum(["vm", "unmanaged-vm", "mount"]),
+      /** A managed VM is also listed as `local-vm` if its definition takes a disk on these LUNs for a local one. */
+      kind: z.enum(["vm", "local-vm", "unmanaged-vm", "mount"]),
       name: z.string(),
       isActive: z.boolean(),
       luns: z.array(z.string()),

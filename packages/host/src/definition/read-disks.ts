@@ -21,7 +21,7 @@ import {
 import { storageOf } from "../storage/kinds.ts";
 import type { HostImage } from "../storage/storage-kind.ts";
 import { devicesOf } from "./xml-elements.ts";
-import { definitionError, positionOf, textOf } from "./parse-domain.ts";
+import { definitionError, parseDomain, positionOf, textOf } from "./parse-domain.ts";
 
 /** Returns an empty list for a drive without a medium. */
 export function readDisk(disk: Element, fileName: string, sharedMounts: readonly string[]): VmDisk[] {
@@ -111,6 +111,11 @@ export function hostImagesOf(domain: Element): HostImage[] {
       return [{ path, type, isWritten, ...medium, ...(format ? { format } : {}) }];
     });
   });
+}
+
+/** Also reads a domain that Quorate could not manage. Throws QuorateError DEFINITION_BROKEN if the text is no domain. */
+export function imagePathsOf(xml: string, name: string): string[] {
+  return hostImagesOf(parseDomain(xml, name)).map(({ path }) => path);
 }
 
 /** Whether the disk depends on a local image, so that no other host can start the VM. */

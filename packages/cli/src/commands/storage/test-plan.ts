@@ -22,6 +22,8 @@ export interface TestPlan extends TestRequest {
   readonly registrants: readonly NodeId[];
   /** The users of the LUNs that Quorate does not manage. */
   readonly others: readonly (SanSurvey["users"][number] & { readonly node: NodeId })[];
+  /** The managed VMs on the LUNs that reservations will not fence, because their disks count as local. */
+  readonly localVms: readonly string[];
 }
 
 /** Throws QuorateError if the test could harm something, or would prove nothing. */
@@ -29,17 +31,15 @@ export function planTest(request: TestRequest, hosts: readonly SurveyedHost[]): 
   refuseUnfitLuns(request, hosts);
   refuseUsedScratch(request, hosts);
   const { luns, scratch } = request;
+  const users = hosts
+    .flatMap((host) => host.users.map((user) => ({ ...user, node: host.node })))
+    .filter((user) => user.luns.some((lun) => [...luns, ...scratch.luns].includes(lun)));
   return {
     ...request,
     victim: chooseVictim(request, hosts),
     registrants: hosts.filter((host) => scratch.luns.some((lun) => sees(host, lun))).map(({ node }) => node),
-    others: hosts.flatMap(({ node, users }) =>
-      users
-        .filter(
-          (user) => user.kind !== "vm" && user.luns.some((lun) => [...luns, ...scratch.luns].includes(lun)),
-        )
-        .map((user) => ({ ...user, node })),
-    ),
+    others: users.filter(({ kind }) => kind === "unmanaged-vm" || kind === "mount"),
+    localVms: [...new Set(users.flatMap(({ kind, name }) => (kind === "local-vm" ? name : [])))],
   };
 }
 
@@ -127,7 +127,7 @@ export function userText({
   name,
   node,
 }: Pick<TestPlan["others"][number], "kind" | "name" | "node">): string {
-  if (kind === "vm") return `the VM ${name}`;
+  if (kind === "vm" || kind === "local-vm") return `the VM ${name}`;
   return `the ${kind === "mount" ? "file system" : "unmanaged VM"} ${name} on node ${node}`;
 }
 

@@ -48,7 +48,7 @@ export async function testStorage(paths: NodeDirs, options: StorageTestOptions):
       ).result;
     return { plan: current, proof: await proveFence(current, run) };
   });
-  const { luns, own, victim, others, scratch } = plan;
+  const { luns, own, victim, others, localVms, scratch } = plan;
   const message = `Reservations fence ${luns.join(" and ")} from now on.`;
   const committed = await propose(paths, { code: "operator_storage_test", message }, ({ document, text }) => {
     const listed = parseConfiguration(text, "running.conf").config.machines?.luns ?? [];
@@ -58,11 +58,20 @@ export async function testStorage(paths: NodeDirs, options: StorageTestOptions):
     );
   });
   return {
-    json: { ...(committed.json as object), luns, scratch: scratch.path, preempted: victim, ...proof, others },
+    json: {
+      ...(committed.json as object),
+      luns,
+      scratch: scratch.path,
+      preempted: victim,
+      ...proof,
+      others,
+      localVms,
+    },
     text: [
       `Passed: node ${own} fenced node ${victim} in ${proof.fenceMs} ms. The array then refused its writes through ${proof.refusedPaths.join(", ")}, and none landed late.\n`,
       committed.text,
-      "VMs that run on it now fail over without a power device after their next start.\n",
+      "Reservations fence a managed VM there from its next start. See which VMs fail over: quorate vm list\n",
+      ...localVmLines(localVms).map((line) => `${line}\n`),
     ].join(""),
   };
 }
@@ -103,7 +112,7 @@ function refuseUnsurveyed(node: NodeId, error: unknown): never {
   );
 }
 
-function planText({ own, victim, scratch, luns, others }: TestPlan): string {
+function planText({ own, victim, scratch, luns, others, localVms }: TestPlan): string {
   const lines = [
     `The test overwrites the first MiB of ${scratch.path}, and reserves ${scratch.luns.join(" and ")} while it runs.`,
     `Node ${own} preempts node ${victim} there and resets the LUN, which stalls its I/O for a moment.`,
@@ -113,6 +122,15 @@ function planText({ own, victim, scratch, luns, others }: TestPlan): string {
       ? "  No unmanaged VM or mounted file system on the hosts uses it."
       : "  These get write errors whenever their host is fenced, or is not yet a member after a boot:",
     ...others.map((user) => `    ${userText(user)}`),
+    ...localVmLines(localVms).map((line) => `  ${line}`),
   ];
   return lines.map((line) => `${line}\n`).join("");
+}
+
+function localVmLines(vms: readonly string[]): string[] {
+  if (vms.length === 0) return [];
+  return [
+    `The disks of ${vms.join(", ")} count as local. These VMs do not fail over, and get write errors whenever their host is fenced or has a new path.`,
+    "If one was defined before Quorate recognised the SAN, define it again and restart it: quorate vm dumpxml VM > vm.xml; quorate vm define vm.xml",
+  ];
 }

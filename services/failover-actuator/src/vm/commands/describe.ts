@@ -13,6 +13,7 @@ import { recordedVms, recordsInUse } from "./describe-records.ts";
 import { firmwareInUse } from "../firmware/commands.ts";
 import type { VmComponents } from "../components.ts";
 import { NEWEST_FIRMWARE_STATE } from "../offers/offer-watch.ts";
+import { reservedLunsInUse } from "../storage/reserved-luns.ts";
 import { storageKindsInUse } from "../storage/vm-storage.ts";
 import { gatedPortsInUse } from "../gates/port-marks.ts";
 import { webServersInUse } from "../compat/web-servers.ts";
@@ -68,6 +69,7 @@ export function describe(components: VmComponents) {
       ...recordsInUse(components),
       ...gatedPortsInUse(components),
       ...webServersInUse(components),
+      ...reservedLunsInUse(components.definitions.storageConfig),
       ...storageKindsInUse(components.inventory, components.definitions),
       ...firmwareInUse(components.firmware, components.inventory),
     ],

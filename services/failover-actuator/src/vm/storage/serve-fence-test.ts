@@ -1,9 +1,9 @@
 /** Answers the requests of `quorate storage test`. */
 import { QuorateError } from "@quorate/contracts";
-import type { DiskUser, StorageConfig } from "@quorate/host";
+import type { StorageConfig } from "@quorate/host";
 import type { Bus, BusSubscription } from "@quorate/runtime";
-import { discover } from "../commands/discover.ts";
 import type { VmComponents } from "../components.ts";
+import { diskUsers } from "./disk-users.ts";
 
 export function serveFenceTest(bus: Bus, components: VmComponents): BusSubscription[] {
   const service = "failover-actuator";
@@ -31,30 +31,4 @@ function refuseListed(config: StorageConfig, luns: readonly string[]): void {
     `The LUN ${listed} is fenced by reservations already.`,
     "Use a scratch LUN.",
   );
-}
-
-/** The domains of this host's libvirt, and every managed VM, since a stopped one may start anywhere. */
-async function diskUsers(components: VmComponents): Promise<DiskUser[]> {
-  const { inventory, definitions, vmLoop, otherNodes } = components;
-  const users = (await discover(components)).domains.map(
-    ({ name, state, meaning }): DiskUser => ({
-      ...{ kind: "unmanaged-vm", name, isActive: state !== "off" },
-      paths: meaning?.disks.map(({ source }) => source) ?? [],
-    }),
-  );
-  for (const { record } of inventory.all()) {
-    if (record.wanted === "undefined") continue;
-    const paths: string[] = [];
-    for (const digest of new Set([record.definition, record.started?.definition ?? record.definition])) {
-      const { parsed } = await definitions.find(digest, otherNodes());
-      paths.push(...(parsed?.disks ?? []).flatMap(({ images }) => images.map(({ source }) => source)));
-    }
-    users.push({
-      kind: "vm",
-      name: record.vm,
-      isActive: vmLoop.host.vms[record.vm]?.instance != null,
-      paths,
-    });
-  }
-  return users;
 }

@@ -1,0 +1,45 @@
+import { QuorateError } from "@quorate/contracts";
+import { type DiskUser, imagePathsOf } from "@quorate/host";
+import { resolveDefinition } from "@quorate/host/resources";
+import type { VmComponents } from "../components.ts";
+
+/** Lists the domains of this host's libvirt, and every managed VM, since a stopped one may start anywhere. */
+export async function diskUsers(components: VmComponents): Promise<DiskUser[]> {
+  const { inventory, definitions, vmLoop, otherNodes } = components;
+  const domains = await domainsOf(components);
+  const managed = inventory.all().flatMap(({ record }) => (record.wanted === "undefined" ? [] : record));
+  const users = domains.filter(({ name }) => !managed.some(({ vm }) => vm === name));
+  const imagesOf = async (digest: string) =>
+    (await definitions.find(digest, otherNodes())).parsed?.disks.flatMap(({ images }) => images) ?? [];
+  for (const { vm: name, definition, started } of managed) {
+    const [next, running] = [await imagesOf(definition), await imagesOf(started?.definition ?? definition)];
+    const live = domains.find((domain) => domain.name === name && domain.isActive)?.paths ?? [];
+    const isActive = vmLoop.host.vms[name]?.instance != null;
+    const paths = [...new Set([...[...next, ...running].map(({ source }) => source), ...live])];
+    const unmarked = next.flatMap(({ source, storage }) => (storage === undefined ? source : []));
+    users.push({ kind: "vm", name, isActive, paths });
+    if (unmarked.length > 0) users.push({ kind: "local-vm", name, isActive, paths: unmarked });
+  }
+  return users;
+}
+
+/** A disk that was attached to a running domain is only in its live XML. */
+async function domainsOf({ hypervisor, vmLoop }: VmComponents): Promise<DiskUser[]> {
+  const hasInstances = Object.values(vmLoop.host.vms).some(({ instance }) => instance !== null);
+  if (!hasInstances && (await hypervisor.isAbsent())) return [];
+  const active = (await hypervisor.inspect()).map(({ name }) => name);
+  const all = [...(await hypervisor.definitions()), ...(await hypervisor.live(active))];
+  const users: DiskUser[] = [];
+  for (const [name, versions] of Map.groupBy(all, (domain) => domain.name)) {
+    const paths: string[] = [];
+    for (const { xml } of versions) {
+      const resolved = await resolveDefinition(xml, name, hypervisor.resources).catch((error: unknown) => {
+        if (error instanceof QuorateError && error.code === "DEFINITION_BROKEN") return xml;
+        throw error;
+      });
+      paths.push(...imagePathsOf(resolved, name));
+    }
+    users.push({ kind: "unmanaged-vm", name, isActive: active.includes(name), paths: [...new Set(paths)] });
+  }
+  return users;
+}
