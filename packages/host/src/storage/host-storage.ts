@@ -14,6 +14,7 @@ import { marksOf, mayHaveMarks, setMarks } from "./marks.ts";
 import type {
   FenceTest,
   HostImage,
+  JoiningUse,
   JoinOrder,
   JoinResult,
   StorageDriver,
@@ -69,16 +70,14 @@ export class HostStorage {
   }
 
   async join(
-    users: readonly (DefinedVm & { mayWrite: boolean })[],
+    users: readonly (DefinedVm & JoiningUse)[],
     order: Omit<JoinOrder, "users">,
   ): Promise<JoinResult> {
-    const uses = users.flatMap((user) =>
-      this.#usedBy(user).map((use) => ({ ...use, mayWrite: user.mayWrite })),
-    );
+    const uses = users.flatMap((user) => this.#usedBy(user).map((use) => ({ ...use, user })));
     const results: JoinResult[] = [];
     for (const driver of this.#drivers.values()) {
-      const own = uses.flatMap((use) =>
-        use.driver === driver ? { vm: use.used, mayWrite: use.mayWrite } : [],
+      const own = uses.flatMap(({ user: { mayWrite, isUngated }, ...use }) =>
+        use.driver === driver ? { vm: use.used, mayWrite, isUngated } : [],
       );
       if (driver.join !== undefined) results.push(await driver.join({ ...order, users: own }));
     }

@@ -119,11 +119,17 @@ export type Arrival =
   | { readonly by: "start" }
   | { readonly by: "migration"; readonly handover: string | null };
 
+/** The core's `StorageUser` documents these. */
+export interface JoiningUse {
+  readonly mayWrite: boolean;
+  readonly isUngated: boolean;
+}
+
 /** The core's step `join-storage` documents what a driver must guarantee. */
 export interface JoinOrder {
   readonly view: ViewName;
   /** The VMs of this kind that are, or are about to be, on this host. One may be listed with two definitions. */
-  readonly users: readonly { readonly vm: StorageVm; readonly mayWrite: boolean }[];
+  readonly users: readonly (JoiningUse & { readonly vm: StorageVm })[];
   readonly otherNodes: readonly NodeId[];
   readonly config: StorageConfig;
 }
@@ -185,7 +191,10 @@ export interface StorageDriver {
   canProbe(name: string): boolean;
   /** Checks whether this host reaches the storage. An error says nothing about the storage. */
   probe(name: string, timeoutMs: number): Promise<StorageReachability>;
-  /** The numbers of the VMs whose own connections to this storage work, whatever its probe says. */
+  /**
+   * The numbers of the VMs that must not be killed for the loss of this storage, whatever its probe says. Either their own
+   * connections work, or the kernel queues their requests and `abort` cannot fail those, so that they could not exit.
+   */
   served?(name: string): Promise<readonly number[]>;
   /** Called about twice a minute, and never at once after the start. Removes litter, and returns what is wrong on this host. */
   review?(): Promise<readonly QuorateError[]>;

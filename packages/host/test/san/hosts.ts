@@ -123,7 +123,7 @@ export class Host {
   async join(number: number, running?: StorageVm) {
     const result = await this.driver.join?.({
       view: { term: 1, number },
-      users: running === undefined ? [] : [{ vm: running, mayWrite: true }],
+      users: running === undefined ? [] : [{ vm: running, mayWrite: true, isUngated: false }],
       otherNodes: NODES.filter((node) => node !== this.node),
       config: { luns: [this.wwid(0)] },
     });

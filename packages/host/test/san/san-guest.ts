@@ -196,6 +196,27 @@ const SCENARIOS: Record<string, () => Promise<unknown>> = {
     return { results, fenced: writes(a), others: [...writes(b), ...writes(c)] };
   },
 
+  async queuedWrite() {
+    await joinAll();
+    const map = c.multipath(0);
+    const vm = await c.vm(map);
+    await c.driver.prepare(vm, START);
+    const tell = (message: string) => shell(`dmsetup message ${map} 0 '${message}'`);
+    const queueing = [await c.driver.served?.(c.wwid(0))];
+    tell("queue_if_no_path");
+    tell(`fail_path ${c.path(0)}`);
+    const options = ["if=/dev/zero", `of=${map}`, "bs=4K", "count=1", "seek=100", "oflag=direct"];
+    const writer = once(spawn("dd", options, { stdio: "ignore" }), "exit");
+    queueing.push(await c.driver.served?.(c.wwid(0)));
+    const whileQueued = await codeOf(c.restart().release(vm.number));
+    tell("fail_if_no_path");
+    await writer;
+    queueing.push(await c.driver.served?.(c.wwid(0)));
+    const afterwards = await codeOf(c.driver.release(vm.number));
+    shell(`dmsetup remove --retry ${map}`);
+    return { queueing, whileQueued, afterwards };
+  },
+
   async foreignKey() {
     clearLun();
     await c.scsi.register(c.path(0), "0xabc");

@@ -103,3 +103,11 @@ it("neither reserves nor fences a LUN with another program's key", async () => {
 it("restores a reservation that has vanished", async () => {
   expect(await scenario("lostReservation")).toEqual({ fenced: refused(1), own: written(2) });
 });
+
+it("does not release a VM while multipath queues its writes", async () => {
+  expect(await scenario("queuedWrite")).toEqual({
+    queueing: [[], [1], []],
+    whileQueued: "STORAGE_UNREACHABLE",
+    afterwards: "done",
+  });
+});

@@ -32,9 +32,9 @@ export function isOnSan(location: string): boolean {
   return /\/host\d+\/(session\d+|rport-[\d:-]+)\//.test(location);
 }
 
-/** `disks` is the directory that lists the host's disks. */
-export function readLunPaths(disks = "/sys/block"): LunPath[] {
-  return entriesOf(disks).flatMap((name) => {
+/** `disks` is the directory that lists the host's disks, and `names` are those to read. */
+export function readLunPaths(disks = "/sys/block", names: readonly string[] = entriesOf(disks)): LunPath[] {
+  return names.flatMap((name) => {
     const location = name.startsWith("sd") ? resolved(join(disks, name)) : null;
     if (location === null || !isOnSan(location)) return [];
     const [wwid, state] = [attributeOf(location, "device/wwid"), attributeOf(location, "device/state")];
@@ -52,16 +52,12 @@ export function readBlockDevice(path: string): BlockDevice | null {
   return deviceAt(`/sys/dev/block/${major}:${minor}`);
 }
 
-export function hasRequestsInFlight({ location }: BlockDevice): boolean {
-  return /[1-9]/.test(attributeOf(location, "inflight"));
-}
-
 /** Whether the kernel has LUNs whose device nodes this process cannot see, as in a container. */
 export function areDevicesHidden(paths: readonly LunPath[]): boolean {
   return paths.length > 0 && paths.every(({ device }) => !existsSync(device));
 }
 
-function deviceAt(link: string): BlockDevice | null {
+export function deviceAt(link: string): BlockDevice | null {
   const location = resolved(link);
   if (location === null) return null;
   const partition = attributeOf(location, "partition");

@@ -1,5 +1,6 @@
 import { type NodeId, QuorateError, type ViewName } from "@quorate/contracts";
 import type { LunPath } from "./block-devices.ts";
+import type { LunPaths } from "./lun-paths.ts";
 import { foreignKeys, keyOf, keysOfNode, keysToPreempt } from "./reservation-keys.ts";
 import type { Reservation, ScsiCommands } from "./scsi-commands.ts";
 
@@ -9,8 +10,8 @@ export interface LunContext {
   readonly scsi: ScsiCommands;
   readonly cluster: string;
   readonly node: NodeId;
-  /** All of this host's paths to LUNs, as they are now. */
-  paths(): readonly LunPath[];
+  /** Its owner calls `all` at the start of each operation, so that new paths are found. */
+  readonly paths: LunPaths;
 }
 
 export interface LunState {
@@ -44,7 +45,7 @@ export class Lun {
   }
 
   get paths(): LunPath[] {
-    return this.#context.paths().filter(({ wwid, isUp }) => isUp && wwid === this.wwid);
+    return this.#context.paths.of(this.wwid).filter(({ isUp }) => isUp);
   }
 
   async read(): Promise<LunState> {

@@ -36,11 +36,16 @@ export class Reservations {
   }
 
   /** Throws QuorateError if this host cannot write to the LUN. `nodes` are all of the cluster's. */
-  join(wwid: string, view: ViewName, mayRegister: () => boolean, nodes: readonly NodeId[]): Promise<Joined> {
+  join(
+    wwid: string,
+    view: ViewName,
+    mayRegister: () => Promise<boolean>,
+    nodes: readonly NodeId[],
+  ): Promise<Joined> {
     return this.#with(wwid, async (known) => {
       refuseSameKeys(this.#context.node, nodes);
       known.view = view;
-      const isAllowed = mayRegister();
+      const isAllowed = await mayRegister();
       const { missing, problems, state } = await known.lun.register(view, isAllowed);
       if (isAllowed && problems.length > 0) known.failedAtMs = performance.now();
       const hasKey = keysOfNode(state.keys, this.#context.cluster, this.#context.node).length > 0;

@@ -1,20 +1,17 @@
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { type NodeId, QuorateError, WWID } from "@quorate/contracts";
 import type { StorageReachability } from "../../storage-probe/storage-probe.ts";
 import type { HostContext } from "../../tools/host-context.ts";
 import { mergeJoinResults } from "../join-results.ts";
 import type { JoinOrder, JoinResult, StorageDriver, StorageVm } from "../storage-kind.ts";
-import {
-  areDevicesHidden,
-  hasRequestsInFlight,
-  type LunPath,
-  readBlockDevice,
-  readLunPaths,
-} from "./block-devices.ts";
+import { areDevicesHidden, type LunPath, readBlockDevice } from "./block-devices.ts";
 import { runTestStep } from "./fence-test.ts";
+import { mayHoldWrites, type UsedDevice, UsedDevices } from "./held-requests.ts";
+import { LunPaths } from "./lun-paths.ts";
 import { IN_CONTAINER, recognise } from "./recognise.ts";
 import { asProblem, Reservations } from "./reservations.ts";
-import { imageOf, lunsOfStorage, type SanImage } from "./san-marks.ts";
+import { imageOf, lunsOfStorage, type SanImage, storageName } from "./san-marks.ts";
 import { ScsiCommands } from "./scsi-commands.ts";
 import { findPlace, requireActive, survey } from "./survey.ts";
 import { Volumes } from "./volumes.ts";
@@ -39,24 +36,29 @@ export function createSanDriver(
   { host, node, clusterName }: SanContext,
   directories = SAN_DIRECTORIES,
 ): StorageDriver {
-  const paths = () => readLunPaths(directories.disks);
+  const lunPaths = new LunPaths(directories.disks);
+  const paths = () => lunPaths.all();
   const scsi = new ScsiCommands(host, join(directories.run, "register.lock"));
-  const context = { scsi, cluster: clusterName, node, paths, host };
+  const context = { scsi, cluster: clusterName, node, paths: lunPaths, host };
   const reservations = new Reservations(context);
   const volumes = new Volumes(host, join(directories.run, "volumes"));
+  const used = new UsedDevices(host, join(directories.run, "devices"));
   return {
     recognise: async (images) => await recognise(host, images, paths()),
     async join(order) {
-      const luns = [
-        ...new Set([...(order.config.luns ?? []), ...order.users.flatMap(({ vm }) => reservedLuns(vm))]),
-      ];
+      const uses = order.users.flatMap((user) => reservedLuns(user.vm).map((lun) => ({ ...user, lun })));
+      const luns = [...new Set([...(order.config.luns ?? []), ...uses.map(({ lun }) => lun)])];
       reservations.keepOnly(luns);
-      if (luns.length > 0) await scsi.awaitRegistrations();
+      if (luns.length === 0) return mergeJoinResults([]);
+      await scsi.awaitRegistrations();
       const seen = new Set(paths().map(({ wwid }) => wwid));
-      const results = await Promise.all(
-        luns.map((lun) => joinLun(reservations, lun, seen.has(lun), order, [node, ...order.otherNodes])),
-      );
-      return mergeJoinResults(results);
+      const usersOf = Map.groupBy(uses, ({ lun }) => lun);
+      const nodes = [node, ...order.otherNodes];
+      // Not every host is connected to every LUN.
+      const wanted = luns.filter((lun) => seen.has(lun) || usersOf.has(lun));
+      const joinOne = (lun: string) =>
+        joinLun(host, reservations, { lun, view: order.view, users: usersOf.get(lun) ?? [], nodes });
+      return mergeJoinResults(await startInTurns(wanted, joinOne));
     },
     async fence(vm, order) {
       refuseContainer(paths());
@@ -66,8 +68,13 @@ export function createSanDriver(
       refuseContainer(paths());
       await Promise.all(reservedLuns(vm).map((lun) => reservations.requireWritable(lun)));
       await volumes.attach(vm, imagesOf(vm));
+      used.remember(vm.number, devicesOf(vm));
     },
-    release: (number) => volumes.detach(number),
+    served: (name) => used.queueingOn(name),
+    async release(number) {
+      await used.forget(number);
+      await volumes.detach(number);
+    },
     canProbe: (name) => lunsOfStorage(name).every((lun) => WWID.test(lun)),
     probe: (name) => Promise.resolve(reachability(lunsOfStorage(name), paths())),
     fenceTest: {
@@ -80,24 +87,47 @@ export function createSanDriver(
         refuseContainer(paths());
         return await survey(context, luns, scratch, users);
       },
-      run: (scratch, step) => runTestStep({ ...context, volumes }, scratch, step),
+      async run(scratch, step) {
+        refuseContainer(paths());
+        return await runTestStep({ ...context, volumes }, scratch, step);
+      },
     },
     close: () => Promise.resolve(),
   };
 }
 
+/** Spawning a process blocks this one, so each action starts in a turn of its own, and the leases are renewed in between. */
+async function startInTurns<Result>(
+  luns: readonly string[],
+  act: (lun: string) => Promise<Result>,
+): Promise<Result[]> {
+  let turn = Promise.resolve();
+  return await Promise.all(
+    luns.map((lun) => {
+      turn = turn.then(() => setImmediate());
+      return turn.then(() => act(lun));
+    }),
+  );
+}
+
+interface LunOrder extends Pick<JoinOrder, "view" | "users"> {
+  readonly lun: string;
+  readonly nodes: readonly NodeId[];
+}
+
 async function joinLun(
+  host: HostContext,
   reservations: Reservations,
-  lun: string,
-  isSeen: boolean,
-  { view, users: all }: JoinOrder,
-  nodes: readonly NodeId[],
+  { lun, view, users, nodes }: LunOrder,
 ): Promise<JoinResult> {
-  const users = all.filter(({ vm }) => reservedLuns(vm).includes(lun));
   const names = [...new Set(users.map(({ vm }) => vm.vm))];
-  // Not every host is connected to every LUN.
-  if (!isSeen && users.length === 0) return { blocked: [], failures: [], problems: [] };
-  const mayRegister = () => users.every(({ vm, mayWrite }) => !mayWrite && !isBusy(vm));
+  const mayRegister = async () => {
+    if (users.some(({ mayWrite }) => mayWrite)) return false;
+    // Multipath may still hold writes that a VM issued before it was paused.
+    for (const { device } of users.flatMap(({ vm, isUngated }) => (isUngated ? [] : devicesOf(vm))))
+      if (await mayHoldWrites(host, device)) return false;
+    return true;
+  };
   try {
     const { isBlocked, problems } = await reservations.join(lun, view, mayRegister, nodes);
     return { blocked: isBlocked ? names : [], failures: [], problems };
@@ -119,11 +149,10 @@ function reservedLuns(vm: StorageVm): string[] {
   return [...new Set(imagesOf(vm).flatMap(({ luns, isReserved }) => (isReserved ? luns : [])))];
 }
 
-/** Multipath may still hold writes that the VM issued before it was paused. */
-function isBusy(vm: StorageVm): boolean {
-  return imagesOf(vm).some(({ path }) => {
+function devicesOf(vm: StorageVm): UsedDevice[] {
+  return imagesOf(vm).flatMap(({ path, luns }) => {
     const device = readBlockDevice(path);
-    return device !== null && hasRequestsInFlight(device);
+    return device === null ? [] : { storage: storageName(luns), device };
   });
 }
 

@@ -36,7 +36,7 @@ export async function survey(
   scratch: SanPlace,
   vms: readonly DiskUser[],
 ): Promise<SanSurvey> {
-  const paths = context.paths();
+  const paths = context.paths.all();
   const seen = wwids.filter((wwid) => paths.some((path) => path.wwid === wwid));
   if (seen.length === 0) return { luns: [], users: [], scratchContent: [] };
   const luns: SanSurvey["luns"] = [];

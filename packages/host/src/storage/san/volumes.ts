@@ -67,13 +67,13 @@ function usableVolume(image: Image, volumes: readonly LogicalVolume[]): LogicalV
     throw new QuorateError(
       "STORAGE_UNREACHABLE",
       `LVM on this host does not find the volume that ${image.path} was when the VM was defined.`,
-      "See lvs, and LVM's filter or devices file. If the volume was created anew, define the VM again.",
+      "Run pvscan --cache, and see lvs and LVM's filter or devices file. If the volume was created anew, define the VM again.",
     );
   const obstacle = obstacleOfVolume(volume);
   if (obstacle === null) return volume;
   throw new QuorateError(
     "UNSAFE",
     `${image.path} ${obstacle}.`,
-    "Undo that, or define the VM again, which ties it to one host.",
+    `Undo that. Or define the VM again, which ties it to one host, and run there after each boot: lvchange --activate y ${quotedForShell(volume.path)}`,
   );
 }

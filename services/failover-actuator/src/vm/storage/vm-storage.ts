@@ -104,9 +104,9 @@ export class VmStorage {
   async join({ view, users }: VmStep & { kind: "join-storage" }): Promise<VmOutcome> {
     const { definitions, otherNodes, logFailure } = this.#options;
     const defined = [];
-    for (const { record, mayWrite } of users)
+    for (const { record, ...use } of users)
       for (const digest of new Set([record.definition, record.started?.definition ?? record.definition]))
-        defined.push({ vm: record.vm, xml: (await definitions.find(digest, otherNodes())).xml, mayWrite });
+        defined.push({ vm: record.vm, xml: (await definitions.find(digest, otherNodes())).xml, ...use });
     const order = { view, otherNodes: otherNodes(), config: definitions.storageConfig };
     const { blocked, failures, problems } = await this.host.join(defined, order);
     for (const problem of problems)
