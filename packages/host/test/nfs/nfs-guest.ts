@@ -192,6 +192,8 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
       `virsh snapshot-create-as ${vm.vm} two --disk-only --no-metadata --diskspec vda,file=${top}.two`,
     );
     await guestIo(vm, "write -P 3 256k 256k");
+    // Until a flush, only QEMU's memory says where the new overlay has this block.
+    await guestIo(vm, "flush");
     deepEqual(await writtenMounts(vm), own);
 
     const [live] = await hypervisor.live([vm.vm]);
@@ -339,5 +341,7 @@ for (const argument of process.argv.slice(2)) {
     process.exitCode = 1;
   });
 }
-// The gates' tools and the drivers' timers would keep the process alive.
+// A release leaves the removal of the bridge running, which must not overlap with the next run.
+await Promise.all([first.storage.close(), second.storage.close()]);
+// The gates' tools would keep the process alive.
 process.exit();
