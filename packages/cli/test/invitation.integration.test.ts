@@ -1,7 +1,7 @@
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
-import { accept } from "../src/commands/cluster/join.ts";
-import { type Invitation, createInvitation, formatTicket, readTicket } from "@quorate/provision";
+import { accept, connected } from "../src/commands/cluster/join.ts";
+import { type Invitation, createInvitation, formatTicket, readTicket, send } from "@quorate/provision";
 
 const LIMIT_MS = 30_000;
 
@@ -50,6 +50,17 @@ describe("an invitation", () => {
     const joining = accept(readTicket(ticket), silent().output);
     await (await invitee).end("No.\n", false);
     expect((await joining).exit).toBe(1);
+  });
+
+  it("gets keep-alives from an invitee that only waits, as a witness does", async () => {
+    const { ticket, invitee } = await invited();
+    const socket = await connected(readTicket(ticket));
+    send(socket, { secret: readTicket(ticket).secret.toString("base64url") });
+    const host = await invitee;
+    const { bytesWritten } = socket;
+    await expect.poll(() => socket.bytesWritten).toBeGreaterThan(bytesWritten);
+    socket.resume();
+    await host.end("Done.\n", true);
   });
 
   it("expires", async () => {

@@ -32,7 +32,6 @@ export async function join(text: string, output: Output): Promise<CommandResult>
 export async function accept(ticket: Ticket, output: Output): Promise<CommandResult> {
   const socket = await connected(ticket);
   send(socket, { secret: ticket.secret.toString("base64url") });
-  keepAlive(socket);
   for await (const line of readMessages(socket, InviterMessageSchema)) {
     if ("say" in line) output.write(line.say);
     else if ("script" in line) send(socket, await runHere(line.script));
@@ -79,8 +78,11 @@ export async function connected({ address, port, fingerprint }: Ticket): Promise
     socket.on("error", ({ message }) => fail(message));
     socket.once("secureConnect", () => {
       clearTimeout(timer);
-      if (fingerprintOf(socket.getPeerCertificate().fingerprint256).equals(fingerprint))
+      if (fingerprintOf(socket.getPeerCertificate().fingerprint256).equals(fingerprint)) {
+        // The inviting host hangs up on a silent peer.
+        keepAlive(socket);
         return resolve(socket);
+      }
       socket.destroy();
       reject(
         new QuorateError(

@@ -1,5 +1,5 @@
 /** The witness commands: both sides of its invitation, running it, and removing it from the cluster. */
-import { execFileSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import {
   closeSync,
   existsSync,
@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
+import { promisify } from "node:util";
 import { findNode, parseConfiguration, takeSnapshot } from "@quorate/queries";
 import {
   type ClusterConfig,
@@ -177,7 +178,7 @@ async function acceptInvitation(
       renameSync(join(staging, "node-1.key"), join(staging, `node-${line.note.node}.key`));
       writeStateFileSync(join(staging, "witness.state"), line.note);
       publish(staging, stateDir, ticket.fingerprint.toString("hex"));
-      startUnit(stateDir);
+      await startUnit(stateDir);
     } else if ("end" in line) {
       const exit = line.isWell ? EXIT_CODES.ok : EXIT_CODES.error;
       return { json: { joined: line.isWell, message: line.end.trim() }, text: line.end, exit };
@@ -214,10 +215,10 @@ function publish(staging: string, stateDir: string, name: string): void {
  * Starts the package's systemd unit. A running witness is not restarted: it finds the new directory, and other clusters
  * may need its vote.
  */
-function startUnit(stateDir: string): void {
+async function startUnit(stateDir: string): Promise<void> {
   const isService = process.getuid?.() === 0 && stateDir === WITNESS_DIR && existsSync("/run/systemd/system");
   if (!isService || !existsSync("/usr/lib/systemd/system/quorate-witness.service")) return;
-  execFileSync("systemctl", ["enable", "--quiet", "--now", "quorate-witness"]);
+  await promisify(execFile)("systemctl", ["enable", "--quiet", "--now", "quorate-witness"]);
 }
 
 export interface RunWitnessOptions {
