@@ -128,3 +128,15 @@ it("lists a host's other domains although the storage of one cannot be examined"
     { name: "vm3", meaning: { obstacles: [] }, problem: null },
   ]);
 });
+
+it("does not report a volume as missing that is activated only at the VM's start", async () => {
+  const path = "/dev/vms/vm2";
+  const recognise = () =>
+    Promise.resolve({ marks: [{ path, luns: "naa.1", volume: "vms/vm2" }], warnings: [] });
+  nfs.isMounted = false;
+  host.storageDrivers.set("san", { ...driver, recognise });
+  host.libvirt.resources.missing.add(path);
+  const xml = onNfs(2).replace("type='file'", "type='block'").replace("file='/srv/vms/vm2'", `dev='${path}'`);
+  const { offers } = await host.bus.request("failover-actuator", "machine-needs", 2, { xml }, 20_000);
+  expect(offers.lacking).toEqual([]);
+});

@@ -17,11 +17,13 @@ export function serveOffers(bus: Bus, components: VmComponents): BusSubscription
 
 /** Which hosts could start a VM that is defined with this XML on this host. */
 async function offersFor(
-  { hypervisor, definitions, inventory, vmLoop, offers }: VmComponents,
+  { hypervisor, definitions, inventory, vmLoop, offers, storage }: VmComponents,
   asked: string,
 ) {
   const resolved = await resolveDefinition(asked, "the definition", hypervisor.resources);
-  const xml = await completeDefinition(resolved, "the definition", () => Promise.resolve(randomUUID()));
+  const complete = await completeDefinition(resolved, "the definition", () => Promise.resolve(randomUUID()));
+  // The marks tell which disks are shared, and which exist only once the VM starts.
+  const { xml } = await storage.recognise(complete, { marksOnly: true });
   const { name: vm, disks } = definitions.read(xml, "the definition");
   const node: NodeId =
     inventory.all().find(({ record }) => record.vm === vm)?.node ?? vmLoop.host.config.node;
