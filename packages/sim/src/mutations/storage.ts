@@ -39,8 +39,8 @@ export const STORAGE_GUARDS = guards({
     edits: [
       ...edit(
         `${AGENT}/gates.ts`,
-        'return kind === "incoming" && !samePlacement(receiveTried, placement);',
-        "return false;",
+        "if (mayReadStorage(facts, order))",
+        "if (instance !== null && !state.operations[`copy:${vm}`] && mayReadStorage(facts, order))",
       ),
       ...edit(INSTANCES, "if (!facts.open.storage || !isJoined", "if (!isJoined"),
     ],
@@ -101,7 +101,7 @@ export const STORAGE_GUARDS = guards({
   "register-only-while-paused": {
     rule: "A host registers anew only while none of its VMs can write.",
     edits: edit(HOST_FENCE, "mayWrite: mayBeSuperseded(record) && mayWrite(state, facts)", "mayWrite: false"),
-    attempts: [seedsOf("san-late-registration", 60)],
+    attempts: [seedsOf("san-late-registration", 300)],
   },
   "foreign-pause-may-end": {
     rule: "A VM that was paused outside Quorate counts as writing, because it may be resumed at any time.",
