@@ -88,6 +88,18 @@ describe("a host with a VM that is fenced by its storage", () => {
     expect(storageSteps(bench)).toEqual(["pause-copy", "join-storage", "join-storage", "resume-copy"]);
   });
 
+  it("keeps its old key after a readmission until the master has confirmed its instance", () => {
+    const bench = started();
+    bench.input({ kind: "config", config: { ...bench.state.config, joinsStorage: true } });
+    bench.run(1_200_000, "out");
+    bench.done = [];
+    bench.run(6_000_000);
+    expect(storageSteps(bench)).toEqual([]);
+    bench.assign([order()], { view: { term: bench.term, number: 3 } });
+    bench.run(200_000);
+    expect(storageSteps(bench)).toEqual(["join-storage", "resume-copy"]);
+  });
+
   it("registers periodically without a VM, and leaves a running VM alone if that fails", () => {
     for (const bench of [idle(), started()]) {
       bench.input({ kind: "config", config: { ...bench.state.config, joinsStorage: true } });

@@ -117,7 +117,7 @@ export type FaultKind =
   /** The VM's instance exits, wherever it runs. VMs are named vm1, vm2, … */
   | { kind: "vm-end"; vm: string }
   /** The guest writes nothing more until it is restarted or migrated. */
-  | { kind: "vm-idle"; vm: string }
+  | { kind: "vm-idle"; vm: string; forUs: number }
   /** Another tool, such as a backup, pauses the VM and later resumes it. */
   | { kind: "vm-pause"; vm: string; forUs: number }
   /** The operator lets a VM run without a lease, or makes it require one again. */

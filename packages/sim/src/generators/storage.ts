@@ -202,6 +202,24 @@ const sanLateRegistration = storageCase(
   },
 );
 
+const sanLateWriter = storageCase(
+  "san",
+  "late-writer",
+  "A host's registration is held up until its VMs run elsewhere. Its guests write nothing meanwhile, and then write again.",
+  (round) => {
+    const { host } = gather(round);
+    // By then the periodic registration has begun.
+    const lostAt = AT + 1 + round.toTokens(5_000_000);
+    for (const vm of VMS) round.at(AT - 1, { kind: "vm-idle", vm, forUs: round.us(lostAt + 9 - AT) });
+    // A short outage pauses the VMs, so that the registration after it is allowed.
+    if (round.random.chance(0.5)) round.isolate(AT - 0.5, host, 2);
+    round.at(AT, { kind: "array-slow", node: host, forUs: round.us(lostAt + 7 - AT) });
+    round.at(AT, { kind: "key-lost", node: host });
+    round.isolate(lostAt, host, 10);
+    round.pause(lostAt, host, "actuator", 10);
+  },
+);
+
 const sanLateFence = storageCase(
   "san",
   "late-fence",
@@ -231,16 +249,16 @@ const sanReadmitted = storageCase(
     const { host, master, other } = gather(round);
     // No other host reaches the storage at first, so the VMs stay with their host until about its readmission.
     const backAt = AT + 3;
-    const placedAt = backAt + round.between(1, 3);
+    const placedAt = backAt + round.between(0.95, 1.15);
     round.at(AT - 0.5, { kind: "vm-pause", vm: "vm1", forUs: round.us(14) });
     for (const node of [master, other]) {
       round.at(AT, { kind: "storage-gone", node, forUs: round.us(placedAt - AT), refuses: true });
-      round.at(placedAt - 0.1, { kind: "array-slow", node, forUs: round.us(3) });
+      round.at(backAt + 0.5, { kind: "array-slow", node, forUs: round.us(1) });
     }
     round.isolate(AT, host, backAt - AT);
-    round.delay(backAt, "bus-slow", master, 0.15, 4);
-    round.isolate(placedAt + round.between(0, 0.3), host, 14);
-    round.pause(placedAt + round.between(0.3, 0.6), host, "actuator", 14);
+    // The master's failover-actuator hears of the readmission late, and the host has a lease by then.
+    round.delay(backAt + 1, "bus-slow", master, 0.6, 0.3);
+    round.pause(backAt + round.between(1.2, 1.4), host, "actuator", 14);
   },
 );
 
@@ -250,7 +268,7 @@ const sanIdleGuest = storageCase(
   "A host loses its key while one of its guests writes nothing; all of its VMs resume with their memory.",
   (round) => {
     const { host } = gather(round);
-    round.at(AT - 1, { kind: "vm-idle", vm: "vm1" });
+    round.at(AT - 1, { kind: "vm-idle", vm: "vm1", forUs: round.us(END - AT) });
     round.at(AT, { kind: "key-lost", node: host });
     expectAllOn(round, AT + round.toTokens(3_000_000), host, AT, 0);
   },
@@ -269,6 +287,7 @@ export const storageGenerators: readonly Generator[] = [
   withWait(sanWaits, 10, sanWaits.name),
   sanUnprotected,
   sanLateRegistration,
+  withWait(sanLateWriter, 4, sanLateWriter.name),
   sanLateFence,
   sanReadmitted,
   sanIdleGuest,

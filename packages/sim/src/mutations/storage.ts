@@ -101,7 +101,7 @@ export const STORAGE_GUARDS = guards({
   "register-only-while-paused": {
     rule: "A host registers anew only while none of its VMs can write.",
     edits: edit(HOST_FENCE, "mayWrite: mayBeSuperseded(record) && mayWrite(state, facts)", "mayWrite: false"),
-    attempts: [seedsOf("san-late-registration", 300)],
+    attempts: [seedsOf("san-late-writer", 10)],
   },
   "foreign-pause-may-end": {
     rule: "A VM that was paused outside Quorate counts as writing, because it may be resumed at any time.",
@@ -119,13 +119,14 @@ export const STORAGE_GUARDS = guards({
       "if (!isJoined(context.state, facts)) return;\n  if (facts.open",
       "if (facts.open",
     ),
-    breaks: "any",
-    attempts: [seedsOf("san-late-registration", 100)],
+    attempts: [seedsOf("san-late-writer", 10)],
   },
   "no-new-key-while-in-doubt": {
     rule: "A readmitted host keeps its old key while it has an instance that may have been given to another host.",
     edits: edit(HOST_FENCE, "if (all.some((facts) => isInDoubt(state, facts))) return;", ""),
     attempts: [seedsOf("san-readmitted", 300)],
+    settled:
+      "No generator is known to reach it: the master must place the VM just before it learns of the readmission, and the host must get its lease but no assignment. `core-vm/test/storage-fence.test.ts` fails without the guard.",
   },
   "idle-guest-is-paused-to-register": {
     rule: "A running VM that keeps its host from registering is paused for that.",

@@ -22,7 +22,10 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     }
     case "vm-idle": {
       const instances = world.all.flatMap((host) => host.vmKernel?.instances.get(action.vm) ?? []);
-      for (const instance of instances) instance.isIdle = true;
+      for (const instance of instances) {
+        instance.isIdle = true;
+        world.after(action.forUs, () => (instance.isIdle = false));
+      }
       return instances.length > 0;
     }
     case "vm-pause": {
