@@ -71,7 +71,8 @@ function portOf({ location }: LunPath): string {
     session === undefined
       ? attributeOf(`/sys/class/fc_remote_ports/${remotePort}`, "port_name")
       : attributeOf(`/sys/class/iscsi_connection/connection${session}:0`, "persistent_address");
-  return `${attributeOf(location, "device/vendor")} ${attributeOf(location, "device/model")} at ${port}`;
+  // The model does not identify an array: Linux's target puts each LUN's own name there.
+  return `${attributeOf(location, "device/vendor")} at ${port}`;
 }
 
 function mounts(): DiskUser[] {
