@@ -143,6 +143,10 @@ export class HostStorage {
   }
 
   /** This and `release` ask every driver, because the instance's definition may be lost or replaced. */
+  async leave(number: number): Promise<void> {
+    for (const driver of this.#drivers.values()) await driver.leave?.(number);
+  }
+
   async abort(number: number): Promise<void> {
     await Promise.all([...this.#drivers.values()].map(async (driver) => await driver.abort?.(number)));
   }

@@ -178,6 +178,11 @@ export interface StorageDriver {
   /** What the target of a live migration must know about this host's use of the storage. It does no I/O that can block. */
   handover?(number: number): string | null;
   /**
+   * Called on the source when a live migration has ended the instance, while its gate is still open. It gives back what
+   * the storage would otherwise withhold from the target. Does nothing, quickly, for a VM that does not use this kind.
+   */
+  leave?(number: number): Promise<void>;
+  /**
    * Called while the instance is being destroyed behind a closed gate. It fails the requests that would keep the process
    * from exiting. Does nothing, quickly, for a VM that does not use this kind.
    */

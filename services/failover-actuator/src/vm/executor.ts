@@ -165,6 +165,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
     }
     case "migrate-copy":
       await deps.migrations.send(step);
+      await deps.storage.leave(step.vm);
       return DONE;
     case "cancel-migration":
       await deps.migrations.cancel(step.vm);

@@ -39,6 +39,8 @@ const STATE_DIRECTORY = "/run/quorate/nfs";
 /** An NFSv4 mount waits until the server has finished the requests of the instance that it replaces. */
 const MOUNT_TIMEOUT_MS = 30_000;
 const RELEASE_TIMEOUT_MS = 60_000;
+/** The guest is paused meanwhile. */
+const LEAVE_TIMEOUT_MS = 5_000;
 const REGRANT_TIMEOUT_MS = 2_000;
 
 interface NfsContext {
@@ -119,6 +121,11 @@ class NfsDriver implements StorageDriver {
     // A new process gets here with its first report, and so takes care of the VMs that were running before it.
     this.#forwarding.watch();
     return this.#attachments.get(number)?.client ?? null;
+  }
+
+  async leave(number: number): Promise<void> {
+    if (this.#isAttached(number))
+      await this.#shell.run("leave", [mountsDirectoryOf(number)], LEAVE_TIMEOUT_MS);
   }
 
   async abort(number: number): Promise<void> {

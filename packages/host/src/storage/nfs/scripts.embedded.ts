@@ -9,6 +9,7 @@ export const NFS_SCRIPTS = {
   bind: read("bind"),
   connections: read("connections"),
   forward: read("forward"),
+  leave: read("leave"),
   link: read("link"),
   mount: read("mount"),
   processes: read("processes"),

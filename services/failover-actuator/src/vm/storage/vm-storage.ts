@@ -177,6 +177,16 @@ export class VmStorage {
     for (const vm of vms) if (this.#disconnected.delete(vm)) void this.#reconnect(vm);
   }
 
+  /** Follows a completed live migration. A failure is only logged, because the VM belongs to the target by now. */
+  async leave(vm: VmId): Promise<void> {
+    const { ruleset, logFailure } = this.#options;
+    const number = ruleset.numberOf(vm);
+    if (number === undefined) return;
+    await this.host
+      .leave(number)
+      .catch((error: unknown) => logFailure(error, `${vm} may wait for its storage on its new host`));
+  }
+
   /** A failure is only logged, because the process may exit anyway, and the release checks what is left. */
   async abort(vm: VmId): Promise<void> {
     const { ruleset, logFailure } = this.#options;
