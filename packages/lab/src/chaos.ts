@@ -1,11 +1,11 @@
 /**
  * `npm run chaos [-- --only FAULT … --n N]` injects each fault into a lab, takes the missing samples and prints the
  * table. It exits with 1 if a target is missed. A full run takes about two hours and can be interrupted and resumed. It
- * requires root.
+ * requires root. With `--storage KIND …` it runs the storage faults instead, on hosts with their own kernel.
  */
 import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
-import { Command } from "commander";
+import { Command, Option } from "commander";
 import { BenchLab, reportUnlessInterrupted, takeDownOnSignal } from "./bench/bench-lab.ts";
 import { VmBench } from "./bench/vm-bench.ts";
 import { buildDigest, Results } from "./bench/results.ts";
@@ -17,8 +17,10 @@ import { planOf } from "./chaos/hosts.ts";
 import { missedBy } from "./chaos/evaluate.ts";
 import { chaosTable, guestTable, isMet, rowOf } from "./chaos/table.ts";
 import { waitUntilQuiet, saveEvidence, takeSample } from "./chaos/sample.ts";
+import { runStorageSeries, STORAGE_FAULTS } from "./emulated/series.ts";
+import { BED_STORAGES } from "./emulated/storage-kinds.ts";
 import { INTERRUPTED } from "./failure.ts";
-import { wholeNumber } from "./options.ts";
+import { selectByName, wholeNumber } from "./options.ts";
 import { ROOT } from "./paths.ts";
 
 const LAB_FAILURES = 3;
@@ -38,10 +40,15 @@ const program = new Command("chaos")
   .option("--json", "the table as JSON in the last line")
   .option("--no-record", "do not fetch and replay what the cores were given in each sample")
   .option("--lab <name>", "the lab's name; two with different names run side by side", "chaos")
+  .addOption(
+    new Option("--storage <kinds...>", "the storage faults, with a VM on each of these kinds")
+      .choices(BED_STORAGES.map(({ name }) => name))
+      .conflicts(["fresh", "mixed", "table", "json"]),
+  )
   .parse();
 
 type Flags = Partial<Record<"fresh" | "vms" | "mixed" | "table" | "json" | "record", boolean>>;
-const options = program.opts<Flags & { only?: string[]; n?: number; lab: string }>();
+const options = program.opts<Flags & { only?: string[]; storage?: string[]; n?: number; lab: string }>();
 
 const build = buildDigest();
 const file = join(ROOT, ".lab", `${options.vms ? "chaos-vms" : "chaos"}-${build}.json`);
@@ -49,6 +56,11 @@ const results = Results.open(file, build, ChaosSampleSchema);
 const recordings = options.record ? join(ROOT, ".lab", `chaos-recordings-${options.lab}`) : null;
 
 async function main(): Promise<number> {
+  if (options.storage !== undefined) {
+    const faults = selectByName(options.only, STORAGE_FAULTS, "storage fault");
+    const storages = selectByName(options.storage, BED_STORAGES, "storage");
+    return await runStorageSeries(storages, Array.from({ length: options.n ?? 1 }, () => faults).flat());
+  }
   const possible = chooseFaults(options.only).filter(({ needsGuests }) => options.vms || !needsGuests);
   const chosen = options.vms || options.mixed ? groupByHostKind(possible) : possible;
   const givenUp: string[] = [];

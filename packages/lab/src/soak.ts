@@ -1,22 +1,25 @@
 /**
  * `npm run soak`: a seeded, random administrator on real libvirt hosts, round after round, each on a new lab. A round that
  * fails is shrunk and printed as commands. Exit code 1 when any has failed. Needs root.
+ * With `--storage KIND …` it draws storage faults instead, on hosts with their own kernel.
  */
-import { randomInt } from "node:crypto";
+import { createHash, randomInt } from "node:crypto";
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
 import { Command, Option } from "commander";
 import { reportUnlessInterrupted, takeDownOnSignal } from "./bench/bench-lab.ts";
 import { DEFAULT_TOPOLOGY } from "./configuration.ts";
+import { runStorageSeries, STORAGE_FAULTS } from "./emulated/series.ts";
+import { BED_STORAGES } from "./emulated/storage-kinds.ts";
 import { hostDir } from "./host.ts";
 import type { Lab } from "./lab.ts";
-import { wholeNumber } from "./options.ts";
+import { selectByName, wholeNumber } from "./options.ts";
 import { ROOT } from "./paths.ts";
 import { type Release, RELEASES } from "./releases.ts";
 import { type Round, type RoundOptions, runRound } from "./soak/round.ts";
 import { shrink } from "./soak/shrink.ts";
-import { drawKinds, drawSteps, HEAL, type Step, STEP_KINDS, type StepKind } from "./soak/steps.ts";
+import { drawKinds, drawSteps, HEAL, pick, type Step, STEP_KINDS, type StepKind } from "./soak/steps.ts";
 
 const options = new Command("soak")
   .description("a random administrator on real libvirt hosts, checked from outside after every step")
@@ -36,6 +39,11 @@ const options = new Command("soak")
       RELEASES.slice(1),
     ),
   )
+  .addOption(
+    new Option("--storage <kinds...>", "storage faults in random order, with a VM on each of these kinds")
+      .choices(BED_STORAGES.map(({ name }) => name))
+      .conflicts(["steps", "token", "settle", "shrinkMinutes", "without", "release"]),
+  )
   .option("--lab <name>", "the lab's name", "soak")
   .parse()
   .opts<{
@@ -47,6 +55,7 @@ const options = new Command("soak")
     shrinkMinutes: number;
     without?: StepKind[];
     release?: Release;
+    storage?: string[];
     lab: string;
   }>();
 
@@ -55,7 +64,21 @@ function timer(minutes: number): () => boolean {
   return () => performance.now() < endMs;
 }
 
+/** The time counts from the first fault, because the hosts take long to boot. */
+function* drawStorageFaults(seed: number) {
+  process.stderr.write(`# seed ${seed}\n`);
+  const hasTime = timer(options.minutes);
+  for (let index = 0; hasTime(); index += 1) {
+    const drawn = createHash("sha256").update(`${seed} ${index}`).digest().readUInt16BE();
+    yield pick(STORAGE_FAULTS, drawn);
+  }
+}
+
 async function main(): Promise<number> {
+  if (options.storage !== undefined) {
+    const storages = selectByName(options.storage, BED_STORAGES, "storage");
+    return await runStorageSeries(storages, drawStorageFaults(options.seed ?? randomInt(1e9)));
+  }
   takeDownOnSignal(options.lab);
   const allowed = STEP_KINDS.filter((kind) => options.without?.includes(kind) !== true);
   const hasTime = timer(options.minutes);

@@ -1,20 +1,16 @@
 /** Installs Quorate on the storage test bed by the manual's commands, and reads the cluster's state. */
-import { readFileSync } from "node:fs";
 import { QuorateError } from "@quorate/contracts";
 import { z } from "zod";
 import { question } from "../cluster/query.ts";
 import { SERVICE_PORT, VIP } from "../configuration.ts";
-import type { DebianHost } from "../debian/debian-host.ts";
 import { parseOrNull } from "../or-null.ts";
 import { poll } from "../processes.ts";
 import { type EmulatedHost, LIMIT_MS } from "./emulated-host.ts";
-import { FAKETIME_LIBRARY, slowTimeVariables } from "./slow-time.ts";
 import type { StorageBed } from "./storage-bed.ts";
 
 /** Like all durations in the configuration, this is in the test bed's slow time. */
-export const TOKEN_MS = 10_000;
-/** This is the product's default. */
-export const RELOCATE_AFTER_MS = 10_000;
+export const TOKEN_MS = 5000;
+export const RELOCATE_AFTER_MS = 5000;
 /** Each query takes CPU time from the host that answers it. */
 const POLL_MS = 5000;
 
@@ -39,18 +35,16 @@ machines {\nvcpu_percent: 1000\nrelocate_after: ${RELOCATE_AFTER_MS}\n}
 nodelist {\n${nodes.join("")}}\n`;
 }
 
-/** Boots the hosts and the witness, and resolves when they form a cluster. */
+/** Boots the hosts and the server, and resolves when they form a cluster. */
 export async function startCluster(bed: StorageBed, print: (line: string) => void): Promise<void> {
-  const install = async (computer: EmulatedHost | DebianHost, script: string) => {
-    await computer.boot();
-    print(`${computer.name} has booted.`);
-    await computer.run(script, { timeoutMs: LIMIT_MS });
-  };
-  await Promise.all([
-    // apt-get is slow under emulation, and would only add the dependencies, which the image has.
-    ...bed.hosts.map((host) => install(host, `${SERVICE}\ndpkg --force-unsafe-io --install ${PACKAGE}`)),
-    install(bed.witness, `apt-get install -y ${PACKAGE}`),
-  ]);
+  await Promise.all(
+    [...bed.hosts, bed.server].map(async (computer) => {
+      await computer.boot();
+      print(`${computer.name} has booted.`);
+      // apt-get is slow under emulation, and would only add the dependencies, which the image has.
+      await computer.run(`${SERVICE}\ndpkg --force-unsafe-io --install ${PACKAGE}`);
+    }),
+  );
   print("Quorate is installed.");
   await formCluster(bed);
   print("The hosts form a cluster.");
@@ -78,18 +72,7 @@ export async function addWitness(bed: StorageBed): Promise<void> {
   const [host] = bed.hosts;
   await host.run("quorate keys rotate --yes");
   const printed = "until grep -os 'quorate witness join .*' /tmp/invitation; do sleep 1; done";
-  const library = "/usr/local/lib/libfaketime.so";
-  const slowly = slowTimeVariables(library)
-    .map((variable) => `'${variable}'`)
-    .join(" ");
-  await bed.witness.run(
-    `cat > ${library}
-mkdir -p /etc/systemd/system/quorate-witness.service.d; cd "$_"
-printf '[Service]\\nEnvironment=%s\\n' "${slowly}" > slow-time.conf; systemctl daemon-reload`,
-    { input: readFileSync(FAKETIME_LIBRARY) },
-  );
-  const join = async () =>
-    bed.witness.run(`env ${slowly} ${await host.run(printed)}`, { timeoutMs: LIMIT_MS });
+  const join = async () => bed.server.run(await host.run(printed));
   await Promise.all([host.run("quorate invite --witness 2> /tmp/invitation"), join()]);
   await untilWhole(bed);
 }

@@ -3,6 +3,7 @@ import { waitUntil } from "../processes.ts";
 import { parseDecision } from "../watch/decision-log.ts";
 import type { WriteVerdict } from "./block-writer.ts";
 import { bedError, type ClusterState, startCluster, untilWhole } from "./cluster.ts";
+import type { Disturbance } from "./disturbances.ts";
 import { type EmulatedHost, LIMIT_MS } from "./emulated-host.ts";
 import type { HostFault } from "./faults.ts";
 import { inBedTime } from "./slow-time.ts";
@@ -13,11 +14,11 @@ import { type Acknowledgement, WriterVm } from "./writer-vm.ts";
 type Print = (line: string) => void;
 
 /** A guest counts as running once it has written this many blocks. */
-const SOME_BLOCKS = 5;
+const SOME_BLOCKS = 3;
 
 /** Boots everything, and resolves when a VM on each storage writes on the master's host. */
 export async function startWriters(bed: StorageBed, storages: readonly BedStorage[], print: Print) {
-  await Promise.all([bed.server.boot(), startCluster(bed, print)]);
+  await startCluster(bed, print);
   const { master } = await untilWhole(bed);
   const vms = storages.map((storage) => new WriterVm(bed, storage));
   for (const vm of vms) {
@@ -77,13 +78,30 @@ export async function failOver(
     const { lost, late } = await vm.check(run - 1);
     return {
       ...{ vm, lost, late, firstWriteMs: inBedTime(first.atMs - beganMs) },
-      ...{ orderedMs: timeOf("VM_PLACED", vm), runningMs: timeOf("VM_STARTED", vm) },
+      ...{ orderedMs: timeOf("VM_PLACED", vm), runningMs: timeOf("VM_REACHABLE", vm) },
       hasRunTwice: lost.some((one) =>
         late.some((other) => one.run === other.run && one.number === other.number),
       ),
     };
   };
   return { from, to, after, vms: await Promise.all(started.map(judge)) };
+}
+
+/** Disturbs the VMs, and waits until the same instances write again. Returns each one's longest wait for a write. */
+export async function survive(bed: StorageBed, vms: readonly WriterVm[], disturbance: Disturbance) {
+  const before = vms.map(({ acknowledged }) => acknowledged.length - 1);
+  const host = await disturbance.run(bed, hostOf(vms), vms);
+  await untilWhole(bed);
+  const endedMs = Date.now();
+  const judge = async (vm: WriterVm, index: number) => {
+    await vm.untilWrites(host, endedMs, SOME_BLOCKS);
+    const blocks = vm.acknowledged.slice(before[index]);
+    if (new Set(blocks.map(({ run }) => run)).size > 1)
+      throw bedError(`${vm.name} was restarted by ${disturbance.name}`);
+    const waits = blocks.map(({ atMs }, place) => atMs - (blocks[place - 1]?.atMs ?? atMs));
+    return { vm, stalledMs: inBedTime(Math.max(...waits)) };
+  };
+  return await Promise.all(vms.map(judge));
 }
 
 export function hostOf(vms: readonly WriterVm[]): EmulatedHost {
@@ -100,7 +118,7 @@ async function untilNoInstance(host: EmulatedHost): Promise<void> {
 
 /** Returns a function that tells how long after `sinceMs`, on its own clock, the host first logged a decision for a VM. */
 async function readDecisions(host: EmulatedHost, sinceMs: number) {
-  const lines = await host.run("grep -hE 'VM_(PLACED|STARTED)' /var/lib/quorate/log/*.log");
+  const lines = await host.run("grep -hE 'VM_(PLACED|REACHABLE)' /var/lib/quorate/log/*.log");
   const decisions = lines.split("\n").flatMap((line) => parseDecision(host.id, line) ?? []);
   return (code: string, { name }: WriterVm): number => {
     const found = decisions.find(

@@ -5,11 +5,11 @@
 export const SLOWDOWN = 4;
 
 /** The emulated hosts exist only on x86-64. */
-export const FAKETIME_LIBRARY = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
+const FAKETIME_LIBRARY = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
 
 /** The environment that slows down a process. In QEMU it slows the guest's timers, by which its kernel calibrates the TSC. */
-export function slowTimeVariables(library = FAKETIME_LIBRARY): string[] {
-  return [`LD_PRELOAD=${library}`, `FAKETIME=+0 x${1 / SLOWDOWN}`, "FAKETIME_DONT_FAKE_MONOTONIC=0"];
+export function slowTimeVariables(): string[] {
+  return [`LD_PRELOAD=${FAKETIME_LIBRARY}`, `FAKETIME=+0 x${1 / SLOWDOWN}`, "FAKETIME_DONT_FAKE_MONOTONIC=0"];
 }
 
 /** Converts a duration on this computer's clock to the test bed's. */

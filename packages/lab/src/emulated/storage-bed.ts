@@ -1,14 +1,12 @@
 /**
- * The computers of the storage tests: two emulated hosts, an emulated storage server, and a witness, which needs no kernel
- * of its own and runs at full speed. The cluster's network is the lab's, and the storage has a network of its own. When
- * the process that started them exits for any reason, nothing remains.
+ * The emulated computers of the storage tests: two hosts, and a storage server that is also their witness. The cluster's
+ * network is the lab's, and the storage has a network of its own. When the process that started them exits for any
+ * reason, nothing remains.
  */
-import { realpathSync } from "node:fs";
-import { join } from "node:path";
 import { invariant } from "@quorate/contracts";
 import { tryCommand } from "../command.ts";
 import { LAB_NODES } from "../configuration.ts";
-import { type DebianBedResources, DebianHost, HOST_SCRIPT } from "../debian/debian-host.ts";
+import { type DebianBedResources, HOST_SCRIPT } from "../debian/debian-host.ts";
 import { hold, holdSwitchAndDisks } from "../debian/debian-hosts.ts";
 import { STORAGE_ADDRESS } from "../guest/guests.ts";
 import { requireRoot } from "../lab.ts";
@@ -28,7 +26,6 @@ export class StorageBed {
   readonly root: string;
   readonly hosts: readonly [EmulatedHost, EmulatedHost];
   readonly server: EmulatedHost;
-  readonly witness: DebianHost;
   readonly network: ObservedNetwork;
   readonly #resources: DebianBedResources;
   readonly #client: ProcessId;
@@ -39,10 +36,10 @@ export class StorageBed {
     this.#client = client;
     const record = bedRecord(`storage-${process.pid}`, root, resources.directory, LAB_NODES, 0);
     this.network = networkOf(record, resources.holder.pid, client.pid);
-    const [first, second, third] = record.hosts.flatMap(({ id, name, ports }) =>
+    const [first, second] = record.hosts.flatMap(({ id, name, ports }) =>
       ports.map((port) => ({ id, name, port })),
     );
-    invariant(first !== undefined && second !== undefined && third !== undefined, "the lab has three hosts");
+    invariant(first !== undefined && second !== undefined, "the lab has at least two hosts");
     const common = { root, hasSlowTime: true } as const;
     const emulate = (plan: typeof first) => {
       const addresses = [plan.port.address.replace(/.*\./, "10.0.9.")];
@@ -63,8 +60,6 @@ export class StorageBed {
       { id: 99, name: "storage", port, storagePort, ...common, dataDisk: "2G" },
       resources,
     );
-    const tree = realpathSync(join(root, ".toolchain/debian-bookworm"));
-    this.witness = new DebianHost({ ...third, name: "witness", tree, checkout: root }, resources);
   }
 
   /** Builds the networks. All computers are still off. */
@@ -95,7 +90,7 @@ export class StorageBed {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.hosts, this.server, this.witness].map((computer) => computer.cutPower()));
+    await Promise.all([...this.hosts, this.server].map((computer) => computer.cutPower()));
     const { holder, directory } = this.#resources;
     const sweep = ["sh", HOST_SCRIPT, "sweep", directory, String(process.pid)];
     await tryCommand(["nsenter", "--target", String(holder.pid), "--mount", "--", ...sweep]);

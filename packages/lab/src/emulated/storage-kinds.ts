@@ -13,6 +13,8 @@ export type BedStorage = {
   readonly disk: { type: "network" | "file" | "block"; source: string };
   /** Where the server itself has the disk's first byte. */
   readonly onServer: { path: string; offset: number };
+  /** A script that restarts the storage's service on the server. */
+  readonly restartServer: string;
   /** A script that lets a fenced host write again, for the control experiment. */
   readonly removeFence: string;
 };
@@ -32,6 +34,7 @@ const nbd: BedStorage = {
     source: `<source protocol='nbd' name='web1'><host name='${PORTALS[0]}' port='10809'/></source>`,
   },
   onServer: { path: NBD_IMAGE, offset: 0 },
+  restartServer: "systemctl restart nbd-web1",
   removeFence: REMOVE_GATES,
 };
 
@@ -45,10 +48,11 @@ function nfs(name: string, adapt: (text: string) => string): BedStorage {
       await bed.server.run("systemctl start nfs-server");
       await follow(bed, "nfs-server", adapt);
       await bed.server.run(`truncate -s ${WRITER_DISK_BYTES} ${path}`);
-      await follow(bed, "nfs-mount", adapt);
+      await follow(bed, "nfs-hosts", adapt);
     },
     disk: { type: "file", source: `<source file='${path}'/>` },
     onServer: { path, offset: 0 },
+    restartServer: "systemctl restart nfs-server",
     removeFence: REMOVE_GATES,
   };
 }
@@ -66,6 +70,7 @@ const san: BedStorage = {
   disk: { type: "block", source: "<source dev='/dev/vms/web1'/>" },
   // LVM puts its first volume after 1 MiB of metadata.
   onServer: { path: "/dev/vdb", offset: 1024 * 1024 },
+  restartServer: "targetctl clear; targetctl restore",
   removeFence: REGISTER_AGAIN,
 };
 

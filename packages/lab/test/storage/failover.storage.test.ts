@@ -8,6 +8,9 @@ import { BED_STORAGES } from "../../src/emulated/storage-kinds.ts";
 import type { WriterVm } from "../../src/emulated/writer-vm.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
+/** An emulated host has the CPU time for two VMs. On NFS 4 the server alone would refuse the old instance. */
+const KINDS = ["nfs3", "san"];
+
 const print = (line: string) => process.stderr.write(`${new Date().toISOString()} ${line}\n`);
 
 // The hosts' kernel is Debian's for x86-64.
@@ -19,7 +22,11 @@ describe.runIf(process.arch === "x64")(
 
     beforeAll(async () => {
       bed = await StorageBed.build(ROOT);
-      vms = await startWriters(bed, BED_STORAGES, print);
+      vms = await startWriters(
+        bed,
+        BED_STORAGES.filter(({ name }) => KINDS.includes(name)),
+        print,
+      );
     });
     afterAll(() => bed?.[Symbol.asyncDispose]());
     beforeEach(({ onTestFailed }) => onTestFailed(async () => void print(await recentLogs(bed))));
@@ -37,8 +44,7 @@ describe.runIf(process.arch === "x64")(
       await Promise.all(vms.map((vm) => vm.untilWrites(bed.other(from), Date.now())));
       const removedMs = Date.now();
       for (const script of new Set(vms.map(({ storage }) => storage.removeFence))) await from.run(script);
-      // An NFS 4 server refuses the old instance even then, because the new one has taken over its client name.
-      for (const vm of vms.filter(({ storage }) => storage.name !== "nfs")) {
+      for (const vm of vms) {
         await vm.untilWrites(from, removedMs);
         expect((await vm.check()).late, vm.name).not.toEqual([]);
       }

@@ -1,0 +1,65 @@
+/** Events on the storage test bed that must cost no VM its memory. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { TOKEN_MS } from "./cluster.ts";
+import type { EmulatedHost } from "./emulated-host.ts";
+import { SLOWDOWN } from "./slow-time.ts";
+import type { StorageBed } from "./storage-bed.ts";
+import type { WriterVm } from "./writer-vm.ts";
+
+export type Disturbance = {
+  readonly name: string;
+  /** `host` runs the VMs. Resolves, with the host that should run them afterwards, when the disturbance has ended. */
+  run(bed: StorageBed, host: EmulatedHost, vms: readonly WriterVm[]): Promise<EmulatedHost>;
+};
+
+const tokens = (count: number) => sleep(count * TOKEN_MS * SLOWDOWN);
+
+const STORAGE_BLIP: Disturbance = {
+  name: "storage-blip",
+  async run(bed, host) {
+    await bed.disconnect(host, ["storage"]);
+    await tokens(1);
+    await bed.reconnect(host);
+    return host;
+  },
+};
+
+/** Every lease expires, and no side has the votes to start the VMs elsewhere. */
+const LOST_QUORUM: Disturbance = {
+  name: "lost-quorum",
+  async run(bed, host) {
+    for (const each of bed.hosts) await bed.disconnect(each, ["cluster"]);
+    await tokens(2.5);
+    await Promise.all(bed.hosts.map((each) => bed.reconnect(each)));
+    return host;
+  },
+};
+
+const SERVER_RESTART: Disturbance = {
+  name: "server-restart",
+  async run(bed, host, vms) {
+    for (const script of new Set(vms.map(({ storage }) => storage.restartServer)))
+      await bed.server.run(script);
+    return host;
+  },
+};
+
+const KILL_ACTUATOR: Disturbance = {
+  name: "kill-actuator",
+  async run(_, host) {
+    await host.run(`kill -KILL "$(cut -d ' ' -f 1 /run/quorate/pids/failover-actuator.pid)"`);
+    await tokens(1);
+    return host;
+  },
+};
+
+const MIGRATION: Disturbance = {
+  name: "migration",
+  async run(bed, host, vms) {
+    const target = bed.other(host);
+    for (const { name } of vms) await host.run(`quorate vm move ${name} ${target.id}`);
+    return target;
+  },
+};
+
+export const DISTURBANCES = [STORAGE_BLIP, LOST_QUORUM, SERVER_RESTART, KILL_ACTUATOR, MIGRATION];
