@@ -8,8 +8,8 @@ import { BED_STORAGES } from "../../src/emulated/storage-kinds.ts";
 import type { WriterVm } from "../../src/emulated/writer-vm.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
-/** An emulated host has the CPU time for two VMs. On NFS 4 the server alone would refuse the old instance. */
-const KINDS = ["nfs3", "san"];
+/** An emulated host has the CPU time for two VMs. */
+const KINDS = ["nfs", "san"];
 
 const print = (line: string) => process.stderr.write(`${new Date().toISOString()} ${line}\n`);
 
