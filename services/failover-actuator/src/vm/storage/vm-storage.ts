@@ -91,7 +91,7 @@ export class VmStorage {
     return this.host.recognise(xml, (feature) => this.#allHave(feature), options);
   }
 
-  /** A host that is silent has a feature which is in use, because it had it then, and a downgrade is refused since. */
+  /** A host that is silent has a feature which is in use, because it had it then. If it has lost it, the master notices. */
   #allHave(feature: VmFeature): boolean {
     const { loop, otherNodes, kindsInUse } = this.#options;
     const { reports } = loop().relocator;
@@ -178,23 +178,20 @@ export class VmStorage {
   }
 
   /** Follows a completed live migration. A failure is only logged, because the VM belongs to the target by now. */
-  async leave(vm: VmId): Promise<void> {
-    const { ruleset, logFailure } = this.#options;
-    const number = ruleset.numberOf(vm);
-    if (number === undefined) return;
-    await this.host
-      .leave(number)
-      .catch((error: unknown) => logFailure(error, `${vm} may wait for its storage on its new host`));
+  leave(vm: VmId): Promise<void> {
+    return this.#attempt("leave", vm, `${vm} may wait for its storage on its new host`);
   }
 
   /** A failure is only logged, because the process may exit anyway, and the release checks what is left. */
-  async abort(vm: VmId): Promise<void> {
+  abort(vm: VmId): Promise<void> {
+    return this.#attempt("abort", vm, `${vm} may hang in its storage`);
+  }
+
+  async #attempt(step: "leave" | "abort", vm: VmId, consequence: string): Promise<void> {
     const { ruleset, logFailure } = this.#options;
     const number = ruleset.numberOf(vm);
     if (number === undefined) return;
-    await this.host
-      .abort(number)
-      .catch((error: unknown) => logFailure(error, `${vm} may hang in its storage`));
+    await this.host[step](number).catch((error: unknown) => logFailure(error, consequence));
   }
 
   async #reconnect(vm: VmId): Promise<void> {
