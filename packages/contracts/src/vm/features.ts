@@ -3,7 +3,7 @@
  * refuses a package that lacks one which is in use. A released name is never removed.
  */
 import { z } from "zod";
-import type { NodeId } from "../cluster-config.ts";
+import { type NodeId, WWID } from "../cluster-config.ts";
 
 export const VM_FEATURES = [
   /** A quorum stores the commands for VMs, and each host reads them from the cluster's records. */
@@ -29,6 +29,15 @@ export const FeatureInUseSchema = z.object({
   remedy: z.string(),
 });
 export type FeatureInUse = z.infer<typeof FeatureInUseSchema>;
+
+/**
+ * The feature that a host needs to fence the storage of this name, or null if every version can. The name decides,
+ * because an older host keeps a record's `storages`, but drops every field that it does not know.
+ */
+export function featureOfStorage(name: string): VmFeature | null {
+  if (/^[\d.]+(?::\d+)?:\//.test(name)) return "nfs-gate";
+  return name.split("+").every((lun) => WWID.test(lun)) ? "san-storage" : null;
+}
 
 /** The hosts among `nodes` that have not reported the feature, including those that have sent no report. */
 export function hostsWithout(

@@ -12,6 +12,7 @@ import {
   isHandingOver,
   isLeaving,
   isSameInstance,
+  isTooOld,
   managedVms,
 } from "./queries.ts";
 import {
@@ -158,6 +159,8 @@ function whyNotMoved(
   if (nodes.length === 0) return "that node does not accept VMs at present";
   if (lacksStorage(context, to, record)) return "that node cannot reach the VM's storage";
   if (lacksWatchdog(context, to, record)) return "that node lacks the watchdog that it needs";
+  if (isTooOld(context.known, to, record))
+    return "that node runs an older version, which cannot fence the VM's storage";
   const difference = goesLive(entry, record) ? unlikeHosts(context, entry).get(to) : undefined;
   if (difference !== undefined && !restartsForProcessor(context, entry, newest, to))
     return `${whyUnlike([[to, difference]])} (${restartHint(entry)})`;

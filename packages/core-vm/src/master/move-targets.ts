@@ -3,7 +3,7 @@ import type { NodeId, VmRecord } from "@quorate/contracts";
 import type { PlanVm } from "../planner/planner.ts";
 import { forLiveMigration, withProcessors } from "./migration-cpu.ts";
 import { candidateNodes, isFreeBut, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
-import { newestRecord } from "./queries.ts";
+import { isTooOld, newestRecord } from "./queries.ts";
 import type { RelocatorContext, StoredRecord, VmEntry } from "./state.ts";
 
 export function goesLive(entry: VmEntry, record: VmRecord): boolean {
@@ -55,5 +55,6 @@ export function canReceive(
   const candidate = candidateNodes(context).some(({ node }) => node === target);
   if (!candidate || entry.state.owner === null) return false;
   if (lacksStorage(context, target, record) || lacksWatchdog(context, target, record)) return false;
+  if (isTooOld(context.known, target, record)) return false;
   return isFreeBut(context, entry.vm, record, [entry.state.owner]);
 }

@@ -12,11 +12,12 @@ import {
   possibleHolders,
   isFenced,
   isFencedFor,
+  isGatedEverywhere,
   knownVms,
   mayBeBooting,
   newestRecord,
 } from "./queries.ts";
-import { FIRST_PLACEMENT, isGated } from "../placement.ts";
+import { FIRST_PLACEMENT } from "../placement.ts";
 import { isAwaited } from "./wait-reasons.ts";
 import { waitsUntil, wakeAt, backOffUs } from "@quorate/core-step";
 
@@ -103,7 +104,8 @@ function hostsInTheWay(context: RelocatorContext): Map<NodeId, VmId[]> {
   for (const vm of knownVms(context)) {
     const newest = newestRecord(context, vm);
     const entry = context.masterState.table[vm];
-    if (newest === null || newest.record.wanted !== "running" || isGated(newest.record)) continue;
+    if (newest === null || newest.record.wanted !== "running") continue;
+    if (isGatedEverywhere(context, newest.record)) continue;
     if (entry !== undefined && entry.state.owner !== null && !isFenced(context, entry.state.owner)) continue;
     // The VM keeps running on a host that is expected back. A power-off would end it and all other VMs there.
     if (isAwaited(context, newest)) continue;

@@ -261,6 +261,7 @@ export interface RecordIndex {
 }
 
 export interface HostIndex {
+  features: readonly string[];
   records: ReadonlyMap<VmId, VmRecord>;
   copies: ReadonlyMap<VmId, InstanceReport>;
   marks: ReadonlyMap<VmId, UnprotectedMark>;

@@ -2,7 +2,7 @@ import type { NodeId, ReasonCode, VmId } from "@quorate/contracts";
 import { hasUnprotected, unprotectedOn } from "./unprotected-marks.ts";
 import { awaitedHosts, waitForHost } from "./relocate-after.ts";
 import { block, type StoredRecord, type RelocatorContext } from "./state.ts";
-import { isFenced, isRemoved, newestRecord, resetAtUs } from "./queries.ts";
+import { isFenced, isRemoved, isTooOld, newestRecord, resetAtUs } from "./queries.ts";
 import { waitsUntil } from "@quorate/core-step";
 
 export function waitFor(context: RelocatorContext, vm: VmId, node: NodeId, member: boolean): void {
@@ -71,7 +71,11 @@ export function waitForHolders(context: RelocatorContext, vm: VmId, holders: rea
     const how = `If that host is off, confirm it to have the VM started elsewhere: ${confirm}`;
     return wait("VM_NEEDS_HUMAN", what, how);
   }
-  const what = `${vm} may still run on node ${node}, which is unreachable, and Quorate cannot cut it off there.`;
+  const own = newestRecord(context, vm)?.record;
+  const what =
+    own !== undefined && isTooOld(context.known, node, own)
+      ? `${vm} may still run on node ${node}, which is unreachable and has an older version that cannot fence the VM's storage.`
+      : `${vm} may still run on node ${node}, which is unreachable, and Quorate cannot cut it off there.`;
   if (resetUs !== null) {
     const fencedAtUs = context.quorumStatus.fences.find((each) => each.node === node)?.atUs ?? resetUs;
     const seconds = Math.ceil((resetUs - fencedAtUs) / 1_000_000);
@@ -82,7 +86,6 @@ export function waitForHolders(context: RelocatorContext, vm: VmId, holders: rea
     return wait("VM_NEEDS_HUMAN", what, whyWatchdogUntrusted(context, node, vm) + switchOff);
   const awaited = awaitedHosts(context).get(node);
   if (awaited !== undefined) {
-    const own = newestRecord(context, vm)?.record;
     if (own !== undefined && waitForHost(context, node, own)) return;
     const how = `Its power device is not used while ${awaited.vm} waits for that host to return (relocate_after). If you know that it is off: ${confirm}`;
     return wait("VM_WAITS_FOR_DEVICE", what, how);

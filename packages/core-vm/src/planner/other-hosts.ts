@@ -3,7 +3,7 @@ import type { NodeId, VmId, VmRecord } from "@quorate/contracts";
 import { candidateNodes, fixedVms, lacksStorage, lacksWatchdog, planVmOf } from "../master/place.ts";
 import { objectionsWithoutOwnHost } from "./planner.ts";
 import type { RelocatorState, RelocatorContext } from "../master/state.ts";
-import { managedVms, forecastContext } from "../master/queries.ts";
+import { isTooOld, managedVms, forecastContext } from "../master/queries.ts";
 
 /**
  * Returns the VMs that no host but their own could start, grouped by the obstacles on the other hosts. Each VM is tried
@@ -52,6 +52,7 @@ function whyText(
   const objectionAt = (node: NodeId) => {
     if (!objections.has(node)) return "not available";
     if (lacksStorage(context, node, record)) return "no access to its storage";
+    if (isTooOld(context.known, node, record)) return "too old to fence its storage";
     return lacksWatchdog(context, node, record) ? "no watchdog for it" : objections.get(node);
   };
   const others = context.nodes.filter((node) => node !== host);

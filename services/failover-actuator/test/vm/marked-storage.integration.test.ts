@@ -1,12 +1,13 @@
 /** VMs whose definitions have storage marks. The driver is a stand-in, because this kernel may lack NFS. */
-import { QuorateError } from "@quorate/contracts";
-import { type StorageDriver, vmNumber } from "@quorate/host";
+import { featureOfStorage, QuorateError, type VmRecord } from "@quorate/contracts";
+import { createStorageDrivers, type StorageDriver, type StorageDriverContext, vmNumber } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, localDefinitionOf, uuidOf, type VmHost, VmSite } from "./support/vm-site.ts";
+import { configFor, localDefinitionOf, uuidOf, type VmHost, VMS_CONFIG, VmSite } from "./support/vm-site.ts";
 
 const MARK = { path: "/srv/vms", address: "10.0.9.1", port: "2049", directory: "/vms", version: "4.2" };
 const STORAGE = "10.0.9.1:/vms";
+const LUN = `naa.${"1".repeat(32)}`;
 const onNfs = (index: number, directory = "/srv/vms") =>
   localDefinitionOf(`vm${index}`, index).replace("/var/lib/vm", directory);
 const failure = () => Promise.reject(new QuorateError("TOOL_FAILED", "It hangs.", "Check the server."));
@@ -83,6 +84,48 @@ it("confines an instance before it resumes, although its reconnection fails", as
   nfs = { ...nfs, canReconnect: false, confinements: 0 };
   await pauseAndResume();
   expect(nfs.confinements).toBeGreaterThan(0);
+});
+
+describe("what a host of an older version has done", () => {
+  /** Changes the record as such a host does, which ignores the marks. */
+  function rewrite(change: Partial<VmRecord>, before = record()): void {
+    const { placement: _p, revision: _r, released: _e, ...settings } = before as VmRecord;
+    host.components.vmLoop.toHost({ kind: "define", record: { ...settings, ...change } });
+  }
+
+  it("does not count as gated after the upgrade, until the instance has been checked", async () => {
+    const { revision } = record() as VmRecord;
+    host.components.running.poll = () => undefined;
+    rewrite({ gated: false, storage: "local", storages: ["/srv/vms/vm1"] });
+    await until("it is corrected", () => (record()?.revision ?? 0) > revision && record()?.gated === true);
+    expect(record()).toMatchObject({ storages: [STORAGE], started: { gated: false } });
+    expect(record()?.storages.map(featureOfStorage)).toEqual(["nfs-gate"]);
+  });
+
+  it("is not confined, because the instance has no NFS client of its own", async () => {
+    const context = { host: { nowUs: () => 0 }, node: 2, clusterName: "test" } as StorageDriverContext;
+    const vm = { vm: "vm1", number: vmNumber(uuidOf(1)), images: [], marks: [MARK] };
+    const confined = createStorageDrivers(context).get("nfs")?.confine?.(vm);
+    await expect(confined).rejects.toThrow("host's own NFS mount");
+  });
+
+  it("is undone if it dropped the need for a storage fence from the record", async () => {
+    const path = "/dev/vms/vm2";
+    const marks = [{ path, luns: LUN, volume: "vms/vm2", reserved: "yes" }];
+    nfs.isMounted = false;
+    host.storageDrivers.set("san", { ...driver, recognise: () => Promise.resolve({ marks, warnings: [] }) });
+    await host.controller.configure(configFor([2], { machines: { ...VMS_CONFIG, luns: [LUN] } }));
+    const xml = onNfs(2)
+      .replace("type='file'", "type='block'")
+      .replace("file='/srv/vms/vm2'", `dev='${path}'`);
+    await host.define("vm2", 2, xml);
+    const saved = () => host.components.vmLoop.host.vms["vm2"]?.saved;
+    await until("it is stored", () => saved()?.fencedByStorage === true);
+    expect(saved()?.storages.map(featureOfStorage)).toEqual(["san-storage"]);
+    rewrite({ fencedByStorage: undefined }, saved());
+    const current = () => host.components.vmLoop.host.vms["vm2"]?.record;
+    await until("it is restored", () => current()?.fencedByStorage === true);
+  });
 });
 
 describe("a new definition", () => {

@@ -102,7 +102,14 @@ class NfsDriver implements StorageDriver {
   }
 
   async confine(vm: StorageVm): Promise<void> {
-    if (this.#attachments.get(vm.number) !== undefined) await confine(this.#shell, vm);
+    if (this.#attachments.get(vm.number) !== undefined) return confine(this.#shell, vm);
+    if (exportsOf(vm.marks).length === 0) return;
+    // An older version, or libvirt alone, has started this instance.
+    throw new QuorateError(
+      "TOOL_FAILED",
+      `${vm.vm} was started on the host's own NFS mount, which no gate covers.`,
+      "Restart the VM, or migrate it.",
+    );
   }
 
   async reconnect(vm: StorageVm): Promise<void> {

@@ -1,5 +1,5 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import type { NodeId, VmRecord, VmAssignment } from "@quorate/contracts";
+import { featureOfStorage, type NodeId, type VmRecord, type VmAssignment } from "@quorate/contracts";
 import type { VmsLoop, VmHostState } from "@quorate/core-vm";
 import {
   type Definitions,
@@ -7,6 +7,7 @@ import {
   type KnownDefinition,
   recordsToGate,
   relocatabilityOf,
+  storagesOf,
 } from "./definitions.ts";
 import type { GateRuleset } from "../gates/ruleset.ts";
 
@@ -25,6 +26,16 @@ export function isActive({ vms, orders }: Readonly<VmHostState>, vm: string): bo
   const { instance = null, record = null } = vms[vm] ?? {};
   const kind = orders[vm]?.order.kind;
   return instance !== null || record?.released === null || kind === "run" || kind === "incoming";
+}
+
+/**
+ * An older version ignores storage marks. It records such a VM as not gated, and perhaps with other storages, but leaves
+ * `started.gated` set for an instance that it has started without a fence.
+ */
+function afterOlderVersion({ gated, started }: VmRecord, { parsed }: KnownDefinition): Partial<VmRecord> {
+  const storages = storagesOf(parsed);
+  if (gated || storages.every((storage) => featureOfStorage(storage) === null)) return {};
+  return started == null ? { storages } : { storages, started: { ...started, gated: false } };
 }
 
 /**
@@ -78,11 +89,16 @@ export class RecordReconciler {
   /** Updates the records, because whether a VM's disks allow a failover also depends on the configuration. */
   review(): void {
     for (const { record, known } of this.#own()) {
-      const { storage, gated } = record;
+      const { storage, gated, fencedByStorage } = record;
       const relocatability = relocatabilityOf(known.parsed);
       if (!this.#options.definitions.isConfigured(known)) void this.#reconfigure();
-      else if (relocatability.storage !== storage || relocatability.gated !== gated)
-        this.#define(record, relocatability);
+      else if (
+        relocatability.storage !== storage ||
+        relocatability.gated !== gated ||
+        // An older host or master drops this field.
+        (relocatability.fencedByStorage === true && fencedByStorage !== true)
+      )
+        this.#define(record, { ...relocatability, ...afterOlderVersion(record, known) });
     }
   }
 

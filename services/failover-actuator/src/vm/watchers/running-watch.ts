@@ -217,7 +217,8 @@ export class RunningWatch {
     const isBound = record.started?.gated === false;
     const needsConfining =
       ran.parsed !== null && storage.host.needsConfining({ vm: record.vm, xml: ran.xml });
-    const isUnconfined = needsConfining && storage.confinements.mayBypass(record);
+    // An adopted instance has no client to be confined to, and is known to bypass the gates.
+    const isUnconfined = needsConfining && !given.bypassesGates && storage.confinements.mayBypass(record);
     const mayLoseGate = needsConfining || (ran.parsed !== null && hasGatedPorts(ran.parsed));
     if (runs === null && starts === null && isGiven && !mayLoseGate)
       return next.parsed === null ? next.problem : null;
