@@ -31,6 +31,25 @@ describe("a VM host", () => {
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ vm: "a", state: "starting", placement: OURS }]);
   });
 
+  it("reopens the storage gate of a starting instance, whose start waits for it on NFS", () => {
+    const bench = new HostBench();
+    bench.run(1_200_000);
+    bench.held.add("start-copy");
+    bench.assign([run()]);
+    bench.run(100_000);
+    bench.run(1_100_000, "none");
+    expect(bench.state.vms["a"]?.open.storage).toBe(false);
+    bench.done = [];
+    bench.run(100_000);
+    bench.assign([run()]);
+    expect(bench.done.filter(({ kind }) => kind === "reset-storage" || kind === "renew-gates")).toMatchObject(
+      [
+        { kind: "reset-storage", ended: false },
+        { kind: "renew-gates", open: [{ vm: "a", network: false, storage: true }] },
+      ],
+    );
+  });
+
   it("forgets a failed renewal once the VM is stopped", () => {
     const bench = running();
     bench.failing.add("renew-gates");

@@ -120,12 +120,13 @@ function planVm(context: VmContext, facts: VmFacts, held: HeldOrder): void {
 
 /**
  * Resets the old connections of a VM whose gate expired while it was active, so that old writes cannot arrive after new
- * ones. Only then does the gate open again.
+ * ones. Only then does the gate open again. A start counts too, because on NFS it waits until then.
  */
 function resetActive(context: VmContext, facts: VmFacts): void {
   const { instance } = facts;
+  const state = instance?.state;
   const isActive =
-    instance?.state === "running" || instance?.state === "migrating" || instance?.held === true;
+    state === "starting" || state === "running" || state === "migrating" || instance?.held === true;
   if (isActive && facts.storage === "dirty") resetStorage(context, facts);
 }
 
