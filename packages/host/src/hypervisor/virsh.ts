@@ -78,7 +78,7 @@ const KNOWN_ERRORS: readonly (readonly [RegExp, QuorateError["code"], string])[]
 
 /** QEMU waits for such a server without a timeout, and libvirt waits for QEMU. */
 const STORAGE_HANGS =
-  "The VM's storage may accept the connection without serving it: qemu-nbd serves only one client unless it runs with --shared=0 --persistent (nbd.md in the manual).";
+  "The VM's storage may accept the connection without serving it: an NFS 4 server opens no file for up to 90 s after its restart, and qemu-nbd serves only one client unless it runs with --shared=0 --persistent (nbd.md in the manual).";
 
 export const SYSTEM_URI = "qemu:///system";
 
