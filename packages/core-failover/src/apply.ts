@@ -123,8 +123,10 @@ function applyFailure(
       // The probe could not be sent. The takeover continues without it, because the gate, not the probe, keeps two
       // nodes from serving the address.
       const facts = state.addresses[step.ip.address];
-      if (facts !== undefined && error.code !== "INTERFACE_MISSING" && isOfCandidacy(state, operation))
-        facts.taken = true;
+      if (facts === undefined || error.code === "INTERFACE_MISSING" || !isOfCandidacy(state, operation))
+        break;
+      facts.taken = true;
+      facts.probedAtUs = context.nowUs;
       break;
     }
     case "inspect-carrier": {

@@ -69,7 +69,8 @@ function planWatch(context: FailoverContext, verdict: Verdict): void {
   const { state } = context;
   if (verdict.kind === "pending") return;
   const ips = verdict.kind === "hold" ? state.config.clusterIps : [];
-  if (state.watching !== ipsKey(ips)) orderStep(context, "watch", { kind: "watch-claims", ips: [...ips] });
+  if (state.watching !== ipsKey(ips) || hasFailed(state, "watch", "watch-claims"))
+    orderStep(context, "watch", { kind: "watch-claims", ips: [...ips] });
 }
 
 function planHeld(context: FailoverContext, facts: AddressFacts, verdict: Verdict & { kind: "hold" }): void {

@@ -187,8 +187,13 @@ function problemsOf(
     const remedy = "Look at the service's own log. It is restarted automatically, with increasing delays.";
     add("SERVICE_FAILED", `The managed service does not work on this node: ${state.service.message}`, remedy);
   }
-  for (const { error } of sortedValues(state.failedSteps)) {
-    const { code, message, hint } = error;
+  // Nothing repeats the probe for an address that was taken without it. The guarantees say that it is missing.
+  const skippedProbes = sortedAddresses(state).map(({ ip, taken }) =>
+    taken ? failureOf(state, `probe:${ip.address}`, "probe-address") : undefined,
+  );
+  for (const failure of sortedValues(state.failedSteps)) {
+    if (skippedProbes.includes(failure)) continue;
+    const { code, message, hint } = failure.error;
     if (!problems.some((known) => known.code === code && known.message === message)) {
       problems.push({ code, message, facts: { remedy: hint } });
     }

@@ -13,6 +13,30 @@ function claimAddress(world: World): void {
 }
 
 describe("repair", () => {
+  it("a failed watch for other computers' claims is no problem once the node is no longer master", () => {
+    const world = new World();
+    world.run(50_000);
+    world.broken.add("watch-claims");
+    granting(world, 1_000_000);
+    expect(world.report?.problems).toMatchObject([{ code: "TOOL_FAILED" }]);
+    world.run(3_000_000);
+    world.broken.clear();
+    world.run(10_000_000);
+    expect(world.report?.problems).toEqual([]);
+  });
+
+  it("a failed probe does not stop the takeover, and remains only as a missing guarantee", () => {
+    const world = new World();
+    world.broken.add("probe-address");
+    world.run(50_000);
+    granting(world, 1_000_000);
+    expect(world.answers(VIP.address)).toBe(true);
+    expect(world.report?.problems).toEqual([]);
+    expect(world.report?.guarantees).toContainEqual(
+      expect.objectContaining({ name: "duplicate probe", inForce: false }),
+    );
+  });
+
   it("puts a removed address back without a new probe", () => {
     const world = master();
     const from = world.log.length;
