@@ -48,6 +48,11 @@ describe("a VM host", () => {
         { kind: "renew-gates", open: [{ vm: "a", network: false, storage: true }] },
       ],
     );
+    // On NBD the reset may have paused the guest, and inspections are ignored during a start.
+    bench.done = [];
+    bench.held.clear();
+    bench.answerAll();
+    expect(bench.done.map(({ kind }) => kind)).toContain("inspect-copies");
   });
 
   it("forgets a failed renewal once the VM is stopped", () => {

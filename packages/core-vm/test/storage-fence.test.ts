@@ -88,17 +88,38 @@ describe("a host with a VM that is fenced by its storage", () => {
     expect(storageSteps(bench)).toEqual(["pause-copy", "join-storage", "join-storage", "resume-copy"]);
   });
 
-  it("keeps its old key after a readmission until the master has confirmed its instance", () => {
-    const bench = started();
-    bench.input({ kind: "config", config: { ...bench.state.config, joinsStorage: true } });
-    bench.run(1_200_000, "out");
-    bench.done = [];
-    bench.run(6_000_000);
-    expect(storageSteps(bench)).toEqual([]);
-    bench.assign([order()], { view: { term: bench.term, number: 3 } });
-    bench.run(200_000);
-    expect(storageSteps(bench)).toEqual(["join-storage", "resume-copy"]);
-  });
+  // The master does not learn that an instance has lost its gate while the host is out.
+  it.each([true, false])(
+    "keeps its old key after a readmission until its instance is confirmed; gated: %s",
+    (gated) => {
+      const bench = started();
+      bench.input({ kind: "config", config: { ...bench.state.config, joinsStorage: true } });
+      bench.run(1_200_000, "out");
+      const { definition } = recordAt(OURS);
+      const next = {
+        definition,
+        storage: "shared" as const,
+        gated: true,
+        snapshot: null,
+        storages: [],
+        ...SAN,
+      };
+      const running = {
+        vm: "a",
+        seen: { definition, started: definition },
+        next,
+        started: { definition, ...SAN, gated },
+      };
+      bench.input({ kind: "runs", running });
+      expect(bench.state.vms["a"]?.record?.started?.gated).toBe(gated);
+      bench.done = [];
+      bench.run(6_000_000);
+      expect(storageSteps(bench)).toEqual([]);
+      bench.assign([order()], { view: { term: bench.term, number: 3 } });
+      bench.run(200_000);
+      expect(storageSteps(bench)).toEqual(["join-storage", "resume-copy"]);
+    },
+  );
 
   it("registers periodically without a VM, and leaves a running VM alone if that fails", () => {
     for (const bench of [idle(), started()]) {

@@ -111,9 +111,13 @@ function applyDone(context: VmContext, operation: VmOperation): void {
         Object.assign(facts, { hasLeftovers: false, wasFoundOpen: false });
       return;
     }
-    case "start-copy":
-      factsFor(context.state, step.vm).unannounced = true;
+    case "start-copy": {
+      const facts = factsFor(context.state, step.vm);
+      facts.unannounced = true;
+      // A reset during the start may have paused the guest, and inspections ignored it.
+      if (context.nowUs < (facts.reconnectsUntilUs ?? 0)) context.state.instancesStale = true;
       return setInstance(context, step.vm, "running");
+    }
     case "resume-copy":
       factsFor(context.state, step.vm).unannounced = true;
       setSuspended(factsFor(context.state, step.vm), false);
@@ -201,8 +205,8 @@ function applyRenewed(context: VmContext, operation: VmOperation, leaseEndUs: nu
     // While the gate was closed, QEMU may have paused the guest on a dead connection, and the notification may be late.
     if (storage && !facts.open.storage && facts.instance?.state === "running")
       context.state.instancesStale = true;
-    const hasRun = facts.instance?.state === "running" || facts.instance?.state === "paused";
-    if (storage && !facts.open.storage && hasRun) facts.reconnectsUntilUs = context.nowUs + RECONNECT_US;
+    const isConnected = ["starting", "running", "paused"].includes(facts.instance?.state ?? "");
+    if (storage && !facts.open.storage && isConnected) facts.reconnectsUntilUs = context.nowUs + RECONNECT_US;
     facts.open = { network, storage };
     facts.renewedUntilUs = leaseEndUs;
     facts.isEndless = endless === true;

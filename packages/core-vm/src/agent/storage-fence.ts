@@ -63,9 +63,9 @@ function mayWrite(state: VmHostState, { vm, instance, destroyed }: VmFacts): boo
  */
 function isInDoubt(state: VmHostState, facts: VmFacts): boolean {
   if (facts.instance === null || !facts.wasOut) return false;
-  const record = fencedRecord(state, facts);
-  // Without its record, nothing is known about the disks of an instance that the master has disowned.
-  return record === null ? state.orders[facts.vm]?.order.kind === "destroy" : mayBeSuperseded(record);
+  // An ungated instance counts too, because it may have lost its gate after the master last heard of it. Without its
+  // record, nothing is known about the disks of an instance that the master has disowned.
+  return fencedRecord(state, facts) !== null || state.orders[facts.vm]?.order.kind === "destroy";
 }
 
 /** Registers this host with the storages that fence, when a VM needs that and periodically. */

@@ -70,6 +70,13 @@ it.each([{ inflight: "0 1" }, { state: "blocked" }])(
   },
 );
 
+it("the source of a live migration is released without a path, because all its writes were acknowledged", async () => {
+  usedBy(7);
+  setDisk("sdb", { state: "blocked" });
+  await newDriver().leave?.(7);
+  await expect(newDriver().release(7)).resolves.toBeUndefined();
+});
+
 it("a release does not wait for another VM's writes, or for a disk that has taken over the name", async () => {
   const used = usedBy(7, 8);
   setDisk("sdb", { inflight: "0 1" });

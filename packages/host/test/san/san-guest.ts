@@ -200,7 +200,8 @@ const SCENARIOS: Record<string, () => Promise<unknown>> = {
     await joinAll();
     const map = c.multipath(0);
     const vm = await c.vm(map);
-    await c.driver.prepare(vm, START);
+    // This instance was adopted, so its host never prepared it.
+    await c.join(1, vm);
     const tell = (message: string) => shell(`dmsetup message ${map} 0 '${message}'`);
     const queueing = [await c.driver.served?.(c.wwid(0))];
     tell("queue_if_no_path");

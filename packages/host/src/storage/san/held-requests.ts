@@ -1,5 +1,5 @@
 /** Finds the requests that the kernel holds for a block device. They outlive a pause of their VM, and even its end. */
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../../tools/host-context.ts";
@@ -62,6 +62,10 @@ export class UsedDevices {
     writeFileSync(join(this.#directory, String(number)), lines.join("\n"));
   }
 
+  has(number: number): boolean {
+    return existsSync(join(this.#directory, String(number)));
+  }
+
   /** Returns the numbers of the VMs whose requests to this storage would be queued. */
   async queueingOn(storage: string): Promise<number[]> {
     const [numbers, maps] = [new Set<number>(), new Map<string, boolean>()];
@@ -82,7 +86,12 @@ export class UsedDevices {
         "Repair a path to the LUN. Or fail the queued requests of all LUNs without a path: multipathd disablequeueing maps; multipathd restorequeueing maps",
       );
     }
-    rmSync(join(this.#directory, own), { force: true });
+    this.drop(number);
+  }
+
+  /** For an instance whose writes are known to have been acknowledged. */
+  drop(number: number): void {
+    rmSync(join(this.#directory, String(number)), { force: true });
   }
 
   /** The writes of another VM to a shareable disk may never cease. */

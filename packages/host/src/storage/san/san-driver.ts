@@ -46,6 +46,9 @@ export function createSanDriver(
   return {
     recognise: async (images) => await recognise(host, images, paths()),
     async join(order) {
+      // An adopted instance was never prepared, and its release must wait for its writes too.
+      for (const { vm, mayWrite, isUngated } of order.users)
+        if ((mayWrite || isUngated) && !used.has(vm.number)) used.remember(vm.number, devicesOf(vm));
       const uses = order.users.flatMap((user) => reservedLuns(user.vm).map((lun) => ({ ...user, lun })));
       const luns = [...new Set([...(order.config.luns ?? []), ...uses.map(({ lun }) => lun)])];
       reservations.keepOnly(luns);
@@ -71,6 +74,7 @@ export function createSanDriver(
       used.remember(vm.number, devicesOf(vm));
     },
     served: (name) => used.queueingOn(name),
+    leave: (number) => Promise.resolve(used.drop(number)),
     async release(number) {
       await used.forget(number);
       await volumes.detach(number);
