@@ -55,6 +55,17 @@ describe("a VM host", () => {
     expect(bench.done.map(({ kind }) => kind)).toContain("inspect-copies");
   });
 
+  it("forgets a failed pause once the instance is gone", () => {
+    const bench = running();
+    bench.failing.add("pause-copy");
+    bench.run(1_500_000, "none");
+    expect(Object.keys(bench.state.failedSteps)).toEqual(["copy:a/pause-copy"]);
+    bench.run(100_000);
+    bench.assign([{ kind: "destroy", vm: "a", owner: 2, forget: false }]);
+    bench.run(1_000_000);
+    expect([bench.copies, bench.state.failedSteps]).toEqual([[], {}]);
+  });
+
   it("forgets a failed renewal once the VM is stopped", () => {
     const bench = running();
     bench.failing.add("renew-gates");

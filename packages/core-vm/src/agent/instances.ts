@@ -30,7 +30,7 @@ import {
   samePlacement,
   startedFrom,
 } from "../placement.ts";
-import { hasFailed, orderStep, sortedValues, wakeAt, backOffUs } from "@quorate/core-step";
+import { clearFailure, hasFailed, orderStep, sortedValues, wakeAt, backOffUs } from "@quorate/core-step";
 import { beginMigration, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
 
 const RESUME_FIRST_US = 200_000;
@@ -364,6 +364,8 @@ function retire(context: VmContext, facts: VmFacts): void {
   facts.instance = null;
   facts.destroyed = false;
   facts.wasOut = false;
+  // Nothing repeats these steps now, so their failures are no longer a problem.
+  for (const kind of ["pause-copy", "resume-copy"] as const) clearFailure(context.state, key(facts), kind);
 }
 
 /**
