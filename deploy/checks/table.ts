@@ -275,6 +275,6 @@ export const checks: readonly Check[] = [
     suite: "on request",
     needs: ["root", "programs", "machines", "hosts", "emulated"],
     description: "VMs on NFS and on a SAN, on hosts with Debian's own kernel under QEMU",
-    timeoutMs: 60 * minuteMs,
+    timeoutMs: 180 * minuteMs,
   },
 ];

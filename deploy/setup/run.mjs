@@ -8,11 +8,10 @@ import { runToEnd } from "./steps/run-to-end.mjs";
 import { toolchainEnvironment, toolchainNode } from "./steps/toolchain.mjs";
 
 /**
- * `vms` means that the command needs the VM prerequisites even without --vms, and `emulated` the same for the
- * emulated hosts and --storage. `packaging` means that it needs only the
+ * `vms` means that the command needs the VM prerequisites even without --vms. `packaging` means that it needs only the
  * packaging tools.
  */
-/** @type {Readonly<Record<string, { file: string, needsRoot: boolean, vms?: boolean, emulated?: boolean, packaging?: boolean }>>} */
+/** @type {Readonly<Record<string, { file: string, needsRoot: boolean, vms?: boolean, packaging?: boolean }>>} */
 const commands = {
   lab: { file: "packages/lab/src/start.ts", needsRoot: true },
   package: { file: "deploy/package/main.ts", needsRoot: false, packaging: true },
@@ -25,7 +24,6 @@ const commands = {
   "bench:failover": { file: "packages/lab/src/bench-failover.ts", needsRoot: true },
   "bench:console": { file: "packages/console/bench/main.ts", needsRoot: true },
   "bench:vms": { file: "packages/lab/src/bench-vms.ts", needsRoot: true, vms: true },
-  "bench:storage": { file: "packages/lab/src/bench-storage.ts", needsRoot: true, vms: true, emulated: true },
 };
 
 async function main() {
@@ -51,7 +49,7 @@ async function main() {
   } else {
     // The guests are built for x64. On other architectures the commands run without them.
     const vms = command.vms === true && process.arch === "x64";
-    const emulated = command.emulated === true || args.some((arg) => /^--storage(=|$)/.test(arg));
+    const emulated = args.some((arg) => /^--storage(=|$)/.test(arg));
     await setup({
       hosts: emulated,
       emulated,

@@ -148,5 +148,6 @@ export const emulatedHostPackages = [
 export const hostImagePackages = [
   ...["apparmor", "libatomic1", "nats-server", "conntrack", "acl", "nfs4-acl-tools"],
   ...["nfs-common", "nfs-kernel-server", "drbd-utils"],
-  ...["open-iscsi", "multipath-tools", "lvm2", "sg3-utils", "targetcli-fb"],
+  ...["open-iscsi", "multipath-tools", "lvm2", "sg3-utils", "targetcli-fb", "tgt"],
+  ...["docker.io", "docker-compose"],
 ];

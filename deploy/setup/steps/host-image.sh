@@ -62,7 +62,8 @@ configure() {
   cp $root/root/.ssh/id_ed25519 "$target/"
   mkdir $root/root/quorate
   # These cost seconds under emulation. The storage server starts its own services.
-  inside systemctl disable nfs-server nfs-blkmap rtslib-fb-targetctl nats-server cron e2scrub_reap
+  inside systemctl disable nfs-server nfs-blkmap rtslib-fb-targetctl tgt nats-server cron e2scrub_reap \
+    docker.socket docker containerd
   inside systemctl mask getty@ getty-static serial-getty@ apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer \
     e2scrub_all.timer fstrim.timer logrotate.timer
   # libvirt probes each emulator that it finds.

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Starts an in-memory Ceph (one monitor, two OSDs) on the lab's storage host, with a pool for the guests. It runs as long
-# as that host does, and uses Debian's ceph-mon, ceph-osd and ceph-common.
+# Starts an in-memory Ceph (one monitor, two OSDs) on the lab's storage host. It runs as long as that host does, and
+# uses Debian's ceph-mon, ceph-osd and ceph-common.
 #
-# Environment: CEPH_DIR (made here), CEPH_ADDRESS. Arguments: the images to make, as NAME:MEBIBYTES.
+# Environment: CEPH_DIR (made here), CEPH_ADDRESS.
 set -eu
 
 id=51554f52-4154-4500-8000-00000000ceff
@@ -40,9 +40,4 @@ for osd in 0 1; do
   ceph osd new "$uuid" "$osd" > /dev/null
   ceph-osd -i "$osd" --mkfs --osd-uuid "$uuid"
   ceph-osd -i "$osd"
-done
-ceph osd pool create vms 8
-rbd pool init vms
-for image; do
-  rbd create "vms/${image%:*}" --size "${image#*:}M"
 done

@@ -1,14 +1,16 @@
 import { join } from "node:path";
 import { command } from "../src/command.ts";
+import { readManual } from "../src/debian/manual.ts";
 import { DISK_BYTES, type Guest, guestsOf, STORAGE_ADDRESS } from "../src/guest/guests.ts";
 import { diskPath } from "../src/guest/storage-host.ts";
 import type { Lab } from "../src/lab.ts";
+import { ROOT } from "../src/paths.ts";
 import { LAB_MARK } from "../src/switch.ts";
 
 const SCRIPT = join(import.meta.dirname, "../assets/ceph.sh");
 const LIMIT_MS = 120_000;
 
-/** A real Ceph in the lab's storage host, with an image for each guest. */
+/** A real Ceph in the lab's storage host, prepared by the manual's steps, with an image for each guest. */
 export class CephStorage {
   readonly #lab: Lab;
   readonly #directory: string;
@@ -20,8 +22,11 @@ export class CephStorage {
 
   static async start(lab: Lab): Promise<CephStorage> {
     const ceph = new CephStorage(lab);
-    const images = guestsOf(lab.record().guests).map(({ name }) => `${name}:${DISK_BYTES / 1024 ** 2}`);
-    await ceph.run("sh", SCRIPT, ...images);
+    await ceph.run("sh", SCRIPT);
+    for (const { procedure, text } of readManual(ROOT))
+      if (procedure === "ceph-server") await ceph.run("sh", "-ec", text);
+    for (const { name } of guestsOf(lab.record().guests))
+      await ceph.run("rbd", "create", `vms/${name}`, "--size", `${DISK_BYTES / 1024 ** 2}M`);
     return ceph;
   }
 

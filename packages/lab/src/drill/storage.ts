@@ -2,7 +2,7 @@
  * The drill of `npm start -- --drill --vms --storage KIND`. On hosts with their own kernel, the master's host loses its
  * power under a VM that writes to that storage, and is booted again.
  */
-import { RELOCATE_AFTER_MS, recentLogs, TOKEN_MS, untilWhole } from "../emulated/cluster.ts";
+import { RELOCATE_AFTER_MS, recentLogs, startCluster, TOKEN_MS, untilWhole } from "../emulated/cluster.ts";
 import { failOver, startWriters } from "../emulated/failover.ts";
 import { POWER_CUT } from "../emulated/faults.ts";
 import { inBedTime, SLOWDOWN } from "../emulated/slow-time.ts";
@@ -21,11 +21,12 @@ export async function runStorageDrill(
 ): Promise<DrillResult> {
   await using bed = await StorageBed.build(root);
   try {
-    print("Booting two hosts and a storage server under QEMU. Without KVM this takes a quarter of an hour.");
+    print("Booting two hosts and a storage server under QEMU. Without KVM this takes 5 to 15 minutes.");
     print(
       `Their clocks run ${SLOWDOWN} times slower than this computer's, and all times are on their clocks.`,
     );
-    const vms = await startWriters(bed, [storage], print);
+    await startCluster(bed, print);
+    const vms = await startWriters(bed, [storage], { hasAppArmor: true }, print);
     const before = await untilWhole(bed);
     await using observer = await Observer.start(bed.network, PROBES);
     const window = observer.observe();

@@ -16,7 +16,7 @@ const SECTOR_BYTES = 512;
 /** At nine ticks of 55 ms for each block, a run has room for an hour. */
 const LAYOUT = { RUN_BLOCKS: 8192, TICKS_PER_BLOCK: 9, WRITTEN: 0x5751, SEALED: 0x5351 };
 export const RUN_BYTES = LAYOUT.RUN_BLOCKS * SECTOR_BYTES;
-export const MAX_RUNS = 127;
+const MAX_RUNS = 127;
 export const WRITER_DISK_BYTES = (MAX_RUNS + 1) * RUN_BYTES;
 
 export type Block = { run: number; number: number };

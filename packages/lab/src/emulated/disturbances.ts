@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { TOKEN_MS } from "./cluster.ts";
 import type { EmulatedHost } from "./emulated-host.ts";
+import { killService } from "./faults.ts";
 import { SLOWDOWN } from "./slow-time.ts";
 import type { StorageBed } from "./storage-bed.ts";
 import type { WriterVm } from "./writer-vm.ts";
@@ -47,7 +48,7 @@ const SERVER_RESTART: Disturbance = {
 const KILL_ACTUATOR: Disturbance = {
   name: "kill-actuator",
   async run(_, host) {
-    await host.run(`kill -KILL "$(cut -d ' ' -f 1 /run/quorate/pids/failover-actuator.pid)"`);
+    await killService(host, "failover-actuator");
     await tokens(1);
     return host;
   },

@@ -40,7 +40,7 @@ const KERNEL_ARGUMENTS = [
   "modules_load=virtio_net,virtio_rng,9pnet_virtio",
   ...UNUSED_UNITS.map((unit) => `systemd.mask=${unit}`),
 ].join(" ");
-const MEMORY_MIB = 2048;
+const MEMORY_MIB = 4096;
 const CHECKOUT = "/root/quorate";
 /** The address of eth1 in the image. Only QEMU's own network stack reaches it. */
 const LOGIN_ADDRESS = "192.0.2.15";

@@ -1,9 +1,10 @@
 /** Starts the writing VMs on the storage test bed, and takes them through a failover. */
 import { waitUntil } from "../processes.ts";
-import { parseDecision } from "../watch/decision-log.ts";
 import type { WriteVerdict } from "./block-writer.ts";
-import { bedError, type ClusterState, startCluster, untilWhole } from "./cluster.ts";
+import { bedError, type ClusterState, untilWhole } from "./cluster.ts";
+import { readDecisions } from "./decisions.ts";
 import type { Disturbance } from "./disturbances.ts";
+import type { DomainPlan } from "./domain-xml.ts";
 import { type EmulatedHost, LIMIT_MS } from "./emulated-host.ts";
 import type { HostFault } from "./faults.ts";
 import { inBedTime } from "./slow-time.ts";
@@ -14,18 +15,22 @@ import { type Acknowledgement, WriterVm } from "./writer-vm.ts";
 type Print = (line: string) => void;
 
 /** A guest counts as running once it has written this many blocks. */
-const SOME_BLOCKS = 3;
+const SOME_BLOCKS = 2;
 
-/** Boots everything, and resolves when a VM on each storage writes on the master's host. */
-export async function startWriters(bed: StorageBed, storages: readonly BedStorage[], print: Print) {
-  await startCluster(bed, print);
+/** Sets up each storage, and resolves when a VM on each writes on the master's host. */
+export async function startWriters(
+  bed: StorageBed,
+  storages: readonly BedStorage[],
+  plan: Pick<DomainPlan, "hasAppArmor">,
+  print: Print,
+): Promise<WriterVm[]> {
+  for (const storage of storages) await storage.setUp(bed);
   const { master } = await untilWhole(bed);
-  const vms = storages.map((storage) => new WriterVm(bed, storage));
+  const vms = storages.map((storage) => new WriterVm(bed, storage, plan));
   for (const vm of vms) {
-    await vm.storage.setUp(bed);
-    print((await vm.define(master)).trim());
+    await vm.start(master);
+    print(`${vm.name} writes on ${master.name}.`);
   }
-  await Promise.all(vms.map((vm) => vm.untilWrites(master, 0, SOME_BLOCKS)));
   return vms;
 }
 
@@ -65,7 +70,12 @@ export async function failOver(
       return { vm, first };
     }),
   );
-  const timeOf = await readDecisions(to, clockMs);
+  const decided = await readDecisions(to, clockMs);
+  const timeOf = (code: string, { name }: WriterVm) => {
+    const ms = decided(code, name);
+    if (ms === null) throw bedError(`${to.name} has not logged ${code} for ${name}`);
+    return ms;
+  };
   await fault.end(bed, from, vms);
   const after = await untilWhole(bed);
   await untilNoInstance(from);
@@ -114,17 +124,4 @@ export function hostOf(vms: readonly WriterVm[]): EmulatedHost {
 async function untilNoInstance(host: EmulatedHost): Promise<void> {
   const isGone = async () => (await host.try("pgrep qemu-system")).code === 1;
   if (!(await waitUntil(isGone, LIMIT_MS, 2000))) throw bedError(`an old instance remains on ${host.name}`);
-}
-
-/** Returns a function that tells how long after `sinceMs`, on its own clock, the host first logged a decision for a VM. */
-async function readDecisions(host: EmulatedHost, sinceMs: number) {
-  const lines = await host.run("grep -hE 'VM_(PLACED|REACHABLE)' /var/lib/quorate/log/*.log");
-  const decisions = lines.split("\n").flatMap((line) => parseDecision(host.id, line) ?? []);
-  return (code: string, { name }: WriterVm): number => {
-    const found = decisions.find(
-      (one) => one.code === code && one.facts["vm"] === name && one.atMs > sinceMs,
-    );
-    if (found === undefined) throw bedError(`${host.name} has not logged ${code} for ${name}`);
-    return found.atMs - sinceMs;
-  };
 }

@@ -17,7 +17,7 @@ export const CUT: HostFault = {
 };
 
 /** The host still reaches the storage. */
-const CLUSTER_CUT: HostFault = {
+export const CLUSTER_CUT: HostFault = {
   name: "cluster-cut",
   begin: (bed, host) => bed.disconnect(host, ["cluster"]),
   end: (bed, host) => bed.reconnect(host),
@@ -44,5 +44,23 @@ export const POWER_CUT: HostFault = {
     for (const vm of vms) vm.listen(host);
   },
 };
+
+/**
+ * A host that keeps failing waits up to 32 tokens for its readmission, which would double the duration of a series. The
+ * master's quorum-evaluator forgets the earlier failures when it crashes.
+ */
+export function withQuickReadmission(fault: HostFault): HostFault {
+  return {
+    ...fault,
+    async end(bed, host, vms) {
+      await killService(bed.other(host), "quorum-evaluator");
+      await fault.end(bed, host, vms);
+    },
+  };
+}
+
+export async function killService(host: EmulatedHost, service: string): Promise<void> {
+  await host.run(`kill -KILL "$(cut -d ' ' -f 1 /run/quorate/pids/${service}.pid)"`);
+}
 
 export const HOST_FAULTS = [CUT, HANG, CLUSTER_CUT, FREEZE, POWER_CUT];

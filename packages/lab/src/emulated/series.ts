@@ -3,10 +3,11 @@ import { EXIT_CODES } from "@quorate/contracts";
 import { aligned } from "../bench/align-columns.ts";
 import { summarize } from "../bench/statistics.ts";
 import { ROOT } from "../paths.ts";
-import { recentLogs } from "./cluster.ts";
+import { recentLogs, startCluster } from "./cluster.ts";
 import { type Disturbance, DISTURBANCES } from "./disturbances.ts";
 import { failOver, startWriters, survive, type VmFailover } from "./failover.ts";
-import { HOST_FAULTS, type HostFault } from "./faults.ts";
+import { HOST_FAULTS, type HostFault, withQuickReadmission } from "./faults.ts";
+import { printProgress as print } from "./progress.ts";
 import { StorageBed } from "./storage-bed.ts";
 import type { BedStorage } from "./storage-kinds.ts";
 import type { WriterVm } from "./writer-vm.ts";
@@ -26,8 +27,6 @@ const HEADINGS = [
   "max",
 ];
 
-const print = (line: string) => process.stderr.write(`${line}\n`);
-
 /** Returns the exit code, which is 1 if a write was lost or landed late. */
 export async function runStorageSeries(
   storages: readonly BedStorage[],
@@ -35,7 +34,8 @@ export async function runStorageSeries(
 ): Promise<number> {
   await using bed = await StorageBed.build(ROOT);
   try {
-    const vms = await startWriters(bed, storages, print);
+    await startCluster(bed, print);
+    const vms = await startWriters(bed, storages, { hasAppArmor: false }, print);
     const samples: VmFailover[] = [];
     for (const fault of faults) samples.push(...(await inject(bed, vms, fault)));
     const rows = await Promise.all(vms.map((vm) => rowOf(vm, samples)));
@@ -53,7 +53,7 @@ async function inject(bed: StorageBed, vms: readonly WriterVm[], fault: StorageF
       print(`${fault.name} ${vm.name}: kept its memory, longest wait for a write ${stalledMs} ms`);
     return [];
   }
-  const failover = await failOver(bed, vms, fault, print);
+  const failover = await failOver(bed, vms, withQuickReadmission(fault), print);
   for (const { vm, lost, late, orderedMs, runningMs } of failover.vms) {
     const figures = `${lost.length} lost, ${late.length} late, running ${runningMs - orderedMs} ms after the order`;
     print(`${fault.name} ${vm.name}: ${figures}`);

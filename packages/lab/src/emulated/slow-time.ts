@@ -2,7 +2,10 @@
  * The storage test bed slows all of its clocks down alike, with libfaketime. At full speed an emulated host spends most of
  * its CPU time on timers, and misses the fixed timeouts of NATS and systemctl as soon as the computer is busy.
  */
-export const SLOWDOWN = 4;
+import { z } from "zod";
+
+/** A fast computer can do with 3, which shortens every wait. */
+export const SLOWDOWN = z.coerce.number().min(1).default(4).parse(process.env["QUORATE_LAB_SLOWDOWN"]);
 
 /** The emulated hosts exist only on x86-64. */
 const FAKETIME_LIBRARY = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";

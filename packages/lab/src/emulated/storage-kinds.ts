@@ -23,7 +23,7 @@ const REMOVE_GATES = "nft delete table inet quorate_machines; nft delete table b
 
 const NBD_IMAGE = "/srv/images/web1.raw";
 
-const nbd: BedStorage = {
+export const NBD: BedStorage = {
   name: "nbd",
   async setUp(bed) {
     await bed.server.run(`mkdir /srv/images; truncate -s ${WRITER_DISK_BYTES} ${NBD_IMAGE}`);
@@ -61,7 +61,7 @@ function nfs(name: string, adapt: (text: string) => string): BedStorage {
 const REGISTER_AGAIN = `for path in /dev/sd?; do sg_turs -n 3 $path || true; sg_persist --out --register-ignore --param-sark=1 $path; done
 for domain in $(virsh list --name --state-paused); do virsh resume $domain; done`;
 
-const san: BedStorage = {
+export const SAN: BedStorage = {
   name: "san",
   async setUp(bed) {
     for (const procedure of ["san-server", "san-hosts", "san-volumes", "san-test"])
@@ -74,28 +74,33 @@ const san: BedStorage = {
   removeFence: REGISTER_AGAIN,
 };
 
-export const BED_STORAGES: readonly BedStorage[] = [
-  nbd,
-  nfs("nfs", (text) => text),
-  nfs("nfs3", (text) => text.replaceAll("/vms", "/version3").replace("defaults,", "vers=3,")),
-  san,
-];
+export const NFS = nfs("nfs", (text) => text);
+const NFS3 = nfs("nfs3", (text) => text.replaceAll("/vms", "/version3").replace("defaults,", "vers=3,"));
 
-/** Runs a procedure of the manual. Its steps for node 8, a computer outside the cluster, run on the storage server. */
+export const BED_STORAGES: readonly BedStorage[] = [NBD, NFS, NFS3, SAN];
+
+/**
+ * Runs a procedure of the manual, and returns its output. Its steps for node 8, a computer outside the cluster, run on the
+ * storage server.
+ */
 export async function follow(
   bed: StorageBed,
   procedure: string,
   adapt = (text: string) => text,
-): Promise<void> {
+): Promise<string> {
   const steps = readManual(bed.root).filter((step) => step.procedure === procedure);
   if (steps.length === 0) {
     throw new QuorateError("USAGE", `the manual has no steps "${procedure}"`, "See docs/manual.");
   }
   const [first, second] = bed.hosts;
   const groups = { "first host": [first], "every other host": [second], "every host": [first, second] };
+  const outputs = [];
   for (const { where, file, text } of steps) {
     const type = (host: EmulatedHost) =>
       file === null ? host.run(adapt(text)) : host.run(`cat > ${file}`, { input: adapt(text) });
-    await Promise.all((typeof where === "object" ? [bed.server] : groups[where]).map(type));
+    outputs.push(
+      ...(await Promise.all((typeof where === "object" ? [bed.server] : groups[where]).map(type))),
+    );
   }
+  return outputs.join("");
 }

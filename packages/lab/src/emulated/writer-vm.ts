@@ -10,6 +10,7 @@ import {
   type WriteVerdict,
 } from "./block-writer.ts";
 import { bedError } from "./cluster.ts";
+import { type DomainPlan, domainXml } from "./domain-xml.ts";
 import { type EmulatedHost, LIMIT_MS } from "./emulated-host.ts";
 import type { StorageBed } from "./storage-bed.ts";
 import type { BedStorage } from "./storage-kinds.ts";
@@ -22,23 +23,35 @@ export class WriterVm {
   readonly storage: BedStorage;
   readonly acknowledged: Acknowledgement[] = [];
   readonly #bed: StorageBed;
+  readonly #hasAppArmor: boolean;
 
-  constructor(bed: StorageBed, storage: BedStorage) {
+  constructor(bed: StorageBed, storage: BedStorage, { hasAppArmor }: Pick<DomainPlan, "hasAppArmor">) {
     this.#bed = bed;
+    this.#hasAppArmor = hasAppArmor;
     this.storage = storage;
     this.name = `on-${storage.name}`;
   }
 
-  /** Puts the guest on its empty disk, and defines the VM on `owner`. Returns what the command printed. */
-  async define(owner: EmulatedHost): Promise<string> {
-    const { path, offset } = this.storage.onServer;
+  /** Puts the guest on its empty disk, and its definition on `host`. Returns that file's path. */
+  async install(host: EmulatedHost): Promise<string> {
+    const { name, storage } = this;
+    const { path, offset } = storage.onServer;
     const copy = `dd of=${path} seek=${offset} oflag=seek_bytes conv=notrunc,fsync status=none`;
     await this.#bed.server.run(copy, { input: await assembleWriter() });
-    for (const host of this.#bed.hosts) this.listen(host);
-    const file = `/root/${this.name}.xml`;
-    return await owner.run(`cat > ${file}; quorate vm define ${file} --node ${owner.id} 2>&1`, {
-      input: this.#xml(),
-    });
+    for (const each of this.#bed.hosts) this.listen(each);
+    const plan = { name, disk: storage.disk, hasAppArmor: this.#hasAppArmor, serialFile: this.#serialFile() };
+    await host.run(`cat > /root/${name}.xml`, { input: domainXml(plan) });
+    return `/root/${name}.xml`;
+  }
+
+  /** Installs the VM and defines it, and resolves when it writes on `owner`. */
+  async start(owner: EmulatedHost): Promise<void> {
+    await owner.run(`quorate vm define ${await this.install(owner)} --node ${owner.id}`);
+    await this.untilWrites(owner, 0);
+  }
+
+  async forget(): Promise<void> {
+    await this.#bed.hosts[0].run(`quorate vm forget ${this.name}`);
   }
 
   /** Follows the guest's serial port on this host until the host loses power. No cut of a network interrupts it. */
@@ -83,30 +96,5 @@ export class WriterVm {
 
   #serialFile(): string {
     return `/var/log/libvirt/qemu/${this.name}.serial`;
-  }
-
-  #xml(): string {
-    const { type, source } = this.storage.disk;
-    return `<domain type='qemu'>
-  <name>${this.name}</name>
-  <memory unit='MiB'>16</memory>
-  <vcpu>1</vcpu>
-  <os><type arch='x86_64' machine='pc'>hvm</type><boot dev='hd'/></os>
-  <features><tcg><tb-cache unit='MiB'>8</tb-cache></tcg></features>
-  <cpu mode='custom' match='exact' check='none'><model fallback='forbid'>qemu64</model></cpu>
-  <devices>
-    <disk type='${type}' device='disk'>
-      <driver name='qemu' type='raw' cache='none'/>
-      ${source}
-      <target dev='vda' bus='virtio'/>
-    </disk>
-    <interface type='bridge'><source bridge='vmbr0'/><model type='virtio'/><rom enabled='no'/></interface>
-    <serial type='file'><source path='${this.#serialFile()}' append='on'/></serial>
-    <controller type='usb' model='none'/>
-    <video><model type='none'/></video>
-    <memballoon model='none'/>
-  </devices>
-</domain>
-`;
   }
 }

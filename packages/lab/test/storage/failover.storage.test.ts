@@ -1,17 +1,13 @@
 /** A VM on each kind of storage fails over, with real libvirt on hosts that have Debian's own kernel. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { recentLogs } from "../../src/emulated/cluster.ts";
+import { recentLogs, startCluster } from "../../src/emulated/cluster.ts";
 import { failOver, hostOf, startWriters } from "../../src/emulated/failover.ts";
 import { HANG } from "../../src/emulated/faults.ts";
+import { printProgress as print } from "../../src/emulated/progress.ts";
 import { StorageBed } from "../../src/emulated/storage-bed.ts";
-import { BED_STORAGES } from "../../src/emulated/storage-kinds.ts";
+import { NFS, SAN } from "../../src/emulated/storage-kinds.ts";
 import type { WriterVm } from "../../src/emulated/writer-vm.ts";
 import { ROOT } from "../stand-in-plan.ts";
-
-/** An emulated host has the CPU time for two VMs. */
-const KINDS = ["nfs", "san"];
-
-const print = (line: string) => process.stderr.write(`${new Date().toISOString()} ${line}\n`);
 
 // The hosts' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")(
@@ -22,14 +18,11 @@ describe.runIf(process.arch === "x64")(
 
     beforeAll(async () => {
       bed = await StorageBed.build(ROOT);
-      vms = await startWriters(
-        bed,
-        BED_STORAGES.filter(({ name }) => KINDS.includes(name)),
-        print,
-      );
+      await startCluster(bed, print);
+      vms = await startWriters(bed, [NFS, SAN], { hasAppArmor: true }, print);
     });
     afterAll(() => bed?.[Symbol.asyncDispose]());
-    beforeEach(({ onTestFailed }) => onTestFailed(async () => void print(await recentLogs(bed))));
+    beforeEach(({ onTestFailed }) => onTestFailed(async () => print(await recentLogs(bed))));
 
     it("fail over with every acknowledged write, and no old write lands afterwards", async () => {
       const failover = await failOver(bed, vms, HANG, print);

@@ -1,0 +1,34 @@
+/** Moves an emulated host's node from systemd into a container and back, by the files in deploy/compose. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { readSteps } from "../debian/manual.ts";
+import type { EmulatedHost } from "./emulated-host.ts";
+import type { StorageBed } from "./storage-bed.ts";
+import { follow } from "./storage-kinds.ts";
+
+/**
+ * The image has no programs, and gets the host's /usr instead, because importing the real one takes many minutes under
+ * emulation. The container tests run the real one.
+ */
+const IMAGE = `tar --create --directory=/ --exclude=etc/quorate bin sbin lib lib64 etc --no-recursion tmp run var var/run |
+  docker import --change 'ENV QUORATE_IN_CONTAINER=1' --change 'ENTRYPOINT ["/usr/bin/quorate"]' - quorate`;
+const OVERRIDE = "services: { node: { volumes: ['/usr:/usr:ro'], healthcheck: { disable: true } } }";
+
+export async function moveIntoContainer(bed: StorageBed, host: EmulatedHost): Promise<void> {
+  const steps = readSteps(readFileSync(join(bed.root, "deploy/compose/README.md"), "utf8"));
+  for (const { procedure, text } of steps) if (procedure === "bridges") await host.run(text);
+  await host.run(`systemctl start docker\n${IMAGE}`);
+  await follow(bed, "nfs-firewall");
+  await host.run(`cd /root
+cp quorate/deploy/compose/compose.yaml quorate/deploy/compose/compose.nfs.yaml .
+echo "${OVERRIDE}" > compose.override.yaml
+printf '%s\\n' QUORATE_NODE_ID=${host.id} COMPOSE_FILE=compose.yaml:compose.nfs.yaml:compose.override.yaml > .env
+systemctl stop quorate
+docker-compose up -d`);
+}
+
+export async function moveOutOfContainer(host: EmulatedHost): Promise<void> {
+  await host.run(
+    "cd /root; docker-compose down; systemctl stop docker.socket docker containerd; systemctl start quorate",
+  );
+}

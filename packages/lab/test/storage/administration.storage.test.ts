@@ -1,0 +1,84 @@
+/** What administrators do with shared storage, on one cluster of hosts with Debian's own kernel. The order matters. */
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { recentLogs, startCluster, untilWhole } from "../../src/emulated/cluster.ts";
+import { moveIntoContainer, moveOutOfContainer } from "../../src/emulated/container.ts";
+import { failOver, hostOf } from "../../src/emulated/failover.ts";
+import { CLUSTER_CUT, HANG } from "../../src/emulated/faults.ts";
+import { printProgress as print } from "../../src/emulated/progress.ts";
+import { StorageBed } from "../../src/emulated/storage-bed.ts";
+import { follow, NFS, SAN } from "../../src/emulated/storage-kinds.ts";
+import { WriterVm } from "../../src/emulated/writer-vm.ts";
+import { ROOT } from "../stand-in-plan.ts";
+
+let bed: StorageBed;
+
+/** Types a page's steps from the VM's definition to its failover, which brings web1 from node 4 to node 2. */
+async function expectPageToWork(kind: string, fencing: string): Promise<void> {
+  const [first, second] = bed.hosts;
+  const onSecond = (text: string) =>
+    text.replace("--memory 2048", "--memory 32").replace("define web1.xml", `$& --node ${second.id}`);
+  await follow(bed, `${kind}-vm`, onSecond);
+  await second.run("until virsh list --state-running | grep -q web1; do sleep 1; done");
+  const checked = await follow(bed, `${kind}-check`);
+  expect(checked).toMatch(new RegExp(` ${kind} +${fencing} +all hosts +web1$`, "m"));
+  expect(checked).toMatch(/^web1 .* yes$/m);
+  await follow(bed, "storage-failover", (text) => text.replace("--host-loss 4", "$& --yes"));
+  await first.run("until virsh list --state-running | grep -q web1; do sleep 1; done");
+  await untilWhole(bed);
+  expect(await second.run("virsh list --name")).not.toContain("web1");
+  await first.run("quorate vm forget web1");
+}
+
+// The hosts' kernel is Debian's for x86-64.
+describe.runIf(process.arch === "x64")("on hosts with their own kernel", () => {
+  let vm: WriterVm;
+
+  beforeAll(async () => {
+    bed = await StorageBed.build(ROOT);
+    await startCluster(bed, print);
+  });
+  afterAll(() => bed?.[Symbol.asyncDispose]());
+  beforeEach(({ onTestFailed }) => onTestFailed(async () => print(await recentLogs(bed))));
+
+  it("the manual leads from an empty server to a failover on NFS", async () => {
+    await NFS.setUp(bed);
+    await expectPageToWork("nfs", "lease");
+  });
+
+  it("a running VM on NFS is adopted without a restart, and is fenced from then on", async () => {
+    const [first, second] = bed.hosts;
+    vm = new WriterVm(bed, NFS, { hasAppArmor: true });
+    await first.run(`virsh define ${await vm.install(first)}; virsh start ${vm.name}`);
+    const before = await vm.untilWrites(first, 0);
+    await first.run(`quorate vm adopt ${vm.name} --yes`);
+    expect((await vm.untilWrites(second, 0)).run).toBe(before.run);
+    expect((await failOver(bed, [vm], HANG, print)).vms).toMatchObject([{ lost: [], late: [] }]);
+  });
+
+  it("a VM on NFS fails over to a node in a container, and away from it", async () => {
+    const host = bed.other(hostOf([vm]));
+    await moveIntoContainer(bed, host);
+    await untilWhole(bed);
+    for (const to of [host, bed.other(host)]) {
+      const failover = await failOver(bed, [vm], CLUSTER_CUT, print);
+      expect([failover.to.name, failover.vms]).toMatchObject([to.name, [{ lost: [], late: [] }]]);
+    }
+    await moveOutOfContainer(host);
+    await untilWhole(bed);
+    await vm.forget();
+  });
+
+  it("the manual leads from an empty server to a failover on iSCSI", async () => {
+    // Installing the package would have started it.
+    await bed.server.run("systemctl start tgt");
+    await follow(bed, "iscsi-server");
+    await expectPageToWork("iscsi", "lease");
+    // The SAN's target needs the same port.
+    await bed.server.run("systemctl kill --signal=KILL tgt; systemctl stop tgt");
+  });
+
+  it("the manual leads from an empty server to a failover on a SAN", async () => {
+    await SAN.setUp(bed);
+    await expectPageToWork("san", "reservations");
+  });
+});
