@@ -61,7 +61,7 @@ export const STORAGE_GUARDS = guards({
   },
   "blocked-migration-gets-its-gate": {
     rule: "The gate of a confirmed VM opens again even while its migration hangs.",
-    edits: edit(INSTANCES, 'instance?.state === "migrating" || instance?.held', "instance?.held"),
+    edits: edit(INSTANCES, 'state === "migrating" || instance?.held', "instance?.held"),
     breaks: "liveness",
     attempts: [seedsOf("nfs-blocked-migration", 20)],
   },
