@@ -70,7 +70,9 @@ export const SAN: BedStorage = {
   disk: { type: "block", source: "<source dev='/dev/vms/web1'/>" },
   // LVM puts its first volume after 1 MiB of metadata.
   onServer: { path: "/dev/vdb", offset: 1024 * 1024 },
-  restartServer: "targetctl clear; targetctl restore",
+  // This ends every session. Removing the whole target crashes Linux 6.1 while a LUN is reserved.
+  restartServer:
+    "for step in disable enable; do targetcli /iscsi/iqn.2026-01.com.example:vms/tpg1 $step; done",
   removeFence: REGISTER_AGAIN,
 };
 
