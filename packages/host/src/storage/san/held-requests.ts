@@ -1,5 +1,5 @@
 /** Finds the requests that the kernel holds for a block device. They outlive a pause of their VM, and even its end. */
-import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../../tools/host-context.ts";
@@ -54,16 +54,15 @@ export class UsedDevices {
     this.#directory = directory;
   }
 
+  /** Adds to the devices that are known already. */
   remember(number: number, used: readonly UsedDevice[]): void {
-    const lines = used.map(({ storage, device }) =>
-      [device.location, identityOf(device), storage].join("\t"),
-    );
+    const known = attributeOf(this.#directory, String(number)).split("\n");
+    const added = used
+      .map(({ storage, device }) => [device.location, identityOf(device), storage].join("\t"))
+      .filter((line) => !known.includes(line));
+    if (added.length === 0) return;
     mkdirSync(this.#directory, { recursive: true });
-    writeFileSync(join(this.#directory, String(number)), lines.join("\n"));
-  }
-
-  has(number: number): boolean {
-    return existsSync(join(this.#directory, String(number)));
+    writeFileSync(join(this.#directory, String(number)), [...known, ...added].join("\n"));
   }
 
   /** Returns the numbers of the VMs whose requests to this storage would be queued. */

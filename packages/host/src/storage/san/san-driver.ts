@@ -48,7 +48,7 @@ export function createSanDriver(
     async join(order) {
       // An adopted instance was never prepared, and its release must wait for its writes too.
       for (const { vm, mayWrite, isUngated } of order.users)
-        if ((mayWrite || isUngated) && !used.has(vm.number)) used.remember(vm.number, devicesOf(vm));
+        if (mayWrite || isUngated) used.remember(vm.number, devicesOf(vm));
       const uses = order.users.flatMap((user) => reservedLuns(user.vm).map((lun) => ({ ...user, lun })));
       const luns = [...new Set([...(order.config.luns ?? []), ...uses.map(({ lun }) => lun)])];
       reservations.keepOnly(luns);
