@@ -63,10 +63,11 @@ describe("an instance that cannot be confined", () => {
     await until("it is not gated", () => record()?.started?.gated === false);
     expect((await host.ask()).problems).toMatchObject([{ facts: { subject: "mounts/vm1" } }]);
     const changes = () => host.logged.filter((line) => line.includes("VM_CHANGED")).length;
-    const changesBefore = changes();
+    // Logging is deferred, so the record may be saved first.
+    await until("the change is logged", () => changes() === 1);
     await host.restart();
     await until("it is tried again", () => confinement() === "unconfined");
-    expect([record()?.started?.gated, changes()]).toEqual([false, changesBefore]);
+    expect([record()?.started?.gated, changes()]).toEqual([false, 1]);
     nfs.canConfine = true;
     host.components.running.poll();
     await until("it is gated again", () => record()?.started?.gated === true);
