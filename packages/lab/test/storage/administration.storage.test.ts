@@ -73,6 +73,8 @@ describe.runIf(process.arch === "x64")("on hosts with their own kernel", () => {
     await bed.server.run("systemctl start tgt");
     await follow(bed, "iscsi-server");
     await expectPageToWork("iscsi", "lease");
+    await follow(bed, "iscsi-record");
+    for (const host of bed.hosts) await host.run("until : < /dev/tcp/10.0.9.1/3260; do sleep 1; done");
     // The SAN's target needs the same port.
     await bed.server.run("systemctl kill --signal=KILL tgt; systemctl stop tgt");
   });

@@ -264,7 +264,7 @@ export function createComponents(
     logFailure: (error) => logFailure(error, "what runs here could not be compared with its records"),
   });
   const portals: PortalWatch = new PortalWatch({
-    ...{ vmLoop, inventory, definitions, gate },
+    ...{ vmLoop, inventory, definitions, gate, ruleset },
     logFailure: (error) => logFailure(error, "the iSCSI portals of the VMs here are not known"),
   });
   const served = new ServedWatch({

@@ -138,3 +138,14 @@ it("a definition gets a warning if running as the VM's own user changes its beha
   expect(await host.define("vm1", 1, xml)).toMatchObject({ warnings: [expect.stringContaining("seclabel")] });
   expect(await host.define("vm1", 1)).not.toHaveProperty("warnings");
 });
+
+it("loads a change of the reserved portals although no VM runs here", async () => {
+  const host = await site.host(4, configFor([4]));
+  host.publishQuorum({});
+  await until("the gates are known", () => host.components.vmLoop.host.gatesSeen);
+  for (const reserved of [[PORTAL], []]) {
+    host.components.ruleset.configure(reserved);
+    await host.components.portals.poll();
+    expect(host.kernel.passesStorage(null, PORTAL)).toBe(reserved.length === 0);
+  }
+});

@@ -213,6 +213,11 @@ export class GateRuleset {
     return queued;
   }
 
+  /** Loads any changes, unless the first load, or one that repairs the tables, is still to come. */
+  async refresh(): Promise<void> {
+    if (this.#inKernel !== null) await this.load();
+  }
+
   async #loadNow(): Promise<void> {
     const vms = [...this.#vms.values()]
       .map((vmEntry) => ({

@@ -8,6 +8,7 @@ import {
 } from "@quorate/contracts";
 import type { VmsLoop } from "@quorate/core-vm";
 import { couldBePortal, type VmGate, usesIscsi, watchKernelPortals } from "@quorate/host";
+import type { GateRuleset } from "../gates/ruleset.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import { olderMembers } from "../compat/upgrade-watch.ts";
@@ -17,6 +18,7 @@ export interface PortalWatchOptions {
   readonly inventory: Pick<Inventory, "reports">;
   readonly definitions: Pick<Definitions, "find" | "peek">;
   readonly gate: Pick<VmGate, "ungatedPeers">;
+  readonly ruleset: Pick<GateRuleset, "refresh">;
   logFailure(error: unknown): void;
 }
 
@@ -61,6 +63,8 @@ export class PortalWatch {
     try {
       this.#unconfined = await this.#findUnconfined();
       this.#portals = await this.#findPortals();
+      // The host's own initiator may have got a record of a reserved portal. Without a VM, no renewal would load that.
+      await this.#options.ruleset.refresh();
     } catch (error) {
       if (!this.#isClosed) this.#options.logFailure(error);
     }
