@@ -136,7 +136,8 @@ function findOwner(context: RelocatorContext, vm: VmId): Found | null {
   }
   if (newest !== null && waitsForMemory(context, newest, best !== undefined && newer)) return null;
   const placement = best !== undefined && newer ? best.placement : known;
-  const why = best === undefined ? "it runs on no host" : "it may have been assigned to another host since";
+  const why =
+    best === undefined ? "no host reports that it runs" : "it may have been assigned to another host since";
   return { owner: null, placement, why };
 }
 
