@@ -8,11 +8,11 @@ import { follow } from "./storage-kinds.ts";
 
 /**
  * The image has no programs, and gets the host's /usr instead, because importing the real one takes many minutes under
- * emulation. The container tests run the real one.
+ * emulation. The container tests run the real one. It lacks the link /sbin, because Docker mounts its init there.
  */
-const IMAGE = `tar --create --directory=/ --exclude=etc/quorate bin sbin lib lib64 etc --no-recursion tmp run var var/run |
+const IMAGE = `tar --create --directory=/ --exclude=etc/quorate bin lib lib64 etc --no-recursion tmp run var var/run |
   docker import --change 'ENV QUORATE_IN_CONTAINER=1' --change 'ENTRYPOINT ["/usr/bin/quorate"]' - quorate`;
-const OVERRIDE = "services: { node: { volumes: ['/usr:/usr:ro'], healthcheck: { disable: true } } }";
+const OVERRIDE = "services: { node: { volumes: ['/usr:/usr:ro'], healthcheck: { interval: 24h } } }";
 
 export async function moveIntoContainer(bed: StorageBed, host: EmulatedHost): Promise<void> {
   const steps = readSteps(readFileSync(join(bed.root, "deploy/compose/README.md"), "utf8"));

@@ -6,7 +6,7 @@ import { type Figure, median } from "./figure.ts";
 import { installIdleVms } from "./idle-vms.ts";
 
 const PATTERNS = [
-  { name: "1 MiB", kib: 1024, count: 48 },
+  { name: "1 MiB", kib: 1024, count: 192 },
   { name: "4 KiB", kib: 4, count: 1000 },
 ];
 type Pattern = (typeof PATTERNS)[number];
