@@ -264,7 +264,11 @@ export function createComponents(
     logFailure: (error) => logFailure(error, "what runs here could not be compared with its records"),
   });
   const portals: PortalWatch = new PortalWatch({
-    ...{ vmLoop, inventory, definitions, gate, ruleset },
+    ...{ vmLoop, inventory, definitions, gate },
+    refreshRuleset: () =>
+      ruleset
+        .refresh()
+        .catch((error: unknown) => logFailure(error, "the packet filter for VMs is not up to date")),
     logFailure: (error) => logFailure(error, "the iSCSI portals of the VMs here are not known"),
   });
   const served = new ServedWatch({

@@ -155,7 +155,8 @@ export class VmSubsystem {
    * run on.
    */
   async disable(): Promise<void> {
-    // The loop is stopped first, so that it cannot arm the watchdog or load a gate again.
+    // These are stopped first, so that they cannot arm the watchdog or load a gate again.
+    this.components.portals.close();
     await this.#stopVms();
     await this.components.watchdog.disarm();
     await this.components.gate.unload();

@@ -139,7 +139,7 @@ it("a definition gets a warning if running as the VM's own user changes its beha
   expect(await host.define("vm1", 1)).not.toHaveProperty("warnings");
 });
 
-it("loads a change of the reserved portals although no VM runs here", async () => {
+it("loads a change of the reserved portals although no VM runs here, until VM management is turned off", async () => {
   const host = await site.host(4, configFor([4]));
   host.publishQuorum({});
   await until("the gates are known", () => host.components.vmLoop.host.gatesSeen);
@@ -148,4 +148,11 @@ it("loads a change of the reserved portals although no VM runs here", async () =
     await host.components.portals.poll();
     expect(host.kernel.passesStorage(null, PORTAL)).toBe(reserved.length === 0);
   }
+  // A poll may still be under way when VM management is turned off.
+  const { ruleset, portals } = host.components;
+  ruleset.configure([PORTAL]);
+  const { machines: _section, ...without } = host.config;
+  await host.controller.configure(without);
+  await portals.poll();
+  expect(host.kernel.storage).toBeUndefined();
 });

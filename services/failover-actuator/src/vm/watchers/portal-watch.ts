@@ -8,7 +8,6 @@ import {
 } from "@quorate/contracts";
 import type { VmsLoop } from "@quorate/core-vm";
 import { couldBePortal, type VmGate, usesIscsi, watchKernelPortals } from "@quorate/host";
-import type { GateRuleset } from "../gates/ruleset.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import { olderMembers } from "../compat/upgrade-watch.ts";
@@ -18,7 +17,8 @@ export interface PortalWatchOptions {
   readonly inventory: Pick<Inventory, "reports">;
   readonly definitions: Pick<Definitions, "find" | "peek">;
   readonly gate: Pick<VmGate, "ungatedPeers">;
-  readonly ruleset: Pick<GateRuleset, "refresh">;
+  /** Never rejects. */
+  refreshRuleset(): Promise<void>;
   logFailure(error: unknown): void;
 }
 
@@ -58,16 +58,16 @@ export class PortalWatch {
     clearTimeout(this.#timer);
   }
 
-  /** Costs nothing where no VM has an iSCSI disk. */
+  /** Starts no tool where no VM has an iSCSI disk. */
   async poll(): Promise<void> {
     try {
       this.#unconfined = await this.#findUnconfined();
       this.#portals = await this.#findPortals();
-      // The host's own initiator may have got a record of a reserved portal. Without a VM, no renewal would load that.
-      await this.#options.ruleset.refresh();
     } catch (error) {
       if (!this.#isClosed) this.#options.logFailure(error);
     }
+    // The host's own initiator may have got a record of a reserved portal. Without a VM, no renewal would load that.
+    if (!this.#isClosed) await this.#options.refreshRuleset();
   }
 
   /** Rechecks at once, so that a VM on a host of an earlier version is not shown as confined until the next poll. */
