@@ -113,6 +113,25 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     await second.release(vm);
   },
 
+  /** A late renewal closes the gate for a moment, and its reopening resets the VM's connections. */
+  async reopening() {
+    const path = await image();
+    const vm = await define(disk(path));
+    await first.open(vm);
+    await sh(
+      "nft 'table ip slow { chain hold { type filter hook forward priority -1; tcp dport 2049 drop; }; }'",
+    );
+    const preparing = first.storage.prepare(vm, null);
+    const connections = `nsenter --net=/run/quorate-storage/${vm.number}.net ss -Ht state syn-sent || true`;
+    await until("the mount to connect", async () => (await sh(connections)) !== "");
+    await first.storage.reconnect(vm);
+    await sh("nft delete table slow");
+    await preparing;
+    await first.write(vm, path, 2);
+    ok(await holds(path, 2));
+    await first.release(vm);
+  },
+
   async outages() {
     const path = await image();
     const vm = await cutOffWhileWriting(path);

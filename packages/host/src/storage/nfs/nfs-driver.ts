@@ -59,6 +59,7 @@ class NfsDriver implements StorageDriver {
   readonly #forwarding: Forwarding;
   /** Has an entry for each client that this process has prepared, or begun to. */
   readonly #prepared = new Map<number, BackingImages>();
+  readonly #preparing = new Set<number>();
   #sweep: Promise<void> | undefined;
 
   constructor({ host, probe }: NfsContext, stateDirectory: string) {
@@ -75,6 +76,11 @@ class NfsDriver implements StorageDriver {
   }
 
   async prepare(vm: StorageVm, arrival: Arrival): Promise<void> {
+    this.#preparing.add(vm.number);
+    await this.#prepare(vm, arrival).finally(() => this.#preparing.delete(vm.number));
+  }
+
+  async #prepare(vm: StorageVm, arrival: Arrival): Promise<void> {
     const { number } = vm;
     const exports = exportsOf(vm.marks);
     if (exports.length === 0) return;
@@ -115,6 +121,8 @@ class NfsDriver implements StorageDriver {
   async reconnect(vm: StorageVm): Promise<void> {
     if (this.#attachments.get(vm.number) === undefined) return;
     await this.#forwarding.reconcile();
+    // A reset would fail the mount, and with it the start. Its connection is new, so TCP soon tries again by itself.
+    if (this.#preparing.has(vm.number)) return;
     await this.#shell.run("reconnect", [mountsDirectoryOf(vm.number)]);
     // The libvirt of an earlier owner gives an overlay that it has created back to root when its instance ends. If this
     // fails, QEMU pauses the guest at its next write, and the next resume tries again.
