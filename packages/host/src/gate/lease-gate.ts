@@ -366,9 +366,11 @@ function refused(refusal: GateRefusal, message: string): GateRenewal {
 }
 
 function tooShort(request: LeaseRequest, nowUs: number): GateRenewal {
-  const leftUs = request.leaseEndUs - nowUs;
+  const leftMs = Math.round((request.leaseEndUs - nowUs) / 1000);
   return refused(
     "lease-too-short",
-    `${leftUs} us of the lease are left, of which ${request.permitUs} are the permit's`,
+    leftMs < 0
+      ? `the lease had ended ${-leftMs} ms earlier`
+      : `the lease had only ${leftMs} ms left, and a renewal may take ${Math.round(request.permitUs / 1000)} ms`,
   );
 }

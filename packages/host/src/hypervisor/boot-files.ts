@@ -42,7 +42,7 @@ export async function copyBootFiles(context: HostContext, name: string, xml: str
     if (!original.startsWith("/")) continue;
     // `install` replaces the file, which discards the owner that libvirt recorded on an earlier copy.
     const install = ["install", "-D", "--mode=0400", `--owner=${user}`, "--", original, copy];
-    const { exitCode } = await runTool(context, install, { timeoutMs: COPY_TIMEOUT_MS });
+    const { exitCode } = await runTool(context, install, { timeoutMs: COPY_TIMEOUT_MS, isLowPriority: true });
     if (exitCode === 0) element.textContent = copy;
   }
   return new XMLSerializer().serializeToString(domain);
@@ -50,5 +50,5 @@ export async function copyBootFiles(context: HostContext, name: string, xml: str
 
 /** Copies that cannot be removed do no harm: the next start replaces them. */
 export async function removeBootFiles(context: HostContext, name: string): Promise<void> {
-  await runTool(context, ["rm", "-rf", "--", directoryOf(name)]).catch(() => null);
+  await runTool(context, ["rm", "-rf", "--", directoryOf(name)], { isLowPriority: true }).catch(() => null);
 }

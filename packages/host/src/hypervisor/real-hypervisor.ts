@@ -401,7 +401,7 @@ class RealHypervisor implements Hypervisor {
    */
   async #makeDirectoryTraversable(): Promise<void> {
     // If this fails, the start reports the permission error.
-    await runTool(this.#context, ["chmod", "o+x", PROCESSES_DIRECTORY]);
+    await runTool(this.#context, ["chmod", "o+x", PROCESSES_DIRECTORY], { isLowPriority: true });
   }
 
   /**
@@ -409,7 +409,8 @@ class RealHypervisor implements Hypervisor {
    * restarted here would delay the shutdown and then die with the host.
    */
   async #refuseAtShutdown(): Promise<void> {
-    const state = await runTool(this.#context, ["systemctl", "is-system-running"]).catch(() => null);
+    const command = ["systemctl", "is-system-running"];
+    const state = await runTool(this.#context, command, { isLowPriority: true }).catch(() => null);
     if (state?.output.trim() !== "stopping") return;
     const hint = "It is started on another host, or here when this one is back.";
     throw new QuorateError("HYPERVISOR_DOWN", "This host is being shut down.", hint);

@@ -101,6 +101,7 @@ export async function virsh(
     const line = ["virsh", "--quiet", "-c", uri, ...command];
     result = await runTool(context, line, {
       timeoutMs,
+      isLowPriority: true,
       ...(outputLimitBytes === undefined ? {} : { outputLimitBytes }),
     });
   } catch (error) {

@@ -1,4 +1,6 @@
 import { spawn } from "node:child_process";
+import { getPriority, setPriority } from "node:os";
+import { setImmediate } from "node:timers/promises";
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "./host-context.ts";
 
@@ -43,6 +45,11 @@ export interface RunToolOptions {
   readonly ownGroup?: boolean;
   /** Aborting this kills the tool with TOOL_FAILED. */
   readonly signal?: AbortSignal;
+  /**
+   * Set for a tool that may run for every VM at once, and that no lease waits for. Such tools start one at a time and at
+   * ordinary CPU priority. Otherwise they delay the renewals, and the gates of healthy VMs close.
+   */
+  readonly isLowPriority?: true;
 }
 
 export interface ToolResult {
@@ -116,13 +123,28 @@ export function runTool(
   command: readonly string[],
   options: RunToolOptions = {},
 ): Promise<ToolResult> {
+  if (options.isLowPriority !== true) return runNow(context, command, options);
+  lastTurn = lastTurn.then(() => setImmediate());
+  return lastTurn.then(() => runNow(context, command, options));
+}
+
+/** Spawning a process blocks this one, so each low-priority tool starts in its own turn of the event loop. */
+let lastTurn = Promise.resolve();
+
+function runNow(
+  context: HostContext,
+  command: readonly string[],
+  options: RunToolOptions,
+): Promise<ToolResult> {
   const tool = command[0] ?? "?";
   const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
   const limit = options.outputLimitBytes ?? DEFAULT_OUTPUT_LIMIT_BYTES;
   const [file, commandArguments] = toolCommand(context, command);
+  if (options.signal?.aborted === true) return Promise.reject(toolFailed(tool, "was interrupted"));
   return new Promise((resolve, reject) => {
     const detached = options.ownGroup === true;
     const child = spawn(file, commandArguments, { stdio: "pipe", env: toolEnvironment(), detached });
+    if (options.isLowPriority === true) dropPriority(child.pid);
     let output = "";
     let errorOutput = "";
     let fault: QuorateError | undefined;
@@ -132,7 +154,6 @@ export function runTool(
       else child.kill("SIGKILL");
     };
     const abort = (): void => end(toolFailed(tool, "was interrupted"));
-    if (options.signal?.aborted === true) abort();
     options.signal?.addEventListener("abort", abort);
     const timer = setTimeout(
       () => end(toolFailed(tool, `did not end within ${timeoutMs} ms and was killed`)),
@@ -163,6 +184,15 @@ export function runTool(
     });
     child.stdin.end(options.input ?? "");
   });
+}
+
+function dropPriority(pid: number | undefined): void {
+  if (pid === undefined || getPriority() >= 0) return;
+  try {
+    setPriority(pid, 0);
+  } catch {
+    // The tool may have changed its user already. It only runs sooner then.
+  }
 }
 
 /** The tool's children hold its pipes open, so killing only the tool would never produce the `close` event. */

@@ -33,6 +33,7 @@ export class HostShell {
     const result = await runTool(this.context, command, {
       timeoutMs,
       ownGroup: true,
+      isLowPriority: true,
       outputLimitBytes: 2 ** 24,
     });
     if (this.isInContainer && /^nsenter: .*(\/host\/proc\/1\/|'ns\/mnt')/.test(result.errorOutput))

@@ -1,5 +1,4 @@
 import { join } from "node:path";
-import { setImmediate } from "node:timers/promises";
 import { type NodeId, QuorateError, WWID } from "@quorate/contracts";
 import type { StorageReachability } from "../../storage-probe/storage-probe.ts";
 import type { HostContext } from "../../tools/host-context.ts";
@@ -61,7 +60,7 @@ export function createSanDriver(
       const wanted = luns.filter((lun) => seen.has(lun) || usersOf.has(lun));
       const joinOne = (lun: string) =>
         joinLun(host, reservations, { lun, view: order.view, users: usersOf.get(lun) ?? [], nodes });
-      return mergeJoinResults(await startInTurns(wanted, joinOne));
+      return mergeJoinResults(await Promise.all(wanted.map(joinOne)));
     },
     async fence(vm, order) {
       refuseContainer(paths());
@@ -98,20 +97,6 @@ export function createSanDriver(
     },
     close: () => Promise.resolve(),
   };
-}
-
-/** Spawning a process blocks this one, so each action starts in a turn of its own, and the leases are renewed in between. */
-async function startInTurns<Result>(
-  luns: readonly string[],
-  act: (lun: string) => Promise<Result>,
-): Promise<Result[]> {
-  let turn = Promise.resolve();
-  return await Promise.all(
-    luns.map((lun) => {
-      turn = turn.then(() => setImmediate());
-      return turn.then(() => act(lun));
-    }),
-  );
 }
 
 interface LunOrder extends Pick<JoinOrder, "view" | "users"> {

@@ -14,10 +14,15 @@ export function runOnSan(
   timeoutMs: number,
 ): Promise<ToolResult> {
   return new Promise((resolve, reject) => {
-    const stuck = () =>
+    const cancel = new AbortController();
+    const stuck = () => {
+      // The tool may still be waiting for its turn, and must not act after its caller has given up.
+      cancel.abort();
       reject(toolFailed(command[0] ?? "?", `the SAN did not answer within ${timeoutMs} ms`));
+    };
     const timer = setTimeout(stuck, timeoutMs + EXIT_MS);
-    void runTool(host, command, { timeoutMs, outputLimitBytes: 16 * 1024 ** 2 })
+    const limits = { timeoutMs, outputLimitBytes: 16 * 1024 ** 2 };
+    void runTool(host, command, { ...limits, signal: cancel.signal, isLowPriority: true })
       .then(resolve, reject)
       .finally(() => clearTimeout(timer));
   });
