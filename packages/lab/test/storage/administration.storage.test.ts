@@ -1,8 +1,9 @@
-/** What administrators do with shared storage, on one cluster of hosts with Debian's own kernel. The order matters. */
+/** What administrators do with shared storage, on one cluster of hosts with Debian's own kernel. Each test can run alone. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { WRITER_DISK_BYTES } from "../../src/emulated/block-writer.ts";
 import { recentLogs, startCluster, untilWhole } from "../../src/emulated/cluster.ts";
 import { moveIntoContainer, moveOutOfContainer } from "../../src/emulated/container.ts";
-import { failOver, hostOf } from "../../src/emulated/failover.ts";
+import { failOver } from "../../src/emulated/failover.ts";
 import { CLUSTER_CUT, HANG } from "../../src/emulated/faults.ts";
 import { printProgress as print } from "../../src/emulated/progress.ts";
 import { StorageBed } from "../../src/emulated/storage-bed.ts";
@@ -11,6 +12,9 @@ import { WriterVm } from "../../src/emulated/writer-vm.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
 let bed: StorageBed;
+let nfsSetUp: Promise<void> | undefined;
+
+const setUpNfs = () => (nfsSetUp ??= NFS.setUp(bed));
 
 /** Types a page's steps from the VM's definition to its failover, which brings web1 from node 4 to node 2. */
 async function expectPageToWork(kind: string, fencing: string): Promise<void> {
@@ -31,8 +35,6 @@ async function expectPageToWork(kind: string, fencing: string): Promise<void> {
 
 // The hosts' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")("on hosts with their own kernel", () => {
-  let vm: WriterVm;
-
   beforeAll(async () => {
     bed = await StorageBed.build(ROOT);
     await startCluster(bed, print);
@@ -41,22 +43,31 @@ describe.runIf(process.arch === "x64")("on hosts with their own kernel", () => {
   beforeEach(({ onTestFailed }) => onTestFailed(async () => print(await recentLogs(bed))));
 
   it("the manual leads from an empty server to a failover on NFS", async () => {
-    await NFS.setUp(bed);
+    await setUpNfs();
     await expectPageToWork("nfs", "lease");
   });
 
   it("a running VM on NFS is adopted without a restart, and is fenced from then on", async () => {
+    await setUpNfs();
     const [first, second] = bed.hosts;
-    vm = new WriterVm(bed, NFS, { hasAppArmor: true });
+    const vm = new WriterVm(bed, NFS, { hasAppArmor: true });
     await first.run(`virsh define ${await vm.install(first)}; virsh start ${vm.name}`);
     const before = await vm.untilWrites(first, 0);
     await first.run(`quorate vm adopt ${vm.name} --yes`);
     expect((await vm.untilWrites(second, 0)).run).toBe(before.run);
     expect((await failOver(bed, [vm], HANG, print)).vms).toMatchObject([{ lost: [], late: [] }]);
+    await vm.forget();
   });
 
   it("a VM on NFS fails over to a node in a container, and away from it", async () => {
-    const host = bed.other(hostOf([vm]));
+    await setUpNfs();
+    const [first, host] = bed.hosts;
+    const path = "/srv/vms/container.raw";
+    await bed.server.run(`truncate -s ${WRITER_DISK_BYTES} ${path}`);
+    const disk = { type: "file", source: `<source file='${path}'/>` } as const;
+    const storage = { ...NFS, name: "container", disk, onServer: { path, offset: 0 } };
+    const vm = new WriterVm(bed, storage, { hasAppArmor: true });
+    await vm.start(first);
     await moveIntoContainer(bed, host);
     await untilWhole(bed);
     for (const to of [host, bed.other(host)]) {

@@ -26,7 +26,8 @@ export async function measureManyVms(bed: StorageBed): Promise<Figure[]> {
     await host.run(`quorate vm define ${files.slice(from, from + BATCH).join(" ")} --node ${host.id}`);
     times.push((await startDurationMs(host, names.slice(from, from + BATCH))) / BATCH);
     memory.push((beforeMib - (await availableMib(host))) / BATCH);
-    printProgress(`${from + BATCH} VMs run: ${times.at(-1)} ms and ${memory.at(-1)} MiB for each new one`);
+    const cost = `${times.at(-1)?.toFixed(0)} ms and ${memory.at(-1)?.toFixed(1)} MiB`;
+    printProgress(`${from + BATCH} VMs run: ${cost} for each new one`);
   }
   return [...compare("start, ms", times), ...compare("host memory, MiB", memory)];
 }

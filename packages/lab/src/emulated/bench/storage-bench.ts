@@ -36,12 +36,14 @@ export async function runStorageBench(): Promise<number> {
   try {
     await startCluster(bed, printProgress);
     for (const storage of [NBD, NFS, SAN]) await storage.setUp(bed);
-    for (const { measure, n } of parts) figures.push(...(await measure(bed, options.n ?? n)));
+    for (const { measure, n } of parts) {
+      const measured = await measure(bed, options.n ?? n);
+      process.stdout.write(figuresText(measured));
+      figures.push(...measured);
+    }
   } catch (error) {
     printProgress(await recentLogs(bed));
     throw error;
-  } finally {
-    process.stdout.write(figuresText(figures));
   }
   return figures.every(isKept) ? EXIT_CODES.ok : EXIT_CODES.error;
 }
