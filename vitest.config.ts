@@ -50,6 +50,7 @@ const suffixed: Record<string, TestUserConfig> = {
   qemu: serial(120_000),
   hosts: serial(240_000),
   containers: serial(240_000),
+  emulated: serial(600_000),
   extended: serial(240_000),
   ceph: serial(240_000),
   storage: serial(1_800_000),

@@ -246,6 +246,15 @@ export const checks: readonly Check[] = [
   },
   {
     kind: "tests",
+    name: "emulated",
+    suite: "system",
+    needs: ["root", "programs", "machines", "hosts", "emulated"],
+    runsBeside: "containers",
+    description: "one failover on NFS and one on a SAN, by their drivers, on Debian's own kernel under QEMU",
+    timeoutMs: 15 * minuteMs,
+  },
+  {
+    kind: "tests",
     name: "extended",
     suite: "on request",
     needs: ["root", "programs", "machines", "hosts", "trixie"],

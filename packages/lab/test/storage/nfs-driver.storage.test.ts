@@ -1,33 +1,24 @@
 /** Runs the scenarios of packages/host/test/nfs/nfs-guest.ts on one host with Debian's kernel. */
-import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { command } from "../../src/command.ts";
 import { type SingleHost, startSingleHost } from "../../src/emulated/single-host.ts";
 import { ROOT } from "../stand-in-plan.ts";
-
-const PACKAGE = "packages/host";
-const IN_GUEST = `/root/quorate/${PACKAGE}`;
-/** This only catches hangs. */
-const LIMIT_MS = 900_000;
+import { runNfsScenario, setUpScenarios } from "./driver-scenarios.ts";
 
 let single: SingleHost;
 
 beforeAll(async () => {
-  const bundle = [join(ROOT, "deploy/build/bundle.ts"), "test/nfs/nfs-guest.ts", "nfs-guest.mjs"];
-  await command(["env", "-C", join(ROOT, PACKAGE), process.execPath, ...bundle]);
   single = await startSingleHost(ROOT);
-  await single.host.run(`cp -L /usr/local/bin/node /root/node; ${IN_GUEST}/test/nfs/world.sh create`);
-}, LIMIT_MS);
+  await setUpScenarios(single.host, "nfs");
+});
 
 afterAll(() => single.stop());
 
 async function expectToPass(scenario: string, version: string): Promise<void> {
-  const script = `/root/node ${IN_GUEST}/dist/nfs-guest.mjs ${scenario}:${version}`;
-  const { code, stdout, stderr } = await single.host.try(script, { timeoutMs: LIMIT_MS });
-  expect(code, stdout + stderr).toBe(0);
+  const { code, output } = await runNfsScenario(single.host, scenario, version);
+  expect(code, output).toBe(0);
 }
 
-describe.each(["3", "4.2"])("a VM on NFS %s", { timeout: LIMIT_MS }, (version) => {
+describe.each(["3", "4.2"])("a VM on NFS %s", (version) => {
   it.each([
     ["starts elsewhere despite its locks, and no old write lands after a heal or a new mount", "failover"],
     ["does overwrite the new owner's data if its client is not released", "unfenced"],
@@ -40,8 +31,10 @@ describe.each(["3", "4.2"])("a VM on NFS %s", { timeout: LIMIT_MS }, (version) =
   ])("%s", (_what, scenario) => expectToPass(scenario, version));
 });
 
-describe("on NFS 4.2", { timeout: LIMIT_MS }, () => {
+describe("on NFS 4.2", () => {
   it("a VM goes on after the server has forgotten its locks", () => expectToPass("expiry", "4.2"));
+
+  it("a VM starts although its gate reopens during the mount", () => expectToPass("reopening", "4.2"));
 
   it("a VM does not start through a symbolic link to another mount", () => expectToPass("links", "4.2"));
 

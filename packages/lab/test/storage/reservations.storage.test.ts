@@ -1,30 +1,22 @@
 /** The SAN driver against LIO, in one guest with three initiators. packages/host/test/san has the scenarios. */
-import { execFileSync } from "node:child_process";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type SingleHost, startSingleHost } from "../../src/emulated/single-host.ts";
+import { ROOT } from "../stand-in-plan.ts";
+import { runSanScenario, setUpScenarios } from "./driver-scenarios.ts";
 
-const ROOT = join(import.meta.dirname, "../../../..");
-const TIMEOUT_MS = 600_000;
 const written = (count: number) => Array.from({ length: count }, () => "written");
 const refused = (count: number) => Array.from({ length: count }, () => "refused");
 
-let guest: SingleHost;
+let single: SingleHost;
 
 beforeAll(async () => {
-  const bundling = [join(ROOT, "deploy/build/bundle.ts"), "test/san/san-guest.ts", "san-guest.mjs"];
-  execFileSync(process.execPath, bundling, { cwd: join(ROOT, "packages/host") });
-  guest = await startSingleHost(ROOT);
-  const script = "cp -L /usr/local/bin/node /root/node; bash /root/quorate/packages/host/test/san/array.sh";
-  await guest.host.run(script, { timeoutMs: TIMEOUT_MS });
-}, 2 * TIMEOUT_MS);
+  single = await startSingleHost(ROOT);
+  await setUpScenarios(single.host, "san");
+});
 
-afterAll(() => guest.stop());
+afterAll(() => single.stop());
 
-async function scenario(name: string): Promise<Record<string, unknown>> {
-  const command = `/root/node /root/quorate/packages/host/dist/san-guest.mjs ${name}`;
-  return JSON.parse(await guest.host.run(command, { timeoutMs: TIMEOUT_MS })) as Record<string, unknown>;
-}
+const scenario = (name: string) => runSanScenario(single.host, name);
 
 it("recognises a LUN and its map by WWID, but neither a local disk nor another LUN of the same name", async () => {
   const seen = await scenario("recognition");
@@ -44,13 +36,6 @@ it("activates a thick volume on its owner until the release, and names the obsta
       thin: expect.stringContaining("thin"),
       spanning: expect.stringContaining("/dev/loop"),
     },
-  });
-});
-
-it("lets no delayed write land after a fence, although one does after a bare preempt", async () => {
-  expect(await scenario("lateWrite")).toEqual({
-    withoutReset: { wasHeld: true, landedLate: true },
-    fenced: { wasHeld: true, landedLate: false },
   });
 });
 
