@@ -42,7 +42,8 @@ export async function measureNfsThroughput(bed: StorageBed, count: number): Prom
 
 /** This stops Quorate for good, because the hosts would restore the reservation. */
 export async function measureSanThroughput(bed: StorageBed, count: number): Promise<Figure[]> {
-  const [host] = bed.hosts;
+  // The first host may be busy with the VMs of an earlier part.
+  const [, host] = bed.hosts;
   const volume = "/dev/vms/bench";
   await host.run("lvcreate --yes --zero n --size 64M --name bench vms");
   const series = async () => {
