@@ -1,19 +1,22 @@
 /**
- * Steps that hang behind a closed gate. A pause and the end of a live migration wait until the guest's requests are done,
- * and some storage clients retry those until the gate opens again.
+ * Steps that hang behind a closed gate. Some storage clients retry their requests until the gate opens again, and a start,
+ * a pause, a resume or a live migration waits for those. A guest cannot shut down without its disk either.
  */
 import { orderStep, waitsUntil } from "@quorate/core-step";
 import type { VmContext, VmFacts, VmHostState, VmStep } from "./state.ts";
 
-export function waitsForGate({ kind }: VmStep): boolean {
-  return kind === "pause-copy" || kind === "migrate-copy";
+/** A start and a shutdown are left to their timeouts: one may be installing firmware files, the other may still succeed. */
+const KILLABLE: readonly VmStep["kind"][] = ["pause-copy", "migrate-copy", "receive-copy"];
+
+export function hasStep({ operations }: VmHostState, { vm }: VmFacts): boolean {
+  return operations[`copy:${vm}`] !== undefined;
 }
 
-/** Whether such a step has been in flight behind the closed gate for a token. */
+/** Whether a step on the instance has been in flight behind the closed gate for a token. */
 export function isBlockedByGate(context: VmContext, { vm, quietSinceUs }: VmFacts): boolean {
   const { operations, config } = context.state;
   const operation = operations[`copy:${vm}`];
-  if (operation === undefined || !waitsForGate(operation.step)) return false;
+  if (operation === undefined) return false;
   return !waitsUntil(context, Math.max(operation.startedAtUs, quietSinceUs) + config.tokenUs);
 }
 
@@ -24,8 +27,9 @@ export function killKey(vm: string): string {
 /** Destroys an instance whose gate will never open again, because only that ends its blocked step. */
 export function killIfBlocked(context: VmContext, facts: VmFacts): void {
   const { vm } = facts;
-  if (context.state.operations[`copy:${vm}`]?.overtaken === false && isBlockedByGate(context, facts))
-    orderStep(context, killKey(vm), { kind: "destroy-copy", vm });
+  const operation = context.state.operations[`copy:${vm}`];
+  if (operation?.overtaken !== false || !KILLABLE.includes(operation.step.kind)) return;
+  if (isBlockedByGate(context, facts)) orderStep(context, killKey(vm), { kind: "destroy-copy", vm });
 }
 
 /** Notes that the kill has completed. The instance's state still follows from the outcome of the blocked step. */

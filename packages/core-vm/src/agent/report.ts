@@ -10,7 +10,7 @@ import {
   type VmFacts,
   type VmContext,
 } from "./state.ts";
-import { isBlockedByGate, waitsForGate } from "./blocked.ts";
+import { hasStep, isBlockedByGate } from "./blocked.ts";
 import { staysBehind } from "./host-stop.ts";
 import { isUnguarded } from "./watchdog.ts";
 import { isGated, samePlacement } from "../placement.ts";
@@ -131,8 +131,8 @@ function isStranded(context: VmContext, { vm, record }: VmFacts): boolean {
 }
 
 /** The source of a live migration may begin to send only when the target is prepared and can read its storage. */
-function isReceptive({ state }: VmContext, { vm, instance, open }: VmFacts): boolean {
-  return instance?.state !== "incoming" || (open.storage && state.operations[`copy:${vm}`] === undefined);
+function isReceptive({ state }: VmContext, facts: VmFacts): boolean {
+  return facts.instance?.state !== "incoming" || (facts.open.storage && !hasStep(state, facts));
 }
 
 /**
@@ -147,11 +147,10 @@ export function cleanUnderTerm(context: VmContext): number | null {
   // An unprotected VM is exempt: either it was given to no other host, or the master lists this host among the strays.
   const facts = Object.values(state.vms).filter((each) => !isUnprotected(each));
   if (!facts.every((each) => isGateClosed(each, nowUs))) return null;
-  const isBusy = Object.entries(state.operations).some(
-    ([key, { step }]) => key === "gates" || (key.startsWith("copy:") && !waitsForGate(step)),
+  if (state.operations["gates"] !== undefined) return null;
+  const present = facts.filter(
+    (each) => hasStep(state, each) || (each.instance !== null && !isUnmanaged(state, each)),
   );
-  if (isBusy) return null;
-  const present = facts.filter((each) => each.instance !== null && !isUnmanaged(state, each));
   if (present.length === 0) return grant.term;
   if (state.adopted.term !== grant.term || compareViews(state.adoptedView, grant.view) < 0) return null;
   return present.every((each) => isRetainedAndPaused(context, each)) ? grant.term : null;
@@ -161,16 +160,17 @@ function isRetainedAndPaused(context: VmContext, facts: VmFacts): boolean {
   const order = context.state.orders[facts.vm]?.order;
   if (order === undefined || order.kind === "destroy" || order.kind === "incoming") return false;
   if (!samePlacement(facts.instance?.placement, order.placement)) return false;
-  if (facts.instance?.state === "running") return isPauseBlocked(context, facts);
-  if (facts.instance?.state === "migrating") return isBlockedByGate(context, facts);
-  return facts.instance?.state === "paused" && facts.storage === "clean";
+  if (isPauseBlocked(context, facts)) return true;
+  return facts.instance?.state === "paused" && facts.storage === "clean" && !hasStep(context.state, facts);
 }
 
 /**
- * QEMU completes a pause only when the guest's requests are done, and an iSCSI or NFS client retries them for as long as
- * the gate is closed. The gate opens only after the host is readmitted, so readmission cannot wait for such a pause. Safety
- * rests on the gate, which opens after the old connections are reset, as for any other VM.
+ * The pause, or a step that precedes it, may hang for as long as the gate is closed (blocked.ts). The gate opens only after
+ * the host is readmitted, so readmission cannot wait for it: the host's other VMs would be restarted elsewhere meanwhile.
+ * Safety rests on the gate, which opens after the old connections are reset, as for any other VM.
  */
 function isPauseBlocked(context: VmContext, facts: VmFacts): boolean {
-  return hasFailed(context.state, `copy:${facts.vm}`, "pause-copy") || isBlockedByGate(context, facts);
+  const isRunning = facts.instance?.state === "running";
+  if (isRunning && hasFailed(context.state, `copy:${facts.vm}`, "pause-copy")) return true;
+  return isBlockedByGate(context, facts);
 }

@@ -184,7 +184,7 @@ export interface StorageDriver {
   leave?(number: number): Promise<void>;
   /**
    * Called while the instance is being destroyed behind a closed gate. It fails the requests that would keep the process
-   * from exiting. Does nothing, quickly, for a VM that does not use this kind.
+   * from exiting, and a `prepare` that is in flight. Does nothing, quickly, for a VM that does not use this kind.
    */
   abort?(number: number): Promise<void>;
   /**

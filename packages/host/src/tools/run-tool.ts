@@ -44,7 +44,7 @@ export interface RunToolOptions {
   /** Runs the tool in its own process group, so that a timeout or `signal` also kills its children. */
   readonly ownGroup?: boolean;
   /** Aborting this kills the tool with TOOL_FAILED. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * Set for a tool that may run for every VM at once, and that no lease waits for. Such tools start one at a time and at
    * ordinary CPU priority. Otherwise they delay the renewals, and the gates of healthy VMs close.

@@ -79,6 +79,17 @@ async function writtenMounts({ vm }: Vm): Promise<string[]> {
 
 const deviceOf = async (path: string) => (await sh(`findmnt -n -o MAJ:MIN -T ${path} | tail -n 1`)).trim();
 
+/** Begins to prepare the VM, and resolves when its mount waits for packets that the table "slow" drops. */
+async function hangInMount(vm: Vm): Promise<{ preparing: Promise<void> }> {
+  await sh(
+    "nft 'table ip slow { chain hold { type filter hook forward priority -1; tcp dport 2049 drop; }; }'",
+  );
+  const preparing = first.storage.prepare(vm, null);
+  const connections = `nsenter --net=/run/quorate-storage/${vm.number}.net ss -Ht state syn-sent || true`;
+  await until("the mount to connect", async () => (await sh(connections)) !== "");
+  return { preparing };
+}
+
 const SCENARIOS: Record<string, () => Promise<void>> = {
   async failover() {
     const path = await image();
@@ -118,15 +129,27 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     const path = await image();
     const vm = await define(disk(path));
     await first.open(vm);
-    await sh(
-      "nft 'table ip slow { chain hold { type filter hook forward priority -1; tcp dport 2049 drop; }; }'",
-    );
-    const preparing = first.storage.prepare(vm, null);
-    const connections = `nsenter --net=/run/quorate-storage/${vm.number}.net ss -Ht state syn-sent || true`;
-    await until("the mount to connect", async () => (await sh(connections)) !== "");
+    const { preparing } = await hangInMount(vm);
     await first.storage.reconnect(vm);
     await sh("nft delete table slow");
     await preparing;
+    await first.write(vm, path, 2);
+    ok(await holds(path, 2));
+    await first.release(vm);
+  },
+
+  /** The target of a live migration loses its lease while it mounts. */
+  async aborted() {
+    const path = await image();
+    const vm = await define(disk(path));
+    await first.open(vm);
+    const { preparing } = await hangInMount(vm);
+    await Promise.all([first.storage.abort(vm.number), rejects(preparing, /was cut off from NFS/)]);
+    await sh("nft delete table slow");
+    await first.release(vm);
+    equal(await leftovers(vm), "");
+    await first.open(vm);
+    await first.storage.prepare(vm, null);
     await first.write(vm, path, 2);
     ok(await holds(path, 2));
     await first.release(vm);

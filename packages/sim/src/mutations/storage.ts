@@ -55,7 +55,11 @@ export const STORAGE_GUARDS = guards({
   },
   "blocked-migration-is-no-obstacle": {
     rule: "A host whose migration waits for the closed gate is readmitted, and its VM keeps its memory.",
-    edits: edit(REPORT, '"migrating") return isBlockedByGate(context, facts);', '"migrating") return false;'),
+    edits: edit(
+      REPORT,
+      "return isBlockedByGate(",
+      'return facts.instance?.state !== "migrating" && isBlockedByGate(',
+    ),
     breaks: "liveness",
     attempts: [seedsOf("nfs-blocked-migration", 20)],
   },

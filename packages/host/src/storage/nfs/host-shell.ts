@@ -12,9 +12,12 @@ export const CONTAINER_REMEDY =
 export class HostShell {
   /** Its tools run in the host's mount namespace. */
   readonly context: HostContext;
+  /** Aborting it kills the programs that run, and keeps further ones from starting. */
+  readonly signal: AbortSignal | undefined;
   readonly isInContainer = process.env["QUORATE_IN_CONTAINER"] !== undefined;
 
-  constructor(context: HostContext) {
+  constructor(context: HostContext, signal?: AbortSignal) {
+    this.signal = signal;
     // A container thereby also uses the host's own tools, /proc and /run, and needs no shared mounts.
     const enter = this.isInContainer ? ["nsenter", "--mount=/host/proc/1/ns/mnt"] : [];
     this.context = {
@@ -32,6 +35,7 @@ export class HostShell {
     const command = ["sh", "-euc", NFS_SCRIPTS[script], script, ...values.map(String)];
     const result = await runTool(this.context, command, {
       timeoutMs,
+      signal: this.signal,
       ownGroup: true,
       isLowPriority: true,
       outputLimitBytes: 2 ** 24,

@@ -136,6 +136,7 @@ async function backingImageOf(
   ];
   const { exitCode, output } = await runTool(shell.context, [...asUser, ...info], {
     timeoutMs: OPEN_TIMEOUT_MS,
+    signal: shell.signal,
     isLowPriority: true,
   });
   // libvirt reports a broken image better than this could.

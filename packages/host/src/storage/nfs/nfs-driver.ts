@@ -16,28 +16,19 @@ import type {
   StorageVm,
 } from "../storage-kind.ts";
 import { Attachments } from "./attachments.ts";
-import { chooseClient, type ClientChoice, clientHostName } from "./client-names.ts";
+import { chooseClient } from "./client-names.ts";
 import { confine, parseProcesses } from "./confinement.ts";
 import { readConnections, servedBy } from "./connections.ts";
-import {
-  exportsOf,
-  mountOptions,
-  mountsDirectoryOf,
-  type NfsExport,
-  privatePath,
-  serverOf,
-  storageName,
-} from "./exports.ts";
+import { exportsOf, mountsDirectoryOf, serverOf } from "./exports.ts";
 import { firewallRemedy, Forwarding } from "./forwarding.ts";
 import { HostShell } from "./host-shell.ts";
 import { grantImage, grantImages } from "./images.ts";
+import { mountExports } from "./mount-exports.ts";
 import { BRIDGE, freeSlot, GATEWAY, stationAt } from "./network.ts";
 import { recognise } from "./recognise.ts";
 
 /** A container shares this directory with its host, and with the container that replaces it. */
 const STATE_DIRECTORY = "/run/quorate/nfs";
-/** An NFSv4 mount waits until the server has finished the requests of the instance that it replaces. */
-const MOUNT_TIMEOUT_MS = 30_000;
 const RELEASE_TIMEOUT_MS = 60_000;
 /** The guest is paused meanwhile. */
 const LEAVE_TIMEOUT_MS = 5_000;
@@ -53,16 +44,18 @@ export function createNfsDriver(context: NfsContext, stateDirectory = STATE_DIRE
 }
 
 class NfsDriver implements StorageDriver {
+  readonly #host: HostContext;
   readonly #shell: HostShell;
   readonly #probe: StorageProbe;
   readonly #attachments: Attachments;
   readonly #forwarding: Forwarding;
   /** Has an entry for each client that this process has prepared, or begun to. */
   readonly #prepared = new Map<number, BackingImages>();
-  readonly #preparing = new Set<number>();
+  readonly #preparing = new Map<number, { readonly abort: AbortController; readonly done: Promise<void> }>();
   #sweep: Promise<void> | undefined;
 
   constructor({ host, probe }: NfsContext, stateDirectory: string) {
+    this.#host = host;
     this.#shell = new HostShell(host);
     this.#probe = probe;
     this.#attachments = new Attachments(stateDirectory);
@@ -76,11 +69,24 @@ class NfsDriver implements StorageDriver {
   }
 
   async prepare(vm: StorageVm, arrival: Arrival): Promise<void> {
-    this.#preparing.add(vm.number);
-    await this.#prepare(vm, arrival).finally(() => this.#preparing.delete(vm.number));
+    const abort = new AbortController();
+    const done = this.#prepare(new HostShell(this.#host, abort.signal), vm, arrival);
+    this.#preparing.set(vm.number, { abort, done });
+    try {
+      await done;
+    } catch (error) {
+      if (!abort.signal.aborted) throw error;
+      throw new QuorateError(
+        "TOOL_FAILED",
+        `${vm.vm} was cut off from NFS on this host before its disks were ready.`,
+        "Try again.",
+      );
+    } finally {
+      this.#preparing.delete(vm.number);
+    }
   }
 
-  async #prepare(vm: StorageVm, arrival: Arrival): Promise<void> {
+  async #prepare(shell: HostShell, vm: StorageVm, arrival: Arrival): Promise<void> {
     const { number } = vm;
     const exports = exportsOf(vm.marks);
     if (exports.length === 0) return;
@@ -98,9 +104,9 @@ class NfsDriver implements StorageDriver {
     await this.#forwarding.reconcile();
     const { address, cidr, mac } = stationAt(slot);
     const link = [storageLinkName(number), address, cidr, mac, BRIDGE, GATEWAY.address, GATEWAY.mac];
-    await this.#shell.run("link", [mountsDirectoryOf(number), ...link, ...servers]);
-    await this.#mountAll(vm, exports, choice);
-    this.#prepared.set(number, await grantImages(this.#shell, vm, arrival.by));
+    await shell.run("link", [mountsDirectoryOf(number), ...link, ...servers]);
+    await mountExports(shell, vm, exports, choice);
+    this.#prepared.set(number, await grantImages(shell, vm, arrival.by));
   }
 
   backingImages(number: number): BackingImages {
@@ -144,6 +150,10 @@ class NfsDriver implements StorageDriver {
   }
 
   async abort(number: number): Promise<void> {
+    // A mount behind a closed gate would wait for its timeout, and must not complete after the release.
+    const preparing = this.#preparing.get(number);
+    preparing?.abort.abort();
+    await preparing?.done.catch(() => undefined);
     await this.release(number);
   }
 
@@ -225,50 +235,6 @@ class NfsDriver implements StorageDriver {
       "TOOL_FAILED",
       "This host has no address left for an NFS client.",
       "Use another host.",
-    );
-  }
-
-  async #mountAll(
-    vm: StorageVm,
-    exports: readonly NfsExport[],
-    { client, evicted }: ClientChoice,
-  ): Promise<void> {
-    const withLocks = exports.filter(({ version }) => version !== "3");
-    // A client covers all exports of one server and version. The other name goes first, because a namespace has only one
-    // client for each, and the first mount gives it its name.
-    const oneOfEach = new Map(
-      withLocks.map((each) => [`${each.address} ${each.port} ${each.version}`, each]),
-    );
-    if (evicted !== null)
-      for (const each of oneOfEach.values())
-        await this.#mount(vm, each, "evict", clientHostName(vm.number, evicted));
-    for (const each of exports) await this.#mount(vm, each, "keep", clientHostName(vm.number, client));
-  }
-
-  async #mount(
-    { vm, number }: StorageVm,
-    from: NfsExport,
-    mode: "evict" | "keep",
-    hostName: string,
-  ): Promise<void> {
-    const what = [`${from.address}:${from.directory}`, privatePath(number, from.path), mountOptions(from)];
-    const problem = await this.#shell
-      .attempt("mount", [mountsDirectoryOf(number), mode, hostName, ...what], MOUNT_TIMEOUT_MS)
-      .then(
-        ({ exitCode, errorOutput }) => (exitCode === 0 ? null : (errorOutput.split("\n")[0] ?? "")),
-        (error: unknown) => {
-          if (!(error instanceof QuorateError) || error.code !== "TOOL_FAILED") throw error;
-          return `no answer within ${MOUNT_TIMEOUT_MS / 1000} s`;
-        },
-      );
-    if (problem === null) return;
-    const firewall = await firewallRemedy(this.#shell.context);
-    throw new QuorateError(
-      "TOOL_FAILED",
-      `${storageName(from)} could not be mounted for ${vm}: ${problem}`,
-      firewall === null
-        ? `Check that the server exports it to this host, and that this host's firewall forwards from and to ${BRIDGE}.`
-        : `On this host ${firewall}`,
     );
   }
 }

@@ -1,0 +1,118 @@
+import { expect, it } from "vitest";
+import type { VmOrder } from "@quorate/contracts";
+import { HostBench, OURS, recordAt, run, running } from "./support/host-bench.ts";
+
+const VIEW = { term: 1, number: 2 };
+const STOP: VmOrder = { kind: "stop", vm: "a", placement: OURS };
+const DESTROY: VmOrder = { kind: "destroy", vm: "a", owner: 2, forget: false };
+
+/** Removes the host from the view, and has the master confirm that the VM is still its own. */
+function removed(bench: HostBench, order = run()): void {
+  bench.run(1_200_000, "none");
+  bench.run(200_000, "out");
+  bench.assign([order], { view: VIEW });
+}
+
+function readmit(bench: HostBench): void {
+  bench.term = 2;
+  bench.run(200_000);
+  bench.assign([run()]);
+  bench.run(300_000);
+}
+
+it("a host whose pause of a VM waits for the closed gate is readmitted, and the VM then resumes", () => {
+  const bench = running();
+  bench.held.add("pause-copy");
+  removed(bench);
+  expect(bench.clean).toBeNull();
+  bench.run(1_000_000, "out");
+  expect(bench.clean).toBe(1);
+  bench.done = [];
+  readmit(bench);
+  expect(bench.kinds().slice(0, 2)).toEqual(["reset-storage", "renew-gates"]);
+  bench.held.clear();
+  bench.run(300_000);
+  expect(bench.copies).toEqual([{ vm: "a", state: "running" }]);
+  expect(bench.kinds()).toContain("resume-copy");
+  expect(bench.kinds()).not.toContain("destroy-copy");
+});
+
+it("the same holds after the pause has timed out, and no problem is left", () => {
+  const bench = running();
+  bench.failing.add("pause-copy");
+  removed(bench);
+  bench.run(100_000, "out");
+  expect(bench.clean).toBe(1);
+  readmit(bench);
+  expect(bench.kinds()).toContain("resume-copy");
+  bench.run(35_000_000);
+  expect(bench.state.failedSteps).toEqual({});
+});
+
+it("such a host is not readmitted while it has a VM that was given to another", () => {
+  const bench = running();
+  bench.held.add("pause-copy");
+  removed(bench);
+  bench.assign([DESTROY], { view: VIEW });
+  bench.run(3_000_000, "out");
+  expect(bench.clean).toBeNull();
+});
+
+/** Returns a host on which the order's step does not end. */
+function hanging(step: "start-copy" | "shutdown-copy" | "receive-copy", order: VmOrder): HostBench {
+  const bench = step === "shutdown-copy" ? running() : new HostBench();
+  bench.run(1_200_000);
+  bench.held.add(step);
+  bench.assign([order]);
+  bench.run(300_000);
+  expect(bench.steps.map((each) => each.step.kind)).toEqual([step]);
+  return bench;
+}
+
+const UNFINISHED = [
+  ["start-copy", run()],
+  ["shutdown-copy", STOP],
+] as const;
+
+it.each(UNFINISHED)("a host is readmitted although its %s has not ended", (step, order) => {
+  const bench = hanging(step, order);
+  removed(bench, order);
+  expect(bench.clean).toBeNull();
+  bench.run(1_000_000, "out");
+  expect(bench.clean).toBe(1);
+});
+
+it.each(UNFINISHED)("it waits for the end of %s if the VM was given to another host", (step, order) => {
+  const bench = hanging(step, order);
+  removed(bench, DESTROY);
+  bench.run(3_000_000, "out");
+  expect(bench.clean).toBeNull();
+  expect(bench.kinds()).not.toContain("destroy-copy");
+});
+
+it("a host is readmitted although a resume waits for the closed gate", () => {
+  const bench = running();
+  removed(bench);
+  bench.held.add("resume-copy");
+  readmit(bench);
+  expect(bench.steps.map((each) => each.step.kind)).toEqual(["resume-copy"]);
+  bench.run(1_200_000, "none");
+  bench.run(200_000, "out");
+  bench.assign([run()], { view: { term: 2, number: 2 } });
+  expect(bench.clean).toBeNull();
+  bench.run(1_000_000, "out");
+  expect(bench.clean).toBe(2);
+});
+
+it("the target of a live migration aborts a mount that waits for the closed gate, and is readmitted", () => {
+  const incoming = { kind: "incoming", vm: "a", placement: OURS, from: 2, record: recordAt(OURS) } as const;
+  const bench = hanging("receive-copy", incoming);
+  removed(bench, DESTROY);
+  bench.run(1_000_000, "out");
+  expect(bench.kinds()).toContain("destroy-copy");
+  expect(bench.clean).toBeNull();
+  bench.failing.add("receive-copy");
+  bench.held.clear();
+  bench.run(500_000, "out");
+  expect(bench.clean).toBe(1);
+});
