@@ -43,6 +43,8 @@ export async function startCluster(bed: StorageBed, print: (line: string) => voi
     [...bed.hosts, bed.server].map(async (computer) => {
       await computer.boot();
       print(`${computer.name} has booted.`);
+      // Installing its package would have started it. For the first 50 s it grants no lock, so no VM could start.
+      if (computer === bed.server) await computer.run("systemctl start nfs-server");
       // apt-get is slow under emulation, and would only add the dependencies, which the image has.
       await computer.run(`dpkg --force-unsafe-io --install ${PACKAGE}`);
     }),

@@ -44,8 +44,6 @@ function nfs(name: string, adapt: (text: string) => string): BedStorage {
   return {
     name,
     async setUp(bed) {
-      // Installing the package would have started the server.
-      await bed.server.run("systemctl start nfs-server");
       await follow(bed, "nfs-server", adapt);
       await bed.server.run(`truncate -s ${WRITER_DISK_BYTES} ${path}`);
       await follow(bed, "nfs-hosts", adapt);
