@@ -157,6 +157,15 @@ export type FaultKind =
   | { kind: "expect-spared"; node: NodeId; withinUs: number }
   /** The host's reservation commands are held up until `forUs` has passed. */
   | { kind: "array-slow"; node: NodeRef; forUs: number }
+  /** The host's starts of VMs, and its NFS mounts for live migrations, take until `forUs` has passed. */
+  | { kind: "start-slow"; node: NodeRef; forUs: number }
+  /** The host's guests keep running and writing after a request to shut down, until `forUs` has passed. */
+  | { kind: "shutdown-slow"; node: NodeRef; forUs: number }
+  /**
+   * From now on the host reports no features, and no gate holds the writes of its VMs on NFS, as if an older version had
+   * started them. It still runs the present code, so it must not be master.
+   */
+  | { kind: "downgrade"; node: NodeRef }
   /** The SAN forgets the host's key. */
   | { kind: "key-lost"; node: NodeRef };
 
@@ -191,6 +200,8 @@ export type Schedule = {
   storageKinds?: StorageKind[];
   /** The setting `machines.relocate_after`. The default is 0. */
   relocateAfterUs?: number;
+  /** The setting `machines.shutdown_grace`. The default is one second. */
+  shutdownGraceUs?: number;
   /** Sorted by time. Actions after the end of the fault phase are ignored. */
   actions: FaultAction[];
 };

@@ -55,6 +55,13 @@ describe("virtual machines in the simulated world", () => {
     "san-return",
     "san-no-quorum",
     "san-late-fence",
+    "nfs-slow-start",
+    "nfs-slow-mount",
+    "nbd-slow-shutdown",
+    "nbd-reset-start",
+    "san-late-step",
+    "nfs-hung-shutdown",
+    "nfs-older-owner",
   ])(
     "%s: no write of an old instance arrives late, and the cluster recovers",
     async (generator) => {

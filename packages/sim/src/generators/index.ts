@@ -4,7 +4,9 @@ import type { Generator } from "./generator.ts";
 import { vmGenerators } from "./vms.ts";
 import { mixed } from "./mixed.ts";
 import { narrow } from "./narrow/index.ts";
+import { olderHosts } from "./older-hosts.ts";
 import { relocateAfter } from "./relocate-after.ts";
+import { slowSteps } from "./slow-steps.ts";
 import { storageGenerators } from "./storage.ts";
 import { twoHosts } from "./two-hosts.ts";
 import { witness } from "./witness.ts";
@@ -19,6 +21,8 @@ export const GENERATORS: readonly Generator[] = [
   ...twoHosts,
   ...relocateAfter,
   ...storageGenerators,
+  ...slowSteps,
+  ...olderHosts,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

@@ -1,22 +1,12 @@
 /** Cases for VMs on NFS and on a SAN. */
-import type { NodeId } from "@quorate/contracts";
 import type { StorageKind } from "../schedule.ts";
 import { sorted } from "./draw.ts";
 import type { Generator } from "./generator.ts";
 import { gatherVms, narrowVms } from "./narrow/vms.ts";
 import { relocateAfter, withWait } from "./relocate-after.ts";
-import { inRounds, type Round, VMS } from "./rounds.ts";
+import { VMS } from "./rounds.ts";
+import { AT, END, expectAllOn, gather, on, storageCase } from "./storage-case.ts";
 import { vmGenerators } from "./vms.ts";
-
-/** Puts the VMs of a generator on these kinds of storage, in turn. */
-function on(kinds: readonly StorageKind[], base: Generator, name: string): Generator {
-  return {
-    ...base,
-    name,
-    about: `${base.about} (on ${kinds.join(", ")})`,
-    generate: (input) => ({ ...base.generate(input), storageKinds: [...kinds] }),
-  };
-}
 
 /** Adds SCSI commands that are held up, and keys that are lost. */
 function withArrayFaults(base: Generator): Generator {
@@ -52,7 +42,7 @@ function anyOf(kind: StorageKind, bases: readonly Generator[]): Generator {
   );
 }
 
-function mixedOn(kinds: readonly StorageKind[], name: string): Generator {
+export function mixedOn(kinds: readonly StorageKind[], name: string): Generator {
   const about =
     "Random faults, or faults near a network cut, with VMs that move, end and lose their storage.";
   const base: Generator = {
@@ -62,33 +52,6 @@ function mixedOn(kinds: readonly StorageKind[], name: string): Generator {
     generate: (input) => input.random.pick(vmGenerators).generate(input),
   };
   return on(kinds, kinds.includes("san") ? withArrayFaults(base) : base, name);
-}
-
-function storageCase(
-  kind: StorageKind,
-  name: string,
-  about: string,
-  play: (round: Round) => void,
-): Generator {
-  const spec = { name: `${kind}-${name}`, about, tokens: 38, vms: VMS.length, once: true, play } as const;
-  return on([kind], inRounds(spec), spec.name);
-}
-
-/** When the faults of a case begin, in tokens. All VMs have been moved to one host by then. */
-const AT = 10;
-const END = 37;
-
-/** Moves all VMs to a host that is not the master. */
-function gather(round: Round): { host: NodeId; master: NodeId; other: NodeId } {
-  const { master, others } = round.assignRoles();
-  const [host, other] = others;
-  gatherVms(round, host);
-  return { host, master, other };
-}
-
-function expectAllOn(round: Round, at: number, node: NodeId, since: number, times: number): void {
-  for (const vm of VMS)
-    round.at(at, { kind: "expect-started", vm, times, withinUs: round.us(at - since), node });
 }
 
 function returning(kind: StorageKind): Generator {

@@ -73,6 +73,12 @@ export abstract class Host {
   storageGone: "silent" | "refuses" | null = null;
   /** The host's reservation commands reach the SAN no earlier than this. */
   arraySlowUntilUs = 0;
+  /** The host's starts of VMs, and its NFS mounts for live migrations, end no earlier than this. */
+  startSlowUntilUs = 0;
+  /** The host's guests finish shutting down no earlier than this. */
+  shutdownSlowUntilUs = 0;
+  /** Whether the host stands for a version that knows neither NFS nor a SAN. */
+  isOlder = false;
   up = false;
   boot = 0;
   /** Whether the announcer is listening for other hosts' claims to the cluster address. */
@@ -320,6 +326,7 @@ export abstract class Host {
       localUs: () => this.localUs(),
       tickUs: () => random.between(0, 10_000),
       kindOf: (vm) => this.world.storage.kindOf(vm),
+      isOlder: () => this.isOlder,
       changed: () => this.vmsChanged(),
       opened: (vm) => {
         this.world.vmChecker?.noteOpened(this, vm);

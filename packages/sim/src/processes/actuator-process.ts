@@ -162,7 +162,7 @@ export class ActuatorProcess extends LoopProcess {
 
   storageChanged(): void {
     const { storageGone, world } = this.host;
-    const gone = storageGone === null ? [] : ["san"];
+    const gone = storageGone === null ? [] : world.storage.names;
     const vms = storageGone === "silent" ? world.vmNames : [];
     this.deliverToVms((actor) => {
       actor.loop.toHost({ kind: "storage", gone });

@@ -16,7 +16,6 @@ import { executeVmStep } from "./steps.ts";
 
 const STORAGE_SETTLE_MS = 500;
 const BOOT_GRACE_MS = 3000;
-const SHUTDOWN_GRACE_MS = 1000;
 /**
  * How long a host tolerates lost storage. It is many times what simulated hosts need to learn which of them lack
  * storage.
@@ -138,7 +137,8 @@ export class VmActor {
     if (this.lastAdopted.adopted !== adopted) this.lastAdopted = { adopted, atUs: this.host.nowUs() };
   }
 
-  private broadcast(report: VmReport): void {
+  private broadcast(own: VmReport): void {
+    const report = this.host.isOlder ? { ...own, features: undefined } : own;
     for (const node of this.loop.relocator.config.nodes) this.send(node, (actor) => actor.onReport(report));
   }
 
@@ -163,7 +163,7 @@ export class VmActor {
         storageSettleMs: STORAGE_SETTLE_MS,
         relocateAfterMs: this.world.relocateAfterUs / 1000,
         bootGraceMs: BOOT_GRACE_MS,
-        shutdownGraceMs: SHUTDOWN_GRACE_MS,
+        shutdownGraceMs: this.world.shutdownGraceUs / 1000,
         storagePatienceMs: STORAGE_TIMEOUT_US / 1000,
       },
       blocked: [],

@@ -6,7 +6,18 @@ import type { World } from "../world/world.ts";
 
 type VmFault = Extract<
   FaultKind,
-  { kind: `vm-${string}` | "storage-gone" | "array-slow" | "key-lost" | "expect-started" | "expect-spared" }
+  {
+    kind:
+      | `vm-${string}`
+      | "storage-gone"
+      | "array-slow"
+      | "start-slow"
+      | "shutdown-slow"
+      | "downgrade"
+      | "key-lost"
+      | "expect-started"
+      | "expect-spared";
+  }
 >;
 
 /** Applies one VM action. Returns false if the run has no VMs or the action had no target. */
@@ -68,6 +79,21 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     case "array-slow": {
       const host = resolve(action.node);
       if (host !== null) host.arraySlowUntilUs = Math.min(world.nowUs + action.forUs, world.faultsEndUs);
+      return host !== null;
+    }
+    case "start-slow": {
+      const host = resolve(action.node);
+      if (host !== null) host.startSlowUntilUs = Math.min(world.nowUs + action.forUs, world.faultsEndUs);
+      return host !== null;
+    }
+    case "shutdown-slow": {
+      const host = resolve(action.node);
+      if (host !== null) host.shutdownSlowUntilUs = Math.min(world.nowUs + action.forUs, world.faultsEndUs);
+      return host !== null;
+    }
+    case "downgrade": {
+      const host = resolve(action.node);
+      if (host !== null) host.isOlder = true;
       return host !== null;
     }
     case "key-lost": {

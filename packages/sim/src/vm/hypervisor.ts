@@ -43,14 +43,21 @@ export class Hypervisor {
     const instance = kernel.instances.get(vm);
     switch (step.kind) {
       case "start-copy": {
+        const { storage } = this.world;
+        const start = kernel.starts.get(vm);
+        kernel.starts.delete(vm);
         if (instance !== undefined) return failed("EXISTS");
-        if (host.storageGone !== null || !kernel.isOpen(vm, "storage")) return failed("STORAGE_GONE");
-        const execution = this.world.storage.begin(vm, host.nowUs());
+        // No gate holds a block device, so on a SAN a start succeeds even if the host has been fenced meanwhile.
+        const isCutOff = storage.kindOf(vm) !== "san" && !kernel.isOpen(vm, "storage");
+        if (host.storageGone !== null || isCutOff) return failed("STORAGE_GONE");
+        const execution = storage.begin(vm, host.nowUs(), start?.orderedAtUs ?? host.nowUs());
         this.mount(vm);
         kernel.instances.set(vm, { state: "running", execution, migration: null });
         this.world.vmChecker?.noteActing(host, vm);
         this.world.log(() => `node ${host.id} execution ${execution.id} of ${vm} runs`);
-        startGuestWrites(host, kernel, vm);
+        // The guest's first request fails on the reset connection, so QEMU pauses it before the start is answered.
+        if (start?.wasReset === true) kernel.failWrite(vm);
+        else startGuestWrites(host, kernel, vm);
         return { kind: "done" };
       }
       case "receive-copy":
@@ -75,7 +82,6 @@ export class Hypervisor {
         startGuestWrites(host, kernel, vm);
         return { kind: "done" };
       case "destroy-copy":
-      case "shutdown-copy":
         kernel.end(vm);
         return { kind: "done" };
       case "migrate-copy":
@@ -87,6 +93,12 @@ export class Hypervisor {
 
   isOnNfs(vm: string): boolean {
     return this.world.storage.kindOf(vm) === "nfs";
+  }
+
+  /** Whether a start or a mount cannot end yet. The kernel's NFS client retries its requests until the gate opens again. */
+  startHangs(vm: string): boolean {
+    const { host, kernel } = this;
+    return host.nowUs() < host.startSlowUntilUs || (this.isOnNfs(vm) && !kernel.isOpen(vm, "storage"));
   }
 
   /** Mounts the VM's export. A mount that was not released is still there, and stays the client of its old execution. */

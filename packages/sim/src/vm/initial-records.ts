@@ -24,7 +24,7 @@ export function firstRecords(
       prio: position,
       wanted: "running",
       storage: "shared",
-      storages: ["san"],
+      storages: [storage.nameOf(vm)],
       // vm3 is relocated by a shutdown and a restart, while the others are live-migrated.
       ...(vm.endsWith("3") ? { move: "restart" as const } : {}),
       gated: true,

@@ -22,6 +22,8 @@ export type VmKernelDeps = {
   /** Called when a gate is opened or renewed. */
   opened(vm: string): void;
   kindOf(vm: string): StorageKind;
+  /** Whether the host runs its VMs on its own NFS mount, whose traffic no gate holds. */
+  isOlder(): boolean;
   /** Called when an instance changes its state by itself. */
   changed(): void;
 };
@@ -41,6 +43,10 @@ export class VmKernel {
   pending = 0;
   /** The VMs' NFS mounts, each with the execution that it was made for. They outlive the instances. */
   readonly mounts = new Map<string, Execution>();
+  /** The starts in flight: when each one was ordered, and whether its connections have been reset since. */
+  readonly starts = new Map<string, { orderedAtUs: number; wasReset: boolean }>();
+  /** The NFS mounts in flight for live migrations. Destroying the VM aborts its mount. */
+  readonly arrivals = new Map<string, { isAborted: boolean }>();
   /** The lock that the SAN driver's child processes hold. */
   isJoining = false;
   private readonly gates = new Map<string, { network: boolean; storage: boolean; untilUs: number }>();
@@ -110,6 +116,11 @@ export class VmKernel {
     if (this.deps.kindOf(vm) === "san") this.sockets.delete(vm);
   }
 
+  /** Sends libvirt's lifecycle event to the actuator. */
+  notifyChanged(): void {
+    this.deps.changed();
+  }
+
   /** Pauses the guest as QEMU does with `error_policy='stop'`. */
   failWrite(vm: string): void {
     const instance = this.instances.get(vm);
@@ -121,7 +132,9 @@ export class VmKernel {
 
   /** Removes and returns the queued writes if the storage gate is open, or does not hold them. */
   flush(vm: string): Execution[] {
-    if (!this.isOpen(vm, "storage") && this.deps.kindOf(vm) !== "san") return [];
+    const kind = this.deps.kindOf(vm);
+    const isGated = kind === "nbd" || (kind === "nfs" && !this.deps.isOlder());
+    if (isGated && !this.isOpen(vm, "storage")) return [];
     const waiting = this.sockets.get(vm) ?? [];
     this.sockets.delete(vm);
     return waiting;
@@ -138,6 +151,8 @@ export class VmKernel {
     if (this.deps.kindOf(vm) !== "nbd" && !ended) return true;
     this.mounts.delete(vm);
     this.sockets.delete(vm);
+    const start = this.starts.get(vm);
+    if (start !== undefined) start.wasReset = true;
     const migration = this.instances.get(vm)?.migration ?? null;
     if (migration !== null) migration.lostStorage = true;
     return true;

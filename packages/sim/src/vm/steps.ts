@@ -2,8 +2,9 @@ import { assertNever, KERNEL_TICK_US } from "@quorate/contracts";
 import type { VmOutcome, VmStep } from "@quorate/core-vm";
 import type { LoopProcess } from "../processes/loop-process.ts";
 import { failed, type Hypervisor } from "./hypervisor.ts";
-import type { VmKernel } from "./kernel.ts";
+import type { GuestInstance, VmKernel } from "./kernel.ts";
 import { fence, join } from "./san-steps.ts";
+import { mountForArrival, shutDown } from "./waiting-steps.ts";
 
 const DONE: VmOutcome = { kind: "done" };
 const LIBVIRT_MIN_US = 20_000;
@@ -12,10 +13,10 @@ const START_MIN_US = 60_000;
 const START_MAX_US = 200_000;
 const MIGRATE_MIN_US = 150_000;
 const MIGRATE_MAX_US = 900_000;
-const MOUNT_MIN_US = 100_000;
-const MOUNT_MAX_US = 400_000;
 /** A pause or resume that waits for the guest's requests is given up after this long. */
 const LIBVIRT_TIMEOUT_US = 4_000_000;
+/** As in the real driver. */
+const START_TIMEOUT_US = 60_000_000;
 const POLL_US = 20_000;
 
 type Answer = (outcome: VmOutcome) => void;
@@ -60,14 +61,18 @@ export function executeVmStep(
           answer(DONE);
         });
       });
+    case "shutdown-copy":
+      return shutDown(actuator, kernel, step, answer);
     case "start-copy":
+      return start(actuator, hypervisor, step, answer);
     case "receive-copy":
     case "pause-copy":
     case "resume-copy":
     case "destroy-copy":
-    case "shutdown-copy":
     case "migrate-copy": {
-      const [minUs, maxUs] = durationRangeUs(step, hypervisor);
+      if (step.kind === "receive-copy" && hypervisor.isOnNfs(step.vm))
+        return mountForArrival(actuator, hypervisor, step, answer);
+      const [minUs, maxUs] = durationRangeUs(step);
       const { boot } = host;
       const finish: Answer = (outcome) => {
         if (host.boot === boot) kernel.pending -= 1;
@@ -78,7 +83,8 @@ export function executeVmStep(
       // libvirt completes the command even if the actuator dies. Only the answer depends on this incarnation.
       return actuator.performIfAlive(incarnation, step.kind, () => {
         if (step.kind === "pause-copy") kernel.pausedByUs.add(step.vm);
-        if (step.kind === "start-copy") kernel.pausedByUs.delete(step.vm);
+        const arrival = step.kind === "destroy-copy" ? kernel.arrivals.get(step.vm) : undefined;
+        if (arrival !== undefined) arrival.isAborted = true;
         kernel.pending += 1;
         const fromUs = host.nowUs() + host.commandUs();
         if (step.kind === "migrate-copy")
@@ -119,11 +125,52 @@ export function executeVmStep(
   }
 }
 
-function durationRangeUs(step: VmStep, hypervisor: Hypervisor): [number, number] {
-  if (step.kind === "receive-copy" && hypervisor.isOnNfs(step.vm)) return [MOUNT_MIN_US, MOUNT_MAX_US];
-  if (step.kind === "start-copy") return [START_MIN_US, START_MAX_US];
+function durationRangeUs(step: VmStep): [number, number] {
   if (step.kind === "migrate-copy") return [MIGRATE_MIN_US, MIGRATE_MAX_US];
   return [LIBVIRT_MIN_US, LIBVIRT_MAX_US];
+}
+
+/**
+ * Starts a VM. libvirt completes that even if the actuator dies. While such a start is held up, libvirt lists the domain as
+ * starting up, which the real driver reports as `incoming`, and the next incarnation can destroy it.
+ */
+function start(
+  actuator: LoopProcess,
+  hypervisor: Hypervisor,
+  step: VmStep & { kind: "start-copy" },
+  answer: Answer,
+): void {
+  const { host, incarnation } = actuator;
+  const { kernel } = hypervisor;
+  const { vm } = step;
+  const standIn: GuestInstance = { state: "incoming", execution: null, migration: null };
+  actuator.performIfAlive(incarnation, step.kind, () => {
+    kernel.pausedByUs.delete(vm);
+    kernel.starts.set(vm, { orderedAtUs: host.nowUs(), wasReset: false });
+    kernel.pending += 1;
+    const commandUs = host.commandUs();
+    const giveUpAtUs = host.nowUs() + commandUs + START_TIMEOUT_US;
+    const hangs = () => host.nowUs() < giveUpAtUs && hypervisor.startHangs(vm);
+    const pollOrphan = (): void => {
+      if (kernel.instances.get(vm) !== standIn) return;
+      if (hangs()) return host.inThisBoot(POLL_US, pollOrphan);
+      kernel.instances.delete(vm);
+      hypervisor.execute(step);
+      kernel.notifyChanged();
+    };
+    const poll = (): void => {
+      const isAwaited = actuator.incarnation === incarnation;
+      if (hangs() && isAwaited) return host.inThisBoot(POLL_US, poll);
+      kernel.pending -= 1;
+      if (hangs() && !kernel.instances.has(vm)) {
+        kernel.instances.set(vm, standIn);
+        return pollOrphan();
+      }
+      const outcome = hypervisor.execute(step);
+      if (isAwaited) answer(outcome);
+    };
+    host.inThisBoot(commandUs + host.random("machines").between(START_MIN_US, START_MAX_US), poll);
+  });
 }
 
 /** Lists all instances. The first listing waits until the commands of the previous incarnation have completed. */

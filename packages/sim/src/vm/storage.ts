@@ -8,6 +8,9 @@ import { Reservations } from "./reservations.ts";
  */
 export type Execution = { vm: string; id: number };
 
+/** The master tells from a storage's name which version a host needs to fence it. */
+const NAMES: Record<StorageKind, string> = { nbd: "san", nfs: "10.0.9.1:/vms", san: `naa.${"1".repeat(32)}` };
+
 /**
  * The storage array that all hosts share. It knows nothing about leases and applies every write that arrives. A write
  * from a superseded execution would therefore corrupt the disk, and is reported as a violation of INV-3.
@@ -17,6 +20,8 @@ export class SharedStorage {
   private readonly kinds: ReadonlyMap<string, StorageKind>;
   private readonly current = new Map<string, number>();
   private readonly starts = new Map<string, number[]>();
+  /** When the start of each current execution was ordered. */
+  private readonly orderedAtUs = new Map<string, number>();
   private nextId = 1;
   private readonly violate: Violate;
 
@@ -27,6 +32,15 @@ export class SharedStorage {
 
   kindOf(vm: string): StorageKind {
     return this.kinds.get(vm) ?? "nbd";
+  }
+
+  /** The name of the VM's storage in its record. */
+  nameOf(vm: string): string {
+    return NAMES[this.kindOf(vm)];
+  }
+
+  get names(): string[] {
+    return [...new Set(this.kinds.values())].map((kind) => NAMES[kind]);
   }
 
   get hasSan(): boolean {
@@ -47,9 +61,14 @@ export class SharedStorage {
       );
   }
 
-  /** Begins a new execution. It reads the disk, so no write of an older execution may arrive from now on. */
-  begin(vm: string, nowUs: number): Execution {
+  /**
+   * Begins a new execution. It reads the disk, so no write of an older execution may arrive from now on. A slow start that
+   * a later one has overtaken is itself the older execution.
+   */
+  begin(vm: string, nowUs: number, orderedAtUs: number): Execution {
     const id = this.nextId++;
+    if (orderedAtUs < (this.orderedAtUs.get(vm) ?? 0)) return { vm, id };
+    this.orderedAtUs.set(vm, orderedAtUs);
     this.starts.set(vm, [...(this.starts.get(vm) ?? []), nowUs]);
     this.current.set(vm, id);
     return { vm, id };

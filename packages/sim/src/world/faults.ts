@@ -139,6 +139,9 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "storage-gone":
     case "vm-idle":
     case "array-slow":
+    case "start-slow":
+    case "shutdown-slow":
+    case "downgrade":
     case "key-lost":
     case "expect-spared":
     case "expect-started":

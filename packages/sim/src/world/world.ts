@@ -38,6 +38,7 @@ export class World extends Timeline {
   /** The names of the VMs. The list is empty unless the schedule asks for VMs. */
   readonly vmNames: readonly string[];
   readonly relocateAfterUs: number;
+  readonly shutdownGraceUs: number;
   readonly vmChecker: VmChecker | null;
   readonly storage: SharedStorage;
   /** The period in which a computer outside the cluster answers for the cluster address. */
@@ -60,6 +61,7 @@ export class World extends Timeline {
     this.checker = new Checker(this);
     this.vmNames = vmNames(schedule.machines ?? 0);
     this.relocateAfterUs = schedule.relocateAfterUs ?? 0;
+    this.shutdownGraceUs = schedule.shutdownGraceUs ?? 1_000_000;
     this.vmChecker = this.vmNames.length > 0 ? new VmChecker(this) : null;
     const { storageKinds = ["nbd"] } = schedule;
     const kinds = this.vmNames.map(
