@@ -22,6 +22,7 @@ export type HypervisorWorld = Timeline & {
   readonly storage: SharedStorage;
   readonly vmChecker: VmChecker | null;
   readonly relocateAfterUs: number;
+  readonly shutdownGraceUs: number;
 };
 
 /** Simulates libvirt and QEMU for one boot of a host. The caller models their delays. */

@@ -167,7 +167,10 @@ function start(
         return pollOrphan();
       }
       const outcome = hypervisor.execute(step);
-      if (isAwaited) answer(outcome);
+      if (!isAwaited) return;
+      // The answer may come so late that the inspection for the guest's pause is over by then.
+      if (kernel.instances.get(vm)?.hasDiskError !== true) return answer(outcome);
+      host.inThisBoot(host.random("machines").between(0, START_MAX_US), () => answer(outcome));
     };
     host.inThisBoot(commandUs + host.random("machines").between(START_MIN_US, START_MAX_US), poll);
   });
