@@ -49,6 +49,20 @@ describe("a host with a VM that is fenced by its storage", () => {
     expect(bench.state.vms["a"]?.saved?.started).toMatchObject(SAN);
   });
 
+  it("is not readmitted while it fences for a VM that has no instance yet", () => {
+    const bench = idle();
+    bench.held.add("fence-storage");
+    bench.assign([order()]);
+    bench.run(90_000);
+    expect(bench.steps.map((each) => each.step.kind)).toEqual(["fence-storage"]);
+    bench.run(1_200_000, "none");
+    bench.run(2_000_000, "out");
+    expect(bench.clean).toBeNull();
+    bench.held.clear();
+    bench.run(200_000, "out");
+    expect(bench.clean).toBe(1);
+  });
+
   it("keeps the fence when a new master repeats the order without it", () => {
     const bench = idle();
     bench.held.add("join-storage");

@@ -3,10 +3,12 @@ import { GATES } from "./gates.ts";
 import { HEARTBEATS } from "./heartbeats.ts";
 import { VM_GUARDS } from "./vms.ts";
 import type { Mutation } from "./mutation.ts";
+import { OLDER_HOST_GUARDS } from "./older-hosts.ts";
 import { PROMISES } from "./promises.ts";
 import { REACH } from "./reachability.ts";
 import { CONFIG_STORE_GUARDS } from "./config-store.ts";
 import { STAYING } from "./relocation.ts";
+import { SLOW_STEP_GUARDS } from "./slow-steps.ts";
 import { STORAGE_GUARDS } from "./storage.ts";
 import { TWO_HOSTS_GUARDS } from "./two-hosts.ts";
 import { UNPROTECTED } from "./unprotected.ts";
@@ -26,4 +28,6 @@ export const MUTATIONS: readonly Mutation[] = [
   ...STAYING,
   ...UNPROTECTED,
   ...STORAGE_GUARDS,
+  ...SLOW_STEP_GUARDS,
+  ...OLDER_HOST_GUARDS,
 ];

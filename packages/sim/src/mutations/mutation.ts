@@ -48,6 +48,10 @@ export function guards(
   return Object.entries(byName).map(([name, guard]) => ({ name, breaks: "safety", ...guard }));
 }
 
+export function edit(file: string, find: string, replace: string): [Edit] {
+  return [{ file, find, replace }];
+}
+
 /** Returns the source with the edit applied. Throws unless the text to replace occurs exactly once. */
 export function applyEdit(source: string, edit: Edit): string {
   const parts = source.split(edit.find);

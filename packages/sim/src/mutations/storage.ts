@@ -1,14 +1,10 @@
-import { type Edit, guards, seedsOf } from "./mutation.ts";
+import { edit, guards, seedsOf } from "./mutation.ts";
 
 const AGENT = "packages/core-vm/src/agent";
 const INSTANCES = `${AGENT}/instances.ts`;
 const REPORT = `${AGENT}/report.ts`;
 const HOST_FENCE = `${AGENT}/storage-fence.ts`;
 const MASTER_FENCE = "packages/core-vm/src/master/storage-fence.ts";
-
-function edit(file: string, find: string, replace: string): [Edit] {
-  return [{ file, find, replace }];
-}
 
 /** The guards for storage whose queued writes outlive the process (NFS), and for storage that fences (SAN). */
 export const STORAGE_GUARDS = guards({
@@ -49,7 +45,7 @@ export const STORAGE_GUARDS = guards({
   },
   "source-waits-for-the-mount": {
     rule: "The source of a live migration sends only after the target has been prepared.",
-    edits: edit(REPORT, "(open.storage && state.operations[`copy:${vm}`] === undefined)", "open.storage"),
+    edits: edit(REPORT, "(facts.open.storage && !hasStep(state, facts))", "facts.open.storage"),
     breaks: "liveness",
     attempts: [seedsOf("nfs-return", 5)],
   },
@@ -131,6 +127,17 @@ export const STORAGE_GUARDS = guards({
     attempts: [seedsOf("san-readmitted", 300)],
     settled:
       "No generator is known to reach it: the master must place the VM just before it learns of the readmission, and the host must get its lease but no assignment. `core-vm/test/storage-fence.test.ts` fails without the guard.",
+  },
+  "ungated-instance-is-in-doubt": {
+    rule: "A readmitted host also keeps its old key for an instance that has lost its gate since the master last heard of it.",
+    edits: edit(
+      HOST_FENCE,
+      "return fencedRecord(state, facts) !== null ||",
+      "return (fencedRecord(state, facts) !== null && facts.record?.started?.gated !== false) ||",
+    ),
+    attempts: [seedsOf("san-readmitted", 40)],
+    settled:
+      "No simulated instance loses its gate, because definitions and devices are not simulated. `core-vm/test/storage-fence.test.ts` fails without the guard.",
   },
   "idle-guest-is-paused-to-register": {
     rule: "A running VM that keeps its host from registering is paused for that.",

@@ -37,7 +37,7 @@ const OWN_WORLD_WITH_WATCHDOGS = [seedsOf("machines-watchdogs", 200)] as const;
 /** The same world with backups that take snapshots without Quorate's knowledge. */
 const OWN_WORLD_WITH_SNAPSHOTS = [seedsOf("machines-snapshots", 60)] as const;
 
-const STRAYS_COME_BACK = {
+export const STRAYS_COME_BACK = {
   file: SURVEY,
   find: "  if (masterState === null || quorumStatus === null) return [];",
   replace: "  if (masterState !== undefined) return [];",
