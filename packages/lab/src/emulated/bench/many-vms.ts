@@ -6,7 +6,7 @@ import { readDecisions } from "../decisions.ts";
 import { printProgress } from "../progress.ts";
 import type { StorageBed } from "../storage-bed.ts";
 import { type Figure, median } from "./figure.ts";
-import { installIdleVms } from "./idle-vms.ts";
+import { installIdleVms } from "../idle-vms.ts";
 
 const COUNT = 50;
 /** More starts at once would outlast libvirt's timeout on an emulated host. */

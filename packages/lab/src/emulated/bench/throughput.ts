@@ -3,7 +3,7 @@ import { bedError } from "../cluster.ts";
 import type { EmulatedHost } from "../emulated-host.ts";
 import type { StorageBed } from "../storage-bed.ts";
 import { type Figure, median } from "./figure.ts";
-import { installIdleVms } from "./idle-vms.ts";
+import { installIdleVms } from "../idle-vms.ts";
 
 const PATTERNS = [
   { name: "1 MiB", kib: 1024, count: 192 },

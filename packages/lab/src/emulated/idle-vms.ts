@@ -1,7 +1,7 @@
 /** VMs whose firmware only halts, each with a disk on the NFS export. They cost their host no CPU time once they run. */
-import { domainXml } from "../domain-xml.ts";
-import type { EmulatedHost } from "../emulated-host.ts";
-import type { StorageBed } from "../storage-bed.ts";
+import { domainXml } from "./domain-xml.ts";
+import type { EmulatedHost } from "./emulated-host.ts";
+import type { StorageBed } from "./storage-bed.ts";
 
 const FIRMWARE = "/usr/share/qemu/halt.bin";
 
