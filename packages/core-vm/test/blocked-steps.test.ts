@@ -116,3 +116,13 @@ it("the target of a live migration aborts a mount that waits for the closed gate
   bench.run(500_000, "out");
   expect(bench.clean).toBe(1);
 });
+
+it("the kill is repeated once per token, because the step may begin to mount after the first one", () => {
+  const incoming = { kind: "incoming", vm: "a", placement: OURS, from: 2, record: recordAt(OURS) } as const;
+  const bench = hanging("receive-copy", incoming);
+  removed(bench, DESTROY);
+  bench.run(1_000_000, "out");
+  bench.done = [];
+  bench.run(3_000_000, "out");
+  expect(bench.kinds().filter((kind) => kind === "destroy-copy").length).toBeOneOf([2, 3]);
+});

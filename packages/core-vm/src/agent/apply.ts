@@ -49,7 +49,7 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
   switch (outcome.kind) {
     case "done":
       if ("vm" in operation.step && key === killKey(operation.step.vm))
-        return takeKilled(state, operation.step.vm);
+        return takeKilled(context, operation.step.vm);
       if (outcome.forced === true) noteForced(context, operation);
       return applyDone(context, operation);
     case "copies-seen":

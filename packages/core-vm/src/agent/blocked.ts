@@ -3,7 +3,7 @@
  * a pause, a resume or a live migration waits for those. A guest cannot shut down without its disk either.
  */
 import { orderStep, waitsUntil } from "@quorate/core-step";
-import type { VmContext, VmFacts, VmHostState, VmStep } from "./state.ts";
+import { factsFor, type VmContext, type VmFacts, type VmHostState, type VmStep } from "./state.ts";
 
 /** A start and a shutdown are left to their timeouts: one may be installing firmware files, the other may still succeed. */
 const KILLABLE: readonly VmStep["kind"][] = ["pause-copy", "migrate-copy", "receive-copy"];
@@ -28,12 +28,16 @@ export function killKey(vm: string): string {
 export function killIfBlocked(context: VmContext, facts: VmFacts): void {
   const { vm } = facts;
   const operation = context.state.operations[`copy:${vm}`];
-  if (operation?.overtaken !== false || !KILLABLE.includes(operation.step.kind)) return;
+  if (operation === undefined || !KILLABLE.includes(operation.step.kind)) return;
+  // The kill is repeated, because the step may not have reached its storage yet when the last one ran.
+  if (operation.overtaken && waitsUntil(context, (facts.killedAtUs ?? 0) + context.state.config.tokenUs))
+    return;
   if (isBlockedByGate(context, facts)) orderStep(context, killKey(vm), { kind: "destroy-copy", vm });
 }
 
 /** Notes that the kill has completed. The instance's state still follows from the outcome of the blocked step. */
-export function takeKilled(state: VmHostState, vm: string): void {
+export function takeKilled({ state, nowUs }: VmContext, vm: string): void {
+  factsFor(state, vm).killedAtUs = nowUs;
   const blocked = state.operations[`copy:${vm}`];
   if (blocked !== undefined) blocked.overtaken = true;
   state.instancesStale = true;

@@ -249,6 +249,8 @@ export interface VmFacts {
   relapses: { times: number; atUs: number; isExpected?: boolean } | null;
   /** Until this time QEMU may still be reconnecting to its storage, because the gate was closed while it ran. */
   reconnectsUntilUs?: number;
+  /** When the instance was last killed to end a step that hung behind its closed gate. */
+  killedAtUs?: number;
   /** The instance was destroyed, and only its connections may remain. */
   destroyed: boolean;
   /** The placement to which a live migration took the VM. */
