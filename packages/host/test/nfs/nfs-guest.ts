@@ -6,7 +6,7 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { inspect } from "node:util";
 import { readDefinition } from "../../src/definition/read-definition.ts";
 import { followDisks } from "../../src/definition/running-disks.ts";
@@ -35,6 +35,9 @@ import {
   type Vm,
   WORLD,
 } from "./world.ts";
+
+const HOLD_NFS =
+  "nft 'table ip slow { chain hold { type filter hook forward priority -1; tcp dport 2049 drop; }; }'";
 
 let version = "";
 
@@ -81,9 +84,7 @@ const deviceOf = async (path: string) => (await sh(`findmnt -n -o MAJ:MIN -T ${p
 
 /** Begins to prepare the VM, and resolves when its mount waits for packets that the table "slow" drops. */
 async function hangInMount(vm: Vm): Promise<{ preparing: Promise<void> }> {
-  await sh(
-    "nft 'table ip slow { chain hold { type filter hook forward priority -1; tcp dport 2049 drop; }; }'",
-  );
+  await sh(HOLD_NFS);
   const preparing = first.storage.prepare(vm, null);
   const connections = `nsenter --net=/run/quorate-storage/${vm.number}.net ss -Ht state syn-sent || true`;
   await until("the mount to connect", async () => (await sh(connections)) !== "");
@@ -153,6 +154,22 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     await first.write(vm, path, 2);
     ok(await holds(path, 2));
     await first.release(vm);
+  },
+
+  /** The gate closes while qemu-img has the image open. A stand-in keeps it open for as long as the test needs. */
+  async abortedRead() {
+    const vm = await define(disk(await image()));
+    await first.open(vm);
+    const standIn = "/usr/local/bin/qemu-img";
+    await sh(`printf '#!/bin/sh\\nshift 5; exec sleep 600 < "$1"\\n' > ${standIn}; chmod 755 ${standIn}`);
+    const preparing = first.storage.prepare(vm, null);
+    await until("the image to be open", async () => (await sh("pgrep -fx 'sleep 600' || true")) !== "");
+    await sh(`rm ${standIn}`);
+    await sh(HOLD_NFS);
+    await Promise.all([first.storage.abort(vm.number), rejects(preparing, /was cut off from NFS/)]);
+    await sh("nft delete table slow");
+    await first.release(vm);
+    equal(await leftovers(vm), "");
   },
 
   async outages() {
@@ -243,7 +260,14 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     const { disks, obstacles } = readDefinition(vm.xml, vm.vm, []);
     const chain = disks.flatMap(({ images }) => images.map(({ source }) => source));
     deepEqual([chain, obstacles], [[`${top}.two`, `${top}.one`, top, base], []]);
-    await destroy(vm);
+    // libvirt opens the second overlay through the host's mount. On NFS 4 that waits until the server has revoked the
+    // instance's delegation, which outlasts the timeout of a destroy. The failover-actuator repeats it too.
+    const [destroyed] = await Promise.allSettled([destroy(vm)]);
+    if (destroyed.status === "rejected") {
+      equal((destroyed.reason as { code: string }).code, "HYPERVISOR_DOWN");
+      await until("libvirt", async () => !(await sh("virsh list --name")).includes(vm.vm));
+      await destroy(vm);
+    }
     await start(vm);
     await sh(`virsh blockcommit ${vm.vm} vda --active --base 'vda[3]' --pivot`);
     deepEqual(await writtenMounts(vm), [await deviceOf(privatePath(vm.number, top))]);
@@ -303,7 +327,9 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     for (let hasDied = true, calls = 0; hasDied; calls += 1) {
       const writer = spawn(...toolCommand(first.context, first.qemuIo(vm, path)));
       const exited = once(writer, "exit");
-      await once(writer.stdout, "data");
+      // Otherwise the write would wait for qcow2's tables, and never be queued.
+      writer.stdin.write("read 0 512\n");
+      for await (const [text] of on(writer.stdout, "data")) if (String(text).includes("read 512/512")) break;
       await first.closeGate(vm);
       writer.stdin.write("write -P 2 0 256k\n");
       await untilQueued(vm);

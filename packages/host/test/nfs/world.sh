@@ -18,7 +18,9 @@ hold() {
 create() {
   modprobe -a nfsd nfsv3 nfsv4 veth
   mkdir -p /run/world /export/open /export/squashed
-  chmod 1777 /export/open /export/squashed
+  chmod 1777 /export/open
+  # The manual asks for this where snapshots are taken with root_squash.
+  chgrp nogroup /export/squashed && chmod 1757 /export/squashed
   hold server "" 100001d
   hold second "--pid --fork --mount-proc" 100002d
   server=$(cat /run/world/server) second=$(cat /run/world/second)

@@ -39,6 +39,9 @@ describe("on NFS 4.2", () => {
   it("a mount that waits for the closed gate is aborted, and nothing is left", () =>
     expectToPass("aborted", "4.2"));
 
+  it("so is a program that has the image open, and cannot close it", () =>
+    expectToPass("abortedRead", "4.2"));
+
   it("a VM does not start through a symbolic link to another mount", () => expectToPass("links", "4.2"));
 
   it("a new process removes unused clients, and names a firewall that stalls one", () =>

@@ -153,14 +153,15 @@ class NfsDriver implements StorageDriver {
     // A mount behind a closed gate would wait for its timeout, and must not complete after the release.
     const preparing = this.#preparing.get(number);
     preparing?.abort.abort();
+    // A killed program that has an image open cannot exit until its request to close the image has failed.
+    if (preparing !== undefined && this.#isAttached(number)) await this.#removeClient(number);
     await preparing?.done.catch(() => undefined);
     await this.release(number);
   }
 
   async release(number: number): Promise<void> {
     if (!this.#isAttached(number)) return;
-    const values = [mountsDirectoryOf(number), storageLinkName(number), vmUser(number)];
-    await this.#shell.run("release", values, RELEASE_TIMEOUT_MS);
+    await this.#removeClient(number);
     this.#attachments.delete(number);
     // What remains carries no write, so the guest of a live migration need not wait for its removal.
     this.#forwarding.reconcile().catch(() => undefined);
@@ -196,6 +197,11 @@ class NfsDriver implements StorageDriver {
 
   close(): Promise<void> {
     return this.#forwarding.close();
+  }
+
+  async #removeClient(number: number): Promise<void> {
+    const values = [mountsDirectoryOf(number), storageLinkName(number), vmUser(number)];
+    await this.#shell.run("release", values, RELEASE_TIMEOUT_MS);
   }
 
   /** A predecessor may have crashed while it prepared for a live migration, of which this host keeps no record. */
