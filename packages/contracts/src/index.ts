@@ -26,6 +26,7 @@ export * from "./vm/fence-test.ts";
 export * from "./vm/firmware.ts";
 export * from "./vm/offers.ts";
 export * from "./vm/portals.ts";
+export * from "./vm/replication.ts";
 export * from "./vm/storages.ts";
 export * from "./voters.ts";
 export * from "./vm/migration.ts";

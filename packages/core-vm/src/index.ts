@@ -53,4 +53,16 @@ export { vmsWithoutOtherHost } from "./planner/other-hosts.ts";
 export { type Arrival, planArrival } from "./planner/plan-arrival.ts";
 export { planCutOff } from "./planner/plan-cut-off.ts";
 export { planWithout } from "./planner/plan-without.ts";
+export { accessTo, isReleased } from "./replication/current.ts";
+export { copyOn, nextEpoch, otherCopy, withChosenCopy, withEnd } from "./replication/records.ts";
+export { copyReports } from "./replication/report.ts";
+export {
+  type CopyStep,
+  createReplicationState,
+  type DiskUse,
+  type ReplicationOutcome,
+  type ReplicationState,
+  type ReplicationStep,
+} from "./replication/state.ts";
+export { type ReplicationInput, stepReplication } from "./replication/step.ts";
 export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./planner/planner.ts";

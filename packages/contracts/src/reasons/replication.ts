@@ -1,0 +1,25 @@
+import type { DecisionTable } from "./table.ts";
+
+/** Reason codes of the failover-actuator for replicated disks. */
+export const REPLICATION_DECISIONS = {
+  DISKS_ALONE: {
+    weight: "important",
+    rule: "A write is acknowledged without the second copy only after a quorum has stored that this copy is out of date. Until then the guest's I/O waits.",
+    otherwise: "Without a quorum the I/O would have waited until the two copies were connected again.",
+  },
+  DISKS_REPLICATED: {
+    weight: "notable",
+    rule: "A copy counts as current once the other copy's host has seen that both are connected and up to date, and a quorum has stored that.",
+    otherwise: "Until then no VM would have been started on that copy.",
+  },
+  COPY_RESYNCING: {
+    weight: "notable",
+    rule: "When two copies connect, the older one receives the blocks that have changed. A new copy receives all of them.",
+    otherwise: "If the copies had been equal, nothing would have been transferred.",
+  },
+  COPY_FAILED: {
+    weight: "important",
+    rule: "After an I/O error a copy is detached, and its VM goes on through the other copy. The disk is tried again every minute.",
+    otherwise: "If the disk had taken every read and write, the copy would have stayed current.",
+  },
+} as const satisfies DecisionTable;

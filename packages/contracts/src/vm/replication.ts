@@ -1,0 +1,103 @@
+/** Local disks that DRBD replicates to a second host. See docs/adr/0057-replicate-local-disks-with-drbd.md. */
+import { z } from "zod";
+import { NodeIdSchema } from "../cluster-config.ts";
+
+/** Each replicated VM gets one TCP port of this range, on both of its hosts. */
+export const REPLICATION_PORTS = { first: 17_400, last: 18_399 } as const;
+
+/** Names a replication or a copy. It becomes part of file names. */
+const RandomIdSchema = z.string().regex(/^[\da-f]{8}$/);
+
+const STORAGE_PREFIX = "replicated-";
+
+/** The name under which a VM's record lists its replicated disks. */
+export function replicatedStorage(id: string): string {
+  return STORAGE_PREFIX + id;
+}
+
+/** Returns the id of the replication that a storage name stands for, or null for any other storage. */
+export function replicationOfStorage(name: string): string | null {
+  return name.startsWith(STORAGE_PREFIX) ? name.slice(STORAGE_PREFIX.length) : null;
+}
+
+/** All replicated disks of one VM, on one host. */
+export const DiskCopySchema = z.object({
+  /** A copy that is rebuilt gets a new id, so that it is never mistaken for its predecessor. */
+  id: RandomIdSchema,
+  node: NodeIdSchema,
+  /** The files or block devices, in the order of the replication's `disks`. */
+  paths: z.array(z.string()),
+  /** Quorate creates these files, and deletes them with the copy. It never deletes an administrator's. */
+  hasOwnFiles: z.boolean(),
+  /**
+   * - `source`: it is about to be set up, and its data becomes the VM's.
+   * - `blank`: it is about to be set up, and is then overwritten from the other copy.
+   * - `created`: its host has DRBD's metadata for it.
+   */
+  stage: z.enum(["source", "blank", "created"]),
+  /** No write is acknowledged without this copy, unless DRBD drops it, which also ends its `stamp`. */
+  isCurrent: z.boolean(),
+  /** The stamp that the copy had when it was last known to be current. */
+  stamp: z.string().nullable(),
+});
+export type DiskCopy = z.infer<typeof DiskCopySchema>;
+
+/** The value of the key `replication/ID` in the cluster's records. */
+export const ReplicationSchema = z.object({
+  id: RandomIdSchema,
+  /** Each commit raises it by one. */
+  epoch: z.int().min(1),
+  /** The number that is derived from the VM's UUID. It survives a rename. */
+  vmNumber: z.int().min(0),
+  port: z.int().min(1).max(65_535),
+  /** The copies authenticate each other with it. */
+  secret: z.string(),
+  /** `path` is the one in the VM's definition. */
+  disks: z.array(z.object({ target: z.string(), path: z.string(), sizeBytes: z.int().min(1) })),
+  copies: z.array(DiskCopySchema).max(2),
+  /** Asks the host of the copy `keep` to replace the other copy by `copy`, or to drop it. */
+  replacement: z.object({ keep: RandomIdSchema, copy: DiskCopySchema.nullable() }).optional(),
+  /** The copies whose data stays when they are removed. */
+  spared: z.array(RandomIdSchema),
+  /**
+   * - `ending`: an operator wants a plain disk again, so no second copy is built.
+   * - `ended`: no VM starts on it any more. Each host removes its copy once no instance uses it.
+   */
+  end: z.enum(["ending", "ended"]).optional(),
+});
+export type Replication = z.infer<typeof ReplicationSchema>;
+
+export const COPY_STATES = {
+  "awaiting-restart": "The VM still uses these disks directly. Replication begins with its next start.",
+  preparing: "It is being set up.",
+  current: "It has every acknowledged write.",
+  resyncing: "It is being updated from the other copy.",
+  outdated: "It lacks writes that the other copy has.",
+  unverified: "It was current, but its host has rebooted or its disk was detached. It needs the other copy.",
+  failed: "Its disk has failed, or is full.",
+  lost: "Its host no longer has its metadata.",
+} as const;
+export type CopyState = keyof typeof COPY_STATES;
+
+/** What a host reports about its copy. */
+export const CopyReportSchema = z.object({
+  replication: RandomIdSchema,
+  copy: RandomIdSchema,
+  /** A key of `COPY_STATES`. It is a string, because a later version may report others. */
+  state: z.string(),
+  /** A VM may be started on it. */
+  isUsable: z.boolean(),
+  /** A random text. It changes whenever the copy may have missed a write without a commit. */
+  stamp: z.string().nullable(),
+  isPrimary: z.boolean(),
+  connection: z.enum(["standalone", "connecting", "connected"]),
+  /** It is the target of a live migration. */
+  isReceiving: z.boolean().optional(),
+  /** It lets the other copy be primary too. */
+  allowsTwoPrimaries: z.boolean().optional(),
+  /** While it is resyncing: how much of it is up to date. */
+  percent: z.number().min(0).max(100).optional(),
+  /** Why the last operation on it failed. */
+  failure: z.string().optional(),
+});
+export type CopyReport = z.infer<typeof CopyReportSchema>;

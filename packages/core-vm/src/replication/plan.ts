@@ -1,0 +1,162 @@
+/** Chooses the next step for one copy. */
+import { orderStep, sortedValues, waitsUntil } from "@quorate/core-step";
+import type { Replication } from "@quorate/contracts";
+import {
+  hasWholeData,
+  isAlone,
+  isKnownCurrent,
+  isSettled,
+  type OwnCopy,
+  ownCopyOf,
+  recordOf,
+} from "./current.ts";
+import { copyOn, withCopy, withOnlyCurrent } from "./records.ts";
+import { type CopyFacts, type CopyStep, keyOf, type ReplicationContext, type SeenCopy } from "./state.ts";
+
+/** A disk that has failed is tried again after this long. */
+const REATTACH_US = 60_000_000;
+/** DRBD gives up a connection that it cannot authenticate, or on which it finds a split brain. */
+const RECONNECT_TOKENS = 2;
+
+export function planCopies(context: ReplicationContext): void {
+  const { state, nowUs } = context;
+  for (const facts of sortedValues(state.copies)) {
+    const step = isSettled(state, facts) && facts.use !== null ? nextStep(context, facts) : null;
+    if (step === null || !orderStep(context, keyOf(facts.id), step)) continue;
+    if (step.kind === "attach" && facts.seen?.isUp === true) facts.attachAtUs = nowUs + REATTACH_US;
+    if (step.kind !== "connect") continue;
+    facts.aloneIn = null;
+    facts.connectAtUs = nowUs + RECONNECT_TOKENS * state.config.tokenUs;
+  }
+}
+
+function nextStep(context: ReplicationContext, facts: CopyFacts): CopyStep | null {
+  const { id, seen, use } = facts;
+  const record = recordOf(facts);
+  const own = record === null ? undefined : copyOn(record, context.state.config.node);
+  if (seen?.isPrimary === true) {
+    // The other copy has taken over, so this one never completes another write.
+    const isSuperseded = record !== null && (own?.id !== seen.copy || !own.isCurrent);
+    // Only the source may go on. The target is killed, so that the migration does not complete.
+    const isCutOff = use === "incoming" && seen.peer === null;
+    if (use === "none" || use === "direct" || isSuperseded || isCutOff)
+      return { kind: "demote", id, vmNumber: seen.vmNumber };
+  }
+  if (record === null) return null;
+  const hasEnded = record.end === "ended" && (use === "none" || use === "direct");
+  if (seen !== null && (hasEnded || seen.copy !== own?.id)) return removal(record, seen, own !== undefined);
+  if (hasEnded || own === undefined) return null;
+  // DRBD would not see the writes of an instance that has the source's files open.
+  if (use === "direct" && own.stage === "source") return null;
+  if (seen === null) return own.stage === "created" ? null : { kind: "create", id, record, copy: own };
+  const copy = ownCopyOf(context.state, facts);
+  if (copy === null) return null;
+  const step = upkeep(context, copy);
+  if (step !== null || own.stage !== "created") return step;
+  if (needsToBeAlone(context, copy)) return stepToBeAlone(copy);
+  return roleChange(copy) ?? confirmation(copy) ?? connection(context, copy);
+}
+
+/** The data of a copy that was replaced stays until its successor is current. */
+function removal(record: Replication, seen: SeenCopy, hasSuccessorHere: boolean): CopyStep | null {
+  const { id, copies, spared, end } = record;
+  if (seen.isUp) return { kind: "down", id };
+  if (spared.includes(seen.copy)) return { kind: "remove", id, deletesData: false };
+  const isRedundant = copies.filter(({ isCurrent }) => isCurrent).length === 2;
+  return isRedundant || end !== undefined || hasSuccessorHere
+    ? { kind: "remove", id, deletesData: true }
+    : null;
+}
+
+/** Attaches the disks, and keeps the stamp and the mark true. */
+function upkeep(context: ReplicationContext, { facts, record, own, seen }: OwnCopy): CopyStep | null {
+  const { id } = facts;
+  // An administrator has connected it.
+  if (seen.isAlone && seen.connection !== "standalone") return { kind: "disconnect", id };
+  if (seen.stamp !== null && !hasWholeData(seen)) return { kind: "clear-stamp", id };
+  if (seen.disk === "diskless") {
+    // A peer that meets a copy without a disk takes itself for up to date.
+    if (!seen.isPrimary && seen.connection === "connecting") return { kind: "disconnect", id };
+    if (!seen.isUp || !waitsUntil(context, facts.attachAtUs))
+      return { kind: "attach", id, record, copy: own };
+  }
+  if (seen.stamp === null && hasWholeData(seen) && seen.resync !== "target") return { kind: "set-stamp", id };
+  if (own.stage === "created" || seen.disk === "diskless") return null;
+  const created = { ...own, stage: "created" as const, isCurrent: own.stage === "source" };
+  return { kind: "commit", id, before: record, record: withCopy(record, created) };
+}
+
+function needsToBeAlone(context: ReplicationContext, copy: OwnCopy): boolean {
+  const { facts, record, own, seen, other } = copy;
+  if (!isKnownCurrent(copy) || waitsUntil(context, facts.aloneAtUs)) return false;
+  // A copy that is idle must not cut off a VM that runs on the other one.
+  const isIdle =
+    facts.use === "none" && (seen.peer === null ? other?.isCurrent !== true : !seen.peer.isPrimary);
+  if (record.replacement?.keep === own.id && (facts.use === "owner" || isIdle)) return true;
+  if (facts.use !== "owner" || isAlone(copy)) return false;
+  // A peer that is still primary belongs to a host that was fenced, and may still be writing.
+  if (!seen.isPrimary) return seen.peer === null || seen.peer.isPrimary;
+  if (seen.peer !== null) return false;
+  return seen.isSuspended || other?.isCurrent === true || !isPeerWaiting(copy);
+}
+
+/**
+ * The commit is always a new one, and follows the disconnect. It thereby also defeats any commit still in flight that
+ * would make the other copy current.
+ */
+function stepToBeAlone({ facts, record, own, seen }: OwnCopy): CopyStep {
+  const { id } = facts;
+  if (seen.connection !== "standalone") return { kind: "disconnect", id };
+  if (facts.aloneIn === record.epoch) return { kind: "mark-alone", id, epoch: record.epoch };
+  return { kind: "commit", id, before: record, record: withOnlyCurrent(record, own, seen.stamp) };
+}
+
+function roleChange(copy: OwnCopy): CopyStep | null {
+  const { facts, seen, peer } = copy;
+  const { id, use } = facts;
+  if (seen.isSuspended && isAlone(copy) && hasWholeData(seen)) return { kind: "resume", id };
+  const isSource = use === "owner" && seen.isPrimary && peer?.isReceiving === true;
+  const areBothPrimary = seen.isPrimary && seen.peer?.isPrimary === true;
+  const isAllowed = seen.peer !== null && (use === "incoming" || isSource || areBothPrimary);
+  // At all other times DRBD itself refuses a second primary, for example after a promotion that was delayed.
+  if (isAllowed !== seen.allowsTwoPrimaries) return { kind: "two-primaries", id, isAllowed };
+  if (seen.isPrimary || !isKnownCurrent(copy)) return null;
+  if (use === "incoming")
+    return isAllowed && peer?.allowsTwoPrimaries === true ? { kind: "promote", id } : null;
+  const mayPromote = use === "owner" && (isAlone(copy) || seen.peer?.isPrimary === false);
+  return mayPromote ? { kind: "promote", id } : null;
+}
+
+/** Commits the stamps under which the copies are current. */
+function confirmation(copy: OwnCopy): CopyStep | null {
+  const { facts, record, own, seen, other, peer } = copy;
+  const { id } = facts;
+  // After a blackout DRBD's generation ids tell which of the two is newer.
+  const isCurrent = isKnownCurrent(copy) || (own.isCurrent && seen.resync === "source" && hasWholeData(seen));
+  if (isCurrent && seen.stamp !== own.stamp)
+    return { kind: "commit", id, before: record, record: withCopy(record, { ...own, stamp: seen.stamp }) };
+  // Only the other host makes a copy current. The copy's own host may still see a connection that the other has dropped.
+  const isInSync = seen.disk === "up-to-date" && seen.peer?.disk === "up-to-date" && seen.resync === null;
+  const stamp = peer?.stamp ?? null;
+  if (!isInSync || other === undefined || stamp === null || stamp === other.stamp) return null;
+  return {
+    kind: "commit",
+    id,
+    before: record,
+    record: withCopy(record, { ...other, isCurrent: true, stamp }),
+  };
+}
+
+function connection(context: ReplicationContext, copy: OwnCopy): CopyStep | null {
+  const { facts, record, own, seen, other } = copy;
+  if (seen.connection !== "standalone" || other?.stage !== "created") return null;
+  if (seen.disk === "diskless" && !seen.isPrimary) return null;
+  // The mark lets this copy start its VM after a blackout, so it is kept for as long as the other host is away.
+  if (seen.isAlone && !isPeerWaiting(copy)) return null;
+  if (waitsUntil(context, facts.connectAtUs)) return null;
+  return { kind: "connect", id: facts.id, record, discards: !own.isCurrent };
+}
+
+function isPeerWaiting({ peer }: OwnCopy): boolean {
+  return peer !== undefined && peer.connection !== "standalone" && !peer.isPrimary;
+}

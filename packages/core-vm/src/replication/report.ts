@@ -1,0 +1,45 @@
+/** Describes this host's copies for the master, the other copies' hosts and people. */
+import type { CopyReport, CopyState, DiskCopy } from "@quorate/contracts";
+import { sortedValues } from "@quorate/core-step";
+import { isKnownCurrent, type OwnCopy, ownCopyOf, recordOf } from "./current.ts";
+import { copyOn } from "./records.ts";
+import { type CopyFacts, keyOf, type ReplicationState } from "./state.ts";
+
+export function copyReports(state: ReplicationState): CopyReport[] {
+  return sortedValues(state.copies).flatMap((facts) => copyReportOf(state, facts) ?? []);
+}
+
+export function copyReportOf(state: ReplicationState, facts: CopyFacts): CopyReport | null {
+  const record = recordOf(facts);
+  const own = record === null ? undefined : copyOn(record, state.config.node);
+  if (own === undefined || !state.hasInspected || (record?.end === "ended" && facts.seen === null))
+    return null;
+  const copy = ownCopyOf(state, facts);
+  const copyState = stateOf(facts, own, copy);
+  const seen = copy?.seen;
+  const failure = Object.entries(state.failedSteps).find(([name]) => name.startsWith(`${keyOf(facts.id)}/`));
+  return {
+    ...{ replication: facts.id, copy: own.id, state: copyState },
+    isUsable: own.stage === "source" || copyState === "current",
+    stamp: seen?.stamp ?? null,
+    isPrimary: seen?.isPrimary ?? false,
+    connection: seen?.connection ?? "standalone",
+    ...(facts.use === "incoming" ? { isReceiving: true } : {}),
+    ...(seen?.allowsTwoPrimaries === true ? { allowsTwoPrimaries: true } : {}),
+    ...(copyState === "resyncing" && seen?.percent !== undefined ? { percent: seen.percent } : {}),
+    ...(failure === undefined ? {} : { failure: failure[1].error.message }),
+  };
+}
+
+function stateOf({ use, freshness }: CopyFacts, own: DiskCopy, copy: OwnCopy | null): CopyState {
+  if (own.stage !== "created")
+    return use === "direct" && own.stage === "source" ? "awaiting-restart" : "preparing";
+  if (copy === null) return freshness === "fresh" ? "lost" : "preparing";
+  const { seen } = copy;
+  if (seen.disk === "diskless") return seen.isUp ? "failed" : "preparing";
+  if (isKnownCurrent(copy)) return "current";
+  if (seen.resync === "target") return "resyncing";
+  return own.isCurrent && seen.disk !== "inconsistent" && seen.disk !== "outdated"
+    ? "unverified"
+    : "outdated";
+}

@@ -1,0 +1,151 @@
+/** The state of the core that manages this host's copies of replicated disks (ADR 57). */
+import type { CopyReport, DiskCopy, NodeId, Replication } from "@quorate/contracts";
+import {
+  copyEach,
+  emptyStepLedger,
+  type OrderedStep,
+  type StepContext,
+  type StepError,
+  type StepLedger,
+} from "@quorate/core-step";
+
+/** DRBD's disk states, weakest first. `diskless` includes a resource that is down. */
+export const DISK_STATES = ["diskless", "inconsistent", "outdated", "consistent", "up-to-date"] as const;
+export type DiskState = (typeof DISK_STATES)[number];
+
+/** A copy as an inspection of this host finds it. Each disk state is the weakest of its volumes. */
+export interface SeenCopy {
+  replication: string;
+  copy: string;
+  vmNumber: number;
+  /** The epoch with which the copy was created or last went on alone. It is on disk. */
+  epoch: number;
+  /** Whether DRBD has the resource. It has none after a reboot. */
+  isUp: boolean;
+  isPrimary: boolean;
+  /** DRBD holds back all I/O. */
+  isSuspended: boolean;
+  disk: DiskState;
+  connection: CopyReport["connection"];
+  /** What DRBD knows of the other copy. It is null unless they are connected. */
+  peer: { isPrimary: boolean; disk: DiskState } | null;
+  resync: "source" | "target" | null;
+  percent?: number;
+  /** Ends with a reboot, an attach, and the start of a resync to this copy. */
+  stamp: string | null;
+  /** The copy was committed as the only current one, and has not connected since. It is on disk. */
+  isAlone: boolean;
+  allowsTwoPrimaries: boolean;
+}
+
+/** An operation for the shell. It answers each exactly once, when the operation can no longer take effect. */
+export type ReplicationStep =
+  /** Lists this host's copies. It begins only when no step of an earlier incarnation can still take effect. */
+  | { kind: "inspect" }
+  /** Stores `record` if `before` is the committed one. After a failure it may still be stored, at any later time. */
+  | { kind: "commit"; id: string; before: Replication; record: Replication }
+  /** Creates the metadata, atomically. A source becomes up to date and alone, any other copy inconsistent. */
+  | { kind: "create"; id: string; record: Replication; copy: DiskCopy }
+  /** Removes the stamp, brings the resource up if it is down, and attaches the disks. It does not connect. */
+  | { kind: "attach"; id: string; record: Replication; copy: DiskCopy }
+  | { kind: "set-stamp" | "clear-stamp"; id: string }
+  /** Clears `isAlone` and `allowsTwoPrimaries`, then connects. With `discards`, this copy loses a split brain. */
+  | { kind: "connect"; id: string; record: Replication; discards: boolean }
+  /** Drops the connection without telling the peer, and clears `isAlone`. */
+  | { kind: "disconnect"; id: string }
+  /** Stores `epoch` and `isAlone`. From then on DRBD's fence-peer handler succeeds; otherwise it fails. */
+  | { kind: "mark-alone"; id: string; epoch: number }
+  /** Lets suspended I/O continue, which acknowledges the writes that were held back. */
+  | { kind: "resume"; id: string }
+  | { kind: "promote"; id: string }
+  /** Keeps new processes from opening the disks. If I/O is suspended, it kills the VM's processes and then resumes. */
+  | { kind: "demote"; id: string; vmNumber: number }
+  | { kind: "two-primaries"; id: string; isAllowed: boolean }
+  /** Takes a secondary's resource down, without telling the peer. */
+  | { kind: "down"; id: string }
+  /** Deletes the metadata of a resource that is down and, with `deletesData`, the files that Quorate created. */
+  | { kind: "remove"; id: string; deletesData: boolean };
+
+export type CopyStep = Exclude<ReplicationStep, { kind: "inspect" }>;
+
+export type ReplicationOutcome =
+  | { kind: "done" }
+  | { kind: "failed"; error: StepError }
+  /** Another commit came first. */
+  | { kind: "conflict" }
+  | { kind: "seen"; copies: SeenCopy[] };
+
+/**
+ * What this host's VM core does with the disks.
+ * - `owner`: an instance exists or is being started, under a confirmed placement and a valid lease.
+ * - `unconfirmed`: an instance exists, but the master may have given the VM to another host.
+ * - `incoming`: the instance is the target of a live migration that is not complete.
+ * - `direct`: an instance was started from a definition without this replication, so it bypasses DRBD.
+ * - `none`: there is no instance, or it is being destroyed.
+ */
+export type DiskUse = "owner" | "unconfirmed" | "incoming" | "direct" | "none";
+
+export interface CopyFacts {
+  id: string;
+  record: Replication | null;
+  /** Null if this host has no copy. */
+  seen: SeenCopy | null;
+  /**
+   * `fresh`: `seen` is from an inspection that began after the last step, and after the last change of the record, the
+   * use and the peer's stamp. `inspecting`: that holds for the inspection in flight.
+   */
+  freshness: "stale" | "inspecting" | "fresh";
+  /** Null until the VM core has inspected its instances. */
+  use: DiskUse | null;
+  /** The epoch in which this incarnation committed the copy as the only current one. Null once it connects. */
+  aloneIn: number | null;
+  /** The earliest times for the next attempts. */
+  attachAtUs: number;
+  connectAtUs: number;
+  aloneAtUs: number;
+}
+
+export interface ReplicationConfig {
+  node: NodeId;
+  tokenUs: number;
+}
+
+export interface ReplicationState extends StepLedger<ReplicationStep> {
+  config: ReplicationConfig;
+  copies: Record<string, CopyFacts>;
+  /** The copy reports of the other hosts in the view, by node and replication. */
+  peers: Readonly<Record<NodeId, Readonly<Record<string, CopyReport>>>>;
+  /** When the next inspection is due. */
+  inspectAtUs: number;
+  hasInspected: boolean;
+}
+
+export type ReplicationContext = StepContext<ReplicationState, OrderedStep<ReplicationStep>>;
+
+export function createReplicationState(config: ReplicationConfig): ReplicationState {
+  return { config, copies: {}, peers: {}, inspectAtUs: 0, hasInspected: false, ...emptyStepLedger() };
+}
+
+/** Copies the parts that a step modifies in place. */
+export function copyReplicationState(state: ReplicationState): ReplicationState {
+  const { operations, failedSteps, copies } = state;
+  return {
+    ...state,
+    operations: copyEach(operations),
+    failedSteps: { ...failedSteps },
+    copies: copyEach(copies),
+  };
+}
+
+export function factsOf(state: ReplicationState, id: string): CopyFacts {
+  state.copies[id] ??= {
+    ...{ id, record: null, seen: null, freshness: "stale", use: null, aloneIn: null },
+    ...{ attachAtUs: 0, connectAtUs: 0, aloneAtUs: 0 },
+  };
+  return state.copies[id];
+}
+
+/** All steps on one copy share this key, so they never overlap. */
+export function keyOf(id: string): string {
+  return `replication:${id}`;
+}
