@@ -1,3 +1,4 @@
+export { diskUseOf } from "./agent/disk-use.ts";
 export type { RunningVm } from "./agent/live-changes.ts";
 export { refusalsToUnprotect } from "./agent/protection.ts";
 export {

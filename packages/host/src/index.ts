@@ -51,6 +51,16 @@ export { applyStorageConfig, dependsOnStorageConfig } from "./storage/apply-conf
 export { createStorageDrivers, type StorageDriverContext } from "./storage/drivers.ts";
 export { type DefinedVm, HostStorage } from "./storage/host-storage.ts";
 export { kindOf, restoreDisks } from "./storage/kinds.ts";
+export {
+  type LocalDisk,
+  localDisksOf,
+  withoutReplication,
+  withReplication,
+} from "./storage/replicated/definitions.ts";
+export type { LinkSettings } from "./storage/replicated/drbd-host.ts";
+export { createRealDrbd, type Drbd } from "./storage/replicated/drbd.ts";
+export { replicationMarks } from "./storage/replicated/replicated.ts";
+export { DISKS_MAXIMUM, RESYNC_MIB_PER_S } from "./storage/replicated/resource-file.ts";
 export { watchKernelPortals } from "./storage/san/kernel-portals.ts";
 export type { DiskUser, StorageConfig, StorageDriver } from "./storage/storage-kind.ts";
 

@@ -10,6 +10,7 @@ import type {
   Announcer,
   BridgeFilter,
   Carrier,
+  Drbd,
   Gate,
   Hypervisor,
   LinkMonitor,
@@ -34,6 +35,7 @@ export interface VmDrivers {
   storageProbe(): StorageProbe;
   /** By the name of the kind of storage. */
   storage(context: Omit<StorageDriverContext, "host">): ReadonlyMap<string, StorageDriver>;
+  drbd(stateDirectory: string, onChange: () => void): Drbd;
   watchdog(config: WatchdogConfig): Watchdog;
 }
 

@@ -9,6 +9,7 @@ import {
   createRealAddress,
   createRealAnnouncer,
   createRealCarrier,
+  createRealDrbd,
   createRealGate,
   createRealHypervisor,
   createRealLinkMonitor,
@@ -58,6 +59,7 @@ export function createRealDrivers(options: RealDriversOptions, vmGate?: VmGate):
       firmwareDisk: () => new FirmwareDisk(context),
       storageProbe: () => createRealStorageProbe(context),
       storage: (cluster) => createStorageDrivers({ host: context, ...cluster }),
+      drbd: (stateDirectory, onChange) => createRealDrbd(context, stateDirectory, onChange),
       watchdog: (config) => createRealWatchdog(context, config),
     },
     serviceDriversOf: (config) => ({

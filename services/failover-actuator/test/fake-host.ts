@@ -1,6 +1,6 @@
 import { type ClusterConfig, type GrantMessage, receivedCode, type ReportMessage } from "@quorate/contracts";
 import type { FailoverEvent, GrantName } from "@quorate/core-failover";
-import { createFenceAgent } from "@quorate/host";
+import { createFenceAgent, createRealDrbd } from "@quorate/host";
 import {
   createFakeAddress,
   createFakeAnnouncer,
@@ -84,6 +84,7 @@ export class FakeHost {
         watchdog: () => createFakeWatchdog(new FakeWatchdogDevice()),
         firmwareDisk: () => new FirmwareDisk({ nowUs: monotonicUs }, "/nonexistent"),
         storage: () => new Map(),
+        drbd: (stateDirectory, onChange) => createRealDrbd(context, stateDirectory, onChange),
         storageProbe: () => createFakeStorageProbe(new FakeStorages()),
       },
       readiness: createFakeReadinessProbe(({ address }) => this.answers(address)),

@@ -8,6 +8,7 @@ import { ReceivedCodeSchema } from "./reason.ts";
 import { TermSchema } from "./voter-state.ts";
 import { NodeIdSchema, WatchdogConfigSchema } from "../cluster-config.ts";
 import { UnnamedPortalSchema } from "../vm/portals.ts";
+import { CopyReportSchema } from "../vm/replication.ts";
 import { MigrationBandwidthSchema, MigrationProgressSchema, ProcessorSchema } from "../vm/migration.ts";
 
 /** A VM's name in libvirt. Older versions reject blanks: see the feature `names-with-blanks`. */
@@ -318,6 +319,8 @@ export const VmReportSchema = z.object({
   portals: z.array(UnnamedPortalSchema).optional(),
   /** What the target of a live migration must know about each instance's storage, by the name of the kind. */
   storageHandovers: z.array(z.object({ vm: VmIdSchema, kinds: z.record(z.string(), z.string()) })).optional(),
+  /** This host's copies of replicated disks. */
+  diskCopies: z.array(CopyReportSchema).optional(),
   /** This host hears one of an earlier version, or did until a moment ago. */
   upgrading: z.boolean().optional(),
   /** The entries of `VM_FEATURES` that this host's version supports. */

@@ -22,4 +22,21 @@ export const REPLICATION_DECISIONS = {
     rule: "After an I/O error a copy is detached, and its VM goes on through the other copy. The disk is tried again every minute.",
     otherwise: "If the disk had taken every read and write, the copy would have stayed current.",
   },
+  COPY_REBUILT: {
+    weight: "important",
+    rule: "A second copy is built on another host when its host was removed, has lost it, or has been away for 30 minutes.",
+    otherwise:
+      "If that host had returned with its copy, it would have received only the blocks that have changed.",
+  },
+  COPY_CHOSEN: {
+    weight: "important",
+    rule: "An operator may choose a copy that is not known to be current. Its data is then the VM's, and the other copy is given up.",
+    otherwise: "Without that command the VM would have waited for the host of the other copy.",
+  },
+  VM_NO_CURRENT_COPY: {
+    weight: "important",
+    rule: "A VM with replicated disks is started only on a copy that is known to have every acknowledged write.",
+    otherwise:
+      "It starts when the host with such a copy returns, when both copies have met, or when an operator chooses one with `quorate vm use-copy`.",
+  },
 } as const satisfies DecisionTable;

@@ -4,6 +4,7 @@
  */
 import { z } from "zod";
 import { type NodeId, WWID } from "../cluster-config.ts";
+import { replicationOfStorage } from "./replication.ts";
 
 export const VM_FEATURES = [
   /** A quorum stores the commands for VMs, and each host reads them from the cluster's records. */
@@ -17,6 +18,7 @@ export const VM_FEATURES = [
   "firmware-state",
   "nfs-gate",
   "san-storage",
+  "replicated-disks",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 
@@ -36,6 +38,7 @@ export type FeatureInUse = z.infer<typeof FeatureInUseSchema>;
  */
 export function featureOfStorage(name: string): VmFeature | null {
   if (/^[\d.]+(?::\d+)?:\//.test(name)) return "nfs-gate";
+  if (replicationOfStorage(name) !== null) return "replicated-disks";
   return name.split("+").every((lun) => WWID.test(lun)) ? "san-storage" : null;
 }
 

@@ -101,3 +101,49 @@ export const CopyReportSchema = z.object({
   failure: z.string().optional(),
 });
 export type CopyReport = z.infer<typeof CopyReportSchema>;
+
+/** One replicated VM, as a host sees it. */
+export const ReplicatedVmSchema = z.object({
+  vm: z.string(),
+  /** The name of its storage. */
+  storage: z.string(),
+  port: z.int(),
+  disks: ReplicationSchema.shape.disks,
+  copies: z.array(
+    z.object({
+      node: NodeIdSchema,
+      paths: z.array(z.string()),
+      /** A quorum has stored that it is current. It may have fallen behind since, which only its host can tell. */
+      isRecordedCurrent: z.boolean(),
+      /** A key of `COPY_STATES`, or null while its host does not report. */
+      state: z.string().nullable(),
+      percent: z.number().optional(),
+      failure: z.string().optional(),
+    }),
+  ),
+  /** The second copy is about to be replaced by one on this host. */
+  movingTo: NodeIdSchema.optional(),
+  /** `quorate vm unreplicate` has begun, and not completed. */
+  isEnding: z.boolean().optional(),
+});
+export type ReplicatedVm = z.infer<typeof ReplicatedVmSchema>;
+
+/** What `quorate vm replicate` does, or would do. */
+export const ReplicationPlanSchema = z.object({
+  /** `replicate`: the VM gets a second copy. `move`: its second copy is replaced. `none`: it has the copy already. */
+  action: z.enum(["replicate", "move", "none"]),
+  /** The host whose copy is kept, and the host of the other one. */
+  from: NodeIdSchema,
+  to: NodeIdSchema,
+  /** The host whose copy is given up. */
+  replaces: NodeIdSchema.optional(),
+  disks: z.array(
+    z.object({ target: z.string(), path: z.string(), copyPath: z.string(), sizeBytes: z.int() }),
+  ),
+  port: z.int(),
+  /** The limit for the initial copy. */
+  resyncMibPerS: z.number(),
+  /** An instance uses the disks directly, so replication begins only when it has been restarted. */
+  needsRestart: z.boolean(),
+});
+export type ReplicationPlan = z.infer<typeof ReplicationPlanSchema>;

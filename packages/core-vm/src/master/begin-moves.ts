@@ -1,6 +1,7 @@
 /** The transitions from `placed` to `migrating` and `restarting`. */
 import { type Issuer, type NodeId, quotedForShell, type VmId, type VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
+import { hasFailedCopy, lacksCopy } from "./disk-copies.ts";
 import { endDrainPause, isDrainPaused } from "./migration-cancel.ts";
 import { restartHint, unlikeHosts, whyUnlike } from "./migration-cpu.ts";
 import { canReceive, goesLive, targetOf } from "./move-targets.ts";
@@ -37,6 +38,10 @@ export function beginMoves(context: RelocatorContext): void {
     if (!isIn(entry, "placed")) continue;
     const { vm } = entry;
     const asked = masterState.moves[vm];
+    if (asked?.isRestart === true) {
+      restartInPlace(context, entry, newest.record, asked);
+      continue;
+    }
     if (asked?.to === entry.state.owner) delete masterState.moves[vm];
     else if (asked !== undefined && isRefused(context, entry, newest, asked)) continue;
     // The source could not store the release, so the VM would stay paused between the two hosts until that disk is
@@ -47,7 +52,8 @@ export function beginMoves(context: RelocatorContext): void {
     const lost = unreachedAt(context, entry, newest.record);
     const isLeftAlone = newest.record.move === "restart" && isBackSoon(context, entry.state.owner);
     endDrainPause(context, entry);
-    const isUrgent = asked !== undefined || (leaves && !isLeftAlone) || lost !== null;
+    const hasNoDisk = hasFailedCopy(context, entry.state.owner, newest.record);
+    const isUrgent = asked !== undefined || (leaves && !isLeftAlone) || lost !== null || hasNoDisk;
     const wanted = isUrgent || (blocked.includes(entry.state.owner) && !isDrainPaused(context, entry));
     if (!wanted || context.nowUs < entry.retryAtUs || !isMovable(context, entry, newest.record)) continue;
     const isLive = goesLive(entry, newest.record) && !restartsForProcessor(context, entry, newest, asked?.to);
@@ -72,7 +78,8 @@ export function beginMoves(context: RelocatorContext): void {
     delete masterState.moves[vm];
     // A migration that is aborted is not retried at once.
     entry.retryAtUs = context.nowUs + RETRY_MOST_US;
-    const why = lost === null ? "" : `, because it cannot be reached there on ${lost}`;
+    const ofDisk = hasNoDisk ? ", because its disk there has failed" : "";
+    const why = lost === null ? ofDisk : `, because it cannot be reached there on ${lost}`;
     const message = `${vm} is being live-migrated from node ${entry.state.owner} to node ${target}${why}.`;
     context.recordReason("VM_MOVING", message, { vm, from: entry.state.owner, to: target }, asked?.by);
     changeState(context, entry, { name: "migrating", owner: entry.state.owner, migration });
@@ -157,6 +164,7 @@ function whyNotMoved(
   if (context.nowUs < entry.retryAtUs) return "its last move has just failed";
   const nodes = candidateNodes(context).filter(({ node }) => node === to);
   if (nodes.length === 0) return "that node does not accept VMs at present";
+  if (lacksCopy(context, to, record)) return "that node has no current copy of the VM's disks";
   if (lacksStorage(context, to, record)) return "that node cannot reach the VM's storage";
   if (lacksWatchdog(context, to, record)) return "that node lacks the watchdog that it needs";
   if (isTooOld(context.known, to, record))
@@ -193,6 +201,25 @@ function restartThere(
   context.recordReason("VM_RESTARTING", message, { vm, from: owner, to: target }, by);
   const restart = { to: target, isByOperator: by !== undefined };
   changeState(context, entry, { name: "restarting", owner, restart });
+}
+
+/** The request waits briefly, because the VM's host may not have reported the change for which it is restarted. */
+function restartInPlace(
+  context: RelocatorContext,
+  entry: OwnedEntry,
+  record: VmRecord,
+  { to, askedAtUs, by }: MasterState["moves"][VmId],
+): void {
+  const { masterState, state } = context;
+  const { owner } = entry.state;
+  const isReady = to === owner && isMovable(context, entry, record) && !lacksStorage(context, owner, record);
+  if (isReady) return restartThere(context, entry, owner, by);
+  if (waitsUntil(context, askedAtUs + MOVE_REQUEST_TOKENS * state.config.tokenUs)) return;
+  delete masterState.moves[entry.vm];
+  masterState.refusals[entry.vm] = {
+    to,
+    why: "it is not running there, or could not be started there again",
+  };
 }
 
 function isMovable(

@@ -1,5 +1,6 @@
 import { CLOCK_RATE_ERROR, type NodeId, type ReasonCode, type VmId, type VmRecord } from "@quorate/contracts";
 import { waitsForDesired } from "./desired-holds.ts";
+import { lacksCopy, whyNoCopy } from "./disk-copies.ts";
 import { lacksOf, planWithFallback, withoutLacks } from "./requirements.ts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "../planner/planner.ts";
 import { waitForHost } from "./relocate-after.ts";
@@ -193,7 +194,7 @@ export function lacksDisk({ quorumStatus }: RelocatorContext, node: NodeId | nul
 
 export function lacksStorage(context: RelocatorContext, node: NodeId, record: VmRecord): boolean {
   const gone = reportOf(context, node)?.storageGone ?? [];
-  return record.storages.some((storage) => gone.includes(storage));
+  return record.storages.some((storage) => gone.includes(storage)) || lacksCopy(context, node, record);
 }
 
 /** Whether this host is cut off too, on its own bridge for a network that the VM has lost on its current host. */
@@ -218,7 +219,12 @@ export function lacksWatchdog(context: RelocatorContext, node: NodeId, record: V
 export function explainNoHost(context: RelocatorContext, vm: VmId, message: string): [ReasonCode, string] {
   const candidates = candidateNodes(context).map(({ node }) => node);
   const record = newestRecord(context, vm)?.record;
-  const without = candidates.filter((node) => record !== undefined && lacksStorage(context, node, record));
+  const noCopy = record === undefined ? null : whyNoCopy(context, record);
+  if (noCopy !== null) return ["VM_NO_CURRENT_COPY", noCopy];
+  const copyless = candidates.filter((node) => record !== undefined && lacksCopy(context, node, record));
+  const without = candidates.filter(
+    (node) => record !== undefined && !copyless.includes(node) && lacksStorage(context, node, record),
+  );
   if (record !== undefined && candidates.length > 0 && without.length === candidates.length)
     return ["VM_STORAGE_GONE", `${vm} waits: no host reaches its storage (${record.storages.join(", ")}).`];
   const { members } = context.quorumStatus;
@@ -228,6 +234,7 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
   const older = candidates.filter((node) => record !== undefined && isTooOld(context.known, node, record));
   const notes = [
     ...without.map((node) => `Node ${node} cannot reach the VM's storage.`),
+    ...copyless.map((node) => `Node ${node} has no current copy of its disks.`),
     ...silent.map((node) => `The hypervisor of node ${node} does not answer.`),
     ...diskless.map((node) => `The disk of node ${node} is not writable.`),
     ...members.filter((node) => isLeaving(context, node)).map((node) => `Node ${node} is being stopped.`),

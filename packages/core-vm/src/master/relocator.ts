@@ -51,7 +51,7 @@ export type RelocatorInput =
   | { kind: "confirm-off"; node: NodeId; by?: Issuer | undefined }
   /** The result from a power device. A null `failure` means that the host is off. */
   | { kind: "power-off"; node: NodeId; attempt: number; failure: string | null }
-  | { kind: "move"; vm: VmId; to: NodeId; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined }
+  | ({ kind: "move"; vm: VmId } & Omit<MasterState["moves"][VmId], "askedAtUs">)
   | { kind: "cancel-move"; vm: VmId; by?: Issuer | undefined }
   | { kind: "lacks"; lacks: NonNullable<RelocatorState["lacks"]> }
   | { kind: "config"; config: RelocatorConfig };
@@ -124,10 +124,10 @@ export function stepRelocator(
 
 function askToMove(
   masterState: MasterState,
-  { vm, to, bandwidthMibPerS, by }: RelocatorInput & { kind: "move" },
+  { vm, to, bandwidthMibPerS, isRestart, by }: RelocatorInput & { kind: "move" },
   nowUs: number,
 ): void {
-  masterState.moves[vm] = { to, askedAtUs: nowUs, bandwidthMibPerS, by };
+  masterState.moves[vm] = { to, askedAtUs: nowUs, bandwidthMibPerS, isRestart, by };
   delete masterState.refusals[vm];
   const entry = masterState.table[vm];
   if (entry !== undefined) entry.moveFailure = null;

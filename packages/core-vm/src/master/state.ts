@@ -173,7 +173,14 @@ export interface MasterState {
   /** The moves that were requested and have not begun. */
   moves: Record<
     VmId,
-    { to: NodeId; askedAtUs: number; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined }
+    {
+      to: NodeId;
+      askedAtUs: number;
+      bandwidthMibPerS?: number | undefined;
+      /** The VM is to be shut down and started again on `to`, which is its owner. */
+      isRestart?: true | undefined;
+      by?: Issuer | undefined;
+    }
   >;
   /** Why the last requested move of each VM was refused or failed. */
   refusals: Record<VmId, { to: NodeId; why: string }>;

@@ -1,5 +1,6 @@
 /** Checks whether another host could start each VM now, which is all that the status RELOCATABLE claims. */
 import type { NodeId, VmId, VmRecord } from "@quorate/contracts";
+import { lacksCopy } from "../master/disk-copies.ts";
 import { candidateNodes, fixedVms, lacksStorage, lacksWatchdog, planVmOf } from "../master/place.ts";
 import { objectionsWithoutOwnHost } from "./planner.ts";
 import type { RelocatorState, RelocatorContext } from "../master/state.ts";
@@ -51,6 +52,7 @@ function whyText(
 ): string {
   const objectionAt = (node: NodeId) => {
     if (!objections.has(node)) return "not available";
+    if (lacksCopy(context, node, record)) return "no current copy of its disks";
     if (lacksStorage(context, node, record)) return "no access to its storage";
     if (isTooOld(context.known, node, record)) return "too old to fence its storage";
     return lacksWatchdog(context, node, record) ? "no watchdog for it" : objections.get(node);

@@ -7,10 +7,11 @@ import { iscsi } from "./iscsi/iscsi.ts";
 import { marksOf, mayHaveMarks, setMarks } from "./marks.ts";
 import { nbd } from "./nbd/nbd.ts";
 import { nfs } from "./nfs/nfs.ts";
+import { replicated } from "./replicated/replicated.ts";
 import { san } from "./san/san.ts";
 import type { ImageStorage, StorageKind } from "./storage-kind.ts";
 
-export const STORAGE_KINDS: readonly StorageKind[] = [nbd, iscsi, ceph, nfs, san];
+export const STORAGE_KINDS: readonly StorageKind[] = [nbd, iscsi, ceph, nfs, san, replicated];
 
 /** Returns the shared storage that holds this image, or null if no kind knows it. */
 export function storageOf(layer: DiskLayer): ImageStorage | null {

@@ -8,6 +8,7 @@ import type { HostContext } from "./host-context.ts";
 const PACKAGE_OF_TOOL: Readonly<Record<string, string>> = {
   bridge: "iproute2",
   dmsetup: "dmsetup",
+  drbdsetup: "drbd-utils",
   ip: "iproute2",
   lvchange: "lvm2",
   lvs: "lvm2",

@@ -44,6 +44,7 @@ import { PowerDevices } from "./fencing/power-devices.ts";
 import type { RecordStore } from "./inventory/record-store.ts";
 import { isActive, RecordReconciler } from "./inventory/record-reconciler.ts";
 import { Replicas } from "./inventory/replicas.ts";
+import { ReplicatedDisks } from "./replication/replicated-disks.ts";
 import { RunningWatch } from "./watchers/running-watch.ts";
 import { ServedWatch } from "./watchers/served-watch.ts";
 import { SettingsWatch } from "./settings.ts";
@@ -110,8 +111,9 @@ export function createComponents(
   );
   const { clusterName } = config();
   const probe = drivers.storageProbe();
+  const storageDrivers = new Map(drivers.storage({ node: nodeId, clusterName, probe }));
   const storage = new VmStorage({
-    host: new HostStorage(drivers.storage({ node: nodeId, clusterName, probe })),
+    host: new HostStorage(storageDrivers),
     ...{ definitions, ruleset, otherNodes, logFailure },
     loop: (): VmsLoop => vmLoop,
     kindsInUse: (): FeatureInUse[] => storageKindsInUse(inventory, definitions),
@@ -187,6 +189,7 @@ export function createComponents(
         ...(lost ? { recordsLost: true } : {}),
         ...portals.reported,
         ...storage.reported(report),
+        ...replicated.reported(),
         ...upgrade.reported(vmLoop.relocator),
         offer: offers.own.offer.digest,
         firmware: firmware.revision,
@@ -223,8 +226,14 @@ export function createComponents(
     changed: (news) => {
       for (const each of news) if (each.node === nodeId) logReason(commandReason(each));
       desiredReconciler.review();
+      replicated.copies.followRecords();
     },
   });
+  const replicated: ReplicatedDisks = new ReplicatedDisks({
+    ...{ node: nodeId, vmLoop, records, definitions, ruleset, config, logReason },
+    drbd: (onChange) => drivers.drbd(context.stateDir, onChange),
+  });
+  storageDrivers.set("replicated", replicated.driver);
   const desiredReconciler = new DesiredStateReconciler({
     ...{ vmLoop, inventory, records, definitions, ruleset, hypervisor, otherNodes, logFailure },
   });
@@ -305,7 +314,7 @@ export function createComponents(
   applyStorageSettings(settings);
 
   return {
-    ...{ records, desiredReconciler, logReason, storage },
+    ...{ records, desiredReconciler, logReason, storage, replicated },
     ...{
       vmLoop,
       shell,

@@ -18,6 +18,7 @@ export function subscribeComponents(
     recordReconciler,
     records,
     desiredReconciler,
+    replicated,
   }: VmComponents,
 ): BusSubscription[] {
   hypervisor.onChange((what) => {
@@ -44,6 +45,7 @@ export function subscribeComponents(
       portals.onReport(report);
       offers.onReport(report);
       firmware.onReport(report);
+      replicated.copies.follow();
     }),
     bus.subscribeRepeated(vmSubject(clusterName, node, "statement"), VmAssignmentSchema, (assignment) => {
       recordReconciler.fetchFor(assignment);

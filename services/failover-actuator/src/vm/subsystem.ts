@@ -6,6 +6,7 @@ import { learnCapacity } from "./offers/capacity.ts";
 import { createComponents, type VmComponents, type VmSubsystemOptions } from "./components.ts";
 import { RecordStore } from "./inventory/record-store.ts";
 import { serveVms } from "./commands/serve.ts";
+import { ReplicationUpkeep } from "./replication/upkeep.ts";
 import { settingsOf } from "./settings.ts";
 
 const RENEWAL_TIMEOUT_MS = 1000;
@@ -18,6 +19,7 @@ export class VmSubsystem {
   readonly #stopping = new AbortController();
   #config: ClusterConfig;
   #subscriptions: BusSubscription[] = [];
+  #replicationUpkeep: ReplicationUpkeep | undefined;
   #gatesRenewed: Promise<void> = Promise.resolve();
 
   private constructor(config: ClusterConfig, assemble: (newest: () => ClusterConfig) => VmComponents) {
@@ -71,6 +73,7 @@ export class VmSubsystem {
       ...subscribeComponents(bus, here, this.components),
       ...serveVms(bus, this.components),
     ];
+    this.#replicationUpkeep = new ReplicationUpkeep(bus, this.components);
     this.#gatesRenewed = this.#untilGatesRenewed();
     void this.#gatesRenewed.then(() => this.#startBackgroundTasks());
   }
@@ -94,6 +97,8 @@ export class VmSubsystem {
     this.components.firmware.start();
     running.start();
     this.components.storage.start();
+    this.components.replicated.copies.input({ kind: "tick" });
+    this.#replicationUpkeep?.start();
     this.components.portals.start();
     devices.start();
     void learnCapacity(
@@ -115,7 +120,8 @@ export class VmSubsystem {
 
   /** The recent inputs and decisions of the VM cores, for `quorate record`. */
   get recorders(): { dump(): Promise<Uint8Array> }[] {
-    return [...Object.values(this.components.shell.recorders), this.components.storages.recorder];
+    const { shell, storages, replicated } = this.components;
+    return [...Object.values(shell.recorders), storages.recorder, replicated.copies.recorder];
   }
 
   /** Switches to a new config revision, which must also have the section `machines`. */
@@ -126,6 +132,9 @@ export class VmSubsystem {
 
   async #stopVms(): Promise<void> {
     this.vmLoop.stop();
+    // A start may be waiting for its copy, and would delay the stop.
+    this.#replicationUpkeep?.close();
+    this.components.replicated.copies.close();
     await this.components.shell.end();
   }
 

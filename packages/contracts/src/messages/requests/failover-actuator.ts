@@ -4,6 +4,7 @@ import { answer, verb, recording } from "./verb.ts";
 import { VM_QUERIES } from "./vm-queries.ts";
 import { VM_COMMANDS } from "./vm-commands.ts";
 import { VM_PEER_REQUESTS } from "./vm-peers.ts";
+import { VM_REPLICATION_REQUESTS } from "./vm-replication.ts";
 
 export const ACTUATOR_REQUESTS = {
   recording,
@@ -16,4 +17,5 @@ export const ACTUATOR_REQUESTS = {
   ...VM_QUERIES,
   ...VM_COMMANDS,
   ...VM_PEER_REQUESTS,
+  ...VM_REPLICATION_REQUESTS,
 } as const;

@@ -14,6 +14,7 @@ import { FeatureInUseSchema } from "../../vm/features.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { OfferSummarySchema } from "../../vm/offers.ts";
 import { FencingNoteSchema } from "../../vm/portals.ts";
+import { ReplicatedVmSchema } from "../../vm/replication.ts";
 import { StorageCatalogSchema, StorageProbesSchema } from "../../vm/storages.ts";
 import { answer, verb } from "./verb.ts";
 
@@ -88,6 +89,8 @@ const vmsShape = () => ({
   /** Storage that a VM anywhere in the cluster uses, or may use, although the configuration does not name it. */
   fencingNotes: z.array(FencingNoteSchema).optional(),
   featuresInUse: z.array(FeatureInUseSchema).optional(),
+  /** The VMs of all hosts that have replicated disks. */
+  replicated: z.array(ReplicatedVmSchema).optional(),
 });
 
 export const VM_QUERIES = {

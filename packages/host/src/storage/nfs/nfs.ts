@@ -1,14 +1,8 @@
 /** Files on NFS. Each instance reaches them through a mount of its own, behind its gate (ADR 55). */
 import type { Document, Element } from "@xmldom/xmldom";
-import {
-  child,
-  children,
-  dataStoresOf,
-  type DiskLayer,
-  layersOf,
-  pathOf,
-} from "../../definition/disk-layers.ts";
+import { children, dataStoresOf, type DiskLayer, layersOf, pathOf } from "../../definition/disk-layers.ts";
 import { devicesOf } from "../../definition/xml-elements.ts";
+import { bypassPageCache } from "../page-cache.ts";
 import type { StorageKind, StorageMark } from "../storage-kind.ts";
 import {
   exportOf,
@@ -56,14 +50,6 @@ function keepOwner(source: Element): void {
   const label = append(source, "seclabel");
   label.setAttribute("model", "dac");
   label.setAttribute("relabel", "no");
-}
-
-/** With the host's page cache, a write that fails cannot be retried, and libvirt refuses a live migration. */
-function bypassPageCache(disk: Element): void {
-  const driver = child(disk, "driver") ?? append(disk, "driver");
-  if (!driver.hasAttribute("name")) driver.setAttribute("name", "qemu");
-  const writesThrough = ["writethrough", "directsync"].includes(driver.getAttribute("cache") ?? "");
-  driver.setAttribute("cache", writesThrough ? "directsync" : "none");
 }
 
 function append(parent: Element, tag: string): Element {

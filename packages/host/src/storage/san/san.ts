@@ -1,8 +1,9 @@
-import { type Document, type Element, XMLSerializer } from "@xmldom/xmldom";
+import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import { child, type DiskLayer, layersOf, pathOf } from "../../definition/disk-layers.ts";
 import { parseDomain } from "../../definition/parse-domain.ts";
 import { attribute, devicesOf } from "../../definition/xml-elements.ts";
 import { marksOf, mayHaveMarks, setMarks } from "../marks.ts";
+import { bypassPageCache } from "../page-cache.ts";
 import type { StorageKind, StorageMark } from "../storage-kind.ts";
 import { imageOf, type SanImage, storageName, withReserved } from "./san-marks.ts";
 
@@ -60,11 +61,4 @@ function mayRegisterItself({ source }: DiskLayer): boolean {
   const disk = source.parentNode as Element;
   const isUnfiltered = attribute(disk, "rawio") === "yes" || attribute(disk, "sgio") === "unfiltered";
   return isUnfiltered || child(source, "reservations") !== null;
-}
-
-/** The page cache would keep a fenced VM's writes until its host is registered again, and serve stale reads. */
-function bypassPageCache(disk: Element): void {
-  const driver = child(disk, "driver") ?? (disk.ownerDocument as Document).createElement("driver");
-  if (driver.parentNode === null) disk.appendChild(driver);
-  if (attribute(driver, "cache") !== "directsync") driver.setAttribute("cache", "none");
 }

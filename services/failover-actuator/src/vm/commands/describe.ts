@@ -13,6 +13,7 @@ import { recordedVms, recordsInUse } from "./describe-records.ts";
 import { firmwareInUse } from "../firmware/commands.ts";
 import type { VmComponents } from "../components.ts";
 import { NEWEST_FIRMWARE_STATE } from "../offers/offer-watch.ts";
+import { replicatedVms } from "../replication/describe-replications.ts";
 import { reservedLunsInUse } from "../storage/reserved-luns.ts";
 import { storageKindsInUse } from "../storage/vm-storage.ts";
 import { gatedPortsInUse } from "../gates/port-marks.ts";
@@ -63,6 +64,7 @@ export function describe(components: VmComponents) {
       .filter(([, { isStatusOnly }]) => isStatusOnly !== true)
       .map(([node, { failures, why }]) => ({ node: Number(node), failures, why })),
     watchdog: watchdogOf(components),
+    replicated: replicatedVms(components),
     fencingNotes: components.portals.notes,
     featuresInUse: [
       ...namesWithSpacesInUse(components.inventory),

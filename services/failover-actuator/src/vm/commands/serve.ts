@@ -10,6 +10,7 @@ import { serveFirmware } from "../firmware/commands.ts";
 import type { VmComponents } from "../components.ts";
 import { serveFenceTest } from "../storage/serve-fence-test.ts";
 import { serveOffers } from "../offers/serve-offers.ts";
+import { serveReplication } from "../replication/serve-replication.ts";
 import { storageCatalog } from "../storage/describe-storages.ts";
 import { renameVm } from "./rename.ts";
 import { changeDesiredState } from "./desired-state.ts";
@@ -27,6 +28,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     })),
     ...serveOffers(bus, components),
     ...serveFenceTest(bus, components),
+    ...serveReplication(bus, components),
     ...serveFirmware(bus, components.firmware),
     bus.serve(service, "machine-discover", () => discover(components)),
     bus.serve(service, "machine-define", (request) => definer.define(request)),

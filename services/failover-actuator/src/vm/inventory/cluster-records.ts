@@ -9,6 +9,8 @@ import {
   RecordsNoticeSchema,
   type RecordsRef,
   type RecordWrite,
+  type Replication,
+  ReplicationSchema,
   type VmId,
 } from "@quorate/contracts";
 import { desiredOf, type DesiredVms, type VmsLoop } from "@quorate/core-vm";
@@ -22,6 +24,7 @@ const COMMIT_LIMIT_MS = 6500;
 const MASTER_RETRY_MS = 100;
 const RETRY_MS = 2000;
 const PREFIX = "vm/";
+const REPLICATION_PREFIX = "replication/";
 /**
  * Every new definition also writes this key, so two definitions that were not checked against each other cannot both
  * commit.
@@ -32,6 +35,8 @@ const DEFINITIONS_KEY = "vm-definitions";
 export interface DesiredWrite {
   readonly desired: DesiredVm;
   readonly xml: string | null;
+  /** The next record of the VM's replicated disks, if it changes with the definition. */
+  readonly replication?: Replication;
 }
 
 /** A snapshot of the records' versions. A commit based on it fails if any key that it writes has changed since. */
@@ -49,6 +54,9 @@ export interface ClusterRecordsOptions {
 export class ClusterRecords {
   readonly #options: ClusterRecordsOptions;
   #entries: RecordsBasis = new Map();
+  #replications: ReadonlyMap<string, Replication> = new Map();
+  /** Each is called once, at the next change of master or term. */
+  readonly #onMasterChange = new Set<() => void>();
   #ref: RecordsRef | null = null;
   /** True if the local config-distributor is known to have records, even if no master has sent them to this process. */
   #isStoredHere = false;
@@ -63,6 +71,10 @@ export class ClusterRecords {
 
   get desired(): DesiredVms {
     return this.#options.vmLoop.relocator.desired?.vms ?? {};
+  }
+
+  get replications(): ReadonlyMap<string, Replication> {
+    return this.#replications;
   }
 
   get basis(): RecordsBasis {
@@ -149,21 +161,54 @@ export class ClusterRecords {
     changes: readonly DesiredWrite[],
     kind: "command" | "definition" | "upkeep",
   ): Promise<boolean> {
-    const write = (key: string, value: unknown, documents: string[]): RecordWrite => ({
-      key,
-      value: JSON.stringify(value),
-      documents,
-      expected: basis.get(key)?.version ?? 0,
-    });
-    const writes = changes.map(({ desired, xml }) => {
+    const writes = changes.flatMap(({ desired, xml, replication }) => {
       const { vm, definition, wanted } = desired.record;
       const storesDefinition = wanted !== "undefined" && (xml !== null || this.hasDefinition(vm, definition));
-      return write(PREFIX + vm, desired, storesDefinition ? [definition] : []);
+      const entry = writeOf(basis, PREFIX + vm, desired, storesDefinition ? [definition] : []);
+      return replication === undefined
+        ? [entry]
+        : [entry, writeOf(basis, REPLICATION_PREFIX + replication.id, replication)];
     });
-    if (kind === "definition") writes.push(write(DEFINITIONS_KEY, null, []));
+    if (kind === "definition") writes.push(writeOf(basis, DEFINITIONS_KEY, null));
+    return await this.#send(
+      writes,
+      changes.flatMap(({ xml }) => xml ?? []),
+      kind === "upkeep",
+    );
+  }
+
+  /**
+   * Stores the record if the committed one has the epoch before it. With `definition`, it also conflicts with any new
+   * definition. A guest's I/O may be waiting, so it does not wait for a master that has been replaced.
+   */
+  async commitReplication(record: Replication, kind: "command" | "definition" = "command"): Promise<boolean> {
+    if (this.#replications.get(record.id)?.epoch !== record.epoch - 1) {
+      await this.#read();
+      return false;
+    }
+    const writes = [writeOf(this.#entries, REPLICATION_PREFIX + record.id, record)];
+    if (kind === "definition") writes.push(writeOf(this.#entries, DEFINITIONS_KEY, null));
+    const { promise: replaced, reject } = Promise.withResolvers<never>();
+    const giveUp = () =>
+      reject(
+        new QuorateError(
+          "NOT_MASTER",
+          "The master changed during a commit.",
+          "It is tried again automatically.",
+        ),
+      );
+    this.#onMasterChange.add(giveUp);
+    try {
+      return await Promise.race([this.#send(writes, [], false), replaced]);
+    } finally {
+      this.#onMasterChange.delete(giveUp);
+    }
+  }
+
+  async #send(writes: RecordWrite[], texts: string[], isOptional: boolean): Promise<boolean> {
     const { bus } = this.#options;
-    const body = { writes, texts: changes.flatMap(({ xml }) => xml ?? []), isOptional: kind === "upkeep" };
     const master = this.#quorum.leader ?? bus.nodeId;
+    const body = { writes, texts, isOptional };
     const { isConflict } = await bus.request(SERVICE, "records-commit", master, body, COMMIT_LIMIT_MS);
     // The outcome is valid even if the master fails before this process has read the records back.
     await this.#refresh();
@@ -194,6 +239,7 @@ export class ClusterRecords {
   #onQuorum({ leader, term }: { leader: NodeId | null; term: number }): void {
     if (leader === this.#quorum.leader && term === this.#quorum.term) return;
     this.#quorum = { leader, term };
+    for (const listener of this.#onMasterChange) listener();
     if (leader !== null) void this.#refresh();
   }
 
@@ -282,12 +328,17 @@ export class ClusterRecords {
     if (delta === null) this.#isStoredHere = false;
     if (isKnown && vmLoop.relocator.desired?.term === term) return;
     const entries = new Map(isComplete ? [] : this.#entries);
+    const replications = new Map(isComplete ? [] : this.#replications);
     const vms: DesiredVm[] = [];
     for (const { value, ...entry } of delta?.entries ?? []) {
       entries.set(entry.key, entry);
-      if (!entry.key.startsWith(PREFIX)) continue;
       try {
-        vms.push(DesiredVmSchema.parse(JSON.parse(value)));
+        if (entry.key.startsWith(PREFIX)) vms.push(DesiredVmSchema.parse(JSON.parse(value)));
+        if (!entry.key.startsWith(REPLICATION_PREFIX)) continue;
+        const id = entry.key.slice(REPLICATION_PREFIX.length);
+        // A record that cannot be read must not be overwritten from its predecessor.
+        replications.delete(id);
+        replications.set(id, ReplicationSchema.parse(JSON.parse(value)));
       } catch (error) {
         logFailure(error, `the cluster's record ${entry.key} cannot be read by this version`);
       }
@@ -295,7 +346,12 @@ export class ClusterRecords {
     const before = this.desired;
     const isNews = ({ record, serial }: DesiredVm) => serial > (desiredOf(before, record.vm)?.serial ?? 0);
     this.#entries = entries;
+    this.#replications = replications;
     vmLoop.toMaster({ kind: "desired", changed: vms, isComplete, term });
     changed(wasFollowing ? vms.filter(isNews) : []);
   }
+}
+
+function writeOf(basis: RecordsBasis, key: string, value: unknown, documents: string[] = []): RecordWrite {
+  return { key, value: JSON.stringify(value), documents, expected: basis.get(key)?.version ?? 0 };
 }

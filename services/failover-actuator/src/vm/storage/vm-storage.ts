@@ -230,6 +230,9 @@ export function storageKindsInUse(inventory: Inventory, definitions: Definitions
   return [...Map.groupBy(uses, ({ feature }) => feature)].map(([feature, each]) => ({
     feature,
     message: `The disks of ${each.map(({ vm }) => vm).join(", ")} are on ${each[0]?.name} storage, which an older version cannot fence.`,
-    remedy: "Remove these VMs with quorate vm forget, and define them again afterwards.",
+    remedy:
+      feature === "replicated-disks"
+        ? "Run quorate vm unreplicate for these VMs, and restart them."
+        : "Remove these VMs with quorate vm forget, and define them again afterwards.",
   }));
 }

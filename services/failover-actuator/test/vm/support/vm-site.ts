@@ -13,7 +13,14 @@ import {
   type QuorumMessage,
   type ReportMessage,
 } from "@quorate/contracts";
-import { createFenceAgent, type StorageDriver, vmNumber, vmUser, tapName } from "@quorate/host";
+import {
+  createFenceAgent,
+  createRealDrbd,
+  type StorageDriver,
+  vmNumber,
+  vmUser,
+  tapName,
+} from "@quorate/host";
 import {
   createFakeHypervisor,
   createFakeVmGate,
@@ -194,6 +201,8 @@ export class VmHost {
       powerDevice: (config: PowerDeviceConfig) => createFenceAgent({ nowUs: monotonicUs }, config),
       firmwareDisk: () => this.firmwareDisk,
       storage: () => this.storageDrivers,
+      drbd: (stateDirectory: string, onChange: () => void) =>
+        createRealDrbd({ nowUs: monotonicUs }, stateDirectory, onChange),
       storageProbe: () => createFakeStorageProbe(this.storages),
       watchdog: () => createFakeWatchdog(this.watchdog),
     };

@@ -1,0 +1,198 @@
+# shellcheck shell=sh
+# Carries out one step on the DRBD resource of a replication. Every step can be repeated.
+# Usage: drbd RUN_DIRECTORY STATE_DIRECTORY DEVICE_DIRECTORY OWNER STEP ID [VALUE…]
+# `attach` and `connect` read the resource's configuration from the standard input.
+runs=$1 states=$2 devices=$3 owner=$4 step=$5 id=$6
+shift 6
+run=$runs/$id state=$states/$id resource=quorate-$id
+umask 077
+
+# A step of a process that has crashed must not take effect after its successor has inspected the resources.
+exec 9>>"$runs/lock"
+if [ "$step" = take-over ]; then
+  flock --exclusive 9
+  echo "$owner" >"$runs/owner"
+  exit
+fi
+flock --shared 9
+read -r current <"$runs/owner"
+[ "$current" = "$owner" ] || { echo "another process has taken over" >&2; exit 1; }
+
+# drbdadm notes which file a resource came from, and reads the handlers from it when the kernel calls one.
+adm() { drbdadm --config-file "$run/drbd.conf" "$@"; }
+configure() { mkdir -p "$run"; cat >"$run/drbd.conf.new"; mv "$run/drbd.conf.new" "$run/drbd.conf"; }
+status() { drbdsetup events2 --now "$resource"; }
+is_up() { status 2>/dev/null | grep -q '^exists resource'; }
+# Prints "VOLUME MINOR DISK_STATE" for each volume.
+volumes() { status | sed -n 's/^exists device .* volume:\([0-9]*\) minor:\([0-9]*\) disk:\([A-Za-z]*\).*/\1 \2 \3/p'; }
+resume() { volumes | while read -r _ minor _; do drbdsetup resume-io "$minor"; done; }
+clear_mark() { [ ! -e "$state/alone" ] || { rm "$state/alone"; sync "$state"; }; }
+
+# A polite disconnect would let a primary peer go on without a commit.
+disconnect() {
+  status | grep '^exists connection' | grep -qv connection:StandAlone || return 0
+  adm disconnect --force "$resource" || ! status | grep '^exists connection' | grep -qv connection:StandAlone
+}
+
+# Usage: link_device PATH LINK. DRBD needs block devices, so a file gets a loop device.
+link_device() {
+  device=$1
+  if [ ! -b "$1" ]; then
+    [ -f "$1" ] || { echo "$1 does not exist" >&2; exit 1; }
+    device=$(losetup --find --show --nooverlap "$1")
+    # Some file systems have no direct I/O. Flushes reach the disk without it too.
+    losetup --direct-io=on "$device" 2>/dev/null || true
+  fi
+  ln -sfn "$device" "$2"
+}
+
+# Usage: prepare_data PATH BYTES STAGE OWN
+prepare_data() {
+  if [ -b "$1" ]; then
+    [ "$(blockdev --getsize64 "$1")" -ge "$2" ] || { echo "$1 is smaller than $2 bytes" >&2; exit 1; }
+    return
+  fi
+  if [ "$3" = source ]; then
+    [ "$(stat -L -c %s "$1")" -le "$2" ] || { echo "$1 has grown beyond $2 bytes" >&2; exit 1; }
+    truncate --no-create --size "$2" "$1"
+  elif [ "$4" = own ]; then
+    mkdir -p "$(dirname "$1")"
+    # The first resync writes every block, so the space is needed anyway. Not every file system can reserve it.
+    fallocate --length "$2" "$1" 2>/dev/null || truncate --size "$2" "$1"
+  fi
+  sync "$1" "$(dirname "$1")"
+}
+
+case $step in
+  # Values: COPY VM_NUMBER EPOCH STAGE OWN MINOR, then PATH BYTES for each volume.
+  create)
+    [ ! -e "$state" ] || exit 0
+    copy=$1 number=$2 epoch=$3 stage=$4 own=$5 minor=$6 volume=0
+    shift 6
+    new=$states/new-$id
+    rm -rf "$new"
+    mkdir -p "$new"
+    while [ $# -gt 0 ]; do
+      prepare_data "$1" "$2" "$stage" "$own"
+      [ "$own" != own ] || ln -s "$1" "$new/$volume.own"
+      # The bitmap has one bit for each 4 KiB.
+      dd if=/dev/zero of="$new/$volume.meta" bs=1M count=$(($2 / 32768 / 1048576 + 2)) status=none
+      drbdmeta --force $((minor + volume)) v08 "$new/$volume.meta" flex-external create-md >/dev/null
+      # The flags say: consistent, up to date, and the peer is outdated.
+      [ "$stage" != source ] ||
+        drbdmeta --force $((minor + volume)) v08 "$new/$volume.meta" flex-external \
+          set-gi "$(od -An -N7 -tx1 /dev/urandom | tr -d ' ')10:0:0:0:1:1:0:0:0:1" >/dev/null
+      volume=$((volume + 1))
+      shift 2
+    done
+    echo "$copy $number" >"$new/copy"
+    echo "$epoch" >"$new/epoch"
+    [ "$stage" != source ] || : >"$new/alone"
+    sync "$new"/*.meta "$new/copy" "$new/epoch" "$new"
+    mv "$new" "$state"
+    sync "$states" "$states/.."
+    ;;
+
+  # Values: the path of each volume.
+  attach)
+    configure
+    rm -f "$run/stamp"
+    [ -d /sys/module/drbd ] || modprobe drbd
+    volume=0
+    is_up || adm new-resource "$resource"
+    for path; do
+      volumes | grep -q "^$volume " || adm new-minor "$resource/$volume"
+      if volumes | grep -q "^$volume .* Diskless$"; then
+        link_device "$path" "$run/$volume.data"
+        link_device "$state/$volume.meta" "$run/$volume.meta"
+        adm attach "$resource/$volume"
+      fi
+      volume=$((volume + 1))
+    done
+    ;;
+
+  set-stamp)
+    cat /proc/sys/kernel/random/uuid >"$run/stamp.new"
+    mv "$run/stamp.new" "$run/stamp"
+    ;;
+
+  clear-stamp) rm -f "$run/stamp" ;;
+
+  # Values: options for drbdadm connect.
+  connect)
+    configure
+    clear_mark
+    rm -f "$run/two-primaries"
+    adm connect "$@" "$resource"
+    ;;
+
+  disconnect)
+    clear_mark
+    disconnect
+    rm -f "$run/two-primaries"
+    ;;
+
+  mark-alone)
+    echo "$1" >"$state/epoch.new"
+    sync "$state/epoch.new"
+    mv "$state/epoch.new" "$state/epoch"
+    : >"$state/alone"
+    sync "$state"
+    ;;
+
+  resume) resume ;;
+
+  promote)
+    mkdir -p -m 755 "$devices"
+    volumes | while read -r volume minor _; do ln -sfn "/dev/drbd$minor" "$devices/$id-$volume"; done
+    adm primary "$resource"
+    ;;
+
+  # Value: the user of the VM's processes.
+  demote)
+    rm -f "$devices/$id"-*
+    # Resuming acknowledges the writes that were held back, so no guest may be left to learn of that.
+    if ! status | grep -q '^exists resource .* suspended:no\b'; then
+      setpriv --reuid "$1" --regid "$1" --clear-groups sh -c 'kill -KILL -1' 2>/dev/null || true
+      resume
+    fi
+    # QEMU closes the devices a moment after it was told to exit.
+    tries=50
+    until failure=$(adm secondary "$resource" 2>&1); do
+      tries=$((tries - 1))
+      [ $tries -gt 0 ] || { echo "$failure" >&2; exit 1; }
+      status | grep -q '^exists resource .* suspended:no\b' || { echo "$failure" >&2; exit 1; }
+      sleep 0.1
+    done
+    ;;
+
+  # Value: yes or no. The file exists whenever two primaries may be allowed.
+  two-primaries)
+    [ "$1" = no ] || : >"$run/two-primaries"
+    if status | grep '^exists connection' | grep -qv connection:StandAlone; then
+      adm net-options --allow-two-primaries="$1" "$resource"
+    fi
+    [ "$1" = yes ] || rm -f "$run/two-primaries"
+    ;;
+
+  down)
+    disconnect
+    drbdsetup down "$resource"
+    ;;
+
+  # Value: "data" to delete the files that Quorate has created.
+  remove)
+    for link in "$run"/*.data "$run"/*.meta; do
+      case $(readlink "$link") in /dev/loop*) losetup --detach "$(readlink "$link")" ;; esac
+      rm -f "$link"
+    done
+    for link in "$state"/*.own; do
+      if [ "$1" = data ] && [ -L "$link" ]; then rm -f "$(readlink "$link")"; fi
+    done
+    rm -rf "$run" "$states/old-$id"
+    mv "$state" "$states/old-$id"
+    rm -rf "$states/old-$id"
+    ;;
+
+  *) echo "unknown step $step" >&2; exit 2 ;;
+esac

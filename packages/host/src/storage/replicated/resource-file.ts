@@ -1,0 +1,76 @@
+/** Writes the configuration file of one DRBD resource. */
+import { createHash } from "node:crypto";
+import { isIPv6 } from "node:net";
+import { type Replication, REPLICATION_PORTS } from "@quorate/contracts";
+
+export const RESOURCE_PREFIX = "quorate-";
+export const DISKS_MAXIMUM = 32;
+/** Far above the minor numbers that people choose. */
+const FIRST_MINOR = 100_000;
+/** DRBD's controller stays below this, and slows down further when the link or the disks queue requests. */
+export const RESYNC_MIB_PER_S = 50;
+
+export interface ResourceSettings {
+  readonly hostname: string;
+  readonly tokenMs: number;
+  readonly ownAddress: string;
+  /** Null while there is no second copy. */
+  readonly peerAddress: string | null;
+  /** The resource's directories. */
+  readonly run: string;
+  readonly state: string;
+}
+
+/** The port is unique in the cluster, so the minor numbers are too. */
+export function firstMinorOf({ port }: Replication): number {
+  return FIRST_MINOR + (port - REPLICATION_PORTS.first) * DISKS_MAXIMUM;
+}
+
+export function resourceFile(record: Replication, settings: ResourceSettings): string {
+  const { hostname, tokenMs, ownAddress, peerAddress, run, state } = settings;
+  const volumes = record.disks.map(
+    (_, volume) =>
+      `  volume ${volume} { device minor ${firstMinorOf(record) + volume}; disk "${run}/${volume}.data"; meta-disk "${run}/${volume}.meta"; }`,
+  );
+  // A dead peer is noticed within about two tokens. The units are seconds for intervals, and tenths for timeouts.
+  const intervalSeconds = clamp(Math.floor(tokenMs / 1000), 1, 60);
+  const pingTenths = clamp(Math.round(tokenMs / 100), 5, 300);
+  const timeoutTenths = intervalSeconds * 9;
+  // A peer that answers but does not write is dropped after about half a minute.
+  const timeouts = Math.ceil(300 / timeoutTenths) + 1;
+  return `global { usage-count no; }
+resource ${RESOURCE_PREFIX}${record.id} {
+  net {
+    protocol C;
+    cram-hmac-alg sha256; shared-secret "${secretOfPair(record)}";
+    ping-int ${intervalSeconds}; connect-int ${intervalSeconds}; ping-timeout ${pingTenths};
+    timeout ${timeoutTenths}; ko-count ${timeouts};
+  }
+  disk { fencing resource-and-stonith; on-io-error detach; c-max-rate ${RESYNC_MIB_PER_S}M; c-fill-target 512k; }
+  options { on-no-data-accessible suspend-io; }
+  handlers {
+    fence-peer "test -e '${state}/alone' && exit 7; exit 1";
+    before-resync-target "rm -f '${run}/stamp'";
+  }
+${volumes.join("\n")}
+  on "${hostname}" { address ${endpoint(ownAddress, record.port)}; }
+  on ${RESOURCE_PREFIX}peer { address ${endpoint(peerAddress ?? (isIPv6(ownAddress) ? "::1" : "127.0.0.1"), record.port)}; }
+}
+`;
+}
+
+/** A copy that was replaced cannot connect any more, even if its host has not learnt that yet. */
+function secretOfPair({ secret, copies }: Replication): string {
+  const pair = copies.map(({ id }) => id).sort();
+  return createHash("sha256")
+    .update([secret, ...pair].join(" "))
+    .digest("base64url");
+}
+
+function endpoint(address: string, port: number): string {
+  return isIPv6(address) ? `ipv6 [${address}]:${port}` : `ipv4 ${address}:${port}`;
+}
+
+function clamp(value: number, least: number, most: number): number {
+  return Math.min(most, Math.max(least, value));
+}

@@ -1,0 +1,77 @@
+/** Finds out whether this host can hold a copy, and how large a VM's disks are. It changes nothing. */
+import { QuorateError, quotedForShell } from "@quorate/contracts";
+import { z } from "zod";
+import type { HostContext } from "../../tools/host-context.ts";
+import { runTool, runToolOrThrow } from "../../tools/run-tool.ts";
+import type { LocalDisk } from "./definitions.ts";
+
+const MIB = 1024 ** 2;
+const SECTOR_BYTES = 512;
+const TIMEOUT = { timeoutMs: 30_000, isLowPriority: true } as const;
+
+const ImageInfoSchema = z.object({
+  "virtual-size": z.number(),
+  "cluster-size": z.number().optional(),
+  "backing-filename": z.string().optional(),
+  snapshots: z.array(z.unknown()).optional(),
+  "format-specific": z.object({ data: z.object({ "data-file": z.string().optional() }) }).optional(),
+});
+
+/** Returns what this host lacks for DRBD, as sentences with their remedies. */
+export async function drbdLacks(host: HostContext): Promise<string[]> {
+  if (process.env["QUORATE_IN_CONTAINER"] !== undefined)
+    return [
+      "Quorate runs in a container there, without access to block devices. Install the Debian package.",
+    ];
+  const run = (script: string) => runTool(host, ["sh", "-c", script], TIMEOUT);
+  const [tools, version] = await Promise.all([
+    run("command -v drbdadm"),
+    run("cat /sys/module/drbd/version 2>/dev/null || modinfo --field version drbd"),
+  ]);
+  const found = version.output.trim();
+  return [
+    ...(tools.exitCode === 0 ? [] : ["DRBD's tools are missing: apt-get install drbd-utils"]),
+    ...(found === ""
+      ? ["Its kernel has no module drbd. Debian's has: apt-get install linux-image-amd64"]
+      : []),
+    ...(found === "" || found.startsWith("8.4.")
+      ? []
+      : [`Its module is DRBD ${found}, and Quorate needs the kernel's own 8.4.`]),
+  ];
+}
+
+/** The free space in a directory, or in the nearest one above it that exists. Null if that is no local file system. */
+export async function freeBytesIn(host: HostContext, directory: string): Promise<number | null> {
+  // A child process asks, because a stat on a dead network mount never returns.
+  const script =
+    'd=$1; until [ -d "$d" ]; do d=$(dirname "$d"); done; df --local --block-size=1 --output=avail "$d"';
+  const { exitCode, output } = await runTool(host, ["sh", "-c", script, "free", directory], TIMEOUT);
+  return exitCode === 0 ? Number(output.trim().split("\n").at(-1)) : null;
+}
+
+/** The size that the DRBD device of a disk needs. Throws QuorateError. */
+export async function replicatedSizeOf(host: HostContext, { path, format }: LocalDisk): Promise<number> {
+  const tool = (...command: string[]) => runToolOrThrow(host, command, TIMEOUT);
+  const [type, size] = (await tool("stat", "--dereference", "--format=%F/%s", "--", path)).trim().split("/");
+  const info = ImageInfoSchema.parse(
+    JSON.parse(await tool("qemu-img", "info", "--force-share", "--output=json", "-f", format, "--", path)),
+  );
+  const other = info["backing-filename"] ?? info["format-specific"]?.data["data-file"];
+  if (other !== undefined)
+    throw new QuorateError(
+      "UNSAFE",
+      `${path} cannot be replicated, because part of its data is in ${other}.`,
+      `Merge them first: virsh blockpull while the VM runs, or else qemu-img rebase -b '' ${quotedForShell(path)}`,
+    );
+  if (type === "block special file") return Number(await tool("blockdev", "--getsize64", path));
+  if (format === "raw") return roundUp(Number(size), SECTOR_BYTES);
+  // A qcow2 image cannot grow on a block device. So it gets room for every cluster with its metadata, beside its snapshots.
+  const cluster = info["cluster-size"] ?? 65_536;
+  const full = info["virtual-size"] * (1 + 32 / cluster) + 16 * cluster + MIB;
+  const snapshots = (info.snapshots?.length ?? 0) > 0 ? Number(size) : 0;
+  return roundUp(Math.max(full + snapshots, Number(size)), MIB);
+}
+
+function roundUp(bytes: number, unit: number): number {
+  return Math.ceil(bytes / unit) * unit;
+}

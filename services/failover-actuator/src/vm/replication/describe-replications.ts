@@ -1,0 +1,39 @@
+import {
+  type CopyReport,
+  type DiskCopy,
+  type ReplicatedVm,
+  type Replication,
+  replicatedStorage,
+} from "@quorate/contracts";
+import type { VmComponents } from "../components.ts";
+
+/** What the copy's host reports, if that host is in the view. */
+export function reportOfCopy(
+  { vmLoop }: Pick<VmComponents, "vmLoop">,
+  { id, node }: DiskCopy,
+): CopyReport | undefined {
+  const { reports, quorumStatus } = vmLoop.relocator;
+  if (quorumStatus?.members.includes(node) !== true) return undefined;
+  return reports[node]?.diskCopies?.find(({ copy }) => copy === id);
+}
+
+export function replicatedVms(components: VmComponents): ReplicatedVm[] {
+  const { replicated } = components;
+  return replicated.active.flatMap((record) => {
+    const vm = replicated.vmOf(record.id);
+    return vm === undefined ? [] : describe(components, vm, record);
+  });
+}
+
+function describe(components: VmComponents, vm: string, record: Replication): ReplicatedVm {
+  const { id, port, disks, replacement, end } = record;
+  const copies = record.copies.map((copy) => {
+    const { state = null, percent, failure } = reportOfCopy(components, copy) ?? {};
+    return { node: copy.node, paths: copy.paths, isRecordedCurrent: copy.isCurrent, state, percent, failure };
+  });
+  return {
+    ...{ vm, storage: replicatedStorage(id), port, disks, copies },
+    movingTo: replacement?.copy?.node,
+    isEnding: end === "ending" || undefined,
+  };
+}

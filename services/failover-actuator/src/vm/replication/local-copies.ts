@@ -1,0 +1,215 @@
+import {
+  assertNever,
+  type CopyReport,
+  type NodeId,
+  QuorateError,
+  type ReceivedReason,
+  type Replication,
+  type StepArguments,
+} from "@quorate/contracts";
+import {
+  copyReports,
+  createReplicationState,
+  type DiskUse,
+  type ReplicationInput,
+  type ReplicationOutcome,
+  type ReplicationState,
+  type ReplicationStep,
+  stepReplication,
+} from "@quorate/core-vm";
+import type { Drbd, LinkSettings } from "@quorate/host";
+import { type InputRecorder, LoopClock, monotonicUs } from "@quorate/runtime";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
+import { recorderFor } from "../recorder.ts";
+
+export interface LocalCopiesOptions {
+  readonly node: NodeId;
+  readonly resources: Drbd["resources"];
+  readonly records: Pick<ClusterRecords, "replications" | "commitReplication">;
+  tokenUs(): number;
+  addressOf(node: NodeId): string | null;
+  /** Null while that is not known. */
+  useOf(replication: string, vmNumber: number): DiskUse | null;
+  /** The copies of each other host. A host that is out of the view has none. */
+  peers(): Iterable<readonly [NodeId, readonly CopyReport[] | undefined]>;
+  onReason(reason: ReceivedReason, replication: string | undefined): void;
+}
+
+const DONE: ReplicationOutcome = { kind: "done" };
+const WAKE_LIMIT_US = 60_000_000;
+
+/** The shell of the core that manages this host's copies of replicated disks. */
+export class LocalCopies {
+  readonly recorder: InputRecorder<ReplicationState, StepArguments<ReplicationInput>>;
+  readonly #options: LocalCopiesOptions;
+  readonly #clock = new LoopClock();
+  readonly #peers = new Map<NodeId, readonly CopyReport[] | undefined>();
+  readonly #waiters = new Set<() => void>();
+  #state: ReplicationState;
+  #isClosed = false;
+
+  constructor(options: LocalCopiesOptions) {
+    this.#options = options;
+    this.recorder = recorderFor(options.node, "vm-replication");
+    this.#state = createReplicationState({ node: options.node, tokenUs: options.tokenUs() });
+  }
+
+  get state(): Readonly<ReplicationState> {
+    return this.#state;
+  }
+
+  get reports(): CopyReport[] {
+    return copyReports(this.#state);
+  }
+
+  /** Passes on all records. Recordings are sent to other people, so the core never gets a secret. */
+  followRecords(): void {
+    const records = [...this.#options.records.replications.values()].map((each) => ({ ...each, secret: "" }));
+    if (records.length > 0) this.input({ kind: "records", records });
+  }
+
+  /** Passes on what has changed in this host's instances and in the other hosts' reports. */
+  follow(): void {
+    const { node, useOf, peers, tokenUs } = this.#options;
+    const all = Object.values(this.#state.copies);
+    if (all.length === 0) return;
+    const changed = all.flatMap(({ id, use, record, seen }) => {
+      const vmNumber = record?.vmNumber ?? seen?.vmNumber;
+      const now = vmNumber === undefined ? null : useOf(id, vmNumber);
+      return now === null || now === use ? [] : [[id, now] as const];
+    });
+    if (changed.length > 0) this.#step({ kind: "uses", uses: Object.fromEntries(changed) });
+    if (tokenUs() !== this.#state.config.tokenUs)
+      this.#step({ kind: "config", config: { node, tokenUs: tokenUs() } });
+    for (const [peer, copies] of peers()) {
+      if (this.#peers.get(peer) === copies) continue;
+      this.#peers.set(peer, copies);
+      this.#step({ kind: "peer", node: peer, copies: copies ?? [] });
+    }
+  }
+
+  /** The uses come first, so that no decision rests on a lease that has expired. */
+  input(input: ReplicationInput): void {
+    this.follow();
+    this.#step(input);
+    this.follow();
+  }
+
+  /** Resolves with the first result of `check` that is not null, or with null after the timeout. */
+  until<Result>(
+    check: (state: ReplicationState) => Result | null,
+    timeoutMs: number,
+  ): Promise<Result | null> {
+    this.input({ kind: "tick" });
+    return new Promise((resolve) => {
+      const end = (result: Result | null) => {
+        clearTimeout(timer);
+        this.#waiters.delete(waiter);
+        resolve(result);
+      };
+      const waiter = () => {
+        const result = check(this.#state);
+        if (result !== null || this.#isClosed) end(result);
+      };
+      const timer = setTimeout(() => end(null), timeoutMs);
+      this.#waiters.add(waiter);
+      waiter();
+    });
+  }
+
+  /** DRBD goes on replicating. */
+  close(): void {
+    this.#isClosed = true;
+    this.#clock.stop();
+    this.#options.resources.close();
+    this.recorder.forget();
+    for (const waiter of [...this.#waiters]) waiter();
+  }
+
+  #step(input: ReplicationInput): void {
+    if (this.#isClosed) return;
+    const nowUs = monotonicUs();
+    const { state, effects, reasons, wakeAtUs } = this.recorder.run(this.#state, { input, nowUs }, () =>
+      stepReplication(this.#state, input, nowUs),
+    );
+    this.#state = state;
+    this.#clock.wakeAfter(Math.min(wakeAtUs - nowUs, WAKE_LIMIT_US), () => this.input({ kind: "tick" }));
+    for (const { id, step } of effects)
+      void this.#perform(step)
+        .catch(asFailure)
+        .then((outcome) => this.input({ kind: "done", id, outcome }));
+    for (const reason of reasons) {
+      const { replication, subject } = reason.facts ?? {};
+      this.#options.onReason(reason, /[\da-f]{8}$/.exec(String(replication ?? subject))?.[0]);
+    }
+    for (const waiter of [...this.#waiters]) waiter();
+  }
+
+  async #perform(step: ReplicationStep): Promise<ReplicationOutcome> {
+    const { resources, records } = this.#options;
+    switch (step.kind) {
+      case "inspect":
+        return { kind: "seen", copies: await resources.inspect() };
+      case "commit":
+        return (await records.commitReplication(this.#withSecret(step.record))) ? DONE : { kind: "conflict" };
+      case "create":
+        await resources.create(step.record, step.copy);
+        return DONE;
+      case "attach":
+        await resources.attach(this.#withSecret(step.record), step.copy, this.#linkOf(step.record));
+        return DONE;
+      case "connect":
+        await resources.connect(this.#withSecret(step.record), step.discards, this.#linkOf(step.record));
+        return DONE;
+      case "mark-alone":
+        await resources.markAlone(step.id, step.epoch);
+        return DONE;
+      case "demote":
+        await resources.demote(step.id, step.vmNumber);
+        return DONE;
+      case "two-primaries":
+        await resources.allowTwoPrimaries(step.id, step.isAllowed);
+        return DONE;
+      case "remove":
+        await resources.remove(step.id, step.deletesData);
+        return DONE;
+      case "set-stamp":
+      case "clear-stamp":
+      case "disconnect":
+      case "resume":
+      case "promote":
+      case "down":
+        await resources.run(step.kind, step.id);
+        return DONE;
+      default:
+        return assertNever(step);
+    }
+  }
+
+  #withSecret(record: Replication): Replication {
+    const secret = this.#options.records.replications.get(record.id)?.secret;
+    if (secret !== undefined) return { ...record, secret };
+    throw new QuorateError("NOT_QUORATE", "The cluster's records lack these disks.", "See: quorate status");
+  }
+
+  #linkOf({ copies }: Replication): LinkSettings {
+    const { node, addressOf, tokenUs } = this.#options;
+    const peer = copies.find((copy) => copy.node !== node);
+    const ownAddress = addressOf(node);
+    if (ownAddress === null)
+      throw new QuorateError("NODE_UNKNOWN", "This host is not in the node list.", "See: quorate nodes");
+    return {
+      tokenMs: tokenUs() / 1000,
+      ownAddress,
+      peerAddress: peer === undefined ? null : addressOf(peer.node),
+    };
+  }
+}
+
+function asFailure(error: unknown): ReplicationOutcome {
+  const { code, message, hint } =
+    error instanceof QuorateError
+      ? error
+      : new QuorateError("TOOL_FAILED", String(error), "It is tried again automatically.");
+  return { kind: "failed", error: { code, message, hint } };
+}

@@ -1,0 +1,81 @@
+/** Chooses the host and the files for a second copy. */
+import { randomBytes } from "node:crypto";
+import { posix } from "node:path";
+import { type DiskCopy, type NodeId, QuorateError, type Replication } from "@quorate/contracts";
+import type { LocalDisk } from "@quorate/host";
+import type { Bus } from "@quorate/runtime";
+import type { VmComponents } from "../components.ts";
+
+const DEFAULT_DIRECTORY = "/var/lib/libvirt/images";
+const SURVEY_TIMEOUT_MS = 40_000;
+/** A copy leaves this much free, because a host whose disk is full cannot store its votes. */
+const RESERVE_BYTES = 512 * 1024 ** 2;
+
+export function randomId(): string {
+  return randomBytes(4).toString("hex");
+}
+
+export function survey(bus: Bus, node: NodeId, directory: string, disks: readonly LocalDisk[] = []) {
+  const request = { directory, disks: [...disks] };
+  return bus.request("failover-actuator", "replication-survey", node, request, SURVEY_TIMEOUT_MS);
+}
+
+interface CopyWish {
+  readonly vm: string;
+  readonly disks: Replication["disks"];
+  /** The copy that is kept. */
+  readonly from: Pick<DiskCopy, "node" | "paths">;
+  readonly to?: NodeId | undefined;
+  readonly directory?: string | undefined;
+}
+
+/** Returns a blank copy on the wanted host, or on the one with the most free space. Throws QuorateError. */
+export async function newCopy(bus: Bus, components: VmComponents, wish: CopyWish): Promise<DiskCopy> {
+  const { vm, disks, from, to } = wish;
+  const { config, quorumStatus } = components.vmLoop.relocator;
+  const file = from.paths.find((path) => !path.startsWith("/dev/"));
+  const directory = wish.directory ?? (file === undefined ? DEFAULT_DIRECTORY : posix.dirname(file));
+  const bytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, RESERVE_BYTES);
+  const judge = async (node: NodeId): Promise<{ node: NodeId; freeBytes: number; objection?: string }> => {
+    const unfit = (objection: string) => ({ node, freeBytes: 0, objection });
+    if (!config.nodes.includes(node)) return unfit("It is not a host of this cluster.");
+    if (quorumStatus?.members.includes(node) !== true) return unfit("It is not in the cluster at present.");
+    if (to === undefined && config.policy.blocked.includes(node)) return unfit("It is drained.");
+    const found = await survey(bus, node, directory).catch(asObjection);
+    if (typeof found === "string") return unfit(found);
+    const { lacks, freeBytes } = found;
+    if (lacks.length > 0) return unfit(lacks.join(" "));
+    if (freeBytes === null) return unfit(`${directory} is not on a local disk there.`);
+    return freeBytes >= bytes
+      ? { node, freeBytes }
+      : unfit(`${directory} has ${gib(freeBytes)} free, and needs ${gib(bytes)}.`);
+  };
+  const nodes = to === undefined ? config.nodes.filter((node) => node !== from.node) : [to];
+  const judged = await Promise.all(nodes.map(judge));
+  const [best] = judged
+    .filter(({ objection }) => objection === undefined)
+    .sort((a, b) => b.freeBytes - a.freeBytes);
+  if (best === undefined) {
+    const objections = judged.map(({ node, objection }) => `\n  node ${node}: ${objection}`).join("");
+    throw new QuorateError(
+      "UNSAFE",
+      `No host can take a second copy of ${vm}. Nothing was changed.${objections}`,
+      "Correct that, or choose another host with --to or another place with --directory.",
+    );
+  }
+  const id = randomId();
+  const paths = disks.map(({ target, path }) => {
+    const extension = path.startsWith("/dev/") ? ".img" : posix.extname(path);
+    return posix.join(directory, `${vm}-${target}-${id}${extension}`.replaceAll(/[^\w.+-]/g, "_"));
+  });
+  return { id, node: best.node, paths, hasOwnFiles: true, stage: "blank", isCurrent: false, stamp: null };
+}
+
+function asObjection(error: unknown): string {
+  if (error instanceof QuorateError) return error.message;
+  throw error;
+}
+
+function gib(bytes: number): string {
+  return `${(bytes / 1024 ** 3).toFixed(1)} GiB`;
+}

@@ -1,0 +1,160 @@
+import {
+  type ClusterConfig,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  type ReceivedReason,
+  type Replication,
+  replicatedStorage,
+  type VmReport,
+} from "@quorate/contracts";
+import { accessTo, type DiskUse, diskUseOf, isReleased, type VmsLoop } from "@quorate/core-vm";
+import { type Drbd, replicationMarks, type StorageDriver } from "@quorate/host";
+import { monotonicUs } from "@quorate/runtime";
+import type { GateRuleset } from "../gates/ruleset.ts";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
+import { type Definitions, storagesOf } from "../inventory/definitions.ts";
+import { LocalCopies } from "./local-copies.ts";
+
+export interface ReplicatedDisksOptions {
+  readonly node: NodeId;
+  readonly vmLoop: Pick<VmsLoop, "host" | "relocator">;
+  readonly records: ClusterRecords;
+  readonly definitions: Pick<Definitions, "peek">;
+  readonly ruleset: Pick<GateRuleset, "numberOf">;
+  drbd(onChange: () => void): Drbd;
+  config(): ClusterConfig;
+  logReason(reason: ReceivedReason): void;
+}
+
+/** A promotion may need a commit, and that an election. */
+const ACCESS_TIMEOUT_MS = 60_000;
+
+/** Connects this host's copies of replicated disks to its VMs. */
+export class ReplicatedDisks {
+  readonly drbd: Drbd;
+  readonly copies: LocalCopies;
+  readonly #options: ReplicatedDisksOptions;
+  /** The numbers of the VMs whose instances are being destroyed. */
+  readonly #aborted = new Set<number>();
+
+  constructor(options: ReplicatedDisksOptions) {
+    const { node, records, vmLoop, config } = options;
+    this.#options = options;
+    this.drbd = options.drbd(() => this.copies.input({ kind: "changed" }));
+    this.copies = new LocalCopies({
+      ...{ node, records, resources: this.drbd.resources },
+      tokenUs: () => vmLoop.host.config.tokenUs,
+      // Both hosts must choose the same ring, and must keep it.
+      addressOf: (wanted) => config().nodes.find(({ id }) => id === wanted)?.addresses[0] ?? null,
+      useOf: (replication, vmNumber) => this.#useOf(replication, vmNumber),
+      peers: () => {
+        const { reports, quorumStatus } = vmLoop.relocator;
+        return Object.values(reports).flatMap(({ node: peer, diskCopies }) =>
+          peer === node
+            ? []
+            : [[peer, quorumStatus?.members.includes(peer) ? diskCopies : undefined] as const],
+        );
+      },
+      onReason: (reason, replication) => {
+        const vm = replication === undefined ? undefined : this.vmOf(replication);
+        const named = {
+          ...reason,
+          message: `${vm}: ${reason.message}`,
+          facts: { ...reason.facts, vm: vm ?? null },
+        };
+        options.logReason(vm === undefined ? reason : named);
+      },
+    });
+  }
+
+  /** The managed VM whose next start uses the replication. */
+  vmOf(replication: string): string | undefined {
+    const storage = replicatedStorage(replication);
+    return Object.values(this.#options.records.desired).find(
+      ({ record }) => record.wanted !== "undefined" && record.storages.includes(storage),
+    )?.record.vm;
+  }
+
+  /** The replications that have not ended. */
+  get active(): Replication[] {
+    return [...this.#options.records.replications.values()].filter(({ end }) => end !== "ended");
+  }
+
+  /** Called for each report of the VM core, which follows every change of an instance. */
+  reported(): Pick<VmReport, "diskCopies"> {
+    this.copies.follow();
+    const diskCopies = this.copies.reports;
+    return diskCopies.length === 0 ? {} : { diskCopies };
+  }
+
+  readonly driver: StorageDriver = {
+    recognise: (images, number) => {
+      const replication = this.active.find(({ vmNumber }) => vmNumber === number);
+      const marks = replication === undefined ? [] : replicationMarks(replication, images);
+      return Promise.resolve({ marks, warnings: [] });
+    },
+    prepare: async ({ vm, number, marks }) => {
+      const id = marks[0]?.["replication"] ?? "";
+      const access = await this.copies.until((state) => {
+        const verdict = this.#aborted.has(number) ? "refused" : accessTo(state, id);
+        return verdict === "pending" ? null : verdict;
+      }, ACCESS_TIMEOUT_MS);
+      if (access === "granted") return;
+      const why =
+        access === "refused" ? "is not known to be current" : `did not become writable${this.#failureOf(id)}`;
+      const hint = `See: quorate vm show ${quotedForShell(vm)}`;
+      throw new QuorateError("STORAGE_UNREACHABLE", `This host's copy of the disks of ${vm} ${why}.`, hint);
+    },
+    abort: (number) => {
+      this.#aborted.add(number);
+      this.copies.follow();
+      return Promise.resolve();
+    },
+    release: async (number) => {
+      // Other VMs must start even if DRBD cannot be inspected.
+      const all = [...this.#options.records.replications.values()];
+      if (!all.some(({ vmNumber }) => vmNumber === number)) return void this.#aborted.delete(number);
+      const isOver = await this.copies.until((state) => isReleased(state, number) || null, ACCESS_TIMEOUT_MS);
+      if (isOver === null)
+        throw new QuorateError(
+          "TOOL_FAILED",
+          "A replicated disk is still in use.",
+          "It is tried again automatically.",
+        );
+      this.#aborted.delete(number);
+    },
+    canProbe: () => false,
+    probe: (name) => Promise.reject(new Error(`${name} cannot be probed`)),
+    close: () => Promise.resolve(),
+  };
+
+  #failureOf(id: string): string {
+    const failure = this.copies.reports.find(({ replication }) => replication === id)?.failure;
+    return failure === undefined ? "" : `: ${failure.replace(/\.$/, "")}`;
+  }
+
+  #useOf(replication: string, vmNumber: number): DiskUse | null {
+    const { vmLoop, ruleset, definitions } = this.#options;
+    const { host } = vmLoop;
+    if (host.instancesSeenAtUs === null) return null;
+    const present = Object.values(host.vms).filter(({ instance }) => instance !== null);
+    const facts = present.find(({ vm }) => ruleset.numberOf(vm) === vmNumber);
+    if (facts === undefined) {
+      const isUnknown = present.some(
+        ({ vm, instance }) => instance?.placement != null && ruleset.numberOf(vm) === undefined,
+      );
+      return isUnknown ? null : "none";
+    }
+    const use = diskUseOf(host, facts, monotonicUs());
+    // An instance that Quorate did not start has the administrator's paths.
+    if (facts.instance?.placement === null) return use === "none" ? use : "direct";
+    const order = host.orders[facts.vm]?.order;
+    const record = order?.kind === "incoming" ? order.record : facts.record;
+    if (use === "none" || record === null) return use;
+    const parsed = definitions.peek(record.started?.definition ?? record.definition)?.parsed;
+    if (parsed === undefined) return null;
+    if (!storagesOf(parsed).includes(replicatedStorage(replication))) return "direct";
+    return this.#aborted.has(vmNumber) ? "none" : use;
+  }
+}

@@ -1,0 +1,97 @@
+import { type DiskCopy, type NodeId, type Replication, replicatedStorage } from "@quorate/contracts";
+import { copyOn, isGivenUp, nextEpoch, otherCopy, withEnd } from "@quorate/core-vm";
+import { type Bus, monotonicUs } from "@quorate/runtime";
+import type { VmComponents } from "../components.ts";
+import { reportOfCopy } from "./describe-replications.ts";
+import { newCopy } from "./new-copy.ts";
+
+const REVIEW_MS = 5000;
+/** A rebuild copies everything, whereas a host that returns receives only the changes. */
+const REBUILD_AFTER_US = 30 * 60_000_000;
+const REBUILD_RETRY_US = 60_000_000;
+
+/** Rebuilds the second copies of this host's disks, and ends the replications that no VM has any more. */
+export class ReplicationUpkeep {
+  readonly #bus: Bus;
+  readonly #components: VmComponents;
+  readonly #awaySinceUs = new Map<NodeId, number>();
+  readonly #failures = new Map<string, { retryAtUs: number; message: string }>();
+  #timer: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(bus: Bus, components: VmComponents) {
+    this.#bus = bus;
+    this.#components = components;
+  }
+
+  start(): void {
+    if (!this.#isClosed)
+      this.#timer = setTimeout(() => void this.#review().then(() => this.start()), REVIEW_MS);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+  }
+
+  async #review(): Promise<void> {
+    const { vmLoop, replicated, logFailure } = this.#components;
+    const { config, quorumStatus } = vmLoop.relocator;
+    if ((vmLoop.host.grant?.nodeLeaseEndUs ?? 0) <= monotonicUs()) return this.#awaySinceUs.clear();
+    for (const node of config.nodes) {
+      if (quorumStatus?.members.includes(node) === true) this.#awaySinceUs.delete(node);
+      else if (!this.#awaySinceUs.has(node)) this.#awaySinceUs.set(node, monotonicUs());
+    }
+    for (const record of replicated.active) {
+      const own = copyOn(record, config.node);
+      const failure = this.#failures.get(record.id);
+      if (own === undefined || monotonicUs() < (failure?.retryAtUs ?? 0)) continue;
+      try {
+        await (this.#isUnused(record) ? this.#end(record) : this.#rebuild(record, own));
+        this.#failures.delete(record.id);
+      } catch (error) {
+        const message = String(error);
+        if (message !== failure?.message) logFailure(error, "replicated disks lack their second copy");
+        this.#failures.set(record.id, { retryAtUs: monotonicUs() + REBUILD_RETRY_US, message });
+      }
+    }
+  }
+
+  /** A replication is committed together with its VM's definition, so the same read has both. */
+  #isUnused({ id }: Replication): boolean {
+    return !Object.values(this.#components.records.desired).some(
+      ({ record }) => !isGivenUp(record) && record.storages.includes(replicatedStorage(id)),
+    );
+  }
+
+  async #end(record: Replication): Promise<void> {
+    const isInUse = record.copies.some((copy) => reportOfCopy(this.#components, copy)?.isPrimary === true);
+    if (!isInUse) await this.#components.records.commitReplication(withEnd(record), "definition");
+  }
+
+  async #rebuild(record: Replication, own: DiskCopy): Promise<void> {
+    const components = this.#components;
+    const vm = components.replicated.vmOf(record.id);
+    const why = this.#whyGone(otherCopy(record, own));
+    if (vm === undefined || why === null || record.end !== undefined) return;
+    const pending = record.replacement?.copy;
+    if (reportOfCopy(components, own)?.state !== "current" || (pending && this.#whyGone(pending) === null))
+      return;
+    const copy = await newCopy(this.#bus, components, { vm, disks: record.disks, from: own });
+    const next = nextEpoch(record, { replacement: { keep: own.id, copy } });
+    if (!(await components.records.commitReplication(next))) return;
+    const message = `${vm} gets a new second copy on node ${copy.node}, because ${why}.`;
+    components.logReason({ code: "COPY_REBUILT", message, facts: { vm, node: copy.node } });
+  }
+
+  #whyGone(copy: DiskCopy | undefined): string | null {
+    if (copy === undefined) return "it has none";
+    const { node } = copy;
+    if (!this.#components.vmLoop.relocator.config.nodes.includes(node)) return `node ${node} was removed`;
+    if (reportOfCopy(this.#components, copy)?.state === "lost") return `node ${node} has lost its copy`;
+    const awayUs = monotonicUs() - (this.#awaySinceUs.get(node) ?? Infinity);
+    return awayUs >= REBUILD_AFTER_US
+      ? `node ${node} has been away for ${REBUILD_AFTER_US / 60_000_000} minutes`
+      : null;
+  }
+}
