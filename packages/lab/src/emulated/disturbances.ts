@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { TOKEN_MS } from "./cluster.ts";
 import type { EmulatedHost } from "./emulated-host.ts";
-import { killService } from "./faults.ts";
+import { killService, POWER_CUT } from "./faults.ts";
 import { SLOWDOWN } from "./slow-time.ts";
 import type { StorageBed } from "./storage-bed.ts";
 import type { WriterVm } from "./writer-vm.ts";
@@ -26,7 +26,7 @@ const STORAGE_BLIP: Disturbance = {
 };
 
 /** Every lease expires, and no side has the votes to start the VMs elsewhere. */
-const LOST_QUORUM: Disturbance = {
+export const LOST_QUORUM: Disturbance = {
   name: "lost-quorum",
   async run(bed, host) {
     for (const each of bed.hosts) await bed.disconnect(each, ["cluster"]);
@@ -39,13 +39,13 @@ const LOST_QUORUM: Disturbance = {
 const SERVER_RESTART: Disturbance = {
   name: "server-restart",
   async run(bed, host, vms) {
-    for (const script of new Set(vms.map(({ storage }) => storage.restartServer)))
+    for (const script of new Set(vms.flatMap(({ storage }) => storage.restartServer ?? [])))
       await bed.server.run(script);
     return host;
   },
 };
 
-const KILL_ACTUATOR: Disturbance = {
+export const KILL_ACTUATOR: Disturbance = {
   name: "kill-actuator",
   async run(_, host) {
     await killService(host, "failover-actuator");
@@ -54,7 +54,21 @@ const KILL_ACTUATOR: Disturbance = {
   },
 };
 
-const MIGRATION: Disturbance = {
+/** Replicated disks go on with one copy. */
+export const PEER_POWER_CUT: Disturbance = {
+  name: "peer-power-cut",
+  async run(bed, host, vms) {
+    const peer = bed.other(host);
+    await POWER_CUT.begin(bed, peer);
+    await tokens(1);
+    const sinceMs = Date.now();
+    await Promise.all(vms.map((vm) => vm.untilWrites(host, sinceMs)));
+    await POWER_CUT.end(bed, peer, vms);
+    return host;
+  },
+};
+
+export const MIGRATION: Disturbance = {
   name: "migration",
   async run(bed, host, vms) {
     const target = bed.other(host);
@@ -63,4 +77,11 @@ const MIGRATION: Disturbance = {
   },
 };
 
-export const DISTURBANCES = [STORAGE_BLIP, LOST_QUORUM, SERVER_RESTART, KILL_ACTUATOR, MIGRATION];
+export const DISTURBANCES = [
+  STORAGE_BLIP,
+  LOST_QUORUM,
+  SERVER_RESTART,
+  KILL_ACTUATOR,
+  PEER_POWER_CUT,
+  MIGRATION,
+];

@@ -86,6 +86,7 @@ export async function failOver(
     const { run } = await vm.untilWrites(to, endedMs, SOME_BLOCKS);
     if (run !== first.run) throw bedError(`${vm.name} was restarted when ${from.name} came back`);
     const { lost, late } = await vm.check(run - 1);
+    if (vm.storage.isReplicated) await vm.compareCopies(to);
     return {
       ...{ vm, lost, late, firstWriteMs: inBedTime(first.atMs - beganMs) },
       ...{ orderedMs: timeOf("VM_PLACED", vm), runningMs: timeOf("VM_REACHABLE", vm) },

@@ -11,10 +11,12 @@ export type BedStorage = {
   setUp(bed: StorageBed): Promise<void>;
   /** The disk's type and source in a domain's XML. */
   readonly disk: { type: "network" | "file" | "block"; source: string };
-  /** Where the server itself has the disk's first byte. */
-  readonly onServer: { path: string; offset: number };
+  /** Where the server has the disk's first byte, or the VM's host if the disk is replicated. `path` is a shell word. */
+  readonly image: { path: string; offset: number };
+  /** The disk starts as a local one, and is replicated once the VM runs. */
+  readonly isReplicated?: true;
   /** A script that restarts the storage's service on the server. */
-  readonly restartServer: string;
+  readonly restartServer?: string;
   /** A script that lets a fenced host write again, for the control experiment. */
   readonly removeFence: string;
 };
@@ -33,7 +35,7 @@ export const NBD: BedStorage = {
     type: "network",
     source: `<source protocol='nbd' name='web1'><host name='${PORTALS[0]}' port='10809'/></source>`,
   },
-  onServer: { path: NBD_IMAGE, offset: 0 },
+  image: { path: NBD_IMAGE, offset: 0 },
   restartServer: "systemctl restart nbd-web1",
   removeFence: REMOVE_GATES,
 };
@@ -49,7 +51,7 @@ function nfs(name: string, adapt: (text: string) => string): BedStorage {
       await follow(bed, "nfs-hosts", adapt);
     },
     disk: { type: "file", source: `<source file='${path}'/>` },
-    onServer: { path, offset: 0 },
+    image: { path, offset: 0 },
     restartServer: "systemctl restart nfs-server",
     removeFence: REMOVE_GATES,
   };
@@ -67,7 +69,7 @@ export const SAN: BedStorage = {
   },
   disk: { type: "block", source: "<source dev='/dev/vms/web1'/>" },
   // LVM puts its first volume after 1 MiB of metadata.
-  onServer: { path: "/dev/vdb", offset: 1024 * 1024 },
+  image: { path: "/dev/vdb", offset: 1024 * 1024 },
   // This ends every session. Removing the whole target crashes Linux 6.1 while a LUN is reserved.
   restartServer:
     "for step in disable enable; do targetcli /iscsi/iqn.2026-01.com.example:vms/tpg1 $step; done",
@@ -77,7 +79,19 @@ export const SAN: BedStorage = {
 export const NFS = nfs("nfs", (text) => text);
 const NFS3 = nfs("nfs3", (text) => text.replaceAll("/vms", "/version3").replace("defaults,", "vers=3,"));
 
-export const BED_STORAGES: readonly BedStorage[] = [NBD, NFS, NFS3, SAN];
+const LOCAL_IMAGE = "/var/lib/libvirt/images/on-replicated";
+
+export const REPLICATED: BedStorage = {
+  name: "replicated",
+  setUp: () => Promise.resolve(),
+  disk: { type: "file", source: `<source file='${LOCAL_IMAGE}.raw'/>` },
+  // The name of the second copy begins like the first one's.
+  image: { path: `"$(ls ${LOCAL_IMAGE}*.raw 2>/dev/null || echo ${LOCAL_IMAGE}.raw)"`, offset: 0 },
+  isReplicated: true,
+  removeFence: 'for device in /dev/quorate/*; do drbdsetup resume-io "$(readlink $device)"; done',
+};
+
+export const BED_STORAGES: readonly BedStorage[] = [NBD, NFS, NFS3, SAN, REPLICATED];
 
 /**
  * Runs a procedure of the manual, and returns its output. Its steps for node 8, a computer outside the cluster, run on the

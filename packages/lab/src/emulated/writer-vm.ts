@@ -7,6 +7,7 @@ import {
   checkWrites,
   parseAcknowledgement,
   RUN_BYTES,
+  WRITER_DISK_BYTES,
   type WriteVerdict,
 } from "./block-writer.ts";
 import { bedError } from "./cluster.ts";
@@ -35,9 +36,10 @@ export class WriterVm {
   /** Puts the guest on its empty disk, and its definition on `host`. Returns that file's path. */
   async install(host: EmulatedHost): Promise<string> {
     const { name, storage } = this;
-    const { path, offset } = storage.onServer;
+    const { path, offset } = storage.image;
+    if (storage.isReplicated) await host.run(`truncate -s ${WRITER_DISK_BYTES} ${path}`);
     const copy = `dd of=${path} seek=${offset} oflag=seek_bytes conv=notrunc,fsync status=none`;
-    await this.#bed.server.run(copy, { input: await assembleWriter() });
+    await this.#holderOfImage(host).run(copy, { input: await assembleWriter() });
     for (const each of this.#bed.hosts) this.listen(each);
     const plan = { name, disk: storage.disk, hasAppArmor: this.#hasAppArmor, serialFile: this.#serialFile() };
     await host.run(`cat > /root/${name}.xml`, { input: domainXml(plan) });
@@ -48,6 +50,9 @@ export class WriterVm {
   async start(owner: EmulatedHost): Promise<void> {
     await owner.run(`quorate vm define ${await this.install(owner)} --node ${owner.id}`);
     await this.untilWrites(owner, 0);
+    if (!this.storage.isReplicated) return;
+    await owner.run(`quorate vm replicate ${this.name} --yes`);
+    await this.untilWrites(owner, Date.now());
   }
 
   async forget(): Promise<void> {
@@ -75,14 +80,15 @@ export class WriterVm {
     return first;
   }
 
-  /** Reads the disk on the server, and judges the blocks of the runs from `firstRun` on. */
+  /** Reads the disk, and judges the blocks of the runs from `firstRun` on. */
   async check(firstRun = 1): Promise<WriteVerdict> {
     const acknowledged = this.acknowledged.filter(({ run }) => run >= firstRun);
     const lastRun = acknowledged.reduce((last, { run }) => Math.max(last, run), firstRun);
-    const { path, offset } = this.storage.onServer;
+    const { path, offset } = this.storage.image;
     const range = `skip=${offset + firstRun * RUN_BYTES} count=${lastRun - firstRun + 1}`;
     const read = `dd if=${path} bs=${RUN_BYTES} ${range} iflag=direct,skip_bytes status=none`;
-    const packed = await this.#bed.server.run(`set -o pipefail; ${read} | gzip -1 | base64`);
+    const holder = this.#holderOfImage(this.acknowledged.at(-1)?.host ?? this.#bed.hosts[0]);
+    const packed = await holder.run(`set -o pipefail; ${read} | gzip -1 | base64`);
     const disk = Buffer.concat([
       Buffer.alloc(firstRun * RUN_BYTES),
       gunzipSync(Buffer.from(packed, "base64")),
@@ -92,6 +98,19 @@ export class WriterVm {
       acknowledged.map(({ run, number }) => ({ run, number })),
     );
     return { lost, late: late.filter(({ run }) => run >= firstRun) };
+  }
+
+  /** Compares the checksums of a replicated disk's copies, while the guest is paused on `owner`. Throws if they differ. */
+  async compareCopies(owner: EmulatedHost): Promise<void> {
+    const read = `set -o pipefail; dd if=${this.storage.image.path} bs=4M iflag=direct status=none | cksum`;
+    await owner.run(`virsh suspend ${this.name}`);
+    const sums = await Promise.all(this.#bed.hosts.map((host) => host.run(read)));
+    await owner.run(`virsh resume ${this.name}`);
+    if (new Set(sums).size > 1) throw bedError(`the copies of ${this.name} differ: ${sums.join("")}`);
+  }
+
+  #holderOfImage(owner: EmulatedHost): EmulatedHost {
+    return this.storage.isReplicated ? owner : this.#bed.server;
   }
 
   #serialFile(): string {

@@ -65,7 +65,7 @@ describe.runIf(process.arch === "x64")("on hosts with their own kernel", () => {
     const path = "/srv/vms/container.raw";
     await bed.server.run(`truncate -s ${WRITER_DISK_BYTES} ${path}`);
     const disk = { type: "file", source: `<source file='${path}'/>` } as const;
-    const storage = { ...NFS, name: "container", disk, onServer: { path, offset: 0 } };
+    const storage = { ...NFS, name: "container", disk, image: { path, offset: 0 } };
     const vm = new WriterVm(bed, storage, { hasAppArmor: true });
     await vm.start(first);
     await moveIntoContainer(bed, host);

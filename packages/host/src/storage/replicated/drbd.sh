@@ -34,12 +34,22 @@ disconnect() {
   adm disconnect --force "$resource" || ! status | grep '^exists connection' | grep -qv connection:StandAlone
 }
 
-# Usage: link_device PATH LINK. DRBD needs block devices, so a file gets a loop device.
+# Otherwise udev would activate a guest's volume group or RAID on the host, from the loop device below DRBD.
+hide_from_udev() {
+  rules=/run/udev/rules.d/59-quorate.rules
+  [ ! -e "$rules" ] && [ -d /run/udev ] || return 0
+  mkdir -p /run/udev/rules.d
+  echo 'KERNEL=="loop[23]?????", ENV{UDEV_DISABLE_PERSISTENT_STORAGE_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_OTHER_RULES_FLAG}="1", OPTIONS+="nowatch"' >"$rules"
+  udevadm control --reload
+}
+
+# Usage: link_device PATH LINK LOOP_NUMBER. DRBD needs block devices, so a file gets a loop device.
 link_device() {
   device=$1
   if [ ! -b "$1" ]; then
     [ -f "$1" ] || { echo "$1 does not exist" >&2; exit 1; }
-    device=$(losetup --find --show --nooverlap "$1")
+    device=/dev/loop$3
+    losetup --associated "$1" | grep -q "^$device:" || losetup "$device" "$1"
     # Some file systems have no direct I/O. Flushes reach the disk without it too.
     losetup --direct-io=on "$device" 2>/dev/null || true
   fi
@@ -97,14 +107,16 @@ case $step in
   attach)
     configure
     rm -f "$run/stamp"
-    [ -d /sys/module/drbd ] || modprobe drbd
+    [ -d /sys/module/drbd ] && [ -d /sys/module/loop ] || modprobe --all drbd loop
+    hide_from_udev
     volume=0
     is_up || adm new-resource "$resource"
     for path; do
       volumes | grep -q "^$volume " || adm new-minor "$resource/$volume"
-      if volumes | grep -q "^$volume .* Diskless$"; then
-        link_device "$path" "$run/$volume.data"
-        link_device "$state/$volume.meta" "$run/$volume.meta"
+      minor=$(volumes | sed -n "s/^$volume \(.*\) Diskless$/\1/p")
+      if [ -n "$minor" ]; then
+        link_device "$path" "$run/$volume.data" $((minor + 100000))
+        link_device "$state/$volume.meta" "$run/$volume.meta" $((minor + 200000))
         adm attach "$resource/$volume"
       fi
       volume=$((volume + 1))
@@ -183,8 +195,8 @@ case $step in
   # Value: "data" to delete the files that Quorate has created.
   remove)
     for link in "$run"/*.data "$run"/*.meta; do
-      case $(readlink "$link") in /dev/loop*) losetup --detach "$(readlink "$link")" ;; esac
-      rm -f "$link"
+      device=$(readlink "$link") || continue
+      case $device in /dev/loop[23]?????) [ ! -e "/sys/block/${device#/dev/}/loop" ] || losetup --detach "$device" ;; esac
     done
     for link in "$state"/*.own; do
       if [ "$1" = data ] && [ -L "$link" ]; then rm -f "$(readlink "$link")"; fi
