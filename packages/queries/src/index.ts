@@ -44,6 +44,13 @@ export {
   unprotectedOf,
   type DesiredState,
 } from "./vm/lines.ts";
+export {
+  type CopyLine,
+  copyStateText,
+  currentCopies,
+  type ReplicationLine,
+  sizeText,
+} from "./vm/copy-texts.ts";
 export { lackText, lackWithRemedy, offerNotes } from "./vm/offers.ts";
 export { parseDuration, parseMoment } from "./parse-time.ts";
 export { storeRollingRestartProblem } from "./rolling-restart-problem.ts";

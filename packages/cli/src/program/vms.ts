@@ -16,6 +16,7 @@ import { cancelMove, moveVm, type MoveOptions } from "../commands/vm/move.ts";
 import { protectVms } from "../commands/vm/protection.ts";
 import { renameVm } from "../commands/vm/rename.ts";
 import type { NamingOutput } from "../naming-output.ts";
+import { addReplication } from "./replication.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 
 /** Adds `quorate vm` and `quorate plan`. */
@@ -143,6 +144,7 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
       "Add one of them; `quorate vm policy --help` explains them.",
     );
   });
+  addReplication(vm, output, setAction);
   const planning = withNodeOptions(program.command("plan"), "act")
     .summary("show where VMs would run after a failure")
     .description("show where the VMs would run after a failure, without changing anything")

@@ -11,6 +11,7 @@ import type { Answer } from "@quorate/runtime";
 import { withGroupNotes } from "./broken-groups.ts";
 import type { VmLine } from "./schema.ts";
 import { isUnconfirmed, lackedEverywhere, offerNotes, offersByVm } from "./offers.ts";
+import { replicationsByVm } from "./replication.ts";
 import { stateText, VmStates } from "./state.ts";
 import { migrationText } from "./migration-text.ts";
 
@@ -40,6 +41,9 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     elsewhere: byName(known?.elsewhere),
   }));
   const unprotectedWriters = unprotectedOnSan(newest);
+  const replications = replicationsByVm(master?.replicated ?? own.replicated ?? [], (host) =>
+    states.isCurrent(host),
+  );
   const lines = [...newest.keys()].sort().flatMap((vm): VmLine[] => {
     const stored = newest.get(vm);
     if (stored === undefined || stored.record.wanted === "undefined") return [];
@@ -57,6 +61,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     const migration = state === "migrating" ? instance?.migration?.progress : undefined;
     const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
     const offers = offersOf(vm, node ?? stored.node);
+    const replication = replications.get(vm);
     const neighbour =
       record.fencedByStorage === true && node !== null ? unprotectedWriters.get(node) : undefined;
     const isHeldBack = neighbour !== undefined && record.unprotected === undefined;
@@ -73,6 +78,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         vcpus: size.vcpus,
         storage: record.storage,
         snapshot: record.snapshot ?? null,
+        ...(replication === undefined ? {} : { replication }),
         obstacles: [...obstaclesOf(obstacles, record), ...(isHeldBack ? [neighbourText(neighbour)] : [])],
         elsewhere: [...new Set(notes)],
         ...(offers === undefined ? {} : { offers }),

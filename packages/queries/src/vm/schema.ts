@@ -3,6 +3,7 @@ import {
   UnmetRequirementSchema,
   MigrationProgressSchema,
   NodeIdSchema,
+  ReplicatedVmSchema,
   REQUESTS,
   VmMoveSchema,
   VmRecordSchema,
@@ -31,6 +32,11 @@ const VmLineSchema = z
       .string()
       .nullable()
       .describe("The file of its host alone that it writes to since a snapshot; null: none."),
+    replication: ReplicatedVmSchema.omit({ vm: true })
+      .optional()
+      .describe(
+        "Its replicated disks and their copies; missing: it has none. A copy's `state` is null while its host does not report.",
+      ),
     obstacles: texts.describe("Why a lease alone does not fence it; empty when it does."),
     elsewhere: texts.describe("What is otherwise with it once another host starts it."),
     offers: z

@@ -1,0 +1,85 @@
+/** What the commands for replicated disks share: the bus, their output, and the confirmation. */
+import { setTimeout as delay } from "node:timers/promises";
+import { type NodeId, printable, QuorateError } from "@quorate/contracts";
+import { fetchVmKnowledge, type NodeDirs, type VmLine, vmLines } from "@quorate/queries";
+import type { Bus } from "@quorate/runtime";
+import type { CommandResult, Output } from "../../output.ts";
+import { terminalPrompt } from "../../prompt.ts";
+import { lineOf, withVms } from "../vm/vms.ts";
+
+/** A request may inspect the disks of two hosts, one after the other, and then wait for a quorum. */
+export const REPLICATION_LIMIT_MS = 100_000;
+
+export interface Dialogue {
+  readonly bus: Bus;
+  readonly nodeId: NodeId;
+  /** Prints nothing with `--json`. */
+  print(lines: readonly string[]): void;
+  /** Shows what will happen to the VM. Throws QuorateError USAGE unless the administrator agrees. */
+  confirm(vm: string, lines: readonly string[]): Promise<void>;
+  nowMs(): number;
+  sleep(ms: number): Promise<void>;
+}
+
+export function withDialogue(
+  options: NodeDirs & { json?: boolean; yes?: boolean },
+  output: Output,
+  act: (dialogue: Dialogue) => Promise<CommandResult>,
+): Promise<CommandResult> {
+  const print = (lines: readonly string[]) => {
+    if (options.json !== true && lines.length > 0) output.write(linesText(lines));
+  };
+  const confirm = async (vm: string, lines: readonly string[]) => {
+    print(lines);
+    if (options.yes === true) return;
+    const unprinted = options.json === true ? linesText(lines) : "";
+    const answer = await terminalPrompt(output)(`${unprinted}Continue? [y/N] `);
+    if (!/^y(es)?$/i.test(answer.trim()))
+      throw new QuorateError("USAGE", `Nothing was done to ${vm}.`, "Answer y, or add --yes.");
+  };
+  return withVms(options, (bus, { nodeId }) =>
+    act({ bus, nodeId, print, confirm, nowMs: () => performance.now(), sleep: (ms) => delay(ms) }),
+  );
+}
+
+export function linesText(lines: readonly string[]): string {
+  return printable(lines.map((line) => `${line}\n`).join(""));
+}
+
+export async function fetchLines({ bus, nodeId }: Dialogue): Promise<VmLine[]> {
+  const { own, master } = await fetchVmKnowledge(bus, nodeId);
+  return vmLines(own, master);
+}
+
+/** Acts on one VM after the other, and stops at the first error. A misspelt name is found before any is changed. */
+export async function forEachVm<Result>(
+  dialogue: Dialogue,
+  names: readonly string[],
+  act: (vm: string) => Promise<Result>,
+): Promise<Result[]> {
+  const lines = await fetchLines(dialogue);
+  const vms = [...new Set(names.map((name) => lineOf(lines, name).vm))];
+  const results: Result[] = [];
+  for (const [index, vm] of vms.entries()) {
+    try {
+      results.push(await act(vm));
+    } catch (error) {
+      if (!(error instanceof QuorateError) || vms.length === 1) throw error;
+      const [before, after] = [vms.slice(0, index), vms.slice(index + 1)];
+      const message = [
+        error.message,
+        `The command stopped at ${vm}.`,
+        ...(before.length === 0 ? [] : [`It stays in effect for ${before.join(", ")}.`]),
+        ...(after.length === 0 ? [] : [`Nothing was done to ${after.join(", ")}.`]),
+      ];
+      throw new QuorateError(error.code, message.join("\n"), error.hint);
+    }
+  }
+  return results;
+}
+
+/** Replication goes on while a service of this host restarts, so a poll that fails must not end the command. */
+export function unlessUnanswered(error: unknown): null {
+  if (error instanceof QuorateError) return null;
+  throw error;
+}

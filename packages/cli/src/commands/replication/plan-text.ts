@@ -1,0 +1,52 @@
+import { posix } from "node:path";
+import type { ReplicationPlan } from "@quorate/contracts";
+import { duration, sizeText } from "@quorate/queries";
+
+export function leastCopyMs(plan: ReplicationPlan): number {
+  return (bytesOf(plan) / 1024 ** 2 / plan.resyncMibPerS) * 1000;
+}
+
+function bytesOf({ disks }: ReplicationPlan): number {
+  return disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+}
+
+/** Says what `vm replicate` will do to one VM, and what that costs. */
+export function planLines(vm: string, plan: ReplicationPlan, mayRestart: boolean): string[] {
+  const { action, from, to, disks, port, resyncMibPerS } = plan;
+  const restart = restartText(vm, plan, mayRestart);
+  if (action === "none")
+    return [
+      `${vm} is set up for replication between node ${from} and node ${to} already.`,
+      ...(plan.needsRestart && mayRestart ? [`  ${restart}`] : []),
+    ];
+  const details = [
+    // The real request chooses other file names than the dry run, so only the directory is shown.
+    ...disks.map(
+      ({ target, path, copyPath, sizeBytes }) =>
+        `${target} (${sizeText(sizeBytes)}): ${path} is copied to a new file in ${posix.dirname(copyPath)}`,
+    ),
+    `The copy needs ${sizeText(bytesOf(plan))} on node ${to}.`,
+    `Copying is limited to ${resyncMibPerS} MiB/s, so it takes at least ${duration(leastCopyMs(plan))}.`,
+    `The two hosts must reach each other on TCP port ${port}. That traffic is not encrypted.`,
+    ...(action === "move"
+      ? [
+          `The old copy is given up first. Until the new one is complete, ${vm} has only one current copy and cannot fail over.`,
+        ]
+      : []),
+    restart,
+  ];
+  return [headline(vm, plan), ...details.map((line) => `  ${line}`)];
+}
+
+function headline(vm: string, { action, from, to, replaces }: ReplicationPlan): string {
+  if (action === "replicate") return `The disks of ${vm} will be replicated from node ${from} to node ${to}:`;
+  const old = replaces === undefined ? "" : ` on node ${replaces}`;
+  return `The second copy of ${vm}${old} will be replaced by a new one on node ${to}, copied from node ${from}:`;
+}
+
+function restartText(vm: string, { needsRestart }: ReplicationPlan, mayRestart: boolean): string {
+  if (!needsRestart) return `${vm} needs no restart.`;
+  return mayRestart
+    ? `${vm} must restart once: it will be shut down and started again now.`
+    : `${vm} must restart once before replication begins. It is not restarted now.`;
+}
