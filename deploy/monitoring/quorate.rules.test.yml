@@ -161,3 +161,27 @@ tests:
             exp_annotations:
               summary: "Storage 10.0.9.1:3260 does not answer 2 of the hosts of prod."
               remedy: "`quorate storage list` names the hosts and the VMs. No VM that needs it is started on those hosts."
+  - name: a VM with one current copy is one alert, unless its resync advances
+    interval: 1m
+    input_series:
+      - series: 'quorate_replication_current_copies{cluster="prod",node="2",vm="stuck"}'
+        values: "1x20"
+      - series: 'quorate_replication_current_copies{cluster="prod",node="4",vm="stuck"}'
+        values: "1x20"
+      - series: 'quorate_replication_resync_ratio{cluster="prod",node="4",vm="stuck"}'
+        values: "0.4x20"
+      - series: 'quorate_replication_current_copies{cluster="prod",node="2",vm="copying"}'
+        values: "1x20"
+      - series: 'quorate_replication_resync_ratio{cluster="prod",node="4",vm="copying"}'
+        values: "0+0.01x20"
+      - series: 'quorate_replication_current_copies{cluster="prod",node="2",vm="healthy"}'
+        values: "2x20"
+    alert_rule_test:
+      - { eval_time: 9m, alertname: QuorateReplicationDegraded }
+      - eval_time: 15m
+        alertname: QuorateReplicationDegraded
+        exp_alerts:
+          - exp_labels: { cluster: prod, vm: stuck, severity: warning }
+            exp_annotations:
+              summary: "stuck in prod has 1 of 2 current copies of its disks."
+              remedy: "`quorate status` gives the state of its copies, and what to do."

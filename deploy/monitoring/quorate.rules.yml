@@ -99,6 +99,15 @@ groups:
         annotations:
           summary: "Storage {{ $labels.storage }} does not answer {{ $value }} of the hosts of {{ $labels.cluster }}."
           remedy: "`quorate storage list` names the hosts and the VMs. No VM that needs it is started on those hosts."
+      # A resync that advances needs no action, and the first one of a large disk takes hours.
+      - alert: QuorateReplicationDegraded
+        expr: "max by (cluster, vm) (quorate_replication_current_copies) < 2 unless on (cluster, vm) delta(quorate_replication_resync_ratio[10m]) > 0"
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.vm }} in {{ $labels.cluster }} has {{ $value }} of 2 current copies of its disks."
+          remedy: "`quorate status` gives the state of its copies, and what to do."
       - alert: QuorateLinkLossy
         expr: "quorate_membership_link_loss_percent > 10"
         for: 5m

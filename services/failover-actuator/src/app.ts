@@ -23,6 +23,7 @@ import { ConfigIntake } from "./config-intake.ts";
 import type { Drivers } from "./drivers.ts";
 import { VmSubsystemController } from "./vm/subsystem-controller.ts";
 import { eventMeter, exportMetrics, exportStorages } from "./metrics.ts";
+import { exportReplications, seenReplications } from "./replication-metrics.ts";
 import { createRealDrivers } from "./real-drivers.ts";
 
 /** A clean stop includes stopping the managed service, which can be slow. */
@@ -123,6 +124,10 @@ export async function startFailoverActuator(
   });
   exportMetrics(metrics, actuator.loop, drivers.gate, () => vmController.subsystem?.vmLoop);
   exportStorages(metrics, () => vmController.subsystem?.components);
+  exportReplications(metrics, () => {
+    const components = vmController.subsystem?.components;
+    return components === undefined ? undefined : seenReplications(components);
+  });
 
   bus.subscribeLocal("grant", (grant) => actuator.loop.input({ kind: "grant", grant }));
   const intake = new ConfigIntake({

@@ -1,0 +1,49 @@
+import type { NodeId, ReplicatedVm } from "@quorate/contracts";
+import { silentHosts } from "@quorate/core-vm";
+import { type Metrics, monotonicUs } from "@quorate/runtime";
+import type { VmComponents } from "./vm/components.ts";
+import { replicatedVms } from "./vm/replication/describe-replications.ts";
+
+export interface SeenReplications {
+  readonly node: NodeId;
+  readonly vms: readonly ReplicatedVm[];
+  /** The hosts whose last report is too old to count. */
+  readonly silent: readonly NodeId[];
+}
+
+export function seenReplications(components: VmComponents): SeenReplications {
+  const { host, relocator } = components.vmLoop;
+  const nowUs = monotonicUs();
+  const silent = silentHosts(relocator, (host.grant?.nodeLeaseEndUs ?? 0) > nowUs, nowUs);
+  return { node: host.config.node, vms: replicatedVms(components), silent };
+}
+
+/** Only the hosts of a VM's copies export its series, so their number does not grow with the cluster. */
+export function exportReplications(metrics: Metrics, seen: () => SeenReplications | undefined): void {
+  metrics.gauge(
+    "quorate_replication_current_copies",
+    "Copies of a VM's replicated disks that are known to be current; 2 is healthy. On the hosts of its copies",
+    ["vm"],
+    (gauge) => {
+      gauge.reset();
+      const { node: own, vms = [], silent = [] } = seen() ?? {};
+      for (const { vm, copies } of vms) {
+        const current = copies.filter(({ node, state }) => state === "current" && !silent.includes(node));
+        if (copies.some(({ node }) => node === own)) gauge.set({ vm }, current.length);
+      }
+    },
+  );
+  metrics.gauge(
+    "quorate_replication_resync_ratio",
+    "The share of this host's copy of a VM's disks that is up to date; absent unless it is resyncing",
+    ["vm"],
+    (gauge) => {
+      gauge.reset();
+      const { node: own, vms = [] } = seen() ?? {};
+      for (const { vm, copies } of vms) {
+        const percent = copies.find(({ node }) => node === own)?.percent;
+        if (percent !== undefined) gauge.set({ vm }, percent / 100);
+      }
+    },
+  );
+}
