@@ -142,3 +142,35 @@ describe("why a VM", () => {
     expect(why(journal(4, [...entries, moving, broken]))?.code).toBe("VM_MOVE_FAILED");
   });
 });
+
+describe("why a VM with replicated disks", () => {
+  const alone: JournalEntry = [62_000, A, "DISKS_ALONE", "vm1: It goes on alone.", of("vm1", { peer: 2 })];
+  const resync: JournalEntry = [200_000, A, "COPY_RESYNCING", "vm1: It is being updated.", of("vm1")];
+  const current: JournalEntry = [
+    230_000,
+    A,
+    "DISKS_REPLICATED",
+    "vm1: It is current.",
+    of("vm1", { peer: 2 }),
+  ];
+
+  it("failed over: the resync after the host's return does not hide that", () => {
+    const newHost = journal(4, [
+      [61_010, A, "VM_OWNER_NOT_FENCED", "vm1 waits.", of("vm1", { node: 2 })],
+      alone,
+      [64_000, A, "VM_REACHABLE", "vm1 is reachable here.", of("vm1")],
+      current,
+    ]);
+    expect(why(newHost, journal(2, [BEFORE, resync]))).toMatchObject({
+      code: "VM_OWNER_NOT_FENCED",
+      since: naming(4, "10:01:04.000"),
+    });
+  });
+
+  it("lost its second copy: that ends when the copy is current again", () => {
+    expect(why(journal(4, [BEFORE, alone, current]), journal(2, [resync]))).toMatchObject({
+      code: "DISKS_ALONE",
+      since: "vm1 had two current copies at 10:03:50.000.",
+    });
+  });
+});

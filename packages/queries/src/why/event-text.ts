@@ -15,6 +15,7 @@ const VM_WAITS: Partial<Record<ReasonCode, (host: string) => string>> = {
   VM_NEEDS_HUMAN: (host) => `waited for confirmation that ${host} was off`,
   VM_BOOT_GRACE: (host) => `waited for ${host} to boot (boot_grace)`,
   VM_LOCAL_STORAGE: (host) => `waited for ${host}, which alone had its disk`,
+  VM_NO_CURRENT_COPY: () => "waited for a current copy of its disks",
 };
 
 const PEER_STATES: Readonly<Record<string, string>> = {
@@ -74,6 +75,9 @@ function vmEventText(row: JournalRow): string | null {
   const vm = textFact(row, "vm");
   if (vm === null) return null;
   if (row.code === "VM_LEASE_LAPSED") return `${vm} was cut off on node ${row.node}, whose lease had ended`;
+  if (row.code === "DISKS_ALONE")
+    return `${vm} was left with only one current copy of its disks, on node ${row.node}`;
+  if (row.code === "COPY_FAILED") return `the copy of ${vm} on node ${row.node} failed, or its disk was full`;
   // Only the message says who or what asked for the migration.
   const route = row.code === "VM_MOVING" ? / live-migrated( from .*)\.$/.exec(row.message)?.[1] : undefined;
   if (route !== undefined) return `${vm} began a live migration${route}`;

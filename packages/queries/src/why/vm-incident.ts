@@ -20,11 +20,18 @@ const CONSEQUENCES: readonly ReasonCode[] = [
   "VM_MOVE_WAITS",
   "VM_ORDER_REFUSED",
   "STORAGE_BACK",
+  "COPY_RESYNCING",
+  "DISKS_REPLICATED",
 ];
 /** Codes about a host's storages. They concern a VM while it runs on that host and uses that storage. */
 const STORAGE_CODES: readonly ReasonCode[] = ["STORAGE_GONE", "STORAGE_BACK"];
 /** Codes that can mark the end of a problem. */
-const RECOVERY_CODES: readonly ReasonCode[] = ["VM_REACHABLE", "VM_PAUSED", "STORAGE_BACK"];
+const RECOVERY_CODES: readonly ReasonCode[] = [
+  "VM_REACHABLE",
+  "VM_PAUSED",
+  "STORAGE_BACK",
+  "DISKS_REPLICATED",
+];
 
 const HOST_LOST: readonly ReasonCode[] = ["VM_LEASE_LAPSED", "VM_WAITS_FOR_ANSWER", "VM_OWNER_NOT_FENCED"];
 
@@ -56,7 +63,10 @@ export function vmIncident(journals: readonly Journal[], wanted: string): Incide
   if (entry === undefined) return null;
   const later = incident.slice(incident.indexOf(entry) + 1).map(({ row }) => row);
   const { node, rows, row: headline } = entry;
-  const last = later.findLast((row) => !isConsequence(row) || RECOVERY_CODES.includes(row.code));
+  const ends = later.filter((row) => !isConsequence(row) || RECOVERY_CODES.includes(row.code));
+  // When the VM was back matters more than when its second copy was.
+  const ofVm = ends.findLast(({ code }) => code !== "DISKS_REPLICATED");
+  const last = isRecovery(ofVm) ? ofVm : ends.at(-1);
   const outcome = last === undefined ? null : outcomeText(last, later);
   const since = last === undefined ? "" : sinceText(name, last, outcome, headline);
   return { node, rows, headline, newMaster: null, since, vm: { name, outcome } };
@@ -141,6 +151,7 @@ function outcomeText(last: JournalRow, later: readonly JournalRow[]): string | n
   if (!isConsequence(last)) return null;
   const where = `on node ${last.node} at ${clock(last.wallMs)}`;
   if (last.code === "STORAGE_BACK") return `had its storage back ${where}`;
+  if (last.code === "DISKS_REPLICATED") return `had two current copies at ${clock(last.wallMs)}`;
   if (last.code === "VM_PAUSED") return `was resumed ${where}`;
   const start = later.findLast(({ code }) => code === "VM_STARTED" || code === "VM_MOVED");
   if (start?.code === "VM_STARTED") return `was started on node ${start.node} at ${clock(start.wallMs)}`;
