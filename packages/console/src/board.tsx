@@ -1,5 +1,6 @@
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { HostVersion, VmLine, NodeLine, Status } from "@quorate/queries";
+import { currentCopies, notListedAsDegraded } from "@quorate/queries/copy-texts";
 import { useAnswer } from "./api.ts";
 import { freshness, linesByHost, machines } from "./feed.ts";
 import { hostNames } from "./hosts.ts";
@@ -180,7 +181,8 @@ function noteOf(line: VmLine, here: number | null, hosts: HostNames): string {
       ? `comes from ${line.node === null ? "an unknown host" : hosts.of(line.node)}`
       : `moves to ${hosts.of(line.movingTo)}`;
   if (line.state !== "running") return line.state;
-  return `${gib(line.memoryMib)} GiB`;
+  const copies = line.replication === undefined ? null : currentCopies(line.replication).length;
+  return copies === null || copies === 2 ? `${gib(line.memoryMib)} GiB` : `${copies} of 2 copies`;
 }
 
 /** Lists the VMs that should run but do not. */
@@ -206,7 +208,7 @@ function NotCovered({ status }: { status: Status }) {
     <Reasons
       title="If their host fails"
       tone="warn"
-      lines={status.machines.notRelocatable.map(capitalized).map(named)}
+      lines={notListedAsDegraded(status.machines.notRelocatable, status.degraded).map(capitalized).map(named)}
     />
   );
 }

@@ -1,4 +1,5 @@
 import type { VmLine, NodeLine } from "@quorate/queries";
+import { currentCopies } from "@quorate/queries/copy-texts";
 import type { Tone } from "./mark.tsx";
 
 export function toneOfNode({ state }: NodeLine): Tone {
@@ -26,11 +27,12 @@ export function fenceText(fence: "yes" | "pending", lines: readonly Pick<VmLine,
   return `${fenced} ${unknown.length > 3 ? `${unknown.length} VMs` : unknown.join(", ")} may still run there.`;
 }
 
-export function toneOfVm({ state, wanted, movingTo, blocked, troubles }: VmLine): Tone {
+export function toneOfVm({ state, wanted, movingTo, blocked, troubles, replication }: VmLine): Tone {
   if (state === "unknown") return "unknown";
   if (movingTo !== null || state === "migrating" || state === "starting") return "busy";
   if (wanted !== "running") return troubles.length === 0 ? "off" : "warn";
-  if (state === "running") return troubles.length === 0 && blocked === null ? "good" : "warn";
+  const lacksCopy = replication !== undefined && currentCopies(replication).length < 2;
+  if (state === "running") return troubles.length === 0 && blocked === null && !lacksCopy ? "good" : "warn";
   return "bad";
 }
 

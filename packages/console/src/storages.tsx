@@ -1,5 +1,6 @@
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { StorageLine, StorageList } from "@quorate/queries";
+import { currentCopies } from "@quorate/queries/copy-texts";
 import { FENCING_TEXTS, reachText, someOf, storageName, storageNotes } from "@quorate/queries/storage-texts";
 import { useAnswer } from "./api.ts";
 import { freshness } from "./feed.ts";
@@ -73,9 +74,17 @@ function Listing({ list, hosts }: { list: StorageList; hosts: HostNames }) {
   );
 }
 
-function toneOf({ reach }: StorageLine): Tone {
+function toneOf({ reach, copies }: StorageLine): Tone {
+  if (copies !== undefined) return toneOfCopies(copies);
   if (reach === null) return "off";
   if (reach.no.length > 0) return "bad";
   if (reach.partly.length > 0) return "warn";
   return reach.unknown.length > 0 ? "unknown" : "good";
+}
+
+function toneOfCopies(copies: NonNullable<StorageLine["copies"]>): Tone {
+  const { length } = currentCopies({ copies });
+  if (length > 0) return length === 1 ? "warn" : "good";
+  if (copies.some(({ state }) => state === "awaiting-restart" || state === "preparing")) return "warn";
+  return copies.some(({ state }) => state === null) ? "unknown" : "bad";
 }

@@ -3,6 +3,7 @@ import type { WhyJson } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 import { queryOf, useAnswer } from "./api.ts";
 import { Command, Dialog } from "./dialog.tsx";
+import { DiskCopies } from "./disk-copies.tsx";
 import { decisions } from "./feed.ts";
 import { hostNames, messageOf } from "./hosts.ts";
 import { at, go, linkTo } from "./route.ts";
@@ -32,6 +33,7 @@ export function WhyDialog() {
       {row !== undefined && <Decision row={row} />}
       {failure !== null && <p>{hosts.inText(failure.hint)}</p>}
       {answer !== null && <Answer answer={answer} hosts={hosts} />}
+      {kind === "vm" && <DiskCopies vm={name} hosts={hosts} />}
       {isSubject && (
         <p class="choices">
           <a class="button" href={linkTo({ why: "", row: "", do: about })}>

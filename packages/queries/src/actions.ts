@@ -8,6 +8,7 @@ import {
 } from "@quorate/contracts";
 import { z } from "zod";
 import type { VmLine, VmList, VmPlan } from "./vm/schema.ts";
+import { currentCopies, keptCopiesNotes } from "./vm/copy-texts.ts";
 import { localTime } from "./local-time.ts";
 import { parseDuration } from "./parse-time.ts";
 import type { NodeLine, Status } from "./status/schema.ts";
@@ -149,7 +150,10 @@ function previewDetails(action: Action, inputs: PreviewInputs): PartialPreview {
       };
     case "vm.forget":
       return {
-        effects: [`${action.vm} is shut down, and Quorate no longer manages it. Its disks stay.`],
+        effects: [
+          `${action.vm} is shut down, and Quorate no longer manages it. Its disks stay.`,
+          ...(vm === undefined ? [] : keptCopiesNotes(vm)),
+        ],
         obstacles: [],
         typed: action.vm,
       };
@@ -246,6 +250,11 @@ function vmMovePreview(
       ...(line?.offers?.lacking ?? []).flatMap(({ nodes, what }) =>
         nodes.includes(node) ? `Node ${node} lacks ${what}.` : [],
       ),
+      ...(line?.replication === undefined ||
+      line.node === node ||
+      currentCopies(line.replication).some((copy) => copy.node === node)
+        ? []
+        : [`Node ${node} has no current copy of the disks of ${vm}.`]),
       ...(line?.unprotected === true ? [`${vm} is unprotected.`] : []),
       ...(target?.isMember === true ? [] : [`Node ${node} is ${target?.state ?? "not in the node list"}.`]),
     ],

@@ -46,11 +46,15 @@ export {
 } from "./vm/lines.ts";
 export {
   type CopyLine,
+  copyPredicate,
   copyStateText,
+  keptCopiesNotes,
   currentCopies,
   type ReplicationLine,
   sizeText,
 } from "./vm/copy-texts.ts";
+export { copyProblemOf } from "./vm/copy-problems.ts";
+export { replicateNotes } from "./vm/replicate-hint.ts";
 export { lackText, lackWithRemedy, offerNotes } from "./vm/offers.ts";
 export { parseDuration, parseMoment } from "./parse-time.ts";
 export { storeRollingRestartProblem } from "./rolling-restart-problem.ts";

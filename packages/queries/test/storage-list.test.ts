@@ -1,7 +1,9 @@
-import type { StorageCatalog, StorageProbes, UsedStorage } from "@quorate/contracts";
+import { HostNames, type StorageCatalog, type StorageProbes, type UsedStorage } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { StorageListSchema } from "../src/storage/schema.ts";
 import { storageList } from "../src/storage/storage-list.ts";
+import { reachText, storageNotes } from "../src/storage/texts.ts";
+import { copy, replicated } from "./vm-fixture.ts";
 
 const storage = (name: string, probes: string[]): UsedStorage => ({
   ...{ name, kind: "any", fencing: "lease", probes, vms: ["vm10", "vm2"] },
@@ -49,5 +51,18 @@ describe("the list of storages", () => {
       { yes: [1], partly: [2], no: [3], unknown: [4] },
       null,
     ]);
+  });
+
+  it("shows the copies of replicated disks, which no host probes", () => {
+    const replication = replicated("vm2", [copy(2, "current"), copy(4, "resyncing", { percent: 40 })]);
+    const used = { ...storage(replication.storage, [replication.storage]), kind: "replicated", vms: ["vm2"] };
+    const list = storageList(catalog([used]), new Map([2, 4, 8].map((node) => [node, probes([])])), [
+      replication,
+    ]);
+    const hosts = new HostNames([]);
+    expect(StorageListSchema.parse(list).storages.map((line) => reachText(line, hosts))).toEqual([
+      "2, NOT 4",
+    ]);
+    expect(storageNotes(list, hosts)).toEqual(["The copy of vm2 on node 4 is resyncing (40 %)."]);
   });
 });

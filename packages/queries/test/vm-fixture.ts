@@ -1,5 +1,5 @@
 import type { KnownVms } from "../src/index.ts";
-import type { VmRecord, VmReport } from "@quorate/contracts";
+import type { ReplicatedVm, VmRecord, VmReport } from "@quorate/contracts";
 
 export const GIVEN = { term: 3, number: 100 };
 
@@ -75,4 +75,29 @@ export function known(change: Partial<KnownVms> = {}): KnownVms {
     problems: [],
     ...change,
   };
+}
+
+export type Copy = ReplicatedVm["copies"][number];
+
+export function copy(node: number, state: string | null, change: Partial<Copy> = {}): Copy {
+  return { node, paths: [`/images/${node}.img`], isRecordedCurrent: state === "current", state, ...change };
+}
+
+export function replicated(vm: string, copies: Copy[], change: Partial<ReplicatedVm> = {}): ReplicatedVm {
+  const disks = [{ target: "vda", path: "/images/2.img", sizeBytes: 10 * 1024 ** 3 }];
+  return { vm, storage: "replicated-0a1b2c3d", port: 17_400, disks, copies, ...change };
+}
+
+/** A cluster in which all these VMs run on node 2, or wait without a host. */
+export function withReplicated(vms: ReplicatedVm[], isRunning = true): KnownVms {
+  const names = vms.map(({ vm }) => vm);
+  const records = names.map((vm) => record(vm, { released: isRunning ? null : { to: null } }));
+  const reason = (vm: string) => ({ code: "VM_NO_CURRENT_COPY" as const, message: `${vm} waits.` });
+  return known({
+    reports: [report(2, records, isRunning ? names : []), report(4, [])],
+    table: names.map((vm) => ({ vm, owner: isRunning ? 2 : null, placement: GIVEN, movingTo: null })),
+    blocked: isRunning ? [] : names.map((vm) => ({ vm, reason: reason(vm) })),
+    obstacles: [],
+    replicated: vms,
+  });
 }

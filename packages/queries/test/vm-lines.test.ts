@@ -23,6 +23,7 @@ raw   4     running  running  0     96 MiB    1      not by lease
 web   2     running  running  0     96 MiB    1      yes
 ${WAITS}
 disk: disk vda is on this host only (/var/disk.img)
+disk: to keep a copy of its local disks on a second host: quorate vm replicate disk
 raw: Quorate cannot cut off all of its disks and networks
 `,
     );
@@ -115,7 +116,7 @@ describe("VMs in the status", () => {
     expect(vmStatusRows(vmsStatus(reply(known())))).toEqual([
       "3 run, 1 waits, 1 stopped",
       WAITS,
-      "disk: if its host fails, it stays down: disk vda is on this host only (/var/disk.img)",
+      "disk: if its host fails, it stays down: disk vda is on this host only (/var/disk.img). To keep a copy on a second host: quorate vm replicate disk",
       "raw: if its host fails, it is not started elsewhere at once: Quorate cannot cut off all of its disks and networks; when node 4 is silent, it waits until you switch that host off and confirm it: quorate node confirm-off 4",
     ]);
     expect(vmStatusRows(vmsStatus(reply(known(), null)))[0]).toContain("no master is known");

@@ -12,7 +12,16 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished }
 import { DOMAINS, HUGE_DOMAIN, RUNNING_DOMAINS } from "./domain-fixture.ts";
 import { confirmOff } from "../../src/commands/node/confirm-off.ts";
 import { initNode } from "../../src/commands/node/init.ts";
-import { GIVEN, known, record, report, WAITS } from "@quorate/queries/test/vm-fixture";
+import {
+  copy,
+  GIVEN,
+  known,
+  record,
+  replicated,
+  report,
+  WAITS,
+  withReplicated,
+} from "@quorate/queries/test/vm-fixture";
 import { runProgram } from "../run-program.ts";
 
 describe("the VM commands", () => {
@@ -199,6 +208,32 @@ copy         on node 2, running, placement 3.100
     expect(missing.code).not.toBe(0);
     expect(missing.errors).toContain("Quorate manages no VM nobody.");
     expect((await quorate("vm", "show", "web-1")).errors).toContain("Did you mean web?");
+  });
+
+  it("replicate a VM only with consent, and then show its copies", async () => {
+    const disks = [{ target: "vda", path: "/images/2.img", copyPath: "/images/4.img", sizeBytes: 2 ** 30 }];
+    const plan = { from: 2, to: 4, disks, port: 17_400, resyncMibPerS: 100, needsRestart: false };
+    const served = buses[0]?.serve("failover-actuator", "machine-replicate", (body) => {
+      if (!body.isDryRun) {
+        requests.push(body);
+        own = withReplicated([replicated("web", [copy(2, "current"), copy(4, "current")])]);
+      }
+      return { plan: { action: "replicate" as const, ...plan } };
+    });
+    onTestFinished(() => served?.unsubscribe());
+    await quorate("vm", "list");
+    const replicate = (...flags: string[]) => quorate("vm", "replicate", "web", ...flags);
+    expect((await replicate("--directory", "images", "--yes")).code).toBe(EXIT_CODES.usage);
+    expect(await replicate()).toMatchObject({
+      code: EXIT_CODES.usage,
+      out: expect.stringContaining("17400"),
+    });
+    expect(requests).toEqual([]);
+    const { out } = await replicate("--directory", "/images/", "--yes", "--json");
+    expect(JSON.parse(out)).toMatchObject({ machines: [{ vm: "web", confirmedCurrent: true }] });
+    expect(requests).toMatchObject([{ vm: "web", to: 4, directory: "/images" }]);
+    expect((await quorate("vm", "show", "web")).out).toContain("on node 4: current");
+    expect((await quorate("vm", "forget", "web")).out).toContain("The current copy is on node 2");
   });
 
   it("send the desired state to the host with the VM's newest record, for stopped VMs too", async () => {

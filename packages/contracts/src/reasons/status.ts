@@ -62,6 +62,11 @@ export const STATUS_FINDINGS = {
     rule: "A VM has ended three times or more without running for a minute in between.",
     otherwise: "It ends when the VM has run for a minute, or is stopped.",
   },
+  replication_degraded: {
+    weight: "notable",
+    rule: "A VM with replicated disks has fewer than two copies that are known to be current.",
+    otherwise: "It ends when both copies are current, or when `quorate vm unreplicate` has completed.",
+  },
   host_lacks: {
     weight: "notable",
     rule: "A host lacks something that a VM which should run needs, such as a bridge, a secret or an emulator.",

@@ -25,11 +25,24 @@ const SILENT_SERVICE_EFFECTS: Partial<Record<string, DocumentedCode[]>> = {
 };
 
 const RULES: ReadonlyMap<string, Rule> = new Map<DocumentedCode, Rule>([
-  ["suspended", anyOf("peer_away", "witness_away", "machine_waits", "SILENT", "STARTING", "NOT_COMMITTED")],
+  [
+    "suspended",
+    anyOf(
+      "peer_away",
+      "witness_away",
+      "machine_waits",
+      "replication_degraded",
+      "SILENT",
+      "STARTING",
+      "NOT_COMMITTED",
+    ),
+  ],
   ["no_master", anyOf("machine_waits", "NOT_COMMITTED")],
   [
     "peer_away",
-    (cause, other) => other.code === "machine_waits" && other.facts?.["node"] === cause.facts?.["node"],
+    (cause, other) =>
+      anyOf("machine_waits", "replication_degraded")(cause, other) &&
+      other.facts?.["node"] === cause.facts?.["node"],
   ],
   [
     "storage_gone",
@@ -54,7 +67,9 @@ function explains(cause: ReceivedReason, other: ReceivedReason): boolean {
 /** Every problem is in exactly one group. The groups keep the order of their first causes. */
 export function groupByCause(problems: readonly ReceivedReason[]): ProblemGroup[] {
   // Only a few codes explain others, while thousands of VMs may wait.
-  const candidates = problems.filter(({ code }) => code !== "machine_waits");
+  const candidates = problems.filter(
+    ({ code }) => code !== "machine_waits" && code !== "replication_degraded",
+  );
   const rootOf = (problem: ReceivedReason): ReceivedReason => {
     const cause = candidates.find((each) => each !== problem && explains(each, problem));
     return cause === undefined ? problem : rootOf(cause);

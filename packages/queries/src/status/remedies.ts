@@ -123,6 +123,10 @@ const ROWS = [
   { codes: ["machine_waits"], remedy: "Run `quorate why vm:NAME`." },
   { codes: ["machine_keeps_ending"], remedy: "Check the guest's console and `quorate why vm:NAME`." },
   { codes: ["machines_unknown"], remedy: "If it lasts, check the disk and `quorate log failover-actuator`." },
+  {
+    codes: ["replication_degraded"],
+    remedy: "Run `quorate vm show NAME`, which gives the remedy for the state of its copies.",
+  },
   { codes: ["host_lacks"], remedy: "Add what is missing there." },
   {
     codes: ["storage_gone", "STORAGE_GONE"],
@@ -156,6 +160,10 @@ const ROWS = [
   },
   { codes: ["VM_WAITS_FOR_DEVICE", "VM_WAITS_FOR_RESET"], remedy: "Wait, or fix the error shown." },
   { codes: ["VM_LOCAL_STORAGE"], remedy: "Bring that host back." },
+  {
+    codes: ["VM_NO_CURRENT_COPY"],
+    remedy: "Bring back the hosts of its copies. `quorate vm show NAME` lists them, and the last resort.",
+  },
   { codes: ["VM_NO_ROOM"], remedy: "Make room, undrain a host, or change limits or groups." },
   { codes: ["VM_STORAGE_GONE"], remedy: "Repair the storage." },
   { codes: ["VM_MOVE_WAITS"], remedy: "Wait, or move it with `quorate vm move`." },

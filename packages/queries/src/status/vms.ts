@@ -1,5 +1,8 @@
 import { type Problem, quotedForShell, type ReceivedReason } from "@quorate/contracts";
 import { isOff } from "../vm/broken-groups.ts";
+import { copyProblemOf, lacksCopyElsewhere } from "../vm/copy-problems.ts";
+import { NO_COPY_ELSEWHERE, notListedAsDegraded } from "../vm/copy-texts.ts";
+import { replicateCommand } from "../vm/replicate-hint.ts";
 import type { VmLine } from "../vm/schema.ts";
 import {
   aboutVm,
@@ -109,8 +112,12 @@ function relocationObstacleOf(line: VmLine): { vm: string; why: string }[] {
   const { vm, storage, obstacles } = line;
   if (storage === "local") {
     const why = obstacles.length === 0 ? "its disk is on that host" : obstacles.join("; ");
-    return [{ vm, why: `it stays down: ${why}` }];
+    const command = replicateCommand(line);
+    const hint = command === null ? "" : `. To keep a copy on a second host: ${command}`;
+    return [{ vm, why: `it stays down: ${why}${hint}` }];
   }
+  if (lacksCopyElsewhere(line) && line.wanted === "running" && line.blocked === null)
+    return [{ vm, why: NO_COPY_ELSEWHERE }];
   const lacks = lackedEverywhere(line);
   if (lacks.length > 0) return [{ vm, why: `it stays down: ${lacks.map(lackText).join("; ")}` }];
   // A blocked VM is left out here, because it is listed as waiting.
@@ -127,16 +134,45 @@ export function waitingVms(reply: ServiceReply<VmKnowledge> | null, vms: VmsStat
   const knowledge = reply?.value ?? null;
   if (knowledge === null || vms === null || vms.waiting.length === 0) return [];
   const reasons = new Map(knowledge.master?.blocked.map(({ vm, reason }) => [vm, reason]));
-  const hosts = new Map(vmLines(knowledge.own, knowledge.master).map(({ vm, node }) => [vm, node]));
+  const lines = new Map(vmLines(knowledge.own, knowledge.master).map((line) => [line.vm, line]));
   return vms.waiting.map(({ vm, why }) => {
     const reason = reasons.get(vm);
-    const node = reason === undefined ? hosts.get(vm) : reason.facts?.["node"];
+    const line = lines.get(vm);
+    const node = reason === undefined ? line?.node : reason.facts?.["node"];
+    const remedy = line === undefined ? undefined : diskRemedy(line, reason);
     const facts = {
       vm,
       ...(reason === undefined ? {} : { why: reason.code }),
       ...(node == null ? {} : { node }),
+      ...(remedy === undefined ? {} : { remedy }),
     };
     return { code: "machine_waits", message: why, facts };
+  });
+}
+
+/** The remedy for a VM that waits for its disks depends on the VM, so the one for the code is not exact enough. */
+function diskRemedy(line: VmLine, reason: ReceivedReason | undefined): string | undefined {
+  if (reason?.code === "VM_NO_CURRENT_COPY") return copyProblemOf(line)?.remedy;
+  const command = reason?.code === "VM_LOCAL_STORAGE" ? replicateCommand(line) : null;
+  return command === null
+    ? undefined
+    : `Bring that host back. After that, to keep a copy on a second host: ${command}`;
+}
+
+/** Reports the replicated VMs that lack two current copies, except those that are listed as waiting for one. */
+export function degradedReplications(reply: ServiceReply<VmKnowledge> | null): Problem[] {
+  const knowledge = reply?.value ?? null;
+  if (knowledge === null) return [];
+  const { own, master } = knowledge;
+  if ((master?.replicated ?? own.replicated ?? []).length === 0) return [];
+  const waiting = new Set(
+    master?.blocked.flatMap(({ vm, reason }) => (reason.code === "VM_NO_CURRENT_COPY" ? vm : [])),
+  );
+  return vmLines(own, master).flatMap((line) => {
+    const problem = waiting.has(line.vm) ? null : copyProblemOf(line);
+    if (problem === null) return [];
+    const { message, ...facts } = problem;
+    return { code: "replication_degraded", message, facts: { vm: line.vm, ...facts } };
   });
 }
 
@@ -216,7 +252,7 @@ const WATCHDOG_TEXTS = {
 };
 
 /** Returns the VM section of the status text, which is empty if the VMs are unmanaged or unknown. */
-export function vmStatusRows(machines: VmsStatus | null): string[] {
+export function vmStatusRows(machines: VmsStatus | null, degraded: readonly ReceivedReason[] = []): string[] {
   if (machines === null) return [];
   const { running, waiting, stopped, notRelocatable, masterKnown, powerDevices, power, watchdog } = machines;
   const unknown = masterKnown ? "" : "; no master is known, so this is what the nodes last reported";
@@ -229,7 +265,7 @@ export function vmStatusRows(machines: VmsStatus | null): string[] {
     ...(machines.fencingNotes ?? []).flatMap(({ vm, message, remedy, isUnconfined }) =>
       isUnconfined === true ? `${vm}: ${message} ${remedy}` : [],
     ),
-    ...notRelocatable.map(({ vm, why }) => `${vm}: if its host fails, ${why}`),
+    ...notListedAsDegraded(notRelocatable, degraded).map(({ vm, why }) => `${vm}: if its host fails, ${why}`),
     ...(powerDevices.length === 0 ? [] : [`power devices: node ${powerDevices.join(", node ")}`]),
     ...power.map(({ text }) => text),
     ...(watchdog == null || watchdog.state === "idle"

@@ -1,5 +1,5 @@
 /** The schema of `quorate storage list --json`. */
-import { NodeIdSchema, UsedStorageSchema } from "@quorate/contracts";
+import { NodeIdSchema, ReplicatedVmSchema, UsedStorageSchema } from "@quorate/contracts";
 import { z } from "zod";
 
 const NodesSchema = z.array(NodeIdSchema);
@@ -14,6 +14,9 @@ const StorageLineSchema = UsedStorageSchema.extend({
     })
     .nullable()
     .describe("Which hosts reach it. Null: Quorate does not probe it."),
+  copies: ReplicatedVmSchema.shape.copies
+    .optional()
+    .describe("For replicated disks: their copies. A `state` is null while that host does not report."),
   failures: z.array(
     z.object({
       probe: z.string(),

@@ -7,6 +7,8 @@ import {
 } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { ASK_LIMIT_MS } from "../bus-client.ts";
+import type { ReplicationLine } from "../vm/copy-texts.ts";
+import { replicationsByVm } from "../vm/replication.ts";
 import type { StorageLine, StorageList } from "./schema.ts";
 
 /** The probes of each host. Null: the host did not answer. */
@@ -43,19 +45,48 @@ export async function fetchStorageList(
     }),
   );
   const other = nodes.find((node) => probes.get(node) !== null);
+  const source = catalog === undefined ? other : nodeId;
   if (catalog === undefined && other !== undefined) ({ catalog } = await ask(other, true));
-  if (catalog === undefined) throw ownError;
-  return storageList(catalog, probes);
+  if (catalog === undefined || source === undefined) throw ownError;
+  return storageList(
+    catalog,
+    probes,
+    catalog.storages.some(isReplicated) ? await fetchReplications(bus, source) : [],
+  );
 }
 
-export function storageList(catalog: StorageCatalog, probes: ProbesByHost): StorageList {
+function isReplicated({ kind }: UsedStorage): boolean {
+  return kind === "replicated";
+}
+
+async function fetchReplications(bus: Bus, node: NodeId): Promise<ReplicationLine[]> {
+  const { replicated = [], silent = [] } = await bus.request(
+    "failover-actuator",
+    "machines",
+    node,
+    {},
+    ASK_LIMIT_MS,
+  );
+  return [...replicationsByVm(replicated, (host) => !silent.includes(host.node)).values()];
+}
+
+export function storageList(
+  catalog: StorageCatalog,
+  probes: ProbesByHost,
+  replications: readonly ReplicationLine[] = [],
+): StorageList {
   const nodes = [...probes.keys()].sort((left, right) => left - right);
   const older = new Map(catalog.olderHosts.map(({ node, gone }) => [node, gone]));
   const results = new Map(nodes.map((node) => [node, resultsOf(probes.get(node) ?? null, older.get(node))]));
   const unanswered = nodes.filter((node) => probes.get(node) === null);
   // Numeric order puts port 9999 before 10809, and vm2 before vm10.
   const { compare } = new Intl.Collator("en", { numeric: true });
+  const copiesOf = new Map(replications.map(({ storage, copies }) => [storage, { copies }]));
   const storages = catalog.storages
+    // No host probes replicated disks. Each reports the state of its copy instead.
+    .map((storage) =>
+      isReplicated(storage) ? { ...storage, probes: [], ...copiesOf.get(storage.name) } : storage,
+    )
     .map((storage) => ({ ...storage, vms: storage.vms.toSorted(compare), ...reachOf(storage, results) }))
     .sort(
       (left, right) =>

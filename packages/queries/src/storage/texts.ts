@@ -1,5 +1,6 @@
-/** The words that the command and the console share. The console's page bundles this file, so it imports only types. */
+/** The words that the command and the console share. The console's page bundles this file, so it must not import code that needs Node. */
 import type { HostNames, NodeId, StorageFencing } from "@quorate/contracts";
+import { copyPredicate, currentCopies } from "../vm/copy-texts.ts";
 import type { StorageLine, StorageList } from "./schema.ts";
 
 export const FENCING_TEXTS: Readonly<Record<StorageFencing, string>> = {
@@ -21,7 +22,8 @@ export function storageName({ name, node }: StorageLine, hosts: HostNames): stri
 }
 
 /** Says which hosts reach the storage. The notes name those that do not. */
-export function reachText({ reach, node }: StorageLine, hosts: HostNames): string {
+export function reachText({ reach, node, copies }: StorageLine, hosts: HostNames): string {
+  if (copies !== undefined) return copiesText(copies, hosts);
   if (reach === null) return node === undefined ? "not probed" : `only ${hosts.of(node)}`;
   const { yes, partly, no, unknown } = reach;
   const total = yes.length + partly.length + no.length + unknown.length;
@@ -45,6 +47,32 @@ export function reachText({ reach, node }: StorageLine, hosts: HostNames): strin
     .join(", ");
 }
 
+/** A host reaches replicated disks if its copy is current. */
+function copiesText(copies: NonNullable<StorageLine["copies"]>, hosts: HostNames): string {
+  const current = currentCopies({ copies });
+  const others = copies.flatMap((copy) =>
+    current.includes(copy) ? [] : `${copy.state === null ? "unknown" : "NOT"} ${hosts.short(copy.node)}`,
+  );
+  const names = current.map(({ node }) => hosts.short(node)).join(" ");
+  return [...(current.length === 0 ? [] : [names]), ...others].join(", ");
+}
+
+function copyNotes(storages: readonly StorageLine[], hosts: HostNames): string[] {
+  const notes = storages.flatMap(({ copies = [], vms }) => [
+    ...(copies.length === 1 ? [`The disks of ${someOf(vms)} have no second copy.`] : []),
+    ...copies.flatMap((copy) =>
+      copy.state === "current"
+        ? []
+        : `The copy of ${someOf(vms)} on ${hosts.of(copy.node)} ${copyPredicate(copy)}.`,
+    ),
+  ]);
+  const more = notes.length - FAILURES_AT_MOST;
+  return [
+    ...notes.slice(0, FAILURES_AT_MOST),
+    ...(more > 0 ? [`${more} more like this are in: quorate vm list`] : []),
+  ];
+}
+
 /** The sentences below the table: what fails, what is unknown and why, and what cannot fail over by itself. */
 export function storageNotes(list: StorageList, hosts: HostNames): string[] {
   const { storages, silentHosts, olderHosts, unreadVms } = list;
@@ -60,6 +88,7 @@ export function storageNotes(list: StorageList, hosts: HostNames): string[] {
     nodes.length === 0 ? [] : [`Unknown on ${hosts.several(nodes)}: ${why}`];
   return [
     ...failureNotes(storages, hosts),
+    ...copyNotes(storages, hosts),
     ...unknownOn(silentHosts, "Quorate does not answer there. See: quorate status"),
     ...unknownOn(olderHosts, "an older version of Quorate reports only what it cannot reach."),
     ...unknownOn(unprobed, "there is no recent result of a probe yet."),

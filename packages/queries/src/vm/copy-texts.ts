@@ -1,5 +1,5 @@
 /** The words for the copies of replicated disks. The console's page bundles this file, so it imports only types. */
-import type { CopyState } from "@quorate/contracts";
+import type { CopyState, ReceivedReason } from "@quorate/contracts";
 import type { VmLine } from "./schema.ts";
 
 export type ReplicationLine = NonNullable<VmLine["replication"]>;
@@ -16,7 +16,7 @@ const STATE_TEXTS: Readonly<Record<string, string | undefined>> = {
   lost: "lost",
 } satisfies Record<CopyState, string>;
 
-/** Returns words that follow "the copy is". A state of a later version is shown as it is reported. */
+/** A state of a later version is shown as it is reported. */
 export function copyStateText({ state, percent }: Pick<CopyLine, "state" | "percent">): string {
   if (state === null) return "unknown";
   const text = STATE_TEXTS[state] ?? state;
@@ -31,4 +31,43 @@ export function currentCopies({ copies }: Pick<ReplicationLine, "copies">): Copy
 export function sizeText(bytes: number): string {
   const mib = bytes / 1024 ** 2;
   return mib < 1024 ? `${Math.ceil(mib)} MiB` : `${(mib / 1024).toFixed(1)} GiB`;
+}
+
+/** Returns words that follow "the copy". */
+export function copyPredicate(copy: Pick<CopyLine, "state" | "percent">): string {
+  return copy.state === "failed" ? "has failed" : `is ${copyStateText(copy)}`;
+}
+
+/** Says where the data of a replicated VM stays when it is forgotten. */
+export function keptCopiesNotes({ replication, node, keeper }: VmLine): string[] {
+  if (replication === undefined) return [];
+  const complete = replication.copies.filter(
+    ({ state }) => state === "current" || state === "awaiting-restart",
+  );
+  const kept = complete.find((copy) => copy.node === (node ?? keeper)) ?? complete[0];
+  const where = (copy: CopyLine) => `on node ${copy.node} (${copy.paths.join(", ")})`;
+  if (kept === undefined)
+    return [
+      "Replication ends, and no copy is known to be current.",
+      ...replication.copies.map((copy) => `The copy ${where(copy)} ${copyPredicate(copy)}.`),
+    ];
+  return [
+    `Replication ends. The current copy is ${where(kept)}.`,
+    ...replication.copies.flatMap((copy) =>
+      copy === kept ? [] : `The copy ${where(copy)} is not deleted, and is no longer kept up to date.`,
+    ),
+  ];
+}
+
+/** What happens to such a VM if its host fails. */
+export const NO_COPY_ELSEWHERE =
+  "it stays down: no other host has a copy of its disks that is known to be current";
+
+/** Leaves out the VMs of which the list of problems says the same in more detail. */
+export function notListedAsDegraded<Entry extends { vm: string; why: string }>(
+  notRelocatable: readonly Entry[],
+  degraded: readonly ReceivedReason[],
+): Entry[] {
+  const listed = new Set(degraded.map(({ code, facts }) => code === "replication_degraded" && facts?.["vm"]));
+  return notRelocatable.filter(({ vm, why }) => why !== NO_COPY_ELSEWHERE || !listed.has(vm));
 }

@@ -11,6 +11,8 @@ import type { Answer } from "@quorate/runtime";
 import { withGroupNotes } from "./broken-groups.ts";
 import type { VmLine } from "./schema.ts";
 import { isUnconfirmed, lackedEverywhere, offerNotes, offersByVm } from "./offers.ts";
+import { copyProblemOf, lacksCopyElsewhere } from "./copy-problems.ts";
+import { replicateNotes } from "./replicate-hint.ts";
 import { replicationsByVm } from "./replication.ts";
 import { stateText, VmStates } from "./state.ts";
 import { migrationText } from "./migration-text.ts";
@@ -244,6 +246,7 @@ export function relocatable(line: VmLine): string {
   if (line.unprotected) return "no: unprotected";
   if (snapshot !== null) return "no: snapshot";
   if (storage === "local") return "no: local disk";
+  if (typeof line.noOtherHost === "string" && lacksCopyElsewhere(line)) return "no: no second copy";
   const [lack] = lackedEverywhere(line);
   if (lack !== undefined) return `no: ${lack.kind} missing`;
   if (typeof line.noOtherHost === "string") return "no: no other host";
@@ -277,9 +280,9 @@ export function forgottenNote({ vm, node }: { vm: string; node: NodeId }): strin
   return `${vm}: vm forget is recorded, not yet done: node ${node} has not confirmed it`;
 }
 
-/** Empty if the notes on what hosts lack already explain it, or if the VM is blocked and shows that reason. */
+/** Empty if the notes on its copies or on what hosts lack already explain it, or if the VM is blocked and shows that reason. */
 export function noOtherHostNotes(line: VmLine): string[] {
-  const isExplained = line.blocked !== null || lackedEverywhere(line).length > 0;
+  const isExplained = line.blocked !== null || lackedEverywhere(line).length > 0 || lacksCopyElsewhere(line);
   return typeof line.noOtherHost !== "string" || isExplained
     ? []
     : [`no other host could start it now (${line.noOtherHost})`];
@@ -289,6 +292,13 @@ export function noOtherHostNotes(line: VmLine): string[] {
 export function aboutVm(vm: string, note: string): string {
   const isSubject = ["waits", "is", "has", "may"].some((verb) => note.startsWith(`${vm} ${verb}`));
   return isSubject ? note : `${vm}: ${note}`;
+}
+
+/** The reason of a VM that waits without a current copy describes its copies already. */
+function copyNotes(line: VmLine): string[] {
+  const isExplained =
+    line.blocked !== null && line.replication?.copies.every(({ state }) => state !== "current");
+  return isExplained === true ? [] : [copyProblemOf(line)?.message ?? []].flat();
 }
 
 export function vmTable(lines: readonly VmLine[], hosts = new HostNames([])): string {
@@ -310,7 +320,9 @@ export function vmTable(lines: readonly VmLine[], hosts = new HostNames([])): st
       ...(line.migration === undefined ? [] : [`migrating for ${migrationText(line.migration)}`]),
       ...(line.blocked === null ? [] : [line.blocked]),
       ...line.troubles,
+      ...copyNotes(line),
       ...line.obstacles,
+      ...replicateNotes(line),
       ...offerNotes(line),
       ...noOtherHostNotes(line),
       ...line.elsewhere.map((note) => `on another host: ${note}`),

@@ -2,6 +2,7 @@
 import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import type { Status } from "../status/schema.ts";
+import { copyProblemOf } from "../vm/copy-problems.ts";
 import type { VmLine } from "../vm/schema.ts";
 import { stateText } from "../vm/state.ts";
 import { rootCauseText } from "./accounts.ts";
@@ -102,9 +103,11 @@ export function clusterNowText(status: Status, host: NodeId | null): string {
   return capitalised(`${parts.join(", and ")}. ${verdict}`);
 }
 
-export function vmNowText({ vm, node, state, blocked, troubles }: VmLine): string {
+export function vmNowText(line: VmLine): string {
+  const { vm, node, state, blocked, troubles } = line;
   if (blocked !== null) return blocked;
   if (state === "unknown") return `The state of ${vm} is unknown. See \`quorate vm list\`.`;
   const where = node === null ? "" : ` on node ${node}`;
-  return `${vm} is ${stateText(state)}${where}${troubles.map((trouble) => `; ${trouble}`).join("")}.`;
+  const now = `${vm} is ${stateText(state)}${where}${troubles.map((trouble) => `; ${trouble}`).join("")}.`;
+  return sentences(now, copyProblemOf(line)?.message ?? "");
 }

@@ -1,4 +1,4 @@
-import { copyStateText, type VmLine } from "@quorate/queries";
+import { copyPredicate, type VmLine } from "@quorate/queries";
 
 const PROGRESS_EVERY_MS = 5000;
 
@@ -28,12 +28,12 @@ export class CopyLog {
         this.#reached.set(key, percent);
         this.#progressAtMs = nowMs;
       }
-      const text = copyStateText(copy);
+      const text = copyPredicate(copy);
       const last = this.#copies.get(node);
       // A host needs a moment to report a new copy, which is no news.
       const isNews = last === undefined ? state !== null : last.text !== text;
       if (isNews && (last?.state !== state || nowMs - last.atMs >= PROGRESS_EVERY_MS)) {
-        lines.push(`${vm}: the copy on node ${node} is ${text}`);
+        lines.push(`${vm}: the copy on node ${node} ${text}`);
         this.#copies.set(node, { text, state, atMs: nowMs });
       }
       if (failure !== undefined && failure !== this.#failures.get(node)) {

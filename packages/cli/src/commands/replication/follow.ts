@@ -1,6 +1,6 @@
 /** Waits until the new copies are current. */
 import { QuorateError, quotedForShell, type ReplicationPlan } from "@quorate/contracts";
-import { copyStateText, currentCopies, duration, type VmLine } from "@quorate/queries";
+import { copyPredicate, currentCopies, duration, type VmLine } from "@quorate/queries";
 import { lineOf } from "../vm/vms.ts";
 import type { CopyLog } from "./copy-log.ts";
 import { type Dialogue, fetchLines, unlessUnanswered } from "./dialogue.ts";
@@ -50,7 +50,7 @@ function stalled(open: readonly Followed[], lines: readonly VmLine[] | null, now
     const copies = lines?.find((line) => line.vm === vm)?.replication?.copies ?? [];
     const states = copies.map(
       (copy) =>
-        `\n  the copy on node ${copy.node} is ${copyStateText(copy)}${copy.failure === undefined ? "" : `: ${copy.failure}`}`,
+        `\n  the copy on node ${copy.node} ${copyPredicate(copy)}${copy.failure === undefined ? "" : `: ${copy.failure}`}`,
     );
     return `No progress was seen in the replication of ${vm} for ${duration(log.idleMs(nowMs))}.${states.join("")}`;
   });

@@ -103,7 +103,7 @@ export function statusDetails(
   const ports = status.service.ports.length === 0 ? "" : ` (port ${status.service.ports.join(", ")})`;
   part("Service", `${status.service.state} here${ports}`);
   if (status.console.length > 0) part("Console", status.console.join(" "));
-  if (status.machines !== null) part("VMs", ...vmStatusRows(status.machines));
+  if (status.machines !== null) part("VMs", ...vmStatusRows(status.machines, status.degraded));
   if (status.reason !== null) part("Why", status.reason.message);
   if (status.disarmedUntil !== null) part("Disarmed until", localTime(status.disarmedUntil));
   part(

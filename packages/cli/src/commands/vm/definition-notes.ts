@@ -1,8 +1,9 @@
-import { lackWithRemedy } from "@quorate/queries";
+import { lackWithRemedy, replicateNotes } from "@quorate/queries";
 import type { UnmetRequirement } from "@quorate/contracts";
 
 /** What an administrator should know about a definition that was accepted. */
 export interface DefinitionNotes {
+  readonly vm: string;
   /** Why an expired lease does not fence the VM. With any, it is not relocated merely because its host is silent. */
   readonly obstacles: readonly string[];
   /** What the previous VM of that name had and the new definition lacks, such as its UUID or a disk. */
@@ -16,12 +17,13 @@ export interface DefinitionNotes {
 
 /** Formats the notes as indented lines, to be printed below the VM's name. */
 export function notesText(notes: DefinitionNotes): string {
-  const { obstacles, elsewhere = [], lacking = [], warnings = [], replaces = [] } = notes;
+  const { vm, obstacles, elsewhere = [], lacking = [], warnings = [], replaces = [] } = notes;
   return [
     ...(replaces.length === 0
       ? []
       : [`  warning: this replaces the VM of that name, which had ${replaces.join(" and ")}\n`]),
     ...obstacles.map((obstacle) => `  not relocatable by lease: ${obstacle}\n`),
+    ...replicateNotes({ vm, obstacles }).map((note) => `  ${note}\n`),
     ...lacking.map((lack) => `  ${lackWithRemedy(lack)}\n`),
     ...warnings.map((warning) => `  warning: ${warning}\n`),
     ...elsewhere.map((note) => `  on another host: ${note}\n`),

@@ -5,6 +5,7 @@ import {
   findNode,
   forgottenNote,
   fetchVmKnowledge,
+  keptCopiesNotes,
   lostNetwork,
   type VmLine,
   vmLines,
@@ -23,6 +24,7 @@ import {
   planWithout,
   proofNeeded,
   relocatable,
+  replicateNotes,
   stateText,
   statusOf,
   takeSnapshot,
@@ -42,6 +44,7 @@ import {
 } from "@quorate/contracts";
 import { nearestWord } from "@quorate/corosync-conf";
 import { type Bus, issuer } from "@quorate/runtime";
+import { diskRows } from "./disk-rows.ts";
 import { domainTable } from "./domain-table.ts";
 import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
@@ -94,7 +97,9 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
       ...(line.relocateAfterMs === undefined
         ? []
         : [["policy", relocateAfterText(line.relocateAfterMs)] as [string, string]]),
-      ...[...line.obstacles, proofNeeded(line) ?? []].flat().map((text): [string, string] => ["", text]),
+      ...[...line.obstacles, proofNeeded(line) ?? [], replicateNotes(line)]
+        .flat()
+        .map((text): [string, string] => ["", text]),
       ...line.elsewhere.map((note): [string, string] => ["elsewhere", note]),
       ...(line.movingTo === null ? [] : [["moving to", hosts.short(line.movingTo)] as [string, string]]),
       ...(line.migration === undefined
@@ -102,6 +107,7 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
         : [["progress", migrationText(line.migration)] as [string, string]]),
       ...(line.blocked === null ? [] : [["waits", line.blocked] as [string, string]]),
       ...[...offerNotes(line), ...noOtherHostNotes(line)].map((note): [string, string] => ["hosts", note]),
+      ...diskRows(line),
       ...(line.pending === true ? [["command", pendingNote(line)] as [string, string]] : []),
       ...line.troubles.map((failure): [string, string] => ["trouble", failure]),
       ...instances.map(({ node, state, placement }): [string, string] => [
@@ -165,7 +171,8 @@ export async function setVmDesiredState(
 ): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const { own, master } = await fetchVmKnowledge(bus, nodeId);
-    const { vm, node: owner, keeper: recordHolder } = lineOf(vmLines(own, master), name);
+    const line = lineOf(vmLines(own, master), name);
+    const { vm, node: owner, keeper: recordHolder } = line;
     const asked = own.recorded === undefined ? recordHolder : nodeId;
     if (own.recorded === undefined && owner !== null && owner !== recordHolder) {
       throw new QuorateError(
@@ -192,9 +199,11 @@ export async function setVmDesiredState(
     ];
     const text =
       wanted === null ? `${vm} on node ${node} ${changes.join(", ")}.` : desiredStateText(vm, wanted, node);
+    const kept = wanted === "undefined" ? keptCopiesNotes(line) : [];
+    const copies = kept.length === 0 ? {} : { replication: line.replication };
     return {
-      json: { vm, node, ...desired, ...pendingJson(recorded) },
-      text: `${text}\n${pendingText(recorded)}`,
+      json: { vm, node, ...desired, ...copies, ...pendingJson(recorded) },
+      text: `${[text, ...kept.map(printable)].join("\n")}\n${pendingText(recorded)}`,
     };
   });
 }

@@ -1,0 +1,37 @@
+import { printable } from "@quorate/contracts";
+import { copyProblemOf, copyStateText, sizeText, type VmLine } from "@quorate/queries";
+
+type Row = [string, string];
+
+/** The rows of `vm show` for replicated disks. The name "copy" is taken by the VM's instances. */
+export function diskRows(line: VmLine): Row[] {
+  if (line.replication === undefined) return [];
+  const { disks, copies, port, movingTo } = line.replication;
+  const problem = copyProblemOf(line);
+  const rows = [
+    ...disks.map(
+      ({ target, sizeBytes }): Row => [
+        "disk",
+        `${target}, ${sizeText(sizeBytes)}, replicated over TCP port ${port}`,
+      ],
+    ),
+    ...copies.flatMap((copy): Row[] => [
+      [
+        "disk copy",
+        `on node ${copy.node}: ${copy.state === null ? "unknown, because that host does not report it" : copyStateText(copy)}`,
+      ],
+      ...copy.paths.map((path, index): Row => ["", `${disks[index]?.target ?? "?"}: ${path}`]),
+      ...(copy.failure === undefined ? [] : [["", `error: ${copy.failure}`] as Row]),
+    ]),
+    ...(movingTo === undefined
+      ? []
+      : [["disk copy", `a new one is about to be built on node ${movingTo}`] as Row]),
+    ...(problem === null
+      ? []
+      : ([
+          ["degraded", problem.message],
+          ["what to do", problem.remedy],
+        ] as Row[])),
+  ];
+  return rows.map(([name, text]) => [name, printable(text)]);
+}
