@@ -145,16 +145,6 @@ describe("vm replicate", () => {
     expect(cluster.steps).toEqual([]);
   });
 
-  it("when repeated with --directory, keeps the copy that is there", async () => {
-    const cluster = new Cluster();
-    cluster.copies = () => COMPLETE;
-    cluster.plan = ({ directory }) => ({ ...PLAN, action: directory ? "move" : "none", needsRestart: false });
-    await cluster.replicate(["web"], { directory: "/images" });
-    expect(cluster.steps).toEqual([]);
-    await cluster.replicate(["web"], { directory: "/other" });
-    expect(cluster.steps).toEqual(["ask web", "machine-replicate web at 4 to 4"]);
-  });
-
   it("does not take the two old copies for the end of a move", async () => {
     const cluster = new Cluster();
     cluster.plan = () => ({ ...PLAN, action: "move", replaces: 4, needsRestart: false });

@@ -212,9 +212,11 @@ function restartInPlace(
 ): void {
   const { masterState, state } = context;
   const { owner } = entry.state;
-  const isReady = to === owner && isMovable(context, entry, record) && !lacksStorage(context, owner, record);
-  if (isReady) return restartThere(context, entry, owner, by);
-  if (waitsUntil(context, askedAtUs + MOVE_REQUEST_TOKENS * state.config.tokenUs)) return;
+  if (waitsUntil(context, askedAtUs + MOVE_REQUEST_TOKENS * state.config.tokenUs)) {
+    const isReady =
+      to === owner && isMovable(context, entry, record) && !lacksStorage(context, owner, record);
+    return isReady ? restartThere(context, entry, owner, by) : undefined;
+  }
   delete masterState.moves[entry.vm];
   masterState.refusals[entry.vm] = {
     to,

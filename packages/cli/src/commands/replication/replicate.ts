@@ -1,11 +1,10 @@
 /** `quorate vm replicate`. It continues from the state that it finds, so it can be interrupted and repeated. */
-import { posix } from "node:path";
-import { type NodeId, QuorateError, quotedForShell, type ReplicationPlan } from "@quorate/contracts";
+import { type NodeId, quotedForShell, type ReplicationPlan } from "@quorate/contracts";
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
-import { lineOf, nodeNamed } from "../vm/vms.ts";
+import { nodeNamed } from "../vm/vms.ts";
 import { CopyLog } from "./copy-log.ts";
-import { type Dialogue, fetchLines, forEachVm, linesText, REPLICATION_LIMIT_MS } from "./dialogue.ts";
+import { type Dialogue, forEachVm, linesText, REPLICATION_LIMIT_MS } from "./dialogue.ts";
 import { type Followed, followCopies } from "./follow.ts";
 import { planLines } from "./plan-text.ts";
 import { restartVm } from "./restart.ts";
@@ -70,8 +69,8 @@ export async function replicateVms(
 }
 
 /** Shows the plan, asks, and sends the request. A restart is allowed only if the administrator has been told of it. */
-async function order(dialogue: Dialogue, asked: Wish, restart: boolean) {
-  const { wish, shown } = await planFor(dialogue, asked);
+async function order(dialogue: Dialogue, wish: Wish, restart: boolean) {
+  const shown = await request(dialogue, wish, true);
   const lines = planLines(wish.vm, shown, restart);
   const mayRestart = restart && shown.needsRestart;
   if (shown.action === "none" && !mayRestart) {
@@ -82,24 +81,6 @@ async function order(dialogue: Dialogue, asked: Wish, restart: boolean) {
   const plan = await request(dialogue, { ...wish, to: shown.to }, false);
   if (plan.port !== shown.port) dialogue.print([`${wish.vm}: it got TCP port ${plan.port} instead`]);
   return { plan, mayRestart };
-}
-
-/** A request with a directory always builds a new copy. A repeated command must not discard the one that it has made. */
-async function planFor(dialogue: Dialogue, wish: Wish): Promise<{ wish: Wish; shown: ReplicationPlan }> {
-  if (wish.directory !== undefined) {
-    const anywhere = { ...wish, directory: undefined };
-    const { replication } = lineOf(await fetchLines(dialogue), wish.vm);
-    // If this is refused, the request with the directory may still succeed, or gives the error that matters.
-    const shown = replication && (await request(dialogue, anywhere, true).catch(nullIfRefused));
-    const isThere = shown?.disks.every(({ copyPath }) => posix.dirname(copyPath) === wish.directory);
-    if (shown?.action === "none" && isThere === true) return { wish: anywhere, shown };
-  }
-  return { wish, shown: await request(dialogue, wish, true) };
-}
-
-function nullIfRefused(error: unknown): null {
-  if (error instanceof QuorateError && error.code === "UNSAFE") return null;
-  throw error;
 }
 
 async function request({ bus, nodeId }: Dialogue, wish: Wish, isDryRun: boolean): Promise<ReplicationPlan> {

@@ -1,5 +1,6 @@
 /** Handles `vm replicate`. */
 import { randomBytes } from "node:crypto";
+import { posix } from "node:path";
 import {
   type DiskCopy,
   hostsWithout,
@@ -93,7 +94,9 @@ async function moveCopy(
   if (kept !== undefined && record.end === undefined) {
     const second = record.replacement?.copy ?? otherCopy(record, kept);
     const isThere = to === undefined || to === kept.node || to === second?.node;
-    if (second !== undefined && isThere && directory === undefined)
+    const isInDirectory = (path: string) =>
+      directory === undefined || posix.dirname(path) === posix.resolve(directory);
+    if (second !== undefined && isThere && second.paths.every(isInDirectory))
       return planOf("none", record, kept, second, needsRestart);
   }
   if (kept === undefined || !usable.includes(kept) || (subject.isRunning && kept.node !== subject.node))

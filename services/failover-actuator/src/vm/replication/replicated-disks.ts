@@ -37,6 +37,7 @@ export class ReplicatedDisks {
   readonly #options: ReplicatedDisksOptions;
   /** The numbers of the VMs whose instances are being destroyed. */
   readonly #aborted = new Set<number>();
+  #vms: { desired: object; byStorage: ReadonlyMap<string, string> } | undefined;
 
   constructor(options: ReplicatedDisksOptions) {
     const { node, records, vmLoop, config } = options;
@@ -70,10 +71,15 @@ export class ReplicatedDisks {
 
   /** The managed VM whose next start uses the replication. */
   vmOf(replication: string): string | undefined {
-    const storage = replicatedStorage(replication);
-    return Object.values(this.#options.records.desired).find(
-      ({ record }) => record.wanted !== "undefined" && record.storages.includes(storage),
-    )?.record.vm;
+    const { desired } = this.#options.records;
+    if (this.#vms?.desired !== desired) {
+      const managed = Object.values(desired).filter(({ record }) => record.wanted !== "undefined");
+      const pairs = managed.flatMap(({ record }) =>
+        record.storages.map((name) => [name, record.vm] as const),
+      );
+      this.#vms = { desired, byStorage: new Map(pairs) };
+    }
+    return this.#vms.byStorage.get(replicatedStorage(replication));
   }
 
   /** The replications that have not ended. */

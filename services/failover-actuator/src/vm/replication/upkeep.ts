@@ -59,6 +59,7 @@ export class ReplicationUpkeep {
 
   /** A replication is committed together with its VM's definition, so the same read has both. */
   #isUnused({ id }: Replication): boolean {
+    if (this.#components.replicated.vmOf(id) !== undefined) return false;
     return !Object.values(this.#components.records.desired).some(
       ({ record }) => !isGivenUp(record) && record.storages.includes(replicatedStorage(id)),
     );
