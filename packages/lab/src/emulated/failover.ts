@@ -31,6 +31,8 @@ export async function startWriters(
     await vm.start(master);
     print(`${vm.name} writes on ${master.name}.`);
   }
+  // A power cut would otherwise undo the set-up, such as the line in /etc/fstab.
+  await Promise.all(bed.hosts.map((host) => host.run("sync")));
   return vms;
 }
 
