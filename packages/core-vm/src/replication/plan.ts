@@ -1,6 +1,6 @@
 /** Chooses the next step for one copy. */
 import { orderStep, sortedValues, waitsUntil } from "@quorate/core-step";
-import type { Replication } from "@quorate/contracts";
+import type { DiskCopy, Replication } from "@quorate/contracts";
 import {
   hasWholeData,
   isAlone,
@@ -10,7 +10,7 @@ import {
   ownCopyOf,
   recordOf,
 } from "./current.ts";
-import { copyOn, withCopy, withOnlyCurrent } from "./records.ts";
+import { copyOn, nextEpoch, withCopy, withOnlyCurrent, withReplacement } from "./records.ts";
 import { type CopyFacts, type CopyStep, keyOf, type ReplicationContext, type SeenCopy } from "./state.ts";
 
 /** A disk that has failed is tried again after this long. */
@@ -48,13 +48,22 @@ function nextStep(context: ReplicationContext, facts: CopyFacts): CopyStep | nul
   if (hasEnded || own === undefined) return null;
   // DRBD would not see the writes of an instance that has the source's files open.
   if (use === "direct" && own.stage === "source") return null;
-  if (seen === null) return own.stage === "created" ? null : { kind: "create", id, record, copy: own };
+  if (seen === null) return own.stage === "created" ? null : creation(facts, record, own);
   const copy = ownCopyOf(context.state, facts);
   if (copy === null) return null;
   const step = upkeep(context, copy);
   if (step !== null || own.stage !== "created") return step;
   if (needsToBeAlone(context, copy)) return stepToBeAlone(copy);
   return roleChange(copy) ?? confirmation(copy) ?? connection(context, copy);
+}
+
+/**
+ * An old record may ask for a copy that was created long ago, and whose metadata has since been lost or removed. A
+ * commit that changes nothing proves that the record is not that old.
+ */
+function creation({ id, hasCommitted }: CopyFacts, record: Replication, copy: DiskCopy): CopyStep {
+  if (!hasCommitted) return { kind: "commit", id, before: record, record: nextEpoch(record, {}) };
+  return { kind: "create", id, record, copy };
 }
 
 /** The data of a copy that was replaced stays until its successor is current. */
@@ -76,7 +85,10 @@ function upkeep(context: ReplicationContext, { facts, record, own, seen }: OwnCo
   if (seen.stamp !== null && !hasWholeData(seen)) return { kind: "clear-stamp", id };
   if (seen.disk === "diskless") {
     // A peer that meets a copy without a disk takes itself for up to date.
-    if (!seen.isPrimary && seen.connection === "connecting") return { kind: "disconnect", id };
+    if (seen.connection === "connecting") return { kind: "disconnect", id };
+    // DRBD resolves a split brain only when it connects, and refuses to attach such a disk during a connection.
+    if (seen.connection === "connected" && !own.isCurrent && !waitsUntil(context, facts.attachAtUs))
+      return { kind: "disconnect", id };
     if (!seen.isUp || !waitsUntil(context, facts.attachAtUs))
       return { kind: "attach", id, record, copy: own };
   }
@@ -87,11 +99,11 @@ function upkeep(context: ReplicationContext, { facts, record, own, seen }: OwnCo
 }
 
 function needsToBeAlone(context: ReplicationContext, copy: OwnCopy): boolean {
-  const { facts, record, own, seen, other } = copy;
+  const { facts, record, own, seen, other, peer } = copy;
   if (!isKnownCurrent(copy) || waitsUntil(context, facts.aloneAtUs)) return false;
   // A copy that is idle must not cut off a VM that runs on the other one.
-  const isIdle =
-    facts.use === "none" && (seen.peer === null ? other?.isCurrent !== true : !seen.peer.isPrimary);
+  const isPeerIdle = (seen.peer ?? peer)?.isPrimary === false;
+  const isIdle = facts.use === "none" && (isPeerIdle || (seen.peer === null && other?.isCurrent !== true));
   if (record.replacement?.keep === own.id && (facts.use === "owner" || isIdle)) return true;
   if (facts.use !== "owner" || isAlone(copy)) return false;
   // A peer that is still primary belongs to a host that was fenced, and may still be writing.
@@ -104,9 +116,12 @@ function needsToBeAlone(context: ReplicationContext, copy: OwnCopy): boolean {
  * The commit is always a new one, and follows the disconnect. It thereby also defeats any commit still in flight that
  * would make the other copy current.
  */
-function stepToBeAlone({ facts, record, own, seen }: OwnCopy): CopyStep {
+function stepToBeAlone(copy: OwnCopy): CopyStep {
+  const { facts, record, own, seen } = copy;
   const { id } = facts;
   if (seen.connection !== "standalone") return { kind: "disconnect", id };
+  // A commit that failed may be stored much later, so the other copy is replaced only once no VM can run on it.
+  if (isAlone(copy)) return { kind: "commit", id, before: record, record: withReplacement(record, own) };
   if (facts.aloneIn === record.epoch) return { kind: "mark-alone", id, epoch: record.epoch };
   return { kind: "commit", id, before: record, record: withOnlyCurrent(record, own, seen.stamp) };
 }
@@ -115,7 +130,7 @@ function roleChange(copy: OwnCopy): CopyStep | null {
   const { facts, seen, peer } = copy;
   const { id, use } = facts;
   if (seen.isSuspended && isAlone(copy) && hasWholeData(seen)) return { kind: "resume", id };
-  const isSource = use === "owner" && seen.isPrimary && peer?.isReceiving === true;
+  const isSource = use === "outgoing" && seen.isPrimary && peer?.isReceiving === true;
   const areBothPrimary = seen.isPrimary && seen.peer?.isPrimary === true;
   const isAllowed = seen.peer !== null && (use === "incoming" || isSource || areBothPrimary);
   // At all other times DRBD itself refuses a second primary, for example after a promotion that was delayed.
@@ -131,8 +146,9 @@ function roleChange(copy: OwnCopy): CopyStep | null {
 function confirmation(copy: OwnCopy): CopyStep | null {
   const { facts, record, own, seen, other, peer } = copy;
   const { id } = facts;
-  // After a blackout DRBD's generation ids tell which of the two is newer.
-  const isCurrent = isKnownCurrent(copy) || (own.isCurrent && seen.resync === "source" && hasWholeData(seen));
+  // After a blackout DRBD's generation ids tell which of the two is newer, if there are two.
+  const isNewest = seen.resync === "source" || other?.stage !== "created";
+  const isCurrent = isKnownCurrent(copy) || (own.isCurrent && isNewest && hasWholeData(seen));
   if (isCurrent && seen.stamp !== own.stamp)
     return { kind: "commit", id, before: record, record: withCopy(record, { ...own, stamp: seen.stamp }) };
   // Only the other host makes a copy current. The copy's own host may still see a connection that the other has dropped.
@@ -149,12 +165,16 @@ function confirmation(copy: OwnCopy): CopyStep | null {
 
 function connection(context: ReplicationContext, copy: OwnCopy): CopyStep | null {
   const { facts, record, own, seen, other } = copy;
+  const { id } = facts;
   if (seen.connection !== "standalone" || other?.stage !== "created") return null;
-  if (seen.disk === "diskless" && !seen.isPrimary) return null;
+  if (seen.disk === "diskless") return null;
   // The mark lets this copy start its VM after a blackout, so it is kept for as long as the other host is away.
   if (seen.isAlone && !isPeerWaiting(copy)) return null;
   if (waitsUntil(context, facts.connectAtUs)) return null;
-  return { kind: "connect", id: facts.id, record, discards: !own.isCurrent };
+  // If this disk fails while they connect, DRBD makes the outdated copy up to date, and that may still have its stamp.
+  if (seen.isPeerOutdated && !seen.isAlone && (other.stamp !== null || !facts.hasCommitted))
+    return { kind: "commit", id, before: record, record: withCopy(record, { ...other, stamp: null }) };
+  return { kind: "connect", id, record, discards: !own.isCurrent };
 }
 
 function isPeerWaiting({ peer }: OwnCopy): boolean {

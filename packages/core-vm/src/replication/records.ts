@@ -23,14 +23,22 @@ export function withCopy(record: Replication, changed: DiskCopy): Replication {
   });
 }
 
-/** Makes `own` the only current copy, and carries out a replacement that keeps it. */
+/** Makes `own` the only current copy. */
 export function withOnlyCurrent(record: Replication, own: DiskCopy, stamp: string | null): Replication {
   const { replacement, ...rest } = record;
-  const before = otherCopy(record, own);
-  const other = replacement?.keep === own.id ? replacement.copy : before;
-  const others = other == null ? [] : [{ ...other, isCurrent: false, stamp: null }];
+  const other = otherCopy(record, own);
+  const others = other === undefined ? [] : [{ ...other, isCurrent: false, stamp: null }];
   // A replacement that keeps the other copy is dropped, because that copy may no longer be the one to keep.
-  return nextEpoch(rest, { copies: [{ ...own, isCurrent: true, stamp }, ...others] });
+  return nextEpoch(replacement?.keep === own.id ? record : rest, {
+    copies: [{ ...own, isCurrent: true, stamp }, ...others],
+  });
+}
+
+/** Carries out the replacement that keeps `own`. */
+export function withReplacement(record: Replication, own: DiskCopy): Replication {
+  const { replacement, ...rest } = record;
+  const others = replacement?.copy == null ? [] : [{ ...replacement.copy, isCurrent: false, stamp: null }];
+  return nextEpoch(rest, { copies: [own, ...others] });
 }
 
 /**

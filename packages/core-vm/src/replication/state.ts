@@ -18,7 +18,7 @@ export interface SeenCopy {
   replication: string;
   copy: string;
   vmNumber: number;
-  /** The epoch with which the copy was created or last went on alone. It is on disk. */
+  /** The epoch with which the copy was created, last connected or last went on alone. It is on disk. */
   epoch: number;
   /** Whether DRBD has the resource. It has none after a reboot. */
   isUp: boolean;
@@ -29,6 +29,8 @@ export interface SeenCopy {
   connection: CopyReport["connection"];
   /** What DRBD knows of the other copy. It is null unless they are connected. */
   peer: { isPrimary: boolean; disk: DiskState } | null;
+  /** DRBD takes the other copy for outdated. It remembers this without a connection, and across a reboot. */
+  isPeerOutdated: boolean;
   resync: "source" | "target" | null;
   percent?: number;
   /** Ends with a reboot, an attach, and the start of a resync to this copy. */
@@ -38,7 +40,12 @@ export interface SeenCopy {
   allowsTwoPrimaries: boolean;
 }
 
-/** An operation for the shell. It answers each exactly once, when the operation can no longer take effect. */
+/**
+ * An operation for the shell. It answers each exactly once, when the operation can no longer take effect.
+ *
+ * When a primary reaches no up-to-date disk, the shell's pri-on-incon-degr handler drops the connection and kills the
+ * VM's processes. DRBD might otherwise reconnect by itself to a copy that lacks writes, and take that for the newer one.
+ */
 export type ReplicationStep =
   /** Lists this host's copies. It begins only when no step of an earlier incarnation can still take effect. */
   | { kind: "inspect" }
@@ -49,11 +56,18 @@ export type ReplicationStep =
   /** Removes the stamp, brings the resource up if it is down, and attaches the disks. It does not connect. */
   | { kind: "attach"; id: string; record: Replication; copy: DiskCopy }
   | { kind: "set-stamp" | "clear-stamp"; id: string }
-  /** Clears `isAlone` and `allowsTwoPrimaries`, then connects. With `discards`, this copy loses a split brain. */
+  /**
+   * Stores the record's epoch, clears `isAlone` and `allowsTwoPrimaries`, then connects. With `discards`, this copy
+   * loses a split brain.
+   */
   | { kind: "connect"; id: string; record: Replication; discards: boolean }
   /** Drops the connection without telling the peer, and clears `isAlone`. */
   | { kind: "disconnect"; id: string }
-  /** Stores `epoch` and `isAlone`. From then on DRBD's fence-peer handler succeeds; otherwise it fails. */
+  /**
+   * Stores `epoch` and `isAlone`. From then on DRBD's fence-peer handler succeeds; otherwise it fails. A secondary that
+   * takes the other disk for inconsistent first runs `new-current-uuid`. If it has missed the end of a resync, its
+   * promotion starts no generation, and DRBD could later take the other copy for the newer one.
+   */
   | { kind: "mark-alone"; id: string; epoch: number }
   /** Lets suspended I/O continue, which acknowledges the writes that were held back. */
   | { kind: "resume"; id: string }
@@ -71,7 +85,7 @@ export type CopyStep = Exclude<ReplicationStep, { kind: "inspect" }>;
 export type ReplicationOutcome =
   | { kind: "done" }
   | { kind: "failed"; error: StepError }
-  /** Another commit came first. */
+  /** Another commit came first. The shell then delivers the committed record, even if it has done so before. */
   | { kind: "conflict" }
   | { kind: "seen"; copies: SeenCopy[] };
 
@@ -79,11 +93,13 @@ export type ReplicationOutcome =
  * What this host's VM core does with the disks.
  * - `owner`: an instance exists or is being started, under a confirmed placement and a valid lease.
  * - `unconfirmed`: an instance exists, but the master may have given the VM to another host.
+ * - `outgoing`: the owner's instance is the source of a live migration that may still complete. Its I/O waits while
+ *   the copies are not connected, so the VM core must then cancel the migration.
  * - `incoming`: the instance is the target of a live migration that is not complete.
  * - `direct`: an instance was started from a definition without this replication, so it bypasses DRBD.
  * - `none`: there is no instance, or it is being destroyed.
  */
-export type DiskUse = "owner" | "unconfirmed" | "incoming" | "direct" | "none";
+export type DiskUse = "owner" | "unconfirmed" | "outgoing" | "incoming" | "direct" | "none";
 
 export interface CopyFacts {
   id: string;
@@ -99,6 +115,8 @@ export interface CopyFacts {
   use: DiskUse | null;
   /** The epoch in which this incarnation committed the copy as the only current one. Null once it connects. */
   aloneIn: number | null;
+  /** A commit of this incarnation has succeeded, so `record` is not from before its start. */
+  hasCommitted: boolean;
   /** The earliest times for the next attempts. */
   attachAtUs: number;
   connectAtUs: number;
@@ -139,7 +157,7 @@ export function copyReplicationState(state: ReplicationState): ReplicationState 
 
 export function factsOf(state: ReplicationState, id: string): CopyFacts {
   state.copies[id] ??= {
-    ...{ id, record: null, seen: null, freshness: "stale", use: null, aloneIn: null },
+    ...{ id, record: null, seen: null, freshness: "stale", use: null, aloneIn: null, hasCommitted: false },
     ...{ attachAtUs: 0, connectAtUs: 0, aloneAtUs: 0 },
   };
   return state.copies[id];

@@ -103,9 +103,13 @@ function take(context: ReplicationContext, input: ReplicationInput): void {
   }
 }
 
+function needsCopyHere(state: ReplicationState, record: Replication): boolean {
+  return copyOn(record, state.config.node) !== undefined && record.end !== "ended";
+}
+
 function takeRecord(state: ReplicationState, record: Replication): void {
-  const isOwn = copyOn(record, state.config.node) !== undefined && record.end !== "ended";
-  if (!isOwn && state.copies[record.id] === undefined) return;
+  // Until the first inspection, any record may be about a copy that this host has to remove.
+  if (state.hasInspected && !needsCopyHere(state, record) && state.copies[record.id] === undefined) return;
   const facts = factsOf(state, record.id);
   if (record.epoch > (facts.record?.epoch ?? 0)) Object.assign(facts, { record, freshness: "stale" });
 }
@@ -150,6 +154,7 @@ function takeCommit(
   if (outcome.kind !== "done") return;
   explainCommit(context, before, record);
   takeRecord(state, record);
+  facts.hasCommitted = true;
   const own = copyOn(record, state.config.node);
   const isAlone = own !== undefined && isOnlyCurrent(record, own) && facts.seen?.connection === "standalone";
   facts.aloneIn = isAlone ? record.epoch : null;
@@ -169,6 +174,9 @@ function takeInspection(context: ReplicationContext, copies: readonly SeenCopy[]
     facts.seen = seen;
   }
   if (copies === null) return;
+  if (!state.hasInspected)
+    for (const { id, record, seen } of Object.values(state.copies))
+      if (seen === null && record !== null && !needsCopyHere(state, record)) delete state.copies[id];
   state.hasInspected = true;
   if (copies.some(({ resync }) => resync === "target"))
     state.inspectAtUs = Math.min(state.inspectAtUs, context.nowUs + PROGRESS_EVERY_US);
