@@ -1,0 +1,125 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import type { Host } from "./support/host.ts";
+import { World } from "./support/world.ts";
+
+/** The VM runs on `owner`, and both copies are current. */
+function replicated() {
+  const world = new World(1);
+  const [owner, peer] = world.hosts;
+  const wait = (seconds: number) => world.sim.runFor(seconds * 1_000_000);
+  onTestFinished(() => expect(world.violations).toEqual([]));
+  wait(10);
+  expect(world.isHealthy()).toBe(true);
+  expect(world.vm.owner?.node).toBe(owner.node);
+  const isWriting = () => {
+    const before = world.data.acknowledged;
+    wait(3);
+    return world.data.acknowledged !== before;
+  };
+  const current = () => world.store.latest.copies.filter((copy) => copy.isCurrent).map(({ node }) => node);
+  return { world, owner, peer, wait, isWriting, current };
+}
+
+function codesOf({ reasons }: Host): string[] {
+  return reasons.map(({ code }) => code);
+}
+
+describe("when the peer dies", () => {
+  it("writes wait until a quorum has stored that its copy is out of date", () => {
+    const { world, owner, peer, wait, isWriting, current } = replicated();
+    world.store.outages = 1;
+    peer.powerOff();
+    wait(1);
+    expect(isWriting()).toBe(false);
+    world.store.outages = 0;
+    wait(10);
+    expect(isWriting()).toBe(true);
+    expect(current()).toEqual([owner.node]);
+  });
+
+  it("both hosts record why, until its copy is current again", () => {
+    const { world, owner, peer, wait } = replicated();
+    for (const { reasons } of world.hosts) reasons.length = 0;
+    peer.powerOff();
+    wait(5);
+    const { id, epoch } = world.store.latest;
+    expect(owner.reasons).toMatchObject([
+      { code: "DISKS_ALONE", facts: { replication: id, epoch, peer: peer.node } },
+    ]);
+    world.powerOn(peer);
+    wait(10);
+    expect(world.isHealthy()).toBe(true);
+    expect(codesOf(owner)).toEqual(["DISKS_ALONE", "DISKS_REPLICATED"]);
+    expect(codesOf(peer)).toEqual(["COPY_RESYNCING"]);
+  });
+});
+
+it("when the owner dies, the VM starts on the peer, and the old copy is updated on its return", () => {
+  const { world, owner, peer, wait, isWriting, current } = replicated();
+  owner.powerOff();
+  wait(5);
+  expect(world.vm.owner?.node).toBe(peer.node);
+  expect(isWriting()).toBe(true);
+  expect(current()).toEqual([peer.node]);
+  world.powerOn(owner);
+  wait(10);
+  expect(world.isHealthy()).toBe(true);
+});
+
+it("when the owner's disk fails, the VM writes through the peer, and the failure is recorded", () => {
+  const { owner, wait, isWriting } = replicated();
+  owner.drbd.failDisk();
+  wait(1);
+  expect(isWriting()).toBe(true);
+  expect(owner.report).toMatchObject({ state: "failed", isUsable: false });
+  expect(codesOf(owner).filter((code) => code === "COPY_FAILED")).toHaveLength(1);
+});
+
+describe("after a blackout", () => {
+  it("the VM waits for the other host, and starts when that returns", () => {
+    const { world, owner, peer, wait } = replicated();
+    for (const host of world.hosts) host.powerOff();
+    world.powerOn(owner);
+    wait(30);
+    expect(world.vm.owner).toBeNull();
+    expect(owner.report).toMatchObject({ state: "unverified", isUsable: false });
+    world.powerOn(peer);
+    wait(10);
+    expect(world.isHealthy()).toBe(true);
+  });
+
+  it("a copy that had gone on alone starts the VM without the other host", () => {
+    const { world, owner, peer, wait, isWriting } = replicated();
+    peer.powerOff();
+    wait(5);
+    owner.powerOff();
+    world.powerOn(owner);
+    wait(5);
+    expect(world.vm.owner?.node).toBe(owner.node);
+    expect(isWriting()).toBe(true);
+  });
+
+  it("the VM starts on an old copy that an operator chooses, and the newer copy's data is kept", () => {
+    const { world, owner, peer, wait, isWriting } = replicated();
+    // Only files that Quorate has created could be deleted, so the newer copy must be the second one.
+    owner.powerOff();
+    wait(10);
+    peer.powerOff();
+    const { path } = peer.drbd;
+    const newer = world.data.of(path);
+    world.powerOn(owner);
+    wait(10);
+    expect(world.vm.owner).toBeNull();
+    const chosen = world.copyOf(owner);
+    if (chosen === undefined) throw new Error("the record lists no copy on the first host");
+    world.choose(chosen);
+    wait(5);
+    expect(world.vm.owner?.node).toBe(owner.node);
+    expect(isWriting()).toBe(true);
+    world.powerOn(peer);
+    world.replace(world.copyOf(owner) ?? chosen, world.hosts[2]);
+    wait(15);
+    expect(world.isHealthy()).toBe(true);
+    expect(world.data.of(path)).toBe(newer);
+  });
+});

@@ -1,0 +1,23 @@
+import { seriesLength } from "@quorate/testing";
+import { expect, it } from "vitest";
+import { runReplicationSchedule } from "./support/schedule.ts";
+
+const SEEDS = seriesLength({ short: 400, long: 3000 });
+
+it(`a VM on replicated disks loses no acknowledged write under random faults (INV-8), and recovers: ${SEEDS} seeds`, () => {
+  const total = { starts: 0, takeOvers: 0, refusals: 0, migrations: 0, choices: 0 };
+  for (let seed = 1; seed <= SEEDS; seed += 1) {
+    const world = runReplicationSchedule(seed);
+    const log = world.violations.length === 0 ? [] : (runReplicationSchedule(seed, true).sim.log ?? []);
+    expect(world.violations, `seed ${seed}\n${log.slice(-80).join("\n")}`).toEqual([]);
+    for (const key of ["starts", "takeOvers", "refusals", "migrations"] as const)
+      total[key] += world.vm.counts[key];
+    total.choices += world.counts.choices + world.counts.splitBrains;
+  }
+  // The run proves nothing unless enough happened in it, and unless most runs recover without an operator's choice.
+  expect(total.starts).toBeGreaterThan(2 * SEEDS);
+  expect(total.takeOvers).toBeGreaterThan(SEEDS / 2);
+  expect(total.refusals).toBeGreaterThan(SEEDS / 2);
+  expect(total.migrations).toBeGreaterThan(SEEDS / 20);
+  expect(total.choices).toBeLessThan(SEEDS / 10);
+});

@@ -1,0 +1,114 @@
+/** One seeded run: random faults, then a period without any in which everything must recover. */
+import { FAULTS } from "./faults.ts";
+import { hasSplitBrain } from "./handshake.ts";
+import { World } from "./world.ts";
+
+const SECOND_US = 1_000_000;
+const FAULTS_US = 40 * SECOND_US;
+const LONGEST_FAULT_MS = 12_000;
+/** A disk that has failed is attached again only after a minute. */
+const RECOVERY_SECONDS = 150;
+/** Longer than the interval between inspections, and than any delay of a commit. */
+const QUIET_US = 12 * SECOND_US;
+
+export function runReplicationSchedule(seed: number, hasLog = false): World {
+  const world = new World(seed, { hasLog, isDirect: seed % 5 === 0 });
+  injectFaults(world);
+  const problem = world.violations.length === 0 ? recover(world) : null;
+  if (problem !== null && world.violations.length === 0)
+    world.sim.violations.push(`LIVENESS: ${problem}: ${world.describe()}`);
+  return world;
+}
+
+function injectFaults(world: World): void {
+  const { sim } = world;
+  // A run with few kinds of faults repeats them, and so reaches states that a mix of all kinds rarely does.
+  const share = sim.pick([0.2, 0.35, 0.7]) ?? 1;
+  const kinds = Object.entries(FAULTS).filter(() => sim.chance(share));
+  if (sim.chance(0.8)) sim.runFor(5 * SECOND_US);
+  sim.hasFaults = true;
+  const endUs = sim.nowUs + FAULTS_US;
+  while (sim.nowUs < endUs && world.violations.length === 0) {
+    const [name, fault] = sim.pick(kinds) ?? [];
+    const host = sim.pick(world.hosts.filter((each) => world.copyOf(each) !== undefined || sim.chance(0.3)));
+    if (fault !== undefined && host !== undefined) {
+      sim.log?.push(`${sim.time} FAULT ${name} on ${host.node}`);
+      const end = fault(world, host);
+      if (end !== undefined) sim.after(sim.betweenUs(100, sim.chance(0.5) ? 2000 : LONGEST_FAULT_MS), end);
+    }
+    sim.runFor(sim.chance(0.5) ? sim.betweenUs(1, 600) : sim.betweenUs(600, 6000));
+  }
+  sim.runFor(LONGEST_FAULT_MS * 1000);
+  sim.hasFaults = false;
+}
+
+/** Returns what is wrong in the end, or null. */
+function recover(world: World): string | null {
+  const { sim, vm, data, store, hosts } = world;
+  const count = (key: "steps" | "inspections") => hosts.reduce((sum, host) => sum + host.counts[key], 0);
+  const isQuiet = () => {
+    sim.runFor(QUIET_US);
+    const [steps, inspections] = [count("steps"), count("inspections")];
+    sim.runFor(QUIET_US);
+    return count("steps") === steps && count("inspections") <= inspections + 2 * hosts.length;
+  };
+  sim.runFor(QUIET_US);
+  if (sim.chance(0.3)) {
+    vm.isWanted = false;
+    vm.stop();
+    sim.runFor(RECOVERY_SECONDS * SECOND_US);
+    if (!isQuiet() && !isUndecided(world)) return "the cores do not go quiet while the VM is stopped";
+    vm.isWanted = true;
+  }
+  for (let second = 0; !world.isHealthy() && world.violations.length === 0; second += 1) {
+    if (second === RECOVERY_SECONDS) return "it does not recover";
+    // Replication begins, and ends, only when the instance does.
+    if (vm.placed?.directPath !== undefined || store.latest.end === "ended") vm.stop();
+    // A replacement waits while the VM runs on the copy that is to be replaced.
+    const { replacement } = store.latest;
+    if (replacement !== undefined && vm.owner?.drbd.meta?.copy !== replacement.keep) vm.migrate();
+    if (second % 10 === 0 && store.latest.end === undefined) repair(world);
+    sim.runFor(SECOND_US);
+  }
+  if (!isQuiet()) return "the cores do not go quiet";
+  vm.isWriting = false;
+  sim.runFor(SECOND_US);
+  if (!world.isHealthy()) return "it does not stay healthy";
+  if (store.latest.end === "ended") return null;
+  if (data.lastAcknowledgedUs < sim.nowUs - QUIET_US) return "no write is acknowledged";
+  return data.areEqual(store.latest.copies.flatMap(({ paths }) => paths)) ? null : "the copies differ";
+}
+
+/**
+ * Both ends of a live migration were demoted while suspended, so each began a generation, and the record lists both.
+ * DRBD refuses every connection until a start of the VM decides.
+ */
+function isUndecided(world: World): boolean {
+  const [a, b] = world.hosts.filter((host) => world.copyOf(host)?.isCurrent === true);
+  return a !== undefined && b !== undefined && hasSplitBrain(a.drbd, b.drbd);
+}
+
+/**
+ * The only situations in which an operator acts:
+ * - one copy is usable, and the other is lost or was dropped: the operator asks for a new second copy;
+ * - no copy is usable, and one is lost or the two are undecided: the operator chooses one.
+ */
+function repair(world: World): void {
+  const { hosts, store, data, counts } = world;
+  const { copies, replacement } = store.latest;
+  const lost = copies.filter(
+    ({ id, stage }) => stage === "created" && hosts.every(({ drbd }) => drbd.meta?.copy !== id),
+  );
+  const usable = hosts.find(({ report }) => report?.isUsable === true);
+  const keep = usable === undefined ? undefined : world.copyOf(usable);
+  if (keep !== undefined) {
+    if ((copies.length === 2 && lost.length === 0) || replacement?.keep === keep.id) return;
+    counts.rebuilds += 1;
+    world.replace(keep, world.sim.pick(hosts.filter((host) => host !== usable)) ?? null);
+  } else if (lost.length > 0 || isUndecided(world)) {
+    const chosen = copies.find(({ paths }) => data.isComplete(paths.join())) ?? copies[0];
+    counts[lost.length > 0 ? "choices" : "splitBrains"] += 1;
+    world.vm.stop();
+    if (chosen !== undefined) world.choose(chosen);
+  }
+}

@@ -1,0 +1,125 @@
+/** Three hosts, one VM with a replicated disk, and what an operator can do to it. */
+import type { DiskCopy, NodeId, Replication } from "@quorate/contracts";
+import { copyOn, nextEpoch, withChosenCopy } from "../../../src/replication/records.ts";
+import { Data } from "./data.ts";
+import { meet } from "./handshake.ts";
+import { type Cluster, Host } from "./host.ts";
+import { REPLICATION, VM_NUMBER } from "./shell.ts";
+import { Simulation } from "./simulation.ts";
+import { describeRecord, Store } from "./store.ts";
+import { Vm } from "./vm.ts";
+
+const TICK_US = 250_000;
+
+export class World implements Cluster {
+  readonly sim: Simulation;
+  readonly data: Data;
+  readonly store: Store;
+  readonly vm: Vm;
+  readonly hosts: readonly [Host, Host, Host];
+  readonly suspendsForDisklessPeer: boolean;
+  /** The hosts whose replication link is down. */
+  readonly unlinked = new Set<Host>();
+  readonly counts = { rebuilds: 0, choices: 0, splitBrains: 0 };
+
+  /** The disk is on the first host, and is about to be replicated to the second. */
+  constructor(seed: number, options: { hasLog?: boolean; isDirect?: boolean } = {}) {
+    this.sim = new Simulation(seed, options.hasLog ?? false);
+    this.data = new Data(this.sim);
+    this.suspendsForDisklessPeer = this.sim.chance(0.5);
+    this.vm = new Vm(this);
+    this.hosts = [new Host(this, 1), new Host(this, 2), new Host(this, 3)];
+    const source: DiskCopy = { ...this.#blankCopy(1), stage: "source", hasOwnFiles: false };
+    const record: Replication = {
+      ...{ id: REPLICATION, epoch: 1, vmNumber: VM_NUMBER, port: 17_400, secret: "secret", spared: [] },
+      disks: [{ target: "vda", path: source.paths.join(), sizeBytes: 1 }],
+      copies: [source, this.#blankCopy(2)],
+    };
+    this.store = new Store(this.sim, record, () => {
+      for (const host of this.hosts) host.fetchRecord();
+    });
+    if (options.isDirect === true) this.vm.startDirectly(this.hosts[0], source.paths.join());
+    for (const host of this.hosts) host.start();
+    this.#tick();
+  }
+
+  get violations(): readonly string[] {
+    return this.sim.violations;
+  }
+
+  get nowUs(): number {
+    return this.sim.nowUs;
+  }
+
+  copyOf(host: Host): DiskCopy | undefined {
+    return copyOn(this.store.latest, host.node);
+  }
+
+  powerOn(host: Host): void {
+    host.isOn = true;
+    host.start();
+  }
+
+  /** Asks `keep` to replace the other copy by a new one on `host`, or to drop it. */
+  replace(keep: DiskCopy, host: Host | null): void {
+    const copy = host === null ? null : this.#blankCopy(host.node);
+    this.change((record) => nextEpoch(record, { replacement: { keep: keep.id, copy } }));
+  }
+
+  choose(copy: DiskCopy): void {
+    this.data.acceptLoss(copy.paths.join());
+    this.change((record) => withChosenCopy(record, copy, this.#newId()));
+  }
+
+  change(next: (record: Replication) => Replication): void {
+    this.store.commit(this.store.latest, next(this.store.latest));
+  }
+
+  /** Whether the VM runs on two current copies or, after the end of the replication, nothing is left of it. */
+  isHealthy(): boolean {
+    const { latest } = this.store;
+    if (latest.end === "ended") return this.hosts.every(({ drbd }) => drbd.meta === null);
+    const isInOrder = (host: Host) => {
+      const { drbd, report } = host;
+      const copy = this.copyOf(host);
+      if (copy === undefined) return drbd.meta === null;
+      const isInSync =
+        drbd.disk === "up-to-date" && drbd.peerDisk === "up-to-date" && drbd.link?.isIntact === true;
+      const isCurrent = copy.isCurrent && copy.stamp === drbd.stamp && report?.state === "current";
+      const hasRole = drbd.isPrimary === (host === this.vm.owner) && !drbd.allowsTwoPrimaries;
+      return isInSync && isCurrent && hasRole && !drbd.isSuspended;
+    };
+    return this.vm.owner !== null && latest.replacement === undefined && this.hosts.every(isInOrder);
+  }
+
+  describe(): string {
+    const hosts = this.hosts.map(
+      (host) => `node ${host.node}: ${this.vm.useOn(host)}, ${host.report?.state}, ${host.drbd.describe()}`,
+    );
+    return [describeRecord(this.store.latest), ...hosts].join("; ");
+  }
+
+  #newId(): string {
+    return this.sim.nextNumber().toString(16).padStart(8, "0");
+  }
+
+  #blankCopy(node: NodeId): DiskCopy {
+    const id = this.#newId();
+    const paths = [`node${node}/${id}`];
+    return { id, node, paths, hasOwnFiles: true, stage: "blank", isCurrent: false, stamp: null };
+  }
+
+  #tick(): void {
+    this.sim.after(TICK_US, () => this.#tick());
+    this.vm.tick();
+    const waiting = this.hosts
+      .filter((host) => host.drbd.connection === "connecting" && !this.unlinked.has(host))
+      .map(({ drbd }) => drbd);
+    for (const a of waiting) {
+      const b = waiting.find(
+        ({ node, peerNode }) => node > a.node && node === a.peerNode && peerNode === a.node,
+      );
+      if (b !== undefined && this.sim.chance(0.5)) meet(a, b);
+    }
+  }
+}
