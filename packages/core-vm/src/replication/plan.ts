@@ -87,9 +87,13 @@ function upkeep(context: ReplicationContext, { facts, record, own, seen }: OwnCo
     // A peer that meets a copy without a disk takes itself for up to date.
     if (seen.connection === "connecting") return { kind: "disconnect", id };
     // DRBD resolves a split brain only when it connects, and refuses to attach such a disk during a connection.
-    if (seen.connection === "connected" && !own.isCurrent && !waitsUntil(context, facts.attachAtUs))
+    // The first attempt keeps the connection, because dropping it makes a primary wait for a commit.
+    const isRetry = !seen.isPrimary && facts.attachAtUs > 0;
+    if (seen.connection === "connected" && isRetry && !waitsUntil(context, facts.attachAtUs))
       return { kind: "disconnect", id };
-    if (!seen.isUp || !waitsUntil(context, facts.attachAtUs))
+    // Of two primaries, a source that misses the end of a resync starts no generation, and may then seem the older one.
+    const isMigrating = seen.isPrimary && seen.allowsTwoPrimaries;
+    if (!seen.isUp || (!isMigrating && !waitsUntil(context, facts.attachAtUs)))
       return { kind: "attach", id, record, copy: own };
   }
   if (seen.stamp === null && hasWholeData(seen) && seen.resync !== "target") return { kind: "set-stamp", id };
@@ -130,7 +134,8 @@ function roleChange(copy: OwnCopy): CopyStep | null {
   const { facts, seen, peer } = copy;
   const { id, use } = facts;
   if (seen.isSuspended && isAlone(copy) && hasWholeData(seen)) return { kind: "resume", id };
-  const isSource = use === "outgoing" && seen.isPrimary && peer?.isReceiving === true;
+  const isSource =
+    use === "outgoing" && seen.isPrimary && seen.resync !== "target" && peer?.isReceiving === true;
   const areBothPrimary = seen.isPrimary && seen.peer?.isPrimary === true;
   const isAllowed = seen.peer !== null && (use === "incoming" || isSource || areBothPrimary);
   // At all other times DRBD itself refuses a second primary, for example after a promotion that was delayed.

@@ -58,7 +58,7 @@ export type ReplicationStep =
   | { kind: "set-stamp" | "clear-stamp"; id: string }
   /**
    * Stores the record's epoch, clears `isAlone` and `allowsTwoPrimaries`, then connects. With `discards`, this copy
-   * loses a split brain.
+   * loses a split brain. It fails on a primary whose disk is not up to date, because the handler may already have run.
    */
   | { kind: "connect"; id: string; record: Replication; discards: boolean }
   /** Drops the connection without telling the peer, and clears `isAlone`. */
