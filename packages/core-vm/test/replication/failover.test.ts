@@ -66,6 +66,15 @@ it("when the owner dies, the VM starts on the peer, and the old copy is updated 
   expect(world.isHealthy()).toBe(true);
 });
 
+it("when only the owner's process dies, the peer cuts off its guest and takes over", () => {
+  const { world, owner, peer, wait, isWriting } = replicated();
+  owner.crash();
+  wait(5);
+  expect(world.vm.owner?.node).toBe(peer.node);
+  expect(isWriting()).toBe(true);
+  expect(owner.drbd.isSuspended).toBe(true);
+});
+
 it("when the owner's disk fails, the VM writes through the peer, and the failure is recorded", () => {
   const { owner, wait, isWriting } = replicated();
   owner.drbd.failDisk();

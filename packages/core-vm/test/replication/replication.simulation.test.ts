@@ -1,6 +1,6 @@
 import { seriesLength } from "@quorate/testing";
 import { expect, it } from "vitest";
-import { runReplicationSchedule } from "./support/schedule.ts";
+import { runReplicationScenario, runReplicationSchedule } from "./support/schedule.ts";
 
 const SEEDS = seriesLength({ short: 400, long: 3000 });
 
@@ -20,4 +20,9 @@ it(`a VM on replicated disks loses no acknowledged write under random faults (IN
   expect(total.refusals).toBeGreaterThan(SEEDS / 2);
   expect(total.migrations).toBeGreaterThan(SEEDS / 20);
   expect(total.choices).toBeLessThan(SEEDS / 10);
+});
+
+it("it also does so in the sequences of faults that random runs rarely produce", () => {
+  for (let seed = 1; seed <= SEEDS / 5; seed += 1)
+    expect(runReplicationScenario(seed).violations, `seed ${seed}`).toEqual([]);
 });

@@ -25,8 +25,8 @@ export class Data {
   #issued = 0n;
   #mayDiffer = 0n;
   #nextBit = 1n;
-  /** The instance that started last, its file, and the writes of earlier instances. */
-  #newest: { guest: Guest; path: string; older: bigint } | null = null;
+  /** The instance that started last, its file, the writes of earlier instances, and those that the file had then. */
+  #newest: { guest: Guest; path: string; older: bigint; found: bigint } | null = null;
 
   constructor(sim: Simulation) {
     this.#sim = sim;
@@ -50,7 +50,7 @@ export class Data {
 
   noteStart(guest: Guest, path: string): void {
     const older = this.#newest?.guest.number === guest.number ? this.#newest.older : this.#issued;
-    this.#newest = { guest, path, older };
+    this.#newest = { guest, path, older, found: this.of(path) };
   }
 
   store(path: string, writes: bigint): void {
@@ -62,7 +62,8 @@ export class Data {
 
   acknowledge({ bit, guest }: Write): void {
     if (!guest.isAlive) return;
-    if (guest.number < (this.#newest?.guest.number ?? 0))
+    // An acknowledgement may still be on its way for a write that the later instance found on its copy.
+    if (guest.number < (this.#newest?.guest.number ?? 0) && ((this.#newest?.found ?? 0n) & bit) === 0n)
       this.#violate(`a write was acknowledged on node ${guest.node} after a later instance had started`);
     this.acknowledged |= bit;
     this.lastAcknowledgedUs = this.#sim.nowUs;

@@ -16,7 +16,7 @@ import type { Store } from "./store.ts";
 const TOKEN_US = 1_000_000;
 const FAILED: ReplicationOutcome = {
   kind: "failed",
-  error: { code: "INTERNAL", message: "The step failed.", hint: "" },
+  error: { code: "TOOL_FAILED", message: "The step failed.", hint: "" },
 };
 
 export interface Cluster extends Surroundings {
@@ -217,6 +217,10 @@ export class Host {
     answer: (outcome: ReplicationOutcome) => void,
   ): void {
     const { sim, store } = this.#world;
+    if (store.withheld !== null) {
+      store.withheld.push(() => store.commit(before, record));
+      return answer(FAILED);
+    }
     if (this.isIsolated || store.outages > 0 || sim.fault(0.05)) {
       if (sim.chance(0.2)) sim.after(sim.betweenUs(1, 8000), () => store.commit(before, record));
       return answer(FAILED);

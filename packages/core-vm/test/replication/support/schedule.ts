@@ -1,6 +1,7 @@
 /** One seeded run: random faults, then a period without any in which everything must recover. */
 import { FAULTS } from "./faults.ts";
 import { hasSplitBrain } from "./handshake.ts";
+import { SCENARIOS } from "./scenarios.ts";
 import { World } from "./world.ts";
 
 const SECOND_US = 1_000_000;
@@ -11,9 +12,39 @@ const RECOVERY_SECONDS = 150;
 /** Longer than the interval between inspections, and than any delay of a commit. */
 const QUIET_US = 12 * SECOND_US;
 
+/** Faults that are dangerous in combination. */
+const THEMES = [
+  ["failDisk", "disconnectPolitely", "crash", "freeze", "restartVm"],
+  ["replace", "storeOutage", "restart", "reboot", "stopVm", "disconnectPolitely"],
+  ["migrate", "migrateWithFault", "resetConnection", "freeze"],
+  ["isolate", "partition", "freeze", "resetConnection", "restart"],
+];
+
 export function runReplicationSchedule(seed: number, hasLog = false): World {
   const world = new World(seed, { hasLog, isDirect: seed % 5 === 0 });
   injectFaults(world);
+  return finish(world);
+}
+
+/** The seed chooses the scenario and its timing. */
+export function runReplicationScenario(seed: number, hasLog = false): World {
+  const world = new World(seed, { hasLog });
+  const { sim, hosts, store } = world;
+  const scenarios = Object.values(SCENARIOS);
+  sim.runFor(10 * SECOND_US);
+  scenarios[seed % scenarios.length]?.(world, hosts[0], hosts[1]);
+  sim.hasFaults = false;
+  store.withheld = null;
+  world.vm.isWanted = true;
+  world.unlinked.clear();
+  for (const host of hosts) {
+    host.drbd.isDiskBroken = false;
+    world.powerOn(host);
+  }
+  return finish(world);
+}
+
+function finish(world: World): World {
   const problem = world.violations.length === 0 ? recover(world) : null;
   if (problem !== null && world.violations.length === 0)
     world.sim.violations.push(`LIVENESS: ${problem}: ${world.describe()}`);
@@ -24,7 +55,8 @@ function injectFaults(world: World): void {
   const { sim } = world;
   // A run with few kinds of faults repeats them, and so reaches states that a mix of all kinds rarely does.
   const share = sim.pick([0.2, 0.35, 0.7]) ?? 1;
-  const kinds = Object.entries(FAULTS).filter(() => sim.chance(share));
+  const theme = sim.chance(0.5) ? sim.pick(THEMES) : undefined;
+  const kinds = Object.entries(FAULTS).filter(([name]) => theme?.includes(name) ?? sim.chance(share));
   if (sim.chance(0.8)) sim.runFor(5 * SECOND_US);
   sim.hasFaults = true;
   const endUs = sim.nowUs + FAULTS_US;

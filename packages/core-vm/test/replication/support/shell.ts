@@ -48,6 +48,7 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
       Object.assign(meta, { epoch: step.record.epoch, isAlone: false });
       drbd.allowsTwoPrimaries = false;
       if (!drbd.isUp || drbd.connection !== "standalone" || sim.fault(0.02)) return false;
+      if (drbd.isPrimary && drbd.disk !== "up-to-date") return false;
       drbd.peerNode = step.record.copies.find(({ node }) => node !== drbd.node)?.node ?? null;
       Object.assign(drbd, { connection: "connecting", discards: step.discards });
       return true;

@@ -5,6 +5,8 @@ import type { Simulation } from "./simulation.ts";
 export class Store {
   /** Counts the outages that are in progress. */
   outages = 0;
+  /** While this is a list, each commit is reported as failed, and is added to it so that it can be stored later. */
+  withheld: (() => void)[] | null = null;
   latest: Replication;
   readonly #history: Replication[];
   readonly #sim: Simulation;

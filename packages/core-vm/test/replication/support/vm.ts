@@ -16,6 +16,8 @@ export interface Instance {
   /** Null until access is granted. */
   guest: Guest | null;
   isPaused: boolean;
+  /** Its source has begun to cancel the live migration, which may complete nevertheless. */
+  isCancelled?: boolean;
   /** The file that it has opened, if it bypasses DRBD. */
   directPath?: string;
   /** The source of its live migration, until that is complete. */
@@ -108,9 +110,13 @@ export class Vm {
     if (isLate || isDeposed) this.#end(instance);
     const { target } = instance;
     const isFailing = target?.phase === "ending" || host.report?.connection !== "connected";
-    if (target !== undefined && target !== this.placed && isFailing) {
-      instance.target = undefined;
-      this.#end(target);
+    if (target !== undefined && target.isCancelled !== true && isFailing) {
+      target.isCancelled = true;
+      sim.after(sim.betweenUs(10, 2000), () => {
+        if (target === this.placed) return;
+        instance.target = undefined;
+        this.#end(target);
+      });
     }
     host.updateUse();
     if (instance.phase === "ending") {

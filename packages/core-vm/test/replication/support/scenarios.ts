@@ -1,0 +1,152 @@
+/** Sequences of faults that a random run rarely produces. Each begins with the VM on `a`, and both copies current. */
+import { cut } from "./handshake.ts";
+import type { Host } from "./host.ts";
+import type { World } from "./world.ts";
+
+type Scenario = (world: World, a: Host, b: Host) => void;
+
+function wait({ sim }: World, seconds: number): void {
+  sim.runFor(seconds * 1_000_000);
+}
+
+function waitUntil(world: World, isReached: () => boolean): void {
+  for (let round = 0; round < 4000 && !isReached(); round += 1) wait(world, 0.005);
+}
+
+function stopVm(world: World): void {
+  world.vm.isWanted = false;
+  world.vm.stop();
+  wait(world, 1);
+}
+
+/** `b` misses writes while its process is down, so it keeps its stamp, and no commit records the fact. */
+function outdate(world: World, b: Host, initiator: Host): void {
+  b.crash();
+  world.store.withheld = [];
+  initiator.drbd.disconnectPolitely();
+  wait(world, 2);
+  stopVm(world);
+}
+
+function startOnOutdated(world: World, b: Host): void {
+  wait(world, 3);
+  world.store.withheld = null;
+  b.start();
+  wait(world, 3);
+  world.vm.isWanted = true;
+  wait(world, 5);
+}
+
+/** Each start may be served an old record. */
+function restartOften(world: World, host: Host): void {
+  world.sim.hasFaults = true;
+  for (let round = 0; round < 10; round += 1) {
+    host.crash();
+    host.start();
+    wait(world, 3);
+  }
+}
+
+function replaceOther(world: World, keeper: Host, successor: Host | null): void {
+  const keep = world.copyOf(keeper);
+  if (keep !== undefined) world.replace(keep, successor);
+}
+
+export const SCENARIOS: Record<string, Scenario> = {
+  outdatedCopyConnectsToFailedDisk(world, a, b) {
+    // Without its lease, the primary stays `connecting` instead of going on alone.
+    a.isIsolated = true;
+    a.updateUse();
+    outdate(world, b, b);
+    if (a.drbd.opener !== null) a.drbd.opener.isAlive = false;
+    wait(world, 1);
+    a.isIsolated = false;
+    a.crash();
+    a.drbd.failDisk();
+    startOnOutdated(world, b);
+  },
+  diskFailsWhileConnecting(world, a, b) {
+    world.unlinked.add(a);
+    outdate(world, b, a);
+    world.store.withheld = null;
+    waitUntil(world, () => a.drbd.connection === "connecting");
+    a.crash();
+    a.drbd.failDisk();
+    world.unlinked.clear();
+    startOnOutdated(world, b);
+  },
+  rebootWithFailedDisk(world, a, b) {
+    world.unlinked.add(a);
+    outdate(world, b, a);
+    a.drbd.failDisk();
+    a.powerOff();
+    world.unlinked.clear();
+    world.powerOn(a);
+    startOnOutdated(world, b);
+  },
+  oldRecordWithoutTheOnlyCopy(world, a) {
+    const third = world.hosts[2];
+    replaceOther(world, a, third);
+    wait(world, 10);
+    stopVm(world);
+    replaceOther(world, third, null);
+    wait(world, 5);
+    world.vm.isWanted = true;
+    wait(world, 3);
+    stopVm(world);
+    restartOften(world, third);
+  },
+  oldRecordAfterLostMetadata(world, a) {
+    a.drbd.failDisk();
+    wait(world, 2);
+    for (const host of world.hosts) host.powerOff();
+    Object.assign(a.drbd, { meta: null, isDiskBroken: false });
+    world.powerOn(a);
+    restartOften(world, a);
+  },
+  markedCopyConnectedByHand(world, a, b) {
+    world.unlinked.add(a);
+    b.crash();
+    cut(a.drbd);
+    wait(world, 3);
+    stopVm(world);
+    a.drbd.connection = "connecting";
+    a.drbd.changed("an administrator connects");
+    world.unlinked.clear();
+    wait(world, 5);
+    b.start();
+    wait(world, 8);
+    world.vm.isWanted = true;
+    wait(world, 3);
+    a.crash();
+    world.vm.isWanted = false;
+    world.unlinked.add(a);
+    cut(a.drbd);
+    wait(world, 3);
+    world.vm.isWanted = true;
+    wait(world, 5);
+  },
+  replacementStoredLate(world, a, b) {
+    const commits: (() => void)[] = [];
+    stopVm(world);
+    world.store.withheld = commits;
+    replaceOther(world, a, world.hosts[2]);
+    waitUntil(world, () => commits.length > 0 && a.drbd.connection === "connected");
+    a.crash();
+    world.vm.isWanted = true;
+    waitUntil(world, () => world.vm.owner === b);
+    a.drbd.failDisk();
+    wait(world, 2);
+    b.powerOff();
+    a.powerOff();
+    for (const commit of commits) commit();
+  },
+  targetNoticesTheBreakLate(world, a, b) {
+    world.vm.migrate();
+    waitUntil(world, () => b.drbd.opener?.isAlive === true);
+    world.sim.hasFaults = true;
+    a.drbd.dropLink("standalone");
+    world.sim.hasFaults = false;
+    wait(world, 8);
+  },
+};
