@@ -8,6 +8,7 @@ import { PROMISES } from "./promises.ts";
 import { REACH } from "./reachability.ts";
 import { CONFIG_STORE_GUARDS } from "./config-store.ts";
 import { STAYING } from "./relocation.ts";
+import { REPLICATION_GUARDS } from "./replication.ts";
 import { SLOW_STEP_GUARDS } from "./slow-steps.ts";
 import { STORAGE_GUARDS } from "./storage.ts";
 import { TWO_HOSTS_GUARDS } from "./two-hosts.ts";
@@ -30,4 +31,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...STORAGE_GUARDS,
   ...SLOW_STEP_GUARDS,
   ...OLDER_HOST_GUARDS,
+  ...REPLICATION_GUARDS,
 ];

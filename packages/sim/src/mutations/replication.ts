@@ -1,0 +1,290 @@
+import { edit, guards, seedsOf } from "./mutation.ts";
+
+const CORE = "packages/core-vm/src/replication";
+const CURRENT = `${CORE}/current.ts`;
+const PLAN = `${CORE}/plan.ts`;
+const RECORDS = `${CORE}/records.ts`;
+const STEP = `${CORE}/step.ts`;
+
+/** The guards of the core that manages replicated disks (ADR 57). */
+export const REPLICATION_GUARDS = guards({
+  "copy-is-listed": {
+    rule: "A copy is current only if the record lists it.",
+    edits: [
+      ...edit(
+        CURRENT,
+        "if (!own.isCurrent || !hasWholeData(seen)) return false;",
+        "if (!hasWholeData(seen)) return false;",
+      ),
+      ...edit(PLAN, "(own?.id !== seen.copy || !own.isCurrent)", "own?.id !== seen.copy"),
+    ],
+    breaks: "any",
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "copy-has-whole-data": {
+    rule: "A copy that is outdated, inconsistent or without a disk is not current.",
+    edits: edit(
+      CURRENT,
+      'return disk === "up-to-date" || disk === "consistent";',
+      'return disk !== "diskless";',
+    ),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "copy-has-its-stamp": {
+    rule: "A copy is current only with the stamp that the record lists, the mark, or as a primary.",
+    edits: edit(CURRENT, "seen.stamp !== null && seen.stamp === own.stamp;", "true;"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "stamp-ends-when-outdated": {
+    rule: "The stamp of a copy is removed when its disk is outdated.",
+    edits: edit(PLAN, "if (seen.stamp !== null && !hasWholeData(seen))", "if (false)"),
+    attempts: [seedsOf("replicated-disks-scenarios", 400)],
+  },
+  "consistent-copy-is-the-only-one": {
+    rule: "A disk that DRBD calls only consistent is current only if no other copy is.",
+    edits: edit(CURRENT, "return isUnchanged && isOnlyCurrent(record, own);", "return isUnchanged;"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "A disk is only consistent after an attach, which ends its stamp. No run confirms the new stamp before DRBD makes the disk up to date.",
+  },
+  "record-not-older-than-the-copy": {
+    rule: "A host ignores a record that is older than one on which it has acted.",
+    edits: edit(CURRENT, "record === null || record.epoch < (seen?.epoch ?? 0) ? null : record", "record"),
+    attempts: [seedsOf("replicated-disks-scenarios", 400)],
+  },
+  "records-only-advance": {
+    rule: "An older record never replaces a newer one.",
+    edits: edit(STEP, "record.epoch > (facts.record?.epoch ?? 0)", "record.epoch !== facts.record?.epoch"),
+    breaks: "any",
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "commit-before-create": {
+    rule: "A copy is created only after a commit has shown that the record is recent.",
+    edits: edit(PLAN, "if (!hasCommitted) return", "if (false) return"),
+    attempts: [seedsOf("replicated-disks-scenarios", 400)],
+  },
+  "direct-use-delays-the-source": {
+    rule: "The source is not set up while an instance uses its files directly.",
+    edits: edit(PLAN, 'if (use === "direct" && own.stage === "source") return null;', ""),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "commit-before-the-mark": {
+    rule: "A copy is marked as alone only after its own commit.",
+    edits: edit(
+      PLAN,
+      "if (facts.aloneIn === record.epoch) return",
+      "if (facts.aloneIn === record.epoch || !seen.isAlone) return",
+    ),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "new-commit-before-the-mark": {
+    rule: "That commit is a new one, even if the record already lists only this copy.",
+    edits: [
+      ...edit(PLAN, "if (facts.aloneIn === record.epoch) return", "if (isOnlyCurrent(record, own)) return"),
+      ...edit(PLAN, "import { copyOn, ", "import { copyOn, isOnlyCurrent, "),
+    ],
+    attempts: [seedsOf("replicated-disks", 15000)],
+  },
+  "connect-voids-the-commit": {
+    rule: "A commit no longer allows the mark once the copy has connected.",
+    edits: edit(PLAN, "    facts.aloneIn = null;\n", ""),
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "It matters only if a commit that makes the peer current is stored late, in the epoch of the earlier commit. No run is known to reach that.",
+  },
+  "only-a-current-copy-goes-alone": {
+    rule: "Only a copy that is known to be current commits that it is the only one.",
+    edits: edit(
+      PLAN,
+      "if (!isKnownCurrent(copy) || waitsUntil(context, facts.aloneAtUs))",
+      "if (waitsUntil(context, facts.aloneAtUs))",
+    ),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "resume-only-when-alone": {
+    rule: "Suspended I/O continues only on a copy that is alone.",
+    edits: edit(
+      PLAN,
+      "seen.isSuspended && isAlone(copy) && hasWholeData(seen)",
+      "seen.isSuspended && hasWholeData(seen)",
+    ),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "marked-copy-is-disconnected": {
+    rule: "A marked copy that an administrator has connected is disconnected, which removes the mark.",
+    edits: edit(PLAN, 'if (seen.isAlone && seen.connection !== "standalone")', "if (false)"),
+    attempts: [seedsOf("replicated-disks-scenarios", 400)],
+  },
+  "diskless-copy-does-not-connect": {
+    rule: "A copy without a disk does not connect.",
+    edits: [
+      ...edit(PLAN, 'if (seen.connection === "connecting") return', "if (false) return"),
+      ...edit(PLAN, '  if (seen.disk === "diskless") return null;\n', ""),
+    ],
+    attempts: [seedsOf("replicated-disks-scenarios", 400)],
+  },
+  "outdated-peer-loses-its-stamp": {
+    rule: "The recorded stamp of a peer that DRBD has marked as outdated is withdrawn before they connect.",
+    edits: edit(PLAN, "if (seen.isPeerOutdated && ", "if (false && "),
+    attempts: [seedsOf("replicated-disks-scenarios", 400)],
+  },
+  "unlisted-copy-discards": {
+    rule: "In a split brain, the copy that the record does not list loses.",
+    edits: edit(PLAN, "discards: !own.isCurrent", "discards: own.isCurrent"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "confirmed-only-in-sync": {
+    rule: "A copy is committed as current only while both disks are connected and up to date.",
+    edits: edit(PLAN, "if (!isInSync || other === undefined", "if (other === undefined"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "inspection-after-the-stamp": {
+    rule: "A stamp is confirmed only by an inspection that began after it was reported.",
+    edits: edit(STEP, "facts !== undefined && stamp !== before?.[replication]?.stamp", "false"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "The host would have to miss every notification between an inspection and the peer's new stamp. No run is known to reach that.",
+  },
+  "inspection-after-the-record": {
+    rule: "A step rests on an inspection that began after the record changed.",
+    edits: edit(
+      STEP,
+      '{ record, freshness: "stale" }',
+      '{ record, freshness: facts.record === null ? "stale" : facts.freshness }',
+    ),
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled: "The inspections after each step, each notification and each new stamp cover it in every run.",
+  },
+  "inspection-after-the-use": {
+    rule: "Access rests on an inspection that began after the use changed.",
+    edits: edit(STEP, '{ use, freshness: "stale" }', "{ use }"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "A change of use is followed by a promotion or a demotion, and so by an inspection, in every run.",
+  },
+  "inspection-after-each-step": {
+    rule: "A step rests on an inspection that began after the previous step.",
+    edits: edit(STEP, '  factsOf(state, step.id).freshness = "stale";\n', "  state.inspectAtUs = 0;\n"),
+    breaks: "any",
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "only-the-newest-confirms-itself": {
+    rule: "A copy that has lost its stamp confirms a new one only as the source of a resync, or as the only copy.",
+    edits: edit(PLAN, 'seen.resync === "source" || other?.stage !== "created";', "true;"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "alone-before-the-replacement": {
+    rule: "The other copy is replaced only after this one has been marked as alone.",
+    edits: edit(
+      PLAN,
+      "record: withOnlyCurrent(record, own, seen.stamp) }",
+      "record: record.replacement?.keep === own.id ? withReplacement(record, { ...own, stamp: seen.stamp }) : withOnlyCurrent(record, own, seen.stamp) }",
+    ),
+    attempts: [seedsOf("replicated-disks-scenarios", 400)],
+  },
+  "replacement-needs-its-copy": {
+    rule: "A replacement is dropped when the other copy goes on alone.",
+    edits: edit(RECORDS, "replacement?.keep === own.id ? record : rest", "record"),
+    breaks: "any",
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "Only the copy that a replacement keeps carries it out, and only once it is current and alone. Without the guard the replacement is late, and loses nothing.",
+  },
+  "spared-data-stays": {
+    rule: "The data of a spared copy is not deleted.",
+    edits: edit(PLAN, "if (spared.includes(seen.copy))", "if (false)"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "replaced-data-waits": {
+    rule: "The data of a replaced copy stays until its successor is current.",
+    edits: edit(PLAN, "isRedundant || end !== undefined || hasSuccessorHere", "true"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "The kept copy has every write. The guard protects against the loss of that copy's data, and a simulated disk that fails keeps its data.",
+  },
+  "superseded-primary-is-demoted": {
+    rule: "A primary that the record no longer lists is demoted.",
+    edits: edit(PLAN, " || isSuperseded || isCutOff", " || isCutOff"),
+    breaks: "any",
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "Its I/O stays suspended, and the VM core destroys its instance once it has a quorum again. The guard only ends it sooner.",
+  },
+  "cut-off-target-is-demoted": {
+    rule: "The target of a live migration is demoted when it loses the connection.",
+    edits: edit(PLAN, " || isSuperseded || isCutOff", " || isSuperseded"),
+    breaks: "any",
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled: "Its I/O stays suspended, and the source cancels the migration. The guard only ends it sooner.",
+  },
+  "source-waits-for-the-migration": {
+    rule: "The source of a live migration does not go on alone while the migration may complete.",
+    edits: [
+      ...edit(
+        STEP,
+        "Object.entries(input.uses)) {",
+        'Object.entries(input.uses).map(([id, use]) => [id, use === "outgoing" ? "owner" : use])) {',
+      ),
+      ...edit(PLAN, 'use === "outgoing" &&', 'use === "owner" &&'),
+    ],
+    attempts: [seedsOf("replicated-disks-scenarios", 400)],
+  },
+  "old-primary-is-cut-off": {
+    rule: "A new owner disconnects from a peer that is still primary.",
+    edits: edit(PLAN, "return seen.peer === null || seen.peer.isPrimary;", "return seen.peer === null;"),
+    breaks: "any",
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "Every simulated process returns in the end, and then demotes its copy. `core-vm/test/replication/failover.test.ts` has one that does not.",
+  },
+  "one-primary-outside-migrations": {
+    rule: "Outside a live migration, no instance starts while the peer is primary.",
+    edits: [
+      ...edit(PLAN, '(use === "incoming" || isSource || areBothPrimary)', "true"),
+      ...edit(PLAN, "return seen.peer === null || seen.peer.isPrimary;", "return seen.peer === null;"),
+      ...edit(PLAN, "seen.peer?.isPrimary === false)", "seen.peer !== null)"),
+      ...edit(CURRENT, ": !seen.peer.isPrimary)", ": true)"),
+    ],
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "two-primaries-only-in-migrations": {
+    rule: "DRBD allows a second primary only during a live migration.",
+    edits: edit(PLAN, '(use === "incoming" || isSource || areBothPrimary)', "true"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "The checks before a promotion and before access cover it. `one-primary-outside-migrations` removes them together.",
+  },
+  "no-access-beside-a-primary": {
+    rule: "An owner gets no access while the peer is primary.",
+    edits: edit(CURRENT, ": !seen.peer.isPrimary)", ": true)"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "DRBD refuses the second primary, and the owner cuts it off. `one-primary-outside-migrations` removes them together.",
+  },
+  "no-access-before-the-commit": {
+    rule: "An owner without a peer gets access only if no other copy is current.",
+    edits: edit(CURRENT, "seen.peer === null ? isOnlyCurrent(record, own) :", "seen.peer === null ? true :"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "An owner without a peer orders its disconnect and commit first, and access is pending while a step is in flight.",
+  },
+  "access-needs-a-current-copy": {
+    rule: "Only a copy that is known to be current is promoted and given to an instance.",
+    edits: [
+      ...edit(CURRENT, 'if (!isKnownCurrent(copy)) return "refused";', ""),
+      ...edit(
+        PLAN,
+        "if (seen.isPrimary || !isKnownCurrent(copy)) return null;",
+        "if (seen.isPrimary) return null;",
+      ),
+    ],
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "released-only-as-secondary": {
+    rule: "An instance's disks are released only once its copy is no longer primary.",
+    edits: edit(CURRENT, "(isSettled(state, facts) && !facts.seen.isPrimary)", "true"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+    settled:
+      "The next instance gets access only when I/O is no longer suspended, and the old writes have completed by then.",
+  },
+});
