@@ -9,5 +9,6 @@ export function diskUseOf(state: VmHostState, facts: VmFacts, nowUs: number): Ex
   if (instance.state === "incoming") return "incoming";
   // The lease is checked here too, because the VM core may not have run since this process was last frozen.
   const isConfirmed = samePlacement(confirmed, instance.placement) && leaseVerdict(state, nowUs) === "yes";
-  return isConfirmed && state.orders[vm]?.order.kind !== "incoming" ? "owner" : "unconfirmed";
+  if (!isConfirmed || state.orders[vm]?.order.kind === "incoming") return "unconfirmed";
+  return instance.state === "migrating" ? "outgoing" : "owner";
 }

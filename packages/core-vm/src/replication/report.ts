@@ -39,7 +39,6 @@ function stateOf({ use, freshness }: CopyFacts, own: DiskCopy, copy: OwnCopy | n
   if (seen.disk === "diskless") return seen.isUp ? "failed" : "preparing";
   if (isKnownCurrent(copy)) return "current";
   if (seen.resync === "target") return "resyncing";
-  return own.isCurrent && seen.disk !== "inconsistent" && seen.disk !== "outdated"
-    ? "unverified"
-    : "outdated";
+  if (seen.disk === "inconsistent") return "incomplete";
+  return own.isCurrent && seen.disk !== "outdated" ? "unverified" : "outdated";
 }

@@ -93,7 +93,12 @@ describe("DRBD's state of a resource with two volumes", () => {
   it("is that of its weakest volume", () => {
     expect(stateOf("no", "Connected", WHOLE, ["Inconsistent", "SyncTarget", "UpToDate"])).toEqual({
       ...{ isPrimary: false, isSuspended: false, disk: "inconsistent", connection: "connected" },
-      ...{ peer: { isPrimary: true, disk: "up-to-date" }, resync: "target", percent: 75 },
+      ...{
+        peer: { isPrimary: true, disk: "up-to-date" },
+        isPeerOutdated: false,
+        resync: "target",
+        percent: 75,
+      },
     });
     expect(stateOf("no", "Connected", WHOLE, ["UpToDate", "Established", "Diskless"])?.peer?.disk).toBe(
       "diskless",

@@ -29,7 +29,7 @@ export async function startWriters(
   const vms = storages.map((storage) => new WriterVm(bed, storage, plan));
   for (const vm of vms) {
     await vm.start(master);
-    print(`${vm.name} writes on ${master.name}.`);
+    print(`The VM ${vm.name} writes on ${master.name}.`);
   }
   // A power cut would otherwise undo the set-up, such as the line in /etc/fstab.
   await Promise.all(bed.hosts.map((host) => host.run("sync")));
@@ -78,6 +78,7 @@ export async function failOver(
     if (ms === null) throw bedError(`${to.name} has not logged ${code} for ${name}`);
     return ms;
   };
+  print(`Bringing ${from.name} back, and waiting until nothing is degraded.`);
   await fault.end(bed, from, vms);
   const after = await untilWhole(bed);
   await untilNoInstance(from);

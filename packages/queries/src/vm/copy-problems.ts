@@ -81,7 +81,7 @@ function withoutCurrentCopy({ vm, state }: VmLine, { copies, port }: Replication
     copies.flatMap((copy) => (states.includes(copy.state) ? copy.node : []));
   const [away, failed] = [nodesWith(null), nodesWith("failed")];
   const erring = copies.flatMap(({ node, failure }) => (failure === undefined ? [] : node));
-  const candidates = nodesWith("unverified", "outdated");
+  const candidates = nodesWith("unverified", "outdated", "incomplete");
   const remedies = [
     ...(away.length === 0 ? [] : [`Bring back node ${away.join(" and node ")}.`]),
     ...failed.map((node) => `Free space or repair the disk on node ${node} (df -h, dmesg).`),

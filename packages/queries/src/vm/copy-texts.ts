@@ -10,6 +10,7 @@ const STATE_TEXTS: Readonly<Record<string, string | undefined>> = {
   preparing: "being set up",
   current: "current",
   resyncing: "resyncing",
+  incomplete: "incomplete",
   outdated: "out of date",
   unverified: "not known to be current",
   failed: "failed",

@@ -22,7 +22,7 @@ const WATCH_AGAIN_MS = 1000;
 
 const DOWN: ResourceState = {
   ...{ isPrimary: false, isSuspended: false, disk: "diskless" },
-  ...{ connection: "standalone", peer: null, resync: null },
+  ...{ connection: "standalone", peer: null, isPeerOutdated: false, resync: null },
 };
 
 export type LinkSettings = Pick<ResourceSettings, "tokenMs" | "ownAddress" | "peerAddress">;
@@ -80,7 +80,7 @@ export class DrbdHost {
 
   connect(record: Replication, discards: boolean, link: LinkSettings): Promise<void> {
     const options = discards ? ["--discard-my-data"] : [];
-    return this.#step("connect", record.id, options, this.#resourceFile(record, link));
+    return this.#step("connect", record.id, [record.epoch, ...options], this.#resourceFile(record, link));
   }
 
   markAlone(id: string, epoch: number): Promise<void> {

@@ -27,6 +27,13 @@ is_up() { status 2>/dev/null | grep -q '^exists resource'; }
 volumes() { status | sed -n 's/^exists device .* volume:\([0-9]*\) minor:\([0-9]*\) disk:\([A-Za-z]*\).*/\1 \2 \3/p'; }
 resume() { volumes | while read -r _ minor _; do drbdsetup resume-io "$minor"; done; }
 clear_mark() { [ ! -e "$state/alone" ] || { rm "$state/alone"; sync "$state"; }; }
+store_epoch() {
+  echo "$1" >"$state/epoch.new"
+  sync "$state/epoch.new"
+  mv "$state/epoch.new" "$state/epoch"
+  sync "$state"
+}
+is_primary() { status | grep -q '^exists resource .* role:Primary'; }
 
 # A polite disconnect would let a primary peer go on without a commit.
 disconnect() {
@@ -130,9 +137,12 @@ case $step in
 
   clear-stamp) rm -f "$run/stamp" ;;
 
-  # Values: options for drbdadm connect.
+  # Values: EPOCH, then options for drbdadm connect.
   connect)
     configure
+    store_epoch "$1"
+    shift
+    if is_primary && volumes | grep -qv ' UpToDate$'; then echo "the disk has failed" >&2; exit 1; fi
     clear_mark
     rm -f "$run/two-primaries"
     adm connect "$@" "$resource"
@@ -144,10 +154,13 @@ case $step in
     rm -f "$run/two-primaries"
     ;;
 
+  # Value: EPOCH.
   mark-alone)
-    echo "$1" >"$state/epoch.new"
-    sync "$state/epoch.new"
-    mv "$state/epoch.new" "$state/epoch"
+    # If this copy has missed the end of a resync, its promotion would not start a new generation.
+    if ! is_primary && status | grep -q '^exists peer-device .* peer-disk:Inconsistent'; then
+      volumes | while read -r _ minor _; do drbdsetup new-current-uuid "$minor"; done
+    fi
+    store_epoch "$1"
     : >"$state/alone"
     sync "$state"
     ;;

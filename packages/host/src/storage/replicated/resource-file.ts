@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { isIPv6 } from "node:net";
 import { type Replication, REPLICATION_PORTS } from "@quorate/contracts";
+import { vmUser } from "../../definition/vm-number.ts";
 
 export const RESOURCE_PREFIX = "quorate-";
 export const DISKS_MAXIMUM = 32;
@@ -38,8 +39,11 @@ export function resourceFile(record: Replication, settings: ResourceSettings): s
   const timeoutTenths = intervalSeconds * 9;
   // A peer that answers but does not write is dropped after about half a minute.
   const timeouts = Math.ceil(300 / timeoutTenths) + 1;
+  const [name, user] = [RESOURCE_PREFIX + record.id, vmUser(record.vmNumber)];
+  // The kernel waits for a handler, and a disconnect waits for the kernel, so the handler leaves that in the background.
+  const killVm = `setpriv --reuid ${user} --regid ${user} --clear-groups sh -c 'kill -KILL -1'`;
   return `global { usage-count no; }
-resource ${RESOURCE_PREFIX}${record.id} {
+resource ${name} {
   net {
     protocol C;
     cram-hmac-alg sha256; shared-secret "${secretOfPair(record)}";
@@ -50,6 +54,7 @@ resource ${RESOURCE_PREFIX}${record.id} {
   options { on-no-data-accessible suspend-io; }
   handlers {
     fence-peer "test -e '${state}/alone' && exit 7; exit 1";
+    pri-on-incon-degr "${killVm}; drbdadm --config-file '${run}/drbd.conf' disconnect --force ${name} >/dev/null 2>&1 &";
     before-resync-target "rm -f '${run}/stamp'";
   }
 ${volumes.join("\n")}

@@ -12,6 +12,7 @@ export interface ResourceState {
   disk: DiskState;
   connection: "standalone" | "connecting" | "connected";
   peer: { isPrimary: boolean; disk: DiskState } | null;
+  isPeerOutdated: boolean;
   resync: "source" | "target" | null;
   percent?: number;
 }
@@ -67,6 +68,7 @@ function stateOf(objects: readonly Fields[], volumes: number): ResourceState {
     peer: isConnected
       ? { isPrimary: connection["role"] === "Primary", disk: weakest(peers, "peer-disk") }
       : null,
+    isPeerOutdated: peers.some((each) => each["peer-disk"] === "Outdated"),
     resync,
     ...(resync === "target" && sizeKib > 0 ? { percent } : {}),
   };

@@ -151,7 +151,9 @@ export class LocalCopies {
       case "inspect":
         return { kind: "seen", copies: await resources.inspect() };
       case "commit":
-        return (await records.commitReplication(this.#withSecret(step.record))) ? DONE : { kind: "conflict" };
+        if (await records.commitReplication(this.#withSecret(step.record))) return DONE;
+        this.followRecords();
+        return { kind: "conflict" };
       case "create":
         await resources.create(step.record, step.copy);
         return DONE;

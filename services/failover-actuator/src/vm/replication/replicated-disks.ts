@@ -152,15 +152,20 @@ export class ReplicatedDisks {
       );
       return isUnknown ? null : "none";
     }
+    // An instance that Quorate did not start has the administrator's paths. It counts until it is certainly gone.
+    if (facts.instance?.placement === null) return "direct";
     const use = diskUseOf(host, facts, monotonicUs());
-    // An instance that Quorate did not start has the administrator's paths.
-    if (facts.instance?.placement === null) return use === "none" ? use : "direct";
     const order = host.orders[facts.vm]?.order;
     const record = order?.kind === "incoming" ? order.record : facts.record;
-    if (use === "none" || record === null) return use;
+    if (record === null) return use;
     const parsed = definitions.peek(record.started?.definition ?? record.definition)?.parsed;
-    if (parsed === undefined) return null;
-    if (!storagesOf(parsed).includes(replicatedStorage(replication))) return "direct";
-    return this.#aborted.has(vmNumber) ? "none" : use;
+    if (parsed === undefined) return use === "none" ? use : null;
+    if (!storagesOf(parsed).includes(replicatedStorage(replication)))
+      return facts.destroyed ? "none" : "direct";
+    if (this.#aborted.has(vmNumber)) return "none";
+    // The target of a live migration needs this host's consent before the master orders the migration here.
+    const { peers } = this.copies.state;
+    const isAwaited = Object.values(peers).some((copies) => copies[replication]?.isReceiving === true);
+    return use === "owner" && isAwaited ? "outgoing" : use;
   }
 }
