@@ -73,7 +73,7 @@ export const COPY_STATES = {
   current: "It has every acknowledged write.",
   resyncing: "It is being updated from the other copy.",
   incomplete:
-    "It was interrupted while it was being updated, or its disk has failed before. Its data is not usable.",
+    "It has not been updated completely, or its disk has failed before. Its data is not usable.",
   outdated: "It lacks writes that the other copy has.",
   unverified: "It was current, but its host has rebooted or its disk was detached. It needs the other copy.",
   failed: "Its disk has failed, or is full.",
