@@ -72,8 +72,7 @@ export const COPY_STATES = {
   preparing: "It is being set up.",
   current: "It has every acknowledged write.",
   resyncing: "It is being updated from the other copy.",
-  incomplete:
-    "It has not been updated completely, or its disk has failed before. Its data is not usable.",
+  incomplete: "It has not been updated completely, or its disk has failed before. Its data is not usable.",
   outdated: "It lacks writes that the other copy has.",
   unverified: "It was current, but its host has rebooted or its disk was detached. It needs the other copy.",
   failed: "Its disk has failed, or is full.",

@@ -16,7 +16,7 @@ export interface ReplicateOptions {
   readonly wait: boolean;
 }
 
-interface Wish {
+interface WantedReplication {
   readonly vm: string;
   readonly to: NodeId | undefined;
   readonly directory: string | undefined;
@@ -69,22 +69,26 @@ export async function replicateVms(
 }
 
 /** Shows the plan, asks, and sends the request. A restart is allowed only if the administrator has been told of it. */
-async function order(dialogue: Dialogue, wish: Wish, restart: boolean) {
-  const shown = await request(dialogue, wish, true);
-  const lines = planLines(wish.vm, shown, restart);
+async function order(dialogue: Dialogue, wanted: WantedReplication, restart: boolean) {
+  const shown = await request(dialogue, wanted, true);
+  const lines = planLines(wanted.vm, shown, restart);
   const mayRestart = restart && shown.needsRestart;
   if (shown.action === "none" && !mayRestart) {
     dialogue.print(lines);
     return { plan: shown, mayRestart };
   }
-  await dialogue.confirm(wish.vm, lines);
-  const plan = await request(dialogue, { ...wish, to: shown.to }, false);
-  if (plan.port !== shown.port) dialogue.print([`${wish.vm}: it got TCP port ${plan.port} instead`]);
+  await dialogue.confirm(wanted.vm, lines);
+  const plan = await request(dialogue, { ...wanted, to: shown.to }, false);
+  if (plan.port !== shown.port) dialogue.print([`${wanted.vm}: it got TCP port ${plan.port} instead`]);
   return { plan, mayRestart };
 }
 
-async function request({ bus, nodeId }: Dialogue, wish: Wish, isDryRun: boolean): Promise<ReplicationPlan> {
-  const body = { ...wish, isDryRun, by: issuer() };
+async function request(
+  { bus, nodeId }: Dialogue,
+  wanted: WantedReplication,
+  isDryRun: boolean,
+): Promise<ReplicationPlan> {
+  const body = { ...wanted, isDryRun, by: issuer() };
   return (await bus.request("failover-actuator", "machine-replicate", nodeId, body, REPLICATION_LIMIT_MS))
     .plan;
 }

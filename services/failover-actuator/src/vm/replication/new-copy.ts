@@ -20,7 +20,7 @@ export function survey(bus: Bus, node: NodeId, directory: string, disks: readonl
   return bus.request("failover-actuator", "replication-survey", node, request, SURVEY_TIMEOUT_MS);
 }
 
-interface CopyWish {
+interface WantedCopy {
   readonly vm: string;
   readonly disks: Replication["disks"];
   /** The copy that is kept. */
@@ -30,11 +30,11 @@ interface CopyWish {
 }
 
 /** Returns a blank copy on the wanted host, or on the one with the most free space. Throws QuorateError. */
-export async function newCopy(bus: Bus, components: VmComponents, wish: CopyWish): Promise<DiskCopy> {
-  const { vm, disks, from, to } = wish;
+export async function newCopy(bus: Bus, components: VmComponents, wanted: WantedCopy): Promise<DiskCopy> {
+  const { vm, disks, from, to } = wanted;
   const { config, quorumStatus } = components.vmLoop.relocator;
   const file = from.paths.find((path) => !path.startsWith("/dev/"));
-  const directory = wish.directory ?? (file === undefined ? DEFAULT_DIRECTORY : posix.dirname(file));
+  const directory = wanted.directory ?? (file === undefined ? DEFAULT_DIRECTORY : posix.dirname(file));
   const bytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, RESERVE_BYTES);
   const judge = async (node: NodeId): Promise<{ node: NodeId; freeBytes: number; objection?: string }> => {
     const unfit = (objection: string) => ({ node, freeBytes: 0, objection });

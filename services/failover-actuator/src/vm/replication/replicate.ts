@@ -108,8 +108,8 @@ async function moveCopy(
   if (to === kept.node)
     throw new QuorateError("USAGE", `${vm} uses its copy on node ${to}.`, "Name another host.");
   const before = otherCopy(record, kept);
-  const wish = { vm, disks: record.disks, from: kept, to: to ?? before?.node, directory };
-  const copy = await newCopy(bus, components, wish);
+  const wanted = { vm, disks: record.disks, from: kept, to: to ?? before?.node, directory };
+  const copy = await newCopy(bus, components, wanted);
   const { end: _resumed, ...open } = record;
   // No write has been replicated yet, so no host needs to take part.
   const change =
