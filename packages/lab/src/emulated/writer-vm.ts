@@ -14,7 +14,7 @@ import { bedError } from "./cluster.ts";
 import { type DomainPlan, domainXml } from "./domain-xml.ts";
 import { type EmulatedHost, LIMIT_MS } from "./emulated-host.ts";
 import type { StorageBed } from "./storage-bed.ts";
-import type { BedStorage } from "./storage-kinds.ts";
+import { type BedStorage, follow } from "./storage-kinds.ts";
 
 /** A block that the guest reported as written, with the host that it ran on and the time at which the report arrived. */
 export type Acknowledgement = Block & { host: EmulatedHost; atMs: number };
@@ -51,7 +51,7 @@ export class WriterVm {
     await owner.run(`quorate vm define ${await this.install(owner)} --node ${owner.id}`);
     await this.untilWrites(owner, 0);
     if (!this.storage.isReplicated) return;
-    await owner.run(`quorate vm replicate ${this.name} --yes`);
+    await follow(this.#bed, "replicate", (text) => text.replaceAll("web1", this.name));
     await this.untilWrites(owner, Date.now());
   }
 

@@ -114,7 +114,7 @@ case $step in
   attach)
     configure
     rm -f "$run/stamp"
-    [ -d /sys/module/drbd ] && [ -d /sys/module/loop ] || modprobe --all drbd loop
+    for module in drbd loop; do [ -d "/sys/module/$module" ] || modprobe "$module"; done
     hide_from_udev
     volume=0
     is_up || adm new-resource "$resource"
@@ -168,7 +168,7 @@ case $step in
   resume) resume ;;
 
   promote)
-    mkdir -p -m 755 "$devices"
+    (umask 022 && mkdir -p "$devices")
     volumes | while read -r volume minor _; do ln -sfn "/dev/drbd$minor" "$devices/$id-$volume"; done
     adm primary "$resource"
     ;;
