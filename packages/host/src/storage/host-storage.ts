@@ -53,7 +53,8 @@ export class HostStorage {
     const options = { otherFiles: otherWrittenFilesOf(domain), marksOnly };
     const [images, warnings] = [hostImagesOf(domain), [] as string[]];
     let isChanged = false;
-    for (const { name, feature } of STORAGE_KINDS) {
+    for (const kind of STORAGE_KINDS) {
+      const { name, feature } = kind;
       const driver = images.length === 0 ? undefined : this.#drivers.get(name);
       const found = await driver?.recognise(images, numberOf(domain), options);
       const isOn =
@@ -62,6 +63,8 @@ export class HostStorage {
       warnings.push(...(isTooEarly ? [tooEarly(name, images)] : (found?.warnings ?? [])));
       const marks = isTooEarly ? [] : (found?.marks ?? []);
       if (JSON.stringify(marks) === JSON.stringify(marksOf(domain, name))) continue;
+      if (marks.length === 0 && kind.refuseUnmarked !== undefined)
+        throw kind.refuseUnmarked(marksOf(domain, name));
       setMarks(domain, name, marks);
       isChanged = true;
     }

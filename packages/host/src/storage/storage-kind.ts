@@ -61,6 +61,8 @@ export interface StorageKind {
   obstacle?(layer: DiskLayer, marks: readonly StorageMark[], hasOthers: boolean): string;
   /** Says why an image that is on this kind of storage must stay on one host all the same. The text follows "it". */
   whyLocal?(layer: DiskLayer, marks: readonly StorageMark[]): string | null;
+  /** Says why a definition that comes with marks must not be defined once the host finds none for it. */
+  refuseUnmarked?(marks: readonly StorageMark[]): QuorateError;
   /** Whether `applyConfig` may change this definition. It runs often, so it must not parse the XML. */
   dependsOnConfig?(xml: string): boolean;
   /**

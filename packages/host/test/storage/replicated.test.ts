@@ -1,6 +1,7 @@
 import type { Replication } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import {
+  HostStorage,
   imagePathsOf,
   localDisksOf,
   prepareDefinition,
@@ -59,6 +60,11 @@ describe("the definition of a replicated VM", () => {
       ["local", "/srv/b.img"],
     ]);
     expect(plain).not.toContain("block");
+  });
+
+  it("is refused where the cluster does not know its replication, as after a restore", async () => {
+    const defined = new HostStorage(new Map()).recognise(marked, () => true);
+    await expect(defined).rejects.toMatchObject({ code: "UNSAFE" });
   });
 
   it.each([

@@ -1,5 +1,5 @@
 /** Local disks that DRBD replicates to a second host. The VM opens the DRBD device instead of its file (ADR 57). */
-import { type Replication, replicatedStorage } from "@quorate/contracts";
+import { QuorateError, type Replication, replicatedStorage } from "@quorate/contracts";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import { type DiskLayer, layersOf, pathOf } from "../../definition/disk-layers.ts";
 import { parseDomain } from "../../definition/parse-domain.ts";
@@ -22,6 +22,14 @@ export const replicated: StorageKind = {
     const name = replicatedStorage(mark["replication"] ?? "");
     return { kind: "replicated", name, fencing: "lease", imageId: deviceOf(mark), appearsAtStart: true };
   },
+
+  // The definition is from a backup or of a forgotten VM, and its paths may be those of a copy that lacks writes.
+  refuseUnmarked: (marks) =>
+    new QuorateError(
+      "UNSAFE",
+      `This definition was made for replicated disks that it no longer has, so ${marks.map(({ path }) => path).join(", ")} may be out of date.`,
+      "Let each <source> name the copy that was current, remove the <quorate:replicated> elements, and define it on that copy's host.",
+    ),
 
   rewrite(domain, marks) {
     for (const disk of devicesOf(domain, "disk"))
