@@ -33,8 +33,8 @@ export interface VmDrivers {
   firmwareDisk(): FirmwareDisk;
   powerDevice(config: PowerDeviceConfig): PowerDevice;
   storageProbe(): StorageProbe;
-  /** By the name of the kind of storage. */
-  storage(context: Omit<StorageDriverContext, "host">): ReadonlyMap<string, StorageDriver>;
+  /** By the name of the kind of storage. The caller adds the driver for replicated disks, which needs the cluster. */
+  storage(context: Omit<StorageDriverContext, "host">): Map<string, StorageDriver>;
   drbd(stateDirectory: string, onChange: () => void): Drbd;
   watchdog(config: WatchdogConfig): Watchdog;
 }

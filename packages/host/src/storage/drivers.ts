@@ -20,6 +20,6 @@ const DRIVERS: Readonly<Record<string, (context: StorageDriverContext) => Storag
   san: createSanDriver,
 };
 
-export function createStorageDrivers(context: StorageDriverContext): ReadonlyMap<string, StorageDriver> {
+export function createStorageDrivers(context: StorageDriverContext): Map<string, StorageDriver> {
   return new Map(Object.entries(DRIVERS).map(([kind, create]) => [kind, create(context)]));
 }

@@ -111,7 +111,7 @@ export function createComponents(
   );
   const { clusterName } = config();
   const probe = drivers.storageProbe();
-  const storageDrivers = new Map(drivers.storage({ node: nodeId, clusterName, probe }));
+  const storageDrivers = drivers.storage({ node: nodeId, clusterName, probe });
   const storage = new VmStorage({
     host: new HostStorage(storageDrivers),
     ...{ definitions, ruleset, otherNodes, logFailure },
