@@ -67,6 +67,10 @@ export const ReplicationSchema = z.object({
 });
 export type Replication = z.infer<typeof ReplicationSchema>;
 
+/** DRBD's disk states, weakest first. `diskless` includes a resource that is down. */
+export const DISK_STATES = ["diskless", "inconsistent", "outdated", "consistent", "up-to-date"] as const;
+export type DiskState = (typeof DISK_STATES)[number];
+
 export const COPY_STATES = {
   "awaiting-restart": "The VM still uses these disks directly. Replication begins with its next start.",
   preparing: "It is being set up.",

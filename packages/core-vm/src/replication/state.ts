@@ -1,5 +1,5 @@
 /** The state of the core that manages this host's copies of replicated disks (ADR 57). */
-import type { CopyReport, DiskCopy, NodeId, Replication } from "@quorate/contracts";
+import type { CopyReport, DiskCopy, DiskState, NodeId, Replication } from "@quorate/contracts";
 import {
   copyEach,
   emptyStepLedger,
@@ -8,10 +8,6 @@ import {
   type StepError,
   type StepLedger,
 } from "@quorate/core-step";
-
-/** DRBD's disk states, weakest first. `diskless` includes a resource that is down. */
-export const DISK_STATES = ["diskless", "inconsistent", "outdated", "consistent", "up-to-date"] as const;
-export type DiskState = (typeof DISK_STATES)[number];
 
 /** A copy as an inspection of this host finds it. Each disk state is the weakest of its volumes. */
 export interface SeenCopy {

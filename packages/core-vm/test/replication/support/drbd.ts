@@ -1,6 +1,6 @@
 /** One host's side of a DRBD 8.4 resource with protocol C and `fencing resource-and-stonith`. */
-import type { NodeId } from "@quorate/contracts";
-import type { DiskState, SeenCopy } from "../../../src/replication/state.ts";
+import type { DiskState, NodeId } from "@quorate/contracts";
+import type { SeenCopy } from "../../../src/replication/state.ts";
 import type { Data, Guest, Write } from "./data.ts";
 import type { Link } from "./link.ts";
 import type { Simulation } from "./simulation.ts";

@@ -1,9 +1,6 @@
 /** Parses `drbdsetup events2 --now --statistics`, which is the output that DRBD keeps stable for programs. */
+import { DISK_STATES, type DiskState } from "@quorate/contracts";
 import { RESOURCE_PREFIX } from "./resource-file.ts";
-
-/** Weakest first. */
-const DISK_STATES = ["diskless", "inconsistent", "outdated", "consistent", "up-to-date"] as const;
-type DiskState = (typeof DISK_STATES)[number];
 
 /** The core's `SeenCopy` documents these. */
 export interface ResourceState {
