@@ -18,7 +18,7 @@ import {
 } from "./steps/debian-packages.mjs";
 import { ensureDebianTrees } from "./steps/debian-trees.mjs";
 import { ensureGuestKernel } from "./steps/guest-kernel.mjs";
-import { ensureHostImage } from "./steps/host-image.mjs";
+import { emulatedSuite, ensureHostImage } from "./steps/host-image.mjs";
 import { ensureImageBases } from "./steps/image-bases.mjs";
 import { ensurePromtool } from "./steps/promtool.mjs";
 import { stdoutOf, withLock } from "./steps/process.mjs";
@@ -113,7 +113,8 @@ async function withCheckoutLock(work) {
 
 /** @param {{ trixie: boolean, emulated: boolean }} wanted */
 async function ensureSystems({ trixie, emulated }) {
-  await ensureDebianTrees(root, trixie ? ["bookworm", "trixie"] : ["bookworm"]);
+  const needsTrixie = trixie || (emulated && emulatedSuite === "trixie");
+  await ensureDebianTrees(root, needsTrixie ? ["bookworm", "trixie"] : ["bookworm"]);
   if (emulated) await ensureHostImage(root);
 }
 

@@ -1,5 +1,5 @@
 // Builds the disk image and the kernel from which tests boot hosts under QEMU (packages/lab/src/emulated). It is derived
-// from the Debian 12 tree, and cached beside it.
+// from a Debian tree, and cached beside it.
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, realpathSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -12,15 +12,18 @@ import { log, SetupStop } from "./report.mjs";
 const cache = "/var/cache/quorate";
 const script = fileURLToPath(new URL("host-image.sh", import.meta.url));
 
+/** The Debian release of the emulated hosts. packages/lab/src/emulated/emulated-host.ts reads the same variable. */
+export const emulatedSuite = process.env["QUORATE_LAB_DEBIAN"] === "13" ? "trixie" : "bookworm";
+
 /**
- * Links .toolchain/host-image to the image, and builds it if the cache has none of this tree, package list and script.
- * @param {string} root the checkout, which already has its Debian 12 tree
+ * Links .toolchain/host-image-SUITE to the image, and builds it if the cache has none of this tree, package list and script.
+ * @param {string} root the checkout, which already has its Debian tree
  */
 export async function ensureHostImage(root) {
   if (process.arch !== "x64") {
     throw new SetupStop(`the emulated hosts are for x64; this computer is ${process.arch}.`);
   }
-  const tree = realpathSync(join(root, ".toolchain/debian-bookworm"));
+  const tree = realpathSync(join(root, `.toolchain/debian-${emulatedSuite}`));
   const hash = createHash("sha256")
     .update(tree)
     .update(hostImagePackages.join())
@@ -32,7 +35,7 @@ export async function ensureHostImage(root) {
       if (!existsSync(target)) await make(tree, target);
     });
   }
-  const link = join(root, ".toolchain/host-image");
+  const link = join(root, `.toolchain/host-image-${emulatedSuite}`);
   rmSync(link, { force: true });
   symlinkSync(target, link);
 }

@@ -31,7 +31,8 @@ install_packages() {
 
 install_kernel() {
   cp "/mnt/unpacked/boot/vmlinuz-$version" "$target/vmlinuz"
-  modules=/mnt/unpacked/lib/modules/$version
+  # Debian 13 has these files below /usr, and compresses its modules.
+  modules=$(find /mnt/unpacked -type d -path "*/lib/modules/$version")
   (cd "$modules/kernel" && rm -r sound drivers/gpu drivers/media drivers/net/wireless drivers/net/ethernet drivers/staging)
   mkdir -p $root/lib/modules
   cp -a "$modules" $root/lib/modules/
@@ -39,12 +40,13 @@ install_kernel() {
 
   mkdir -p /mnt/initrd/dev /mnt/initrd/root
   cd /mnt/initrd
-  cp /mnt/unpacked/bin/busybox .
+  cp "$(find /mnt/unpacked -type f -path '*/bin/busybox')" .
   echo '#!/busybox sh' > init
   for module in $(inside modprobe -S "$version" --show-depends -a virtio_pci virtio_blk crc32c_generic ext4 |
     awk '$1 == "insmod" && !seen[$2]++ { print $2 }'); do
-    cp "$root$module" .
-    echo "/busybox insmod /${module##*/}" >> init
+    name=$(basename "$module" .xz)
+    xz --decompress --force --stdout "$root$module" > "$name"
+    echo "/busybox insmod /$name" >> init
   done
   printf '%s\n' '/busybox mount -t devtmpfs dev /dev' '/busybox mount -t ext4 -o noatime /dev/vda /root' \
     'exec /busybox switch_root /root /sbin/init' >> init

@@ -85,6 +85,7 @@ function toneOf({ reach, copies }: StorageLine): Tone {
 function toneOfCopies(copies: NonNullable<StorageLine["copies"]>): Tone {
   const { length } = currentCopies({ copies });
   if (length > 0) return length === 1 ? "warn" : "good";
-  if (copies.some(({ state }) => state === "awaiting-restart" || state === "preparing")) return "warn";
+  if (copies.some(({ state }) => ["awaiting-restart", "switching", "preparing"].includes(state ?? "")))
+    return "warn";
   return copies.some(({ state }) => state === null) ? "unknown" : "bad";
 }

@@ -115,6 +115,10 @@ export const VmsConfigSchema = z.object({
   liveMovesPerNode: z.int().min(1),
   /** The bandwidth of each live migration in MiB/s. Without it there is no limit. */
   migrationBandwidthMibPerS: z.int().min(1).optional(),
+  /** The MiB/s at which a host receives the resyncs of all its replicated disks together. */
+  resyncMibPerS: z.int().min(1).optional(),
+  /** How long a host may be away before its copies of replicated disks are rebuilt on others. */
+  rebuildAfterMs: z.int().min(1).optional(),
   /** Network endpoints of shared storage, in addition to those that the VMs' disks name. */
   storage: z.array(z.object({ address: z.string(), port: z.int().min(1).max(65_535) })),
   /** The networks of Ceph's monitors and OSDs, such as `10.0.9.0/24`, with ports such as `3300,6800-7568`. */

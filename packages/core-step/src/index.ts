@@ -5,6 +5,7 @@ export {
   count,
   emptyStepLedger,
   failureOf,
+  forgetOldFailures,
   hasFailed,
   isEmpty,
   noteFailure,

@@ -184,6 +184,20 @@ export function hasFailed<Step extends Named>(ledger: StepLedger<Step>, key: str
   return failureOf(ledger, key, kind) !== undefined;
 }
 
+const FORGOTTEN_AFTER_US = 30_000_000;
+
+/** Drops the failures of steps that were not retried long after they could have been, since they are no longer wanted. */
+export function forgetOldFailures<Step extends Named>(
+  { state, nowUs }: { state: StepLedger<Step>; nowUs: number },
+  exceptKey?: string,
+): void {
+  for (const [name, { retryAtUs }] of Object.entries(state.failedSteps)) {
+    const key = name.slice(0, name.lastIndexOf("/"));
+    const isOver = state.operations[key] === undefined && nowUs > retryAtUs + FORGOTTEN_AFTER_US;
+    if (isOver && key !== exceptKey) delete state.failedSteps[name];
+  }
+}
+
 export function clearFailure<Step extends Named>(
   { failedSteps }: StepLedger<Step>,
   key: string,

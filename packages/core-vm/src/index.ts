@@ -54,7 +54,8 @@ export { vmsWithoutOtherHost } from "./planner/other-hosts.ts";
 export { type Arrival, planArrival } from "./planner/plan-arrival.ts";
 export { planCutOff } from "./planner/plan-cut-off.ts";
 export { planWithout } from "./planner/plan-without.ts";
-export { accessTo, isReleased } from "./replication/current.ts";
+export { accessTo, isReleased, maySwitch } from "./replication/current.ts";
+export { type RebuildView, whyRebuild } from "./replication/rebuild.ts";
 export { copyOn, nextEpoch, otherCopy, withChosenCopy, withEnd } from "./replication/records.ts";
 export { copyReports } from "./replication/report.ts";
 export {

@@ -56,11 +56,14 @@ export {
   localDisksOf,
   withoutReplication,
   withReplication,
+  isBeingSwitched,
+  withSwitchedDisks,
 } from "./storage/replicated/definitions.ts";
+export { switchDisks, switchObstacle } from "./storage/replicated/live-switch.ts";
 export type { LinkSettings } from "./storage/replicated/drbd-host.ts";
 export { createRealDrbd, type Drbd } from "./storage/replicated/drbd.ts";
 export { replicationMarks } from "./storage/replicated/replicated.ts";
-export { DISKS_MAXIMUM, RESYNC_MIB_PER_S } from "./storage/replicated/resource-file.ts";
+export { DISKS_MAXIMUM } from "./storage/replicated/resource-file.ts";
 export { watchKernelPortals } from "./storage/san/kernel-portals.ts";
 export type { DiskUser, StorageConfig, StorageDriver } from "./storage/storage-kind.ts";
 

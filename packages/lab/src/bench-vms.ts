@@ -1,6 +1,6 @@
 /**
  * `npm run bench:vms [-- --only NAME --n N --document]` works like bench:failover, for VMs. With --document it also
- * writes the results to docs/evidence/figures-machines.md. With --storage it measures NFS and a SAN instead.
+ * writes the results to docs/evidence/figures-machines.md. With --storage it measures the kinds of storage instead.
  */
 import { join } from "node:path";
 import { reportUnlessInterrupted } from "./bench/bench-lab.ts";
@@ -14,7 +14,7 @@ import { ROOT } from "./paths.ts";
 function onLab(): Promise<number> {
   return runBench({
     name: "bench:vms",
-    description: "the figures of virtual machines, measured; for NFS and a SAN, see --storage --help",
+    description: "the figures of virtual machines, measured; for the kinds of storage, see --storage --help",
     labName: "bench-vms",
     series: VM_SERIES,
     within: VmBench.with,

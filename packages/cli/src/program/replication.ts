@@ -2,6 +2,7 @@ import { posix } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import { replicateVms, type ReplicateOptions } from "../commands/replication/replicate.ts";
 import { withDialogue } from "../commands/replication/dialogue.ts";
+import { growDisk } from "../commands/replication/grow.ts";
 import { unreplicateVms } from "../commands/replication/unreplicate.ts";
 import { useCopy } from "../commands/replication/use-copy.ts";
 import type { Output } from "../output.ts";
@@ -17,7 +18,7 @@ export function addReplication(vm: Command, output: Output, setAction: SetAction
     .argument("<name...>")
     .option("--to <node>", "the second host: id, name or address (default: the one with the most free space)")
     .option("--directory <dir>", "where that host keeps the copy (default: as on the first host)", directory)
-    .option("--no-restart", "do not restart a running VM; replication begins at its next start")
+    .option("--restart", "restart a VM that cannot be switched to its replicated disks while it runs")
     .option("--no-wait", "do not wait until the data is copied")
     .option("--yes", "do not ask for confirmation");
   setAction(replicating, (options) =>
@@ -33,6 +34,17 @@ export function addReplication(vm: Command, output: Output, setAction: SetAction
   setAction(ending, (options) =>
     withDialogue(options, output, (dialogue) => unreplicateVms(dialogue, ending.args)),
   );
+  const growing = withNodeOptions(vm.command("grow"), "act")
+    .summary("make a replicated disk larger")
+    .description("make a replicated disk of a running VM larger, on both hosts; a disk is never made smaller")
+    .argument("<name>")
+    .argument("<disk>", "its name in the definition, such as vda")
+    .argument("<size>", "the new size, such as 500M, 40G or 1.5T", diskSize)
+    .option("--yes", "do not ask for confirmation");
+  setAction(growing, (options) => {
+    const [name, target, sizeBytes] = growing.processedArgs as [string, string, number];
+    return withDialogue(options, output, (dialogue) => growDisk(dialogue, name, target, sizeBytes));
+  });
   const choosing = withNodeOptions(vm.command("use-copy"), "act")
     .summary("use a copy that may lack writes")
     .description("let a VM use a copy of its disks that is not known to be current; writes may be lost")
@@ -51,4 +63,13 @@ function directory(text: string): string {
   if (!text.startsWith("/"))
     throw new InvalidArgumentError("Give an absolute path, such as /var/lib/libvirt/images.");
   return posix.resolve(text);
+}
+
+/** The units are powers of 1024, as for qemu-img and LVM. A relative size could not be repeated safely. */
+function diskSize(text: string): number {
+  const [, number, unit = ""] = /^(\d+(?:\.\d+)?) ?([MGT])(?:iB)?$/i.exec(text) ?? [];
+  const mib = Math.ceil(Number(number) * 1024 ** "MGT".indexOf(unit.toUpperCase()));
+  if (!(mib >= 1 && mib <= 1024 ** 3))
+    throw new InvalidArgumentError("Give the whole new size with M, G or T, such as 40G, up to 1024T.");
+  return mib * 1024 ** 2;
 }

@@ -212,7 +212,7 @@ copy         on node 2, running, placement 3.100
 
   it("replicate a VM only with consent, and then show its copies", async () => {
     const disks = [{ target: "vda", path: "/images/2.img", copyPath: "/images/4.img", sizeBytes: 2 ** 30 }];
-    const plan = { from: 2, to: 4, disks, port: 17_400, resyncMibPerS: 100, needsRestart: false };
+    const plan = { from: 2, to: 4, disks, port: 17_400, resyncMibPerS: 100, needsSwitch: false };
     const served = buses[0]?.serve("failover-actuator", "machine-replicate", (body) => {
       if (!body.isDryRun) {
         requests.push(body);

@@ -11,8 +11,10 @@ import { useCopy } from "../../src/commands/replication/use-copy.ts";
 const DISK = { target: "vda", path: "/images/2.img", copyPath: "/images/4.img", sizeBytes: 10 * 1024 ** 3 };
 const PLAN: ReplicationPlan = {
   ...{ action: "replicate", from: 2, to: 4, disks: [DISK] },
-  ...{ port: 17_400, resyncMibPerS: 100, needsRestart: true },
+  ...{ port: 17_400, resyncMibPerS: 100, needsSwitch: true, switchObstacle: "A backup is running." },
 };
+const LIVE = { ...PLAN, switchObstacle: undefined };
+const STOPPED = { ...LIVE, needsSwitch: false };
 const AWAITING = [copy(2, "awaiting-restart"), copy(4, "preparing")];
 const COMPLETE = [copy(2, "current"), copy(4, "current")];
 const resyncing = (percent: number) => [copy(2, "current"), copy(4, "resyncing", { percent })];
@@ -91,6 +93,26 @@ class Cluster implements Dialogue {
 }
 
 describe("vm replicate", () => {
+  it("does not restart a VM that its host switches while it runs, even if it may", async () => {
+    const cluster = new Cluster();
+    cluster.plan = () => LIVE;
+    cluster.copies = () => (cluster.nowMs() < 2000 ? [copy(2, "switching"), copy(4, "preparing")] : COMPLETE);
+    const { json } = await cluster.replicate(["web"], { wait: false });
+    expect([cluster.restartedAtMs.size, cluster.nowMs()]).toEqual([0, 2000]);
+    expect(json).toMatchObject({ machines: [{ restarted: false, awaitsRestart: false }] });
+    expect(cluster.printed.join("\n")).toContain("paused once");
+  });
+
+  it("restarts a VM whose switch has failed only with --restart, and fails otherwise", async () => {
+    const cluster = new Cluster();
+    cluster.plan = () => LIVE;
+    await expect(cluster.replicate(["web"], { restart: false })).rejects.toMatchObject({
+      hint: expect.stringMatching(/quorate vm replicate web --restart$/),
+    });
+    expect(cluster.restartedAtMs.size).toBe(0);
+    expect((await cluster.replicate()).json).toMatchObject({ machines: [{ restarted: true }] });
+  });
+
   it("shows the costs, asks, keeps to the host that it has shown, restarts, and waits for both copies", async () => {
     const cluster = new Cluster();
     const { json } = await cluster.replicate();
@@ -126,19 +148,19 @@ describe("vm replicate", () => {
     expect(json).toMatchObject({ machines: [{ confirmedCurrent: false }, { confirmedCurrent: false }] });
   });
 
-  it("neither restarts nor waits with --no-restart, or for a VM that has started since the question", async () => {
+  it("neither restarts nor waits without --restart, and never restarts a VM that has started since the question", async () => {
     const cluster = new Cluster();
     expect((await cluster.replicate(["my db"], { restart: false })).text).toMatch(
-      /next start.*: quorate vm replicate 'my db'\n$/,
+      /next start.*: quorate vm replicate 'my db' --restart\n$/,
     );
-    cluster.plan = ({ isDryRun }) => ({ ...PLAN, needsRestart: isDryRun !== true });
-    expect((await cluster.replicate()).json).toMatchObject({ machines: [{ awaitsRestart: true }] });
+    cluster.plan = ({ isDryRun }) => (isDryRun === true ? STOPPED : PLAN);
+    await expect(cluster.replicate()).rejects.toThrow("A backup is running.");
     expect([cluster.restartedAtMs.size, cluster.nowMs()]).toEqual([0, 0]);
   });
 
   it("when repeated, asks only for a restart that is still missing", async () => {
     const cluster = new Cluster();
-    cluster.plan = () => ({ ...PLAN, action: "none", needsRestart: cluster.restartedAtMs.size === 0 });
+    cluster.plan = () => ({ ...(cluster.restartedAtMs.size === 0 ? PLAN : STOPPED), action: "none" });
     await cluster.replicate();
     expect(cluster.steps.splice(0)).toContain("machine-restart web at 2");
     await cluster.replicate();
@@ -147,7 +169,7 @@ describe("vm replicate", () => {
 
   it("does not take the two old copies for the end of a move", async () => {
     const cluster = new Cluster();
-    cluster.plan = () => ({ ...PLAN, action: "move", replaces: 4, needsRestart: false });
+    cluster.plan = () => ({ ...STOPPED, action: "move", replaces: 4 });
     const old = [copy(2, "current"), copy(4, "current", { paths: ["/old/4.img"] })];
     cluster.copies = () => (cluster.nowMs() < 5000 ? old : COMPLETE);
     await cluster.replicate();

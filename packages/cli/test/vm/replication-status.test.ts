@@ -47,7 +47,7 @@ describe("the status of a replicated VM", () => {
     [
       [copy(2, "awaiting-restart"), copy(4, "preparing")],
       {},
-      /restart it now: quorate vm replicate 'my db'$/,
+      /restart it now: quorate vm replicate 'my db' --restart$/,
     ],
   ])("has a remedy for each way of lacking a copy (%#)", (copies, change, remedy) => {
     expect(remedies(cluster(copies, change))).toEqual([

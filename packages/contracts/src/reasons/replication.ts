@@ -12,6 +12,26 @@ export const REPLICATION_DECISIONS = {
     rule: "A copy counts as current once the other copy's host has seen that both are connected and up to date, and a quorum has stored that.",
     otherwise: "Until then no VM would have been started on that copy.",
   },
+  SECOND_COPY_MISSING: {
+    weight: "notable",
+    rule: "A replicated VM is degraded while only one of its copies is known to be current. That copy's host reports it.",
+    otherwise: "With two current copies, the VM would survive the loss of either host.",
+  },
+  SECOND_COPY_BACK: {
+    weight: "notable",
+    rule: "A replicated VM is no longer degraded once both hosts report a current copy, or its replication has ended.",
+    otherwise: "Until then it would have had to wait for the host of its only current copy.",
+  },
+  DISKS_SWITCHED: {
+    weight: "notable",
+    rule: "When replication begins, a running VM is paused for a moment and switched from its files to the replicated devices on top of them.",
+    otherwise: "If that had not been possible, replication would have begun at the VM's next start.",
+  },
+  DISK_GROWN: {
+    weight: "notable",
+    rule: "`quorate vm grow` extends both copies of a disk first, and then tells the guest.",
+    otherwise: "If a copy had not been current or had lacked the space, nothing would have been changed.",
+  },
   COPY_RESYNCING: {
     weight: "notable",
     rule: "When two copies connect, the older one receives the blocks that have changed. A new copy receives all of them.",
@@ -24,7 +44,7 @@ export const REPLICATION_DECISIONS = {
   },
   COPY_REBUILT: {
     weight: "important",
-    rule: "A second copy is built on another host when its host was removed, has lost it, or has been away for 30 minutes.",
+    rule: "A second copy is built on another host when its host was removed, has lost it, or has been away for `machines.rebuild_after`.",
     otherwise:
       "If that host had returned with its copy, it would have received only the blocks that have changed.",
   },

@@ -8,6 +8,9 @@ export const REPLICATION_PORTS = { first: 17_400, last: 18_399 } as const;
 /** Names a replication or a copy. It becomes part of file names. */
 const RandomIdSchema = z.string().regex(/^[\da-f]{8}$/);
 
+/** The defaults of `machines.resync_bandwidth` and `machines.rebuild_after`. */
+export const REPLICATION_DEFAULTS = { resyncMibPerS: 50, rebuildAfterMs: 1_800_000 } as const;
+
 const STORAGE_PREFIX = "replicated-";
 
 /** The name under which a VM's record lists its replicated disks. */
@@ -73,6 +76,7 @@ export type DiskState = (typeof DISK_STATES)[number];
 
 export const COPY_STATES = {
   "awaiting-restart": "The VM still uses these disks directly. Replication begins with its next start.",
+  switching: "The running VM is about to be switched to it. Replication begins then.",
   preparing: "It is being set up.",
   current: "It has every acknowledged write.",
   resyncing: "It is being updated from the other copy.",
@@ -148,7 +152,9 @@ export const ReplicationPlanSchema = z.object({
   port: z.int(),
   /** The limit for the initial copy. */
   resyncMibPerS: z.number(),
-  /** An instance uses the disks directly, so replication begins only when it has been restarted. */
-  needsRestart: z.boolean(),
+  /** An instance uses the disks directly. It is paused for a moment, and switched to the replicated ones. */
+  needsSwitch: z.boolean(),
+  /** Why it cannot be switched, in a sentence. Replication then begins only when it has been restarted. */
+  switchObstacle: z.string().optional(),
 });
 export type ReplicationPlan = z.infer<typeof ReplicationPlanSchema>;

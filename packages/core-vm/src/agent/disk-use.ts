@@ -3,7 +3,11 @@ import { samePlacement } from "../placement.ts";
 import { leaseVerdict, type VmFacts, type VmHostState } from "./state.ts";
 
 /** What a VM's instance on this host does with its replicated disks, provided that it was started with them. */
-export function diskUseOf(state: VmHostState, facts: VmFacts, nowUs: number): Exclude<DiskUse, "direct"> {
+export function diskUseOf(
+  state: VmHostState,
+  facts: VmFacts,
+  nowUs: number,
+): Exclude<DiskUse, "direct" | "switching"> {
   const { vm, instance, confirmed } = facts;
   if (instance === null || instance.state === "ended" || instance.state === "moved-out") return "none";
   if (instance.state === "incoming") return "incoming";

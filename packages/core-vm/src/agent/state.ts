@@ -167,7 +167,6 @@ export const RELAPSE_RESET_US = 60_000_000;
 export const ENDLESS_US = Number.MAX_SAFE_INTEGER;
 export const INSPECT_KEY = "copies-look";
 const INSPECT_MIN_US = 5_000_000;
-const FORGOTTEN_AFTER_US = 30_000_000;
 
 export interface HeldOrder {
   order: VmOrder;
@@ -445,18 +444,6 @@ export function leaseEndUs(state: VmHostState): number {
   const { grant } = state;
   if (grant === null || grant.out || grant.stampUs <= state.voidUntilUs) return 0;
   return grant.nodeLeaseEndUs;
-}
-
-/**
- * Drops failures of steps that were not retried long after they could have been, since they are no longer wanted.
- * Watchdog failures are left to `forgetWatchdogFailures`.
- */
-export function forgetOldFailures({ state, nowUs }: VmContext): void {
-  for (const [name, { retryAtUs }] of Object.entries(state.failedSteps)) {
-    const key = name.slice(0, name.lastIndexOf("/"));
-    const isOver = state.operations[key] === undefined && nowUs > retryAtUs + FORGOTTEN_AFTER_US;
-    if (isOver && key !== WATCHDOG_KEY) delete state.failedSteps[name];
-  }
 }
 
 /** Notes in the record whether Quorate paused the VM, so that the next incarnation knows. */

@@ -16,7 +16,7 @@ import {
   copyHostState,
   ENDLESS_US,
   factsFor,
-  forgetOldFailures,
+  WATCHDOG_KEY,
   leaseVerdict,
   type VmFacts,
   type VmGrant,
@@ -38,7 +38,7 @@ import {
   shorterGuarantee,
   samePlacement,
 } from "../placement.ts";
-import { StepContext, count, wakeAt } from "@quorate/core-step";
+import { forgetOldFailures, StepContext, count, wakeAt } from "@quorate/core-step";
 import { retainedIncomingOrders, takeProgress } from "./migration.ts";
 
 /**
@@ -109,7 +109,8 @@ export function stepVmHost(
   planGates(context);
   planInspection(context);
   context.state.cleanUnderTerm = cleanUnderTerm(context);
-  forgetOldFailures(context);
+  // `forgetWatchdogFailures` decides about those of the watchdog.
+  forgetOldFailures(context, WATCHDOG_KEY);
   planReport(context);
   const { state } = context;
   if (state.grant === null) wakeAt(context, state.startedAtUs + state.config.tokenUs);

@@ -72,12 +72,25 @@ export function accessTo(state: ReplicationState, id: string): "granted" | "refu
   return (seen.peer === null ? isOnlyCurrent(record, own) : !seen.peer.isPrimary) ? "granted" : "pending";
 }
 
-/** Whether nothing that an ended instance wrote can still reach a copy. */
+/** Whether the instance that has the source's files open may open the DRBD devices instead. */
+export function maySwitch(state: ReplicationState, id: string): boolean {
+  const facts = state.copies[id];
+  if (facts?.use !== "switching" || !isSettled(state, facts)) return false;
+  const copy = ownCopyOf(state, facts);
+  return copy !== null && copy.seen.isPrimary && !copy.seen.isSuspended && isKnownCurrent(copy);
+}
+
+/**
+ * Whether nothing that an ended instance wrote can still reach a copy. If the replication has ended, the next instance
+ * opens the files, so the copy must also have been removed, which unlocks them.
+ */
 export function isReleased(state: ReplicationState, vmNumber: number): boolean {
   return (
     state.hasInspected &&
     Object.values(state.copies).every(
-      (facts) => facts.seen?.vmNumber !== vmNumber || (isSettled(state, facts) && !facts.seen.isPrimary),
+      (facts) =>
+        facts.seen?.vmNumber !== vmNumber ||
+        (isSettled(state, facts) && !facts.seen.isPrimary && facts.record?.end !== "ended"),
     )
   );
 }

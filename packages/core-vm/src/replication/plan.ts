@@ -108,7 +108,8 @@ function needsToBeAlone(context: ReplicationContext, copy: OwnCopy): boolean {
   // A copy that is idle must not cut off a VM that runs on the other one.
   const isPeerIdle = (seen.peer ?? peer)?.isPrimary === false;
   const isIdle = facts.use === "none" && (isPeerIdle || (seen.peer === null && other?.isCurrent !== true));
-  if (record.replacement?.keep === own.id && (facts.use === "owner" || isIdle)) return true;
+  const isInUse = facts.use === "owner" || facts.use === "switching";
+  if (record.replacement?.keep === own.id && (isInUse || isIdle)) return true;
   if (facts.use !== "owner" || isAlone(copy)) return false;
   // A peer that is still primary belongs to a host that was fenced, and may still be writing.
   if (!seen.isPrimary) return seen.peer === null || seen.peer.isPrimary;
@@ -143,6 +144,7 @@ function roleChange(copy: OwnCopy): CopyStep | null {
   if (seen.isPrimary || !isKnownCurrent(copy)) return null;
   if (use === "incoming")
     return isAllowed && peer?.allowsTwoPrimaries === true ? { kind: "promote", id } : null;
+  if (use === "switching") return isAlone(copy) ? { kind: "promote", id } : null;
   const mayPromote = use === "owner" && (isAlone(copy) || seen.peer?.isPrimary === false);
   return mayPromote ? { kind: "promote", id } : null;
 }
@@ -172,6 +174,8 @@ function connection(context: ReplicationContext, copy: OwnCopy): CopyStep | null
   const { facts, record, own, seen, other } = copy;
   const { id } = facts;
   if (seen.connection !== "standalone" || other?.stage !== "created") return null;
+  // The first resync copies every block, so until then it does not matter which way a write takes to the files.
+  if (facts.use === "switching" || facts.use === "direct") return null;
   if (seen.disk === "diskless") return null;
   // The mark lets this copy start its VM after a blackout, so it is kept for as long as the other host is away.
   if (seen.isAlone && !isPeerWaiting(copy)) return null;

@@ -20,7 +20,7 @@ export function copyReportOf(state: ReplicationState, facts: CopyFacts): CopyRep
   const failure = Object.entries(state.failedSteps).find(([name]) => name.startsWith(`${keyOf(facts.id)}/`));
   return {
     ...{ replication: facts.id, copy: own.id, state: copyState },
-    isUsable: own.stage === "source" || copyState === "current",
+    isUsable: own.stage === "source" || (copy !== null && own.stage === "created" && isKnownCurrent(copy)),
     stamp: seen?.stamp ?? null,
     isPrimary: seen?.isPrimary ?? false,
     connection: seen?.connection ?? "standalone",
@@ -32,6 +32,7 @@ export function copyReportOf(state: ReplicationState, facts: CopyFacts): CopyRep
 }
 
 function stateOf({ use, freshness }: CopyFacts, own: DiskCopy, copy: OwnCopy | null): CopyState {
+  if (use === "switching") return "switching";
   if (own.stage !== "created")
     return use === "direct" && own.stage === "source" ? "awaiting-restart" : "preparing";
   if (copy === null) return freshness === "fresh" ? "lost" : "preparing";

@@ -93,9 +93,10 @@ export type ReplicationOutcome =
  *   the copies are not connected, so the VM core must then cancel the migration.
  * - `incoming`: the instance is the target of a live migration that is not complete.
  * - `direct`: an instance was started from a definition without this replication, so it bypasses DRBD.
+ * - `switching`: such an instance is about to be switched to the DRBD devices while it runs, or is being switched.
  * - `none`: there is no instance, or it is being destroyed.
  */
-export type DiskUse = "owner" | "unconfirmed" | "outgoing" | "incoming" | "direct" | "none";
+export type DiskUse = "owner" | "unconfirmed" | "outgoing" | "incoming" | "direct" | "switching" | "none";
 
 export interface CopyFacts {
   id: string;

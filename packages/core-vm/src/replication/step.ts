@@ -9,6 +9,7 @@ import {
   clearFailure,
   completeOperation,
   failureOf,
+  forgetOldFailures,
   noteFailure,
   type OrderedStep,
   orderStep,
@@ -40,7 +41,6 @@ const PROGRESS_EVERY_US = 2_000_000;
 /** After this many failed commits in a row, a copy that wants to be alone tries its peer again for `PEER_TOKENS`. */
 const COMMIT_ATTEMPTS = 10;
 const PEER_TOKENS = 5;
-const FORGOTTEN_AFTER_US = 30_000_000;
 
 export type ReplicationInput =
   | { kind: "tick" }
@@ -192,12 +192,4 @@ function planInspection(context: ReplicationContext): void {
   if (!orderStep(context, INSPECT_KEY, { kind: "inspect" })) return;
   state.inspectAtUs = nowUs + INSPECT_EVERY_US;
   for (const facts of idle) if (facts.freshness === "stale") facts.freshness = "inspecting";
-}
-
-/** Drops the failures of steps that are no longer wanted. */
-function forgetOldFailures({ state, nowUs }: ReplicationContext): void {
-  for (const [name, { retryAtUs }] of Object.entries(state.failedSteps)) {
-    const isIdle = state.operations[name.slice(0, name.lastIndexOf("/"))] === undefined;
-    if (isIdle && nowUs > retryAtUs + FORGOTTEN_AFTER_US) delete state.failedSteps[name];
-  }
 }

@@ -5,12 +5,12 @@ import { runReplicationScenario, runReplicationSchedule } from "./support/schedu
 const SEEDS = seriesLength({ short: 400, long: 3000 });
 
 it(`a VM on replicated disks loses no acknowledged write under random faults (INV-8), and recovers: ${SEEDS} seeds`, () => {
-  const total = { starts: 0, takeOvers: 0, refusals: 0, migrations: 0, choices: 0 };
+  const total = { starts: 0, takeOvers: 0, refusals: 0, migrations: 0, switches: 0, choices: 0 };
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const world = runReplicationSchedule(seed);
     const log = world.violations.length === 0 ? [] : (runReplicationSchedule(seed, true).sim.log ?? []);
     expect(world.violations, `seed ${seed}\n${log.slice(-80).join("\n")}`).toEqual([]);
-    for (const key of ["starts", "takeOvers", "refusals", "migrations"] as const)
+    for (const key of ["starts", "takeOvers", "refusals", "migrations", "switches"] as const)
       total[key] += world.vm.counts[key];
     total.choices += world.counts.choices + world.counts.splitBrains;
   }
@@ -19,6 +19,7 @@ it(`a VM on replicated disks loses no acknowledged write under random faults (IN
   expect(total.takeOvers).toBeGreaterThan(SEEDS / 2);
   expect(total.refusals).toBeGreaterThan(SEEDS / 2);
   expect(total.migrations).toBeGreaterThan(SEEDS / 20);
+  expect(total.switches).toBeGreaterThan(SEEDS / 20);
   expect(total.choices).toBeLessThan(SEEDS / 10);
 });
 

@@ -1,3 +1,4 @@
+import { REPLICATION_DEFAULTS } from "@quorate/contracts";
 import { RELOCATE_AFTER_MAXIMUM_MS, WWID } from "@quorate/contracts";
 import type { ReferenceKey } from "./types.ts";
 import { PORT, TEXT } from "./types.ts";
@@ -123,6 +124,28 @@ export const VM_KEYS: readonly ReferenceKey[] = [
       "How many MiB per second each live migration may send. `quorate vm move --bandwidth` overrides it for one migration.",
     tradeOff:
       "A limit leaves bandwidth for heartbeats, storage and guests on the same network. With a low one, a busy guest is slowed down for longer, or its migration is given up.",
+  },
+  {
+    section: "machines",
+    key: "resync_bandwidth",
+    type: { kind: "integer", minimum: 1, maximum: 4000 },
+    use: "honoured",
+    defaultDescription: String(REPLICATION_DEFAULTS.resyncMibPerS),
+    description:
+      "How many MiB per second a host may receive to bring its copies of replicated disks up to date, for all VMs together.",
+    tradeOff:
+      "The default leaves half of a gigabit link for heartbeats and the guests' writes. With more, a VM can fail over again sooner.",
+  },
+  {
+    section: "machines",
+    key: "rebuild_after",
+    type: { kind: "integer", minimum: 10_000, maximum: 2_000_000_000 },
+    use: "honoured",
+    defaultDescription: `${REPLICATION_DEFAULTS.rebuildAfterMs} (30 minutes)`,
+    description:
+      "How many milliseconds a host may be away before its copies of replicated disks are built anew on other hosts.",
+    tradeOff:
+      "A rebuild copies everything, whereas a host that returns receives only the changes. Until either is complete, the VM cannot fail over.",
   },
   {
     section: "machines.storage",

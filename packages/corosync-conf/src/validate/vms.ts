@@ -14,6 +14,8 @@ export function readVms(root: ConfSection, findings: Findings): VmsConfig | unde
   const groups = sections.flatMap((section) => readGroups(section, findings));
   refuseContradictions(groups, findings);
   const bandwidth = typed.integer("migration_bandwidth")?.value;
+  const resyncMibPerS = typed.integer("resync_bandwidth")?.value;
+  const rebuildAfterMs = typed.integer("rebuild_after")?.value;
   const luns = [...new Set(sections.flatMap((section) => readLuns(section, findings)))];
   return {
     hypervisor: typed.stringOrDefault("hypervisor").value,
@@ -28,6 +30,8 @@ export function readVms(root: ConfSection, findings: Findings): VmsConfig | unde
     maximumPerNode: typed.integer("maximum_per_node")?.value ?? null,
     liveMovesPerNode: typed.integerOrDefault("live_moves_per_node").value,
     ...(bandwidth === undefined ? {} : { migrationBandwidthMibPerS: bandwidth }),
+    ...(resyncMibPerS === undefined ? {} : { resyncMibPerS }),
+    ...(rebuildAfterMs === undefined ? {} : { rebuildAfterMs }),
     storage: sections.flatMap((section) => readStorage(section, findings)),
     storageNetworks: sections.flatMap((section) => readStorageNetwork(section, findings)),
     sharedMounts: sections.flatMap((section) => readSharedMount(section, findings)),

@@ -1,5 +1,5 @@
 /** Reads and writes the storage marks in a definition's `<metadata>`, which libvirt keeps but does not interpret. */
-import type { Document, Element } from "@xmldom/xmldom";
+import { type Document, type Element, XMLSerializer } from "@xmldom/xmldom";
 import { child } from "../definition/disk-layers.ts";
 import type { StorageMark } from "./storage-kind.ts";
 
@@ -29,6 +29,20 @@ export function setMarks(domain: Element, kind: string, marks: readonly StorageM
   }
   const container = containerOf(domain);
   if (container?.getElementsByTagName("*").length === 0) container.parentNode?.removeChild(container);
+}
+
+/** The options with which `virsh metadata` gives a domain all marks of this one. libvirt adds the namespace itself. */
+export function virshMetadataOptions(domain: Element): string[] {
+  const container = containerOf(domain);
+  if (container === undefined) return ["--uri", NAMESPACE, "--remove"];
+  const document = domain.ownerDocument as Document;
+  const plain = document.createElement("storage");
+  for (const mark of container.getElementsByTagName("*")) {
+    const element = plain.appendChild(document.createElement(mark.localName ?? "")) as Element;
+    for (const { name, value } of mark.attributes)
+      if (!name.startsWith("xmlns")) element.setAttribute(name, value);
+  }
+  return ["--uri", NAMESPACE, "--key", "quorate", "--set", new XMLSerializer().serializeToString(plain)];
 }
 
 function elementsOf(domain: Element, kind: string): Element[] {

@@ -14,15 +14,19 @@ const IMAGE = `tar --create --directory=/ --exclude=etc/quorate bin lib lib64 et
   docker import --change 'ENV QUORATE_IN_CONTAINER=1' --change 'ENTRYPOINT ["/usr/bin/quorate"]' - quorate`;
 const OVERRIDE = "services: { node: { volumes: ['/usr:/usr:ro'], healthcheck: { interval: 24h } } }";
 
-export async function moveIntoContainer(bed: StorageBed, host: EmulatedHost): Promise<void> {
+export async function moveIntoContainer(
+  bed: StorageBed,
+  host: EmulatedHost,
+  rights: "nfs" | "replication",
+): Promise<void> {
   const steps = readSteps(readFileSync(join(bed.root, "deploy/compose/README.md"), "utf8"));
   for (const { procedure, text } of steps) if (procedure === "bridges") await host.run(text);
   await host.run(`systemctl start docker\n${IMAGE}`);
-  await follow(bed, "nfs-firewall");
+  if (rights === "nfs") await follow(bed, "nfs-firewall");
   await host.run(`cd /root
-cp quorate/deploy/compose/compose.yaml quorate/deploy/compose/compose.nfs.yaml .
+cp quorate/deploy/compose/compose.yaml quorate/deploy/compose/compose.${rights}.yaml .
 echo "${OVERRIDE}" > compose.override.yaml
-printf '%s\\n' QUORATE_NODE_ID=${host.id} COMPOSE_FILE=compose.yaml:compose.nfs.yaml:compose.override.yaml > .env
+printf '%s\\n' QUORATE_NODE_ID=${host.id} COMPOSE_FILE=compose.yaml:compose.${rights}.yaml:compose.override.yaml > .env
 systemctl stop quorate
 docker-compose up -d`);
 }

@@ -6,7 +6,9 @@ import type { EmulatedHost } from "./emulated-host.ts";
 export type DecisionTime = (code: string, vm: string) => number | null;
 
 export async function readDecisions(host: EmulatedHost, sinceMs: number): Promise<DecisionTime> {
-  const { stdout } = await host.try("grep -ahE 'VM_(PLACED|STARTED|REACHABLE)' /var/lib/quorate/log/*.log");
+  const { stdout } = await host.try(
+    "grep -ahE 'VM_(PLACED|STARTED|REACHABLE)|DISKS_' /var/lib/quorate/log/*.log",
+  );
   const decisions = stdout.split("\n").flatMap((line) => parseDecision(host.id, line) ?? []);
   return (code, vm) => {
     const found = decisions.find((one) => one.code === code && one.facts["vm"] === vm && one.atMs > sinceMs);

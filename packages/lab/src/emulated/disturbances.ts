@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { TOKEN_MS } from "./cluster.ts";
 import type { EmulatedHost } from "./emulated-host.ts";
-import { killService, POWER_CUT } from "./faults.ts";
+import { CUT, killService, POWER_CUT, withQuickReadmission } from "./faults.ts";
 import { SLOWDOWN } from "./slow-time.ts";
 import type { StorageBed } from "./storage-bed.ts";
 import type { WriterVm } from "./writer-vm.ts";
@@ -68,6 +68,20 @@ export const PEER_POWER_CUT: Disturbance = {
   },
 };
 
+/** To the VMs' host, this is the death of its peer, and it ends sooner than a power cut. */
+export const PEER_CUT: Disturbance = {
+  name: "peer-cut",
+  async run(bed, host, vms) {
+    const peer = bed.other(host);
+    await CUT.begin(bed, peer);
+    await tokens(1);
+    const sinceMs = Date.now();
+    await Promise.all(vms.map((vm) => vm.untilWrites(host, sinceMs)));
+    await withQuickReadmission(CUT).end(bed, peer, vms);
+    return host;
+  },
+};
+
 export const MIGRATION: Disturbance = {
   name: "migration",
   async run(bed, host, vms) {
@@ -83,5 +97,6 @@ export const DISTURBANCES = [
   SERVER_RESTART,
   KILL_ACTUATOR,
   PEER_POWER_CUT,
+  PEER_CUT,
   MIGRATION,
 ];

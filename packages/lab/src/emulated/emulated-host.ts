@@ -1,5 +1,5 @@
 /**
- * One Debian 12 host with its own kernel, under QEMU without KVM, for what the computer's kernel may lack: NFS, iSCSI,
+ * One Debian host with its own kernel, under QEMU without KVM, for what the computer's kernel may lack: NFS, iSCSI,
  * the device mapper and AppArmor. It boots the image of deploy/setup/steps/host-image.sh.
  */
 import { type ChildProcess, spawn } from "node:child_process";
@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { existsSync, realpathSync } from "node:fs";
 import { join, relative } from "node:path";
 import { createInterface } from "node:readline";
+import type { Writable } from "node:stream";
 import { invariant, QuorateError } from "@quorate/contracts";
 import { command, type CommandOptions, type CommandResult, DIE_WITH_PARENT, tryCommand } from "../command.ts";
 import type { DebianBedResources } from "../debian/debian-host.ts";
@@ -21,6 +22,7 @@ import { slowTimeVariables } from "./slow-time.ts";
 /** The timeout only catches hangs. */
 export const LIMIT_MS = 900_000;
 const CONSOLE_TAIL_CHARS = 20_000;
+const SUITE = process.env["QUORATE_LAB_DEBIAN"] === "13" ? "trixie" : "bookworm";
 
 /** This model has no feature that is slow to emulate, such as AVX or SMAP. The image's caches were filled on it. */
 const CPU = "Nehalem,+rdrand";
@@ -57,7 +59,7 @@ export type EmulatedHostPlan = {
   /** The size of an empty second disk, /dev/vdb, in qemu-img's syntax. */
   dataDisk?: string;
   /** Whether the host's clocks run slowly (slow-time.ts). */
-  hasSlowTime?: true;
+  hasSlowTime?: boolean;
 };
 
 export class EmulatedHost extends ShellHost {
@@ -81,7 +83,7 @@ export class EmulatedHost extends ShellHost {
     this.address = plan.port.address;
     this.#plan = plan;
     this.#resources = resources;
-    const image = join(plan.root, ".toolchain/host-image");
+    const image = join(plan.root, `.toolchain/host-image-${SUITE}`);
     if (!existsSync(image)) {
       throw new QuorateError(
         "TOOL_MISSING",
@@ -142,11 +144,13 @@ export class EmulatedHost extends ShellHost {
     return await tryCommand([...this.shell(), script], { timeoutMs: LIMIT_MS, ...options });
   }
 
-  /** Runs a script until it ends or the host loses power, and passes each line of its output to `onLine`. */
-  follow(script: string, onLine: (line: string) => void): void {
-    const { stdout, stderr } = this.#spawn([...this.#ssh(), script]);
+  /** Runs a script until it ends or the host loses power, and passes each line of its output to `onLine`. Returns its input. */
+  follow(script: string, onLine: (line: string) => void): Writable | null {
+    const { stdin, stdout, stderr } = this.#spawn([...this.#ssh(), script], "pipe");
     stderr?.resume();
     if (stdout !== null) createInterface({ input: stdout }).on("line", onLine);
+    // The host may lose its power at any time.
+    return stdin?.on("error", () => {}) ?? null;
   }
 
   /** The command line that runs a further argument as a script on the host. */
@@ -252,9 +256,9 @@ sync`;
     return ["nsenter", "--target", String(this.#resources.holder.pid), "--net", "--mount", "--", ...argv];
   }
 
-  #spawn(argv: readonly string[]): ChildProcess {
+  #spawn(argv: readonly string[], input: "ignore" | "pipe" = "ignore"): ChildProcess {
     const [file = "", ...rest] = [...DIE_WITH_PARENT, ...this.#inBed(argv)];
-    return spawn(file, rest, { stdio: ["ignore", "pipe", "pipe"], cwd: "/", detached: true });
+    return spawn(file, rest, { stdio: [input, "pipe", "pipe"], cwd: "/", detached: true });
   }
 
   #failed(what: string): QuorateError {

@@ -1,23 +1,24 @@
-/** VMs whose firmware only halts, each with a disk on the NFS export. They cost their host no CPU time once they run. */
+/** VMs whose firmware only halts, each with one disk. They cost their host no CPU time once they run. */
 import { domainXml } from "./domain-xml.ts";
 import type { EmulatedHost } from "./emulated-host.ts";
 import type { StorageBed } from "./storage-bed.ts";
 
 const FIRMWARE = "/usr/share/qemu/halt.bin";
 
-/** Creates the disks, and the definitions on `host`. Returns the paths of the definitions. */
+/** Creates the disks, by default on the NFS export, and the definitions on `host`. Returns the paths of the definitions. */
 export async function installIdleVms(
   bed: StorageBed,
   host: EmulatedHost,
   names: readonly string[],
+  { holder = bed.server, directory = "/srv/vms", size = "1M" } = {},
 ): Promise<string[]> {
   // 0364 is the instruction HLT.
   await Promise.all(
     bed.hosts.map((each) => each.run(`head -c 64K /dev/zero | tr '\\0' '\\364' > ${FIRMWARE}`)),
   );
-  await bed.server.run(`cd /srv/vms; truncate -s 1M ${names.map((name) => `${name}.raw`).join(" ")}`);
+  await holder.run(`cd ${directory}; truncate -s ${size} ${names.map((name) => `${name}.raw`).join(" ")}`);
   const definitions = names.map((name) => {
-    const disk = { type: "file", source: `<source file='/srv/vms/${name}.raw'/>` } as const;
+    const disk = { type: "file", source: `<source file='${directory}/${name}.raw'/>` } as const;
     return `cat > ${name}.xml <<'END'\n${domainXml({ name, disk, hasAppArmor: false, firmware: FIRMWARE })}END`;
   });
   await host.run(`cd /root\n${definitions.join("\n")}`);

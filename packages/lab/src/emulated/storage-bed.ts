@@ -30,7 +30,7 @@ export class StorageBed {
   readonly #resources: DebianBedResources;
   readonly #client: ProcessId;
 
-  private constructor(root: string, resources: DebianBedResources, client: ProcessId) {
+  private constructor(root: string, resources: DebianBedResources, client: ProcessId, hasSlowTime: boolean) {
     this.root = root;
     this.#resources = resources;
     this.#client = client;
@@ -40,7 +40,7 @@ export class StorageBed {
       ports.map((port) => ({ id, name, port })),
     );
     invariant(first !== undefined && second !== undefined, "the lab has at least two hosts");
-    const common = { root, hasSlowTime: true } as const;
+    const common = { root, hasSlowTime };
     const emulate = (plan: typeof first) => {
       const addresses = [plan.port.address.replace(/.*\./, "10.0.9.")];
       return new EmulatedHost(
@@ -63,11 +63,11 @@ export class StorageBed {
   }
 
   /** Builds the networks. All computers are still off. */
-  static async build(root: string): Promise<StorageBed> {
+  static async build(root: string, { hasSlowTime = true } = {}): Promise<StorageBed> {
     requireRoot();
     const resources = await holdSwitchAndDisks();
     const client = await hold(IDLE_HOLDER);
-    const bed = new StorageBed(root, resources, client);
+    const bed = new StorageBed(root, resources, client, hasSlowTime);
     await buildSwitch({ ...bed.network.record(), rings: 2 }, resources.holder.pid, client.pid);
     return bed;
   }

@@ -15,6 +15,8 @@ export type BedStorage = {
   readonly image: { path: string; offset: number };
   /** The disk starts as a local one, and is replicated once the VM runs. */
   readonly isReplicated?: true;
+  /** The size of a replicated disk, if it needs no room for a long series. */
+  readonly diskBytes?: number;
   /** A script that restarts the storage's service on the server. */
   readonly restartServer?: string;
   /** A script that lets a fenced host write again, for the control experiment. */
@@ -85,8 +87,11 @@ export const REPLICATED: BedStorage = {
   name: "replicated",
   setUp: () => Promise.resolve(),
   disk: { type: "file", source: `<source file='${LOCAL_IMAGE}.raw'/>` },
-  // The name of the second copy begins like the first one's.
-  image: { path: `"$(ls ${LOCAL_IMAGE}*.raw 2>/dev/null || echo ${LOCAL_IMAGE}.raw)"`, offset: 0 },
+  // The name of the second copy begins like the first one's. A copy that was given up is older.
+  image: {
+    path: `"$(ls -t ${LOCAL_IMAGE}*.raw 2>/dev/null | grep -m 1 . || echo ${LOCAL_IMAGE}.raw)"`,
+    offset: 0,
+  },
   isReplicated: true,
   removeFence: 'for device in /dev/quorate/*; do drbdsetup resume-io "$(readlink $device)"; done',
 };

@@ -37,7 +37,7 @@ export class WriterVm {
   async install(host: EmulatedHost): Promise<string> {
     const { name, storage } = this;
     const { path, offset } = storage.image;
-    if (storage.isReplicated) await host.run(`truncate -s ${WRITER_DISK_BYTES} ${path}`);
+    if (storage.isReplicated) await host.run(`truncate -s ${storage.diskBytes ?? WRITER_DISK_BYTES} ${path}`);
     const copy = `dd of=${path} seek=${offset} oflag=seek_bytes conv=notrunc,fsync status=none`;
     await this.#holderOfImage(host).run(copy, { input: await assembleWriter() });
     for (const each of this.#bed.hosts) this.listen(each);
@@ -52,7 +52,8 @@ export class WriterVm {
     await this.untilWrites(owner, 0);
     if (!this.storage.isReplicated) return;
     await follow(this.#bed, "replicate", (text) => text.replaceAll("web1", this.name));
-    await this.untilWrites(owner, Date.now());
+    const { run } = await this.untilWrites(owner, Date.now());
+    if (run !== 1) throw bedError(`${this.name} was restarted when its replication began`);
   }
 
   async forget(): Promise<void> {

@@ -68,7 +68,7 @@ describe.runIf(process.arch === "x64")("on hosts with their own kernel", () => {
     const storage = { ...NFS, name: "container", disk, image: { path, offset: 0 } };
     const vm = new WriterVm(bed, storage, { hasAppArmor: true });
     await vm.start(first);
-    await moveIntoContainer(bed, host);
+    await moveIntoContainer(bed, host, "nfs");
     await untilWhole(bed);
     for (const to of [host, bed.other(host)]) {
       const failover = await failOver(bed, [vm], CLUSTER_CUT, print);

@@ -20,10 +20,18 @@ export function copyProblemOf(line: VmLine): CopyProblem | null {
   const name = quotedForShell(vm);
   const { copies, isEnding } = replication;
   const [current, second] = currentCopies(replication);
-  if (copies.some(({ state }) => state === "awaiting-restart"))
+  const direct = copies.find(({ state }) => state === "awaiting-restart" || state === "switching");
+  const notYet = `${vm} is not replicated yet, so it cannot fail over`;
+  const failure = direct?.failure === undefined ? "" : ` ${direct.failure}`;
+  if (direct?.state === "switching")
     return {
-      message: `${vm} is not replicated yet, so it cannot fail over: replication begins at its next start.`,
-      remedy: `To restart it now: quorate vm replicate ${name}`,
+      message: `${notYet}: it is about to be switched to its replicated disks.${failure}`,
+      remedy: failure === "" ? WAIT : `Fix that error on node ${direct.node}.`,
+    };
+  if (direct !== undefined)
+    return {
+      message: `${notYet}: replication begins at its next start.${failure}`,
+      remedy: `To restart it now: quorate vm replicate ${name} --restart`,
     };
   if (current === undefined) return withoutCurrentCopy(line, replication);
   if (isEnding === true)
@@ -66,7 +74,7 @@ function withOneCurrentCopy(line: VmLine, replication: ReplicationLine, current:
 
 function remedyFor({ node, state, failure }: CopyLine, current: CopyLine, port: number): string {
   if (state === null)
-    return `Bring node ${node} back, or run \`quorate status\` there. After 30 minutes without that host, a new copy is built on another one that can take it.`;
+    return `Bring node ${node} back, or run \`quorate status\` there. After machines.rebuild_after (30 minutes by default), a new copy is built on another one that can take it.`;
   if (state === "failed")
     return `Free space or repair the disk on node ${node} (df -h, dmesg). The copy is tried again every minute.`;
   if (state === "lost")

@@ -7,6 +7,7 @@ export type CopyLine = ReplicationLine["copies"][number];
 
 const STATE_TEXTS: Readonly<Record<string, string | undefined>> = {
   "awaiting-restart": "waiting for the VM's restart",
+  switching: "waiting for the running VM to be switched to it",
   preparing: "being set up",
   current: "current",
   resyncing: "resyncing",
@@ -43,7 +44,7 @@ export function copyPredicate(copy: Pick<CopyLine, "state" | "percent">): string
 export function keptCopiesNotes({ replication, node, keeper }: VmLine): string[] {
   if (replication === undefined) return [];
   const complete = replication.copies.filter(
-    ({ state }) => state === "current" || state === "awaiting-restart",
+    ({ state }) => state === "current" || state === "awaiting-restart" || state === "switching",
   );
   const kept = complete.find((copy) => copy.node === (node ?? keeper)) ?? complete[0];
   const where = (copy: CopyLine) => `on node ${copy.node} (${copy.paths.join(", ")})`;

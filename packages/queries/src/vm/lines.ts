@@ -4,6 +4,7 @@ import {
   type NodeId,
   UNGATED_PROCESS_NOTE,
   quotedForShell,
+  replicatedStorage,
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
@@ -181,7 +182,12 @@ function problemsOf(
   const gone = record.storages.filter((storage) => report.storageGone.includes(storage));
   const silent =
     report.hypervisorSilent === true ? [`the hypervisor of node ${report.node} does not answer`] : [];
-  const held = instance?.held === true ? [pauseText(instance)] : [];
+  // Quorate itself pauses a VM that it switches to replicated disks.
+  const isSwitching = report.diskCopies?.some(
+    ({ replication, state }) =>
+      state === "switching" && record.storages.includes(replicatedStorage(replication)),
+  );
+  const held = instance?.held === true && isSwitching !== true ? [pauseText(instance)] : [];
   const times = instance?.relapses;
   const relapses =
     times === undefined

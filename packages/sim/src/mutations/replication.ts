@@ -68,6 +68,11 @@ export const REPLICATION_GUARDS = guards({
     edits: edit(PLAN, 'if (use === "direct" && own.stage === "source") return null;', ""),
     attempts: [seedsOf("replicated-disks", 3000)],
   },
+  "no-connection-before-the-switch": {
+    rule: "The source does not connect until its instance has been switched to the DRBD devices.",
+    edits: edit(PLAN, 'if (facts.use === "switching" || facts.use === "direct") return null;', ""),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
   "commit-before-the-mark": {
     rule: "A copy is marked as alone only after its own commit.",
     edits: edit(
@@ -282,7 +287,7 @@ export const REPLICATION_GUARDS = guards({
   },
   "released-only-as-secondary": {
     rule: "An instance's disks are released only once its copy is no longer primary.",
-    edits: edit(CURRENT, "(isSettled(state, facts) && !facts.seen.isPrimary)", "true"),
+    edits: edit(CURRENT, " && !facts.seen.isPrimary && ", " && "),
     attempts: [seedsOf("replicated-disks", 3000)],
     settled:
       "The next instance gets access only when I/O is no longer suspended, and the old writes have completed by then.",

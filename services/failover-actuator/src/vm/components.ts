@@ -89,6 +89,8 @@ export function createComponents(
   const logReason = (reason: ReceivedReason): void => {
     // A change of state repeats the decision that caused it, and would double the system log.
     const level = reason.code === "VM_STATE_CHANGED" ? "debug" : "info";
+    // The VM core takes the pause of a switch to replicated disks for somebody else's.
+    if (reason.code === "VM_PAUSED" && replicated.isSwitching(String(reason.facts?.["vm"]))) return;
     logger[level]({ code: reason.code, ...reason.facts }, reason.message);
     context.decisions?.record({ reason });
   };
@@ -230,7 +232,8 @@ export function createComponents(
     },
   });
   const replicated: ReplicatedDisks = new ReplicatedDisks({
-    ...{ node: nodeId, vmLoop, records, definitions, ruleset, config, logReason },
+    ...{ node: nodeId, vmLoop, records, definitions, ruleset, config, logReason, logFailure },
+    hypervisor: settings.machines.hypervisor,
     drbd: (onChange) => drivers.drbd(context.stateDir, onChange),
   });
   storageDrivers.set("replicated", replicated.driver);
@@ -315,6 +318,7 @@ export function createComponents(
 
   return {
     ...{ records, desiredReconciler, logReason, storage, replicated },
+    publishEvent: options.publishEvent,
     ...{
       vmLoop,
       shell,

@@ -18,6 +18,7 @@ import type { Migrations } from "./migration/migrations.ts";
 import type { RecordStore } from "./inventory/record-store.ts";
 import type { VmStorage } from "./storage/vm-storage.ts";
 import { hasGatedPorts, refuseBypassedPorts } from "./gates/open-vswitch.ts";
+import { stepFailure } from "./step-failure.ts";
 
 export interface VmDeps {
   readonly hypervisor: Hypervisor;
@@ -54,17 +55,8 @@ export async function executeVmStep(step: VmStep, deps: VmDeps): Promise<VmOutco
   try {
     return await perform(step, deps);
   } catch (error) {
-    if (error instanceof QuorateError) {
-      const { code, message, hint } = error;
-      return { kind: "failed", error: { code, message, hint } };
-    }
-    deps.unexpected(step, error);
-    const message = error instanceof Error ? error.message : String(error);
-    return failed(
-      "TOOL_FAILED",
-      message,
-      "See `quorate log failover-actuator`. It is tried again automatically.",
-    );
+    if (!(error instanceof QuorateError)) deps.unexpected(step, error);
+    return stepFailure(error);
   }
 }
 

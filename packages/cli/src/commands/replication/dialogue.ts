@@ -78,6 +78,11 @@ export async function forEachVm<Result>(
   return results;
 }
 
+/** Returns the VM's line, unless that is unknown at present. A service that has just restarted knows no VM yet. */
+export function lineIn(lines: readonly VmLine[] | null, vm: string): VmLine | undefined {
+  return lines?.find((line) => line.vm === vm);
+}
+
 /** Replication goes on while a service of this host restarts, so a poll that fails must not end the command. */
 export function unlessUnanswered(error: unknown): null {
   if (error instanceof QuorateError) return null;

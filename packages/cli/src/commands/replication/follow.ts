@@ -1,9 +1,8 @@
 /** Waits until the new copies are current. */
 import { QuorateError, quotedForShell, type ReplicationPlan } from "@quorate/contracts";
 import { copyPredicate, currentCopies, duration, type VmLine } from "@quorate/queries";
-import { lineOf } from "../vm/vms.ts";
 import type { CopyLog } from "./copy-log.ts";
-import { type Dialogue, fetchLines, unlessUnanswered } from "./dialogue.ts";
+import { type Dialogue, fetchLines, lineIn, unlessUnanswered } from "./dialogue.ts";
 import { leastCopyMs } from "./plan-text.ts";
 
 const POLL_MS = 1000;
@@ -24,8 +23,8 @@ export async function followCopies(dialogue: Dialogue, vms: readonly Followed[])
     lines = await fetchLines(dialogue).catch(unlessUnanswered);
     const nowMs = dialogue.nowMs();
     for (const each of open) {
-      if (lines === null) break;
-      const line = lineOf(lines, each.vm);
+      const line = lineIn(lines, each.vm);
+      if (line === undefined) continue;
       if (isComplete(line, each.plan)) open.delete(each);
       else dialogue.print(each.log.lines(line, nowMs));
     }
@@ -47,7 +46,7 @@ function isComplete({ replication }: VmLine, { to, disks }: ReplicationPlan): bo
 
 function stalled(open: readonly Followed[], lines: readonly VmLine[] | null, nowMs: number): QuorateError {
   const messages = open.map(({ vm, log }) => {
-    const copies = lines?.find((line) => line.vm === vm)?.replication?.copies ?? [];
+    const copies = lineIn(lines, vm)?.replication?.copies ?? [];
     const states = copies.map(
       (copy) =>
         `\n  the copy on node ${copy.node} ${copyPredicate(copy)}${copy.failure === undefined ? "" : `: ${copy.failure}`}`,

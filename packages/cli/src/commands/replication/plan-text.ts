@@ -17,7 +17,7 @@ export function planLines(vm: string, plan: ReplicationPlan, mayRestart: boolean
   if (action === "none")
     return [
       `${vm} is set up for replication between node ${from} and node ${to} already.`,
-      ...(plan.needsRestart && mayRestart ? [`  ${restart}`] : []),
+      ...(plan.needsSwitch && mayRestart ? [`  ${restart}`] : []),
     ];
   const details = [
     // The real request chooses other file names than the dry run, so only the directory is shown.
@@ -44,9 +44,14 @@ function headline(vm: string, { action, from, to, replaces }: ReplicationPlan): 
   return `The second copy of ${vm}${old} will be replaced by a new one on node ${to}, copied from node ${from}:`;
 }
 
-function restartText(vm: string, { needsRestart }: ReplicationPlan, mayRestart: boolean): string {
-  if (!needsRestart) return `${vm} needs no restart.`;
-  return mayRestart
-    ? `${vm} must restart once: it will be shut down and started again now.`
-    : `${vm} must restart once before replication begins. It is not restarted now.`;
+function restartText(
+  vm: string,
+  { needsSwitch, switchObstacle }: ReplicationPlan,
+  mayRestart: boolean,
+): string {
+  if (!needsSwitch) return `${vm} needs no restart.`;
+  if (switchObstacle === undefined)
+    return `${vm} keeps running, and is paused once, briefly.${mayRestart ? " If that fails, it is shut down and started again." : ""}`;
+  const when = mayRestart ? "It will be shut down and started again now." : "It is not restarted now.";
+  return `${vm} must restart once before replication begins. ${switchObstacle} ${when}`;
 }

@@ -1,5 +1,5 @@
 /** `quorate vm replicate`. It continues from the state that it finds, so it can be interrupted and repeated. */
-import { type NodeId, quotedForShell, type ReplicationPlan } from "@quorate/contracts";
+import { type NodeId, QuorateError, quotedForShell, type ReplicationPlan } from "@quorate/contracts";
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { nodeNamed } from "../vm/vms.ts";
@@ -8,11 +8,12 @@ import { type Dialogue, forEachVm, linesText, REPLICATION_LIMIT_MS } from "./dia
 import { type Followed, followCopies } from "./follow.ts";
 import { planLines } from "./plan-text.ts";
 import { restartVm } from "./restart.ts";
+import { awaitSwitch } from "./switch.ts";
 
 export interface ReplicateOptions {
   readonly to?: string;
   readonly directory?: string;
-  readonly restart: boolean;
+  readonly restart?: boolean;
   readonly wait: boolean;
 }
 
@@ -34,7 +35,7 @@ interface Begun extends Followed {
 export async function replicateVms(
   dialogue: Dialogue,
   names: readonly string[],
-  { to: host, directory, restart, wait }: ReplicateOptions,
+  { to: host, directory, restart = false, wait }: ReplicateOptions,
 ): Promise<CommandResult> {
   const to = host === undefined ? undefined : await nodeNamed(dialogue.bus, dialogue.nodeId, host);
   let hasExplained = false;
@@ -46,11 +47,15 @@ export async function replicateVms(
     hasExplained = true;
   };
   const begun = await forEachVm(dialogue, names, async (vm): Promise<Begun> => {
-    const { plan, mayRestart } = await order(dialogue, { vm, to, directory }, restart);
+    const { plan, shown } = await order(dialogue, { vm, to, directory }, restart);
     const log = new CopyLog(dialogue.nowMs());
-    const restarted = plan.needsRestart && mayRestart;
-    const awaitsRestart = plan.needsRestart && !mayRestart;
-    if (restarted || (wait && !awaitsRestart)) explainInterruption();
+    if (restart || plan.switchObstacle === undefined) explainInterruption();
+    const obstacle = plan.switchObstacle ?? (plan.needsSwitch ? await awaitSwitch(dialogue, vm, log) : null);
+    // A VM that has started since the question is not restarted, because the administrator was not told of that.
+    const restarted = obstacle !== null && restart && shown.needsSwitch;
+    const awaitsRestart = obstacle !== null && !restarted;
+    if (awaitsRestart && (shown.switchObstacle === undefined || plan.action === "none"))
+      throw notSwitched(vm, obstacle);
     if (restarted) await restartVm(dialogue, vm, log);
     return { vm, plan, log, restarted, awaitsRestart };
   });
@@ -59,28 +64,33 @@ export async function replicateVms(
       dialogue,
       begun.filter(({ awaitsRestart }) => !awaitsRestart),
     );
-  const machines = begun.map(
-    ({ vm, plan: { needsRestart: _before, ...plan }, restarted, awaitsRestart }) => ({
-      ...{ vm, ...plan, restarted, awaitsRestart },
-      confirmedCurrent: wait && !awaitsRestart,
-    }),
-  );
+  const machines = begun.map(({ vm, plan: { needsSwitch: _before, ...plan }, restarted, awaitsRestart }) => ({
+    ...{ vm, ...plan, restarted, awaitsRestart },
+    confirmedCurrent: wait && !awaitsRestart,
+  }));
   return { json: { machines }, text: linesText(begun.map((each) => resultText(each, wait))) };
 }
 
-/** Shows the plan, asks, and sends the request. A restart is allowed only if the administrator has been told of it. */
+/** Shows the plan, asks, and sends the request. */
 async function order(dialogue: Dialogue, wanted: WantedReplication, restart: boolean) {
   const shown = await request(dialogue, wanted, true);
   const lines = planLines(wanted.vm, shown, restart);
-  const mayRestart = restart && shown.needsRestart;
-  if (shown.action === "none" && !mayRestart) {
+  if (shown.action === "none" && !(restart && shown.needsSwitch)) {
     dialogue.print(lines);
-    return { plan: shown, mayRestart };
+    return { plan: shown, shown };
   }
   await dialogue.confirm(wanted.vm, lines);
   const plan = await request(dialogue, { ...wanted, to: shown.to }, false);
   if (plan.port !== shown.port) dialogue.print([`${wanted.vm}: it got TCP port ${plan.port} instead`]);
-  return { plan, mayRestart };
+  return { plan, shown };
+}
+
+function notSwitched(vm: string, obstacle: string): QuorateError {
+  return new QuorateError(
+    "MACHINE_BUSY",
+    `${vm} runs on, but could not be switched to its replicated disks, so it cannot fail over yet. ${obstacle}`,
+    `Replication begins at its next start. To restart it now: quorate vm replicate ${quotedForShell(vm)} --restart`,
+  );
 }
 
 async function request(
@@ -96,7 +106,7 @@ async function request(
 function resultText({ vm, plan: { from, to }, awaitsRestart }: Begun, hasWaited: boolean): string {
   const name = quotedForShell(vm);
   if (awaitsRestart)
-    return `The replication of ${vm} begins at its next start, and it cannot fail over before that. To restart it now: quorate vm replicate ${name}`;
+    return `The replication of ${vm} begins at its next start, and it cannot fail over before that. To restart it now: quorate vm replicate ${name} --restart`;
   return hasWaited
     ? `${vm} is replicated: its copies on node ${from} and node ${to} are current.`
     : `${vm} can fail over while its copies on node ${from} and node ${to} are both current. To check that: quorate vm show ${name}`;

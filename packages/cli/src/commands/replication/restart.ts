@@ -1,11 +1,10 @@
-/** The one restart after which a VM uses its disks through DRBD. */
+/** Restarts a VM that cannot be switched to its replicated disks while it runs. */
 import { QuorateError, quotedForShell } from "@quorate/contracts";
 import { ASK_LIMIT_MS, fetchVmKnowledge, stateText, type VmLine, vmLines } from "@quorate/queries";
 import { issuer } from "@quorate/runtime";
 import { retryTransient } from "../../retry.ts";
-import { lineOf } from "../vm/vms.ts";
 import type { CopyLog } from "./copy-log.ts";
-import { type Dialogue, unlessUnanswered } from "./dialogue.ts";
+import { type Dialogue, lineIn, unlessUnanswered } from "./dialogue.ts";
 
 /** This allows for a guest that ignores the request to shut down. */
 const RESTART_LIMIT_MS = 600_000;
@@ -22,7 +21,8 @@ export async function restartVm(dialogue: Dialogue, vm: string, log: CopyLog): P
     await dialogue.sleep(POLL_MS);
     const known = await fetchVmKnowledge(bus, nodeId).catch(unlessUnanswered);
     if (known === null) continue;
-    const line = lineOf(vmLines(known.own, known.master), vm);
+    const line = lineIn(vmLines(known.own, known.master), vm);
+    if (line === undefined) continue;
     dialogue.print(log.lines(line, dialogue.nowMs()));
     if (hasBegun(line) && (line.state === "running" || line.wanted !== "running")) {
       const where = line.node === null ? "" : ` on node ${line.node}`;
@@ -33,7 +33,7 @@ export async function restartVm(dialogue: Dialogue, vm: string, log: CopyLog): P
       throw new QuorateError(
         "MACHINE_BUSY",
         `${vm} was not restarted: ${refused.why}. Replication begins at its next start.`,
-        `See \`quorate vm show ${name}\`. To try again: quorate vm replicate ${name}`,
+        `See \`quorate vm show ${name}\`. To try again: quorate vm replicate ${name} --restart`,
       );
     if (line.blocked !== null && line.blocked !== waits) dialogue.print([line.blocked]);
     waits = line.blocked;
@@ -57,7 +57,7 @@ function hasBegun({ replication }: VmLine): boolean {
 async function orderRestart({ bus, nodeId }: Dialogue, vm: string, orderedTerm?: number): Promise<number> {
   const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
   if (quorum.term === orderedTerm) return orderedTerm;
-  const again = `quorate vm replicate ${quotedForShell(vm)}`;
+  const again = `quorate vm replicate ${quotedForShell(vm)} --restart`;
   const notRestarted = (why: string) =>
     `${vm} was not restarted: ${why}. Replication begins at its next start.`;
   const master = quorum.leader;

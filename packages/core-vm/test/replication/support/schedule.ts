@@ -94,7 +94,7 @@ function recover(world: World): string | null {
   }
   for (let second = 0; !world.isHealthy() && world.violations.length === 0; second += 1) {
     if (second === RECOVERY_SECONDS) return "it does not recover";
-    // Replication begins, and ends, only when the instance does.
+    // An instance that has not been switched must end, and so must one whose replication has ended.
     if (vm.placed?.directPath !== undefined || store.latest.end === "ended") vm.stop();
     // A replacement waits while the VM runs on the copy that is to be replaced.
     const { replacement } = store.latest;

@@ -1,5 +1,5 @@
 /** A correct VM core and master, reduced to what decides `DiskUse`. */
-import { accessTo, isReleased } from "../../../src/replication/current.ts";
+import { accessTo, isReleased, maySwitch } from "../../../src/replication/current.ts";
 import type { DiskUse } from "../../../src/replication/state.ts";
 import type { Guest } from "./data.ts";
 import type { Cluster, Host } from "./host.ts";
@@ -19,7 +19,9 @@ export interface Instance {
   /** Its source has begun to cancel the live migration, which may complete nevertheless. */
   isCancelled?: boolean;
   /** The file that it has opened, if it bypasses DRBD. */
-  directPath?: string;
+  directPath?: string | undefined;
+  /** It can be switched from that file to the DRBD device while it runs. */
+  canSwitch?: boolean;
   /** The source of its live migration, until that is complete. */
   source?: Instance | undefined;
   /** The target of its live migration, until it knows that this has failed. */
@@ -32,7 +34,7 @@ export class Vm {
   /** The instance that the master counts on. */
   placed: Instance | null = null;
   readonly instances = new Map<Host, Instance>();
-  readonly counts = { starts: 0, takeOvers: 0, refusals: 0, migrations: 0 };
+  readonly counts = { starts: 0, takeOvers: 0, refusals: 0, migrations: 0, switches: 0 };
   readonly #world: Cluster;
   #heardAtUs = 0;
 
@@ -47,7 +49,8 @@ export class Vm {
 
   useOn(host: Host): DiskUse {
     const instance = this.instances.get(host);
-    if (instance?.directPath !== undefined && instance.guest?.isAlive === true) return "direct";
+    if (instance?.directPath !== undefined && instance.guest?.isAlive === true)
+      return instance.canSwitch === true && this.#world.store.latest.end !== "ended" ? "switching" : "direct";
     if (instance === undefined || instance.phase === "ending") return "none";
     if (instance.phase === "incoming") return "incoming";
     if (host.isInView && this.#isOwner(instance)) return instance.target === undefined ? "owner" : "outgoing";
@@ -61,7 +64,11 @@ export class Vm {
 
   startDirectly(host: Host, directPath: string): void {
     const guest = { number: this.#world.sim.nextNumber(), node: host.node, isAlive: true };
-    this.placed = Object.assign(this.#add(host, "running"), { guest, directPath });
+    this.placed = Object.assign(this.#add(host, "running"), {
+      guest,
+      directPath,
+      canSwitch: this.#world.sim.chance(0.7),
+    });
     host.drbd.opener = guest;
     this.#write(this.placed, guest);
   }
@@ -119,6 +126,12 @@ export class Vm {
       });
     }
     host.updateUse();
+    // A switch waits while a backup runs, so it may come much later.
+    if (maySwitch(host.state, REPLICATION) && host.drbd.isPrimary && sim.chance(0.02)) {
+      instance.directPath = undefined;
+      this.counts.switches += 1;
+      host.updateUse();
+    }
     if (instance.phase === "ending") {
       if (instance.guest?.isAlive === true || !isReleased(host.state, VM_NUMBER)) return;
       this.instances.delete(host);

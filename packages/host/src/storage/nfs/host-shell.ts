@@ -1,6 +1,7 @@
 /** Runs this kind's shell programs where libvirt's files and mounts are. */
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../../tools/host-context.ts";
+import { inHostMounts, isInContainer } from "../../tools/host-mounts.ts";
 import { runTool, type ToolResult, toolFailed } from "../../tools/run-tool.ts";
 import { NFS_SCRIPTS } from "./scripts.embedded.ts";
 
@@ -14,16 +15,11 @@ export class HostShell {
   readonly context: HostContext;
   /** Aborting it kills the programs that run, and keeps further ones from starting. */
   readonly signal: AbortSignal | undefined;
-  readonly isInContainer = process.env["QUORATE_IN_CONTAINER"] !== undefined;
+  readonly isInContainer = isInContainer();
 
   constructor(context: HostContext, signal?: AbortSignal) {
     this.signal = signal;
-    // A container thereby also uses the host's own tools, /proc and /run, and needs no shared mounts.
-    const enter = this.isInContainer ? ["nsenter", "--mount=/host/proc/1/ns/mnt"] : [];
-    this.context = {
-      nowUs: () => context.nowUs(),
-      commandPrefix: [...(context.commandPrefix ?? []), ...enter],
-    };
+    this.context = inHostMounts(context);
   }
 
   /** Kills the program and all its children when the time is up, and throws TOOL_FAILED then. */

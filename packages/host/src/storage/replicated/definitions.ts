@@ -6,8 +6,9 @@ import { parseDomain } from "../../definition/parse-domain.ts";
 import { hostImagesOf } from "../../definition/read-disks.ts";
 import { attribute, devicesOf } from "../../definition/xml-elements.ts";
 import { storageOf } from "../kinds.ts";
-import { setMarks } from "../marks.ts";
+import { marksOf, mayHaveMarks, setMarks } from "../marks.ts";
 import { replicationMarks, setSource } from "./replicated.ts";
+import { formatOf } from "./running-domain.ts";
 
 export interface LocalDisk {
   readonly target: string;
@@ -23,7 +24,7 @@ export function localDisksOf(xml: string, vm: string): LocalDisk[] {
     const [top] = layersOf(disk);
     if (top === undefined || storageOf(top) !== null || !written.has(pathOf(top.source))) return [];
     const [target, path] = [targetOf(disk), pathOf(top.source)];
-    const format = attribute(child(disk, "driver") ?? disk, "type") === "qcow2" ? "qcow2" : "raw";
+    const format = formatOf(disk);
     const objection = objectionTo(disk);
     if (objection === null) return [{ target, path, format }];
     const [why, remedy] = objection;
@@ -54,6 +55,24 @@ export function withReplication(xml: string, replication: Replication): string {
   const domain = parseDomain(xml, "the definition");
   setMarks(domain, "replicated", replicationMarks(replication, hostImagesOf(domain)));
   return new XMLSerializer().serializeToString(domain);
+}
+
+/** Whether the running VM is in the middle of a switch to replicated disks, so that its sources say nothing. */
+export function isBeingSwitched(live: string): boolean {
+  return replicatedMarksOf(live).some(({ switching }) => switching !== undefined);
+}
+
+/** Returns the definition that a VM was started with, with the replication that it has been switched to since, or null. */
+export function withSwitchedDisks(ran: string, live: string): string | null {
+  const marks = replicatedMarksOf(live);
+  if (marks.length === 0 || replicatedMarksOf(ran).length > 0) return null;
+  const domain = parseDomain(ran, "the definition");
+  setMarks(domain, "replicated", marks);
+  return new XMLSerializer().serializeToString(domain);
+}
+
+function replicatedMarksOf(xml: string) {
+  return mayHaveMarks(xml) ? marksOf(parseDomain(xml, "the running VM"), "replicated") : [];
 }
 
 /** Returns the definition with plain disks at `paths`, which are those of one copy. */

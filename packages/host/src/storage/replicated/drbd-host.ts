@@ -14,7 +14,7 @@ import { DEVICE_DIRECTORY } from "./replicated.ts";
 import { firstMinorOf, RESOURCE_PREFIX, type ResourceSettings, resourceFile } from "./resource-file.ts";
 import { parseResourceStates, type ResourceState } from "./resource-states.ts";
 
-const RUN_DIRECTORY = "/run/quorate-drbd";
+export const RUN_DIRECTORY = "/run/quorate-drbd";
 /** Attaching reads the bitmap, and creating reserves the space of a whole disk. */
 const STEP_TIMEOUT_MS = 120_000;
 const INSPECT_TIMEOUT_MS = 20_000;
@@ -25,7 +25,7 @@ const DOWN: ResourceState = {
   ...{ connection: "standalone", peer: null, isPeerOutdated: false, resync: null },
 };
 
-export type LinkSettings = Pick<ResourceSettings, "tokenMs" | "ownAddress" | "peerAddress">;
+export type LinkSettings = Pick<ResourceSettings, "tokenMs" | "resyncMibPerS" | "ownAddress" | "peerAddress">;
 
 /** The steps that need nothing but the replication's id. */
 type PlainStep = "set-stamp" | "clear-stamp" | "disconnect" | "resume" | "promote" | "down";
@@ -97,6 +97,20 @@ export class DrbdHost {
 
   remove(id: string, deletesData: boolean): Promise<void> {
     return this.#step("remove", id, [deletesData ? "data" : "metadata"]);
+  }
+
+  limitResync(id: string, kibPerS: number): Promise<void> {
+    return this.#step("limit-resync", id, [kibPerS]);
+  }
+
+  /** Extends the file and the metadata of one volume. DRBD does not use the new space yet. */
+  extend(id: string, volume: number, sizeBytes: number): Promise<void> {
+    return this.#step("extend", id, [volume, sizeBytes]);
+  }
+
+  /** Grows a primary's device, after both copies have been extended. The new space of two files is equal anyway. */
+  resize(id: string, volume: number, sizeBytes: number, needsResync: boolean): Promise<void> {
+    return this.#step("resize", id, [volume, sizeBytes, ...(needsResync ? [] : ["--assume-clean"])]);
   }
 
   run(step: PlainStep, id: string): Promise<void> {

@@ -46,7 +46,7 @@ hide_from_udev() {
   rules=/run/udev/rules.d/59-quorate.rules
   [ ! -e "$rules" ] && [ -d /run/udev ] || return 0
   mkdir -p /run/udev/rules.d
-  echo 'KERNEL=="loop[23]?????", ENV{UDEV_DISABLE_PERSISTENT_STORAGE_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_OTHER_RULES_FLAG}="1", OPTIONS+="nowatch"' >"$rules"
+  echo 'KERNEL=="loop[234]?????", ENV{UDEV_DISABLE_PERSISTENT_STORAGE_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_OTHER_RULES_FLAG}="1", OPTIONS+="nowatch"' >"$rules"
   udevadm control --reload
 }
 
@@ -63,6 +63,44 @@ link_device() {
   ln -sfn "$device" "$2"
 }
 
+# QEMU and qemu-img refuse to write an image on whose byte 201 someone has a lock. That lock belongs to an open file, and
+# a loop device of one sector keeps the file open, so no process has to. losetup would open the file anew.
+# shellcheck disable=SC2016 # This is Perl.
+hold_lock='
+  my ($path, $number) = @ARGV;
+  my ($F_OFD_SETLK, $LOOP_CTL_ADD, $LOOP_SET_FD, $LOOP_SET_STATUS64) = (37, 0x4C80, 0x4C00, 0x4C04);
+  open my $image, "<", $path or die "$path: $!\n";
+  fcntl $image, $F_OFD_SETLK, my $range = pack("x8 q q x8", 201, 1) or die "$path cannot be locked: $!\n";
+  open my $control, "<", "/dev/loop-control" or die "/dev/loop-control: $!\n";
+  ioctl $control, $LOOP_CTL_ADD, 0 + $number;
+  open my $loop, "<", "/dev/loop$number" or die "/dev/loop$number: $!\n";
+  ioctl $loop, $LOOP_SET_FD, fileno $image or die "/dev/loop$number: $!\n";
+  ioctl $loop, $LOOP_SET_STATUS64, my $size = pack("x32 Q x192", 512) or die "/dev/loop$number: $!\n";'
+
+# A write below DRBD would never reach the other copy.
+lock_images() {
+  volumes | while read -r volume minor _; do
+    number=$((minor + 300000))
+    ln -sfn "/dev/loop$number" "$run/$volume.lock"
+    [ -e "/sys/block/loop$number/loop" ] || perl -e "$hold_lock" "$run/$volume.image" "$number"
+  done
+}
+
+# Until the first connection, an instance may have written to the files directly, and through the page cache.
+flush_images() { [ -e "$state/connected" ] || sync "$run"/*.image; }
+
+# In a container, the processes of a VM must be within reach of kill.
+require_host_processes() {
+  [ -z "${QUORATE_IN_CONTAINER-}" ] || [ "$(readlink /proc/self/ns/pid)" = "$(readlink /proc/1/ns/pid)" ] ||
+    { echo "the container does not share the host's processes: use compose.replication.yaml" >&2; exit 1; }
+}
+
+# Not every file system can reserve space.
+extend_file() { [ "$(stat -L -c %s "$1")" -ge "$2" ] || fallocate --length "$2" "$1" 2>/dev/null || truncate --size "$2" "$1"; }
+
+# The bitmap has one bit for each 4 KiB.
+metadata_mib() { echo $(($1 / 32768 / 1048576 + 2)); }
+
 # Usage: prepare_data PATH BYTES STAGE OWN
 prepare_data() {
   if [ -b "$1" ]; then
@@ -74,8 +112,9 @@ prepare_data() {
     truncate --no-create --size "$2" "$1"
   elif [ "$4" = own ]; then
     mkdir -p "$(dirname "$1")"
-    # The first resync writes every block, so the space is needed anyway. Not every file system can reserve it.
-    fallocate --length "$2" "$1" 2>/dev/null || truncate --size "$2" "$1"
+    # The first resync writes every block, so the space is needed anyway.
+    : >>"$1"
+    extend_file "$1" "$2"
   fi
   sync "$1" "$(dirname "$1")"
 }
@@ -92,8 +131,7 @@ case $step in
     while [ $# -gt 0 ]; do
       prepare_data "$1" "$2" "$stage" "$own"
       [ "$own" != own ] || ln -s "$1" "$new/$volume.own"
-      # The bitmap has one bit for each 4 KiB.
-      dd if=/dev/zero of="$new/$volume.meta" bs=1M count=$(($2 / 32768 / 1048576 + 2)) status=none
+      dd if=/dev/zero of="$new/$volume.meta" bs=1M count="$(metadata_mib "$2")" status=none
       drbdmeta --force $((minor + volume)) v08 "$new/$volume.meta" flex-external create-md >/dev/null
       # The flags say: consistent, up to date, and the peer is outdated.
       [ "$stage" != source ] ||
@@ -112,6 +150,7 @@ case $step in
 
   # Values: the path of each volume.
   attach)
+    require_host_processes
     configure
     rm -f "$run/stamp"
     for module in drbd loop; do [ -d "/sys/module/$module" ] || modprobe "$module"; done
@@ -122,12 +161,14 @@ case $step in
       volumes | grep -q "^$volume " || adm new-minor "$resource/$volume"
       minor=$(volumes | sed -n "s/^$volume \(.*\) Diskless$/\1/p")
       if [ -n "$minor" ]; then
+        ln -sfn "$path" "$run/$volume.image"
         link_device "$path" "$run/$volume.data" $((minor + 100000))
         link_device "$state/$volume.meta" "$run/$volume.meta" $((minor + 200000))
         adm attach "$resource/$volume"
       fi
       volume=$((volume + 1))
     done
+    [ ! -e "$state/connected" ] || lock_images
     ;;
 
   set-stamp)
@@ -140,6 +181,9 @@ case $step in
   # Values: EPOCH, then options for drbdadm connect.
   connect)
     configure
+    flush_images
+    lock_images
+    : >>"$state/connected"
     store_epoch "$1"
     shift
     if is_primary && volumes | grep -qv ' UpToDate$'; then echo "the disk has failed" >&2; exit 1; fi
@@ -168,6 +212,7 @@ case $step in
   resume) resume ;;
 
   promote)
+    flush_images
     (umask 022 && mkdir -p "$devices")
     volumes | while read -r volume minor _; do ln -sfn "/dev/drbd$minor" "$devices/$id-$volume"; done
     adm primary "$resource"
@@ -178,6 +223,7 @@ case $step in
     rm -f "$devices/$id"-*
     # Resuming acknowledges the writes that were held back, so no guest may be left to learn of that.
     if ! status | grep -q '^exists resource .* suspended:no\b'; then
+      require_host_processes
       setpriv --reuid "$1" --regid "$1" --clear-groups sh -c 'kill -KILL -1' 2>/dev/null || true
       resume
     fi
@@ -200,6 +246,35 @@ case $step in
     [ "$1" = yes ] || rm -f "$run/two-primaries"
     ;;
 
+  # Value: KiB/s for the whole resource. On a primary whose I/O is suspended, a change of options could hang.
+  limit-resync)
+    ! is_primary || exit 0
+    rate=$(($1 / $(volumes | wc -l) + 250))
+    volumes | while read -r _ minor _; do drbdsetup disk-options "$minor" --c-max-rate="$rate" --c-min-rate=$((rate / 5)); done
+    ;;
+
+  # Values: VOLUME BYTES. The administrator extends a block device.
+  extend)
+    [ -b "$run/$1.image" ] || extend_file "$run/$1.image" "$2"
+    extend_file "$state/$1.meta" $(($(metadata_mib "$2") * 1048576))
+    sync "$run/$1.image" "$state/$1.meta"
+    [ -b "$run/$1.image" ] || losetup --set-capacity "$run/$1.data"
+    losetup --set-capacity "$run/$1.meta"
+    ;;
+
+  # Values: VOLUME BYTES, then options for drbdsetup resize. The device grows once the peer has confirmed its own size.
+  resize)
+    minor=$(volumes | sed -n "s/^$1 \([0-9]*\) .*/\1/p") bytes=$2 tries=300
+    shift 2
+    has_grown() { [ $(($(cat "/sys/block/drbd$minor/size") * 512)) -ge "$bytes" ]; }
+    has_grown || drbdsetup resize "$minor" "$@"
+    until has_grown; do
+      tries=$((tries - 1))
+      [ $tries -gt 0 ] || { echo "the other copy has not confirmed the new size" >&2; exit 1; }
+      sleep 0.1
+    done
+    ;;
+
   down)
     disconnect
     drbdsetup down "$resource"
@@ -207,9 +282,9 @@ case $step in
 
   # Value: "data" to delete the files that Quorate has created.
   remove)
-    for link in "$run"/*.data "$run"/*.meta; do
+    for link in "$run"/*.data "$run"/*.meta "$run"/*.lock; do
       device=$(readlink "$link") || continue
-      case $device in /dev/loop[23]?????) [ ! -e "/sys/block/${device#/dev/}/loop" ] || losetup --detach "$device" ;; esac
+      case $device in /dev/loop[234]?????) [ ! -e "/sys/block/${device#/dev/}/loop" ] || losetup --detach "$device" ;; esac
     done
     for link in "$state"/*.own; do
       if [ "$1" = data ] && [ -L "$link" ]; then rm -f "$(readlink "$link")"; fi

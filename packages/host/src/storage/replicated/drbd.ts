@@ -1,21 +1,29 @@
 import type { HostContext } from "../../tools/host-context.ts";
+import { inHostMounts } from "../../tools/host-mounts.ts";
 import type { LocalDisk } from "./definitions.ts";
 import { DrbdHost } from "./drbd-host.ts";
-import { drbdLacks, freeBytesIn, replicatedSizeOf } from "./survey.ts";
+import { RunningDomain } from "./running-domain.ts";
+import { drbdLacks, freeBytesIn, replicatedSizeOf, roomOf } from "./survey.ts";
 
 /** What replicated disks need of a host. */
 export interface Drbd {
   readonly resources: Pick<DrbdHost, keyof DrbdHost>;
   lacks(): Promise<string[]>;
   freeBytesIn(directory: string): Promise<number | null>;
-  sizeOf(disk: LocalDisk): Promise<number>;
+  roomOf(path: string): ReturnType<typeof roomOf>;
+  sizeOf(disk: LocalDisk, guestBytes?: number): Promise<number>;
+  /** A VM that runs under the libvirt at `uri`. */
+  domain(uri: string, uuid: string): RunningDomain;
 }
 
-export function createRealDrbd(host: HostContext, stateDirectory: string, onChange: () => void): Drbd {
+export function createRealDrbd(context: HostContext, stateDirectory: string, onChange: () => void): Drbd {
+  const host = inHostMounts(context);
   return {
     resources: new DrbdHost(host, stateDirectory, onChange),
     lacks: () => drbdLacks(host),
     freeBytesIn: (directory) => freeBytesIn(host, directory),
-    sizeOf: (disk) => replicatedSizeOf(host, disk),
+    roomOf: (path) => roomOf(host, path),
+    sizeOf: (disk, guestBytes) => replicatedSizeOf(host, disk, guestBytes),
+    domain: (uri, uuid) => new RunningDomain(context, uri, uuid),
   };
 }

@@ -65,7 +65,7 @@ function markOf({ source }: DiskLayer, marks: readonly StorageMark[]): StorageMa
   return marks.find(({ path }) => path === pathOf(source));
 }
 
-function deviceOf({ replication, volume }: StorageMark): string {
+export function deviceOf({ replication, volume }: StorageMark): string {
   return `${DEVICE_DIRECTORY}/${replication}-${volume}`;
 }
 

@@ -8,12 +8,12 @@ export const RESOURCE_PREFIX = "quorate-";
 export const DISKS_MAXIMUM = 32;
 /** Far above the minor numbers that people choose. */
 const FIRST_MINOR = 100_000;
-/** DRBD's controller stays below this, and slows down further when the link or the disks queue requests. */
-export const RESYNC_MIB_PER_S = 50;
 
 export interface ResourceSettings {
   readonly hostname: string;
   readonly tokenMs: number;
+  /** DRBD's controller stays below this, and slows down further when the link or the disks queue requests. */
+  readonly resyncMibPerS: number;
   readonly ownAddress: string;
   /** Null while there is no second copy. */
   readonly peerAddress: string | null;
@@ -28,7 +28,7 @@ export function firstMinorOf({ port }: Replication): number {
 }
 
 export function resourceFile(record: Replication, settings: ResourceSettings): string {
-  const { hostname, tokenMs, ownAddress, peerAddress, run, state } = settings;
+  const { hostname, tokenMs, resyncMibPerS, ownAddress, peerAddress, run, state } = settings;
   const volumes = record.disks.map(
     (_, volume) =>
       `  volume ${volume} { device minor ${firstMinorOf(record) + volume}; disk "${run}/${volume}.data"; meta-disk "${run}/${volume}.meta"; }`,
@@ -50,7 +50,7 @@ resource ${name} {
     ping-int ${intervalSeconds}; connect-int ${intervalSeconds}; ping-timeout ${pingTenths};
     timeout ${timeoutTenths}; ko-count ${timeouts};
   }
-  disk { fencing resource-and-stonith; on-io-error detach; c-max-rate ${RESYNC_MIB_PER_S}M; c-fill-target 512k; }
+  disk { fencing resource-and-stonith; on-io-error detach; c-max-rate ${resyncMibPerS}M; c-fill-target 512k; }
   options { on-no-data-accessible suspend-io; }
   handlers {
     fence-peer "test -e '${state}/alone' && exit 7; exit 1";

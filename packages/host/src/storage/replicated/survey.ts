@@ -1,16 +1,25 @@
 /** Finds out whether this host can hold a copy, and how large a VM's disks are. It changes nothing. */
+import { existsSync } from "node:fs";
+import { posix } from "node:path";
 import { QuorateError, quotedForShell } from "@quorate/contracts";
 import { z } from "zod";
 import type { HostContext } from "../../tools/host-context.ts";
+import { isInContainer } from "../../tools/host-mounts.ts";
 import { runTool, runToolOrThrow } from "../../tools/run-tool.ts";
 import type { LocalDisk } from "./definitions.ts";
+import { RUN_DIRECTORY } from "./drbd-host.ts";
 
 const MIB = 1024 ** 2;
 const SECTOR_BYTES = 512;
 const TIMEOUT = { timeoutMs: 30_000, isLowPriority: true } as const;
 
+/** It fails unless the container shares the host's processes and may open the host's loop devices. */
+const CONTAINER_TEST =
+  '[ "$(readlink /proc/self/ns/pid)" = "$(readlink /proc/1/ns/pid)" ] && : < /dev/loop-control';
+
 const ImageInfoSchema = z.object({
   "virtual-size": z.number(),
+  "actual-size": z.number().optional(),
   "cluster-size": z.number().optional(),
   "backing-filename": z.string().optional(),
   snapshots: z.array(z.unknown()).optional(),
@@ -19,11 +28,11 @@ const ImageInfoSchema = z.object({
 
 /** Returns what this host lacks for DRBD, as sentences with their remedies. */
 export async function drbdLacks(host: HostContext): Promise<string[]> {
-  if (process.env["QUORATE_IN_CONTAINER"] !== undefined)
-    return [
-      "Quorate runs in a container there, without access to block devices. Install the Debian package.",
-    ];
   const run = (script: string) => runTool(host, ["sh", "-c", script], TIMEOUT);
+  if (isInContainer() && (!existsSync(RUN_DIRECTORY) || (await run(CONTAINER_TEST)).exitCode !== 0))
+    return [
+      "Its container lacks the rights for block devices. Start it with deploy/compose/compose.replication.yaml.",
+    ];
   const [tools, version] = await Promise.all([
     run("command -v drbdadm"),
     run("cat /sys/module/drbd/version 2>/dev/null || modinfo --field version drbd"),
@@ -49,13 +58,25 @@ export async function freeBytesIn(host: HostContext, directory: string): Promise
   return exitCode === 0 ? Number(output.trim().split("\n").at(-1)) : null;
 }
 
-/** The size that the DRBD device of a disk needs. Throws QuorateError. */
-export async function replicatedSizeOf(host: HostContext, { path, format }: LocalDisk): Promise<number> {
+/** The size of a file or block device, and the free space beside a file. */
+export async function roomOf(host: HostContext, path: string) {
   const tool = (...command: string[]) => runToolOrThrow(host, command, TIMEOUT);
   const [type, size] = (await tool("stat", "--dereference", "--format=%F/%s", "--", path)).trim().split("/");
-  const info = ImageInfoSchema.parse(
-    JSON.parse(await tool("qemu-img", "info", "--force-share", "--output=json", "-f", format, "--", path)),
-  );
+  if (type === "block special file")
+    return { isDevice: true, sizeBytes: Number(await tool("blockdev", "--getsize64", path)), freeBytes: 0 };
+  const freeBytes = (await freeBytesIn(host, posix.dirname(path))) ?? 0;
+  return { isDevice: false, sizeBytes: Number(size), freeBytes };
+}
+
+/** The size that the DRBD device of a disk needs, if the guest is to see `guestBytes` or what it sees now. Throws QuorateError. */
+export async function replicatedSizeOf(
+  host: HostContext,
+  { path, format }: LocalDisk,
+  guestBytes?: number,
+): Promise<number> {
+  const { isDevice, sizeBytes } = await roomOf(host, path);
+  const command = ["qemu-img", "info", "--force-share", "--output=json", "-f", format, "--", path];
+  const info = ImageInfoSchema.parse(JSON.parse(await runToolOrThrow(host, command, TIMEOUT)));
   const other = info["backing-filename"] ?? info["format-specific"]?.data["data-file"];
   if (other !== undefined)
     throw new QuorateError(
@@ -63,13 +84,15 @@ export async function replicatedSizeOf(host: HostContext, { path, format }: Loca
       `${path} cannot be replicated, because part of its data is in ${other}.`,
       `Merge them first: virsh blockpull while the VM runs, or else qemu-img rebase -b '' ${quotedForShell(path)}`,
     );
-  if (type === "block special file") return Number(await tool("blockdev", "--getsize64", path));
-  if (format === "raw") return roundUp(Number(size), SECTOR_BYTES);
+  if (isDevice && guestBytes === undefined) return sizeBytes;
+  if (format === "raw") return roundUp(guestBytes ?? sizeBytes, SECTOR_BYTES);
   // A qcow2 image cannot grow on a block device. So it gets room for every cluster with its metadata, beside its snapshots.
   const cluster = info["cluster-size"] ?? 65_536;
-  const full = info["virtual-size"] * (1 + 32 / cluster) + 16 * cluster + MIB;
-  const snapshots = (info.snapshots?.length ?? 0) > 0 ? Number(size) : 0;
-  return roundUp(Math.max(full + snapshots, Number(size)), MIB);
+  const full = (guestBytes ?? info["virtual-size"]) * (1 + 32 / cluster) + 16 * cluster + MIB;
+  // An image that is replicated already has been extended, so its length no longer tells what its snapshots take.
+  const usedBytes = guestBytes === undefined ? sizeBytes : (info["actual-size"] ?? 0);
+  const snapshots = (info.snapshots?.length ?? 0) > 0 ? usedBytes : 0;
+  return roundUp(Math.max(full + snapshots, sizeBytes), MIB);
 }
 
 function roundUp(bytes: number, unit: number): number {

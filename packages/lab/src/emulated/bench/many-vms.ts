@@ -10,7 +10,7 @@ import { installIdleVms } from "../idle-vms.ts";
 
 const COUNT = 50;
 /** More starts at once would outlast libvirt's timeout on an emulated host. */
-const BATCH = 5;
+export const BATCH = 5;
 /** The first and the last so many batches are compared. */
 const COMPARED = 3;
 /** The cost of a VM is constant if the total grows linearly. This allows for the noise between batches. */
@@ -32,17 +32,18 @@ export async function measureManyVms(bed: StorageBed): Promise<Figure[]> {
   return [...compare("start, ms", times), ...compare("host memory, MiB", memory)];
 }
 
-function compare(unit: string, batches: readonly number[]): Figure[] {
+export function compare(unit: string, batches: readonly number[]): Figure[] {
+  const count = batches.length * BATCH;
   const [first, last] = [batches.slice(0, COMPARED), batches.slice(-COMPARED)];
   const target = { atMost: TOLERANCE * median(first) };
   return [
     { what: `each of VMs 1 to ${COMPARED * BATCH}: ${unit}`, samples: first },
-    { what: `each of VMs ${COUNT - COMPARED * BATCH + 1} to ${COUNT}: ${unit}`, samples: last, target },
+    { what: `each of VMs ${count - COMPARED * BATCH + 1} to ${count}: ${unit}`, samples: last, target },
   ];
 }
 
 /** Waits until all these VMs run, and returns the time from the first start until then. */
-async function startDurationMs(host: EmulatedHost, names: readonly string[]): Promise<number> {
+export async function startDurationMs(host: EmulatedHost, names: readonly string[]): Promise<number> {
   const read = async () => {
     const timeOf = await readDecisions(host, 0);
     const timesOf = (code: string) => names.flatMap((name) => timeOf(code, name) ?? []);
@@ -54,6 +55,6 @@ async function startDurationMs(host: EmulatedHost, names: readonly string[]): Pr
   return durationMs;
 }
 
-async function availableMib(host: EmulatedHost): Promise<number> {
+export async function availableMib(host: EmulatedHost): Promise<number> {
   return Number(await host.run("awk '/^MemAvailable/ { print $2 / 1024 }' /proc/meminfo"));
 }

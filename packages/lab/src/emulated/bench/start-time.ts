@@ -8,7 +8,7 @@ import { type BedStorage, NBD, NFS, SAN } from "../storage-kinds.ts";
 import { WriterVm } from "../writer-vm.ts";
 import { type Figure, median } from "./figure.ts";
 
-const ALLOWANCE_MS = 3000;
+export const ALLOWANCE_MS = 3000;
 
 export async function measureStartTime(bed: StorageBed, count: number): Promise<Figure[]> {
   const baseline = await timeFailovers(bed, NBD, count);
@@ -20,9 +20,15 @@ export async function measureStartTime(bed: StorageBed, count: number): Promise<
   return figures;
 }
 
-async function timeFailovers(bed: StorageBed, storage: BedStorage, count: number): Promise<Figure> {
+export async function timeFailovers(bed: StorageBed, storage: BedStorage, count: number): Promise<Figure> {
   const vm = new WriterVm(bed, storage, { hasAppArmor: false });
   await vm.start((await untilWhole(bed)).master);
+  const figure = await timeFailoversOf(bed, vm, count);
+  await vm.forget();
+  return figure;
+}
+
+export async function timeFailoversOf(bed: StorageBed, vm: WriterVm, count: number): Promise<Figure> {
   const samples = [];
   while (samples.length < count) {
     const { vms } = await failOver(bed, [vm], withQuickReadmission(CLUSTER_CUT), printProgress);
@@ -30,6 +36,5 @@ async function timeFailovers(bed: StorageBed, storage: BedStorage, count: number
       throw bedError(`${vm.name} has lost or late writes`);
     samples.push(...vms.map(({ orderedMs, runningMs }) => runningMs - orderedMs));
   }
-  await vm.forget();
-  return { what: `${storage.name}: order to running, ms`, samples };
+  return { what: `${vm.storage.name}: order to running, ms`, samples };
 }

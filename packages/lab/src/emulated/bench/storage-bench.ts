@@ -1,4 +1,4 @@
-/** `npm run bench:vms -- --storage` measures NFS and a SAN on hosts with their own kernel, each beside its baseline. */
+/** `npm run bench:vms -- --storage` measures NFS, a SAN and replicated disks on hosts with their own kernel, each beside its baseline. */
 import { EXIT_CODES } from "@quorate/contracts";
 import { Command } from "commander";
 import { selectByName, upTo } from "../../options.ts";
@@ -6,26 +6,39 @@ import { ROOT } from "../../paths.ts";
 import { recentLogs, startCluster } from "../cluster.ts";
 import { printProgress } from "../progress.ts";
 import { StorageBed } from "../storage-bed.ts";
-import { NBD, NFS, SAN } from "../storage-kinds.ts";
+import { type BedStorage, NBD, NFS, SAN } from "../storage-kinds.ts";
 import { type Figure, figuresText, isKept } from "./figure.ts";
 import { measureManyVms } from "./many-vms.ts";
+import {
+  measureManyReplicated,
+  measureReplicatedFailover,
+  measureReplicatedThroughput,
+} from "./replicated.ts";
 import { measureStartTime } from "./start-time.ts";
 import { measureNfsThroughput, measureSanThroughput } from "./throughput.ts";
 
-type Part = { name: string; n: number; measure: (bed: StorageBed, count: number) => Promise<Figure[]> };
+type Part = {
+  name: string;
+  n: number;
+  needs: readonly BedStorage[];
+  measure: (bed: StorageBed, count: number) => Promise<Figure[]>;
+};
 
-/** The order matters: `many` leaves its VMs running on the first host, and `san-throughput` ends the cluster. */
+/** The order matters: the parts for many VMs leave them running, and `san-throughput` ends the cluster. */
 const PARTS: readonly Part[] = [
-  { name: "start", n: 3, measure: measureStartTime },
-  { name: "nfs-throughput", n: 7, measure: measureNfsThroughput },
-  { name: "many", n: 1, measure: measureManyVms },
-  { name: "san-throughput", n: 7, measure: measureSanThroughput },
+  { name: "start", n: 3, needs: [NBD, NFS, SAN], measure: measureStartTime },
+  { name: "nfs-throughput", n: 7, needs: [NFS], measure: measureNfsThroughput },
+  { name: "replicated-failover", n: 3, needs: [NBD], measure: measureReplicatedFailover },
+  { name: "replicated-throughput", n: 7, needs: [], measure: measureReplicatedThroughput },
+  { name: "replicated-many", n: 1, needs: [], measure: measureManyReplicated },
+  { name: "many", n: 1, needs: [NFS], measure: measureManyVms },
+  { name: "san-throughput", n: 7, needs: [SAN], measure: measureSanThroughput },
 ];
 
 /** Returns the exit code, which is 1 if a target is missed. */
 export async function runStorageBench(): Promise<number> {
   const options = new Command("bench:vms")
-    .option("--storage", "NFS and a SAN, on hosts with their own kernel")
+    .option("--storage", "NFS, a SAN and replicated disks, on hosts with their own kernel")
     .option("--only <parts...>", `of ${PARTS.map(({ name }) => name).join(", ")}`)
     .option("--n <samples>", "so many samples of each, instead of the usual number", upTo(1, 100))
     .parse()
@@ -35,7 +48,7 @@ export async function runStorageBench(): Promise<number> {
   const figures: Figure[] = [];
   try {
     await startCluster(bed, printProgress);
-    for (const storage of [NBD, NFS, SAN]) await storage.setUp(bed);
+    for (const storage of new Set(parts.flatMap(({ needs }) => needs))) await storage.setUp(bed);
     for (const { measure, n } of parts) {
       const measured = await measure(bed, options.n ?? n);
       process.stdout.write(figuresText(measured));

@@ -21,12 +21,15 @@ import type { Drbd, LinkSettings } from "@quorate/host";
 import { type InputRecorder, LoopClock, monotonicUs } from "@quorate/runtime";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { recorderFor } from "../recorder.ts";
+import { stepFailure } from "../step-failure.ts";
+import { ResyncLimits } from "./resync-limits.ts";
 
 export interface LocalCopiesOptions {
   readonly node: NodeId;
   readonly resources: Drbd["resources"];
   readonly records: Pick<ClusterRecords, "replications" | "commitReplication">;
   tokenUs(): number;
+  resyncMibPerS(): number;
   addressOf(node: NodeId): string | null;
   /** Null while that is not known. */
   useOf(replication: string, vmNumber: number): DiskUse | null;
@@ -45,11 +48,13 @@ export class LocalCopies {
   readonly #clock = new LoopClock();
   readonly #peers = new Map<NodeId, readonly CopyReport[] | undefined>();
   readonly #waiters = new Set<() => void>();
+  readonly #resyncLimits: ResyncLimits;
   #state: ReplicationState;
   #isClosed = false;
 
   constructor(options: LocalCopiesOptions) {
     this.#options = options;
+    this.#resyncLimits = new ResyncLimits(options.resources);
     this.recorder = recorderFor(options.node, "vm-replication");
     this.#state = createReplicationState({ node: options.node, tokenUs: options.tokenUs() });
   }
@@ -136,7 +141,7 @@ export class LocalCopies {
     this.#clock.wakeAfter(Math.min(wakeAtUs - nowUs, WAKE_LIMIT_US), () => this.input({ kind: "tick" }));
     for (const { id, step } of effects)
       void this.#perform(step)
-        .catch(asFailure)
+        .catch(stepFailure)
         .then((outcome) => this.input({ kind: "done", id, outcome }));
     for (const reason of reasons) {
       const { replication, subject } = reason.facts ?? {};
@@ -148,8 +153,11 @@ export class LocalCopies {
   async #perform(step: ReplicationStep): Promise<ReplicationOutcome> {
     const { resources, records } = this.#options;
     switch (step.kind) {
-      case "inspect":
-        return { kind: "seen", copies: await resources.inspect() };
+      case "inspect": {
+        const copies = await resources.inspect();
+        this.#resyncLimits.follow(copies, this.#options.resyncMibPerS());
+        return { kind: "seen", copies };
+      }
       case "commit":
         if (await records.commitReplication(this.#withSecret(step.record))) return DONE;
         this.followRecords();
@@ -202,16 +210,9 @@ export class LocalCopies {
       throw new QuorateError("NODE_UNKNOWN", "This host is not in the node list.", "See: quorate nodes");
     return {
       tokenMs: tokenUs() / 1000,
+      resyncMibPerS: this.#options.resyncMibPerS(),
       ownAddress,
       peerAddress: peer === undefined ? null : addressOf(peer.node),
     };
   }
-}
-
-function asFailure(error: unknown): ReplicationOutcome {
-  const { code, message, hint } =
-    error instanceof QuorateError
-      ? error
-      : new QuorateError("TOOL_FAILED", String(error), "It is tried again automatically.");
-  return { kind: "failed", error: { code, message, hint } };
 }

@@ -7,9 +7,9 @@ import type { Bus } from "@quorate/runtime";
 import type { VmComponents } from "../components.ts";
 
 const DEFAULT_DIRECTORY = "/var/lib/libvirt/images";
-const SURVEY_TIMEOUT_MS = 40_000;
+export const SURVEY_TIMEOUT_MS = 40_000;
 /** A copy leaves this much free, because a host whose disk is full cannot store its votes. */
-const RESERVE_BYTES = 512 * 1024 ** 2;
+export const RESERVE_BYTES = 512 * 1024 ** 2;
 
 export function randomId(): string {
   return randomBytes(4).toString("hex");
@@ -76,6 +76,6 @@ function asObjection(error: unknown): string {
   throw error;
 }
 
-function gib(bytes: number): string {
+export function gib(bytes: number): string {
   return `${(bytes / 1024 ** 3).toFixed(1)} GiB`;
 }

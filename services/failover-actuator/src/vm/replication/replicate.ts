@@ -14,11 +14,11 @@ import {
   type VmId,
 } from "@quorate/contracts";
 import { copyOn, nextEpoch, otherCopy } from "@quorate/core-vm";
-import { DISKS_MAXIMUM, localDisksOf, RESYNC_MIB_PER_S, vmNumber, withReplication } from "@quorate/host";
+import { DISKS_MAXIMUM, localDisksOf, vmNumber, withReplication } from "@quorate/host";
 import type { Bus } from "@quorate/runtime";
 import type { VmComponents } from "../components.ts";
 import { reportOfCopy } from "./describe-replications.ts";
-import { newCopy, randomId, survey } from "./new-copy.ts";
+import { newCopy, randomId, survey, SURVEY_TIMEOUT_MS } from "./new-copy.ts";
 import { changeReplication, commitWithDefinition, type Subject, subjectOf } from "./subject.ts";
 
 interface ReplicateRequest {
@@ -28,6 +28,8 @@ interface ReplicateRequest {
   readonly isDryRun: boolean;
   readonly by?: Issuer | undefined;
 }
+
+type Beginning = Pick<ReplicationPlan, "needsSwitch" | "switchObstacle">;
 
 export async function replicate(bus: Bus, components: VmComponents, request: ReplicateRequest) {
   const subject = await subjectOf(components, request.vm);
@@ -71,12 +73,13 @@ async function begin(bus: Bus, components: VmComponents, subject: Subject, reque
     ...{ secret: randomBytes(32).toString("hex"), disks, copies: [source, second], spared: [] },
   });
   let record = draft();
+  const begins = await beginning(bus, subject, disks);
   if (!isDryRun)
     await commitWithDefinition(components, subject, by, () => {
       record = draft();
       return { replication: record, xml: withReplication(known.xml, record) };
     });
-  return planOf("replicate", record, source, second, subject.isRunning);
+  return planOf(components, "replicate", record, [source, second], begins);
 }
 
 async function moveCopy(
@@ -90,14 +93,21 @@ async function moveCopy(
   // The copy that the VM runs on is kept. While the VM waits for its host, any current one is.
   const usable = record.copies.filter((copy) => reportOfCopy(components, copy)?.isUsable === true);
   const kept = usable.find(({ node }) => node === subject.node) ?? usable[0] ?? copyOn(record, subject.node);
-  const needsRestart = subject.isRunning && kept?.stage === "source";
+  const { state, failure } = (kept && reportOfCopy(components, kept)) ?? {};
+  const begins: Beginning =
+    state === "awaiting-restart"
+      ? {
+          needsSwitch: true,
+          switchObstacle: failure ?? "It still runs on the disks of an earlier replication.",
+        }
+      : { needsSwitch: subject.isRunning && (state === "switching" || kept?.stage === "source") };
   if (kept !== undefined && record.end === undefined) {
     const second = record.replacement?.copy ?? otherCopy(record, kept);
     const isThere = to === undefined || to === kept.node || to === second?.node;
     const isInDirectory = (path: string) =>
       directory === undefined || posix.dirname(path) === posix.resolve(directory);
     if (second !== undefined && isThere && second.paths.every(isInDirectory))
-      return planOf("none", record, kept, second, needsRestart);
+      return planOf(components, "none", record, [kept, second], begins);
   }
   if (kept === undefined || !usable.includes(kept) || (subject.isRunning && kept.node !== subject.node))
     throw new QuorateError(
@@ -115,19 +125,43 @@ async function moveCopy(
   const change =
     kept.stage === "source" ? { copies: [kept, copy] } : { replacement: { keep: kept.id, copy } };
   if (!isDryRun) await changeReplication(components, vm, nextEpoch(open, change));
-  const plan = planOf(before === undefined ? "replicate" : "move", record, kept, copy, needsRestart);
+  const plan = planOf(components, before === undefined ? "replicate" : "move", record, [kept, copy], begins);
   return { ...plan, replaces: before?.node };
 }
 
+async function beginning(
+  bus: Bus,
+  { vm, node, known, isRunning }: Subject,
+  disks: Replication["disks"],
+): Promise<Beginning> {
+  if (!isRunning) return { needsSwitch: false };
+  const request = { vm, uuid: known.parsed.uuid, disks };
+  const { obstacle } = await bus.request(
+    "failover-actuator",
+    "replication-switch-obstacle",
+    node,
+    request,
+    SURVEY_TIMEOUT_MS,
+  );
+  return { needsSwitch: true, switchObstacle: obstacle ?? undefined };
+}
+
 function planOf(
+  { replicated }: VmComponents,
   action: ReplicationPlan["action"],
   { disks, port }: Replication,
-  from: DiskCopy,
-  to: DiskCopy,
-  needsRestart: boolean,
+  [from, to]: readonly [DiskCopy, DiskCopy],
+  begins: Beginning,
 ): ReplicationPlan {
   return {
-    ...{ action, from: from.node, to: to.node, port, resyncMibPerS: RESYNC_MIB_PER_S, needsRestart },
+    ...{
+      action,
+      from: from.node,
+      to: to.node,
+      port,
+      resyncMibPerS: replicated.settings.resyncMibPerS,
+      ...begins,
+    },
     disks: disks.map((disk, index) => ({
       ...disk,
       path: from.paths[index] ?? "",
@@ -152,7 +186,7 @@ function refuseHotpluggedDisks({ vm, record }: Subject): void {
   if (disk === undefined) return;
   throw new QuorateError(
     "UNSAFE",
-    `${vm} has ${disk}, which is not in its definition and would be lost at the restart.`,
+    `${vm} has ${disk}, which is not in its definition, so it would not be replicated.`,
     `Add it first: edit what quorate vm dumpxml ${quotedForShell(vm)} prints, and define that.`,
   );
 }

@@ -5,15 +5,18 @@ import {
   quotedForShell,
   type ReceivedReason,
   type Replication,
+  REPLICATION_DEFAULTS,
   replicatedStorage,
+  replicationOfStorage,
   type VmReport,
 } from "@quorate/contracts";
-import { accessTo, type DiskUse, diskUseOf, isReleased, type VmsLoop } from "@quorate/core-vm";
-import { type Drbd, replicationMarks, type StorageDriver } from "@quorate/host";
+import { accessTo, copyOn, type DiskUse, diskUseOf, isReleased, type VmsLoop } from "@quorate/core-vm";
+import { type Drbd, replicationMarks, type StorageDriver, switchDisks } from "@quorate/host";
 import { monotonicUs } from "@quorate/runtime";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { type Definitions, storagesOf } from "../inventory/definitions.ts";
+import { DiskSwitches } from "./disk-switches.ts";
 import { LocalCopies } from "./local-copies.ts";
 
 export interface ReplicatedDisksOptions {
@@ -24,7 +27,10 @@ export interface ReplicatedDisksOptions {
   readonly ruleset: Pick<GateRuleset, "numberOf">;
   drbd(onChange: () => void): Drbd;
   config(): ClusterConfig;
+  /** The URI of libvirt. */
+  readonly hypervisor: string;
   logReason(reason: ReceivedReason): void;
+  logFailure(error: unknown, what: string): void;
 }
 
 /** A promotion may need a commit, and that an election. */
@@ -35,6 +41,7 @@ export class ReplicatedDisks {
   readonly drbd: Drbd;
   readonly copies: LocalCopies;
   readonly #options: ReplicatedDisksOptions;
+  readonly #switches: DiskSwitches;
   /** The numbers of the VMs whose instances are being destroyed. */
   readonly #aborted = new Set<number>();
   #vms: { desired: object; byStorage: ReadonlyMap<string, string> } | undefined;
@@ -57,16 +64,36 @@ export class ReplicatedDisks {
             : [[peer, quorumStatus?.members.includes(peer) ? diskCopies : undefined] as const],
         );
       },
-      onReason: (reason, replication) => {
-        const vm = replication === undefined ? undefined : this.vmOf(replication);
-        const named = {
-          ...reason,
-          message: `${vm}: ${reason.message}`,
-          facts: { ...reason.facts, vm: vm ?? null },
-        };
-        options.logReason(vm === undefined ? reason : named);
-      },
+      resyncMibPerS: () => this.settings.resyncMibPerS,
+      onReason: (reason, replication) => this.#logReason(reason, replication),
     });
+    this.#switches = new DiskSwitches({
+      hasStarted: (replication) => this.hasStarted(this.vmOf(replication) ?? ""),
+      switchDisks: async (record) => switchDisks(this.domain(this.#uuidOf(record)), record),
+      onReason: (reason, replication) => this.#logReason(reason, replication),
+      logFailure: options.logFailure,
+    });
+  }
+
+  get settings(): { resyncMibPerS: number; rebuildAfterMs: number } {
+    const { machines } = this.#options.config();
+    return {
+      resyncMibPerS: machines?.resyncMibPerS ?? REPLICATION_DEFAULTS.resyncMibPerS,
+      rebuildAfterMs: machines?.rebuildAfterMs ?? REPLICATION_DEFAULTS.rebuildAfterMs,
+    };
+  }
+
+  isSwitching(vm: string): boolean {
+    return this.active.some(({ id }) => this.#switches.isRunning(id) && this.vmOf(id) === vm);
+  }
+
+  hasStarted(vm: string): boolean {
+    const state = this.#options.vmLoop.host.vms[vm]?.instance?.state;
+    return state === "running" || state === "paused";
+  }
+
+  domain(uuid: string): ReturnType<Drbd["domain"]> {
+    return this.drbd.domain(this.#options.hypervisor, uuid);
   }
 
   /** The managed VM whose next start uses the replication. */
@@ -90,7 +117,11 @@ export class ReplicatedDisks {
   /** Called for each report of the VM core, which follows every change of an instance. */
   reported(): Pick<VmReport, "diskCopies"> {
     this.copies.follow();
-    const diskCopies = this.copies.reports;
+    this.#switches.follow(this.copies.state);
+    const diskCopies = this.copies.reports.map((report) => {
+      const failure = this.#switches.obstacleOf(report.replication);
+      return failure === undefined ? report : { ...report, state: "awaiting-restart", failure };
+    });
     return diskCopies.length === 0 ? {} : { diskCopies };
   }
 
@@ -135,9 +166,36 @@ export class ReplicatedDisks {
     close: () => Promise.resolve(),
   };
 
+  #logReason(reason: ReceivedReason, replication: string | undefined): void {
+    const vm = replication === undefined ? undefined : this.vmOf(replication);
+    const named = {
+      ...reason,
+      message: `${vm}: ${reason.message}`,
+      facts: { ...reason.facts, vm: vm ?? null },
+    };
+    this.#options.logReason(vm === undefined ? reason : named);
+  }
+
+  #uuidOf({ id }: Replication): string {
+    const { vmLoop, definitions } = this.#options;
+    const record = vmLoop.host.vms[this.vmOf(id) ?? ""]?.record;
+    const uuid =
+      record == null
+        ? undefined
+        : definitions.peek(record.started?.definition ?? record.definition)?.parsed.uuid;
+    if (uuid !== undefined) return uuid;
+    throw new QuorateError("MACHINE_UNKNOWN", "The VM is no longer managed.", "See: quorate vm list");
+  }
+
   #failureOf(id: string): string {
     const failure = this.copies.reports.find(({ replication }) => replication === id)?.failure;
     return failure === undefined ? "" : `: ${failure.replace(/\.$/, "")}`;
+  }
+
+  /** Whether the replication goes on, and this host has the disks from which it began. */
+  #isSource(replication: string): boolean {
+    const record = this.copies.state.copies[replication]?.record;
+    return record != null && record.end !== "ended" && copyOn(record, this.#options.node)?.id === record.id;
   }
 
   #useOf(replication: string, vmNumber: number): DiskUse | null {
@@ -160,8 +218,13 @@ export class ReplicatedDisks {
     if (record === null) return use;
     const parsed = definitions.peek(record.started?.definition ?? record.definition)?.parsed;
     if (parsed === undefined) return use === "none" ? use : null;
-    if (!storagesOf(parsed).includes(replicatedStorage(replication)))
-      return facts.destroyed ? "none" : "direct";
+    const opened = storagesOf(parsed).flatMap((name) => replicationOfStorage(name) ?? []);
+    if (!opened.includes(replication)) {
+      if (facts.destroyed) return "none";
+      // The files of an instance that runs on an earlier replication still belong to that one.
+      const canSwitch = opened.length === 0 && this.#isSource(replication);
+      return canSwitch || this.#switches.isRunning(replication) ? "switching" : "direct";
+    }
     if (this.#aborted.has(vmNumber)) return "none";
     // The target of a live migration needs this host's consent before the master orders the migration here.
     const { peers } = this.copies.state;

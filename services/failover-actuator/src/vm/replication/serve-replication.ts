@@ -1,24 +1,47 @@
 /** Answers the requests for replicated disks. */
 import { type Issuer, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
+import { switchObstacle } from "@quorate/host";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import { masterTerm } from "../commands/confirm-off.ts";
 import type { VmComponents } from "../components.ts";
+import { grow } from "./grow.ts";
 import { replicate } from "./replicate.ts";
 import { unreplicate } from "./unreplicate.ts";
 import { useCopy } from "./use-copy.ts";
 
 export function serveReplication(bus: Bus, components: VmComponents): BusSubscription[] {
   const service = "failover-actuator";
-  const { drbd } = components.replicated;
+  const { replicated } = components;
+  const { drbd } = replicated;
   return [
     bus.serve(service, "machine-replicate", (request) => replicate(bus, components, request)),
     bus.serve(service, "machine-unreplicate", (request) => unreplicate(components, request)),
     bus.serve(service, "machine-use-copy", (request) => useCopy(components, request)),
+    bus.serve(service, "machine-grow", (request) => grow(bus, components, request)),
     bus.serve(service, "machine-restart", (request) => restart(components, request)),
     bus.serve(service, "replication-survey", async ({ directory, disks }) => {
       const [lacks, freeBytes] = await Promise.all([drbd.lacks(), drbd.freeBytesIn(directory)]);
       const sizes = lacks.length > 0 ? [] : await Promise.all(disks.map((disk) => drbd.sizeOf(disk)));
       return { lacks, freeBytes, sizes };
+    }),
+    bus.serve(service, "replication-switch-obstacle", async ({ vm, uuid, disks }) => ({
+      obstacle: replicated.hasStarted(vm) ? await switchObstacle(replicated.domain(uuid), disks) : null,
+    })),
+    bus.serve(service, "replication-room", ({ path }) => drbd.roomOf(path)),
+    bus.serve(service, "replication-growth", async ({ uuid, target, path, guestBytes }) => {
+      const { format, sizeBytes: seenBytes } = await replicated.domain(uuid).disk(target);
+      return {
+        isRaw: format === "raw",
+        seenBytes,
+        neededBytes: await drbd.sizeOf({ target, path, format }, guestBytes),
+      };
+    }),
+    bus.serve(service, "replication-extend", async ({ replication, volume, sizeBytes, guest }) => {
+      await drbd.resources.extend(replication, volume, sizeBytes);
+      if (guest === undefined) return {};
+      await drbd.resources.resize(replication, volume, sizeBytes, guest.needsResync);
+      await replicated.domain(guest.uuid).resize(guest.target, guest.sizeBytes);
+      return {};
     }),
   ];
 }

@@ -44,8 +44,7 @@ export async function unreplicate(
     const replacement = { keep: kept.id, copy: null };
     await changeReplication(components, vm, nextEpoch(before, { end: "ending", replacement }));
   }
-  const endMs = performance.now() + DROP_TIMEOUT_MS;
-  while (!isSingle() && performance.now() < endMs) await delay(POLL_MS);
+  await waitUntil(isSingle);
   await commitWithDefinition(components, subject, by, () => {
     if (!isSingle())
       throw new QuorateError(
@@ -56,5 +55,13 @@ export async function unreplicate(
     const replication = withEnd({ ...now(), copies: now().copies.filter(({ id }) => id === kept.id) });
     return { replication, xml: withoutReplication(known.xml, replication, kept.paths) };
   });
+  // The files stay locked until their host has removed the copy, and a start may follow at once.
+  if (!subject.isRunning) await waitUntil(() => reportOfCopy(components, kept) === undefined);
   return answer;
+}
+
+/** It waits for what another host commits or reports, and gives up after the timeout. */
+async function waitUntil(isDone: () => boolean): Promise<void> {
+  const endMs = performance.now() + DROP_TIMEOUT_MS;
+  while (!isDone() && performance.now() < endMs) await delay(POLL_MS);
 }

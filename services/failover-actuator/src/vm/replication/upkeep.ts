@@ -1,13 +1,12 @@
 import { type DiskCopy, type NodeId, type Replication, replicatedStorage } from "@quorate/contracts";
-import { copyOn, isGivenUp, nextEpoch, otherCopy, withEnd } from "@quorate/core-vm";
+import { copyOn, isGivenUp, nextEpoch, type RebuildView, whyRebuild, withEnd } from "@quorate/core-vm";
 import { type Bus, monotonicUs } from "@quorate/runtime";
 import type { VmComponents } from "../components.ts";
-import { reportOfCopy } from "./describe-replications.ts";
+import { replicatedVms, reportOfCopy } from "./describe-replications.ts";
 import { newCopy } from "./new-copy.ts";
+import { RedundancyEvents } from "./redundancy-events.ts";
 
 const REVIEW_MS = 5000;
-/** A rebuild copies everything, whereas a host that returns receives only the changes. */
-const REBUILD_AFTER_US = 30 * 60_000_000;
 const REBUILD_RETRY_US = 60_000_000;
 
 /** Rebuilds the second copies of this host's disks, and ends the replications that no VM has any more. */
@@ -16,12 +15,14 @@ export class ReplicationUpkeep {
   readonly #components: VmComponents;
   readonly #awaySinceUs = new Map<NodeId, number>();
   readonly #failures = new Map<string, { retryAtUs: number; message: string }>();
+  readonly #events: RedundancyEvents;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
   constructor(bus: Bus, components: VmComponents) {
     this.#bus = bus;
     this.#components = components;
+    this.#events = new RedundancyEvents(components.publishEvent);
   }
 
   start(): void {
@@ -38,6 +39,7 @@ export class ReplicationUpkeep {
     const { vmLoop, replicated, logFailure } = this.#components;
     const { config, quorumStatus } = vmLoop.relocator;
     if ((vmLoop.host.grant?.nodeLeaseEndUs ?? 0) <= monotonicUs()) return this.#awaySinceUs.clear();
+    this.#events.follow(config.node, replicatedVms(this.#components));
     for (const node of config.nodes) {
       if (quorumStatus?.members.includes(node) === true) this.#awaySinceUs.delete(node);
       else if (!this.#awaySinceUs.has(node)) this.#awaySinceUs.set(node, monotonicUs());
@@ -73,11 +75,8 @@ export class ReplicationUpkeep {
   async #rebuild(record: Replication, own: DiskCopy): Promise<void> {
     const components = this.#components;
     const vm = components.replicated.vmOf(record.id);
-    const why = this.#whyGone(otherCopy(record, own));
-    if (vm === undefined || why === null || record.end !== undefined) return;
-    const pending = record.replacement?.copy;
-    if (reportOfCopy(components, own)?.state !== "current" || (pending && this.#whyGone(pending) === null))
-      return;
+    const why = whyRebuild(record, own, this.#view());
+    if (vm === undefined || why === null) return;
     const copy = await newCopy(this.#bus, components, { vm, disks: record.disks, from: own });
     const next = nextEpoch(record, { replacement: { keep: own.id, copy } });
     if (!(await components.records.commitReplication(next))) return;
@@ -85,14 +84,13 @@ export class ReplicationUpkeep {
     components.logReason({ code: "COPY_REBUILT", message, facts: { vm, node: copy.node } });
   }
 
-  #whyGone(copy: DiskCopy | undefined): string | null {
-    if (copy === undefined) return "it has none";
-    const { node } = copy;
-    if (!this.#components.vmLoop.relocator.config.nodes.includes(node)) return `node ${node} was removed`;
-    if (reportOfCopy(this.#components, copy)?.state === "lost") return `node ${node} has lost its copy`;
-    const awayUs = monotonicUs() - (this.#awaySinceUs.get(node) ?? Infinity);
-    return awayUs >= REBUILD_AFTER_US
-      ? `node ${node} has been away for ${REBUILD_AFTER_US / 60_000_000} minutes`
-      : null;
+  #view(): RebuildView {
+    const { vmLoop, replicated } = this.#components;
+    return {
+      nodes: vmLoop.relocator.config.nodes,
+      rebuildAfterMs: replicated.settings.rebuildAfterMs,
+      awayMs: (node) => (monotonicUs() - (this.#awaySinceUs.get(node) ?? monotonicUs())) / 1000,
+      stateOf: (copy) => reportOfCopy(this.#components, copy)?.state,
+    };
   }
 }

@@ -1,7 +1,14 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type NodeId, QuorateError, type Reason, type VmRecord } from "@quorate/contracts";
 import type { RunningVm, VmHostState } from "@quorate/core-vm";
-import { followDisks, hotpluggedDevices, type Hypervisor, runningDisks } from "@quorate/host";
+import {
+  followDisks,
+  hotpluggedDevices,
+  type Hypervisor,
+  isBeingSwitched,
+  runningDisks,
+  withSwitchedDisks,
+} from "@quorate/host";
 import { type Definitions, relocatabilityOf, storagesOf } from "../inventory/definitions.ts";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import { hasGatedPorts } from "../gates/open-vswitch.ts";
@@ -205,11 +212,14 @@ export class RunningWatch {
   /** Returns the reason why the VM could not be restarted from its current state, or null if it could. */
   async #compare(record: VmRecord, live: string): Promise<QuorateError | null> {
     const { definitions, ruleset, storage, likelyHolders, found } = this.#options;
+    if (isBeingSwitched(live)) return null;
     const ran = await definitions.find(record.started?.definition ?? record.definition, likelyHolders());
     const next = await definitions.find(record.definition, likelyHolders());
     // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
     const before = next.parsed === null ? next.xml : ran.xml;
-    const [runs, starts] = [runningDisks(ran.xml, live), followDisks(next.xml, live, before)];
+    const switched = withSwitchedDisks(ran.xml, live);
+    const runs = runningDisks(switched ?? ran.xml, live) ?? switched;
+    const starts = followDisks(next.xml, live, before);
     const given = hotpluggedDevices(live, next.xml, ran.xml);
     const isGiven =
       given.names.join() === (record.started?.given ?? []).join() &&
