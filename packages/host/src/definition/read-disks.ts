@@ -33,7 +33,12 @@ export function readDisk(disk: Element, fileName: string, sharedMounts: readonly
   const writing = writingOf(disk);
   // A read-only medium is either available on the other host or left out, so no data is lost with it.
   if (top.kind !== "network" && writing === "none") return [];
-  const other = below.find(({ kind }) => kind === (top.kind === "local" ? "network" : "local"))?.source;
+  // A replicated image is never a template, so a local file above it is a snapshot.
+  const isSnapshotBase = ({ kind, storage }: DiskImage) =>
+    kind === "network" || storage?.kind === "replicated";
+  const other = below.find((image) =>
+    top.kind === "local" ? isSnapshotBase(image) : image.kind === "local",
+  )?.source;
   return [
     {
       ...{ target: targetOf(disk), kind: top.kind, source: top.source, writing, images },

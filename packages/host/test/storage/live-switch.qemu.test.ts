@@ -37,10 +37,15 @@ describe("switching a running VM to its replicated disks", () => {
   let domain: RunningDomain;
   let loops: string[] = [];
   const here = (script: string) => runToolOrThrow({ nowUs: monotonicNowUs }, ["sh", "-ec", script]);
-  const inside = (script: string) => runToolOrThrow(libvirtd.context, ["sh", "-ec", script], { timeoutMs: 90_000 });
+  const inside = (script: string) =>
+    runToolOrThrow(libvirtd.context, ["sh", "-ec", script], { timeoutMs: 90_000 });
   const sources = async () => (await domain.run("domblklist")).match(/\/\S+/g);
   const io = (disk: number, command: string) =>
-    domain.run("qemu-monitor-command", "--hmp", `qemu-io -d /machine/peripheral/virtio-disk${disk}/virtio-backend "${command}"`);
+    domain.run(
+      "qemu-monitor-command",
+      "--hmp",
+      `qemu-io -d /machine/peripheral/virtio-disk${disk}/virtio-backend "${command}"`,
+    );
 
   beforeAll(async () => {
     libvirtd = await startLibvirtd();
@@ -48,8 +53,12 @@ describe("switching a running VM to its replicated disks", () => {
     writeFileSync(join(work, "web.xml"), xml);
   });
   beforeEach(async () => {
-    await here(`cd ${work}; qemu-img create -f qcow2 vda 4M; truncate -s 8M vda; rm -f vdb; truncate -s 4M vdb; chmod 777 . vda vdb`);
-    loops = (await here(`cd ${work}; losetup --find --show vda; losetup --find --show vdb`)).trim().split("\n");
+    await here(
+      `cd ${work}; qemu-img create -f qcow2 vda 4M; truncate -s 8M vda; rm -f vdb; truncate -s 4M vdb; chmod 777 . vda vdb`,
+    );
+    loops = (await here(`cd ${work}; losetup --find --show vda; losetup --find --show vdb`))
+      .trim()
+      .split("\n");
     const minors = (await here(`stat -c %Lr ${loops.join(" ")}`)).trim().split("\n");
     await inside(`rm -rf /dev/quorate; mkdir /dev/quorate
       ${DEVICES.map((device, index) => `mknod ${device} b 7 ${minors[index]}; chmod 666 ${device}`).join("\n")}
@@ -113,7 +122,9 @@ describe("switching a running VM to its replicated disks", () => {
     await domain.run("suspend");
     expect(await switchDisks(domain, record)).toEqual({ kind: "refused", obstacle: "It is paused." });
     await domain.run("snapshot-create-as", "backup", "--disk-only", "--no-metadata");
-    expect(await switchDisks(domain, record)).toMatchObject({ obstacle: expect.stringContaining("vda.backup") });
+    expect(await switchDisks(domain, record)).toMatchObject({
+      obstacle: expect.stringContaining("vda.backup"),
+    });
     expect((await domain.run("domstate")).trim()).toBe("paused");
   });
 });

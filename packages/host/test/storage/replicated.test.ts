@@ -45,6 +45,12 @@ describe("the definition of a replicated VM", () => {
     expect(started.match(/cache="none"/g)).toHaveLength(2);
   });
 
+  it("counts a local overlay as a snapshot", () => {
+    const overlay = `<source file="/overlay"/><backingStore type="file"><source file="${FILE}"/></backingStore>`;
+    const [top] = readDefinition(marked.replace(`<source file="${FILE}"/>`, overlay), "web1").disks;
+    expect(top?.snapshotOf).toBe(FILE);
+  });
+
   it("gets its own paths and types back from the running VM", () => {
     expect(localDisksOf(withoutReplication(restoreDisks(started), RECORD, []), "web1")).toEqual([
       { target: "vda", path: FILE, format: "qcow2" },

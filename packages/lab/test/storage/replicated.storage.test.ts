@@ -72,7 +72,7 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks", () => {
     await host.run(
       `virsh snapshot-create-as ${vm.name} --disk-only --no-metadata --diskspec vda,file=/var/lib/libvirt/images/overlay`,
     );
-    await until("no: ");
+    await until("no: snapshot");
     await host.run(`virsh blockcommit ${vm.name} vda --active --pivot`);
     await until("yes$");
     await expectNothingLost();

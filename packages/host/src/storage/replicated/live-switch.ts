@@ -85,8 +85,7 @@ export async function switchDisks(domain: RunningDomain, record: Replication): P
   const disks = disksToSwitch(await domain.read(), record);
   for (const { source, overlay } of disks) if (source !== overlay) await domain.removeFile(overlay);
   // libvirt has changed the sources in its own definition too.
-  if (disks.every(({ source, overlay }) => source !== overlay))
-    await domain.restoreDefinition(saved);
+  if (disks.every(({ source, overlay }) => source !== overlay)) await domain.restoreDefinition(saved);
   const switched = disks.filter(({ source, device }) => source === device);
   if (switched.length === 0 || switched.length === disks.length) {
     await domain.removeFile(saved);
