@@ -46,6 +46,7 @@ export {
 } from "./vm/lines.ts";
 export {
   type CopyLine,
+  BEGINS_LATER,
   copyPredicate,
   copyStateText,
   keptCopiesNotes,

@@ -123,7 +123,7 @@ describe("vm replicate", () => {
       "102.4 s",
       "17400",
       "not encrypted",
-      "restart once",
+      "shut down and started again",
       "Ctrl-C",
       "(50 %)",
     ])

@@ -75,7 +75,7 @@ export const DISK_STATES = ["diskless", "inconsistent", "outdated", "consistent"
 export type DiskState = (typeof DISK_STATES)[number];
 
 export const COPY_STATES = {
-  "awaiting-restart": "The VM still uses these disks directly. Replication begins with its next start.",
+  "awaiting-restart": "The VM still uses these disks directly, and could not be switched while it runs.",
   switching: "The running VM is about to be switched to it. Replication begins then.",
   preparing: "It is being set up.",
   current: "It has every acknowledged write.",

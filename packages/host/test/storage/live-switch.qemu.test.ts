@@ -16,7 +16,7 @@ import {
 import { RunningDomain } from "../../src/storage/replicated/running-domain.ts";
 import { monotonicNowUs } from "../../src/tools/host-context.ts";
 import { runToolOrThrow } from "../../src/tools/run-tool.ts";
-import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
+import { definitionOf, prepared } from "../hypervisor/hypervisor-suite.ts";
 import { type OwnLibvirtd, startLibvirtd } from "../hypervisor/isolated-libvirtd.ts";
 
 const DISKS = { vda: "qcow2", vdb: "raw" };
@@ -50,7 +50,8 @@ describe("switching a running VM to its replicated disks", () => {
   beforeAll(async () => {
     libvirtd = await startLibvirtd();
     domain = new RunningDomain(libvirtd.context, "qemu:///system", /<uuid>(.*)<\/uuid>/.exec(xml)?.[1] ?? "");
-    writeFileSync(join(work, "web.xml"), xml);
+    writeFileSync(join(work, "web.xml"), prepared("web", 1, disks.join("")));
+    await inside("chmod o+x /var/lib/libvirt/qemu");
   });
   beforeEach(async () => {
     await here(
@@ -91,7 +92,8 @@ describe("switching a running VM to its replicated disks", () => {
 
   it("switches no disk if one cannot be switched, and lets the VM run on", async () => {
     await inside(`rm ${DEVICES[1]}`);
-    await expect(switchDisks(domain, record)).rejects.toThrow(DEVICES[1]);
+    const error = { message: expect.stringContaining(DEVICES[1] ?? "") };
+    expect(await switchDisks(domain, record)).toMatchObject({ kind: "failed", error });
     expect(await sources()).toEqual([`${work}/vda`, `${work}/vdb`]);
     expect([(await domain.run("domstate")).trim(), await domain.run("dumpxml")]).toEqual([
       "running",
@@ -111,12 +113,22 @@ describe("switching a running VM to its replicated disks", () => {
         };
         void switchDisks(dying, record);
       });
-      expect(isBeingSwitched(await domain.run("dumpxml"))).toBe(true);
+      const live = await domain.run("dumpxml");
+      expect([isBeingSwitched(live), withSwitchedDisks(xml, live)]).toEqual([true, null]);
       expect(await switchDisks(domain, record)).toMatchObject({ kind: "switched" });
       expect([await sources(), (await domain.run("domstate")).trim()]).toEqual([DEVICES, "running"]);
       expect(await domain.run("dumpxml", "--inactive")).not.toContain("quorate");
     },
   );
+
+  it("leaves a VM alone that was started outside Quorate", async () => {
+    writeFileSync(join(work, "plain.xml"), xml);
+    await inside(`virsh destroy web; virsh create ${work}/plain.xml`);
+    expect(await switchDisks(domain, record)).toEqual({
+      kind: "refused",
+      obstacle: "It was started outside Quorate.",
+    });
+  });
 
   it("leaves a VM alone that is paused, or has a snapshot", async () => {
     await domain.run("suspend");

@@ -1,6 +1,12 @@
 /** What is wrong with a VM's replicated disks, and what to do about it. `status`, `vm list` and `vm show` share this. */
 import { type NodeId, quotedForShell } from "@quorate/contracts";
-import { type CopyLine, copyPredicate, currentCopies, type ReplicationLine } from "./copy-texts.ts";
+import {
+  BEGINS_LATER,
+  type CopyLine,
+  copyPredicate,
+  currentCopies,
+  type ReplicationLine,
+} from "./copy-texts.ts";
 import type { VmLine } from "./schema.ts";
 
 export interface CopyProblem {
@@ -30,7 +36,7 @@ export function copyProblemOf(line: VmLine): CopyProblem | null {
     };
   if (direct !== undefined)
     return {
-      message: `${notYet}: replication begins at its next start.${failure}`,
+      message: `${notYet}: it could not be switched to its replicated disks.${failure} Replication ${BEGINS_LATER}.`,
       remedy: `To restart it now: quorate vm replicate ${name} --restart`,
     };
   if (current === undefined) return withoutCurrentCopy(line, replication);

@@ -6,7 +6,7 @@ export type ReplicationLine = NonNullable<VmLine["replication"]>;
 export type CopyLine = ReplicationLine["copies"][number];
 
 const STATE_TEXTS: Readonly<Record<string, string | undefined>> = {
-  "awaiting-restart": "waiting for the VM's restart",
+  "awaiting-restart": "not in use yet",
   switching: "waiting for the running VM to be switched to it",
   preparing: "being set up",
   current: "current",
@@ -60,6 +60,10 @@ export function keptCopiesNotes({ replication, node, keeper }: VmLine): string[]
     ),
   ];
 }
+
+/** Follows "replication", for a running VM that could not be switched to its replicated disks. */
+export const BEGINS_LATER =
+  "begins with a brief pause once that obstacle has gone, or at the VM's next start";
 
 /** What happens to such a VM if its host fails. */
 export const NO_COPY_ELSEWHERE =

@@ -90,7 +90,7 @@ export function createComponents(
     // A change of state repeats the decision that caused it, and would double the system log.
     const level = reason.code === "VM_STATE_CHANGED" ? "debug" : "info";
     // The VM core takes the pause of a switch to replicated disks for somebody else's.
-    if (reason.code === "VM_PAUSED" && replicated.isSwitching(String(reason.facts?.["vm"]))) return;
+    if (reason.code === "VM_PAUSED" && replicated.switchOf(String(reason.facts?.["vm"])) !== null) return;
     logger[level]({ code: reason.code, ...reason.facts }, reason.message);
     context.decisions?.record({ reason });
   };
@@ -163,6 +163,7 @@ export function createComponents(
     pauses: new OwnPauses(context.runDir),
     migrations,
     firmware: () => firmware,
+    diskSwitchOf: (vm) => replicated.switchOf(vm),
     likelyHolders: otherNodes,
     recordOf: (vm) => inventory.recordOf(vm),
     mayHaveVms: () =>
@@ -272,6 +273,7 @@ export function createComponents(
   const running = new RunningWatch({
     ...{ hypervisor, definitions, ruleset, storage, likelyHolders: otherNodes, logReason },
     host: () => vmLoop.host,
+    isSwitching: (vm) => replicated.switchOf(vm) !== null,
     found: (found) => vmLoop.toHost({ kind: "runs", running: found }),
     logFailure: (error) => logFailure(error, "what runs here could not be compared with its records"),
   });

@@ -31,6 +31,8 @@ export interface VmDeps {
   readonly storage: VmStorage;
   readonly migrations: Pick<Migrations, "send" | "checkArrival" | "cancel">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
+  /** The switch to replicated disks that is in progress. */
+  diskSwitchOf(vm: string): Promise<unknown> | null;
   /** The nodes that may have a record's definition, the most likely first. */
   likelyHolders(): readonly NodeId[];
   /** A VM's record, from any source that this host knows. */
@@ -142,6 +144,8 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await ruleset
         .hookPorts(step.vm)
         .catch((error: unknown) => deps.logFailure(error, "a port is not gated"));
+      // The guest must not write to the overlay of a switch.
+      await deps.diskSwitchOf(step.vm);
       await deps.storage.beforeResume(step.vm);
       await resume(step.vm, deps);
       return DONE;

@@ -28,9 +28,9 @@ export async function followCopies(dialogue: Dialogue, vms: readonly Followed[])
       if (isComplete(line, each.plan)) open.delete(each);
       else dialogue.print(each.log.lines(line, nowMs));
     }
-    // One percent of a large disk takes long, so the limit allows for it at a tenth of the highest rate.
+    // One percent of a large disk takes long, so the limit allows for it at a tenth of the rate that the copies share.
     const isStalled = ({ log, plan }: Followed) =>
-      Math.min(log.idleMs(nowMs), nowMs - beganMs) >= IDLE_LIMIT_MS + leastCopyMs(plan) / 10;
+      Math.min(log.idleMs(nowMs), nowMs - beganMs) >= IDLE_LIMIT_MS + (open.size * leastCopyMs(plan)) / 10;
     if (open.size > 0 && [...open].every(isStalled)) throw stalled([...open], lines, nowMs);
   }
 }

@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import type { ReplicationPlan } from "@quorate/contracts";
-import { duration, sizeText } from "@quorate/queries";
+import { BEGINS_LATER, duration, sizeText } from "@quorate/queries";
 
 export function leastCopyMs(plan: ReplicationPlan): number {
   return (bytesOf(plan) / 1024 ** 2 / plan.resyncMibPerS) * 1000;
@@ -26,7 +26,7 @@ export function planLines(vm: string, plan: ReplicationPlan, mayRestart: boolean
         `${target} (${sizeText(sizeBytes)}): ${path} is copied to a new file in ${posix.dirname(copyPath)}`,
     ),
     `The copy needs ${sizeText(bytesOf(plan))} on node ${to}.`,
-    `Copying is limited to ${resyncMibPerS} MiB/s, so it takes at least ${duration(leastCopyMs(plan))}.`,
+    `Copying is limited to ${resyncMibPerS} MiB/s for each host, so it takes at least ${duration(leastCopyMs(plan))}.`,
     `The two hosts must reach each other on TCP port ${port}. That traffic is not encrypted.`,
     ...(action === "move"
       ? [
@@ -52,6 +52,8 @@ function restartText(
   if (!needsSwitch) return `${vm} needs no restart.`;
   if (switchObstacle === undefined)
     return `${vm} keeps running, and is paused once, briefly.${mayRestart ? " If that fails, it is shut down and started again." : ""}`;
-  const when = mayRestart ? "It will be shut down and started again now." : "It is not restarted now.";
-  return `${vm} must restart once before replication begins. ${switchObstacle} ${when}`;
+  const when = mayRestart
+    ? "It will be shut down and started again now."
+    : `It is not restarted, so replication ${BEGINS_LATER}.`;
+  return `${vm} cannot be switched to its replicated disks while it runs. ${switchObstacle} ${when}`;
 }

@@ -1,5 +1,6 @@
 /** `quorate vm replicate`. It continues from the state that it finds, so it can be interrupted and repeated. */
 import { type NodeId, QuorateError, quotedForShell, type ReplicationPlan } from "@quorate/contracts";
+import { BEGINS_LATER } from "@quorate/queries";
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { nodeNamed } from "../vm/vms.ts";
@@ -89,7 +90,7 @@ function notSwitched(vm: string, obstacle: string): QuorateError {
   return new QuorateError(
     "MACHINE_BUSY",
     `${vm} runs on, but could not be switched to its replicated disks, so it cannot fail over yet. ${obstacle}`,
-    `Replication begins at its next start. To restart it now: quorate vm replicate ${quotedForShell(vm)} --restart`,
+    `Replication ${BEGINS_LATER}. To restart it now: quorate vm replicate ${quotedForShell(vm)} --restart`,
   );
 }
 
@@ -106,7 +107,7 @@ async function request(
 function resultText({ vm, plan: { from, to }, awaitsRestart }: Begun, hasWaited: boolean): string {
   const name = quotedForShell(vm);
   if (awaitsRestart)
-    return `The replication of ${vm} begins at its next start, and it cannot fail over before that. To restart it now: quorate vm replicate ${name} --restart`;
+    return `The replication of ${vm} ${BEGINS_LATER}. It cannot fail over before that. To restart it now: quorate vm replicate ${name} --restart`;
   return hasWaited
     ? `${vm} is replicated: its copies on node ${from} and node ${to} are current.`
     : `${vm} can fail over while its copies on node ${from} and node ${to} are both current. To check that: quorate vm show ${name}`;

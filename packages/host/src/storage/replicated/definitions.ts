@@ -57,7 +57,7 @@ export function withReplication(xml: string, replication: Replication): string {
   return new XMLSerializer().serializeToString(domain);
 }
 
-/** Whether the running VM is in the middle of a switch to replicated disks, so that its sources say nothing. */
+/** Whether the running VM is in the middle of a switch to replicated disks. */
 export function isBeingSwitched(live: string): boolean {
   return replicatedMarksOf(live).some(({ switching }) => switching !== undefined);
 }
@@ -65,7 +65,7 @@ export function isBeingSwitched(live: string): boolean {
 /** Returns the definition that a VM was started with, with the replication that it has been switched to since, or null. */
 export function withSwitchedDisks(ran: string, live: string): string | null {
   const marks = replicatedMarksOf(live);
-  if (marks.length === 0 || replicatedMarksOf(ran).length > 0) return null;
+  if (marks.length === 0 || isBeingSwitched(live) || replicatedMarksOf(ran).length > 0) return null;
   const domain = parseDomain(ran, "the definition");
   setMarks(domain, "replicated", marks);
   return new XMLSerializer().serializeToString(domain);

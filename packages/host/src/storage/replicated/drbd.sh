@@ -50,11 +50,12 @@ hide_from_udev() {
   udevadm control --reload
 }
 
-# Usage: link_device PATH LINK LOOP_NUMBER. DRBD needs block devices, so a file gets a loop device.
+# Usage: link_device PATH LINK LOOP_NUMBER. DRBD needs block devices, so a file gets a loop device. So does a
+# device with larger sectors, because it must take the same requests as the other copy.
 link_device() {
   device=$1
-  if [ ! -b "$1" ]; then
-    [ -f "$1" ] || { echo "$1 does not exist" >&2; exit 1; }
+  if [ ! -b "$1" ] || [ "$(blockdev --getss "$1")" != 512 ]; then
+    [ -e "$1" ] || { echo "$1 does not exist" >&2; exit 1; }
     device=/dev/loop$3
     losetup --associated "$1" | grep -q "^$device:" || losetup "$device" "$1"
     # Some file systems have no direct I/O. Flushes reach the disk without it too.
@@ -86,8 +87,20 @@ lock_images() {
   done
 }
 
-# Until the first connection, an instance may have written to the files directly, and through the page cache.
-flush_images() { [ -e "$state/connected" ] || sync "$run"/*.image; }
+size_of() { if [ -b "$1" ]; then blockdev --getsize64 "$1"; else stat -L -c %s "$1"; fi; }
+
+# Until the first connection, an instance may have used the files directly: through the page cache, and with a resize.
+check_direct_use() {
+  [ ! -e "$state/connected" ] || return 0
+  for image in "$run"/*.image; do
+    read -r bytes <"$state/$(basename "$image" .image).bytes"
+    if [ "$(size_of "$image")" -gt "$bytes" ]; then
+      echo "$(readlink "$image") has grown since replication was ordered. Run quorate vm unreplicate, and then replicate it again" >&2
+      exit 1
+    fi
+    sync "$image"
+  done
+}
 
 # In a container, the processes of a VM must be within reach of kill.
 require_host_processes() {
@@ -95,8 +108,16 @@ require_host_processes() {
     { echo "the container does not share the host's processes: use compose.replication.yaml" >&2; exit 1; }
 }
 
-# Not every file system can reserve space.
-extend_file() { [ "$(stat -L -c %s "$1")" -ge "$2" ] || fallocate --length "$2" "$1" 2>/dev/null || truncate --size "$2" "$1"; }
+# Usage: extend_file PATH BYTES. It reserves only the added space, because the rest may be sparse on purpose.
+extend_file() {
+  old=$(size_of "$1")
+  [ "$old" -lt "$2" ] || return 0
+  failure=$(fallocate --offset "$old" --length $(($2 - old)) "$1" 2>&1) && return
+  case $failure in
+    *"not supported"*) truncate --size "$2" "$1" ;;
+    *) truncate --size "$old" "$1"; echo "$1: $failure" >&2; exit 1 ;;
+  esac
+}
 
 # The bitmap has one bit for each 4 KiB.
 metadata_mib() { echo $(($1 / 32768 / 1048576 + 2)); }
@@ -108,8 +129,7 @@ prepare_data() {
     return
   fi
   if [ "$3" = source ]; then
-    [ "$(stat -L -c %s "$1")" -le "$2" ] || { echo "$1 has grown beyond $2 bytes" >&2; exit 1; }
-    truncate --no-create --size "$2" "$1"
+    truncate --no-create --size ">$2" "$1"
   elif [ "$4" = own ]; then
     mkdir -p "$(dirname "$1")"
     # The first resync writes every block, so the space is needed anyway.
@@ -133,6 +153,7 @@ case $step in
       [ "$own" != own ] || ln -s "$1" "$new/$volume.own"
       dd if=/dev/zero of="$new/$volume.meta" bs=1M count="$(metadata_mib "$2")" status=none
       drbdmeta --force $((minor + volume)) v08 "$new/$volume.meta" flex-external create-md >/dev/null
+      echo "$2" >"$new/$volume.bytes"
       # The flags say: consistent, up to date, and the peer is outdated.
       [ "$stage" != source ] ||
         drbdmeta --force $((minor + volume)) v08 "$new/$volume.meta" flex-external \
@@ -143,7 +164,7 @@ case $step in
     echo "$copy $number" >"$new/copy"
     echo "$epoch" >"$new/epoch"
     [ "$stage" != source ] || : >"$new/alone"
-    sync "$new"/*.meta "$new/copy" "$new/epoch" "$new"
+    sync "$new"/*.meta "$new"/*.bytes "$new/copy" "$new/epoch" "$new"
     mv "$new" "$state"
     sync "$states" "$states/.."
     ;;
@@ -181,9 +202,9 @@ case $step in
   # Values: EPOCH, then options for drbdadm connect.
   connect)
     configure
-    flush_images
+    check_direct_use
     lock_images
-    : >>"$state/connected"
+    [ -e "$state/connected" ] || { : >"$state/connected"; sync "$state"; }
     store_epoch "$1"
     shift
     if is_primary && volumes | grep -qv ' UpToDate$'; then echo "the disk has failed" >&2; exit 1; fi
@@ -212,7 +233,7 @@ case $step in
   resume) resume ;;
 
   promote)
-    flush_images
+    check_direct_use
     (umask 022 && mkdir -p "$devices")
     volumes | while read -r volume minor _; do ln -sfn "/dev/drbd$minor" "$devices/$id-$volume"; done
     adm primary "$resource"
@@ -258,7 +279,7 @@ case $step in
     [ -b "$run/$1.image" ] || extend_file "$run/$1.image" "$2"
     extend_file "$state/$1.meta" $(($(metadata_mib "$2") * 1048576))
     sync "$run/$1.image" "$state/$1.meta"
-    [ -b "$run/$1.image" ] || losetup --set-capacity "$run/$1.data"
+    [ "$(readlink "$run/$1.data")" = "$(readlink "$run/$1.image")" ] || losetup --set-capacity "$run/$1.data"
     losetup --set-capacity "$run/$1.meta"
     ;;
 

@@ -1,11 +1,13 @@
 /**
  * Switches a running VM from its files to the DRBD devices on top of them (ADR 57). libvirt changes a disk's source only
  * at the end of a block copy, and copies only the top layer into a target that already has the rest. So the paused VM
- * gets an empty overlay, and that is copied. No write ever goes to the overlay, so a crash at any point loses nothing.
+ * gets an empty overlay, and that is copied. A crash at any point therefore loses nothing. If somebody resumes a VM whose
+ * switch was interrupted, its record follows the overlay like any other snapshot.
  */
 import { QuorateError, type Replication } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import { child, layersOf, pathOf, targetOf } from "../../definition/disk-layers.ts";
+import { isStartedOutside } from "../../definition/prepare-definition.ts";
 import { disksOf } from "../../definition/running-disks.ts";
 import { attribute, devicesOf } from "../../definition/xml-elements.ts";
 import { marksOf, setMarks, virshMetadataOptions } from "../marks.ts";
@@ -21,6 +23,8 @@ export type SwitchResult =
   | { kind: "switched"; pausedMs: number }
   /** It had been switched before. */
   | { kind: "unchanged" }
+  /** It has failed, and the VM runs on. */
+  | { kind: "failed"; error: unknown }
   /** The VM was not touched. */
   | { kind: "refused"; obstacle: string };
 
@@ -39,13 +43,19 @@ export async function switchObstacle(
   domain: RunningDomain,
   wanted: readonly { target: string; path: string }[],
 ): Promise<string | null> {
-  const disks = disksOf(await domain.read());
+  const live = await domain.read();
+  // A VM is killed by its own user when it has lost its disks.
+  if (isStartedOutside(live)) return "It was started outside Quorate.";
+  const disks = disksOf(live);
   for (const { target, path } of wanted) {
     const disk = disks.get(target);
     const sources = disk === undefined ? [] : layersOf(disk).map(({ source }) => pathOf(source));
     if (disk === undefined || sources.length > 1 || sources[0] !== path)
       return `Its disk ${target} is ${sources[0] ?? "missing"} at present, not ${path}.`;
     if (disk.getElementsByTagName("encryption").length > 0) return `Its disk ${target} is encrypted.`;
+    // The disk keeps its cache mode, and this one would hold flushed writes back from DRBD.
+    if (attribute(child(disk, "driver"), "cache") === "unsafe")
+      return `Its disk ${target} has cache='unsafe'.`;
     if (child(disk, "mirror") !== null) return `A block job is running on its disk ${target}.`;
   }
   if (!(await isRunning(domain))) return "It is paused.";
@@ -55,7 +65,7 @@ export async function switchObstacle(
   return checkpoints.trim() === "" ? null : "It has checkpoints for incremental backups.";
 }
 
-/** It also completes a switch that was interrupted. Throws QuorateError, after undoing what it can. */
+/** It also completes a switch that was interrupted. If it throws, the VM may be paused, and it must be called again. */
 export async function switchDisks(domain: RunningDomain, record: Replication): Promise<SwitchResult> {
   const before = await domain.read();
   const [known] = marksOf(before, "replicated").filter(({ replication }) => replication === record.id);
@@ -91,8 +101,7 @@ export async function switchDisks(domain: RunningDomain, record: Replication): P
     await domain.removeFile(saved);
     await setLiveMarks(domain, switched.length === 0 ? [] : marks);
   }
-  if (switched.length < disks.length) throw failure;
-  return { kind: "switched", pausedMs };
+  return switched.length < disks.length ? { kind: "failed", error: failure } : { kind: "switched", pausedMs };
 }
 
 async function copyOverlays(domain: RunningDomain, record: Replication, live: Element): Promise<void> {

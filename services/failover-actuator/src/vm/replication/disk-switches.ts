@@ -1,4 +1,4 @@
-import { QuorateError, type Reason, type Replication } from "@quorate/contracts";
+import type { CopyReport, Reason, Replication } from "@quorate/contracts";
 import { maySwitch, type ReplicationState } from "@quorate/core-vm";
 import type { switchDisks } from "@quorate/host";
 import { monotonicUs } from "@quorate/runtime";
@@ -15,11 +15,14 @@ export interface DiskSwitchesOptions {
 const RETRY_REFUSED_US = 15_000_000;
 /** Each of these attempts pauses the VM. */
 const RETRY_FAILED_US = 3_600_000_000;
+/** The VM may still be paused. */
+const RETRY_INTERRUPTED_US = 3_000_000;
 
 interface Attempt {
-  readonly isRunning: boolean;
+  readonly running: Promise<unknown> | null;
   readonly retryAtUs: number;
-  readonly obstacle?: string | undefined;
+  /** What the last attempt adds to the copy's report. */
+  readonly reported?: Partial<Pick<CopyReport, "state" | "failure">> | undefined;
 }
 
 /** Switches this host's running VMs to their replicated disks, as soon as the core allows it. */
@@ -31,46 +34,57 @@ export class DiskSwitches {
     this.#options = options;
   }
 
-  isRunning(replication: string): boolean {
-    return this.#attempts.get(replication)?.isRunning === true;
+  /** The attempt that is in progress. It never rejects. */
+  running(replication: string): Promise<unknown> | null {
+    return this.#attempts.get(replication)?.running ?? null;
   }
 
-  /** Why the last attempt did not succeed. */
-  obstacleOf(replication: string): string | undefined {
-    return this.#attempts.get(replication)?.obstacle;
+  reported(replication: string): Attempt["reported"] {
+    return this.#attempts.get(replication)?.reported;
   }
 
   follow(state: ReplicationState): void {
-    for (const [id, { isRunning }] of this.#attempts)
-      if (!isRunning && state.copies[id]?.use !== "switching") this.#attempts.delete(id);
+    for (const [id, { running }] of this.#attempts)
+      if (running === null && state.copies[id]?.use !== "switching") this.#attempts.delete(id);
     for (const { id, record } of Object.values(state.copies)) {
       const last = this.#attempts.get(id);
       if (record === null || !maySwitch(state, id) || monotonicUs() < (last?.retryAtUs ?? 0)) continue;
       if (!this.#options.hasStarted(id)) continue;
-      this.#attempts.set(id, { isRunning: true, retryAtUs: Infinity, obstacle: last?.obstacle });
-      void this.#attempt(record).then(({ obstacle, waitUs }) =>
-        this.#attempts.set(id, { isRunning: false, retryAtUs: monotonicUs() + waitUs, obstacle }),
+      const running = this.#attempt(record, last).then(({ reported, waitUs }) =>
+        this.#attempts.set(id, { running: null, retryAtUs: monotonicUs() + waitUs, reported }),
       );
+      this.#attempts.set(id, { running, retryAtUs: Infinity, reported: last?.reported });
     }
   }
 
-  async #attempt(record: Replication): Promise<{ obstacle?: string; waitUs: number }> {
-    const { onReason, logFailure } = this.#options;
+  async #attempt(
+    record: Replication,
+    last?: Attempt,
+  ): Promise<Pick<Attempt, "reported"> & { waitUs: number }> {
+    const failureOf = (error: unknown) => {
+      const failure = error instanceof Error ? error.message : String(error);
+      if (failure !== last?.reported?.failure)
+        this.#options.logFailure(error, "a running VM was not switched to its replicated disks");
+      return failure;
+    };
     try {
       const result = await this.#options.switchDisks(record);
-      if (result.kind === "refused") return { obstacle: result.obstacle, waitUs: RETRY_REFUSED_US };
+      const state = "awaiting-restart";
+      if (result.kind === "refused")
+        return { reported: { state, failure: result.obstacle }, waitUs: RETRY_REFUSED_US };
+      if (result.kind === "failed")
+        return { reported: { state, failure: failureOf(result.error) }, waitUs: RETRY_FAILED_US };
       if (result.kind === "switched") {
         const { pausedMs } = result;
         const message = `It was switched to its replicated disks, and was paused for ${pausedMs} ms.`;
-        onReason({ code: "DISKS_SWITCHED", message, facts: { replication: record.id, pausedMs } }, record.id);
+        this.#options.onReason(
+          { code: "DISKS_SWITCHED", message, facts: { replication: record.id, pausedMs } },
+          record.id,
+        );
       }
       return { waitUs: Infinity };
     } catch (error) {
-      logFailure(error, "a running VM was not switched to its replicated disks");
-      // The VM may still be paused if libvirt went away in the middle.
-      const isDown = error instanceof QuorateError && error.code === "HYPERVISOR_DOWN";
-      const obstacle = error instanceof Error ? error.message : String(error);
-      return { obstacle, waitUs: isDown ? RETRY_REFUSED_US : RETRY_FAILED_US };
+      return { reported: { failure: failureOf(error) }, waitUs: RETRY_INTERRUPTED_US };
     }
   }
 }

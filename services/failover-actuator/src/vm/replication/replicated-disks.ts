@@ -83,8 +83,12 @@ export class ReplicatedDisks {
     };
   }
 
-  isSwitching(vm: string): boolean {
-    return this.active.some(({ id }) => this.#switches.isRunning(id) && this.vmOf(id) === vm);
+  /** The switch of the VM's disks that is in progress. */
+  switchOf(vm: string): Promise<unknown> | null {
+    const id = this.active.find(
+      (each) => this.#switches.running(each.id) !== null && this.vmOf(each.id) === vm,
+    )?.id;
+    return id === undefined ? null : this.#switches.running(id);
   }
 
   hasStarted(vm: string): boolean {
@@ -118,10 +122,10 @@ export class ReplicatedDisks {
   reported(): Pick<VmReport, "diskCopies"> {
     this.copies.follow();
     this.#switches.follow(this.copies.state);
-    const diskCopies = this.copies.reports.map((report) => {
-      const failure = this.#switches.obstacleOf(report.replication);
-      return failure === undefined ? report : { ...report, state: "awaiting-restart", failure };
-    });
+    const diskCopies = this.copies.reports.map((each) => ({
+      ...each,
+      ...this.#switches.reported(each.replication),
+    }));
     return diskCopies.length === 0 ? {} : { diskCopies };
   }
 
@@ -222,8 +226,9 @@ export class ReplicatedDisks {
     if (!opened.includes(replication)) {
       if (facts.destroyed) return "none";
       // The files of an instance that runs on an earlier replication still belong to that one.
-      const canSwitch = opened.length === 0 && this.#isSource(replication);
-      return canSwitch || this.#switches.isRunning(replication) ? "switching" : "direct";
+      const canSwitch =
+        opened.length === 0 && this.vmOf(replication) === facts.vm && this.#isSource(replication);
+      return canSwitch || this.#switches.running(replication) !== null ? "switching" : "direct";
     }
     if (this.#aborted.has(vmNumber)) return "none";
     // The target of a live migration needs this host's consent before the master orders the migration here.

@@ -29,6 +29,13 @@ export async function unreplicate(
       `${vm} would stay on node ${node}, where it ran last, but that host has no copy that is known to be current. Nothing was changed.`,
       `Wait until it has, or let the VM run on its other host first. See: quorate vm show ${quotedForShell(vm)}`,
     );
+  const { state, isPrimary } = reportOfCopy(components, kept) ?? {};
+  if (state === "switching" && isPrimary === true)
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `${vm} is being switched to its replicated disks. Nothing was changed.`,
+      `Try again in a moment. If it lasts, see: quorate vm show ${quotedForShell(vm)}`,
+    );
   const other = otherCopy(before, kept);
   const dropped =
     other === undefined ? null : { node: other.node, paths: other.paths, isDeleted: other.hasOwnFiles };

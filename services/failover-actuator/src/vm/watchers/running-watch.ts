@@ -20,6 +20,8 @@ export interface RunningWatchOptions {
   readonly ruleset: GateRuleset;
   readonly storage: Pick<VmStorage, "host" | "confinements">;
   host(): Readonly<VmHostState>;
+  /** Whether the VM is being switched to replicated disks at this moment. */
+  isSwitching(vm: string): boolean;
   likelyHolders(): readonly NodeId[];
   found(running: RunningVm): void;
   logReason(reason: Reason): void;
@@ -150,6 +152,9 @@ export class RunningWatch {
     for (const { name, xml } of await hypervisor.live([...marks.keys()])) {
       const record = records.get(name);
       if (record === undefined || this.#closed) continue;
+      // The overlay of a switch is empty and about to go, unless the guest has been resumed on it.
+      const isPaused = host().vms[name]?.instance?.state === "paused";
+      if (isBeingSwitched(xml) && (isPaused || this.#options.isSwitching(name))) continue;
       const known = this.#compared.get(name);
       const basis = this.#basisOf(record);
       if (known?.xml !== xml || known.basis !== basis) {
@@ -212,7 +217,6 @@ export class RunningWatch {
   /** Returns the reason why the VM could not be restarted from its current state, or null if it could. */
   async #compare(record: VmRecord, live: string): Promise<QuorateError | null> {
     const { definitions, ruleset, storage, likelyHolders, found } = this.#options;
-    if (isBeingSwitched(live)) return null;
     const ran = await definitions.find(record.started?.definition ?? record.definition, likelyHolders());
     const next = await definitions.find(record.definition, likelyHolders());
     // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
