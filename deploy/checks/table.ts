@@ -250,7 +250,7 @@ export const checks: readonly Check[] = [
     suite: "system",
     needs: ["root", "programs", "machines", "hosts", "emulated"],
     runsBeside: "containers",
-    description: "one failover on NFS and one on a SAN, by their drivers, on Debian's own kernel under QEMU",
+    description: "one failover each on NFS, a SAN and a replicated disk, by their drivers, on Debian's own kernel",
     timeoutMs: 15 * minuteMs,
   },
   {
@@ -283,7 +283,7 @@ export const checks: readonly Check[] = [
     name: "storage",
     suite: "on request",
     needs: ["root", "programs", "machines", "hosts", "emulated"],
-    description: "VMs on NFS and on a SAN, on hosts with Debian's own kernel under QEMU",
+    description: "VMs on NFS, a SAN and replicated disks, on hosts with Debian's own kernel under QEMU",
     timeoutMs: 180 * minuteMs,
   },
 ];

@@ -1,5 +1,4 @@
-import { REPLICATION_DEFAULTS } from "@quorate/contracts";
-import { RELOCATE_AFTER_MAXIMUM_MS, WWID } from "@quorate/contracts";
+import { RELOCATE_AFTER_MAXIMUM_MS, WWID, REPLICATION_DEFAULTS } from "@quorate/contracts";
 import type { ReferenceKey } from "./types.ts";
 import { PORT, TEXT } from "./types.ts";
 

@@ -127,6 +127,10 @@ export class ReplicatedPair {
     return { acknowledged: run.acknowledged, lost: Math.max(0, run.acknowledged - found) };
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.bed[Symbol.asyncDispose]();
+  }
+
   async #compareCopies(): Promise<void> {
     const signal = (name: string) => this.#owner.host.run(`kill -${name} "$(cat /run/writer.pid)"`);
     const isIdle = "until grep -q ' lo:0 pe:0 ua:0 ap:0 ' /proc/drbd; do sleep 0.1; done";

@@ -16,7 +16,7 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     pair = await ReplicatedPair.build();
     await pair.start();
   });
-  afterAll(() => pair?.bed[Symbol.asyncDispose]());
+  afterAll(() => pair?.[Symbol.asyncDispose]());
 
   it("loses writes if the old host goes on without a commit, so the check can see that", async () => {
     expect((await pair.failOver(withoutFence)).lost).toBeGreaterThan(0);

@@ -5,8 +5,7 @@ import { PAIR_FAULTS, ReplicatedPair } from "./replicated-pair.ts";
 // The hosts' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")("with Debian's own DRBD", () => {
   it("a power cut loses no acknowledged write, and the copies are equal after the host's return", async () => {
-    const pair = await ReplicatedPair.build();
-    await using _bed = pair.bed;
+    await using pair = await ReplicatedPair.build();
     await pair.start();
     const { acknowledged, lost } = await pair.failOver(PAIR_FAULTS.powerCut);
     expect(acknowledged).toBeGreaterThan(10);
