@@ -250,7 +250,8 @@ export const checks: readonly Check[] = [
     suite: "system",
     needs: ["root", "programs", "machines", "hosts", "emulated"],
     runsBeside: "containers",
-    description: "one failover each on NFS, a SAN and a replicated disk, by their drivers, on Debian's own kernel",
+    description:
+      "one failover each on NFS, a SAN and a replicated disk, by their drivers, on Debian's own kernel",
     timeoutMs: 15 * minuteMs,
   },
   {

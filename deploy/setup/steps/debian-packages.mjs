@@ -147,7 +147,7 @@ export const emulatedHostPackages = [
 /** What the image of those hosts has in addition to the Debian 12 tree. One image serves hosts and storage servers. */
 export const hostImagePackages = [
   ...["apparmor", "libatomic1", "nats-server", "conntrack", "acl", "nfs4-acl-tools"],
-  ...["nfs-common", "nfs-kernel-server", "drbd-utils"],
+  ...["nfs-common", "nfs-kernel-server", "drbd-utils", "e2fsprogs"],
   ...["open-iscsi", "multipath-tools", "lvm2", "sg3-utils", "targetcli-fb", "tgt"],
   ...["docker.io", "docker-compose"],
 ];

@@ -19,6 +19,7 @@ const DEVICE = `/dev/quorate/${ID}-0`;
 const SECTORS = 65_536;
 /** The VM number, and the user that belongs to it. */
 const [VM_NUMBER, VM_USER] = [1, 0x4000_0001];
+const UNTIL_DISKLESS = "until grep -q ds:Diskless /proc/drbd; do sleep 0.2; done";
 const WAIT_MS = 180_000;
 
 interface Member {
@@ -231,6 +232,28 @@ export const PAIR_FAULTS = {
   /** The same, while the old host's core keeps asking to go on alone. */
   lostQuorum: { name: "lost-quorum", begin: () => {}, end: () => {} },
   freeze: { name: "freeze", begin: (_, host) => host.freeze(), end: (_, host) => host.thaw() },
+  /** The writer goes on through the peer. Only the first run finds holes in its file. */
+  fullDisk: {
+    name: "full-disk",
+    begin: (_, host) =>
+      host.run(`for size in 1G 64M 1M 4K; do while fallocate -l $size "$(mktemp /root/filler.XXXXXX)"; do :; done; done
+${UNTIL_DISKLESS}; sleep 1`),
+    end: (_, host) => host.run("rm /root/filler.*"),
+  },
+  /** The primary then reaches no data at all. It resolves only if DRBD's handler kills the writer. */
+  failedDiskAndCut: {
+    name: "failed-disk-and-cut",
+    async begin(bed, host) {
+      await host.run(`chattr +i ${IMAGE}; ${UNTIL_DISKLESS}; kill -STOP "$(cat /run/core.pid)"`);
+      await bed.disconnect(host, ["cluster"]);
+      const isAlive = `grep -qs '^ShdPnd:\\s0*$' "/proc/$(cat /run/writer.pid)/status"`;
+      await host.run(`while ${isAlive}; do sleep 0.5; done`, { timeoutMs: WAIT_MS });
+    },
+    async end(bed, host) {
+      await host.run(`chattr -i ${IMAGE}; kill -CONT "$(cat /run/core.pid)"`);
+      await bed.reconnect(host);
+    },
+  },
   /** The control: the old host's fence-peer handler succeeds without a commit. */
   withoutFence: {
     name: "without-fence",

@@ -4,7 +4,7 @@ import { printProgress as print } from "../../src/emulated/progress.ts";
 import { PAIR_FAULTS, ReplicatedPair } from "./replicated-pair.ts";
 
 const FAILOVERS = 100;
-const { powerCut, cut, hang, lostQuorum, freeze, withoutFence } = PAIR_FAULTS;
+const { powerCut, cut, hang, lostQuorum, freeze, withoutFence, fullDisk, failedDiskAndCut } = PAIR_FAULTS;
 /** The length is odd, so that each fault meets each host. A power cut takes the longest. */
 const ROUND = [cut, hang, lostQuorum, freeze, cut, hang, lostQuorum, freeze, powerCut];
 
@@ -17,6 +17,13 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     await pair.start();
   });
   afterAll(() => pair?.[Symbol.asyncDispose]());
+
+  it.each([fullDisk, failedDiskAndCut])(
+    "loses no write when the primary's disk fails: $name",
+    async (fault) => {
+      expect((await pair.failOver(fault)).lost).toBe(0);
+    },
+  );
 
   it("loses writes if the old host goes on without a commit, so the check can see that", async () => {
     expect((await pair.failOver(withoutFence)).lost).toBeGreaterThan(0);

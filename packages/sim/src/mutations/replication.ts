@@ -64,8 +64,11 @@ export const REPLICATION_GUARDS = guards({
     attempts: [seedsOf("replicated-disks-scenarios", 400)],
   },
   "direct-use-delays-the-source": {
-    rule: "The source is not set up while an instance uses its files directly.",
-    edits: edit(PLAN, 'if (use === "direct" && own.stage === "source") return null;', ""),
+    rule: "The source is neither set up nor connected while an instance uses its files directly.",
+    edits: [
+      ...edit(PLAN, 'if (use === "direct" && own.stage === "source") return null;', ""),
+      ...edit(PLAN, ' || facts.use === "direct") return null;', ") return null;"),
+    ],
     attempts: [seedsOf("replicated-disks", 3000)],
   },
   "no-connection-before-the-switch": {
