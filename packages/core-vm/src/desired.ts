@@ -154,7 +154,9 @@ function lasting(record: VmRecord) {
     started,
     ...rest
   } = record;
-  return { ...rest, isGated: started?.gated !== false && record.gated };
+  // The master's own records have not been through JSON, which drops the fields that a command has set to undefined.
+  const defined = Object.entries(rest).filter(([, value]) => value !== undefined);
+  return { ...Object.fromEntries(defined), isGated: started?.gated !== false && record.gated };
 }
 
 /**

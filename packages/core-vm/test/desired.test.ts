@@ -149,6 +149,12 @@ describe("a forgotten VM whose host is silent", () => {
 });
 
 describe("a record", () => {
+  it("with a field that is undefined needs no new entry, although the stored entry lacks that field", () => {
+    const own = at(2, { applied: 1, move: undefined });
+    const stored = JSON.stringify(followingRecord(own, created({}, []), () => false));
+    expect(followingRecord(own, JSON.parse(stored) as DesiredVm, () => false)).toBeNull();
+  });
+
   it("of a newer placement does not undo a stop that the previous owner has confirmed", () => {
     const before = at(2, { applied: 4 });
     const done = at(2, { applied: 5, revision: 2, wanted: "stopped" });
