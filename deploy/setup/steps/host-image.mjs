@@ -14,6 +14,8 @@ const script = fileURLToPath(new URL("host-image.sh", import.meta.url));
 
 /** The Debian release of the emulated hosts. packages/lab/src/emulated/emulated-host.ts reads the same variable. */
 export const emulatedSuite = process.env["QUORATE_LAB_DEBIAN"] === "13" ? "trixie" : "bookworm";
+// Debian 13 has Docker's command in a package of its own.
+const packages = [...hostImagePackages, ...(emulatedSuite === "trixie" ? ["docker-cli"] : [])];
 
 /**
  * Links .toolchain/host-image-SUITE to the image, and builds it if the cache has none of this tree, package list and script.
@@ -24,10 +26,7 @@ export async function ensureHostImage(root) {
     throw new SetupStop(`the emulated hosts are for x64; this computer is ${process.arch}.`);
   }
   const tree = realpathSync(join(root, `.toolchain/debian-${emulatedSuite}`));
-  const hash = createHash("sha256")
-    .update(tree)
-    .update(hostImagePackages.join())
-    .update(readFileSync(script));
+  const hash = createHash("sha256").update(tree).update(packages.join()).update(readFileSync(script));
   const target = join(cache, `host-image-${hash.digest("hex").slice(0, 12)}`);
   if (!existsSync(target)) {
     const onWait = () => log("waiting for another set-up that makes the image of the emulated hosts");
@@ -51,7 +50,7 @@ async function make(tree, target) {
   rmSync(next, { recursive: true, force: true });
   const result = await runQuietly("unshare", [
     ...["--mount", "--fork", "--kill-child", "sh", script],
-    ...[next, tree, hostImagePackages.join(" "), proxies()],
+    ...[next, tree, packages.join(" "), proxies()],
   ]);
   if (result.exitCode !== 0) {
     rmSync(next, { recursive: true, force: true });

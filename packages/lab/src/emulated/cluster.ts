@@ -37,8 +37,12 @@ machines {\nvcpu_percent: 5000\nshutdown_grace: 1000\nrelocate_after: ${RELOCATE
 nodelist {\n${nodes.join("")}}\n`;
 }
 
-/** Boots the hosts and the server, and resolves when they form a cluster. */
-export async function startCluster(bed: StorageBed, print: (line: string) => void): Promise<void> {
+/** Boots the hosts and the server, and resolves when they form a cluster. The server is its witness, or a third host. */
+export async function startCluster(
+  bed: StorageBed,
+  print: (line: string) => void,
+  server: "witness" | "host" = "witness",
+): Promise<void> {
   await Promise.all(
     [...bed.hosts, bed.server].map(async (computer) => {
       await computer.boot();
@@ -50,27 +54,32 @@ export async function startCluster(bed: StorageBed, print: (line: string) => voi
     }),
   );
   print("Quorate is installed.");
-  await formCluster(bed);
+  await formCluster(bed, server === "host" ? [bed.server] : []);
   print("The hosts form a cluster.");
+  if (server === "host") return;
   await addWitness(bed);
   print("The witness votes.");
 }
 
-export async function formCluster(bed: StorageBed): Promise<void> {
+export async function formCluster(bed: StorageBed, further: readonly EmulatedHost[] = []): Promise<void> {
   const [first, second] = bed.hosts;
+  const hosts = [first, second, ...further];
   await first.run(`cat > ${SERVICE_FILE}`, { input: SERVICE });
   const files = await first.run(
     `cat > /etc/quorate/cluster.conf; quorate init --node-id ${first.id} >&2; tar -cC /etc quorate | base64`,
-    { input: configuration(bed.hosts) },
+    { input: configuration(hosts) },
   );
-  await second.run(`base64 -d | tar -xC /etc; quorate init --node-id ${second.id}`, { input: files });
+  for (const host of hosts.slice(1))
+    await host.run(`base64 -d | tar -xC /etc; quorate init --node-id ${host.id}`, { input: files });
   await Promise.all(
-    bed.hosts.map((host) =>
+    hosts.map((host) =>
       host.run(`echo QUORATE_NODE_ID=${host.id} > /etc/quorate/node.env
 systemctl enable --no-reload quorate-gates quorate; systemctl start quorate`),
     ),
   );
-  await untilWhole(bed, 2);
+  // Only the first two hosts count as the test bed's.
+  if (further.length > 0) await first.run(`until quorate master move ${first.id}; do sleep 2; done`);
+  await untilWhole(bed, hosts.length);
 }
 
 export async function addWitness(bed: StorageBed): Promise<void> {

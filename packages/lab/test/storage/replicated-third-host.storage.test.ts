@@ -1,0 +1,79 @@
+/** The second copy of a running VM moves between three hosts. The storage server is the third. */
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { recentLogs, startCluster } from "../../src/emulated/cluster.ts";
+import type { EmulatedHost } from "../../src/emulated/emulated-host.ts";
+import { printProgress as print } from "../../src/emulated/progress.ts";
+import { StorageBed } from "../../src/emulated/storage-bed.ts";
+import { REPLICATED } from "../../src/emulated/storage-kinds.ts";
+import { WriterVm } from "../../src/emulated/writer-vm.ts";
+import { ROOT } from "../stand-in-plan.ts";
+
+let bed: StorageBed;
+let vm: WriterVm;
+const onOwner = (script: string) => bed.hosts[0].run(script);
+const untilCurrentOn = ({ id }: EmulatedHost) =>
+  onOwner(`until quorate vm show ${vm.name} | grep -q 'on node ${id}: current'; do sleep 2; done`);
+const untilNoCopyOn = (host: EmulatedHost) =>
+  host.run(
+    'until [ -z "$(find /var/lib/quorate/replication /var/lib/libvirt/images -mindepth 1; losetup)" ]; do sleep 1; done',
+  );
+
+async function expectSameInstanceAndData(): Promise<void> {
+  expect((await vm.untilWrites(bed.hosts[0], Date.now())).run).toBe(1);
+  expect(await vm.check()).toEqual({ lost: [], late: [] });
+  await vm.compareCopies(bed.hosts[0]);
+}
+
+// The hosts' kernel is Debian's for x86-64.
+describe.runIf(process.arch === "x64")("the second copy of a running VM", () => {
+  beforeAll(async () => {
+    bed = await StorageBed.build(ROOT);
+    await startCluster(bed, print, "host");
+    vm = new WriterVm(bed, { ...REPLICATED, diskBytes: 16 * 1024 ** 2 }, { hasAppArmor: false });
+    const [owner] = bed.hosts;
+    await onOwner(`quorate vm define ${await vm.install(owner)} --node ${owner.id}`);
+    await vm.untilWrites(owner, 0);
+  });
+  afterAll(() => bed?.[Symbol.asyncDispose]());
+  beforeEach(({ onTestFailed }) => onTestFailed(async () => print(await recentLogs(bed))));
+
+  it("is not put on a host without DRBD's tools, and the refusal names the package", async () => {
+    await bed.server.run("mv /sbin/drbdadm /root");
+    const { stderr } = await bed.hosts[0].try(`quorate vm replicate ${vm.name} --to ${bed.server.id} --yes`);
+    await bed.server.run("mv /root/drbdadm /sbin");
+    expect(stderr).toContain("apt-get install drbd-utils");
+  });
+
+  it("is moved by --to, and the old one is deleted", async () => {
+    for (const { id } of [bed.hosts[1], bed.server])
+      await onOwner(`quorate vm replicate ${vm.name} --to ${id} --yes`);
+    await untilNoCopyOn(bed.hosts[1]);
+    await untilCurrentOn(bed.server);
+  });
+
+  it("is rebuilt when its host stays away, and that host deletes its own when it returns", async () => {
+    await onOwner(`quorate config show | sed 's/^\\s*relocate_after:.*/&\\nrebuild_after: 10000/' > /tmp/new.conf
+quorate config apply /tmp/new.conf`);
+    bed.server.freeze();
+    await untilCurrentOn(bed.hosts[1]);
+    bed.server.thaw();
+    await untilNoCopyOn(bed.server);
+    await expectSameInstanceAndData();
+  });
+
+  it("is rebuilt when its host is removed", async () => {
+    await onOwner(`quorate vm replicate ${vm.name} --to ${bed.server.id} --yes`);
+    await untilNoCopyOn(bed.hosts[1]);
+    await onOwner(`quorate node remove ${bed.server.id} --yes`);
+    await untilCurrentOn(bed.hosts[1]);
+    await expectSameInstanceAndData();
+  });
+
+  it("stays when its VM is forgotten, and the command says where", async () => {
+    const printed = await onOwner(`quorate vm forget ${vm.name}`);
+    for (const host of bed.hosts) {
+      await host.run('until [ -z "$(ls /var/lib/quorate/replication; losetup)" ]; do sleep 1; done');
+      expect(printed).toContain((await host.run(`ls ${REPLICATED.image.path}`)).trim());
+    }
+  });
+});
