@@ -14,7 +14,7 @@ const HEAD = `# Scenarios: what happens when …
 
 Each directory is one scenario that the real cores run through in the simulator (packages/sim): a cluster, what is done to it,
 and the log that follows, to the hundredth of a second. The logs are checked by \`packages/sim/test/scenarios.simulation.test.ts\`,
-together with INV-1 to INV-8 at every instant, and that the cluster settles when everything is mended.
+together with INV-1 to INV-7 at every instant, and that the cluster settles when everything is mended.
 
 Read a directory's README.md first, then its log.expect. \`quorate sim --scenario NAME --trace\` prints the same log with
 every message that was sent; \`quorate sim --list\` lists them. After a change of the cores: \`npm run sim:scenarios --
