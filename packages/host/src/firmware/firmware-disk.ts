@@ -17,6 +17,7 @@ import type { HostContext } from "../tools/host-context.ts";
 import { runTool } from "../tools/run-tool.ts";
 import { TPM_DIRECTORY } from "./firmware-files.ts";
 import { vmNumber, vmUser } from "../definition/vm-number.ts";
+import { isInContainer } from "../tools/host-mounts.ts";
 
 const READ_ATTEMPTS = 4;
 const CHUNK_BYTES = 512 * 1024;
@@ -128,10 +129,6 @@ export function firmwareFileError(
       ? `Add ${directory} to the volumes of Quorate's container.`
       : "Check that this is the file that libvirt uses (virsh dumpxml), that it is no symbolic link, and that its disk works and has space.",
   );
-}
-
-function isInContainer(): boolean {
-  return process.env["QUORATE_IN_CONTAINER"] !== undefined;
 }
 
 function codeOf(error: unknown): string | undefined {

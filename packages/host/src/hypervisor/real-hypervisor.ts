@@ -42,6 +42,7 @@ import {
   virshOfDomain,
 } from "./virsh.ts";
 import { ANNOUNCE_SELF, migrationFlags, migrationRefused, parseMigrationProgress } from "./migration-job.ts";
+import { isInContainer } from "../tools/host-mounts.ts";
 
 export interface RealHypervisorOptions {
   readonly uri: string;
@@ -105,8 +106,7 @@ class RealHypervisor implements Hypervisor {
     return await readdir(dirname(this.#statusDirectory)).then(
       (names) => names.length === 0,
       // In a container, a missing directory only means that it is not mounted, and says nothing about the host.
-      (error: NodeJS.ErrnoException) =>
-        error.code === "ENOENT" && process.env["QUORATE_IN_CONTAINER"] === undefined,
+      (error: NodeJS.ErrnoException) => error.code === "ENOENT" && !isInContainer(),
     );
   }
 

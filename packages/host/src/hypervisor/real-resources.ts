@@ -7,6 +7,7 @@ import { type HostFacts, verdictOn } from "../offers/verdicts.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import type { HostResources } from "./host-resources.ts";
 import { virsh, type VirshOptions } from "./virsh.ts";
+import { isInContainer } from "../tools/host-mounts.ts";
 
 /** libvirt rewrites a file in these whenever such an object changes. Its events would cost a resident virsh for each kind. */
 const OBJECT_DIRECTORIES = [
@@ -70,7 +71,7 @@ async function readFacts(
   const readIf = async <Facts>(kinds: readonly Requirement["kind"][], read: () => Promise<Facts>) =>
     requirements.some(({ kind }) => kinds.includes(kind)) ? await read().catch(() => null) : null;
   // A container does not see the files of its host.
-  const isContainer = process.env["QUORATE_IN_CONTAINER"] !== undefined;
+  const isContainer = isInContainer();
   const paths = requirements.flatMap(({ kind, name }) => (kind === "file" && !isContainer ? name : []));
   return {
     links: await readIf(["bridge", "interface", "address", "network"], () => readLinkFacts(context)),

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { TOKEN_MS } from "./cluster.ts";
 import type { EmulatedHost } from "./emulated-host.ts";
-import { CUT, killService, POWER_CUT, withQuickReadmission } from "./faults.ts";
+import { CUT, type HostFault, killService, POWER_CUT, withQuickReadmission } from "./faults.ts";
 import { SLOWDOWN } from "./slow-time.ts";
 import type { StorageBed } from "./storage-bed.ts";
 import type { WriterVm } from "./writer-vm.ts";
@@ -54,33 +54,25 @@ export const KILL_ACTUATOR: Disturbance = {
   },
 };
 
-/** Replicated disks go on with one copy. */
-export const PEER_POWER_CUT: Disturbance = {
-  name: "peer-power-cut",
-  async run(bed, host, vms) {
-    const peer = bed.other(host);
-    await POWER_CUT.begin(bed, peer);
-    await tokens(1);
-    const sinceMs = Date.now();
-    await Promise.all(vms.map((vm) => vm.untilWrites(host, sinceMs)));
-    await POWER_CUT.end(bed, peer, vms);
-    return host;
-  },
-};
+/** The other host fails, and returns once the replicated disks go on with one copy. */
+function peerFailure(fault: HostFault): Disturbance {
+  return {
+    name: `peer-${fault.name}`,
+    async run(bed, host, vms) {
+      const peer = bed.other(host);
+      await fault.begin(bed, peer);
+      await tokens(1);
+      const sinceMs = Date.now();
+      await Promise.all(vms.map((vm) => vm.untilWrites(host, sinceMs)));
+      await fault.end(bed, peer, vms);
+      return host;
+    },
+  };
+}
 
+export const PEER_POWER_CUT = peerFailure(POWER_CUT);
 /** To the VMs' host, this is the death of its peer, and it ends sooner than a power cut. */
-export const PEER_CUT: Disturbance = {
-  name: "peer-cut",
-  async run(bed, host, vms) {
-    const peer = bed.other(host);
-    await CUT.begin(bed, peer);
-    await tokens(1);
-    const sinceMs = Date.now();
-    await Promise.all(vms.map((vm) => vm.untilWrites(host, sinceMs)));
-    await withQuickReadmission(CUT).end(bed, peer, vms);
-    return host;
-  },
-};
+export const PEER_CUT = peerFailure(withQuickReadmission(CUT));
 
 export const MIGRATION: Disturbance = {
   name: "migration",

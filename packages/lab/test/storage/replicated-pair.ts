@@ -42,7 +42,8 @@ interface Run {
 export interface PairFault {
   readonly name: string;
   begin(bed: StorageBed, host: EmulatedHost): Promise<unknown> | void;
-  /** Resolves with true if the host has booted. */
+  /** The host boots at the end, so its core must be started again. */
+  readonly reboots?: true;
   end(bed: StorageBed, host: EmulatedHost): Promise<unknown> | void;
 }
 
@@ -117,7 +118,8 @@ export class ReplicatedPair {
     const found = Math.floor(Number(firstOther) / 512);
     await this.#write(to);
     from.use = "none";
-    if ((await fault.end(this.bed, from.host)) === true) this.#launch(from);
+    await fault.end(this.bed, from.host);
+    if (fault.reboots === true) this.#launch(from);
     // This is what its VM core does when it learns of the new owner. A process that waits for DRBD dies only later.
     await from.host.try(`setpriv --reuid ${VM_USER} --regid ${VM_USER} --clear-groups sh -c 'kill -KILL -1'`);
     from.hasQuorum = true;
@@ -220,7 +222,8 @@ export const PAIR_FAULTS = {
   powerCut: {
     name: "power-cut",
     begin: (_, host) => host.cutPower(),
-    end: (_, host) => host.boot().then(() => true),
+    end: (_, host) => host.boot(),
+    reboots: true,
   },
   cut: {
     name: "cut",

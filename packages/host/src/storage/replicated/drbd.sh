@@ -270,6 +270,7 @@ case $step in
   # Value: KiB/s for the whole resource. On a primary whose I/O is suspended, a change of options could hang.
   limit-resync)
     ! is_primary || exit 0
+    # DRBD accepts no limit below 250 KiB/s.
     rate=$(($1 / $(volumes | wc -l) + 250))
     volumes | while read -r _ minor _; do drbdsetup disk-options "$minor" --c-max-rate="$rate" --c-min-rate=$((rate / 5)); done
     ;;

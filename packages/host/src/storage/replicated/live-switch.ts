@@ -44,7 +44,7 @@ export async function switchObstacle(
   wanted: readonly { target: string; path: string }[],
 ): Promise<string | null> {
   const live = await domain.read();
-  // A VM is killed by its own user when it has lost its disks.
+  // A VM that has lost its disks is killed by its user id, and such a VM has none of its own.
   if (isStartedOutside(live)) return "It was started outside Quorate.";
   const disks = disksOf(live);
   for (const { target, path } of wanted) {

@@ -196,7 +196,7 @@ export class ReplicatedDisks {
     return failure === undefined ? "" : `: ${failure.replace(/\.$/, "")}`;
   }
 
-  /** Whether the replication goes on, and this host has the disks from which it began. */
+  /** Whether the replication goes on, and this host has the disks from which it began. That copy has the replication's id. */
   #isSource(replication: string): boolean {
     const record = this.copies.state.copies[replication]?.record;
     return record != null && record.end !== "ended" && copyOn(record, this.#options.node)?.id === record.id;
