@@ -10,11 +10,15 @@ import type { VmComponents } from "../components.ts";
 /** What the copy's host reports, if that host is in the view. */
 export function reportOfCopy(
   { vmLoop }: Pick<VmComponents, "vmLoop">,
-  { id, node }: DiskCopy,
+  { id, node, isCurrent }: DiskCopy,
 ): CopyReport | undefined {
   const { reports, quorumStatus } = vmLoop.relocator;
   if (quorumStatus?.members.includes(node) !== true) return undefined;
-  return reports[node]?.diskCopies?.find(({ copy }) => copy === id);
+  const report = reports[node]?.diskCopies?.find(({ copy }) => copy === id);
+  // A host that has just returned has not read the commit that left its copy behind.
+  return report?.state === "current" && !isCurrent
+    ? { ...report, state: "outdated", isUsable: false }
+    : report;
 }
 
 export function replicatedVms(components: VmComponents): ReplicatedVm[] {
