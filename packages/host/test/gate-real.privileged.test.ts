@@ -88,6 +88,12 @@ describe("the gate on this kernel", () => {
     expect(gate.stats().toolStarts).toBe(2);
   });
 
+  test("a listing that timed out is repeated with a new nft", async () => {
+    process.kill(nftPid(), "SIGSTOP");
+    expect(await gate.inspect()).toMatchObject({ intact: true });
+    expect(gate.stats().toolStarts).toBe(2);
+  });
+
   test("nft's warning about an unknown terminal is not mistaken for a reply", async () => {
     await gate.close();
     vi.stubEnv("TERM", "xterm-kitty");

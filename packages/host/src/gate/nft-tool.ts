@@ -66,9 +66,8 @@ export class NftTool {
    * one line the two share what is fetched: the first leaves out the elements, and the second the other tables.
    */
   async listWithout(table: string, skipped: readonly string[]): Promise<TableContent | undefined> {
-    const answer = await this.#terse.execute(`list ruleset arp; list table ${table}`, this.#answerTimeoutMs);
-    if (answer.kind === "lost") throw toolFailed("nft", answer.message);
-    const terse = new RegExp(`^table ${table} \\{.*?^\\}`, "ms").exec(answer.text)?.[0];
+    const listing = await this.#query(this.#terse, `list ruleset arp; list table ${table}`);
+    const terse = new RegExp(`^table ${table} \\{.*?^\\}`, "ms").exec(listing)?.[0];
     if (terse === undefined) {
       // A plain listing tells whether the table is missing or cannot be read.
       const text = await this.list(table);
@@ -85,10 +84,18 @@ export class NftTool {
   }
 
   async #list(what: string): Promise<string | undefined> {
-    const answer = await this.#session.execute(`list ${what}`, this.#answerTimeoutMs);
+    const text = await this.#query(this.#session, `list ${what}`);
+    if (text.includes("No such file or directory")) return undefined;
+    if (text.includes("Error:")) throw toolFailed("nft", text);
+    return text;
+  }
+
+  /** A listing changes nothing, so it is repeated after a timeout. One slow moment then fails no command. */
+  async #query(session: ToolSession, line: string): Promise<string> {
+    let answer = await session.execute(line, this.#answerTimeoutMs);
+    if (answer.kind === "lost" && answer.timedOut)
+      answer = await session.execute(line, this.#answerTimeoutMs);
     if (answer.kind === "lost") throw toolFailed("nft", answer.message);
-    if (answer.text.includes("No such file or directory")) return undefined;
-    if (answer.text.includes("Error:")) throw toolFailed("nft", answer.text);
     return answer.text;
   }
 
