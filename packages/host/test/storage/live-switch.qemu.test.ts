@@ -47,6 +47,19 @@ describe("switching a running VM to its replicated disks", () => {
       `qemu-io -d /machine/peripheral/virtio-disk${disk}/virtio-backend "${command}"`,
     );
 
+  /** Begins a switch, and resolves when it has stopped for good after that virsh command. */
+  function interruptAfter(last: string): Promise<void> {
+    const dying = new RunningDomain(libvirtd.context, "qemu:///system", "web");
+    const run = dying.run.bind(dying);
+    return new Promise((died) => {
+      dying.run = async (command, ...rest) => {
+        const output = await run(command, ...rest);
+        return command === last ? await new Promise<string>(() => died()) : output;
+      };
+      void switchDisks(dying, record);
+    });
+  }
+
   beforeAll(async () => {
     libvirtd = await startLibvirtd();
     domain = new RunningDomain(libvirtd.context, "qemu:///system", /<uuid>(.*)<\/uuid>/.exec(xml)?.[1] ?? "");
@@ -104,15 +117,7 @@ describe("switching a running VM to its replicated disks", () => {
   it.each(["suspend", "snapshot-create-as", "blockcopy", "blockjob", "resume"])(
     "completes a switch whose process died after %s",
     async (last) => {
-      const dying = new RunningDomain(libvirtd.context, "qemu:///system", "web");
-      const run = dying.run.bind(dying);
-      await new Promise<void>((died) => {
-        dying.run = async (command, ...rest) => {
-          const output = await run(command, ...rest);
-          return command === last ? await new Promise<string>(() => died()) : output;
-        };
-        void switchDisks(dying, record);
-      });
+      await interruptAfter(last);
       const live = await domain.run("dumpxml");
       expect([isBeingSwitched(live), withSwitchedDisks(xml, live)]).toEqual([true, null]);
       expect(await switchDisks(domain, record)).toMatchObject({ kind: "switched" });
@@ -120,6 +125,26 @@ describe("switching a running VM to its replicated disks", () => {
       expect(await domain.run("dumpxml", "--inactive")).not.toContain("quorate");
     },
   );
+
+  it.each(["suspend", "snapshot-create-as", "blockcopy"])(
+    "keeps the writes of a VM that somebody has resumed after %s",
+    async (last) => {
+      await interruptAfter(last);
+      await domain.run("resume");
+      for (const disk of [0, 1]) await io(disk, "write -P 3 2M 64k");
+      expect(await switchDisks(domain, record)).toMatchObject({ kind: "switched" });
+      await inside("virsh destroy web");
+      for (const [target, format] of Object.entries(DISKS))
+        await here(`qemu-io -f ${format} -c 'read -P 3 2M 64k' ${work}/${target}`);
+    },
+  );
+
+  it("leaves a VM alone whose disks ignore flushes", async () => {
+    const unsafe = disks.join("").replaceAll("<driver ", "<driver cache='unsafe' ");
+    writeFileSync(join(work, "unsafe.xml"), prepared("web", 1, unsafe));
+    await inside(`virsh destroy web; virsh create ${work}/unsafe.xml`);
+    expect(await switchDisks(domain, record)).toMatchObject({ obstacle: expect.stringContaining("unsafe") });
+  });
 
   it("leaves a VM alone that was started outside Quorate", async () => {
     writeFileSync(join(work, "plain.xml"), xml);
