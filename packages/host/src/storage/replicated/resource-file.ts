@@ -8,6 +8,8 @@ export const RESOURCE_PREFIX = "quorate-";
 export const DISKS_MAXIMUM = 32;
 /** Far above the minor numbers that people choose. */
 const FIRST_MINOR = 100_000;
+/** A peer that answers but does not write is dropped after 35 times 0.9 s. The timeout must be below the intervals. */
+const WRITE_TIMEOUT = "timeout 9; ko-count 35;";
 
 export interface ResourceSettings {
   readonly hostname: string;
@@ -33,12 +35,8 @@ export function resourceFile(record: Replication, settings: ResourceSettings): s
     (_, volume) =>
       `  volume ${volume} { device minor ${firstMinorOf(record) + volume}; disk "${run}/${volume}.data"; meta-disk "${run}/${volume}.meta"; }`,
   );
-  // A dead peer is noticed within about two tokens. The units are seconds for intervals, and tenths for timeouts.
-  const intervalSeconds = clamp(Math.floor(tokenMs / 1000), 1, 60);
+  // A silent peer is pinged after a second, DRBD's shortest interval, and then has a token to answer.
   const pingTenths = clamp(Math.round(tokenMs / 100), 5, 300);
-  const timeoutTenths = intervalSeconds * 9;
-  // A peer that answers but does not write is dropped after about half a minute.
-  const timeouts = Math.ceil(300 / timeoutTenths) + 1;
   const [name, user] = [RESOURCE_PREFIX + record.id, vmUser(record.vmNumber)];
   // The kernel waits for a handler, and a disconnect waits for the kernel, so the handler leaves that in the background.
   const killVm = `setpriv --reuid ${user} --regid ${user} --clear-groups sh -c 'kill -KILL -1'`;
@@ -47,8 +45,8 @@ resource ${name} {
   net {
     protocol C;
     cram-hmac-alg sha256; shared-secret "${secretOfPair(record)}";
-    ping-int ${intervalSeconds}; connect-int ${intervalSeconds}; ping-timeout ${pingTenths};
-    timeout ${timeoutTenths}; ko-count ${timeouts};
+    ping-int 1; connect-int 1; ping-timeout ${pingTenths};
+    ${WRITE_TIMEOUT}
   }
   disk { fencing resource-and-stonith; on-io-error detach; c-max-rate ${resyncMibPerS}M; c-fill-target 512k; }
   options { on-no-data-accessible suspend-io; }
