@@ -82,7 +82,8 @@ export const COPY_STATES = {
   resyncing: "It is being updated from the other copy.",
   incomplete: "It has not been updated completely, or its disk has failed before. Its data is not usable.",
   outdated: "It lacks writes that the other copy has.",
-  unverified: "It was current, but its host has rebooted or its disk was detached. It needs the other copy.",
+  unverified:
+    "The other copy must confirm that it is current, as after a reboot, a detached disk or a resync.",
   failed: "Its disk has failed, or is full.",
   lost: "Its host no longer has its metadata.",
 } as const;

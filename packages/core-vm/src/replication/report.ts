@@ -41,5 +41,7 @@ function stateOf({ use, freshness }: CopyFacts, own: DiskCopy, copy: OwnCopy | n
   if (isKnownCurrent(copy)) return "current";
   if (seen.resync === "target") return "resyncing";
   if (seen.disk === "inconsistent") return "incomplete";
+  // After a resync, only the commit is missing.
+  if (seen.disk === "up-to-date" && seen.peer?.disk === "up-to-date") return "unverified";
   return own.isCurrent && seen.disk !== "outdated" ? "unverified" : "outdated";
 }

@@ -37,6 +37,21 @@ describe("when the peer dies", () => {
     expect(current()).toEqual([owner.node]);
   });
 
+  it("its copy is not called out of date between the resync and the commit", () => {
+    const { world, peer, wait } = replicated();
+    peer.powerOff();
+    wait(5);
+    world.powerOn(peer);
+    const states = new Set<string | undefined>();
+    for (let ms = 0; ms < 10_000; ms += 1) {
+      if (states.has("resyncing")) states.add(`then ${peer.report?.state}`);
+      else states.add(peer.report?.state);
+      wait(0.001);
+    }
+    expect(states).toContain("then current");
+    expect(states).not.toContain("then outdated");
+  });
+
   it("both hosts record why, until its copy is current again", () => {
     const { world, owner, peer, wait } = replicated();
     for (const { reasons } of world.hosts) reasons.length = 0;
