@@ -42,6 +42,11 @@ describe("the status of a replicated VM", () => {
     [[CURRENT, copy(4, "failed")], {}, /repair the disk on node 4/],
     [[CURRENT, copy(4, "outdated")], {}, /TCP port 17400/],
     [[CURRENT, copy(4, "preparing", { failure: "No module." })], {}, /Fix that error on node 4/],
+    [
+      [copy(2, "current", { failure: "It has grown." }), copy(4, "incomplete")],
+      {},
+      /Fix that error on node 2/,
+    ],
     [[CURRENT], {}, /: quorate vm replicate 'my db'$/],
     [[CURRENT], { isEnding: true }, /: quorate vm unreplicate 'my db'$/],
     [

@@ -71,6 +71,9 @@ function withOneCurrentCopy(line: VmLine, replication: ReplicationLine, current:
       message: `${has}: there is no second one.`,
       remedy: `Quorate builds one as soon as a host can take it. To do that now, or see why none can: quorate vm replicate ${quotedForShell(vm)}`,
     };
+  // The other copy cannot catch up while a step on the current one fails.
+  if (current.failure !== undefined && other.state !== null)
+    return { message: `${has}: ${copyClause(current)}; ${copyClause(other)}.`, remedy: errorRemedy(current) };
   return {
     message: `${has}: ${copyClause(other)}.`,
     remedy: remedyFor(other, current, replication.port),
@@ -85,7 +88,7 @@ function remedyFor({ node, state, failure }: CopyLine, current: CopyLine, port: 
     return `Free space or repair the disk on node ${node} (df -h, dmesg). The copy is tried again every minute.`;
   if (state === "lost")
     return `A new copy is built automatically. If that does not begin, run on node ${current.node}: quorate log failover-actuator`;
-  if (failure !== undefined) return `Fix that error on node ${node}. The step is tried again automatically.`;
+  if (failure !== undefined) return errorRemedy({ node });
   return state === "resyncing" || state === "preparing" ? WAIT : connectionRemedy([current.node, node], port);
 }
 
@@ -112,6 +115,10 @@ function withoutCurrentCopy({ vm, state }: VmLine, { copies, port }: Replication
     remedies.push(`As a last resort, which may lose writes, run ${commands.join(" or ")}.`);
   const otherwise = isTransient ? WAIT : "Read `quorate log failover-actuator` on the hosts of the copies.";
   return { message, remedy: remedies.join(" ") || otherwise };
+}
+
+function errorRemedy({ node }: Pick<CopyLine, "node">): string {
+  return `Fix that error on node ${node}. The step is tried again automatically.`;
 }
 
 function connectionRemedy(nodes: readonly NodeId[], port: number): string {

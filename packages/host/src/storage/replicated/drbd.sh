@@ -95,7 +95,7 @@ check_direct_use() {
   for image in "$run"/*.image; do
     read -r bytes <"$state/$(basename "$image" .image).bytes"
     if [ "$(size_of "$image")" -gt "$bytes" ]; then
-      echo "$(readlink "$image") has grown since replication was ordered. Run quorate vm unreplicate, and then replicate it again" >&2
+      echo "$(readlink "$image") has grown since replication was ordered. Unreplicate the VM, and then replicate it again" >&2
       exit 1
     fi
     sync "$image"

@@ -12,7 +12,7 @@ import { copyOn, nextEpoch } from "@quorate/core-vm";
 import type { Bus } from "@quorate/runtime";
 import type { VmComponents } from "../components.ts";
 import { reportOfCopy } from "./describe-replications.ts";
-import { gib, RESERVE_BYTES, SURVEY_TIMEOUT_MS } from "./new-copy.ts";
+import { lackOfRoom, RESERVE_BYTES, SURVEY_TIMEOUT_MS } from "./new-copy.ts";
 import { changeReplication, type Subject, subjectOf } from "./subject.ts";
 
 const SERVICE = "failover-actuator";
@@ -127,13 +127,20 @@ function refuseWithoutRoom(
     throw new QuorateError(
       "UNSAFE",
       `${path} on node ${copy.node} is too small: it needs ${mib} MiB. Nothing was changed.`,
-      `Extend it there, and repeat the command. For a zvol, set its volsize. For a logical volume: lvextend --size ${mib}M ${quotedForShell(path)}`,
+      `Extend it there, and repeat the command. ${extendHint(path, mib)}`,
     );
-  const missingBytes = neededBytes - sizeBytes + RESERVE_BYTES;
-  if (freeBytes < missingBytes)
+  const missingBytes = neededBytes - sizeBytes;
+  if (freeBytes < missingBytes + RESERVE_BYTES)
     throw new QuorateError(
       "UNSAFE",
-      `Node ${copy.node} has ${gib(freeBytes)} free for ${path}, and needs ${gib(missingBytes)}. Nothing was changed.`,
+      `To grow ${path}, node ${copy.node} ${lackOfRoom(freeBytes, missingBytes)}. Nothing was changed.`,
       "Free some space there, or choose a smaller size.",
     );
+}
+
+function extendHint(path: string, mib: number): string {
+  const zvol = /^\/dev\/zvol\/(.+)/.exec(path)?.[1];
+  return zvol === undefined
+    ? `For a logical volume: lvextend --size ${mib}M ${quotedForShell(path)}`
+    : `For this zvol: zfs set volsize=${mib}M ${quotedForShell(zvol)}`;
 }

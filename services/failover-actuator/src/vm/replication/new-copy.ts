@@ -35,7 +35,7 @@ export async function newCopy(bus: Bus, components: VmComponents, wanted: Wanted
   const { config, quorumStatus } = components.vmLoop.relocator;
   const file = from.paths.find((path) => !path.startsWith("/dev/"));
   const directory = wanted.directory ?? (file === undefined ? DEFAULT_DIRECTORY : posix.dirname(file));
-  const bytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, RESERVE_BYTES);
+  const bytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const judge = async (node: NodeId): Promise<{ node: NodeId; freeBytes: number; objection?: string }> => {
     const unfit = (objection: string) => ({ node, freeBytes: 0, objection });
     if (!config.nodes.includes(node)) return unfit("It is not a host of this cluster.");
@@ -46,9 +46,9 @@ export async function newCopy(bus: Bus, components: VmComponents, wanted: Wanted
     const { lacks, freeBytes } = found;
     if (lacks.length > 0) return unfit(lacks.join(" "));
     if (freeBytes === null) return unfit(`${directory} is not on a local disk there.`);
-    return freeBytes >= bytes
+    return freeBytes >= bytes + RESERVE_BYTES
       ? { node, freeBytes }
-      : unfit(`${directory} has ${gib(freeBytes)} free, and needs ${gib(bytes)}.`);
+      : unfit(`${directory} ${lackOfRoom(freeBytes, bytes)}.`);
   };
   const nodes = to === undefined ? config.nodes.filter((node) => node !== from.node) : [to];
   const judged = await Promise.all(nodes.map(judge));
@@ -76,6 +76,12 @@ function asObjection(error: unknown): string {
   throw error;
 }
 
-export function gib(bytes: number): string {
-  return `${(bytes / 1024 ** 3).toFixed(1)} GiB`;
+/** Returns words that follow a directory or a host. */
+export function lackOfRoom(freeBytes: number, neededBytes: number): string {
+  return `has ${sizeText(freeBytes)} free, and needs ${sizeText(neededBytes)} plus a reserve of ${sizeText(RESERVE_BYTES)}`;
+}
+
+function sizeText(bytes: number): string {
+  const mib = bytes / 1024 ** 2;
+  return mib < 10 * 1024 ? `${Math.round(mib)} MiB` : `${(mib / 1024).toFixed(1)} GiB`;
 }
