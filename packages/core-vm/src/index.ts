@@ -55,6 +55,7 @@ export { type Arrival, planArrival } from "./planner/plan-arrival.ts";
 export { planCutOff } from "./planner/plan-cut-off.ts";
 export { planWithout } from "./planner/plan-without.ts";
 export { accessTo, isReleased, maySwitch } from "./replication/current.ts";
+export { outdatedDiskWarnings } from "./replication/outdated-disks.ts";
 export { type RebuildView, whyRebuild } from "./replication/rebuild.ts";
 export { copyOn, nextEpoch, otherCopy, withChosenCopy, withEnd } from "./replication/records.ts";
 export { copyReports } from "./replication/report.ts";

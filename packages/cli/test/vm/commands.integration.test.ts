@@ -198,7 +198,7 @@ priority     0
 memory       96 MiB
 vcpus        1
 relocatable  yes
-copy         on node 2, running, placement 3.100
+instance     on node 2, running, placement 3.100
 `,
     );
     expect((await quorate("vm", "show", "db")).out).toContain(`waits        ${WAITS}`);

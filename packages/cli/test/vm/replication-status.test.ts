@@ -104,6 +104,7 @@ describe("the commands for one replicated VM", () => {
     expect(notes([copy(2, "failed"), copy(4, "current")])).toContain(
       "current copy is on node 4 (/images/4.img)",
     );
+    expect(notes([CURRENT, copy(4, "incomplete")])).toContain("(/images/4.img) is incomplete");
     expect(notes([copy(2, null), copy(4, "outdated")])).toContain("no copy is known to be current");
   });
 });

@@ -44,6 +44,16 @@ describe.runIf(process.arch === "x64")("the second copy of a running VM", () => 
     expect(stderr).toContain("apt-get install drbd-utils");
   });
 
+  it.each([
+    ["/srv/mistyped", "no directory /srv/mistyped"],
+    ["/dev/shm", "not on a local disk"],
+  ])("is not put in %s", async (directory, why) => {
+    const { stderr } = await bed.hosts[0].try(
+      `quorate vm replicate ${vm.name} --directory ${directory} --yes`,
+    );
+    expect(stderr).toContain(why);
+  });
+
   it("is moved by --to, and the old one is deleted", async () => {
     for (const { id } of [bed.hosts[1], bed.server])
       await onOwner(`quorate vm replicate ${vm.name} --to ${id} --yes`);
@@ -75,5 +85,17 @@ quorate config apply /tmp/new.conf`);
       await host.run('until [ -z "$(ls /var/lib/quorate/replication; losetup)" ]; do sleep 1; done');
       expect(printed).toContain((await host.run(`ls ${REPLICATED.image.path}`)).trim());
     }
+  });
+
+  it("is named by vm define if it was kept instead of the original", async () => {
+    const [owner, peer] = bed.hosts;
+    const define = `quorate vm define /root/${vm.name}.xml --node ${owner.id}`;
+    expect(await onOwner(`${define} --stopped`)).not.toContain("old data");
+    await onOwner(`quorate vm replicate ${vm.name} --yes; quorate vm start ${vm.name}`);
+    await vm.untilWrites(owner, Date.now());
+    await onOwner(`quorate vm move ${vm.name} ${peer.id}
+quorate vm unreplicate ${vm.name} --yes; quorate vm forget ${vm.name}`);
+    await peer.run('while [ -n "$(virsh list --name)" ]; do sleep 1; done');
+    expect(await onOwner(`${define} --stopped`)).toMatch(new RegExp(`has old data.* on node ${peer.id}`));
   });
 });

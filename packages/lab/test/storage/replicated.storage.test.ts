@@ -73,6 +73,9 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks", () => {
       `virsh snapshot-create-as ${vm.name} --disk-only --no-metadata --diskspec vda,file=/var/lib/libvirt/images/overlay`,
     );
     await until("no: snapshot");
+    expect((await host.try(`quorate vm grow ${vm.name} vda 1G --yes`)).stderr).toContain(
+      "Merge the snapshot",
+    );
     await host.run(`virsh blockcommit ${vm.name} vda --active --pivot`);
     await until("yes$");
     await expectNothingLost();

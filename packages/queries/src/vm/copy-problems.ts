@@ -1,5 +1,5 @@
 /** What is wrong with a VM's replicated disks, and what to do about it. `status`, `vm list` and `vm show` share this. */
-import { type NodeId, quotedForShell } from "@quorate/contracts";
+import { NEEDS_RESTART, type NodeId, quotedForShell } from "@quorate/contracts";
 import {
   BEGINS_LATER,
   type CopyLine,
@@ -36,7 +36,7 @@ export function copyProblemOf(line: VmLine): CopyProblem | null {
     };
   if (direct !== undefined)
     return {
-      message: `${notYet}: it could not be switched to its replicated disks.${failure} Replication ${BEGINS_LATER}.`,
+      message: `${notYet}: it could not be switched to its replicated disks. ${direct.failure ?? NEEDS_RESTART} Replication ${BEGINS_LATER}.`,
       remedy: `To restart it now: quorate vm replicate ${name} --restart`,
     };
   if (current === undefined) return withoutCurrentCopy(line, replication);

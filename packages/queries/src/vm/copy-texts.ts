@@ -56,7 +56,9 @@ export function keptCopiesNotes({ replication, node, keeper }: VmLine): string[]
   return [
     `Replication ends. The current copy is ${where(kept)}.`,
     ...replication.copies.flatMap((copy) =>
-      copy === kept ? [] : `The copy ${where(copy)} is not deleted, and is no longer kept up to date.`,
+      copy === kept
+        ? []
+        : `The copy ${where(copy)} ${copyPredicate(copy)}. It is not deleted, and is no longer kept up to date.`,
     ),
   ];
 }

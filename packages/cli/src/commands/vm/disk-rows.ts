@@ -3,7 +3,7 @@ import { copyProblemOf, copyStateText, sizeText, type VmLine } from "@quorate/qu
 
 type Row = [string, string];
 
-/** The rows of `vm show` for replicated disks. The name "copy" is taken by the VM's instances. */
+/** The rows of `vm show` for replicated disks. */
 export function diskRows(line: VmLine): Row[] {
   if (line.replication === undefined) return [];
   const { disks, copies, port, movingTo } = line.replication;
@@ -12,7 +12,7 @@ export function diskRows(line: VmLine): Row[] {
     ...disks.map(
       ({ target, sizeBytes }): Row => [
         "disk",
-        `${target}, ${sizeText(sizeBytes)}, replicated over TCP port ${port}`,
+        `${target}, ${sizeText(sizeBytes)} on each host, replicated over TCP port ${port}`,
       ],
     ),
     ...copies.flatMap((copy): Row[] => [

@@ -111,7 +111,7 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
       ...(line.pending === true ? [["command", pendingNote(line)] as [string, string]] : []),
       ...line.troubles.map((failure): [string, string] => ["trouble", failure]),
       ...instances.map(({ node, state, placement }): [string, string] => [
-        "copy",
+        "instance",
         `on node ${node}, ${stateText(state)}, placement ${placement === null ? "unknown" : `${placement.term}.${placement.number}`}`,
       ]),
     ];

@@ -67,7 +67,12 @@ export const VM_REPLICATION_REQUESTS = {
       directory: path(),
       disks: z.array(z.object({ target: z.string(), path: path(), format: z.enum(["raw", "qcow2"]) })),
     }),
-    answer: answer({ lacks: z.array(z.string()), freeBytes: z.number().nullable(), sizes: z.array(z.int()) }),
+    answer: answer({
+      lacks: z.array(z.string()),
+      isDirectory: z.boolean(),
+      freeBytes: z.number().nullable(),
+      sizes: z.array(z.int()),
+    }),
   })),
   /** Asks the VM's host why it could not switch these disks while the VM runs. */
   "replication-switch-obstacle": verb(() => ({

@@ -3,12 +3,13 @@ import { inHostMounts } from "../../tools/host-mounts.ts";
 import type { LocalDisk } from "./definitions.ts";
 import { DrbdHost } from "./drbd-host.ts";
 import { RunningDomain } from "./running-domain.ts";
-import { drbdLacks, freeBytesIn, replicatedSizeOf, roomOf } from "./survey.ts";
+import { drbdLacks, freeBytesIn, isDirectory, replicatedSizeOf, roomOf } from "./survey.ts";
 
 /** What replicated disks need of a host. */
 export interface Drbd {
   readonly resources: Pick<DrbdHost, keyof DrbdHost>;
   lacks(): Promise<string[]>;
+  isDirectory(path: string): Promise<boolean>;
   freeBytesIn(directory: string): Promise<number | null>;
   roomOf(path: string): ReturnType<typeof roomOf>;
   sizeOf(disk: LocalDisk, guestBytes?: number): Promise<number>;
@@ -21,6 +22,7 @@ export function createRealDrbd(context: HostContext, stateDirectory: string, onC
   return {
     resources: new DrbdHost(host, stateDirectory, onChange),
     lacks: () => drbdLacks(host),
+    isDirectory: (path) => isDirectory(host, path),
     freeBytesIn: (directory) => freeBytesIn(host, directory),
     roomOf: (path) => roomOf(host, path),
     sizeOf: (disk, guestBytes) => replicatedSizeOf(host, disk, guestBytes),

@@ -12,7 +12,7 @@ import { disksOf } from "../../definition/running-disks.ts";
 import { attribute, devicesOf } from "../../definition/xml-elements.ts";
 import { marksOf, setMarks, virshMetadataOptions } from "../marks.ts";
 import type { StorageMark } from "../storage-kind.ts";
-import { deviceOf } from "./replicated.ts";
+import { DEVICE_DIRECTORY, deviceOf } from "./replicated.ts";
 import { formatOf, type RunningDomain } from "./running-domain.ts";
 
 /** Every VM's process can enter this directory, and a container has it too. */
@@ -50,6 +50,8 @@ export async function switchObstacle(
   for (const { target, path } of wanted) {
     const disk = disks.get(target);
     const sources = disk === undefined ? [] : layersOf(disk).map(({ source }) => pathOf(source));
+    if (sources[0]?.startsWith(`${DEVICE_DIRECTORY}/`) === true)
+      return "It runs on the disks of an earlier replication until it is restarted.";
     if (disk === undefined || sources.length > 1 || sources[0] !== path)
       return `Its disk ${target} is ${sources[0] ?? "missing"} at present, not ${path}.`;
     if (disk.getElementsByTagName("encryption").length > 0) return `Its disk ${target} is encrypted.`;

@@ -49,11 +49,15 @@ export async function drbdLacks(host: HostContext): Promise<string[]> {
   ];
 }
 
-/** The free space in a directory, or in the nearest one above it that exists. Null if that is no local file system. */
+export async function isDirectory(host: HostContext, path: string): Promise<boolean> {
+  return (await runTool(host, ["test", "-d", path], TIMEOUT)).exitCode === 0;
+}
+
+/** The free space in a directory, or in the nearest one above it that exists. Null if that is not on a local disk. */
 export async function freeBytesIn(host: HostContext, directory: string): Promise<number | null> {
   // A child process asks, because a stat on a dead network mount never returns.
-  const script =
-    'd=$1; until [ -d "$d" ]; do d=$(dirname "$d"); done; df --local --block-size=1 --output=avail "$d"';
+  const script = `d=$1; until [ -d "$d" ]; do d=$(dirname "$d"); done
+df --local -x tmpfs -x devtmpfs -x ramfs --block-size=1 --output=avail "$d"`;
   const { exitCode, output } = await runTool(host, ["sh", "-c", script, "free", directory], TIMEOUT);
   return exitCode === 0 ? Number(output.trim().split("\n").at(-1)) : null;
 }

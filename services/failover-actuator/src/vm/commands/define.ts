@@ -7,7 +7,7 @@ import {
   quotedForShell,
   type VmRecord,
 } from "@quorate/contracts";
-import { desiredOf } from "@quorate/core-vm";
+import { desiredOf, outdatedDiskWarnings } from "@quorate/core-vm";
 import {
   hotpluggedDevices,
   keepSnapshots,
@@ -181,7 +181,12 @@ export class Definer {
       const followed = (current === null ? null : keepSnapshots(complete, current)) ?? complete;
       const recognised = await this.#components.storage.recognise(followed, { before: current ?? "" });
       const whole = definitions.withConfig(recognised.xml);
-      return { ...recognised, xml: whole, parsed: definitions.read(whole, "the definition") };
+      const definition = definitions.read(whole, "the definition");
+      const added = definition.disks.flatMap(({ source }) =>
+        current?.includes(source) === true ? [] : source,
+      );
+      const outdated = outdatedDiskWarnings(this.#components.records.replications.values(), added);
+      return { xml: whole, parsed: definition, warnings: [...recognised.warnings, ...outdated] };
     });
     // If the record changed during the completion, the empty digest forces another completion.
     const isSame =

@@ -74,7 +74,7 @@ export async function grow(bus: Bus, components: VmComponents, request: GrowRequ
 
 function growable(
   components: VmComponents,
-  { vm, node, replication: record, isRunning }: Subject,
+  { vm, node, record: { snapshot = null }, replication: record, isRunning }: Subject,
   target: string,
 ) {
   const name = quotedForShell(vm);
@@ -82,7 +82,7 @@ function growable(
     throw new QuorateError(
       "USAGE",
       `${vm} has no replicated disks, and this command grows only those.`,
-      "Grow any other disk with virsh blockresize, or with qemu-img resize while the VM is stopped.",
+      "Grow any other disk with virsh blockresize, or with qemu-img resize while the VM is stopped. After vm unreplicate, restart the VM first.",
     );
   const volume = record.disks.findIndex((disk) => disk.target === target);
   const disk = record.disks[volume];
@@ -98,6 +98,12 @@ function growable(
       "USAGE",
       `${vm} must run while its disk grows.`,
       `Start it first: quorate vm start ${name}`,
+    );
+  if (snapshot !== null)
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `${vm} writes to a snapshot, so its disks cannot grow. Nothing was changed.`,
+      `Merge the snapshot of each disk first: virsh blockcommit ${name} ${quotedForShell(target)} --active --pivot`,
     );
   if (own === undefined || reportOfCopy(components, own)?.isPrimary !== true) throw notReady(vm);
   return { record, own, volume, recordedBytes: disk.sizeBytes };

@@ -43,8 +43,10 @@ export async function newCopy(bus: Bus, components: VmComponents, wanted: Wanted
     if (to === undefined && config.policy.blocked.includes(node)) return unfit("It is drained.");
     const found = await survey(bus, node, directory).catch(asObjection);
     if (typeof found === "string") return unfit(found);
-    const { lacks, freeBytes } = found;
+    const { lacks, isDirectory, freeBytes } = found;
     if (lacks.length > 0) return unfit(lacks.join(" "));
+    // A typing error or a missing mount would otherwise fill the root file system.
+    if (wanted.directory !== undefined && !isDirectory) return unfit(`It has no directory ${directory}.`);
     if (freeBytes === null) return unfit(`${directory} is not on a local disk there.`);
     return freeBytes >= bytes + RESERVE_BYTES
       ? { node, freeBytes }

@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { posix } from "node:path";
 import {
   type DiskCopy,
+  NEEDS_RESTART,
   hostsWithout,
   type Issuer,
   type NodeId,
@@ -98,7 +99,7 @@ async function moveCopy(
     state === "awaiting-restart"
       ? {
           needsSwitch: true,
-          switchObstacle: failure ?? "It still runs on the disks of an earlier replication.",
+          switchObstacle: failure ?? NEEDS_RESTART,
         }
       : { needsSwitch: subject.isRunning && (state === "switching" || kept?.stage === "source") };
   if (kept !== undefined && record.end === undefined) {

@@ -20,9 +20,13 @@ export function serveReplication(bus: Bus, components: VmComponents): BusSubscri
     bus.serve(service, "machine-grow", (request) => grow(bus, components, request)),
     bus.serve(service, "machine-restart", (request) => restart(components, request)),
     bus.serve(service, "replication-survey", async ({ directory, disks }) => {
-      const [lacks, freeBytes] = await Promise.all([drbd.lacks(), drbd.freeBytesIn(directory)]);
+      const [lacks, isDirectory, freeBytes] = await Promise.all([
+        drbd.lacks(),
+        drbd.isDirectory(directory),
+        drbd.freeBytesIn(directory),
+      ]);
       const sizes = lacks.length > 0 ? [] : await Promise.all(disks.map((disk) => drbd.sizeOf(disk)));
-      return { lacks, freeBytes, sizes };
+      return { lacks, isDirectory, freeBytes, sizes };
     }),
     bus.serve(service, "replication-switch-obstacle", async ({ vm, uuid, disks }) => ({
       obstacle: replicated.hasStarted(vm) ? await switchObstacle(replicated.domain(uuid), disks) : null,
