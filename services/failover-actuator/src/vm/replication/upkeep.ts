@@ -1,6 +1,7 @@
 import { type DiskCopy, type NodeId, type Replication, replicatedStorage } from "@quorate/contracts";
 import { copyOn, isGivenUp, nextEpoch, type RebuildView, whyRebuild, withEnd } from "@quorate/core-vm";
 import { type Bus, monotonicUs } from "@quorate/runtime";
+import { basisOf } from "../commands/record-command.ts";
 import type { VmComponents } from "../components.ts";
 import { replicatedVms, reportOfCopy } from "./describe-replications.ts";
 import { newCopy } from "./new-copy.ts";
@@ -62,9 +63,10 @@ export class ReplicationUpkeep {
   /** A replication is committed together with its VM's definition, so the same read has both. */
   #isUnused({ id }: Replication): boolean {
     if (this.#components.replicated.vmOf(id) !== undefined) return false;
-    return !Object.values(this.#components.records.desired).some(
-      ({ record }) => !isGivenUp(record) && record.storages.includes(replicatedStorage(id)),
-    );
+    // Only the record of its host shows that a forgotten VM has ended.
+    return Object.values(this.#components.records.desired)
+      .filter(({ record }) => record.storages.includes(replicatedStorage(id)))
+      .every(({ record }) => isGivenUp(basisOf(this.#components, record.vm, []).current?.record ?? record));
   }
 
   async #end(record: Replication): Promise<void> {
