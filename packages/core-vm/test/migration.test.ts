@@ -122,6 +122,13 @@ describe("the master, during a live migration", () => {
     expect(master.orderTo(2)).toMatchObject({ kind: "migrate", to: 3, bandwidthMibPerS: 7 });
   });
 
+  it("names the snapshot that keeps a VM on its host", () => {
+    const master = withRunningVm({ storage: "local", snapshot: "/images/a.overlay" });
+    master.input({ kind: "move", vm: "a", to: 3 });
+    master.advance(ALL, 3 * SECOND_US);
+    expect(master.state.masterState?.refusals["a"]?.why).toContain("/images/a.overlay");
+  });
+
   it("waits for as long as the source reports progress, and ten minutes for one that reports none", () => {
     const master = withRunningVm();
     master.input({ kind: "move", vm: "a", to: 3 });

@@ -155,7 +155,10 @@ function whyNotMoved(
   to: NodeId,
 ): string | null {
   const { record } = newest;
-  if (record.storage === "local") return "its disk is on its host only";
+  if (record.storage === "local")
+    return (record.snapshot ?? null) === null
+      ? "its disk is on its host only"
+      : `it writes to a snapshot on its host (${record.snapshot}), which must be merged first`;
   if (record.unprotected !== undefined)
     return `it is unprotected (quorate vm protect ${quotedForShell(entry.vm)})`;
   if (!isMovable(context, entry, record)) return "it is not running, or Quorate did not start it";
