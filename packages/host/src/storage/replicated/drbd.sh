@@ -33,6 +33,8 @@ store_epoch() {
   mv "$state/epoch.new" "$state/epoch"
   sync "$state"
 }
+# The value "no-data" begins like "no".
+is_suspended() { ! status | grep -qE '^exists resource .* suspended:no( |$)'; }
 is_primary() { status | grep -q '^exists resource .* role:Primary'; }
 
 # A polite disconnect would let a primary peer go on without a commit.
@@ -243,7 +245,7 @@ case $step in
   demote)
     rm -f "$devices/$id"-*
     # Resuming acknowledges the writes that were held back, so no guest may be left to learn of that.
-    if ! status | grep -q '^exists resource .* suspended:no\b'; then
+    if is_suspended; then
       require_host_processes
       setpriv --reuid "$1" --regid "$1" --clear-groups sh -c 'kill -KILL -1' 2>/dev/null || true
       resume
@@ -253,7 +255,7 @@ case $step in
     until failure=$(adm secondary "$resource" 2>&1); do
       tries=$((tries - 1))
       [ $tries -gt 0 ] || { echo "$failure" >&2; exit 1; }
-      status | grep -q '^exists resource .* suspended:no\b' || { echo "$failure" >&2; exit 1; }
+      ! is_suspended || { echo "$failure" >&2; exit 1; }
       sleep 0.1
     done
     ;;
