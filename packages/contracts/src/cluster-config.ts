@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { VmRulesSchema } from "./vm/rules.ts";
 
 /** Node ids are corosync's: 1 to 2^32 - 1. */
 export const NodeIdSchema = z.int().min(1).max(0xffff_ffff);
@@ -131,6 +132,24 @@ export const VmsConfigSchema = z.object({
   together: z.array(z.array(z.string())),
   /** Anti-affinity groups: the VMs of each group run on different hosts. */
   apart: z.array(z.array(z.string())),
+  /** The groups with `strict: no`. They are followed where possible, but never keep a VM down. */
+  softTogether: z.array(z.array(z.string())).optional(),
+  softApart: z.array(z.array(z.string())).optional(),
+  /** The sections `vm`, at most one for each name. */
+  rules: z.array(VmRulesSchema).optional(),
+  /** The most VMs that boot at once on one host. Missing means no limit. */
+  startsPerNode: z.int().min(1).optional(),
+  /** A guest without a probe counts as ready this long after its start. Missing means 0. */
+  readyAfterMs: z.int().min(0).optional(),
+  /** Automatic rebalancing. Missing means that it is off. */
+  rebalance: z
+    .object({
+      /** It acts when the loads of the fullest and the emptiest host differ by more percentage points than this. */
+      thresholdPercent: z.int().min(1).max(100),
+      /** How long it waits after a migration, a failover or a host's return. */
+      cooldownMs: z.int().min(0),
+    })
+    .optional(),
 });
 export type VmsConfig = z.infer<typeof VmsConfigSchema>;
 

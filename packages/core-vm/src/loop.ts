@@ -339,6 +339,10 @@ export class VmsLoop {
         liveMovesPerNode: vmsConfig.liveMovesPerNode,
         together: vmsConfig.together,
         apart: vmsConfig.apart,
+        softTogether: vmsConfig.softTogether,
+        softApart: vmsConfig.softApart,
+        rules: vmsConfig.rules,
+        rebalance: vmsConfig.rebalance,
         blocked,
       },
     };

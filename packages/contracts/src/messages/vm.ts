@@ -7,6 +7,7 @@ import { z } from "zod";
 import { ReceivedCodeSchema } from "./reason.ts";
 import { TermSchema } from "./voter-state.ts";
 import { NodeIdSchema, WatchdogConfigSchema } from "../cluster-config.ts";
+import { GuestHealthSchema } from "../vm/health.ts";
 import { UnnamedPortalSchema } from "../vm/portals.ts";
 import { CopyReportSchema } from "../vm/replication.ts";
 import { MigrationBandwidthSchema, MigrationProgressSchema, ProcessorSchema } from "../vm/migration.ts";
@@ -230,6 +231,9 @@ export const InstanceReportSchema = z.object({
   held: z.boolean().optional(),
   /** With `held`: the guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
   pausedBy: z.enum(["panic", "watchdog"]).optional(),
+  health: GuestHealthSchema.optional(),
+  /** With `starting`: the start waits for other guests on this host to boot (`starts_per_node`). */
+  queued: z.boolean().optional(),
   /**
    * The bridges of the VM's NICs on which the other hosts reach each other but not this host, so the VM is unreachable
    * there.

@@ -19,6 +19,8 @@ export const VM_FEATURES = [
   "nfs-gate",
   "san-storage",
   "replicated-disks",
+  /** The sections `vm`, soft groups, `starts_per_node`, `ready_after` and rebalancing. */
+  "vm-rules",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 

@@ -30,7 +30,9 @@ export interface PlanVm {
 
 type Limits = "memoryPercent" | "vcpuPercent" | "maximumPerNode" | "liveMovesPerNode";
 
-export interface PlanPolicy extends Pick<VmsConfig, Limits | "together" | "apart"> {
+type Rules = "together" | "apart" | "softTogether" | "softApart" | "rules" | "rebalance";
+
+export interface PlanPolicy extends Pick<VmsConfig, Limits | Rules> {
   /** The hosts on which nothing is placed, because they are drained or blocked by an operator. */
   blocked: readonly NodeId[];
 }

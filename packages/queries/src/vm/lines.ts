@@ -43,6 +43,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     obstacles: byName(known?.obstacles),
     elsewhere: byName(known?.elsewhere),
   }));
+  const rules = new Map(own.rules?.map(({ vm, ...rest }) => [vm, rest]));
   const unprotectedWriters = unprotectedOnSan(newest);
   const replications = replicationsByVm(master?.replicated ?? own.replicated ?? [], (host) =>
     states.isCurrent(host),
@@ -62,6 +63,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     const state = states.of(vm, node, stored.node, instance);
     const size = (state === "stopped" || state === "down" ? undefined : record.started?.size) ?? record;
     const migration = state === "migrating" ? instance?.migration?.progress : undefined;
+    const health = state === "running" || state === "migrating" ? instance?.health : undefined;
     const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
     const offers = offersOf(vm, node ?? stored.node);
     const replication = replications.get(vm);
@@ -97,6 +99,8 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(typeof record.relocateAfterMs === "number" ? { relocateAfterMs: record.relocateAfterMs } : {}),
         ...(recorded.get(vm)?.isDone === false ? { pending: true } : {}),
         ...(fencingNotes.get(vm)?.some((note) => note.isUnconfined) === true ? { unconfined: true } : {}),
+        ...(rules.has(vm) ? { rules: rules.get(vm) } : {}),
+        ...(health === undefined ? {} : { health }),
         movingTo: entry?.movingTo ?? null,
         ...(migration === undefined ? {} : { migration }),
         ...(ends < REPEATED_ENDS ? {} : { ends }),

@@ -1,5 +1,7 @@
 /** The schemas of `quorate vm list --json` and `quorate plan --json`. Only generators need them at run time. */
 import {
+  GuestHealthSchema,
+  VmRulesSchema,
   UnmetRequirementSchema,
   MigrationProgressSchema,
   NodeIdSchema,
@@ -83,6 +85,12 @@ const VmLineSchema = z
       .int()
       .optional()
       .describe("Its own `relocate_after`; missing: the cluster's value applies."),
+    rules: VmRulesSchema.omit({ vm: true })
+      .optional()
+      .describe("Its section `vm` in the configuration; missing: it has none."),
+    health: GuestHealthSchema.optional().describe(
+      "Whether its running guest is ready; missing: it has neither a probe nor a `ready_after`, or does not run.",
+    ),
     movingTo: NodeIdSchema.nullable(),
     migration: MigrationProgressSchema.optional().describe(
       "The progress of its live migration, while memory is being sent.",

@@ -15,6 +15,7 @@ import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { OfferSummarySchema } from "../../vm/offers.ts";
 import { FencingNoteSchema } from "../../vm/portals.ts";
 import { ReplicatedVmSchema } from "../../vm/replication.ts";
+import { VmRulesSchema } from "../../vm/rules.ts";
 import { StorageCatalogSchema, StorageProbesSchema } from "../../vm/storages.ts";
 import { answer, verb } from "./verb.ts";
 
@@ -67,8 +68,15 @@ const vmsShape = () => ({
   powerDevices: z.array(NodeIdSchema).optional(),
   /** The affinity and anti-affinity groups in this node's configuration. */
   groups: z
-    .object({ together: z.array(z.array(z.string())), apart: z.array(z.array(z.string())) })
+    .object({
+      together: z.array(z.array(z.string())),
+      apart: z.array(z.array(z.string())),
+      softTogether: z.array(z.array(z.string())).optional(),
+      softApart: z.array(z.array(z.string())).optional(),
+    })
     .optional(),
+  /** The rules of single VMs in this node's configuration. */
+  rules: z.array(VmRulesSchema).optional(),
   /** This host's watchdog, if one is configured or armed. */
   watchdog: z
     .object({ timeoutMs: z.int().min(1), state: z.enum(["idle", "armed", "starving", "missing"]) })

@@ -24,6 +24,7 @@ export function describe(components: VmComponents) {
   const { host, relocator } = components.vmLoop;
   const own = relocator.reports[host.config.node] ?? null;
   const notes = definitionNotes(components);
+  const { together, apart, softTogether, softApart, rules } = relocator.config.policy;
   const nowUs = monotonicUs();
   const hasLease = (host.grant?.nodeLeaseEndUs ?? 0) > nowUs;
   return {
@@ -53,7 +54,8 @@ export function describe(components: VmComponents) {
     elsewhere: notes.flatMap(({ vm, elsewhere }) =>
       elsewhere.length === 0 ? [] : { vm, notes: [...elsewhere] },
     ),
-    groups: { together: relocator.config.policy.together, apart: relocator.config.policy.apart },
+    groups: { together, apart, softTogether, softApart },
+    rules,
     powerDevices: components.devices.configured.map((device) => device.node),
     offProofs: Object.entries(relocator.masterState?.proofs ?? {}).map(([node, { source, atUs }]) => ({
       node: Number(node),

@@ -1,0 +1,18 @@
+import { z } from "zod";
+
+/**
+ * What a VM's host knows about a running guest. It is reported only for a VM with a probe or a `ready_after`, or whose
+ * watchdog has fired.
+ * - `booting`: it is not ready yet, and still has time.
+ * - `ready`: its probe passes, or its `ready_after` is over.
+ * - `failing`: its probe fails, but not yet for `probe_timeout`.
+ * - `failed`: its probe has failed for that long, or has not passed within `probe_grace`.
+ */
+export const GuestHealthSchema = z.object({
+  state: z.enum(["booting", "ready", "failing", "failed"]),
+  /** Why the last probe failed. */
+  why: z.string().optional(),
+  /** With `failed`: why that does not justify a restart, such as a backup in progress. */
+  exemption: z.string().optional(),
+});
+export type GuestHealth = z.infer<typeof GuestHealthSchema>;
