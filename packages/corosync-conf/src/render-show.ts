@@ -8,6 +8,7 @@ import { CONFIG_REFERENCE } from "./reference/reference.ts";
 import { timingOf } from "./timing.ts";
 import { TypedSection } from "./validate/typed-section.ts";
 import type { TypedValue } from "./values/checked-value.ts";
+import { vmNameIn } from "./values/name-lists.ts";
 
 /** One line of `quorate config show --effective`. */
 export interface ShownValue {
@@ -101,6 +102,10 @@ function shownVms(root: ConfSection, config: ClusterConfig): ShownValue[] {
     const parts = sections.flatMap((section) => sectionsNamed(section, name));
     for (const [index, part] of parts.entries())
       rows.push(...shown(`machines.${name}[${index}]`, `machines.${name}`, [part], {}));
+  }
+  for (const part of sections.flatMap((section) => sectionsNamed(section, "vm"))) {
+    const vm = vmNameIn(lastKey(part, "name")?.value ?? "");
+    rows.push(...shown(`machines.vm[${vm}]`, "machines.vm", [part], {}));
   }
   return rows;
 }

@@ -4,6 +4,7 @@ import { IGNORED_KEYS, NOT_HONOURED_KEYS } from "./corosync.ts";
 import { FENCING_KEYS } from "./fencing.ts";
 import { OWN_KEYS } from "./own.ts";
 import type { ReferenceKey, ReferenceSection } from "./types.ts";
+import { VM_RULE_KEYS } from "./vm-rules.ts";
 import { VM_KEYS } from "./vms.ts";
 import { WITNESS_KEYS } from "./witness.ts";
 
@@ -16,6 +17,7 @@ export const CONFIG_REFERENCE: readonly ReferenceKey[] = [
   ...WITNESS_KEYS,
   ...OWN_KEYS,
   ...VM_KEYS,
+  ...VM_RULE_KEYS,
   ...FENCING_KEYS,
   ...CONSOLE_KEYS,
   ...NOT_HONOURED_KEYS,
@@ -57,7 +59,12 @@ export const REFERENCE_SECTIONS: readonly ReferenceSection[] = [
     "Directories that all hosts have from one place: one section for each.",
   ),
   repeatable("machines.lun", "honoured", "LUNs on a SAN that reservations fence: one section for each."),
-  repeatable("machines.group", "honoured", "VMs that must run together or apart."),
+  repeatable("machines.group", "honoured", "VMs that run together or apart. `quorate group` writes them."),
+  repeatable(
+    "machines.vm",
+    "honoured",
+    "The rules of a VM: at most one section for each. `quorate vm policy` writes them.",
+  ),
   section("fencing", "honoured", "What switches hosts off."),
   repeatable(
     "fencing.device",

@@ -211,7 +211,7 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "none: needed in each section",
     description: "Whether the group's VMs run on one host, or on different ones.",
-    tradeOff: "If a rule cannot be kept, VMs stay down, and `status` says which.",
+    tradeOff: "If a strict group cannot be kept, VMs stay down, and `status` says which.",
   },
   {
     section: "machines.group",

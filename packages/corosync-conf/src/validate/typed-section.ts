@@ -71,6 +71,14 @@ export class TypedSection {
     return this.#written.has(key);
   }
 
+  /** Reports each of these keys that the section lacks. */
+  require(keys: readonly string[], findings: Findings): void {
+    for (const key of keys) {
+      if (!this.isWritten(key))
+        findings.error(this.position, `the section ${this.path} has no ${key}`, `add ${key}:`);
+    }
+  }
+
   /** Returns the keys with valid values, in file order. */
   keys(): string[] {
     return [...this.#keys.keys()];

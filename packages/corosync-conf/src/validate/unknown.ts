@@ -11,10 +11,11 @@ import {
 import { CONSOLE_KEYS } from "../reference/console.ts";
 import { FENCING_KEYS } from "../reference/fencing.ts";
 import { OWN_KEYS } from "../reference/own.ts";
+import { VM_RULE_KEYS } from "../reference/vm-rules.ts";
 import { VM_KEYS } from "../reference/vms.ts";
 
 const OWN_SECTIONS: ReadonlySet<string> = new Set(
-  [...OWN_KEYS, ...VM_KEYS, ...FENCING_KEYS, ...CONSOLE_KEYS].map(({ section }) => section),
+  [...OWN_KEYS, ...VM_KEYS, ...VM_RULE_KEYS, ...FENCING_KEYS, ...CONSOLE_KEYS].map(({ section }) => section),
 );
 
 /**

@@ -96,7 +96,7 @@ function validateConfig(root: ConfSection, options: ReadOptions, findings: Findi
   const ihttpdPorts = readPorts(root, findings);
   const managedService = readManagedService(root, findings);
   const console = readConsole(root, { managedService, ihttpdPorts }, findings);
-  const machines = readVms(root, findings);
+  const machines = readVms(root, counted.length === 0 ? null : counted.map(({ config }) => config), findings);
   if (powerDevices !== undefined && !isTwoNode) warnOfIdleDevices(root, findings);
   const watchdog = readWatchdog(root, totem.tokenMs, findings);
   const miscSettings = readMiscSettings(root, ihttpdPorts, findings);

@@ -1,18 +1,33 @@
-import { type VmsConfig, splitVmNames } from "@quorate/contracts";
+import type { NodeConfig, VmsConfig } from "@quorate/contracts";
 import { parseAddress } from "@quorate/contracts/addresses";
 import type { ConfSection } from "../syntax/document.ts";
 import { sectionsNamed } from "../syntax/document.ts";
 import type { Findings } from "./findings.ts";
+import { checkPlacement } from "./placement.ts";
+import { refuseCycles } from "./start-order.ts";
 import { TypedSection } from "./typed-section.ts";
+import { type Group, readGroups } from "./vm-groups.ts";
+import { readVmRules } from "./vm-rules.ts";
 
-/** Reads the `machines` section. Returns undefined if there is none. */
-export function readVms(root: ConfSection, findings: Findings): VmsConfig | undefined {
+/** Reads the `machines` section. Returns undefined if there is none. `nodes` is null if the node list has errors. */
+export function readVms(
+  root: ConfSection,
+  nodes: readonly NodeConfig[] | null,
+  findings: Findings,
+): VmsConfig | undefined {
   const sections = sectionsNamed(root, "machines");
   const [first] = sections;
   if (first === undefined) return undefined;
   const typed = new TypedSection("machines", sections, findings, first);
   const groups = sections.flatMap((section) => readGroups(section, findings));
-  refuseContradictions(groups, findings);
+  const byVm = readVmRules(sections, nodes, findings);
+  const maximumPerNode = typed.integer("maximum_per_node")?.value ?? null;
+  refuseCycles(byVm, findings);
+  checkPlacement({ groups, byVm, nodeCount: nodes?.length ?? null, maximumPerNode }, findings);
+  // A section with only a name changes nothing.
+  const rules = [...byVm.values()].map((each) => each.rules).filter((each) => Object.keys(each).length > 1);
+  const softTogether = membersOf(groups, "together", false);
+  const softApart = membersOf(groups, "apart", false);
   const bandwidth = typed.integer("migration_bandwidth")?.value;
   const resyncMibPerS = typed.integer("resync_bandwidth")?.value;
   const rebuildAfterMs = typed.integer("rebuild_after")?.value;
@@ -27,7 +42,7 @@ export function readVms(root: ConfSection, findings: Findings): VmsConfig | unde
     storagePatienceMs: typed.integerOrDefault("storage_patience").value,
     memoryPercent: typed.integerOrDefault("memory_percent").value,
     vcpuPercent: typed.integerOrDefault("vcpu_percent").value,
-    maximumPerNode: typed.integer("maximum_per_node")?.value ?? null,
+    maximumPerNode,
     liveMovesPerNode: typed.integerOrDefault("live_moves_per_node").value,
     ...(bandwidth === undefined ? {} : { migrationBandwidthMibPerS: bandwidth }),
     ...(resyncMibPerS === undefined ? {} : { resyncMibPerS }),
@@ -36,15 +51,41 @@ export function readVms(root: ConfSection, findings: Findings): VmsConfig | unde
     storageNetworks: sections.flatMap((section) => readStorageNetwork(section, findings)),
     sharedMounts: sections.flatMap((section) => readSharedMount(section, findings)),
     ...(luns.length === 0 ? {} : { luns }),
-    together: groups.flatMap(({ placement, members }) => (placement === "together" ? [members] : [])),
-    apart: groups.flatMap(({ placement, members }) => (placement === "apart" ? [members] : [])),
+    together: membersOf(groups, "together", true),
+    apart: membersOf(groups, "apart", true),
+    ...(softTogether.length === 0 ? {} : { softTogether }),
+    ...(softApart.length === 0 ? {} : { softApart }),
+    ...(rules.length === 0 ? {} : { rules }),
+    ...readStarts(typed),
+    ...readRebalance(typed),
   };
+}
+
+function membersOf(groups: readonly Group[], placement: Group["placement"], isStrict: boolean): string[][] {
+  return groups
+    .filter((group) => group.placement === placement && group.isStrict === isStrict)
+    .map(({ members }) => members);
+}
+
+function readStarts(typed: TypedSection): Pick<VmsConfig, "startsPerNode" | "readyAfterMs"> {
+  const startsPerNode = typed.integer("starts_per_node")?.value;
+  const readyAfterMs = typed.integerOrDefault("ready_after").value;
+  return {
+    ...(startsPerNode === undefined ? {} : { startsPerNode }),
+    ...(readyAfterMs === 0 ? {} : { readyAfterMs }),
+  };
+}
+
+function readRebalance(typed: TypedSection): Pick<VmsConfig, "rebalance"> {
+  if (typed.stringOrDefault("rebalance").value === "off") return {};
+  const thresholdPercent = typed.integerOrDefault("rebalance_threshold").value;
+  return { rebalance: { thresholdPercent, cooldownMs: typed.integerOrDefault("rebalance_cooldown").value } };
 }
 
 function readStorage(machines: ConfSection, findings: Findings): VmsConfig["storage"] {
   return sectionsNamed(machines, "storage").flatMap((section) => {
     const typed = new TypedSection("machines.storage", [section], findings, section);
-    for (const key of ["address", "port"]) requireKey(typed, key, section, findings);
+    typed.require(["address", "port"], findings);
     const address = parseAddress(typed.string("address")?.value ?? "");
     const port = typed.integer("port");
     return address === undefined || port === undefined ? [] : [{ address: address.text, port: port.value }];
@@ -57,7 +98,7 @@ function readStorageNetwork(
 ): NonNullable<VmsConfig["storageNetworks"]> {
   return sectionsNamed(machines, "storage_network").flatMap((section) => {
     const typed = new TypedSection("machines.storage_network", [section], findings, section);
-    requireKey(typed, "network", section, findings);
+    typed.require(["network"], findings);
     const network = typed.string("network");
     return network === undefined
       ? []
@@ -68,7 +109,7 @@ function readStorageNetwork(
 function readSharedMount(machines: ConfSection, findings: Findings): string[] {
   return sectionsNamed(machines, "shared_mount").flatMap((section) => {
     const typed = new TypedSection("machines.shared_mount", [section], findings, section);
-    requireKey(typed, "path", section, findings);
+    typed.require(["path"], findings);
     const path = typed.string("path");
     return path === undefined ? [] : [path.value];
   });
@@ -77,77 +118,7 @@ function readSharedMount(machines: ConfSection, findings: Findings): string[] {
 function readLuns(machines: ConfSection, findings: Findings): string[] {
   return sectionsNamed(machines, "lun").flatMap((section) => {
     const typed = new TypedSection("machines.lun", [section], findings, section);
-    requireKey(typed, "wwid", section, findings);
+    typed.require(["wwid"], findings);
     return typed.string("wwid")?.value ?? [];
   });
-}
-
-interface Group {
-  readonly placement: string;
-  readonly members: string[];
-  readonly section: ConfSection;
-}
-
-function readGroups(machines: ConfSection, findings: Findings): Group[] {
-  return sectionsNamed(machines, "group").flatMap((section) => {
-    const typed = new TypedSection("machines.group", [section], findings, section);
-    for (const key of ["placement", "members"]) requireKey(typed, key, section, findings);
-    const placement = typed.string("placement");
-    const members = typed.string("members");
-    if (placement === undefined || members === undefined) return [];
-    const names = [...new Set(splitVmNames(members.value))].sort();
-    if (names.length < 2) {
-      findings.warning(members.position ?? section, "a group with one VM has no effect", "name at least two");
-    }
-    return [{ placement: placement.value, members: names, section }];
-  });
-}
-
-/**
- * Rejects two VMs that must run both apart and together, because neither could ever start. They may be tied together by
- * one group, or by several groups that share a VM.
- */
-function refuseContradictions(groups: readonly Group[], findings: Findings): void {
-  const heads = togetherHeads(groups.filter(({ placement }) => placement === "together"));
-  for (const { placement, members, section } of groups) {
-    if (placement !== "apart") continue;
-    const membersByHead = new Map<string, string[]>();
-    for (const name of members) {
-      const head = headOf(name, heads);
-      membersByHead.set(head, [...(membersByHead.get(head) ?? []), name]);
-    }
-    for (const both of membersByHead.values()) {
-      if (both.length < 2) continue;
-      const what = `${both.join(" and ")} must be kept apart, but another group keeps them together`;
-      findings.error(section, what, "remove one of them from one of the groups");
-    }
-  }
-}
-
-/**
- * Merges groups that share a VM, by union-find. Each VM maps to its parent, and the head of a merged group maps to
- * itself.
- */
-function togetherHeads(groups: readonly Group[]): Map<string, string> {
-  const heads = new Map<string, string>();
-  for (const { members } of groups) {
-    const [first = ""] = members;
-    for (const name of members) heads.set(headOf(name, heads), headOf(first, heads));
-  }
-  return heads;
-}
-
-function headOf(name: string, heads: Map<string, string>): string {
-  let head = name;
-  for (let next = heads.get(head); next !== undefined && next !== head; next = heads.get(head)) {
-    // Path compression shortens the next lookup.
-    heads.set(head, heads.get(next) ?? next);
-    head = next;
-  }
-  return head;
-}
-
-function requireKey(typed: TypedSection, key: string, section: ConfSection, findings: Findings): void {
-  if (!typed.isWritten(key))
-    findings.error(section, `the section ${typed.path} has no ${key}`, `add ${key}:`);
 }

@@ -1,7 +1,10 @@
-import { assertNever, joinVmNames, splitVmNames, VmIdSchema } from "@quorate/contracts";
+import { assertNever } from "@quorate/contracts";
 import { isMulticast, parseAddress, parseSubnet, unusableReason } from "@quorate/contracts/addresses";
 import { type CheckedValue, clipped, quoted, refused } from "./checked-value.ts";
 import { checkDuration, durationExpectation, type DurationType } from "./durations.ts";
+import { looksLikeName } from "./host-name.ts";
+import { checkMembers, checkNodeNames, checkVmName, checkVmNames } from "./name-lists.ts";
+import { checkProbe, PROBE_EXPECTATION } from "./probe.ts";
 import {
   bareWord,
   checkClusterName,
@@ -39,8 +42,13 @@ export type ValueType =
   | { readonly kind: "instant" }
   | { readonly kind: "interface" }
   | { readonly kind: "clusterName" }
-  /** A list of VM names. */
+  /** The members of a group. */
   | { readonly kind: "machines" }
+  | { readonly kind: "vm" }
+  | { readonly kind: "vms" }
+  /** A list of node ids and names. */
+  | { readonly kind: "nodes" }
+  | { readonly kind: "probe" }
   | { readonly kind: "pattern"; readonly name: string; readonly pattern: RegExp; readonly rule: string }
   /** A command line for /bin/sh. */
   | { readonly kind: "command" }
@@ -60,7 +68,6 @@ const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
   ["false", false],
 ]);
 
-const HOST_NAME = /^(?=.{1,253}$)[A-Za-z0-9_]([A-Za-z0-9_-]{0,62})(\.[A-Za-z0-9_][A-Za-z0-9_-]{0,62})*\.?$/;
 const INSTANT = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(\.\d{1,3})?Z$/;
 
 /** Validates one value against its type. `key` is only used in messages. */
@@ -134,7 +141,15 @@ function checkFilled(type: ValueType, key: string, text: string): CheckedValue {
     case "clusterName":
       return checkClusterName(key, text);
     case "machines":
-      return checkVms(key, text);
+      return checkMembers(key, text);
+    case "vm":
+      return checkVmName(key, text);
+    case "vms":
+      return checkVmNames(key, text);
+    case "nodes":
+      return checkNodeNames(key, text);
+    case "probe":
+      return checkProbe(key, text);
     case "pattern":
       return type.pattern.test(text) ? { ok: true, value: text } : mismatch(type, key, text);
     case "command":
@@ -146,11 +161,6 @@ function checkFilled(type: ValueType, key: string, text: string): CheckedValue {
     default:
       return assertNever(type);
   }
-}
-
-/** Returns whether the text can only be a host name. Text of only digits and dots is a malformed address instead. */
-export function looksLikeName(text: string): boolean {
-  return HOST_NAME.test(text) && !/^[0-9.]+$/.test(text);
 }
 
 function checkInteger(
@@ -245,20 +255,6 @@ function checkPorts(type: ValueType, key: string, text: string): CheckedValue {
   return { ok: true, value: parts.join(",") };
 }
 
-/** Normalises the list to names separated by one space. Names that contain spaces are quoted. */
-function checkVms(key: string, text: string): CheckedValue {
-  const listed = splitVmNames(text);
-  // A group of one VM has no effect, so one pair of quotes around everything encloses the list.
-  const names = listed.length === 1 ? splitVmNames(listed.join()) : listed;
-  const [impossible] = names.filter((name) => !VmIdSchema.safeParse(name).success);
-  const value = joinVmNames(names);
-  if (impossible === undefined) return { ok: true, value };
-  const what = `"${key}" has "${clipped(impossible)}", which no VM can be called: the rule does not hold it`;
-  const remedy =
-    "write names as `quorate vm list` shows them: letters, digits, and _ . + - only; in quotes if they have blanks";
-  return { ok: true, value, warning: { what, remedy } };
-}
-
 function checkInstant(type: ValueType, key: string, text: string): CheckedValue {
   if (!INSTANT.test(text)) return mismatch(type, key, text);
   const instant = new Date(text);
@@ -305,7 +301,14 @@ export function expectation(type: ValueType): string {
     case "clusterName":
       return CLUSTER_NAME_EXPECTATION;
     case "machines":
+    case "vms":
       return "names, with blanks or commas between";
+    case "vm":
+      return "the name of a VM";
+    case "nodes":
+      return "ids or names of nodes, with blanks or commas between";
+    case "probe":
+      return PROBE_EXPECTATION;
     case "pattern":
       return `${type.name} (${type.rule})`;
     case "command":
