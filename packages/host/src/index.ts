@@ -45,6 +45,7 @@ export { vmNumber, vmUser, tapName } from "./definition/vm-number.ts";
 export { hostProcessor } from "./hypervisor/processor.ts";
 export { snapshotObstacle } from "./hypervisor/migration-job.ts";
 export { followDisks, keepSnapshots, runningDisks } from "./definition/running-disks.ts";
+export { isSameDefinition } from "./definition/same-definition.ts";
 
 // The kinds of storage.
 export { applyStorageConfig, dependsOnStorageConfig } from "./storage/apply-config.ts";

@@ -6,7 +6,7 @@ import {
   type VmMove,
   VmMoveSchema,
 } from "@quorate/contracts";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { choiceOption, relocateAfter, wholeNumber } from "../argument-types.ts";
 import { adoptVms } from "../commands/vm/adopt.ts";
 import { defineVms } from "../commands/vm/define.ts";
@@ -40,11 +40,13 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
   const defining = withNodeOptions(vm.command("define"), "act")
     .summary("let Quorate manage VMs, or change them")
     .description("let Quorate manage VMs, or change their definitions (libvirt XML)")
-    .argument("[file...]", "XML files on this host")
+    .argument("[file...]", "XML files on this host; - reads one from standard input")
     .option("--domain <name>", "a VM of the node's libvirt, instead of a file")
     .option("--prio <number>", "higher is started first", wholeNumber(0, PRIO_MAXIMUM))
     .option("--stopped", "do not start the VM")
-    .option("--node <node>", "first start: id, name or address (default: this host; any for several files)");
+    .option("--node <node>", "first start: id, name or address (default: this host; any for several files)")
+    .addOption(new Option("--anywhere", "first start: on the host that the master chooses").conflicts("node"))
+    .option("--dry-run", "show what would be changed, and change nothing");
   setAction(defining, (options) =>
     defineVms(options, defining.args, { ...defining.opts(), onName: (name) => output.keep([name]) }),
   );

@@ -58,7 +58,8 @@ describe.runIf(process.arch === "x64")("VMs belong to the cluster", { timeout: 3
       pending: true,
     });
     await product.shell(other, "quorate vm dumpxml vm1 | sed 's/>96</>104</' > /tmp/vm1.xml");
-    expect(await json(other, "vm", "define", "/tmp/vm1.xml")).toMatchObject({ pending: true });
+    for (const changed of [true, false])
+      expect(await json(other, "vm", "define", "/tmp/vm1.xml")).toMatchObject({ pending: true, changed });
     expect(await json(one, "vm", "rename", "vm1", "web1")).toMatchObject({ groupsUpdated: true });
     expect(await json(other, "vm", "rename", "vm1", "web1")).toMatchObject({ groupsUpdated: false });
     expect(await product.shell(one, "quorate config show")).toContain("members: web1 vm2");

@@ -289,3 +289,48 @@ describe("VMs of the same name that are defined on several nodes at once", () =>
     );
   });
 });
+
+describe("a repeated definition", () => {
+  const bare = definitionOf("vm1", 1).replace(/<uuid>.*<\/uuid>/, "");
+  const larger = bare.replace("<vcpu>1<", "<vcpu>2<");
+  const recordOf = (host: VmHost) => host.components.vmLoop.host.vms["vm1"]?.record;
+  const ask = (host: VmHost, verb: "machine-define" | "machine-define-check", change: object) =>
+    host.bus.request(
+      "failover-actuator",
+      verb,
+      4,
+      { xml: bare, prio: null, wanted: null, ...change },
+      20_000,
+    );
+
+  it("writes nothing unless something differs, and names what does", async () => {
+    const host = await site.host(4, configFor([4]));
+    const define = async (change: object) => (await ask(host, "machine-define", change)).changes;
+    expect(await define({ prio: 5, wanted: "stopped" })).toEqual(["new"]);
+    const first = recordOf(host)?.revision;
+    expect(await define({})).toEqual([]);
+    expect(await define({ prio: 5, wanted: "stopped" })).toEqual([]);
+    expect(await define({ xml: `${bare.replaceAll("'", '"').replaceAll("><", ">\n  <")}\n` })).toEqual([]);
+    expect(recordOf(host)?.revision).toBe(first);
+    expect(await define({ prio: 6 })).toEqual(["prio"]);
+    expect(await define({ xml: larger })).toEqual(["definition"]);
+    expect(recordOf(host)).toMatchObject({ prio: 6, vcpus: 2, wanted: "stopped" });
+  });
+
+  it("can be checked without effect, and is then refused as it would be", async () => {
+    const host = await site.host(4, configFor([4]));
+    const check = (change: object) => ask(host, "machine-define-check", change);
+    expect(await check({})).toMatchObject({ vm: "vm1", changes: ["new"] });
+    expect(recordOf(host)).toBeUndefined();
+    await host.define("vm1", 1, bare);
+    const first = recordOf(host)?.revision;
+    expect(await check({})).toMatchObject({ changes: [] });
+    expect(await check({ xml: larger, wanted: "stopped" })).toMatchObject({
+      changes: ["definition", "wanted"],
+    });
+    await expect(check({ xml: bare.replace("<name>vm1", "<name>vm2") })).rejects.toMatchObject({
+      code: "MACHINE_EXISTS",
+    });
+    expect(recordOf(host)?.revision).toBe(first);
+  });
+});

@@ -1,7 +1,14 @@
 import { failureJson, type NodeDirs } from "@quorate/queries";
-import { type NodeId, QuorateError } from "@quorate/contracts";
+import { type DefinitionChange, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import { type Bus, issuer } from "@quorate/runtime";
-import { readDefinitionFile, refuseTooLarge, withDefinitionSource } from "./definition-file.ts";
+import { changesText, checkDefinitions } from "./definition-changes.ts";
+import {
+  readDefinitionFile,
+  readDefinitionInput,
+  refuseTooLarge,
+  STANDARD_INPUT,
+  withDefinitionSource,
+} from "./definition-file.ts";
 import {
   type FirstStart,
   firstStarts,
@@ -26,7 +33,10 @@ export interface DefineOptions {
   readonly prio?: number;
   readonly stopped?: boolean;
   readonly node?: string;
+  /** The master chooses the host for the first start, as it does for several files. */
+  readonly anywhere?: boolean;
   readonly domain?: string;
+  readonly dryRun?: boolean;
   /** Called with each VM's name before anything is printed about it. */
   readonly onName?: (vm: string) => void;
 }
@@ -36,6 +46,9 @@ interface DefinedVm extends DefinitionNotes {
   readonly node: NodeId;
   /** A quorum has stored the definition, but the VM's host has not confirmed it yet. */
   readonly pending?: true;
+  readonly changed: boolean;
+  /** Missing if the node runs an earlier version, which stores every definition. */
+  readonly changes?: readonly DefinitionChange[];
 }
 
 /**
@@ -53,19 +66,47 @@ export async function defineVms(
     throw new QuorateError("USAGE", "Name either XML files or one libvirt domain.", hint);
   }
   const [file] = files;
+  const isPiped = files.includes(STANDARD_INPUT.file);
+  if (isPiped && files.length > 1)
+    throw new QuorateError(
+      "USAGE",
+      "Standard input (-) cannot be combined with files.",
+      "Run the command twice.",
+    );
   // A single file is read first, so that its errors are reported even if the node is not running.
-  const read = file === undefined || files.length > 1 ? null : readDefinitionFile(file);
+  const read =
+    file === undefined || files.length > 1
+      ? null
+      : isPiped
+        ? await readDefinitionInput()
+        : readDefinitionFile(file);
+  const source = isPiped ? STANDARD_INPUT.name : (file ?? `the definition of ${domain ?? "?"}`);
   return withVms(paths, async (bus, { nodeId }) => {
     const node = options.node === undefined ? nodeId : await nodeNamed(bus, nodeId, options.node);
-    if (files.length > 1) return await defineAll(bus, node, files, options);
-    const xml = read ?? (await definitionOfDomain(bus, node, domain ?? ""));
-    const defined = await define(bus, node, file ?? `the definition of ${domain ?? "?"}`, xml, options);
+    if (files.length > 1) {
+      if (options.dryRun !== true) return await defineAll(bus, node, files, options);
+      return await checkDefinitions(
+        bus,
+        node,
+        files.map((name) => ({ name, xml: readDefinitionFile(name) })),
+        options,
+      );
+    }
+    const { xml, note = "" } =
+      read === null ? await definitionOfDomain(bus, node, domain ?? "") : { xml: read };
+    if (options.dryRun === true) return await checkDefinitions(bus, node, [{ name: source, xml }], options);
+    const defined = await define(bus, node, source, xml, options, options.anywhere);
     const start = (await startsOf(bus, [defined], options))(defined);
     return {
       json: withStart(defined, start),
-      text: `${firstStartText(defined.vm, start, defined.node)}\n${warningsOf(defined)}`,
+      text: `${firstStartText(defined.vm, start, askedFor(defined, start, options))}${defined.changed ? "" : " Nothing was changed."}\n${note}${warningsOf(defined)}`,
     };
   });
+}
+
+/** The node that was asked to start the VM. None was for a VM that is known already, or that may start anywhere. */
+function askedFor({ node, changes }: DefinedVm, { runsOn }: FirstStart, { anywhere }: DefineOptions): NodeId {
+  return anywhere === true || changes?.includes("new") === false ? (runsOn ?? node) : node;
 }
 
 /** Defines each file independently: an error in one does not stop the others. */
@@ -106,12 +147,20 @@ async function defineAll(
   const failures = refused.map(({ file, error }) => `${file} was refused:\n${failureText(error)}`);
   const [first] = refused;
   const startOf = await startsOf(bus, defined, options);
+  const unchanged = defined.filter(({ changed }) => !changed).length;
+  const kept =
+    unchanged === 0
+      ? ""
+      : unchanged === defined.length
+        ? " Nothing was changed."
+        : ` Unchanged: ${unchanged}.`;
   return {
     json: {
+      changed: unchanged < defined.length,
       machines: defined.map((each) => withStart(each, startOf(each))),
       refused: refused.map(({ file, error }) => ({ file, ...failureJson(error) })),
     },
-    text: `${defined.length} of ${files.length} VMs are managed by Quorate${firstStartsText(defined.map(startOf))}.\n${[...warned, ...failures].join("")}`,
+    text: `${defined.length} of ${files.length} VMs are managed by Quorate${firstStartsText(defined.map(startOf))}.${kept}\n${[...warned, ...failures].join("")}`,
     ...(first === undefined ? {} : { exit: first.error.exitCode }),
   };
 }
@@ -119,7 +168,8 @@ async function defineAll(
 async function startsOf(bus: Bus, defined: readonly DefinedVm[], { stopped }: DefineOptions) {
   if (stopped === true) return () => STOPPED;
   const names = defined.map(({ vm }) => vm);
-  const starts = await firstStarts(bus, bus.nodeId, names);
+  const awaited = defined.flatMap(({ vm, changed }) => (changed ? vm : []));
+  const starts = await firstStarts(bus, bus.nodeId, names, awaited);
   return ({ vm }: DefinedVm) => starts.get(vm) ?? UNKNOWN;
 }
 
@@ -151,11 +201,20 @@ async function define(
     DEFINE_LIMIT_MS,
   );
   // `recorded` says which host stores the VM's record and whether it has confirmed. It is set if a quorum stored the command.
-  const { vm, obstacles, elsewhere = [], warnings = [], recorded } = await withDefinitionSource(name, asked);
+  const {
+    vm,
+    obstacles,
+    elsewhere = [],
+    warnings = [],
+    recorded,
+    changes,
+  } = await withDefinitionSource(name, asked);
   const [lacking, replaces] = await Promise.all([unmetNeeds(bus, via, xml), findLostParts()]);
   return {
     vm,
     node: recorded?.node ?? node,
+    changed: changes?.length !== 0,
+    ...(changes === undefined ? {} : { changes }),
     obstacles,
     elsewhere,
     ...(warnings.length === 0 ? {} : { warnings }),
@@ -166,10 +225,31 @@ async function define(
 }
 
 function warningsOf(defined: DefinedVm): string {
-  return pendingText({ node: defined.node, isDone: defined.pending !== true }) + notesText(defined);
+  const { node, pending, changes = [] } = defined;
+  const changed =
+    changes.length === 0 || changes.includes("new") ? "" : `  changed: ${changesText(changes)}\n`;
+  return changed + pendingText({ node, isDone: pending !== true }) + notesText(defined);
 }
 
-async function definitionOfDomain(bus: Bus, node: NodeId, name: string): Promise<string> {
+/** For a VM that is managed already, it returns Quorate's definition, so that the command can be repeated. */
+async function definitionOfDomain(
+  bus: Bus,
+  node: NodeId,
+  name: string,
+): Promise<{ xml: string; note?: string }> {
+  try {
+    return { xml: await unmanagedDefinition(bus, node, name) };
+  } catch (error) {
+    if (!(error instanceof QuorateError) || error.code === "DEFINITION_BROKEN") throw error;
+    const { xml } = await bus
+      .request("failover-actuator", "machine-export", bus.nodeId, { vm: name }, DEFINE_LIMIT_MS)
+      .catch(() => Promise.reject(error));
+    const note = `  It was managed already, so libvirt's definition was not read. To change it, edit what this prints: quorate vm dumpxml ${quotedForShell(name)}\n`;
+    return { xml, note };
+  }
+}
+
+async function unmanagedDefinition(bus: Bus, node: NodeId, name: string): Promise<string> {
   const { domains } = await bus.request("failover-actuator", "machine-discover", node, {}, DISCOVER_LIMIT_MS);
   const domain = domains.find((each) => each.name === name);
   if (domain !== undefined) {

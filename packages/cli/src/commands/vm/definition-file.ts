@@ -22,6 +22,25 @@ export function readDefinitionFile(file: string): string {
   }
 }
 
+/** The file name that stands for standard input, and what messages call it. */
+export const STANDARD_INPUT = { file: "-", name: "standard input" } as const;
+
+/** Reads a VM's XML from standard input, and stops as soon as it is too large. Throws QuorateError DEFINITION_BROKEN. */
+export async function readDefinitionInput(): Promise<string> {
+  const { name } = STANDARD_INPUT;
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > DEFINITION_LIMIT_BYTES)
+      throw broken(
+        `${name} has more than the ${DEFINITION_LIMIT_BYTES / 1024} KiB that a definition may have.`,
+      );
+    chunks.push(chunk);
+  }
+  return decoded(name, Buffer.concat(chunks)).replace(LATE_DECLARATION, "$1");
+}
+
 const DECLARED_ENCODING = /^(\s*<\?xml[^>]*?)\s+encoding\s*=\s*["']([\w.:-]+)["']/;
 /**
  * An XML declaration after whitespace, as copy and paste produces and parsers reject. Removing it preserves the line

@@ -21,15 +21,16 @@ export const UNKNOWN: FirstStart = { runsOn: null, isStopped: false, waits: null
 
 /**
  * Waits until each of these VMs runs, or is known not to start. A VM that is missing from the result did not start in
- * time.
+ * time. It looks only once for a VM that is not `awaited`.
  */
 export async function firstStarts(
   bus: Bus,
   nodeId: NodeId,
   vms: readonly string[],
+  awaited: readonly string[],
 ): Promise<ReadonlyMap<string, FirstStart>> {
   const starts = new Map<string, FirstStart>();
-  const open = new Set(vms);
+  let open = new Set(vms);
   for (const endMs = performance.now() + START_LIMIT_MS; open.size > 0 && performance.now() < endMs; ) {
     const around = await fetchVmKnowledge(bus, nodeId).catch((error: unknown) => {
       // The definitions are stored, so the command must not fail now.
@@ -43,6 +44,7 @@ export async function firstStarts(
       starts.set(line.vm, start);
       open.delete(line.vm);
     }
+    open = new Set(awaited.filter((vm) => open.has(vm)));
     if (open.size > 0) await delay(POLL_MS);
   }
   return starts;

@@ -9,6 +9,7 @@ import { DISTRIBUTOR_REQUESTS } from "./config-distributor.ts";
 
 export { ConfigHistoryEntrySchema } from "./config-distributor.ts";
 export { FailureSchema } from "./verb.ts";
+export type { DefinitionChange } from "./vm-commands.ts";
 
 /** The verbs of each service. */
 export const REQUESTS = {

@@ -23,6 +23,10 @@ const RecordedCommandSchema = z
   })
   .optional();
 
+/** What a `vm define` changes. `autostart` means that it turns libvirt's autostart of the domain off. */
+const DefinitionChangeSchema = z.enum(["new", "definition", "prio", "wanted", "autostart"]);
+export type DefinitionChange = z.infer<typeof DefinitionChangeSchema>;
+
 export const VM_COMMANDS = {
   /** Makes a VM managed on this node, or changes its definition. */
   "machine-define": verb(() => ({
@@ -55,7 +59,22 @@ export const VM_COMMANDS = {
       /** What worked under plain libvirt but fails when the VM runs as its own Unix user. */
       warnings: z.array(z.string()).optional(),
       recorded: RecordedCommandSchema,
+      /** Empty if nothing was written. Missing in earlier versions, which always write. */
+      changes: z.array(DefinitionChangeSchema).optional(),
     }),
+  })),
+  /**
+   * Answers what `machine-define` would change, or fails as it would. It is a request of its own because an earlier
+   * version would ignore a flag, and define the VM.
+   */
+  "machine-define-check": verb(() => ({
+    request: z.object({
+      xml: z.string().max(DEFINITION_LIMIT_BYTES),
+      prio: z.int().nullable(),
+      wanted: DesiredStateSchema.nullable(),
+      node: NodeIdSchema.optional(),
+    }),
+    answer: answer({ vm: VmIdSchema, changes: z.array(DefinitionChangeSchema) }),
   })),
   /**
    * Changes a VM's desired state (`wanted`) or policies. The state "undefined" ends its management and keeps its

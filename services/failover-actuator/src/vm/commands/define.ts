@@ -26,6 +26,7 @@ import type { StoredRecord } from "../inventory/inventory.ts";
 import type { VmComponents } from "../components.ts";
 import { basisOf, confirmation, recordCommand, requireRecords } from "./record-command.ts";
 import { refuseClash, refuseLateName, refuseRival } from "./clashes.ts";
+import { changesOf } from "./definition-changes.ts";
 import { withGatedPorts } from "../gates/port-marks.ts";
 
 /** How long a definition waits for this host to finish with an unmanaged domain that has just ended. */
@@ -92,7 +93,12 @@ export class Definer {
       const [prefetched, first] = await bothSettled(this.#prefetch(), stage());
       const { name: vm } = first.parsed;
       await untilEndedIsGone(components, vm);
-      if (isShared && request.running !== true) return await this.#record(request, prefetched, first, stage);
+      const changes = await changesOf(components, request, first, { ...prefetched, isShared });
+      // Adopting and restoring are only for new VMs, so they go on to their refusal.
+      if (changes.length === 0 && request.running !== true && request.restored === undefined)
+        return { ...answerFor(first), ...(await earlierCommand(components, vm, isShared)), changes };
+      if (isShared && request.running !== true)
+        return { ...(await this.#record(request, prefetched, first, stage)), changes };
       const hasAutostart = prefetched.autostarting.includes(vm);
       const { digest, xml, parsed, warnings, isNew } = await this.#commitQueue(async () => {
         // The VM may have been redefined or snapshotted since this definition was completed, which makes it stale.
@@ -106,9 +112,29 @@ export class Definer {
       await gateAcceptedVm(components, vm, parsed);
       // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
       if (isShared) await recordAdopted(components, vm);
-      return answerFor({ xml, parsed, warnings });
+      return { ...answerFor({ xml, parsed, warnings }), changes };
     } finally {
       for (const each of staged) each.settle(isReferenced(components, each.digest));
+    }
+  }
+
+  /** Returns what `define` would change, and changes nothing. Throws QuorateError if the definition would be refused. */
+  async check(request: DefinitionCommand) {
+    const components = this.#components;
+    const isShared = await components.records.prepare();
+    if (request.node !== undefined) requireRecords(isShared);
+    const prefetched = await this.#prefetch();
+    const known = await this.#stage(request.xml, false);
+    try {
+      const changes = await changesOf(components, request, known, { ...prefetched, isShared });
+      if (changes.length > 0) {
+        if (isShared) await decideDefinition(components, request, known, prefetched.replica);
+        else await refuseClash(components, known.parsed, prefetched.replica);
+        await refuseForInstance(components, known.parsed);
+      }
+      return { vm: known.parsed.name, changes };
+    } finally {
+      known.settle(isReferenced(components, known.digest));
     }
   }
 
@@ -130,11 +156,8 @@ export class Definer {
       if (knownRecord(components, vm)?.definition !== known.completedBy) known = await stage();
       const before = knownRecord(components, vm);
       const write = await decideDefinition(components, request, known, replica);
-      const instance = components.vmLoop.host.vms[vm]?.instance ?? null;
       const isNew = before === null || before.wanted === "undefined";
-      if (isNew && instance !== null) throw unmanagedError(vm, before === null);
-      if (!isNew && before.released === null) await refuseAnotherUser(components, before, known.parsed.uuid);
-      components.ruleset.check(vm, known.parsed);
+      await refuseForInstance(components, known.parsed, before);
       // A host whose packet filter does not work accepts no VM.
       await components.ruleset.load();
       // Autostart is turned off before the record is written, or a crash could leave a managed VM that libvirt starts
@@ -194,6 +217,26 @@ export class Definer {
     const completedBy = isSame ? knownRecord(this.#components, parsed.name)?.definition : "";
     return { ...(await definitions.stage(xml, parsed)), completedBy, warnings };
   }
+}
+
+/** Refuses a definition that does not fit the instance that runs under its name, or that the gates cannot hold. */
+async function refuseForInstance(
+  components: VmComponents,
+  parsed: VmDefinition,
+  before = knownRecord(components, parsed.name),
+): Promise<void> {
+  const { name: vm, uuid } = parsed;
+  const instance = components.vmLoop.host.vms[vm]?.instance ?? null;
+  const isNew = before === null || before.wanted === "undefined";
+  if (isNew && instance !== null) throw unmanagedError(vm, before === null);
+  if (!isNew && before.released === null) await refuseAnotherUser(components, before, uuid);
+  components.ruleset.check(vm, parsed);
+}
+
+/** A repeated command reports the outcome of the first one, which the VM's host may still not have confirmed. */
+async function earlierCommand(components: VmComponents, vm: string, isShared: boolean) {
+  const desired = isShared ? desiredOf(components.records.desired, vm) : undefined;
+  return desired === undefined ? {} : { recorded: await confirmation(components, desired) };
 }
 
 function answerFor({ xml, parsed, warnings: ofStorage }: Pick<Staged, "xml" | "parsed" | "warnings">) {

@@ -32,6 +32,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     ...serveFirmware(bus, components.firmware),
     bus.serve(service, "machine-discover", () => discover(components)),
     bus.serve(service, "machine-define", (request) => definer.define(request)),
+    bus.serve(service, "machine-define-check", (request) => definer.check(request)),
     bus.serve(service, "machine-wish", ({ vm, ...changes }) => changeDesiredState(components, vm, changes)),
     bus.serve(service, "machine-protection", (request) => protect(components, request)),
     bus.serve(service, "machine-move", (request) => move(components, request)),

@@ -1,0 +1,54 @@
+/** What `vm define` has changed, or would change with `--dry-run`. */
+import type { DefinitionChange, NodeId } from "@quorate/contracts";
+import type { Bus } from "@quorate/runtime";
+import type { CommandResult } from "../../output.ts";
+import { withDefinitionSource } from "./definition-file.ts";
+import { COMMAND_LIMIT_MS, nodeToAsk } from "./pending.ts";
+
+const CHANGE_TEXTS: Record<DefinitionChange, string> = {
+  new: "it becomes managed",
+  definition: "its definition, from its next start on",
+  prio: "its priority",
+  wanted: "it is shut down and stays off",
+  autostart: "libvirt's autostart is turned off",
+};
+
+export function changesText(changes: readonly DefinitionChange[]): string {
+  return changes.map((change) => CHANGE_TEXTS[change]).join("; ");
+}
+
+/** Checks each definition against the cluster as it is, not against the others. Throws the first refusal. */
+export async function checkDefinitions(
+  bus: Bus,
+  node: NodeId,
+  sources: readonly { readonly name: string; readonly xml: string }[],
+  options: { readonly prio?: number; readonly stopped?: boolean; readonly onName?: (vm: string) => void },
+): Promise<CommandResult> {
+  const via = await nodeToAsk(bus, bus.nodeId, node);
+  const settings = {
+    prio: options.prio ?? null,
+    wanted: options.stopped === true ? ("stopped" as const) : null,
+    ...(via === node ? {} : { node }),
+  };
+  const machines = [];
+  for (const { name, xml } of sources) {
+    const asked = bus.request(
+      "failover-actuator",
+      "machine-define-check",
+      via,
+      { xml, ...settings },
+      COMMAND_LIMIT_MS,
+    );
+    const { vm, changes } = await withDefinitionSource(name, asked);
+    options.onName?.(vm);
+    machines.push({ vm, changed: changes.length > 0, changes });
+  }
+  const lines = machines.map(({ vm, changed, changes }) =>
+    changed ? `${vm} would change: ${changesText(changes)}.\n` : `${vm} would not change.\n`,
+  );
+  return {
+    json:
+      machines.length === 1 ? machines[0] : { changed: machines.some(({ changed }) => changed), machines },
+    text: `${lines.join("")}Nothing was done (--dry-run).\n`,
+  };
+}

@@ -1,0 +1,40 @@
+import type { Element, Node } from "@xmldom/xmldom";
+import { networkOfNic } from "./libvirt-networks.ts";
+import { child } from "./disk-layers.ts";
+import { parseDomain } from "./parse-domain.ts";
+import { devicesOf } from "./xml-elements.ts";
+
+/**
+ * Whether two stored definitions describe the same VM. Indentation, quotes and the order of attributes do not count,
+ * because they change whenever Quorate edits a definition. Throws QuorateError DEFINITION_BROKEN.
+ */
+export function isSameDefinition(one: string, other: string): boolean {
+  return one === other || canonicalForm(one) === canonicalForm(other);
+}
+
+function canonicalForm(xml: string): string {
+  const domain = parseDomain(xml, "the definition");
+  // A libvirt network may have another bridge on each host, and the one that is stored depends on where it was resolved.
+  for (const nic of devicesOf(domain, "interface"))
+    if (networkOfNic(nic)?.kind != null) child(nic, "source")?.removeAttribute("bridge");
+  return JSON.stringify(tokensOf(domain));
+}
+
+/** Lists the nodes in document order. It does not recurse, since a definition may be nested thousands of levels deep. */
+function tokensOf(domain: Element): unknown[] {
+  const tokens: unknown[] = [];
+  const open: Node[] = [domain];
+  for (let node = open.pop(); node !== undefined; node = open.pop()) {
+    const all = [...node.childNodes];
+    const content = all.length > 1 ? all.filter((each) => !isIndentation(each)) : all;
+    const attributes = node.nodeType === node.ELEMENT_NODE ? [...(node as Element).attributes] : [];
+    const pairs = attributes.map(({ name, value }) => `${name}=${value}`).sort();
+    tokens.push([node.nodeName, node.nodeValue, pairs, content.length]);
+    open.push(...content.toReversed());
+  }
+  return tokens;
+}
+
+function isIndentation(node: Node): boolean {
+  return node.nodeType === node.TEXT_NODE && node.nodeValue?.trim() === "";
+}

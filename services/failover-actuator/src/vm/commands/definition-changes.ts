@@ -1,0 +1,64 @@
+import { type DefinitionChange, QuorateError, type VmId } from "@quorate/contracts";
+import { isDone, settingsAfter } from "@quorate/core-vm";
+import { isSameDefinition } from "@quorate/host";
+import type { VmComponents } from "../components.ts";
+import type { KnownDefinition } from "../inventory/definitions.ts";
+import type { StoredRecord } from "../inventory/inventory.ts";
+import type { DefinitionCommand } from "./cluster-define.ts";
+import { basisOf } from "./record-command.ts";
+
+export interface DefinitionContext {
+  /** Whether commands go through the cluster's records. */
+  readonly isShared: boolean;
+  /** The domains that this host's libvirt starts at boot. */
+  readonly autostarting: readonly string[];
+  readonly replica: readonly StoredRecord[];
+}
+
+/** Lists what a `vm define` would change. If the list is empty, the command must write nothing. */
+export async function changesOf(
+  components: VmComponents,
+  { prio, wanted }: DefinitionCommand,
+  known: KnownDefinition,
+  context: DefinitionContext,
+): Promise<DefinitionChange[]> {
+  const { name: vm } = known.parsed;
+  const record = commandedRecord(components, vm, context);
+  if (record === null || record.wanted === "undefined") return ["new"];
+  // Defining a VM again is the remedy for a lost text, so the records must get it even if its digest is known.
+  const isStored = !context.isShared || components.records.hasDefinition(vm, record.definition);
+  const isSame = isStored && (await hasSameText(components, record.definition, known));
+  return [
+    ...(isSame ? [] : (["definition"] as const)),
+    ...(prio === null || prio === record.prio ? [] : (["prio"] as const)),
+    ...(wanted === null || wanted === record.wanted ? [] : (["wanted"] as const)),
+    ...(context.autostarting.includes(vm) ? (["autostart"] as const) : []),
+  ];
+}
+
+/** The VM's record as it will be once its host has carried out all commands. */
+function commandedRecord(components: VmComponents, vm: VmId, { isShared, replica }: DefinitionContext) {
+  if (!isShared) {
+    // Without the cluster's records, only the VM's own host knows its last command.
+    const newest = components.inventory.ofVm(vm, "record", replica);
+    return newest?.node === components.vmLoop.host.config.node ? newest.record : null;
+  }
+  const { stored, desired, current } = basisOf(components, vm, replica);
+  if (current === undefined) return null;
+  if (desired === undefined || isDone(stored, desired)) return current.record;
+  return { ...current.record, ...settingsAfter(stored?.record.applied ?? 0, desired) };
+}
+
+async function hasSameText(components: VmComponents, digest: string, known: KnownDefinition) {
+  if (digest === known.digest) return true;
+  try {
+    return isSameDefinition(
+      (await components.definitions.find(digest, components.otherNodes())).xml,
+      known.xml,
+    );
+  } catch (error) {
+    // A definition that is lost or damaged is replaced.
+    if (error instanceof QuorateError) return false;
+    throw error;
+  }
+}
