@@ -133,3 +133,4 @@ export {
 export { type VersionLine, VersionLineSchema } from "./config-history-schema.ts";
 export { migrationText } from "./vm/migration-text.ts";
 export { groupWarnings } from "./vm/broken-groups.ts";
+export { healthText } from "./vm/health.ts";

@@ -232,6 +232,8 @@ export const InstanceReportSchema = z.object({
   /** With `held`: the guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
   pausedBy: z.enum(["panic", "watchdog"]).optional(),
   health: GuestHealthSchema.optional(),
+  /** How often libvirt has reset the guest after a panic or a hang within the last hour. */
+  resets: z.int().min(1).optional(),
   /** With `starting`: the start waits for other guests on this host to boot (`starts_per_node`). */
   queued: z.boolean().optional(),
   /**

@@ -9,6 +9,7 @@ import { VM_DECISIONS } from "./vm.ts";
 import { MEMBERSHIP_DECISIONS } from "./membership.ts";
 import { JOURNAL_DECISIONS, SHARED_DECISIONS, SUPERVISOR_DECISIONS } from "./node.ts";
 import { QUORUM_DECISIONS } from "./quorum.ts";
+import { GUEST_DECISIONS } from "./guests.ts";
 import { REPLICATION_DECISIONS } from "./replication.ts";
 import { STATUS_FINDINGS } from "./status.ts";
 import type { ErrorCode } from "../errors/errors.ts";
@@ -29,6 +30,7 @@ export type ReasonCode =
   | keyof typeof FAILOVER_DECISIONS
   | keyof typeof VM_DECISIONS
   | keyof typeof REPLICATION_DECISIONS
+  | keyof typeof GUEST_DECISIONS
   | keyof typeof CONFIG_DECISIONS
   | keyof typeof SUPERVISOR_DECISIONS
   | keyof typeof JOURNAL_DECISIONS
@@ -39,7 +41,12 @@ export type ReasonCode =
 export const DECISION_RULES: Readonly<Record<string, DecisionTable>> = {
   membership: MEMBERSHIP_DECISIONS,
   "quorum-evaluator": QUORUM_DECISIONS,
-  "failover-actuator": { ...FAILOVER_DECISIONS, ...VM_DECISIONS, ...REPLICATION_DECISIONS },
+  "failover-actuator": {
+    ...FAILOVER_DECISIONS,
+    ...VM_DECISIONS,
+    ...GUEST_DECISIONS,
+    ...REPLICATION_DECISIONS,
+  },
   "config-distributor": CONFIG_DECISIONS,
   supervisor: SUPERVISOR_DECISIONS,
   journal: JOURNAL_DECISIONS,

@@ -59,8 +59,13 @@ export const STATUS_FINDINGS = {
   },
   machine_keeps_ending: {
     weight: "notable",
-    rule: "A VM has ended three times or more without running for a minute in between.",
-    otherwise: "It ends when the VM has run for a minute, or is stopped.",
+    rule: "A VM is in a crash loop: it has ended three times or more without running for a minute in between, libvirt has reset it three times within an hour, or it has used up its `max_restarts`.",
+    otherwise: "It ends when that is no longer so, or the VM is stopped.",
+  },
+  guest_failed: {
+    weight: "notable",
+    rule: "A running guest has failed its probe for `probe_timeout`, or has not passed it within `probe_grace`.",
+    otherwise: "It ends when the probe passes or is removed, or the VM is restarted or stopped.",
   },
   replication_degraded: {
     weight: "notable",

@@ -76,22 +76,11 @@ export const VM_DECISIONS = {
     rule: "A VM that somebody else paused stays paused until they resume it: a backup may be copying its disk.",
     otherwise: "If Quorate had paused it, or a disk error had, it would be resumed automatically.",
   },
-  VM_GUEST_FAILED: {
-    weight: "important",
-    rule: "A guest that has panicked, or that its watchdog has paused, is left as it is where its definition asks for that.",
-    otherwise:
-      "With `<on_crash>destroy</on_crash>` and `<watchdog action='reset'>` it would have been started again.",
-  },
-  VM_GUEST_RESET: {
-    weight: "important",
-    rule: "With `<on_crash>restart</on_crash>`, libvirt resets a guest that has panicked. Its QEMU process stays, so this does not count as a VM exit.",
-    otherwise:
-      "With `<on_crash>destroy</on_crash>` Quorate would have started it again, and counted that as a VM exit.",
-  },
   VM_ENDED: {
     weight: "notable",
     rule: "A VM that should run is started again whenever it ends, no matter who ended it: after a crash on the same host, the next time on another.",
-    otherwise: "After `quorate vm stop` it would have stayed off.",
+    otherwise:
+      "After `quorate vm stop` it would have stayed off, and with `on_shutdown: stay-off` after a shutdown too.",
   },
   VM_FAILED: {
     weight: "important",

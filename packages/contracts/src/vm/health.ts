@@ -1,8 +1,7 @@
 import { z } from "zod";
 
 /**
- * What a VM's host knows about a running guest. It is reported only for a VM with a probe or a `ready_after`, or whose
- * watchdog has fired.
+ * What a VM's host knows about a running guest. It is reported only for a VM with a probe or a `ready_after`.
  * - `booting`: it is not ready yet, and still has time.
  * - `ready`: its probe passes, or its `ready_after` is over.
  * - `failing`: its probe fails, but not yet for `probe_timeout`.

@@ -47,6 +47,9 @@ export const VM_RULE_DEFAULTS = {
   maxRestarts: 3,
 } as const;
 
+/** The time within which `maxRestarts` counts. */
+export const RESTART_WINDOW_MS = 3_600_000;
+
 /** The probe as it is written in the configuration. */
 export function probeText(probe: Probe): string {
   if (probe.kind === "agent") return "agent";

@@ -1,5 +1,6 @@
-import { assertNever, type InstanceState, quotedForShell, type VmId } from "@quorate/contracts";
+import { assertNever, type InstanceState, quotedForShell, rulesOf, type VmId } from "@quorate/contracts";
 import { renews } from "./gates.ts";
+import { noteBoot, takeProbe } from "./guest-health.ts";
 import { forgetWatchdogFailures } from "./watchdog.ts";
 import {
   type InstanceEnd,
@@ -60,6 +61,8 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
       return applyRenewed(context, operation, outcome.leaseEndUs);
     case "joined":
       return;
+    case "probed":
+      return takeProbe(context, operation, outcome);
     case "armed":
       context.state.watchdogChecked = true;
       forgetWatchdogFailures(context);
@@ -82,6 +85,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "announce-copy":
     case "arm-watchdog":
     case "join-storage":
+    case "probe-guest":
       // A plain "done" changes nothing for these steps. The end of a migration comes with the outcome of
       // `migrate-copy`.
       return;
@@ -114,6 +118,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "start-copy": {
       const facts = factsFor(context.state, step.vm);
       facts.unannounced = true;
+      noteBoot(context, facts);
       // A reset during the start may have paused the guest, and inspections ignored it.
       if (context.nowUs < (facts.reconnectsUntilUs ?? 0)) context.state.instancesStale = true;
       return setInstance(context, step.vm, "running");
@@ -267,6 +272,7 @@ function applyFailed(context: VmContext, operation: VmOperation, error: StepErro
     case "shut-gates":
     case "save-records":
     case "join-storage":
+    case "probe-guest":
     case "adopt-watchdog":
     case "arm-watchdog":
     case "disarm-watchdog":
@@ -320,25 +326,43 @@ const END_TEXTS = {
   saved: "was saved to a file and ended; it is started from its disk, without the saved state",
   died: "ended unexpectedly: its QEMU process crashed or was killed",
   panicked: "crashed: its guest panicked",
+  hung: "hung, and was ended by its guest's <watchdog>",
+  "host-shutdown": "was shut down with its host",
 } as const;
 
-/** Handles an instance that has disappeared. A VM that should run is started again, whatever ended it. */
+/** Handles an instance that has disappeared. A VM that should run is started again, unless its guest may stay off. */
 function noteEnd(context: VmContext, facts: VmFacts, how: InstanceEnd): void {
   const { vm, instance } = facts;
   if (instance === null || instance.state === "ended" || instance.state === "moved-out") return;
   // The target's instance appears only when the source begins to send.
   if (instance.state === "incoming") return;
   if (isUnmanaged(context.state, facts)) return setInstance(context, vm, "ended");
-  const remedy =
-    how === "died" || how === "panicked" ? "" : ` To keep it off: quorate vm stop ${quotedForShell(vm)}`;
+  if (how === "shut-down" && staysOff(context, facts)) return setInstance(context, vm, "ended");
+  const isDeliberate = how === "shut-down" || how === "destroyed" || how === "saved";
+  const remedy = isDeliberate ? ` To keep it off: quorate vm stop ${quotedForShell(vm)}` : "";
   const message = `${vm} ${END_TEXTS[how]}.`;
   context.recordReason("VM_ENDED", message + remedy, { vm, how });
   // A host that is shutting down shuts its guests down first, so only the other kinds of end suggest a restart on this
   // host.
-  const code = how === "shut-down" || how === "saved" ? "VM_SHUT_DOWN" : "VM_ENDED";
+  const code =
+    how === "shut-down" || how === "host-shutdown" || how === "saved" ? "VM_SHUT_DOWN" : "VM_ENDED";
   if (instance.placement !== null)
     facts.failure = { vm, placement: instance.placement, code, message: `It ${END_TEXTS[how]}.` };
   setInstance(context, vm, "ended");
+}
+
+/** Applies `on_shutdown: stay-off` like a `vm stop`, unless Quorate may have asked for the shutdown. */
+function staysOff(context: VmContext, facts: VmFacts): boolean {
+  const { config, orders, leaving } = context.state;
+  const { vm, record, instance } = facts;
+  if (rulesOf(config.rules, vm)?.onShutdown !== "stay-off" || record?.wanted !== "running") return false;
+  const kind = orders[vm]?.order.kind;
+  if (leaving !== null || (kind !== "run" && kind !== "migrate")) return false;
+  if (!samePlacement(instance?.placement, record.placement)) return false;
+  facts.record = { ...record, wanted: "stopped", revision: record.revision + 1 };
+  const message = `${vm} ${END_TEXTS["shut-down"]}, and stays off (on_shutdown). To start it: quorate vm start ${quotedForShell(vm)}`;
+  context.recordReason("VM_STAYS_OFF", message, { vm });
+  return true;
 }
 
 function takeSeen(context: VmContext, facts: VmFacts, observed: SeenInstance): void {
@@ -361,7 +385,8 @@ function takeGuestFault(context: VmContext, facts: VmFacts, { pausedBy }: SeenIn
     pausedBy === "panic"
       ? "crashed: its guest panicked, and is preserved as its definition says (on_crash)"
       : "hung, and was paused by its guest's <watchdog>";
-  const message = `${vm} ${what}. To restart it: virsh destroy ${quotedForShell(vm)}`;
+  const isRestarted = rulesOf(context.state.config.rules, vm)?.onFailure === "restart";
+  const message = `${vm} ${what}.${isRestarted ? "" : ` To restart it: virsh destroy ${quotedForShell(vm)}`}`;
   context.recordReason("VM_GUEST_FAILED", message, { vm, pausedBy });
 }
 

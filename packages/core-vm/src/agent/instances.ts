@@ -1,8 +1,9 @@
-import { assertNever, type PlacementName, type VmOrder, type VmRecord } from "@quorate/contracts";
+import { assertNever, type PlacementName, type VmId, type VmOrder, type VmRecord } from "@quorate/contracts";
 import { killIfBlocked, killKey } from "./blocked.ts";
 import { isClaimed } from "./gates.ts";
 import { graceUs, noteReturns, orderWhileLeaving } from "./host-stop.ts";
 import { planProtection } from "./protection.ts";
+import { vmsThatMayStart, waitsInQueue } from "./start-queue.ts";
 import { blocksRegistration, isJoined, planFence, planJoin } from "./storage-fence.ts";
 import { guardOf, isGuarded, isWatchdogLost } from "./watchdog.ts";
 import {
@@ -65,9 +66,11 @@ export function planInstances(context: VmContext): void {
   const { state } = context;
   // No instance is touched before this incarnation has inspected which ones exist.
   const all = state.instancesSeenAtUs === null ? [] : sortedValues(state.vms);
+  const mayStart = vmsThatMayStart(context);
   for (const facts of all) {
+    if (facts.isQueued === true) facts.isQueued = false;
     const held = state.orders[facts.vm];
-    if (held !== undefined) planVm(context, facts, held);
+    if (held !== undefined) planVm(context, facts, held, mayStart);
   }
   for (const facts of all) {
     planProtection(context, facts);
@@ -93,7 +96,12 @@ function key(facts: VmFacts): string {
   return `copy:${facts.vm}`;
 }
 
-function planVm(context: VmContext, facts: VmFacts, held: HeldOrder): void {
+function planVm(
+  context: VmContext,
+  facts: VmFacts,
+  held: HeldOrder,
+  mayStart: ReadonlySet<VmId> | null,
+): void {
   const order = orderWhileLeaving(context, facts, held.order);
   if (order === null) return;
   // Orders for a released placement are ignored. Any instance that has appeared since was started outside Quorate, and
@@ -104,7 +112,8 @@ function planVm(context: VmContext, facts: VmFacts, held: HeldOrder): void {
   if (facts.instance !== null && !samePlacement(facts.instance.placement, order.placement))
     return retire(context, facts);
   if (samePlacement(facts.confirmed, order.placement)) resetActive(context, facts);
-  if (order.kind === "run") return planRun(context, facts, order, held.notBeforeUs);
+  if (order.kind === "run")
+    return planRun(context, facts, order, { notBeforeUs: held.notBeforeUs, mayStart });
   if (!samePlacement(facts.confirmed, order.placement)) return;
   switch (order.kind) {
     case "incoming":
@@ -139,7 +148,7 @@ function planRun(
   context: VmContext,
   facts: VmFacts,
   order: VmOrder & { kind: "run" },
-  notBeforeUs: number,
+  { notBeforeUs, mayStart }: { notBeforeUs: number; mayStart: ReadonlySet<VmId> | null },
 ): void {
   const { nowUs } = context;
   const known = facts.record;
@@ -158,7 +167,8 @@ function planRun(
     const { watchdog } = context.state;
     const guarantee = guard === "armed" && watchdog !== null ? { watchdogUs: watchdog.timeoutUs } : {};
     facts.record = { ...guarantee, ...record };
-    if (instance === null) facts.begun = { placement: order.placement, started: false, fence: order.fence };
+    if (instance === null)
+      facts.begun = { placement: order.placement, started: false, claimedAtUs: nowUs, fence: order.fence };
   }
   if (instance !== null) {
     if (instance.state === "migrating") cancelMigration(context, facts);
@@ -182,6 +192,7 @@ function planRun(
   if (needsReset(facts)) return resetStorage(context, facts);
   if (!isFenced || !isJoined(context.state, facts)) return;
   if (!facts.open.storage || facts.record === null || !isGuarded(context, facts.record)) return;
+  if (waitsInQueue(context, facts, mayStart)) return;
   if (!orderStep(context, key(facts), { kind: "start-copy", vm: facts.vm, record: facts.record })) return;
   facts.begun = { ...facts.begun, started: true };
   facts.instance = { state: "starting", placement: order.placement, sinceUs: nowUs };

@@ -11,6 +11,7 @@ import {
   type VmContext,
 } from "./state.ts";
 import { hasStep, isBlockedByGate } from "./blocked.ts";
+import { healthReport } from "./guest-health.ts";
 import { staysBehind } from "./host-stop.ts";
 import { isUnguarded } from "./watchdog.ts";
 import { isGated, samePlacement } from "../placement.ts";
@@ -75,7 +76,9 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
     // The instance is gone, but its writes may still be in transit, or the release is not yet on disk.
     if (!isToBegin(facts, placement)) return { vm, state: "ended", placement, confirmed: false, wasOut };
     // The gate opens before the start, and from then on any new master must see an instance here.
-    return isGateClosed(facts, nowUs) ? null : { vm, state: "starting", placement, confirmed: false, wasOut };
+    if (isGateClosed(facts, nowUs)) return null;
+    const queued = facts.isQueued === true ? { queued: true } : {};
+    return { vm, state: "starting", placement, confirmed: false, wasOut, ...queued };
   }
   const confirmed = samePlacement(facts.confirmed, instance.placement) && isReceptive(context, facts);
   const report: InstanceReport = {
@@ -103,7 +106,7 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
     nowUs < relapses.atUs + RELAPSE_RESET_US
   )
     report.relapses = relapses.times;
-  return Object.assign(report, migrationReport(facts));
+  return Object.assign(report, healthReport(context, facts), migrationReport(facts));
 }
 
 /** Whether the inspection of instances fails or is slow. Any order to the hypervisor would be just as slow. */

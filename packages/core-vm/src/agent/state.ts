@@ -4,6 +4,7 @@ import type {
   InstanceState,
   NodeId,
   PlacementName,
+  Probe,
   StorageFence,
   UnprotectedMark,
   ViewName,
@@ -12,6 +13,7 @@ import type {
   VmOrder,
   VmRecord,
   VmReport,
+  VmsConfig,
 } from "@quorate/contracts";
 import {
   type StepError,
@@ -23,6 +25,7 @@ import {
   type OrderedStep,
 } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
+import type { HealthFacts, ProbeResult } from "./guest-facts.ts";
 import type { ProgressHistory } from "./migration-progress.ts";
 
 /** The traffic that one VM's gate passes. */
@@ -86,6 +89,8 @@ export type VmStep =
   | { kind: "cancel-migration"; vm: VmId }
   /** Sends a frame from each of the VM's MAC addresses, so that the switches learn its port. */
   | { kind: "announce-copy"; vm: VmId }
+  /** Probes the guest once. If that fails and `checksBackup` is set, it also looks for a backup in progress. */
+  | { kind: "probe-guest"; vm: VmId; probe: Probe; checksBackup: boolean }
   /**
    * Takes over and feeds a watchdog that an earlier incarnation left armed. The outcome is `done` if there was none.
    */
@@ -108,9 +113,17 @@ export type VmOutcome =
    * being written to.
    */
   | { kind: "joined"; blocked: VmId[]; failures: { vm: VmId; error: StepError }[] }
+  | ({ kind: "probed" } & ProbeResult)
   | { kind: "armed"; timeoutUs: number };
 
-export type InstanceEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked";
+export type InstanceEnd =
+  | "shut-down"
+  | "host-shutdown"
+  | "destroyed"
+  | "saved"
+  | "died"
+  | "panicked"
+  | "hung";
 
 export interface SeenInstance {
   vm: VmId;
@@ -140,7 +153,7 @@ export interface VmGrant {
   outInTerm?: number;
 }
 
-export interface VmHostConfig {
+export interface VmHostConfig extends Pick<VmsConfig, "rules" | "startsPerNode" | "readyAfterMs"> {
   node: NodeId;
   tokenUs: number;
   /** The host's capacity, for the planner. */
@@ -223,6 +236,9 @@ export interface VmFacts {
   begun: {
     placement: PlacementName;
     started: boolean;
+    claimedAtUs?: number;
+    /** The start has had to wait for its turn. The flag ensures that this is recorded only once. */
+    hasQueued?: true;
     /** It is kept from the order, because a new master that finds the VM starting does not repeat it. */
     fence?: StorageFence | undefined;
     /** When the fence was complete, and for the disks of which definition. */
@@ -254,6 +270,14 @@ export interface VmFacts {
   destroyed: boolean;
   /** The placement to which a live migration took the VM. */
   movedTo: PlacementName | null;
+  /** Only `starts_per_node` holds the start back. */
+  isQueued?: boolean;
+  /** Set while the instance has a guest with a probe or a `ready_after`. */
+  health?: HealthFacts | undefined;
+  /** The last probe that any instance of the VM has passed in this incarnation. */
+  passedProbe?: string | null;
+  /** When libvirt reset the guest after a panic or a hang. */
+  resetsAtUs?: readonly number[];
 }
 
 /** The state of a host that an operator is stopping. */

@@ -11,6 +11,8 @@ import {
 import { takeVmOutcome } from "./apply.ts";
 import { planInstances, planInspection } from "./instances.ts";
 import { noteLapses, planGates } from "./gates.ts";
+import type { GuestEvent } from "./guest-facts.ts";
+import { planHealth, takeGuestEvent } from "./guest-health.ts";
 import { cleanUnderTerm, planReport } from "./report.ts";
 import {
   copyHostState,
@@ -62,6 +64,7 @@ export type VmHostInput =
   | { kind: "done"; id: number; outcome: VmOutcome }
   /** A hint that the instances may have changed. It triggers an inspection and is not trusted by itself. */
   | { kind: "changed" }
+  | ({ kind: "guest" } & GuestEvent)
   | ({ kind: "define" } & Definition)
   /** Takes back a new record that lost against one which another host created at the same moment. */
   | { kind: "withdraw"; vm: VmId; definition: string }
@@ -104,6 +107,7 @@ export function stepVmHost(
   take(context, input);
   noteLapses(context);
   endLeaving(context);
+  planHealth(context);
   planInstances(context);
   planWatchdog(context);
   planGates(context);
@@ -131,6 +135,8 @@ function take(context: VmContext, input: VmHostInput): void {
     case "changed":
       state.instancesStale = true;
       return;
+    case "guest":
+      return takeGuestEvent(context, input);
     case "define": {
       const before = state.vms[input.record.vm]?.record ?? null;
       define(context, input);

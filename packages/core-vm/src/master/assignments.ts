@@ -1,5 +1,6 @@
 import { compareViews, type NodeId, type VmId, type VmOrder } from "@quorate/contracts";
 import { recordToOrder } from "./desired-holds.ts";
+import { isShutdownHeld } from "./start-order.ts";
 import { isMarkedEverywhere, marksFor } from "./unprotected-marks.ts";
 import type { VmEntry, SentPlacement, RelocatorContext, SentAssignment } from "./state.ts";
 import {
@@ -149,7 +150,7 @@ function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): Vm
   const isToWake = isSameInstance(instance, placement) && hasArrived(instance);
   const isToEnd =
     record.wanted !== "running" || state.name === "restarting" || state.name === "stopping-with-host";
-  if (isToEnd && !isToWake) return { kind: "stop", vm, placement };
+  if (isToEnd && !isToWake && !isShutdownHeld(context, entry)) return { kind: "stop", vm, placement };
   const waitUs = Math.max(0, entry.notBeforeUs - context.nowUs);
   const stays = entry.staysBehind ? { stays: true } : {};
   const marked = state.name !== "migrating" && isMarkedEverywhere(context, vm) ? { marked: true } : {};

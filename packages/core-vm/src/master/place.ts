@@ -19,6 +19,8 @@ import {
   reportOf,
   settledAtUs,
 } from "./queries.ts";
+import { staysDownInCrashLoop } from "./restart-limit.ts";
+import { endOrderWait, noteOrderTimeout, waitsForOrder } from "./start-order.ts";
 import { fenceFor, waitsToFence } from "./storage-fence.ts";
 import { waitFor, waitForHolders, waitForDiskHost, waitForReturn } from "./wait-reasons.ts";
 import { reliesOnWatchdog, nameOf } from "../placement.ts";
@@ -35,6 +37,7 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
   for (const { entry, newest } of managedVms(context)) {
     const { vm } = entry;
     if (!needsPlace(context, entry, newest.record)) {
+      endOrderWait(entry);
       const gone = entry.state.owner !== null && !quorumStatus.members.includes(entry.state.owner);
       if (newest.record.wanted === "running" && gone) waitFor(context, vm, entry.state.owner ?? 0, false);
       else delete state.blocked[vm];
@@ -47,6 +50,12 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
     for (const { vm } of waiting) block(context, vm, "DISARMED", `${vm} waits: automatic failover is off.`);
     return;
   }
+  // A VM that waits for others is planned with the rest, so that its room is not given to one with a lower priority.
+  // The wait can be long, so the plan is made again only when there is something to start.
+  const isHeld = (entry: VmEntry | undefined) =>
+    !isForecast && entry !== undefined && waitsForOrder(context, entry);
+  const entries = waiting.map(({ vm }) => masterState.table[vm]);
+  if (entries.every((entry) => entry?.plannedOn !== undefined && isHeld(entry))) return;
   const { placed, left } = isForecast
     ? planFor(context, waiting)
     : planWithFallback(context, waiting, (vms) => planFor(context, vms));
@@ -55,8 +64,12 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
     const node = placed.get(vm.vm);
     const reason = left.get(vm.vm);
     if (entry === undefined) continue;
-    if (node !== undefined) assignOwner(context, entry, node);
-    else if (reason !== undefined) block(context, vm.vm, ...explainNoHost(context, vm.vm, reason.message));
+    if (node !== undefined && isHeld(entry)) entry.plannedOn = node;
+    else if (node !== undefined) assignOwner(context, entry, node);
+    else if (reason !== undefined) {
+      endOrderWait(entry);
+      block(context, vm.vm, ...explainNoHost(context, vm.vm, reason.message));
+    }
   }
 }
 
@@ -69,6 +82,7 @@ function needsPlace(context: RelocatorContext, entry: VmEntry, record: VmRecord)
 function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRecord): boolean {
   const { state, masterState } = context;
   const { vm } = entry;
+  if (staysDownInCrashLoop(context, entry)) return false;
   const hasLocalDisk = newest.record.storage === "local";
   const isAway = reportOf(context, newest.node) === null || isFenced(context, newest.node);
   if (hasLocalDisk && (isAway || isLeaving(context, newest.node))) {
@@ -173,7 +187,7 @@ export function planVmOf(
     at: null,
     only: only.length === nodes.length ? null : only,
     unwell: (context.quorumStatus.unwell ?? []).map(({ node }) => node),
-    preferred: entry.state.owner === null ? record.firstNode : undefined,
+    preferred: entry.plannedOn ?? (entry.state.owner === null ? record.firstNode : undefined),
     ignoresGroupsOn: restart?.isByOperator === true ? restart.to : undefined,
     avoid:
       restart === null ? [...entry.tries, ...entry.refusedBy] : nodes.filter((node) => node !== restart.to),
@@ -247,6 +261,8 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
 /** Creates a new placement, which allows one start on this host. */
 function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): void {
   const { masterState, nowUs, state } = context;
+  noteOrderTimeout(context, entry);
+  endOrderWait(entry);
   masterState.counter += 1;
   entry.placement = { term: masterState.term, number: masterState.counter };
   entry.moveBroken = false;

@@ -18,6 +18,8 @@ import { askDevices, takeAttempt } from "./power-device.ts";
 import { confirmOff, reviewProofs } from "./power-off-proofs.ts";
 import { planAssignments } from "./assignments.ts";
 import { beginMoves } from "./begin-moves.ts";
+import { reviewGuests } from "./guest-restarts.ts";
+import { orderShutdowns } from "./start-order.ts";
 import { reviewAll } from "./review.ts";
 import {
   copyMasterState,
@@ -111,10 +113,12 @@ export function stepRelocator(
   }
   reviewAll(context);
   if (input.kind === "move") askToMove(masterState, input, nowUs);
+  reviewGuests(context);
   placeAll(context);
   beginMoves(context);
   leaveStorages(context);
   clearStoppingHosts(context);
+  orderShutdowns(context);
   askDevices(context);
   planAssignments(context);
   markRelocated(context);

@@ -95,6 +95,22 @@ export interface VmEntry {
   /** How many of those failures were ends of a guest that had started. Absent means none. */
   ends?: number;
   retryAtUs: number;
+  /** Since when the VM has been waiting for those in its `after`, and the host that was planned for it meanwhile. */
+  orderWaitSinceUs?: number | undefined;
+  plannedOn?: NodeId | undefined;
+  /** Since when the VM is to be shut down, and whether that waits for VMs that start after it. */
+  shutdownWait?: { sinceUs: number; isHeld: boolean } | undefined;
+  /** Since when this master has seen the VM's probe fail. */
+  failingSinceUs?: number | undefined;
+  /** Why that may not be the guest's fault. */
+  sharedCause?: { text: string; untilUs: number };
+  /** Why a failed guest with `on_failure: restart` is left as it is. */
+  restartHold?: Reason | undefined;
+  /**
+   * The restarts after failures within the last hour, if they are limited. `commands` is the record's `applied` at
+   * that time. `isDue` means that the VM has ended, and that its next start counts too.
+   */
+  restarts?: { commands: number; atUs: readonly number[]; isDue?: true } | undefined;
 }
 
 /** The entry of a VM in one of these states. */

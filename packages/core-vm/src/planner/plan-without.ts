@@ -1,5 +1,6 @@
 import type { NodeId, Reason, VmId } from "@quorate/contracts";
 import { placeAll } from "../master/place.ts";
+import { unreadyDependencies } from "../master/readiness.ts";
 import { relocateAfterUs } from "../master/relocate-after.ts";
 import type { VmQuorumStatus, RelocatorState, RelocatorContext } from "../master/state.ts";
 import { managedVms, newestRecord, forecastContext } from "../master/queries.ts";
@@ -13,8 +14,8 @@ import { sortedKeys, sortedValues } from "@quorate/core-step";
 const ORDERED_WITHIN_TOKENS = 1.5;
 
 export interface PlanWithout {
-  /** `relocateAfterMs` is how long the VM would first wait for its host, if at all. */
-  placed: { vm: VmId; from: NodeId | null; to: NodeId; relocateAfterMs?: number }[];
+  /** `relocateAfterMs` is how long the VM would first wait for its host, and `after` for which VMs, if at all. */
+  placed: { vm: VmId; from: NodeId | null; to: NodeId; relocateAfterMs?: number; after?: VmId[] }[];
   /** The VMs that would not run, and why. */
   left: { vm: VmId; reason: Reason }[];
   /** Storages that a surviving host cannot reach. No VM that needs them is placed on that host. */
@@ -64,7 +65,12 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
     if (entry.fence !== undefined)
       orderedWithinMs = Math.max(orderedWithinMs, Math.ceil(relocateAfterMs + settleMs));
     orderedWithinMs = Math.max(orderedWithinMs, relocateAfterMs);
-    placed.push({ vm, from, to, ...(relocateAfterMs === 0 ? {} : { relocateAfterMs }) });
+    const after = unreadyDependencies(context, vm);
+    const waits = {
+      ...(relocateAfterMs === 0 ? {} : { relocateAfterMs }),
+      ...(after.length === 0 ? {} : { after }),
+    };
+    placed.push({ vm, from, to, ...waits });
   }
   const left = sortedKeys(context.state.blocked).flatMap((vm) => {
     const reason = context.state.blocked[vm];

@@ -13,6 +13,7 @@ export interface Instance {
   state: SeenInstance["state"];
   /** Numbers the VM's executions. A start begins a new one, and a live migration continues the same one. */
   execution: number;
+  isHung?: boolean;
 }
 
 export interface Gate {
@@ -163,6 +164,11 @@ export function execute(
     case "fence-storage":
     case "announce-copy":
       return { kind: "done" };
+    case "probe-guest":
+      return {
+        kind: "probed",
+        failure: instance?.state === "running" && instance.isHung !== true ? null : "no answer",
+      };
     case "migrate-copy":
       return failed("NOT_HERE");
     case "adopt-watchdog": {

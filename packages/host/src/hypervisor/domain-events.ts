@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { HostContext } from "../tools/host-context.ts";
-import type { VmEnd } from "./hypervisor.ts";
+import { GuestEventLog } from "./guest-event-log.ts";
 import { toolCommand, toolEnvironment } from "../tools/run-tool.ts";
 
 const RESTART_FIRST_MS = 500;
@@ -12,37 +12,15 @@ const RESTART_MAX_MS = 10_000;
  */
 const SUBSCRIBED_MS = 1000;
 
-/** Maps libvirt's stop reasons. Any other reason means that the process died or failed. */
-const ENDS: Readonly<Record<string, VmEnd>> = {
-  Shutdown: "shut-down",
-  Destroyed: "destroyed",
-  Saved: "saved",
-  // A guest panic is reported as "Crashed Panicked", then "Stopped Crashed". A QEMU that dies is reported as "Stopped
-  // Failed".
-  Panicked: "panicked",
-  Crashed: "panicked",
-};
-
-/** Parses a line of `virsh event` that reports which VM stopped and how. Returns null for any other line. */
-export function parseEndEvent(line: string): { name: string; how: VmEnd } | null {
-  const [, name, detail] = /'lifecycle' for domain '(.*)': (?:Stopped|Crashed) ?(.*)$/.exec(line) ?? [];
-  return name === undefined ? null : { name, how: ENDS[detail ?? ""] ?? "died" };
-}
-
 /**
- * Runs a long-lived `virsh event`. Listeners are called for every lifecycle event, and when the stream connects or is
+ * Runs a long-lived `virsh event`. Listeners are called for every lifecycle, reboot and watchdog event, and when the stream connects or is
  * lost.
  */
 export class DomainEvents {
   readonly #context: HostContext;
   readonly #uri: string;
   readonly #listeners = new Set<() => void>();
-  /** How the last run of each VM ended. */
-  readonly ends = new Map<string, VmEnd>();
-  /** The VMs that were resumed after a panic. `Hypervisor.takeResets` empties the set. */
-  readonly resets = new Set<string>();
-  /** The VMs whose guest has panicked, and whose process has neither ended nor been resumed since. */
-  readonly #panicked = new Set<string>();
+  readonly log = new GuestEventLog();
   #child: ChildProcess | undefined;
   #timer: NodeJS.Timeout | undefined;
   #subscribed: NodeJS.Timeout | undefined;
@@ -68,22 +46,6 @@ export class DomainEvents {
     this.#child?.kill("SIGKILL");
   }
 
-  #handleLine(line: string): void {
-    const end = parseEndEvent(line);
-    const [, running, how] = /for domain '(.*)': (Started|Resumed) /.exec(line) ?? [];
-    if (end !== null) {
-      const { name } = end;
-      // With `on_crash` restart and `on_reboot` destroy, libvirt reports the end after a panic as a shutdown.
-      const isPanic = this.#panicked.delete(name) && end.how === "shut-down";
-      this.ends.set(name, isPanic ? "panicked" : end.how);
-      if (line.endsWith("Crashed Panicked")) this.#panicked.add(name);
-    } else if (running !== undefined) {
-      if (this.#panicked.delete(running) && how === "Resumed") this.resets.add(running);
-      // An earlier run's end, or a panic that the guest has survived, says nothing about how this run will end.
-      this.ends.delete(running);
-    }
-  }
-
   #notify(): void {
     for (const listener of [...this.#listeners]) listener();
   }
@@ -94,7 +56,7 @@ export class DomainEvents {
     // stdbuf is needed because virsh buffers output to a pipe, and setpriv because virsh would not notice our exit
     // until the next event. The echoed line shows that virsh is connected, and prompts listeners to poll for the events
     // that they missed before.
-    const virsh = ["virsh", "-c", this.#uri, "echo listening; event --event lifecycle --loop"];
+    const virsh = ["virsh", "-c", this.#uri, "echo listening; event --all --loop"];
     const [file, rest] = toolCommand(this.#context, [
       "setpriv",
       "--pdeathsig",
@@ -106,7 +68,8 @@ export class DomainEvents {
     const child = spawn(file, rest, { stdio: ["ignore", "pipe", "ignore"], env: toolEnvironment() });
     this.#child = child;
     createInterface({ input: child.stdout }).on("line", (line) => {
-      this.#handleLine(line);
+      // virsh can subscribe only to one kind of event or to all.
+      if (!this.log.read(line) && line.trim() !== "listening") return;
       this.#waitMs = RESTART_FIRST_MS;
       this.#subscribed ??= setTimeout(() => this.#notify(), SUBSCRIBED_MS);
       this.#notify();

@@ -5,6 +5,7 @@ import { readDefinition } from "../definition/read-definition.ts";
 import { FakeResources } from "./fake-resources.ts";
 import { vmNumber } from "../definition/vm-number.ts";
 import type {
+  GuestEvent,
   HostCapacity,
   Hypervisor,
   KnownDomain,
@@ -149,8 +150,22 @@ class FakeHypervisor implements Hypervisor {
     persistentDomains.set(name, { ...domain, xml: domain.xml.replace(/<name>[^<]*/, () => `<name>${name}`) });
   }
 
-  takeResets(): string[] {
+  takeGuestEvents(): GuestEvent[] {
     return [];
+  }
+
+  async pingAgent(): Promise<string | null> {
+    this.#assertAvailable();
+    return "it has no guest agent";
+  }
+
+  async signOfBackup(): Promise<string | null> {
+    this.#assertAvailable();
+    return null;
+  }
+
+  async isHostStopping(): Promise<boolean> {
+    return false;
   }
 
   async warmUp(): Promise<void> {

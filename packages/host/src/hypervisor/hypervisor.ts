@@ -90,8 +90,16 @@ export interface ObservedVm {
  * - `saved`: it was saved to a file.
  * - `died`: its process died.
  * - `panicked`: the guest panicked.
+ * - `hung`: the guest's watchdog ended it.
  */
-export type VmEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked";
+export type VmEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked" | "hung";
+
+/** Something that has happened to a guest whose process goes on. */
+export interface GuestEvent {
+  readonly vm: string;
+  /** `watchdog-expired` is for a watchdog whose action neither resets, pauses nor ends the guest. */
+  readonly what: "reboot" | "panic-reset" | "watchdog-reset" | "watchdog-expired";
+}
 
 export interface LiveVm {
   readonly name: string;
@@ -185,8 +193,14 @@ export interface Hypervisor {
   announce(name: string): Promise<void>;
   /** Returns how the VM's last run ended, according to libvirt's events, or null if that is unknown. */
   endOf(name: string): VmEnd | null;
-  /** Returns the VMs whose guest has panicked and was reset within the same process since the last call. */
-  takeResets(): string[];
+  /** Returns the events since the last call. */
+  takeGuestEvents(): GuestEvent[];
+  /** Returns why the guest's agent does not answer, or null if it does. */
+  pingAgent(name: string): Promise<string | null>;
+  /** Returns what shows that the VM is being backed up, or null if nothing does. */
+  signOfBackup(name: string): Promise<string | null>;
+  /** Whether the host is shutting down, and its guests with it. Never throws. */
+  isHostStopping(): Promise<boolean>;
   /**
    * Calls back when anything may have changed, and after the event stream was lost. `state` follows libvirt's lifecycle
    * events, without polling. `definition` means that at most a VM's live XML has changed.

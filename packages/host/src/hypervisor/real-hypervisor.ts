@@ -8,7 +8,9 @@ import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
 import type { HostResources } from "./host-resources.ts";
+import { pingAgent, signOfBackup } from "./guest-checks.ts";
 import type {
+  GuestEvent,
   HostCapacity,
   Hypervisor,
   KnownDomain,
@@ -329,14 +331,26 @@ class RealHypervisor implements Hypervisor {
     await this.#runOnActive(name, (domain) => ["qemu-monitor-command", domain, ANNOUNCE_SELF]);
   }
 
-  takeResets(): string[] {
-    const names = [...this.#events.resets];
-    this.#events.resets.clear();
-    return names;
+  takeGuestEvents(): GuestEvent[] {
+    return this.#events.log.take();
+  }
+
+  pingAgent(name: string): Promise<string | null> {
+    return pingAgent((command) => this.#runOnActive(name, command));
+  }
+
+  signOfBackup(name: string): Promise<string | null> {
+    return signOfBackup((command) => this.#runOnActive(name, command));
+  }
+
+  async isHostStopping(): Promise<boolean> {
+    const command = ["systemctl", "is-system-running"];
+    const state = await runTool(this.#context, command, { isLowPriority: true }).catch(() => null);
+    return state?.output.trim() === "stopping";
   }
 
   endOf(name: string): VmEnd | null {
-    return this.#events.ends.get(name) ?? null;
+    return this.#events.log.ends.get(name) ?? null;
   }
 
   onChange(callback: (what: "state" | "definition") => void): void {
@@ -409,9 +423,7 @@ class RealHypervisor implements Hypervisor {
    * restarted here would delay the shutdown and then die with the host.
    */
   async #refuseAtShutdown(): Promise<void> {
-    const command = ["systemctl", "is-system-running"];
-    const state = await runTool(this.#context, command, { isLowPriority: true }).catch(() => null);
-    if (state?.output.trim() !== "stopping") return;
+    if (!(await this.isHostStopping())) return;
     const hint = "It is started on another host, or here when this one is back.";
     throw new QuorateError("HYPERVISOR_DOWN", "This host is being shut down.", hint);
   }

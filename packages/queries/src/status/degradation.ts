@@ -11,7 +11,7 @@ import { localTime } from "../local-time.ts";
 import { groupProblems } from "./group-problems.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { Status } from "./schema.ts";
-import { degradedReplications, hostsThatLack, waitingVms, vmProblems, vmsThatKeepEnding } from "./vms.ts";
+import { degradedReplications, hostsThatLack, waitingVms, vmProblems, unhealthyVms } from "./vms.ts";
 import { partitionText } from "./networks.ts";
 import { lostStorageText } from "./storages.ts";
 
@@ -104,7 +104,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
     add("storage_gone", lostStorageText(lost), { storage: lost.storage });
   found.push(...waitingVms(snapshot.machines, status.machines));
   found.push(...degradedReplications(snapshot.machines));
-  found.push(...vmsThatKeepEnding(snapshot.machines), ...hostsThatLack(snapshot.machines));
+  found.push(...unhealthyVms(snapshot.machines), ...hostsThatLack(snapshot.machines));
   for (const { message, facts } of groupProblems(snapshot.machines?.value ?? null))
     add("group_broken", message, facts);
   for (const [node, here] of Map.groupBy(status.machines?.unprotected ?? [], (each) => each.node)) {

@@ -121,7 +121,10 @@ const ROWS = [
   { codes: ["crash_recorded"], remedy: "Report it with the recording, then remove the recording." },
   { codes: ["renewal_ended"], remedy: "Install the package again, or go back to the previous version." },
   { codes: ["machine_waits"], remedy: "Run `quorate why vm:NAME`." },
-  { codes: ["machine_keeps_ending"], remedy: "Check the guest's console and `quorate why vm:NAME`." },
+  {
+    codes: ["machine_keeps_ending", "guest_failed"],
+    remedy: "Check the guest's console and `quorate why vm:NAME`.",
+  },
   { codes: ["machines_unknown"], remedy: "If it lasts, check the disk and `quorate log failover-actuator`." },
   {
     codes: ["replication_degraded"],

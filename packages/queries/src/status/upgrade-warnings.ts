@@ -10,6 +10,7 @@ const NEW_CODES: ReadonlySet<string> = new Set([
   "group_broken",
   "host_lacks",
   "machine_keeps_ending",
+  "guest_failed",
   "BRIDGE_FILTERED",
 ]);
 

@@ -1,18 +1,11 @@
-import { type Problem, quotedForShell, type ReceivedReason } from "@quorate/contracts";
+import { type Problem, type ReceivedReason } from "@quorate/contracts";
 import { isOff } from "../vm/broken-groups.ts";
 import { copyProblemOf, lacksCopyElsewhere } from "../vm/copy-problems.ts";
 import { NO_COPY_ELSEWHERE, notListedAsDegraded } from "../vm/copy-texts.ts";
+import { healthProblems } from "../vm/health.ts";
 import { replicateCommand } from "../vm/replicate-hint.ts";
 import type { VmLine } from "../vm/schema.ts";
-import {
-  aboutVm,
-  endsText,
-  forgottenNote,
-  type KnownVms,
-  vmLines,
-  proofNeeded,
-  unprotectedOf,
-} from "../vm/lines.ts";
+import { aboutVm, forgottenNote, type KnownVms, vmLines, proofNeeded, unprotectedOf } from "../vm/lines.ts";
 import type { VmKnowledge, ServiceReply } from "./snapshot.ts";
 import { lostStorages } from "./storages.ts";
 import { lackedEverywhere, lackProblems, lackText } from "../vm/offers.ts";
@@ -176,15 +169,17 @@ export function degradedReplications(reply: ServiceReply<VmKnowledge> | null): P
   });
 }
 
-/** Reports VMs in a crash loop. Such a VM runs most of the time, so it is not listed as waiting. */
-export function vmsThatKeepEnding(reply: ServiceReply<VmKnowledge> | null): Problem[] {
+/** Reports VMs in a crash loop, and guests that have failed their probe. */
+export function unhealthyVms(reply: ServiceReply<VmKnowledge> | null): Problem[] {
   const knowledge = reply?.value ?? null;
-  if (knowledge === null || knowledge.master?.table.some(({ ends = 0 }) => ends > 0) !== true) return [];
-  return vmLines(knowledge.own, knowledge.master).flatMap(({ vm, ends }) => {
-    if (ends === undefined) return [];
-    const remedy = `Check the guest's console and its definition. How it ended: quorate why vm:${quotedForShell(vm)}`;
-    return { code: "machine_keeps_ending", message: `${vm} ${endsText(ends)}.`, facts: { vm, ends, remedy } };
-  });
+  if (knowledge === null) return [];
+  const { own, master } = knowledge;
+  const isAny =
+    master?.table.some(({ ends, restarts }) => ends !== undefined || restarts !== undefined) === true ||
+    (master ?? own).reports.some(({ copies }) =>
+      copies.some(({ health, resets }) => health?.state === "failed" || resets !== undefined),
+    );
+  return isAny ? healthProblems(vmLines(own, master)) : [];
 }
 
 export function hostsThatLack(reply: ServiceReply<VmKnowledge> | null): Problem[] {

@@ -11,15 +11,13 @@ import {
 import type { Answer } from "@quorate/runtime";
 import { withGroupNotes } from "./broken-groups.ts";
 import type { VmLine } from "./schema.ts";
+import { healthFields, healthNotes, healthText } from "./health.ts";
 import { isUnconfirmed, lackedEverywhere, offerNotes, offersByVm } from "./offers.ts";
 import { copyProblemOf, lacksCopyElsewhere } from "./copy-problems.ts";
 import { replicateNotes } from "./replicate-hint.ts";
 import { replicationsByVm } from "./replication.ts";
 import { stateText, VmStates } from "./state.ts";
 import { migrationText } from "./migration-text.ts";
-
-/** The number of quick exits from which a VM is reported. Two within a minute may be an administrator's doing. */
-const REPEATED_ENDS = 3;
 
 export type DesiredState = VmRecord["wanted"];
 
@@ -63,8 +61,14 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     const state = states.of(vm, node, stored.node, instance);
     const size = (state === "stopped" || state === "down" ? undefined : record.started?.size) ?? record;
     const migration = state === "migrating" ? instance?.migration?.progress : undefined;
-    const health = state === "running" || state === "migrating" ? instance?.health : undefined;
-    const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
+    const blocked = reasons.get(vm)?.reason;
+    const health = healthFields(
+      state,
+      instance,
+      record.wanted === "running" ? entry : undefined,
+      blocked?.code,
+    );
+    const isExplained = [blocked?.code, entry?.restartHold?.code].includes("VM_CRASH_LOOP");
     const offers = offersOf(vm, node ?? stored.node);
     const replication = replications.get(vm);
     const neighbour =
@@ -100,17 +104,16 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(recorded.get(vm)?.isDone === false ? { pending: true } : {}),
         ...(fencingNotes.get(vm)?.some((note) => note.isUnconfined) === true ? { unconfined: true } : {}),
         ...(rules.has(vm) ? { rules: rules.get(vm) } : {}),
-        ...(health === undefined ? {} : { health }),
+        ...health,
         movingTo: entry?.movingTo ?? null,
         ...(migration === undefined ? {} : { migration }),
-        ...(ends < REPEATED_ENDS ? {} : { ends }),
         troubles: [
           ...foreignStartNotes(foreignNodes, record),
           ...(fencingNotes.get(vm) ?? []).map(({ message, remedy }) => `${message} ${remedy}`),
-          ...(ends < REPEATED_ENDS ? [] : [`it ${endsText(ends)}`]),
+          ...healthNotes(health, isExplained),
           ...problemsOf(current, node, record, instance),
         ],
-        blocked: reasons.get(vm)?.reason.message ?? null,
+        blocked: blocked?.message ?? null,
       },
     ];
   });
@@ -208,7 +211,9 @@ function problemsOf(
   const networks = (instance?.cutOff ?? []).map(
     (device) => `it cannot be reached on ${device}: node ${report.node} is cut off there`,
   );
-  return [...silent, ...networks, ...storages, ...relapses, ...held, ...given];
+  const queued =
+    instance?.queued === true ? ["it waits for other guests there to boot (starts_per_node)"] : [];
+  return [...silent, ...queued, ...networks, ...storages, ...relapses, ...held, ...given];
 }
 
 function pauseText({ vm, pausedBy }: InstanceReport): string {
@@ -217,10 +222,6 @@ function pauseText({ vm, pausedBy }: InstanceReport): string {
     return `its guest has panicked, and is preserved as its definition says (on_crash). ${restart}`;
   if (pausedBy === "watchdog") return `its guest hung, and its <watchdog> has paused it. ${restart}`;
   return `somebody paused it without Quorate, perhaps for a backup, so it is left alone. To resume it: virsh resume ${quotedForShell(vm)}`;
-}
-
-export function endsText(ends: number): string {
-  return `has ended ${ends} times without running for a minute in between`;
 }
 
 function obstaclesOf(named: readonly string[], record: VmRecord): string[] {
@@ -243,6 +244,7 @@ const COLUMNS: readonly { title: string; of: (line: VmLine, hosts: HostNames) =>
     of: ({ movingTo, state }, hosts) =>
       movingTo === null || state === "unknown" ? stateText(state) : `moving to ${hosts.short(movingTo)}`,
   },
+  { title: "HEALTH", of: (line: VmLine) => healthText(line) ?? "-" },
   { title: "WANTED", of: (line: VmLine) => line.wanted },
   { title: "PRIO", of: (line: VmLine) => String(line.prio) },
   { title: "MEMORY", of: (line: VmLine) => `${line.memoryMib} MiB` },
@@ -313,11 +315,13 @@ function copyNotes(line: VmLine): string[] {
 
 export function vmTable(lines: readonly VmLine[], hosts = new HostNames([])): string {
   if (lines.length === 0) return "Quorate manages no VMs yet. To add one: quorate vm define FILE\n";
+  const isWatched = lines.some((line) => line.rules?.probe !== undefined || line.health !== undefined);
+  const columns = COLUMNS.filter(({ title }) => title !== "HEALTH" || isWatched);
   const rows = [
-    COLUMNS.map(({ title }) => title),
-    ...lines.map((line) => COLUMNS.map(({ of }) => of(line, hosts))),
+    columns.map(({ title }) => title),
+    ...lines.map((line) => columns.map(({ of }) => of(line, hosts))),
   ];
-  const widths = COLUMNS.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
+  const widths = columns.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   const text = rows.map((row) =>
     row
       .map((cell, column) => cell.padEnd(widths[column] ?? 0))

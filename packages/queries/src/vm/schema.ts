@@ -99,6 +99,19 @@ const VmLineSchema = z
       .int()
       .optional()
       .describe("How often it has ended without running for a minute in between; missing below three."),
+    restarts: z
+      .int()
+      .optional()
+      .describe("How often it was restarted after a failure within the last hour, if that is limited."),
+    resets: z
+      .int()
+      .optional()
+      .describe("How often libvirt has reset its guest after a panic or a hang within the last hour."),
+    isCrashLoop: z.boolean().optional().describe("True while it keeps failing."),
+    restartHold: z
+      .string()
+      .optional()
+      .describe("Why its failed guest is not restarted, although its rules ask for that."),
     troubles: texts.describe(
       "What is wrong with it where it is: its storage that does not answer that node, a resume that does not last.",
     ),

@@ -105,6 +105,12 @@ function rootCause(near: readonly JournalRow[], headline: JournalRow): Cause | n
     case "VM_PAUSED":
     case "VM_GUEST_FAILED":
     case "VM_GUEST_RESET":
+    case "VM_PROBE_FAILED":
+    case "VM_GUEST_RESTARTED":
+    case "VM_CRASH_LOOP":
+    case "VM_STAYS_OFF":
+    case "VM_BOOTING":
+    case "VM_READY":
     case "VM_ORDERED":
     case "VM_PROTECT_ORDERED":
     case "VM_UNPROTECT_ORDERED":

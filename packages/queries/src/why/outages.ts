@@ -40,7 +40,13 @@ const VM_LOST: readonly ReasonCode[] = [
   "VM_STARTED",
 ];
 /** A start that follows one of these is not due to a lost host. */
-const VM_OTHER_CAUSE: readonly ReasonCode[] = ["VM_ORDERED", "VM_RESTARTING", "VM_MOVING", "VM_FAILED"];
+const VM_OTHER_CAUSE: readonly ReasonCode[] = [
+  "VM_ORDERED",
+  "VM_RESTARTING",
+  "VM_MOVING",
+  "VM_FAILED",
+  "VM_GUEST_RESTARTED",
+];
 const POWER_CODES: readonly ReasonCode[] = [
   "HOST_OFF_ORDERED",
   "HOST_OFF_PROVED",
@@ -173,15 +179,25 @@ function vmOutages(
     if (wait !== undefined) hostLostMs.set(peerOf(wait), lostMs);
     if (lostMs === null) return [];
     const back = backFrom(incident.slice(end));
+    const ready = back.code === "VM_STARTED" ? readyAfter(back, incident.slice(end + 1)) : undefined;
     return [
       {
         what: "vm",
         name,
         ms: back.wallMs - lostMs,
         ...(back.code === "VM_STARTED" ? {} : { resumed: true }),
+        ...(ready === undefined ? {} : { readyMs: ready.wallMs - lostMs }),
       },
     ];
   });
+}
+
+/** Returns when the guest of this start became ready, unless it was started again before. */
+function readyAfter(start: JournalRow, later: readonly JournalRow[]): JournalRow | undefined {
+  const next = later.find(({ code }) => code === "VM_READY" || code === "VM_STARTED");
+  const isBooting =
+    later.find(({ code }) => code === "VM_BOOTING" || code === "VM_REACHABLE")?.code === "VM_BOOTING";
+  return isBooting && next?.code === "VM_READY" && next.node === start.node ? next : undefined;
 }
 
 /** A resumed guest may pause again until QEMU has reconnected to its storage, so the last resume in a row counts. */
@@ -213,15 +229,20 @@ const MANY_VMS = 3;
 
 /** Formats the outages, as in `Downtime: address 1.0 s, web 10.1 s plus boot.` */
 export function outageText(away: readonly Outage[]): string {
-  const vmParts = (isResumed: boolean, remark: string) => {
-    const vms = away.filter(({ what, resumed }) => what === "vm" && (resumed === true) === isResumed);
+  const remarkOf = ({ resumed, readyMs }: Outage) =>
+    resumed === true ? "(resumed)" : readyMs === undefined ? "plus boot" : "until ready";
+  const vmParts = (remark: ReturnType<typeof remarkOf>) => {
+    const vms = away
+      .filter((outage) => outage.what === "vm" && remarkOf(outage) === remark)
+      .map(({ name, ms, readyMs }) => ({ name, ms: readyMs ?? ms }));
     if (vms.length < MANY_VMS) return vms.map(({ name, ms }) => `${name} ${duration(ms)} ${remark}`);
     return [`${vms.length} VMs up to ${duration(Math.max(...vms.map(({ ms }) => ms)))} ${remark}`];
   };
   const parts = [
     ...away.filter(({ what }) => what !== "vm").map(({ what, ms }) => `${what} ${duration(ms)}`),
-    ...vmParts(false, "plus boot"),
-    ...vmParts(true, "(resumed)"),
+    ...vmParts("until ready"),
+    ...vmParts("plus boot"),
+    ...vmParts("(resumed)"),
   ];
   return parts.length === 0 ? "" : `Downtime: ${parts.join(", ")}.`;
 }

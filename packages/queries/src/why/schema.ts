@@ -20,6 +20,10 @@ const OutageSchema = z.object({
   what: z.enum(["address", "service", "vm"]),
   name: z.string().nullable().describe("The VM's name; null for the address and the service."),
   ms: z.number().describe("The time until it was served or started again, according to the journals."),
+  readyMs: z
+    .number()
+    .optional()
+    .describe("The time until its guest was ready, if it has a probe or a `ready_after`."),
   resumed: z.boolean().optional().describe("The VM was not started again: it resumed with its memory."),
 });
 export type Outage = z.infer<typeof OutageSchema>;

@@ -15,6 +15,9 @@ const CONSEQUENCES: readonly ReasonCode[] = [
   "VM_STORAGE_FENCED",
   "VM_STARTED",
   "VM_REACHABLE",
+  "VM_BOOTING",
+  "VM_READY",
+  "VM_START_QUEUED",
   "VM_RECOGNISED",
   "VM_MOVED",
   "VM_MOVE_WAITS",
@@ -28,6 +31,7 @@ const STORAGE_CODES: readonly ReasonCode[] = ["STORAGE_GONE", "STORAGE_BACK"];
 /** Codes that can mark the end of a problem. */
 const RECOVERY_CODES: readonly ReasonCode[] = [
   "VM_REACHABLE",
+  "VM_READY",
   "VM_PAUSED",
   "STORAGE_BACK",
   "DISKS_REPLICATED",
@@ -154,7 +158,12 @@ function outcomeText(last: JournalRow, later: readonly JournalRow[]): string | n
   if (last.code === "DISKS_REPLICATED") return `had two current copies at ${clock(last.wallMs)}`;
   if (last.code === "VM_PAUSED") return `was resumed ${where}`;
   const start = later.findLast(({ code }) => code === "VM_STARTED" || code === "VM_MOVED");
-  if (start?.code === "VM_STARTED") return `was started on node ${start.node} at ${clock(start.wallMs)}`;
+  const isReady = last.code === "VM_READY";
+  if (start?.code === "VM_STARTED") {
+    const ready = isReady ? `, and was ready ${duration(last.wallMs - start.wallMs)} later` : "";
+    return `was started on node ${start.node} at ${clock(start.wallMs)}${ready}`;
+  }
+  if (isReady) return `was ready ${where}`;
   return start === undefined ? `was running ${where}` : `arrived ${where}`;
 }
 

@@ -113,6 +113,9 @@ export function executeVmStep(
     case "announce-copy":
       // The simulated network has no learning switches, so the announcement has no effect.
       return host.world.after(0, () => actuator.incarnation === incarnation && answer(DONE));
+    case "probe-guest":
+      // Guests that hang are simulated in core-vm's own test world.
+      return command(() => ({ kind: "probed", failure: null }));
     case "adopt-watchdog":
       return command(() => DONE);
     case "arm-watchdog":

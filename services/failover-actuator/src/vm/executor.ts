@@ -6,7 +6,7 @@ import {
   VmIdSchema,
   type VmRecord,
 } from "@quorate/contracts";
-import { isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-vm";
+import { type InstanceEnd, isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-vm";
 import { type Hypervisor, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
 import { refuseUngatedNetworks } from "@quorate/host/resources";
 import { type Definitions, addRecordToRuleset } from "./inventory/definitions.ts";
@@ -18,6 +18,7 @@ import type { Migrations } from "./migration/migrations.ts";
 import type { RecordStore } from "./inventory/record-store.ts";
 import type { VmStorage } from "./storage/vm-storage.ts";
 import { hasGatedPorts, refuseBypassedPorts } from "./gates/open-vswitch.ts";
+import { probeGuest } from "./guest-probe.ts";
 import { stepFailure } from "./step-failure.ts";
 
 export interface VmDeps {
@@ -75,12 +76,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
         ({ name }) => VmIdSchema.safeParse(name).success,
       );
       const gone = step.vms.filter((vm) => !seen.some(({ name }) => name === vm));
-      const ends = Object.fromEntries(
-        gone.flatMap((vm) => {
-          const how = hypervisor.endOf(vm);
-          return how === null ? [] : [[vm, how] as const];
-        }),
-      );
+      const ends = await endsOf(gone, hypervisor);
       const copies = seen.map(({ name, state, held, pausedBy }) => {
         const byOthers = held === true && !deps.pauses.has(name);
         return { vm: name, state, ...(byOthers ? { held } : {}), ...(pausedBy && { pausedBy }) };
@@ -169,6 +165,8 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
     case "announce-copy":
       await hypervisor.announce(step.vm);
       return DONE;
+    case "probe-guest":
+      return await probeGuest(step, hypervisor);
     case "adopt-watchdog": {
       const timeoutMs = await deps.watchdog.adopt();
       return timeoutMs === null ? DONE : { kind: "armed", timeoutUs: timeoutMs * 1000 };
@@ -187,6 +185,17 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
     default:
       return assertNever(step);
   }
+}
+
+/** A guest that libvirt-guests has shut down with its host looks like one that has shut itself down. */
+async function endsOf(vms: readonly string[], hypervisor: Hypervisor): Promise<Record<string, InstanceEnd>> {
+  const ends: Record<string, InstanceEnd> = {};
+  for (const vm of vms) {
+    const how = hypervisor.endOf(vm);
+    if (how !== null)
+      ends[vm] = how === "shut-down" && (await hypervisor.isHostStopping()) ? "host-shutdown" : how;
+  }
+  return ends;
 }
 
 async function renew(step: VmStep & { kind: "renew-gates" }, deps: VmDeps): Promise<VmOutcome> {

@@ -23,6 +23,7 @@ export function subscribeComponents(
 ): BusSubscription[] {
   hypervisor.onChange((what) => {
     if (what === "state") {
+      for (const event of hypervisor.takeGuestEvents()) vmLoop.toHost({ kind: "guest", ...event });
       vmLoop.toHost({ kind: "changed" });
       ruleset.recheckOutsiders();
       firmware.poll();

@@ -5,6 +5,7 @@ import {
   findNode,
   forgottenNote,
   fetchVmKnowledge,
+  healthText,
   keptCopiesNotes,
   lostNetwork,
   type VmLine,
@@ -88,6 +89,7 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
       ["name", line.vm],
       ["node", line.node === null ? "none" : hosts.short(line.node)],
       ["state", stateText(line.state)],
+      ...[healthText(line) ?? []].flat().map((text): [string, string] => ["health", text]),
       ["wanted", line.wanted],
       ["priority", String(line.prio)],
       ["memory", `${line.memoryMib} MiB`],
@@ -249,8 +251,11 @@ async function planTolerance(paths: NodeDirs): Promise<CommandResult> {
 function planResult(plan: VmPlan): CommandResult {
   const { down, placed, left, unreachable, orderedWithinMs, elsewhere } = plan;
   const lines = [
-    ...placed.flatMap(({ vm, from, to, relocateAfterMs = 0 }) => [
+    ...placed.flatMap(({ vm, from, to, relocateAfterMs = 0, after = [] }) => [
       `${vm}: ${from === null ? "" : `from node ${from} `}to node ${to}${relocateAfterMs === 0 ? "" : `, after waiting ${relocateAfterMs / 1000} s for its host`}`,
+      ...(after.length === 0
+        ? []
+        : [`  starts later, when ${after.join(", ")} ${after.length === 1 ? "is" : "are"} ready`]),
       ...(elsewhere.find((each) => each.vm === vm)?.notes ?? []).map((note) => `  ${note}`),
     ]),
     ...left.map(

@@ -58,6 +58,10 @@ const vmsShape = () => ({
         .optional(),
       /** How often the VM has ended without running for a minute in between. */
       ends: z.int().min(0).optional(),
+      /** How often it was restarted after a failure within the last hour, if that is limited. */
+      restarts: z.int().min(1).optional(),
+      /** Why its failed guest is not restarted, although its rules ask for that. */
+      restartHold: ReasonSchema.optional(),
     }),
   ),
   /** Set on the master: why each VM that should run does not. */
@@ -185,6 +189,8 @@ export const VM_QUERIES = {
           to: NodeIdSchema,
           /** How long the VM waits for its host to return. Missing means 0. */
           relocateAfterMs: z.int().optional(),
+          /** The VMs that would have to become ready before it starts. */
+          after: z.array(VmIdSchema).optional(),
         }),
       ),
       left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })),

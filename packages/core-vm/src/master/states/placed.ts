@@ -1,6 +1,7 @@
 import { backOffUs, wakeAt } from "@quorate/core-step";
 import { candidateNodes } from "../place.ts";
 import { newestRecord } from "../queries.ts";
+import { noteCrash } from "../restart-limit.ts";
 import { block, type OwnedEntry, type RelocatorContext } from "../state.ts";
 import { dropOwner } from "../vm-state.ts";
 import { watchPlacement } from "./placement-end.ts";
@@ -17,6 +18,7 @@ export function reviewPlaced(context: RelocatorContext, entry: OwnedEntry): void
   dropOwner(context, entry);
   if (newestRecord(context, vm)?.record.wanted !== "running") return;
   if (end.code === "VM_ENDED" || end.code === "VM_SHUT_DOWN") entry.ends = (entry.ends ?? 0) + 1;
+  if (end.code === "VM_ENDED") noteCrash(context, entry);
   entry.failures += 1;
   const others = candidateNodes(context).filter(
     ({ node, memoryMib }) => memoryMib > 0 && !entry.tries.includes(node) && node !== owner,

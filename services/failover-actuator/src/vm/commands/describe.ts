@@ -145,7 +145,7 @@ function problemsOf(components: VmComponents): ReceivedReason[] {
 
 /** Returns the name of the VM in an operation's key as a message prefix, or an empty string. */
 function vmOf(subject: string): string {
-  const vm = /^(?:copy|storage|cancel):([^/]+)\//.exec(subject)?.[1];
+  const vm = /^(?:copy|storage|cancel|probe):([^/]+)\//.exec(subject)?.[1];
   return vm === undefined ? "" : `${vm}: `;
 }
 
@@ -160,13 +160,17 @@ function deviceProblems(components: VmComponents): Reason[] {
 }
 
 function describeTable({ masterState }: RelocatorState) {
-  return Object.values(masterState?.table ?? {}).map(({ vm, state, placement, moveFailure, ends }) => {
+  return Object.values(masterState?.table ?? {}).map((entry) => {
+    const { vm, state, placement, moveFailure, ends, restartHold } = entry;
+    const restarts = entry.restarts?.atUs.length ?? 0;
     const to = destinationOf(state);
     return {
       vm,
       owner: state.owner,
       placement,
       ...(ends === undefined ? {} : { ends }),
+      ...(restarts === 0 ? {} : { restarts }),
+      ...(restartHold === undefined ? {} : { restartHold }),
       // A VM that is shut down with its host has no target yet, because it goes to any host with capacity.
       movingTo: state.name !== "migrating" && to === state.owner ? null : to,
       ...(moveFailure === null ? {} : { moveFailure: { ...moveFailure, agoMs: agoMs(moveFailure.atUs) } }),

@@ -81,7 +81,6 @@ export class RunningWatch {
 
   /** Requests a poll. Polls never overlap, and a request during one causes another. */
   poll(): void {
-    this.#logResets();
     this.#isPollDue = true;
     if (this.#closed || this.#pending !== null) return;
     this.#pending = this.#pollUntilSettled().finally(() => {
@@ -100,18 +99,6 @@ export class RunningWatch {
     this.#closed = true;
     clearInterval(this.#timer);
     await this.#pending;
-  }
-
-  /**
-   * Logs guests that were reset after a panic. They keep their process and run again at once, so no poll would notice.
-   */
-  #logResets(): void {
-    const { hypervisor, host, logReason } = this.#options;
-    const names = hypervisor.takeResets();
-    for (const vm of names.filter((name) => runningRecords(host()).has(name))) {
-      const message = `${vm} crashed: its guest panicked, and was reset in its process.`;
-      logReason({ code: "VM_GUEST_RESET", message, facts: { vm } });
-    }
   }
 
   async #pollUntilSettled(): Promise<void> {

@@ -1,0 +1,38 @@
+import { type InstanceReport, rulesOf, type VmId } from "@quorate/contracts";
+import { instanceAt, isSameInstance, newestRecord } from "./queries.ts";
+import type { RelocatorContext, VmEntry } from "./state.ts";
+
+/** Returns the instance of the VM's placement, if its owner is a member and has reported it under a valid lease. */
+export function currentInstance(
+  context: RelocatorContext,
+  entry: VmEntry | undefined,
+): InstanceReport | null {
+  const owner = entry?.state.owner ?? null;
+  if (entry === undefined || owner === null || !context.quorumStatus.members.includes(owner)) return null;
+  const instance = instanceAt(context, owner, entry.vm);
+  return isSameInstance(instance, entry.placement) && instance.confirmed ? instance : null;
+}
+
+/** A VM may be called `constructor`. */
+export function entryNamed({ masterState: { table } }: RelocatorContext, vm: VmId): VmEntry | undefined {
+  return Object.hasOwn(table, vm) ? table[vm] : undefined;
+}
+
+function isReady(context: RelocatorContext, vm: VmId): boolean {
+  const entry = entryNamed(context, vm);
+  if (entry?.state.name !== "placed" && entry?.state.name !== "migrating") return false;
+  const instance = currentInstance(context, entry);
+  if (instance?.state !== "running" && instance?.state !== "migrating") return false;
+  if (instance.health !== undefined) return instance.health.state === "ready";
+  // A host reports no health before its first probe. An older version never does.
+  const isProbed = rulesOf(context.state.config.policy.rules, vm)?.probe !== undefined;
+  return !isProbed || context.known.at.get(entry.state.owner)?.features.includes("vm-rules") !== true;
+}
+
+/** Returns the VMs in this VM's `after` that should run and are not ready. One that is stopped or unknown does not count. */
+export function unreadyDependencies(context: RelocatorContext, vm: VmId): VmId[] {
+  const after = rulesOf(context.state.config.policy.rules, vm)?.after ?? [];
+  return after.filter(
+    (each) => newestRecord(context, each)?.record.wanted === "running" && !isReady(context, each),
+  );
+}

@@ -1,0 +1,67 @@
+import type { GuestEvent, VmEnd } from "./hypervisor.ts";
+
+/** Maps libvirt's stop reasons. Any other reason means that the process died or failed. */
+const ENDS: Readonly<Record<string, VmEnd>> = {
+  Shutdown: "shut-down",
+  Destroyed: "destroyed",
+  Saved: "saved",
+  // A guest panic is reported as "Crashed Panicked", then "Stopped Crashed". A QEMU that dies is reported as "Stopped
+  // Failed".
+  Crashed: "panicked",
+};
+
+const EVENT_LINE = /^event '(lifecycle|reboot|watchdog)' for domain '(.*?)'(?:: (\S+) ?(.*))?$/;
+
+/** Derives from the lines of `virsh event` how each VM has ended, and what has happened to the running guests. */
+export class GuestEventLog {
+  /** How the last run of each VM ended. */
+  readonly ends = new Map<string, VmEnd>();
+  /** What libvirt has announced as the cause of a VM's end, which it will then report as a plain shutdown or failure. */
+  readonly #causes = new Map<string, VmEnd>();
+  #events: GuestEvent[] = [];
+
+  /** Returns false for an event of another kind. */
+  read(line: string): boolean {
+    const [, kind, vm, event = "", detail = ""] = EVENT_LINE.exec(line) ?? [];
+    if (vm === undefined) return false;
+    if (kind === "reboot") this.#events.push({ vm, what: "reboot" });
+    else if (kind === "watchdog") this.#watchdog(vm, event);
+    else this.#lifecycle(vm, event, detail);
+    return true;
+  }
+
+  /** Returns the events since the last call. */
+  take(): GuestEvent[] {
+    const events = this.#events;
+    this.#events = [];
+    return events;
+  }
+
+  #watchdog(vm: string, action: string): void {
+    if (action === "poweroff" || action === "shutdown") this.#causes.set(vm, "hung");
+    // A pause shows in the domain's state.
+    else if (action !== "pause")
+      this.#events.push({ vm, what: action === "reset" ? "watchdog-reset" : "watchdog-expired" });
+  }
+
+  #lifecycle(vm: string, event: string, detail: string): void {
+    const cause = this.#causes.get(vm);
+    if (event === "Shutdown" && detail.includes("host request") && cause === undefined) {
+      // QEMU was terminated by a signal.
+      this.#causes.set(vm, "destroyed");
+    } else if (event === "Crashed") {
+      this.#causes.set(vm, "panicked");
+      this.ends.set(vm, "panicked");
+    } else if (event === "Stopped") {
+      const how = ENDS[detail] ?? "died";
+      this.#causes.delete(vm);
+      // With `on_crash` restart and `on_reboot` destroy, libvirt reports the end after a panic as a shutdown.
+      this.ends.set(vm, how === "shut-down" || cause === "hung" ? (cause ?? how) : how);
+    } else if (event === "Started" || event === "Resumed") {
+      if (cause === "panicked" && event === "Resumed") this.#events.push({ vm, what: "panic-reset" });
+      // An earlier run's end, or a panic that the guest has survived, says nothing about how this run will end.
+      this.#causes.delete(vm);
+      this.ends.delete(vm);
+    }
+  }
+}

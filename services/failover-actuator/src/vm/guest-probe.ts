@@ -1,0 +1,76 @@
+/** Probes a guest once, from its host. */
+import { connect } from "node:net";
+import { type Probe, QuorateError } from "@quorate/contracts";
+import type { VmOutcome, VmStep } from "@quorate/core-vm";
+import type { Hypervisor } from "@quorate/host";
+
+const PROBE_TIMEOUT_MS = 5000;
+
+const SOCKET_ERRORS: Readonly<Record<string, string>> = {
+  ABORT_ERR: `no answer within ${PROBE_TIMEOUT_MS / 1000} s`,
+  ECONNREFUSED: "the connection was refused",
+  ECONNRESET: "the connection was reset",
+  EHOSTUNREACH: "its address does not answer",
+  ENETUNREACH: "its host has no route to that address",
+  ENOTFOUND: "its host cannot resolve that name",
+};
+
+export async function probeGuest(
+  { vm, probe, checksBackup }: VmStep & { kind: "probe-guest" },
+  hypervisor: Pick<Hypervisor, "pingAgent" | "signOfBackup">,
+): Promise<VmOutcome> {
+  const failure = probe.kind === "agent" ? await hypervisor.pingAgent(vm) : await probeNetwork(probe);
+  if (failure === null || !checksBackup) return { kind: "probed", failure };
+  const backup = await hypervisor.signOfBackup(vm).catch((error: unknown) => {
+    if (!(error instanceof QuorateError)) throw error;
+    return "libvirt does not tell whether it is being backed up";
+  });
+  return { kind: "probed", failure, backup: backup ?? undefined };
+}
+
+/** Returns why the probe failed, or null if it passed. */
+export async function probeNetwork(
+  probe: Exclude<Probe, { kind: "agent" }>,
+  signal = AbortSignal.timeout(PROBE_TIMEOUT_MS),
+): Promise<string | null> {
+  try {
+    if (probe.kind === "tcp") return await connectOnce(probe, signal);
+    const status = await httpStatus(new URL(probe.url), signal);
+    return status >= 200 && status < 400 ? null : `it answers with status ${status}`;
+  } catch (error) {
+    // The message may hold a port or a time that changes with each attempt, so the code is preferred.
+    const { code, message } = error as NodeJS.ErrnoException;
+    return code === undefined ? message : (SOCKET_ERRORS[code] ?? `the connection failed with ${code}`);
+  }
+}
+
+function connectOnce({ host, port }: { host: string; port: number }, signal: AbortSignal): Promise<null> {
+  return new Promise((resolve, reject) => {
+    const socket = connect({ host, port, signal }, () => {
+      socket.destroy();
+      resolve(null);
+    });
+    socket.on("error", reject);
+  });
+}
+
+/** The body is not read, and a redirect is not followed, so a guest can neither flood its host nor send it elsewhere. */
+async function httpStatus(url: URL, signal: AbortSignal): Promise<number> {
+  const { get } = url.protocol === "https:" ? await import("node:https") : await import("node:http");
+  // The probe sends nothing secret, and an expired certificate is no reason to restart a VM.
+  const options = {
+    agent: false,
+    signal,
+    rejectUnauthorized: false,
+    headers: { "user-agent": "quorate-probe" },
+  };
+  return new Promise((resolve, reject) => {
+    const request = get(url, options, (response) => {
+      request.destroy();
+      resolve(response.statusCode ?? 0);
+    });
+    request.on("error", reject);
+    // A response that switches protocols closes the request without any other event.
+    request.on("close", () => reject(new Error("the connection was closed without an answer")));
+  });
+}
