@@ -49,6 +49,8 @@ export class HostBench {
   readonly failing = new Set<VmStep["kind"]>();
   /** Whether the storage lacks this host's key, which a join gives it only while no VM may write. */
   isUnregistered = false;
+  /** The result of each VM's probes. A VM that is not named here passes. */
+  probes: Record<string, { failure: string; backup?: string }> = {};
   number = 0;
   term = 1;
 
@@ -153,6 +155,8 @@ export class HostBench {
         };
       case "adopt-watchdog":
         return this.armedUs === null ? { kind: "done" } : { kind: "armed", timeoutUs: this.armedUs };
+      case "probe-guest":
+        return { kind: "probed", failure: null, ...this.probes[step.vm] };
       case "arm-watchdog":
         return { kind: "armed", timeoutUs: step.timeoutUs };
       case "start-copy":

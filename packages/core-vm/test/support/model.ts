@@ -13,7 +13,6 @@ export interface Instance {
   state: SeenInstance["state"];
   /** Numbers the VM's executions. A start begins a new one, and a live migration continues the same one. */
   execution: number;
-  isHung?: boolean;
 }
 
 export interface Gate {
@@ -165,10 +164,7 @@ export function execute(
     case "announce-copy":
       return { kind: "done" };
     case "probe-guest":
-      return {
-        kind: "probed",
-        failure: instance?.state === "running" && instance.isHung !== true ? null : "no answer",
-      };
+      return { kind: "probed", failure: null };
     case "migrate-copy":
       return failed("NOT_HERE");
     case "adopt-watchdog": {

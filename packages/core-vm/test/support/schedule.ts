@@ -248,7 +248,7 @@ export function hasConverged(world: VmWorld): boolean {
   return vms.every((vm) => runningAt(world, vm).length === 1);
 }
 
-function fault(world: VmWorld, random: () => number, pick: () => NodeId): void {
+export function fault(world: VmWorld, random: () => number, pick: () => NodeId): void {
   const node = pick();
   const vm = VMS[Math.floor(random() * VMS.length)] ?? "a";
   const kind = Math.floor(random() * 13);

@@ -24,6 +24,7 @@ import {
   openGate,
   relocatorConfig,
 } from "./model.ts";
+import type { Guests } from "./guests.ts";
 import { asReleased, newHost } from "./hosts.ts";
 import { checkGates, evaluateOrder } from "./invariants.ts";
 import { Oracle, TOKEN_US } from "./oracle.ts";
@@ -60,6 +61,7 @@ export class VmWorld {
   /** The host whose feeds are delayed until its watchdog has almost expired. */
   lateFeeder: NodeId | null = null;
   snapshots: Snapshots | null = null;
+  guests: Guests | null = null;
   /** Since when each host has had a lease and a running process without a break. */
   readonly #fitSinceUs = new Map<NodeId, number>();
   lossShare = 0;
@@ -259,6 +261,7 @@ export class VmWorld {
     const config = hostConfig(host.node, this.watchdogUs(host.node));
     host.vms = createVmHostState(config, { records: host.disk }, host.incarnation, this.#clock(host));
     host.relocator = createRelocatorState(relocatorConfig(host.node, this.#clock(host) - 500_000_000));
+    this.guests?.configure(host);
     this.#notifyStorage(host);
     this.#vm(host, { kind: "tick" });
   }
@@ -436,6 +439,7 @@ export class VmWorld {
     const issuedAtUs = this.nowUs;
     evaluateOrder(this, host, step);
     this.snapshots?.checkStart(host, step);
+    this.guests?.checkOrder(host, step);
     const touchesInstance = "vm" in step && step.kind !== "reset-storage";
     if (touchesInstance) host.pendingInstanceSteps += 1;
     const answer = (outcome: VmOutcome) => {
@@ -465,7 +469,7 @@ export class VmWorld {
       const { nowUs, disks } = this;
       const outcome = failing ? failed("TOOL_FAILED") : execute(host, step, { nowUs, issuedAtUs, disks });
       if (step.kind === "pause-copy" && outcome.kind === "done") this.counts.suspends += 1;
-      answer(outcome);
+      answer(this.guests?.follow(host, step, outcome) ?? outcome);
     };
     this.at(delayUs, carryOut);
   }

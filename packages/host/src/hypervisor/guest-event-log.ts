@@ -24,7 +24,7 @@ export class GuestEventLog {
   read(line: string): boolean {
     const [, kind, vm, event = "", detail = ""] = EVENT_LINE.exec(line) ?? [];
     if (vm === undefined) return false;
-    if (kind === "reboot") this.#events.push({ vm, what: "reboot" });
+    if (kind === "reboot") this.#reboot(vm);
     else if (kind === "watchdog") this.#watchdog(vm, event);
     else this.#lifecycle(vm, event, detail);
     return true;
@@ -37,11 +37,18 @@ export class GuestEventLog {
     return events;
   }
 
+  #reboot(vm: string): void {
+    if (this.#causes.get(vm) === "hung") this.#causes.delete(vm);
+    this.#events.push({ vm, what: "reboot" });
+  }
+
   #watchdog(vm: string, action: string): void {
-    if (action === "poweroff" || action === "shutdown") this.#causes.set(vm, "hung");
-    // A pause shows in the domain's state.
-    else if (action !== "pause")
-      this.#events.push({ vm, what: action === "reset" ? "watchdog-reset" : "watchdog-expired" });
+    // With `on_reboot` destroy, a reset ends the VM too.
+    if (["poweroff", "shutdown", "reset"].includes(action)) this.#causes.set(vm, "hung");
+    if (action === "reset") this.#events.push({ vm, what: "watchdog-reset" });
+    // A pause shows in the domain's state, and an end in its lifecycle.
+    else if (!["poweroff", "shutdown", "pause"].includes(action))
+      this.#events.push({ vm, what: "watchdog-expired" });
   }
 
   #lifecycle(vm: string, event: string, detail: string): void {

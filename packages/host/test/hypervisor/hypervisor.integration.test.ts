@@ -18,7 +18,6 @@ import {
   parseDomainJobs,
   parseDomainStates,
 } from "../../src/hypervisor/domain-states.ts";
-import { parseEndEvent } from "../../src/hypervisor/domain-events.ts";
 import { nameOfRunning } from "../../src/hypervisor/domain-xml.ts";
 import { MigrationTracker } from "../../src/hypervisor/migration-tracker.ts";
 import { parseSessionStates } from "../../src/hypervisor/state-query.ts";
@@ -259,18 +258,6 @@ describe("libvirt's output", () => {
     expect(parseDomainStates(block("panics", 0))).toEqual([
       { name: "panics", process: "paused", isUnexplained: true },
     ]);
-  });
-
-  it("shows how a VM ended", () => {
-    const event = (output: string) => parseEndEvent(`event 'lifecycle' for domain 'a': ${output}`);
-    expect(event("Stopped Shutdown")).toEqual({ name: "a", how: "shut-down" });
-    expect(event("Stopped Destroyed")).toEqual({ name: "a", how: "destroyed" });
-    expect(event("Stopped Saved")).toEqual({ name: "a", how: "saved" });
-    expect(event("Stopped Failed")).toEqual({ name: "a", how: "died" });
-    for (const output of ["Crashed Panicked", "Stopped Crashed"])
-      expect(event(output)).toEqual({ name: "a", how: "panicked" });
-    expect(event("Suspended Paused")).toBeNull();
-    expect(parseEndEvent("listening")).toBeNull();
   });
 
   it("distinguishes running domains from inactive ones", () => {

@@ -53,8 +53,9 @@ function effectText(facts: IncidentFacts, at: string): string {
   if (wait === null || vm.outcome === null || outage === undefined) {
     return sentences(`${at}${explanation.event}.`, explanation.since, outageText(own));
   }
-  const rest = outage.resumed === true ? ", and kept its memory" : " plus boot";
-  return `${at}${vm.name} ${wait}. It ${vm.outcome}: down for ${duration(outage.ms)}${rest}.`;
+  const boot = outage.readyMs === undefined ? " plus boot" : "";
+  const rest = outage.resumed === true ? ", and kept its memory" : boot;
+  return `${at}${vm.name} ${wait}. It ${vm.outcome}: down for ${duration(outage.readyMs ?? outage.ms)}${rest}.`;
 }
 
 /** Names the host that took over, if the decision itself does not. */

@@ -1,0 +1,213 @@
+import type { VmOrder, VmRules } from "@quorate/contracts";
+import { describe, expect, it } from "vitest";
+import type { VmHostConfig } from "../src/index.ts";
+import { HostBench, OURS, recordAt, run, running } from "./support/host-bench.ts";
+
+const SECOND_US = 1_000_000;
+const PROBED = {
+  vm: "a",
+  probe: { kind: "agent" },
+  probeGraceMs: 8000,
+  probeTimeoutMs: 3000,
+  onFailure: "restart",
+} satisfies VmRules;
+const DOWN = { failure: "no answer" };
+
+function configure(bench: HostBench, change: Partial<VmHostConfig>): HostBench {
+  bench.input({ kind: "config", config: { ...bench.state.config, ...change } });
+  return bench;
+}
+
+function starting(change: Partial<VmHostConfig>, orders = [run()]): HostBench {
+  const bench = configure(new HostBench(), change);
+  bench.probes = { a: DOWN, b: DOWN, c: DOWN };
+  bench.run(1_200_000);
+  bench.assign(orders);
+  bench.run(300_000);
+  return bench;
+}
+
+function ready(): HostBench {
+  const bench = starting({ rules: [PROBED] });
+  bench.probes = {};
+  bench.run(2 * SECOND_US);
+  return bench;
+}
+
+const healthOf = (bench: HostBench) => bench.reports.at(-1)?.copies[0]?.health;
+const timesOf = (bench: HostBench, code: string) => bench.reasons.filter((each) => each === code).length;
+
+describe("a guest with a probe", () => {
+  it("is booting until the probe passes, even for longer than probe_timeout", () => {
+    const bench = starting({ rules: [PROBED] });
+    bench.run(6 * SECOND_US);
+    expect(healthOf(bench)).toEqual({ state: "booting" });
+    bench.probes = {};
+    bench.run(4 * SECOND_US);
+    expect(healthOf(bench)).toEqual({ state: "ready" });
+    expect(bench.reasons.filter((code) => /BOOTING|READY|PROBE/.test(code))).toEqual([
+      "VM_BOOTING",
+      "VM_READY",
+    ]);
+  });
+
+  it("has failed only after probe_timeout without a pass", () => {
+    const bench = ready();
+    for (const probes of [{ a: DOWN }, {}, { a: DOWN }]) {
+      bench.probes = probes;
+      bench.run(2.5 * SECOND_US);
+    }
+    expect(healthOf(bench)).toEqual({ state: "failing", why: "no answer" });
+    bench.run(5 * SECOND_US);
+    expect(healthOf(bench)).toEqual({ state: "failed", why: "no answer" });
+    expect(timesOf(bench, "VM_PROBE_FAILED")).toBe(1);
+  });
+
+  it("is exempt from a restart if that probe has never passed here", () => {
+    const bench = ready();
+    configure(bench, { rules: [{ ...PROBED, probe: { kind: "tcp", host: "typo", port: 1 } }] });
+    bench.probes = { a: DOWN };
+    bench.run(20 * SECOND_US);
+    expect(healthOf(bench)).toMatchObject({ state: "failed", exemption: expect.any(String) });
+  });
+
+  it("is exempt during a backup, and for a probe_timeout after it", () => {
+    const bench = ready();
+    bench.probes = { a: { ...DOWN, backup: "a job" } };
+    bench.run(10 * SECOND_US);
+    bench.probes = { a: DOWN };
+    bench.run(1.5 * SECOND_US);
+    expect(healthOf(bench)).toMatchObject({ state: "failed", exemption: "a job" });
+    bench.run(3 * SECOND_US);
+    expect(healthOf(bench)).toEqual({ state: "failed", why: "no answer" });
+  });
+
+  it.each([
+    { kind: "storage", gone: ["san"] },
+    { kind: "network", gone: ["br0"], cutOff: { a: ["br0"] } },
+  ] as const)("is exempt while its host has lost its $kind", (input) => {
+    const bench = ready();
+    bench.probes = { a: DOWN };
+    bench.input(input);
+    bench.run(6 * SECOND_US);
+    expect(healthOf(bench)).toMatchObject({ state: "failed", exemption: expect.any(String) });
+  });
+
+  it("is not probed while it is paused, and that time does not count", () => {
+    const bench = ready();
+    bench.probes = { a: DOWN };
+    bench.run(2 * SECOND_US);
+    for (const instance of [{ state: "paused", held: true }, { state: "running" }] as const) {
+      bench.copies = [{ vm: "a", ...instance }];
+      bench.input({ kind: "changed" });
+      bench.run(instance.state === "paused" ? 20 * SECOND_US : 2 * SECOND_US);
+    }
+    expect(healthOf(bench)?.state).toBe("failing");
+    expect(timesOf(bench, "VM_PROBE_FAILED")).toBe(0);
+  });
+
+  it("gets probe_grace again when it reboots", () => {
+    const bench = ready();
+    bench.probes = { a: DOWN };
+    bench.input({ kind: "guest", vm: "a", what: "reboot" });
+    bench.run(7 * SECOND_US);
+    expect(healthOf(bench)).toEqual({ state: "booting" });
+    bench.run(3 * SECOND_US);
+    expect(healthOf(bench)).toEqual({ state: "failed", why: "no answer" });
+  });
+
+  it("has no health before its first probe if it was already running", () => {
+    const bench = running();
+    bench.held.add("probe-guest");
+    configure(bench, { rules: [PROBED] }).run(SECOND_US);
+    expect(healthOf(bench)).toBeUndefined();
+    bench.held.clear();
+    bench.run(100_000);
+    expect(healthOf(bench)).toEqual({ state: "ready" });
+  });
+});
+
+describe("a guest without a probe", () => {
+  it("is ready after ready_after", () => {
+    const bench = starting({ readyAfterMs: 60_000, rules: [{ vm: "a", readyAfterMs: 2000 }] });
+    bench.run(1.5 * SECOND_US);
+    expect(healthOf(bench)).toEqual({ state: "booting" });
+    bench.run(SECOND_US);
+    expect(healthOf(bench)).toEqual({ state: "ready" });
+  });
+
+  it("has its resets by libvirt counted", () => {
+    const bench = running();
+    for (const what of ["panic-reset", "reboot", "watchdog-reset"] as const)
+      bench.input({ kind: "guest", vm: "a", what });
+    expect(bench.reports.at(-1)?.copies).toMatchObject([{ resets: 2 }]);
+    expect(timesOf(bench, "VM_GUEST_RESET")).toBe(2);
+  });
+
+  it.each([
+    ["shut-down", "stay-off", "stopped"],
+    ["shut-down", "restart", "running"],
+    ["host-shutdown", "stay-off", "running"],
+    ["hung", "stay-off", "running"],
+    ["died", "stay-off", "running"],
+  ] as const)("that ends by %s with on_shutdown %s is to be %s", (how, onShutdown, wanted) => {
+    const bench = configure(running(), { rules: [{ vm: "a", onShutdown }] });
+    Object.assign(bench, { copies: [], ends: { a: how } });
+    bench.input({ kind: "changed" });
+    bench.run(2 * SECOND_US);
+    expect(bench.reports.at(-1)?.records).toMatchObject([{ wanted, released: { to: null } }]);
+  });
+
+  it("does not stay off if the master had ordered the shutdown", () => {
+    const bench = configure(running(), { rules: [{ vm: "a", onShutdown: "stay-off" }] });
+    bench.failing.add("shutdown-copy");
+    bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
+    Object.assign(bench, { copies: [], ends: { a: "shut-down" } });
+    bench.input({ kind: "changed" });
+    bench.run(6 * SECOND_US);
+    expect(bench.reports.at(-1)?.records).toMatchObject([{ wanted: "running", released: { to: null } }]);
+  });
+});
+
+describe("starts_per_node", () => {
+  const orders = Object.entries({ a: 1, b: 3, c: 2 }).map(
+    ([vm, prio]): VmOrder => ({
+      kind: "run",
+      vm,
+      placement: OURS,
+      record: { ...recordAt(OURS), vm, prio },
+      waitUs: 0,
+    }),
+  );
+  const rules = ["a", "b", "c"].map((vm) => ({ ...PROBED, vm }));
+  const started = (bench: HostBench) =>
+    bench.done.flatMap((step) => (step.kind === "start-copy" ? step.vm : []));
+
+  it("starts the next VM, by priority, when one is ready or has used up its probe_grace", () => {
+    const bench = starting({ startsPerNode: 1, rules }, orders);
+    bench.run(3 * SECOND_US);
+    expect(started(bench)).toEqual(["b"]);
+    expect(bench.reports.at(-1)?.copies).toMatchObject([
+      { queued: true },
+      { state: "running" },
+      { queued: true },
+    ]);
+    delete bench.probes["b"];
+    bench.run(7 * SECOND_US);
+    expect(started(bench)).toEqual(["b", "c"]);
+    bench.run(4 * SECOND_US);
+    expect(started(bench)).toEqual(["b", "c", "a"]);
+    expect(timesOf(bench, "VM_START_QUEUED")).toBe(2);
+  });
+
+  it("is not held up by a VM that cannot be prepared", () => {
+    const stuck = orders.map((order) =>
+      order.kind === "run" && order.vm === "b"
+        ? { ...order, record: { ...order.record, fencedByStorage: true } }
+        : order,
+    );
+    const bench = starting({ startsPerNode: 1 }, stuck);
+    bench.run(6 * SECOND_US);
+    expect(started(bench)).toEqual(["c", "a"]);
+  });
+});
