@@ -106,6 +106,14 @@ describe("a guest with a probe", () => {
     expect(timesOf(bench, "VM_PROBE_FAILED")).toBe(0);
   });
 
+  it("does not fail while its host has no lease, even if it cannot be paused", () => {
+    const bench = ready();
+    bench.probes = { a: DOWN };
+    bench.failing.add("pause-copy");
+    bench.run(20 * SECOND_US, "none");
+    expect(timesOf(bench, "VM_PROBE_FAILED")).toBe(0);
+  });
+
   it("gets probe_grace again when it reboots", () => {
     const bench = ready();
     bench.probes = { a: DOWN };

@@ -8,7 +8,7 @@ import { fault } from "./support/schedule.ts";
 import { VmWorld } from "./support/world.ts";
 
 const SEEDS = seriesLength({ short: 8, long: 150 });
-const AFTER = { a: ["b"], b: ["c"], c: [] };
+const AFTER = { a: ["c"], b: ["c"], c: [] };
 const VMS = Object.keys(AFTER);
 const RULES = Object.entries(AFTER).map(
   ([vm, after]): VmRules => ({
