@@ -1,6 +1,6 @@
 import type { VmOrder, VmRules } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
-import type { VmHostConfig } from "../src/index.ts";
+import type { VmHostConfig } from "../src/agent/state.ts";
 import { HostBench, OURS, recordAt, run, running } from "./support/host-bench.ts";
 
 const SECOND_US = 1_000_000;
