@@ -20,6 +20,7 @@ import { addVms } from "./program/vms.ts";
 import { addMastership } from "./program/mastership.ts";
 import { addNodes } from "./program/nodes.ts";
 import { type CommonOptions, withNodeOptions, type SetAction } from "./program/registration.ts";
+import { addGroups } from "./program/rules.ts";
 import { addStorage } from "./program/storage.ts";
 import { addWitness } from "./program/witness.ts";
 import { withCommandLine } from "@quorate/runtime";
@@ -35,7 +36,7 @@ const LEGACY_NAMES: Record<string, string> = {
 
 /** The commands whose text is about this node's cluster. The others name hosts from the data that they collect. */
 const NAMING_COMMANDS = [
-  /^(?:vm (?!dumpxml)|node (?:prio|drain|undrain|confirm-off)|plan|master|drill|links|storage)/,
+  /^(?:vm (?!dumpxml)|node (?:prio|drain|undrain|confirm-off)|plan|master|drill|links|storage|group)/,
   /^(?:backup|restore|keys(?! make)|config (?:log|apply|restore))/,
 ];
 
@@ -163,6 +164,7 @@ function buildProgram(output: NamingOutput, args: readonly string[], end: (code:
   addBackup(program, output, setAction);
   addNodes(program, output, setAction);
   addVms(program, output, setAction);
+  addGroups(program, setAction);
   addStorage(program, output, setAction);
   addMastership(program, output, setAction);
   addEvents(program, output);

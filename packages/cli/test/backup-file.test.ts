@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseConfiguration } from "@quorate/queries";
-import { renameGroupMember, withMissingSettings } from "@quorate/corosync-conf";
+import { renameVmInRules, withMissingSettings } from "@quorate/corosync-conf";
 import { afterAll, expect, it } from "vitest";
 import { readBackup, writeBackup } from "../src/commands/backup/backup-file.ts";
 import { temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
@@ -49,7 +49,7 @@ it("adds only the settings that are missing, and nothing the second time", () =>
     ],
   });
   expect(withMissingSettings(first.document, saved, true).added).toEqual([]);
-  const changed = renameGroupMember(
+  const changed = renameVmInRules(
     read(first.document.text.replace("percent: 80", "percent: 90")).document,
     "a",
     "new a",

@@ -5,7 +5,7 @@ export { spanMs } from "./values/durations.ts";
 export type { ConfPath, PathStep } from "./edit/edit.ts";
 export { setConfigVersion, setDisarmedUntil, setValue } from "./edit/edit.ts";
 export { addConsoleToken, removeConsoleToken } from "./edit/console.ts";
-export { renameGroupMember } from "./edit/groups.ts";
+export { addGroup, removeGroup } from "./edit/groups.ts";
 export { addLuns } from "./edit/luns.ts";
 export { addNode, changeExpectedVotes, type NewNode, removeNode, setNodeVotes } from "./edit/nodes.ts";
 export {
@@ -16,6 +16,14 @@ export {
   withHostKeysOf,
 } from "./edit/prio.ts";
 export { withMissingSettings } from "./edit/restore.ts";
+export {
+  removeVmRules,
+  renameVmInRules,
+  setMachinesKeys,
+  setVmRules,
+  vmsWithSection,
+} from "./edit/vm-rules.ts";
+export type { KeyChanges } from "./edit/vm-sections.ts";
 export { setWitness, witnessText } from "./edit/witness.ts";
 export {
   revisionDigest,
@@ -39,3 +47,4 @@ export { decodeText, encodeText } from "./syntax/text-encoding.ts";
 export type { Timing } from "./timing.ts";
 export { outlivesRestart, timingOf } from "./timing.ts";
 export { bareWord } from "./values/pasted-text.ts";
+export { asSentence, durationText, valueForFile } from "./values/typed-value.ts";

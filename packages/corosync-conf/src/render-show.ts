@@ -8,7 +8,7 @@ import { CONFIG_REFERENCE } from "./reference/reference.ts";
 import { timingOf } from "./timing.ts";
 import { TypedSection } from "./validate/typed-section.ts";
 import type { TypedValue } from "./values/checked-value.ts";
-import { vmNameIn } from "./values/name-lists.ts";
+import { vmOfSection } from "./edit/vm-rules.ts";
 
 /** One line of `quorate config show --effective`. */
 export interface ShownValue {
@@ -104,7 +104,7 @@ function shownVms(root: ConfSection, config: ClusterConfig): ShownValue[] {
       rows.push(...shown(`machines.${name}[${index}]`, `machines.${name}`, [part], {}));
   }
   for (const part of sections.flatMap((section) => sectionsNamed(section, "vm"))) {
-    const vm = vmNameIn(lastKey(part, "name")?.value ?? "");
+    const vm = vmOfSection(part);
     rows.push(...shown(`machines.vm[${vm}]`, "machines.vm", [part], {}));
   }
   return rows;

@@ -116,6 +116,7 @@ export {
   planCutOff,
   planWithout,
   unlessVmsOff,
+  vmsOff,
 } from "./vm/requests.ts";
 export { otherNodes, whyFrom, type WhyAnswer, whyJson, whyOf } from "./why/answer.ts";
 export { type HostExplanation, type Outage, type WhyJson, WhySchema } from "./why/schema.ts";
@@ -132,5 +133,5 @@ export {
 } from "./config-history.ts";
 export { type VersionLine, VersionLineSchema } from "./config-history-schema.ts";
 export { migrationText } from "./vm/migration-text.ts";
-export { groupWarnings } from "./vm/broken-groups.ts";
+export { brokenGroups, groupWarnings } from "./vm/broken-groups.ts";
 export { healthText } from "./vm/health.ts";

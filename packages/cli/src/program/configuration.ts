@@ -3,6 +3,7 @@ import { wholeNumber } from "../argument-types.ts";
 import { applyFile } from "../commands/config/change.ts";
 import { checkFile, showConfiguration, showHistory } from "../commands/config/show.ts";
 import { restoreVersion } from "../commands/config/restore-version.ts";
+import { setKeys } from "../commands/config/set.ts";
 import type { NamingOutput } from "../naming-output.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 
@@ -28,6 +29,10 @@ export function addConfig(program: Command, output: NamingOutput, setAction: Set
     .description("put a file in force, on all nodes")
     .argument("<file>");
   setAction(apply, (options) => applyFile(options, apply.args[0] ?? "", output));
+  const setting = withNodeOptions(config.command("set"), "act")
+    .description("set keys of the section machines, on all nodes")
+    .argument("<key=value...>", 'such as machines.ready_after=20s; the value "default" removes the key');
+  setAction(setting, (options) => setKeys(options, setting.args));
   const restore = withNodeOptions(config.command("restore"), "act")
     .description("put an earlier version in force again")
     .argument("<version>", "its number or the start of its digest, from `quorate config log`");

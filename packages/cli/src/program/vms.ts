@@ -1,13 +1,8 @@
 import type { DesiredState } from "@quorate/queries";
-import {
-  MIGRATION_BANDWIDTH_MAXIMUM,
-  PRIO_MAXIMUM,
-  QuorateError,
-  type VmMove,
-  VmMoveSchema,
-} from "@quorate/contracts";
+import { MIGRATION_BANDWIDTH_MAXIMUM, PRIO_MAXIMUM } from "@quorate/contracts";
 import { type Command, Option } from "commander";
-import { choiceOption, relocateAfter, wholeNumber } from "../argument-types.ts";
+import { wholeNumber } from "../argument-types.ts";
+import { forgetVm } from "../commands/rules/forget.ts";
 import { adoptVms } from "../commands/vm/adopt.ts";
 import { defineVms } from "../commands/vm/define.ts";
 import { dumpDefinition } from "../commands/vm/dumpxml.ts";
@@ -18,6 +13,7 @@ import { renameVm } from "../commands/vm/rename.ts";
 import type { NamingOutput } from "../naming-output.ts";
 import { addReplication } from "./replication.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
+import { addPolicy } from "./rules.ts";
 
 /** Adds `quorate vm` and `quorate plan`. */
 export function addVms(program: Command, output: NamingOutput, setAction: SetAction): void {
@@ -70,14 +66,17 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
   const stateCommands: [string, DesiredState, string][] = [
     ["start", "running", "start a VM, on a host that has room for it"],
     ["stop", "stopped", "shut a VM down; it stays off"],
-    ["forget", "undefined", "shut a VM down and stop managing it"],
   ];
   for (const [name, wanted, description] of stateCommands) {
     const command = withNodeOptions(vm.command(name).description(description).argument("<name>"), "act");
-    setAction(command, (options) => setVmDesiredState(options, command.args[0] ?? "", { wanted }));
+    setAction(command, (options) => setVmDesiredState(options, command.args[0] ?? "", wanted));
   }
+  const forgetting = withNodeOptions(vm.command("forget"), "act")
+    .description("shut a VM down and stop managing it")
+    .argument("<name>");
+  setAction(forgetting, (options) => forgetVm(options, forgetting.args[0] ?? ""));
   const renaming = withNodeOptions(vm.command("rename"), "act")
-    .description("rename a stopped VM, in its groups too")
+    .description("rename a stopped VM, in its rules and groups too")
     .argument("<name>")
     .argument("<new-name>");
   setAction(renaming, (options) => renameVm(options, renaming.args[0] ?? "", renaming.args[1] ?? ""));
@@ -114,38 +113,7 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     .description("cancel a VM's live migration; the VM runs on where it is")
     .argument("<name>");
   setAction(cancelling, (options) => cancelMove(options, cancelling.args[0] ?? ""));
-  const policy = withNodeOptions(vm.command("policy"), "act")
-    .description("set how a VM is started and moved")
-    .argument("<name>")
-    .option("--prio <number>", "higher is started first", wholeNumber(0, PRIO_MAXIMUM))
-    .addOption(
-      choiceOption(
-        "--move <how>",
-        "live; by a restart; or live and, if that fails, by a restart",
-        VmMoveSchema.options,
-      ),
-    )
-    .option(
-      "--relocate-after <time>",
-      "how long it waits for a lost host to return: 30s, 0, or default",
-      relocateAfter,
-    );
-  setAction(policy, (options) => {
-    const { relocateAfter: wait, ...rest } = policy.opts<{
-      prio?: number;
-      move?: VmMove;
-      relocateAfter?: number | "default";
-    }>();
-    const desired =
-      wait === undefined ? rest : { ...rest, relocateAfterMs: wait === "default" ? null : wait };
-    if (rest.prio !== undefined || rest.move !== undefined || wait !== undefined)
-      return setVmDesiredState(options, policy.args[0] ?? "", desired);
-    throw new QuorateError(
-      "USAGE",
-      "None of --prio, --move and --relocate-after was given.",
-      "Add one of them; `quorate vm policy --help` explains them.",
-    );
-  });
+  addPolicy(vm, output, setAction);
   addReplication(vm, output, setAction);
   const planning = withNodeOptions(program.command("plan"), "act")
     .summary("show where VMs would run after a failure")

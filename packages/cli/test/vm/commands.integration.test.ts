@@ -262,6 +262,10 @@ instance     on node 2, running, placement 3.100
       expect((await policy(mistaken)).errors).toContain("Give a");
     expect(requests).toEqual([]);
     for (const time of ["30s", "1.5 min", "2500", "0", "default"]) await policy(time);
+    // The VM has no value of its own here, so there was nothing to reset.
+    expect(requests).toHaveLength(4);
+    own = known({ reports: [report(2, [{ ...record("web"), relocateAfterMs: 0 }], ["web"])] });
+    await policy("default");
     expect(requests).toMatchObject(
       [30_000, 90_000, 2500, 0, null].map((relocateAfterMs) => ({ vm: "web", prio: null, relocateAfterMs })),
     );

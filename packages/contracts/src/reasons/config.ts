@@ -140,8 +140,18 @@ export const CONFIG_DECISIONS = {
   },
   operator_rename: {
     weight: "notable",
-    rule: "A VM that is renamed gets its new name in every group.",
-    otherwise: "If the VM had been in no group, the configuration would not have changed.",
+    rule: "A VM that is renamed gets its new name in every group and rule.",
+    otherwise: "If no group or rule had named the VM, the configuration would not have changed.",
+  },
+  operator_rules: {
+    weight: "notable",
+    rule: "The rules and groups of VMs are part of the configuration, so a command that changes them commits a version.",
+    otherwise: "Without that command the configuration would not have changed.",
+  },
+  operator_set: {
+    weight: "notable",
+    rule: "A change that an operator makes is in force when a quorum has stored it as the next version.",
+    otherwise: "Without that command the configuration would not have changed.",
   },
   operator_keys: {
     weight: "notable",

@@ -93,12 +93,12 @@ export function sectionRemoval({ text }: ConfDocument, section: ConfSection): Sp
   return { start, end: section.end, text: "" };
 }
 
-function replacement(entry: ConfKeyValue, value: string): Splice {
+export function replacement(entry: ConfKeyValue, value: string): Splice {
   const text = entry.value === "" ? ` ${value}` : value;
   return { start: entry.valueStart, end: entry.valueEnd, text };
 }
 
-function newKey(document: ConfDocument, section: ConfSection, key: string, value: string): Splice {
+export function newKey(document: ConfDocument, section: ConfSection, key: string, value: string): Splice {
   const last = keysOf(section).at(-1);
   const start = last?.end ?? (section === document.root ? document.text.length : section.insideStart);
   const line = newKeyLine(document, section, key, value);
@@ -175,7 +175,7 @@ function describeStep(step: Exclude<PathStep, string>): string {
     : `section ${step.section} with ${step.key}: ${step.value}`;
 }
 
-function checkWritable(path: ConfPath, value: string): void {
+export function checkWritable(path: ConfPath, value: string): void {
   for (const step of path) {
     const name = typeof step === "string" ? step : step.section;
     if (!isWritableName(name)) {

@@ -3,6 +3,7 @@ import { lastKey, sectionsNamed } from "../syntax/document.ts";
 import { insertSection, sectionRemoval, setValue, spliced } from "./edit.ts";
 import { numberIn, stepsTo, unknownNode, withNodelist } from "./prio.ts";
 import { linksOf, nodeSections } from "../members.ts";
+import { nodeRemovalFromRules } from "./vm-rules.ts";
 
 export interface NewNode {
   readonly id: number;
@@ -29,7 +30,10 @@ export function addNode(document: ConfDocument, node: NewNode): ConfDocument {
   return spliced(listed, [insertSection(listed, nodelist, ["node"], keys)]);
 }
 
-/** Removes a node from the node list, together with its power device. Throws QuorateError NODE_UNKNOWN. */
+/**
+ * Removes a node from the node list and from the rules of VMs, together with its power device. Throws QuorateError
+ * NODE_UNKNOWN or UNSAFE.
+ */
 export function removeNode(document: ConfDocument, nodeId: number): ConfDocument {
   const listed = withNodelist(document);
   const section = nodeSections(listed.root).find((each) => numberIn(each, "nodeid") === nodeId);
@@ -38,10 +42,10 @@ export function removeNode(document: ConfDocument, nodeId: number): ConfDocument
   const devices = sectionsNamed(listed.root, "fencing")
     .flatMap((fencing) => sectionsNamed(fencing, "device"))
     .filter(isOfNode);
-  return spliced(
-    listed,
-    [section, ...devices].map((each) => sectionRemoval(listed, each)),
-  );
+  return spliced(listed, [
+    ...[section, ...devices].map((each) => sectionRemoval(listed, each)),
+    ...nodeRemovalFromRules(listed, nodeId),
+  ]);
 }
 
 /** Throws QuorateError NODE_UNKNOWN. */

@@ -5,6 +5,8 @@
 import { splitVmNames } from "@quorate/contracts";
 import { type ConfDocument, type ConfSection, keysOf, lastKey, sectionsNamed } from "../syntax/document.ts";
 import { insertSection, setValue, spliced } from "./edit.ts";
+import { vmOfSection } from "./vm-rules.ts";
+import { inMachines, joined, newInMachines } from "./vm-sections.ts";
 
 /** The keys of these sections are restored one by one. */
 const BY_KEY = new Set(["machines", "fencing", "console"]);
@@ -17,6 +19,8 @@ const WHOLE = new Set(["cluster_ip", "managed_service", "ihttpd", "paths"]);
  * revoked.
  */
 const NEVER = new Set(["nodelist", "quorum", "witness", "totem", "bus", "automation", "console.token"]);
+/** These keys of `machines.vm` refer to hosts. */
+const OF_HOSTS = new Set(["hosts", "prefer", "failback"]);
 
 export interface RestoredSettings {
   readonly document: ConfDocument;
@@ -61,6 +65,7 @@ export function withMissingSettings(
       }
       for (const inner of subsectionsOf(section)) {
         const path = `${name}.${inner.name}`;
+        if (path === "machines.vm") continue;
         const others = present.flatMap((each) => sectionsNamed(each, inner.name));
         if (NEVER.has(path) || others.some((other) => contentOf(other) === contentOf(inner))) continue;
         if (others.some((other) => isAboutSame(path, other, inner))) unchanged.add(path);
@@ -68,7 +73,26 @@ export function withMissingSettings(
       }
     }
   }
+  const rules = missingRules(running, saved, isSameHosts);
+  if (rules.sections.length > 0) added.add("machines.vm");
+  if (rules.differ) unchanged.add("machines.vm");
+  // There may be thousands, so the file is parsed once for all of them.
+  document = spliced(document, joined(rules.sections.map((keys) => newInMachines(document, "vm", keys))));
   return { document, added: [...added], kept: [...unchanged] };
+}
+
+/** Returns the keys of each section `vm` to add, and whether any saved rule is left out. */
+function missingRules(running: ConfDocument, saved: ConfDocument, isSameHosts: boolean) {
+  const present = new Map(inMachines(running, "vm").map((each) => [vmOfSection(each), contentOf(each)]));
+  const sections: [string, string][][] = [];
+  let differ = false;
+  for (const section of inMachines(saved, "vm")) {
+    const content = present.get(vmOfSection(section));
+    const keys = pairsOf(section).filter(([key]) => isSameHosts || !OF_HOSTS.has(key));
+    if (content === undefined && keys.length > 1) sections.push(keys);
+    differ ||= content === undefined ? keys.length < pairsOf(section).length : content !== contentOf(section);
+  }
+  return { sections, differ };
 }
 
 /** Returns whether the running section is an edited version of the saved one. */

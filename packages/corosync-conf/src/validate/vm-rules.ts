@@ -37,7 +37,7 @@ export function readVmRules(
 }
 
 /** The nodes that an entry of `hosts` or `prefer` can mean. An id counts before a name. */
-export function nodesCalled(word: string, nodes: readonly NodeConfig[]): NodeConfig[] {
+function nodesCalled(word: string, nodes: readonly NodeConfig[]): NodeConfig[] {
   const byId = /^\d+$/.test(word) ? nodes.filter(({ id }) => id === Number(word)) : [];
   return byId.length > 0 ? byId : nodes.filter(({ name }) => name === word);
 }

@@ -100,6 +100,14 @@ export function leaveFindings(
     const remedy = "First let another node become master: quorate node prio NODE N";
     add(true, "UNSAFE", `No other node than ${name} may become master.`, remedy);
   }
+  const naming = (config.machines?.rules ?? []).filter(({ hosts = [], prefer = [] }) =>
+    [...hosts, ...prefer].includes(leaving.id),
+  );
+  if (naming.length > 0) {
+    const vms = naming.length > 5 ? `${naming.length} VMs` : naming.map(({ vm }) => vm).join(", ");
+    const what = `The rules hosts and prefer of ${vms} lose ${name}, and no other node takes its place.`;
+    add(false, "UNSAFE", what, "Check them afterwards: quorate vm show NAME");
+  }
   findings.push(...unprotectedFindings(hosts.values(), leaving.id, "They would not leave that host."));
   if (hostAt(cluster, leaving, hosts) !== null) return findings;
   if (actor.view.includes(leaving.id)) {

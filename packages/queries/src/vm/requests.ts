@@ -19,13 +19,17 @@ export async function unlessVmsOff<Result>(
   } catch (error) {
     const isSilent = error instanceof QuorateError && error.exitCode === EXIT_CODES.unreachable;
     if (!isSilent || (await managesVms(bus, nodeId))) throw error;
-    throw new QuorateError(
-      "MACHINES_OFF",
-      "The configuration has no section `machines`, so Quorate manages no VMs.",
-      "On each host run `systemctl enable quorate-gates`. Then add the section, once: " +
-        "{ quorate config show; echo 'machines { }'; } > /tmp/new.conf && quorate config apply /tmp/new.conf",
-    );
+    throw vmsOff();
   }
+}
+
+export function vmsOff(): QuorateError {
+  return new QuorateError(
+    "MACHINES_OFF",
+    "The configuration has no section `machines`, so Quorate manages no VMs.",
+    "On each host run `systemctl enable quorate-gates`. Then add the section, once: " +
+      "{ quorate config show; echo 'machines { }'; } > /tmp/new.conf && quorate config apply /tmp/new.conf",
+  );
 }
 
 async function managesVms(bus: Bus, nodeId: NodeId): Promise<boolean> {

@@ -319,7 +319,7 @@ export function createComponents(
   applyStorageSettings(settings);
 
   return {
-    ...{ records, desiredReconciler, logReason, storage, replicated },
+    ...{ records, desiredReconciler, logReason, storage, replicated, config },
     publishEvent: options.publishEvent,
     ...{
       vmLoop,

@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import {
+  ASK_LIMIT_MS,
   findNode,
   loadConfiguration,
   localTime,
@@ -32,6 +33,7 @@ import { type Bus, issuer } from "@quorate/runtime";
 import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { retryTransient } from "../../retry.ts";
+import { requireVmRules } from "../rules/feature.ts";
 
 const STATUS_LIMIT_MS = 1000;
 /** A commit takes a few round trips. It takes longer only during an election. */
@@ -49,6 +51,12 @@ export async function withBus<Result>(
   } finally {
     await bus.close();
   }
+}
+
+/** The configuration that is in force on this node. */
+export async function configurationInForce(bus: Bus, nodeId: NodeId) {
+  const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
+  return parseConfiguration(text, "running.conf");
 }
 
 type Edit = (current: { document: ConfDocument; text: string }) => ConfDocument;
@@ -98,8 +106,14 @@ async function committedRevision(bus: Bus, nodeId: NodeId): Promise<{ base: Conf
   return { base, running: text };
 }
 
-interface ChangeOptions {
+interface Committed extends CommandResult {
+  readonly json: { ref: ConfigRef; changed: boolean; reason?: Reason };
+}
+
+export interface ChangeOptions {
   readonly changesKeys?: boolean;
+  /** The edit only renames a VM in rules that exist, so it needs no feature that they did not need. */
+  readonly keepsRules?: boolean;
   /**
    * The edit replaces the whole file. It is not retried after a concurrent change, which it would undo; other edits
    * are.
@@ -112,12 +126,15 @@ export async function propose(
   paths: NodeDirs,
   reason: Reason,
   edit: Edit,
-  { changesKeys = false, replacesFile = false }: ChangeOptions = {},
-): Promise<CommandResult> {
+  { changesKeys = false, keepsRules = false, replacesFile = false }: ChangeOptions = {},
+): Promise<Committed> {
   return withBus(paths, async (bus, { nodeId }) => {
     const change = async () => {
       const { base, running } = await retryTransient(() => committedRevision(bus, nodeId));
       const text = nextText(running, base.version + 1, edit, changesKeys);
+      const configOf = (each: string) => parseConfiguration(each, "running.conf").config;
+      if (!keepsRules)
+        await requireVmRules(bus, nodeId, { before: configOf(running), after: configOf(text) });
       const proposal = { base, text, reason: issuedBy(reason, issuer()) };
       const answer = await bus.request("config-distributor", "propose", nodeId, proposal, PROPOSE_LIMIT_MS);
       return committedResult(base, answer.ref, reason);
@@ -136,7 +153,7 @@ function refuseWithoutQuorum({ quorate, votes }: Pick<QuorumMessage, "quorate" |
   );
 }
 
-function committedResult(base: ConfigRef, ref: ConfigRef, reason: Reason): CommandResult {
+function committedResult(base: ConfigRef, ref: ConfigRef, reason: Reason): Committed {
   if (ref.digest === base.digest) {
     return {
       json: { ref, changed: false },
@@ -162,7 +179,7 @@ export async function applyFile(paths: NodeDirs, file: string, output: NamingOut
   };
   const { json, text } = await propose(paths, reason, replaced, { replacesFile: true });
   return {
-    json: { ...(json as object), warnings },
+    json: { ...json, warnings },
     text: `${warnings.map((line) => `${line}\n`).join("")}${text}`,
   };
 }

@@ -1,21 +1,16 @@
-import {
-  ASK_LIMIT_MS,
-  fetchVmKnowledge,
-  vmLines,
-  matchName,
-  parseConfiguration,
-  type NodeDirs,
-} from "@quorate/queries";
+import { fetchVmKnowledge, vmLines, matchName, type NodeDirs } from "@quorate/queries";
 import { QuorateError, quotedForShell, type Reason, VmIdSchema } from "@quorate/contracts";
-import { renameGroupMember } from "@quorate/corosync-conf";
+import { renameVmInRules, vmsWithSection } from "@quorate/corosync-conf";
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
-import { propose } from "../config/change.ts";
+import { configurationInForce } from "../config/change.ts";
+import { changeRules, editRules } from "../rules/change-rules.ts";
+import { groupLines } from "../rules/rule-rows.ts";
 import { lineOf, withVms } from "./vms.ts";
 import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./pending.ts";
 
 /**
- * Renames a stopped VM, and then its entries in the configuration's groups. Repeating the command finishes an
+ * Renames a stopped VM, and then its entries in the configuration's rules and groups. Repeating the command finishes an
  * interrupted rename.
  */
 export async function renameVm(paths: NodeDirs, name: string, to: string): Promise<CommandResult> {
@@ -24,27 +19,43 @@ export async function renameVm(paths: NodeDirs, name: string, to: string): Promi
       "Use up to 63 letters, digits, blanks and the characters _ . + -, and begin with a letter or digit.";
     throw new QuorateError("USAGE", `"${to}" is not a valid name for a VM.`, hint);
   }
-  const { vm, recorded, isRepeated, isInGroups } = await withVms(paths, async (bus, { nodeId }) => {
-    const { own, master } = await fetchVmKnowledge(bus, nodeId);
-    const lines = vmLines(own, master);
-    const names = lines.map((line) => line.vm);
-    // After an interrupted rename only the new name is left.
-    const mayBeRepeated = names.includes(to) && name !== to && (matchName(names, name) ?? to) === to;
-    const vm = mayBeRepeated ? name : lineOf(lines, name).vm;
-    if (vm === to) throw new QuorateError("USAGE", `${vm} has that name already.`, "Give it another one.");
-    if (!VmIdSchema.safeParse(vm).success) lineOf([], vm);
-    const answer = await bus.request(
-      "failover-actuator",
-      "machine-rename",
-      nodeId,
-      { vm, to, by: issuer() },
-      COMMAND_LIMIT_MS,
-    );
-    const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
-    const { together = [], apart = [] } = parseConfiguration(text, "running.conf").config.machines ?? {};
-    return { ...answer, vm, isInGroups: [...together, ...apart].some((group) => group.includes(vm)) };
-  });
-  if (isInGroups) await renameInGroups(paths, vm, to);
+  const { vm, recorded, isRepeated, isInGroups, isInRules } = await withVms(
+    paths,
+    async (bus, { nodeId }) => {
+      const { own, master } = await fetchVmKnowledge(bus, nodeId);
+      const lines = vmLines(own, master);
+      const names = lines.map((line) => line.vm);
+      // After an interrupted rename only the new name is left.
+      const mayBeRepeated = names.includes(to) && name !== to && (matchName(names, name) ?? to) === to;
+      const vm = mayBeRepeated ? name : lineOf(lines, name).vm;
+      if (vm === to) throw new QuorateError("USAGE", `${vm} has that name already.`, "Give it another one.");
+      if (!VmIdSchema.safeParse(vm).success) lineOf([], vm);
+      const { text, document, config } = await configurationInForce(bus, nodeId);
+      const declared = vmsWithSection(document);
+      // A name that is taken is refused by the node, with a better reason than any about its rules.
+      if (!names.includes(vm) || !names.includes(to)) {
+        if (declared.includes(to) && declared.includes(vm))
+          throw bothHaveRules(vm, to, names.includes(vm) ? to : vm);
+        editRules(text, (now) => renameVmInRules(now, vm, to));
+      }
+      const answer = await bus.request(
+        "failover-actuator",
+        "machine-rename",
+        nodeId,
+        { vm, to, by: issuer() },
+        COMMAND_LIMIT_MS,
+      );
+      return {
+        ...answer,
+        vm,
+        isInGroups: groupLines(config.machines).some(({ members }) => members.includes(vm)),
+        isInRules:
+          declared.includes(vm) || config.machines?.rules?.some(({ after }) => after?.includes(vm)) === true,
+      };
+    },
+  );
+  if (isInGroups || isInRules) await renameInConfiguration(paths, vm, to);
+  const updated = [...(isInGroups ? ["groups"] : []), ...(isInRules ? ["rules"] : [])].join(" and ");
   const renamed = isRepeated ? `${vm} was renamed to ${to} already.` : `${vm} is now ${to}.`;
   return {
     json: {
@@ -52,24 +63,34 @@ export async function renameVm(paths: NodeDirs, name: string, to: string): Promi
       renamedFrom: vm,
       node: recorded?.node,
       groupsUpdated: isInGroups,
+      rulesUpdated: isInRules,
       ...pendingJson(recorded),
     },
-    text: `${renamed}${isInGroups ? " Its groups have the new name." : ""}\n${pendingText(recorded)}`,
+    text: `${renamed}${updated === "" ? "" : ` Its ${updated} have the new name.`}\n${pendingText(recorded)}`,
   };
 }
 
-async function renameInGroups(paths: NodeDirs, vm: string, to: string): Promise<void> {
+/** `absent` is the name that no VM has, so forgetting it only removes its section. */
+function bothHaveRules(vm: string, to: string, absent: string): QuorateError {
+  return new QuorateError(
+    "CONFIG_INVALID",
+    `The configuration has rules for both ${vm} and ${to}. Nothing was changed.`,
+    `Remove one of the two sections, for example: quorate vm forget ${quotedForShell(absent)}`,
+  );
+}
+
+async function renameInConfiguration(paths: NodeDirs, vm: string, to: string): Promise<void> {
   const reason: Reason = {
     code: "operator_rename",
-    message: `The operator renamed ${vm} to ${to} in its groups.`,
+    message: `The operator renamed ${vm} to ${to} in the rules and groups.`,
   };
   try {
-    await propose(paths, reason, ({ document }) => renameGroupMember(document, vm, to));
+    await changeRules(paths, reason, (document) => renameVmInRules(document, vm, to), { keepsRules: true });
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     throw new QuorateError(
       error.code,
-      `${vm} is now ${to}, but its groups may still have the old name: ${error.message}`,
+      `${vm} is now ${to}, but its rules and groups may still have the old name: ${error.message}`,
       `Repeat the command before you start the VM: quorate vm rename ${quotedForShell(vm)} ${quotedForShell(to)}`,
     );
   }

@@ -1,12 +1,12 @@
 import {
   aboutVm,
-  ASK_LIMIT_MS,
   downNode,
   findNode,
   forgottenNote,
   fetchVmKnowledge,
   healthText,
   keptCopiesNotes,
+  type KnownVms,
   lostNetwork,
   type VmLine,
   vmLines,
@@ -18,7 +18,6 @@ import {
   type NetworkPlan,
   noOtherHostNotes,
   offerNotes,
-  parseConfiguration,
   pendingNote,
   type NodeDirs,
   planCutOff,
@@ -50,8 +49,9 @@ import { domainTable } from "./domain-table.ts";
 import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { relocateAfterText, requireRelocateAfter } from "./relocate-after.ts";
-import { withBus } from "../config/change.ts";
-import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./pending.ts";
+import { configurationInForce, withBus } from "../config/change.ts";
+import { COMMAND_LIMIT_MS, pendingJson, pendingText, type Recorded } from "./pending.ts";
+import { groupLines, groupRows, ruleRows } from "../rules/rule-rows.ts";
 
 /** This allows for reading every definition from libvirt. */
 export const DISCOVER_LIMIT_MS = 15_000;
@@ -85,6 +85,7 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
     const { own, master } = await fetchVmKnowledge(bus, nodeId);
     const line = lineOf(vmLines(own, master), wanted);
     const instances = new VmStates(own, master).instancesOf(line.vm, (master ?? own).reports);
+    const groups = groupLines(own.groups).filter(({ members }) => members.includes(line.vm));
     const rows: [string, string][] = [
       ["name", line.vm],
       ["node", line.node === null ? "none" : hosts.short(line.node)],
@@ -102,6 +103,8 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
       ...[...line.obstacles, proofNeeded(line) ?? [], replicateNotes(line)]
         .flat()
         .map((text): [string, string] => ["", text]),
+      ...ruleRows(line.rules, hosts),
+      ...groupRows(line.vm, groups),
       ...line.elsewhere.map((note): [string, string] => ["elsewhere", note]),
       ...(line.movingTo === null ? [] : [["moving to", hosts.short(line.movingTo)] as [string, string]]),
       ...(line.migration === undefined
@@ -119,7 +122,7 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
     ];
     const width = Math.max(...rows.map(([name]) => name.length));
     return {
-      json: { ...line, copies: instances },
+      json: { ...line, ...(groups.length === 0 ? {} : { groups }), copies: instances },
       text: rows.map(([name, value]) => `${name.padEnd(width)}  ${value}\n`).join(""),
     };
   });
@@ -130,10 +133,17 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
  * MACHINE_UNKNOWN.
  */
 export function lineOf(lines: readonly VmLine[], wanted: string): VmLine {
-  const names = lines.map(({ vm }) => vm);
+  const name = vmNamed(
+    lines.map(({ vm }) => vm),
+    wanted,
+  );
+  return lines.find(({ vm }) => vm === name) as VmLine;
+}
+
+/** Like `lineOf`, for a list of names. */
+export function vmNamed(names: readonly string[], wanted: string): string {
   const name = matchName(names, wanted);
-  const line = lines.find(({ vm }) => vm === name);
-  if (line !== undefined) return line;
+  if (name !== undefined) return name;
   const near = nearestWord(wanted, names);
   const hint = `${near === undefined ? "" : `Did you mean ${near}? `}See: quorate vm list`;
   throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${wanted}.`, hint);
@@ -161,51 +171,67 @@ export async function discoverVms(
 }
 
 export async function nodeNamed(bus: Bus, nodeId: NodeId, wanted: string): Promise<NodeId> {
-  const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
-  return findNode(parseConfiguration(text, "running.conf").config, wanted).id;
+  return findNode((await configurationInForce(bus, nodeId)).config, wanted).id;
 }
 
-/** Starts, stops or forgets a VM, or sets its policies: through the cluster's records, or else at the VM's host. */
+export interface Policies {
+  readonly prio?: number;
+  readonly move?: VmMove;
+  readonly relocateAfterMs?: number | null;
+}
+
+/**
+ * Checks a change of a VM's record, and returns the function that makes it: through the cluster's records, or else at
+ * the VM's host.
+ */
+export function recordChange(
+  bus: Bus,
+  nodeId: NodeId,
+  { own, master }: { own: KnownVms; master: KnownVms | null },
+  { vm, node: owner, keeper: recordHolder }: VmLine,
+  desired: Policies & { wanted?: DesiredState },
+): () => Promise<Recorded> {
+  const asked = own.recorded === undefined ? recordHolder : nodeId;
+  if (own.recorded === undefined && owner !== null && owner !== recordHolder) {
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `${vm} is being moved from node ${recordHolder} to node ${owner}.`,
+      `Try again when it has arrived: quorate vm show ${quotedForShell(vm)}`,
+    );
+  }
+  const { wanted = null, prio = null, move = null, relocateAfterMs } = desired;
+  if (typeof relocateAfterMs === "number") requireRelocateAfter((master ?? own).reports);
+  const body = { vm, wanted, prio, move, relocateAfterMs, by: issuer() };
+  return async () =>
+    (await bus.request("failover-actuator", "machine-wish", asked, body, COMMAND_LIMIT_MS)).recorded;
+}
+
+/** The predicate of a sentence about the VM. */
+export function policiesText({ prio, move, relocateAfterMs }: Policies): string {
+  return [
+    ...(prio === undefined ? [] : [`has the priority ${prio}`]),
+    ...(move === undefined ? [] : [MOVE_TEXTS[move]]),
+    ...(relocateAfterMs === undefined ? [] : [relocateAfterText(relocateAfterMs)]),
+  ].join(", ");
+}
+
+/** Starts, stops or forgets a VM. */
 export async function setVmDesiredState(
   paths: NodeDirs,
   name: string,
-  desired: { wanted?: DesiredState; prio?: number; move?: VmMove; relocateAfterMs?: number | null },
-): Promise<CommandResult> {
+  wanted: DesiredState,
+): Promise<CommandResult & { json: object }> {
   return withVms(paths, async (bus, { nodeId }) => {
-    const { own, master } = await fetchVmKnowledge(bus, nodeId);
-    const line = lineOf(vmLines(own, master), name);
-    const { vm, node: owner, keeper: recordHolder } = line;
-    const asked = own.recorded === undefined ? recordHolder : nodeId;
-    if (own.recorded === undefined && owner !== null && owner !== recordHolder) {
-      throw new QuorateError(
-        "MACHINE_BUSY",
-        `${vm} is being moved from node ${recordHolder} to node ${owner}.`,
-        `Try again when it has arrived: quorate vm show ${quotedForShell(vm)}`,
-      );
-    }
-    const { wanted = null, prio = null, move = null, relocateAfterMs } = desired;
-    if (typeof relocateAfterMs === "number") requireRelocateAfter((master ?? own).reports);
-    const body = { vm, wanted, prio, move, relocateAfterMs, by: issuer() };
-    const { recorded } = await bus.request(
-      "failover-actuator",
-      "machine-wish",
-      asked,
-      body,
-      COMMAND_LIMIT_MS,
-    );
-    const node = recorded?.node ?? recordHolder;
-    const changes = [
-      ...(desired.prio === undefined ? [] : [`has the priority ${desired.prio}`]),
-      ...(desired.move === undefined ? [] : [MOVE_TEXTS[desired.move]]),
-      ...(relocateAfterMs === undefined ? [] : [relocateAfterText(relocateAfterMs)]),
-    ];
-    const text =
-      wanted === null ? `${vm} on node ${node} ${changes.join(", ")}.` : desiredStateText(vm, wanted, node);
+    const known = await fetchVmKnowledge(bus, nodeId);
+    const line = lineOf(vmLines(known.own, known.master), name);
+    const recorded = await recordChange(bus, nodeId, known, line, { wanted })();
+    const { vm } = line;
+    const node = recorded?.node ?? line.keeper;
     const kept = wanted === "undefined" ? keptCopiesNotes(line) : [];
     const copies = kept.length === 0 ? {} : { replication: line.replication };
     return {
-      json: { vm, node, ...desired, ...copies, ...pendingJson(recorded) },
-      text: `${[text, ...kept.map(printable)].join("\n")}\n${pendingText(recorded)}`,
+      json: { vm, node, wanted, ...copies, ...pendingJson(recorded) },
+      text: `${[desiredStateText(vm, wanted, node), ...kept.map(printable)].join("\n")}\n${pendingText(recorded)}`,
     };
   });
 }

@@ -17,6 +17,7 @@ import { replicatedVms } from "../replication/describe-replications.ts";
 import { reservedLunsInUse } from "../storage/reserved-luns.ts";
 import { storageKindsInUse } from "../storage/vm-storage.ts";
 import { gatedPortsInUse } from "../gates/port-marks.ts";
+import { vmRulesInUse } from "../compat/vm-rules.ts";
 import { webServersInUse } from "../compat/web-servers.ts";
 
 /** Answers the `machines` request: the VMs, their owners, and their problems as this host sees them. */
@@ -75,6 +76,7 @@ export function describe(components: VmComponents) {
       ...webServersInUse(components),
       ...reservedLunsInUse(components.definitions.storageConfig),
       ...storageKindsInUse(components.inventory, components.definitions),
+      ...vmRulesInUse(components.config().machines),
       ...firmwareInUse(components.firmware, components.inventory),
     ],
     problems: [

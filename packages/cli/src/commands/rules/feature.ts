@@ -1,0 +1,56 @@
+import { type ClusterConfig, hostsWithout, type NodeId, QuorateError } from "@quorate/contracts";
+import { fetchVmKnowledge, hostVersions } from "@quorate/queries";
+import { type Bus, QUORATE_VERSION } from "@quorate/runtime";
+
+/**
+ * Refuses a new rule while a host has an older version, which accepts the keys but ignores them, and keeps a soft group
+ * strictly. Rules can always be removed. Throws QuorateError UNSAFE.
+ */
+export async function requireVmRules(
+  bus: Bus,
+  nodeId: NodeId,
+  { before, after }: { before: ClusterConfig; after: ClusterConfig },
+): Promise<void> {
+  const inUse = new Set(rulesIn(before));
+  if (rulesIn(after).every((rule) => inUse.has(rule))) return;
+  const nodes = after.nodes.map(({ id }) => id).filter((node) => before.nodes.some(({ id }) => id === node));
+  const known = before.machines === undefined ? null : await fetchVmKnowledge(bus, nodeId);
+  const all = [...(known?.own.reports ?? []), ...(known?.master?.reports ?? [])];
+  const reports = Object.fromEntries(all.map((report) => [report.node, report]));
+  const lacking = hostsWithout("vm-rules", nodes, reports);
+  const older = lacking.filter((node) => node in reports);
+  if (older.length > 0) {
+    throw new QuorateError(
+      "UNSAFE",
+      `These rules for VMs need a newer version of Quorate on node ${older.join(", node ")}, which would ignore them. Nothing was changed.`,
+      "Upgrade all hosts first. See: quorate upgrade --help",
+    );
+  }
+  // All hosts had the feature when the first rule was set, so one that is down must not block the next.
+  if (inUse.size > 0) return;
+  const unknown = (await hostVersions(bus, lacking)).filter(({ version }) => version !== QUORATE_VERSION);
+  if (unknown.length === 0) return;
+  throw new QuorateError(
+    "UNSAFE",
+    `It is not known whether the version of Quorate on node ${unknown.map(({ node }) => node).join(", node ")} follows these rules for VMs. Nothing was changed.`,
+    "All hosts must run this version before the first rule is set. See: quorate status -v",
+  );
+}
+
+/** One string for each setting that needs the feature. */
+function rulesIn({ machines }: ClusterConfig): string[] {
+  const {
+    rules = [],
+    softApart = [],
+    softTogether = [],
+    startsPerNode,
+    readyAfterMs,
+    rebalance,
+  } = machines ?? {};
+  return [
+    ...rules.flatMap(({ vm, ...rest }) => Object.entries(rest).map((rule) => [vm, rule])),
+    ...softApart.map((members) => ["apart", members]),
+    ...softTogether.map((members) => ["together", members]),
+    ...Object.entries({ startsPerNode, readyAfterMs, rebalance }).filter(([, value]) => value !== undefined),
+  ].map((setting) => JSON.stringify(setting));
+}

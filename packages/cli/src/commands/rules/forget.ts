@@ -1,0 +1,56 @@
+import { QuorateError, quotedForShell } from "@quorate/contracts";
+import { removeVmRules, vmsWithSection } from "@quorate/corosync-conf";
+import { fetchVmKnowledge, type NodeDirs, vmLines } from "@quorate/queries";
+import type { CommandResult } from "../../output.ts";
+import { configurationInForce } from "../config/change.ts";
+import { setVmDesiredState, vmNamed, withVms } from "../vm/vms.ts";
+import { changeRules } from "./change-rules.ts";
+import { groupLines, someNames } from "./rule-rows.ts";
+
+/**
+ * Forgets a VM, and then removes its section, whose probe could get the next VM of that name restarted. Groups and the
+ * `after` of other VMs are their rules too, so they stay. Repeating the command finishes an interrupted one.
+ */
+export async function forgetVm(paths: NodeDirs, name: string): Promise<CommandResult> {
+  const { vms, document, config } = await withVms(paths, async (bus, { nodeId }) => {
+    const { own, master } = await fetchVmKnowledge(bus, nodeId);
+    return { vms: vmLines(own, master).map(({ vm }) => vm), ...(await configurationInForce(bus, nodeId)) };
+  });
+  const declared = vmsWithSection(document);
+  const vm = vmNamed([...vms, ...declared], name);
+  const { json, text } = vms.includes(vm)
+    ? await setVmDesiredState(paths, vm, "undefined")
+    : { json: { vm, node: null, wanted: "undefined" }, text: `Quorate manages no VM ${vm}.\n` };
+  const hasRules = declared.includes(vm);
+  if (hasRules) await removeRules(paths, vm);
+  const waiting = (config.machines?.rules ?? [])
+    .filter(({ after }) => after?.includes(vm))
+    .map((each) => each.vm);
+  const notes = [
+    hasRules && "Its rules are removed from the configuration.",
+    waiting.length > 0 && `It stays in the start order of ${someNames(waiting)}, but is not waited for.`,
+    groupLines(config.machines).some(({ members }) => members.includes(vm)) &&
+      "It stays in its groups. See: quorate group list",
+  ];
+  return {
+    json: { ...json, ...(hasRules ? { rulesRemoved: true } : {}) },
+    text: text + notes.map((note) => (note === false ? "" : `${note}\n`)).join(""),
+  };
+}
+
+async function removeRules(paths: NodeDirs, vm: string): Promise<void> {
+  const reason = {
+    code: "operator_rules",
+    message: `The operator forgot ${vm}, and with it its rules.`,
+  } as const;
+  try {
+    await changeRules(paths, reason, (document) => removeVmRules(document, vm));
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    throw new QuorateError(
+      error.code,
+      `${vm} is forgotten, but its rules may still be in the configuration: ${error.message}`,
+      `Repeat the command: quorate vm forget ${quotedForShell(vm)}`,
+    );
+  }
+}

@@ -1,0 +1,38 @@
+import { type FeatureInUse, quotedForShell, type VmsConfig } from "@quorate/contracts";
+
+/** With more commands than this, editing the file is quicker. */
+const COMMANDS_MAX = 6;
+
+/** An older version accepts these keys with a warning, so nothing but this check would stop a downgrade. */
+export function vmRulesInUse(machines: VmsConfig | undefined): FeatureInUse[] {
+  const {
+    rules = [],
+    softApart = [],
+    softTogether = [],
+    startsPerNode,
+    readyAfterMs,
+    rebalance,
+  } = machines ?? {};
+  const groups = [...softApart, ...softTogether];
+  const keys = Object.entries({ starts_per_node: startsPerNode, ready_after: readyAfterMs, rebalance })
+    .filter(([, value]) => value !== undefined)
+    .map(([key]) => key);
+  const parts = [
+    ...(rules.length === 0 ? [] : ["sections vm"]),
+    ...(groups.length === 0 ? [] : ["groups with strict: no"]),
+    ...keys,
+  ].join(", ");
+  if (parts === "") return [];
+  const commands = () => [
+    ...rules.map(({ vm }) => `quorate vm policy ${quotedForShell(vm)} --clear-rules`),
+    ...groups.map((members) => `quorate group remove ${members.map(quotedForShell).join(" ")}`),
+    ...(keys.length === 0
+      ? []
+      : [`quorate config set ${keys.map((key) => `machines.${key}=default`).join(" ")}`]),
+  ];
+  const remedy =
+    rules.length + groups.length > COMMANDS_MAX
+      ? "Delete them from the output of `quorate config show`, and put that in force with `quorate config apply FILE`."
+      : `Remove them: ${commands().join(" && ")}`;
+  return [{ feature: "vm-rules", message: `The configuration has rules for VMs (${parts}).`, remedy }];
+}
