@@ -21,6 +21,7 @@ import { addMastership } from "./program/mastership.ts";
 import { addNodes } from "./program/nodes.ts";
 import { type CommonOptions, withNodeOptions, type SetAction } from "./program/registration.ts";
 import { addGroups } from "./program/rules.ts";
+import { addRebalance } from "./program/rebalance.ts";
 import { addStorage } from "./program/storage.ts";
 import { addWitness } from "./program/witness.ts";
 import { withCommandLine } from "@quorate/runtime";
@@ -36,7 +37,7 @@ const LEGACY_NAMES: Record<string, string> = {
 
 /** The commands whose text is about this node's cluster. The others name hosts from the data that they collect. */
 const NAMING_COMMANDS = [
-  /^(?:vm (?!dumpxml)|node (?:prio|drain|undrain|confirm-off)|plan|master|drill|links|storage|group)/,
+  /^(?:vm (?!dumpxml)|node (?:prio|drain|undrain|confirm-off)|plan|rebalance|master|drill|links|storage|group)/,
   /^(?:backup|restore|keys(?! make)|config (?:log|apply|restore))/,
 ];
 
@@ -165,6 +166,7 @@ function buildProgram(output: NamingOutput, args: readonly string[], end: (code:
   addNodes(program, output, setAction);
   addVms(program, output, setAction);
   addGroups(program, setAction);
+  addRebalance(program, output, setAction);
   addStorage(program, output, setAction);
   addMastership(program, output, setAction);
   addEvents(program, output);

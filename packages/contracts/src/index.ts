@@ -21,6 +21,7 @@ export * from "./messages/requests/index.ts";
 export * from "./util/same-json.ts";
 export * from "./messages/subjects.ts";
 export * from "./timing.ts";
+export * from "./vm/balancing.ts";
 export * from "./vm/features.ts";
 export * from "./vm/fence-test.ts";
 export * from "./vm/firmware.ts";

@@ -37,6 +37,7 @@ export {
 } from "./desired.ts";
 export { forgottenVms, shadowedRecords, waitingSuccessors } from "./forgotten.ts";
 export { type VmsDeps, VmsLoop, type VmsSettings } from "./loop.ts";
+export { planMoves } from "./master/balance/plan-moves.ts";
 export { vmsNotRunning } from "./master/not-running.ts";
 export { isOffWanted } from "./master/power-device.ts";
 export { whyNotOff } from "./master/power-off-proofs.ts";

@@ -294,6 +294,7 @@ export class VmsLoop {
         members: quorum.view.members.filter(isHost).map(({ node }) => node),
         fences: quorum.fences.filter(isHost).map((fence) => withReturn(fence, quorum)),
         disarmed: grant.disarmed,
+        spareVotes: quorum.votes.present - quorum.votes.quorum,
         ...(quorum.unwell === undefined ? {} : { unwell: quorum.unwell }),
       },
     });

@@ -7,6 +7,7 @@ import { confirmOff } from "../commands/node/confirm-off.ts";
 import { drain, undrain } from "../commands/node/drain.ts";
 import { changeNodes } from "../commands/node/add-remove.ts";
 import type { NamingOutput } from "../naming-output.ts";
+import { undrainAndBringBack } from "../commands/balance/bring-back.ts";
 import { terminalPrompt } from "../prompt.ts";
 import { addOwnNode } from "./local-node.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
@@ -34,8 +35,15 @@ export function addNodes(program: Command, output: NamingOutput, setAction: SetA
   });
   const undrained = withNodeOptions(node.command("undrain"), "act")
     .description("end a node's maintenance: it gets VMs again")
-    .argument("<node>", "id, name or address");
-  setAction(undrained, (options) => undrain(options, undrained.args[0] ?? ""));
+    .argument("<node>", "id, name or address")
+    .option("--bring-back", "live-migrate back the VMs that left it in a drain");
+  setAction(undrained, (options) => {
+    const [name = ""] = undrained.args;
+    if (undrained.opts<{ bringBack?: boolean }>().bringBack !== true) return undrain(options, name);
+    return undrainAndBringBack(options, name, (text) => {
+      if (options.json !== true) output.write(text);
+    });
+  });
   const confirmed = withNodeOptions(node.command("confirm-off"), "act")
     .summary("confirm that a node's host is switched off")
     .description("confirm that a node's host is switched off, so that all its VMs may start elsewhere")

@@ -10,6 +10,7 @@ import { discoverVms, listVms, planVms, showVm, setVmDesiredState } from "../com
 import { cancelMove, moveVm, type MoveOptions } from "../commands/vm/move.ts";
 import { protectVms } from "../commands/vm/protection.ts";
 import { renameVm } from "../commands/vm/rename.ts";
+import { withToleranceWarning } from "../commands/vm/tolerance-warning.ts";
 import type { NamingOutput } from "../naming-output.ts";
 import { addReplication } from "./replication.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
@@ -44,7 +45,9 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     .addOption(new Option("--anywhere", "first start: on the host that the master chooses").conflicts("node"))
     .option("--dry-run", "show what would be changed, and change nothing");
   setAction(defining, (options) =>
-    defineVms(options, defining.args, { ...defining.opts(), onName: (name) => output.keep([name]) }),
+    withToleranceWarning(options, () =>
+      defineVms(options, defining.args, { ...defining.opts(), onName: (name) => output.keep([name]) }),
+    ),
   );
   const discovering = withNodeOptions(vm.command("discover"))
     .summary("list VMs that Quorate does not manage yet")

@@ -7,6 +7,7 @@ import { z } from "zod";
 import { ReceivedCodeSchema } from "./reason.ts";
 import { TermSchema } from "./voter-state.ts";
 import { NodeIdSchema, WatchdogConfigSchema } from "../cluster-config.ts";
+import { MoveMarkSchema } from "../vm/balancing.ts";
 import { GuestHealthSchema } from "../vm/health.ts";
 import { UnnamedPortalSchema } from "../vm/portals.ts";
 import { CopyReportSchema } from "../vm/replication.ts";
@@ -95,6 +96,8 @@ export const VmRecordSchema = z.object({
   move: VmMoveSchema.optional(),
   /** The preferred host for the VM's first start. The host that starts the VM removes this field. */
   firstNode: NodeIdSchema.optional(),
+  /** The VM's last move. Older versions drop it. */
+  moved: MoveMarkSchema.optional(),
   /** Overrides `machines.relocate_after` for this VM. Null or missing: the cluster's value applies. */
   relocateAfterMs: z.int().min(0).nullable().optional(),
   /**
@@ -259,6 +262,7 @@ export const InstanceReportSchema = z.object({
       target: PlacementNameSchema,
       /** The source is cancelling the migration, which may still complete. */
       cancelling: z.boolean().optional(),
+      mark: MoveMarkSchema.optional(),
       progress: MigrationProgressSchema.optional(),
     })
     .optional(),
@@ -370,8 +374,13 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
     /** Every host has stored the mark for the record's `unprotected`. */
     marked: z.boolean().optional(),
   }),
-  /** The host owns the VM, and must not run it. */
-  z.object({ kind: z.literal("stop"), vm: VmIdSchema, placement: PlacementNameSchema }),
+  /** The host owns the VM, and must not run it. `mark` is set if the VM is moved by a restart. */
+  z.object({
+    kind: z.literal("stop"),
+    vm: VmIdSchema,
+    placement: PlacementNameSchema,
+    mark: MoveMarkSchema.optional(),
+  }),
   /**
    * The host does not own the VM. With `forget` it also drops its outdated record, because the owner is known to store
    * a newer one.
@@ -398,6 +407,8 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
     kind: z.literal("migrate"),
     /** An operator's limit for this migration, which overrides `migration_bandwidth`. */
     bandwidthMibPerS: MigrationBandwidthSchema.optional(),
+    /** What the host writes into the VM's record once the VM has left. */
+    mark: MoveMarkSchema.optional(),
     vm: VmIdSchema,
     placement: PlacementNameSchema,
     to: NodeIdSchema,

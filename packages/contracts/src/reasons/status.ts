@@ -82,6 +82,17 @@ export const STATUS_FINDINGS = {
     rule: "Members of an `apart` group run on different hosts, and those of a `together` group on one. A manual move or a new rule can break that.",
     otherwise: "It ends when the VMs are moved or stopped, or the group is changed.",
   },
+  outside_hosts: {
+    weight: "notable",
+    rule: "A VM with the rule `hosts` is started on those hosts only, and migrates to no other. A new rule does not stop a VM that runs elsewhere.",
+    otherwise: "It ends when the VM is moved or stopped, or the rule is changed.",
+  },
+  soft_rule_unmet: {
+    weight: "detail",
+    rule: "Soft groups and `prefer` only rank the hosts that can take a VM. Where they are not met, `quorate status` adds a note, and nothing is degraded.",
+    otherwise:
+      "It ends when the VMs are moved, by `quorate rebalance`, by failback or by automatic rebalancing.",
+  },
   peer_away: {
     weight: "notable",
     rule: "A host of the node list is not joined.",

@@ -1,4 +1,11 @@
-import { assertNever, type PlacementName, type VmId, type VmOrder, type VmRecord } from "@quorate/contracts";
+import {
+  assertNever,
+  isOptionalMove,
+  type PlacementName,
+  type VmId,
+  type VmOrder,
+  type VmRecord,
+} from "@quorate/contracts";
 import { killIfBlocked, killKey } from "./blocked.ts";
 import { isClaimed } from "./gates.ts";
 import { graceUs, noteReturns, orderWhileLeaving } from "./host-stop.ts";
@@ -33,6 +40,7 @@ import {
 } from "../placement.ts";
 import { clearFailure, hasFailed, orderStep, sortedValues, wakeAt, backOffUs } from "@quorate/core-step";
 import { beginMigration, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
+import { ageMark, noteMark, releasedMark } from "./move-mark.ts";
 
 const RESUME_FIRST_US = 200_000;
 const RESUME_MOST_US = 10_000_000;
@@ -75,6 +83,7 @@ export function planInstances(context: VmContext): void {
   for (const facts of all) {
     planProtection(context, facts);
     giveUpStalled(context, facts);
+    ageMark(context, facts);
     planAnnouncement(context, facts);
     suspendUnconfirmed(context, facts);
     suspendToRegister(context, facts);
@@ -104,6 +113,7 @@ function planVm(
 ): void {
   const order = orderWhileLeaving(context, facts, held.order);
   if (order === null) return;
+  noteMark(facts, order);
   // Orders for a released placement are ignored. Any instance that has appeared since was started outside Quorate, and
   // the master decides whether to destroy it once it has been reported.
   if (order.kind !== "destroy" && isOver(facts, order.placement)) return;
@@ -324,7 +334,9 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
   if (facts.record?.unprotected !== undefined) return;
   const { to, bandwidthMibPerS } = order;
   const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
-  if (!orderStep(context, key(facts), { kind: "migrate-copy", vm: facts.vm, to, ...limit })) return;
+  const optional = isOptionalMove(order.mark) ? { isOptional: true } : {};
+  if (!orderStep(context, key(facts), { kind: "migrate-copy", vm: facts.vm, to, ...limit, ...optional }))
+    return;
   beginMigration(context, facts, order);
   facts.migrationTried = order.target;
   facts.instance = { ...facts.instance, state: "migrating", sinceUs: context.nowUs };
@@ -452,7 +464,7 @@ function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
   // If the instance was found gone at start-up, it may have sent something just before this process or the host
   // restarted.
   if (!isQuiet(context, facts)) return;
-  facts.record = { ...record, started: null, released: { to: facts.movedTo } };
+  facts.record = { ...record, ...releasedMark(facts), started: null, released: { to: facts.movedTo } };
   facts.movedTo = null;
   facts.confirmed = null;
 }

@@ -71,11 +71,12 @@ export function cancellationOf({ vms }: VmHostState, { step }: VmOperation): Ste
   return step.kind === "migrate-copy" ? (vms[step.vm]?.migration?.cancelled ?? null) : null;
 }
 
-export function migrationReport({ migration }: VmFacts): Pick<InstanceReport, "migration"> {
+export function migrationReport({ migration, mark }: VmFacts): Pick<InstanceReport, "migration"> {
   if (migration === null) return {};
   const { to, target, history, cancelled } = migration;
   const progress = history.latest === null ? {} : { progress: history.latest };
-  return { migration: { to, target, ...(cancelled === null ? {} : { cancelling: true }), ...progress } };
+  const cancelling = cancelled === null ? {} : { cancelling: true };
+  return { migration: { to, target, ...cancelling, ...progress, ...(mark === undefined ? {} : { mark }) } };
 }
 
 /**

@@ -85,7 +85,13 @@ export type VmStep =
   /** Completes when a paused target is waiting for the migration. */
   | { kind: "receive-copy"; vm: VmId; record: VmRecord; from: NodeId }
   /** On success the source has stopped for good and the target is complete. On failure the source keeps running. */
-  | { kind: "migrate-copy"; vm: VmId; to: NodeId; bandwidthMibPerS?: number | undefined }
+  | {
+      kind: "migrate-copy";
+      vm: VmId;
+      to: NodeId;
+      bandwidthMibPerS?: number | undefined;
+      isOptional?: boolean;
+    }
   | { kind: "cancel-migration"; vm: VmId }
   /** Sends a frame from each of the VM's MAC addresses, so that the switches learn its port. */
   | { kind: "announce-copy"; vm: VmId }
@@ -268,6 +274,8 @@ export interface VmFacts {
   killedAtUs?: number;
   /** The instance was destroyed, and only its connections may remain. */
   destroyed: boolean;
+  /** The mark of the move that this host is ordered to make. */
+  mark?: VmRecord["moved"];
   /** The placement to which a live migration took the VM. */
   movedTo: PlacementName | null;
   /** Only `starts_per_node` holds the start back. */

@@ -140,17 +140,19 @@ function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): Vm
   // A stranded VM is destroyed like another host's, so gate, instance and connections are gone before the placement is
   // released.
   if (state.name === "stranded") return { kind: "destroy", vm, owner: state.restart.to, forget: false };
+  const mark = entry.mark === undefined ? {} : { mark: entry.mark };
   if (state.name === "migrating" && maySend(context, vm, state.migration)) {
     const { to, target, bandwidthMibPerS } = state.migration;
     const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
-    return { kind: "migrate", vm, placement, to, target, ...limit };
+    return { kind: "migrate", vm, placement, to, target, ...limit, ...mark };
   }
   const instance = instanceAt(context, node, vm);
   // A VM that has just migrated must be resumed before its guest can shut down. Until then it could only be destroyed.
   const isToWake = isSameInstance(instance, placement) && hasArrived(instance);
   const isToEnd =
     record.wanted !== "running" || state.name === "restarting" || state.name === "stopping-with-host";
-  if (isToEnd && !isToWake && !isShutdownHeld(context, entry)) return { kind: "stop", vm, placement };
+  if (isToEnd && !isToWake && !isShutdownHeld(context, entry))
+    return { kind: "stop", vm, placement, ...(state.name === "restarting" ? mark : {}) };
   const waitUs = Math.max(0, entry.notBeforeUs - context.nowUs);
   const stays = entry.staysBehind ? { stays: true } : {};
   const marked = state.name !== "migrating" && isMarkedEverywhere(context, vm) ? { marked: true } : {};

@@ -1,21 +1,23 @@
 /** The transitions from `placed` to `migrating` and `restarting`. */
-import { type Issuer, type NodeId, quotedForShell, type VmId, type VmRecord } from "@quorate/contracts";
+import {
+  type Issuer,
+  type MoveMark,
+  type NodeId,
+  quotedForShell,
+  rulesOf,
+  type VmId,
+  type VmRecord,
+} from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
+import { isOutsideHosts } from "../planner/capacity.ts";
+import { whyNotOptional } from "./balance/optional-moves.ts";
 import { hasFailedCopy, lacksCopy } from "./disk-copies.ts";
 import { endDrainPause, isDrainPaused } from "./migration-cancel.ts";
 import { restartHint, unlikeHosts, whyUnlike } from "./migration-cpu.ts";
-import { canReceive, goesLive, targetOf } from "./move-targets.ts";
+import { markOf } from "./move-marks.ts";
+import { canReceive, goesLive, isMovable, targetOf } from "./move-targets.ts";
 import { candidateNodes, lacksDisk, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
-import {
-  instanceAt,
-  isBackSoon,
-  isFenced,
-  isHandingOver,
-  isLeaving,
-  isSameInstance,
-  isTooOld,
-  managedVms,
-} from "./queries.ts";
+import { instanceAt, isBackSoon, isHandingOver, isLeaving, isTooOld, managedVms } from "./queries.ts";
 import {
   isIn,
   type MasterState,
@@ -32,7 +34,7 @@ const MOVE_REQUEST_TOKENS = 2;
 /** Begins the requested moves, and the moves of VMs whose host is drained, stopping or cut off from their network. */
 export function beginMoves(context: RelocatorContext): void {
   const { masterState, state, quorumStatus } = context;
-  if (quorumStatus.disarmed) return;
+  if (quorumStatus.disarmed) return dropOptionalRequests(context);
   const { blocked } = state.config.policy;
   for (const { entry, newest } of managedVms(context)) {
     if (!isIn(entry, "placed")) continue;
@@ -62,28 +64,48 @@ export function beginMoves(context: RelocatorContext): void {
     if (target === null || target === entry.state.owner) continue;
     if (!canReceive(context, entry, newest.record, target)) continue;
     if (!isLive) {
-      restartThere(context, entry, target, asked?.by);
+      restartThere(context, entry, target, asked?.by, markOf(context, entry, target, asked));
       continue;
     }
     if (waitsForSlot(context, entry, target)) continue;
-    masterState.counter += 1;
-    const migration = {
-      to: target,
-      target: { term: masterState.term, number: masterState.counter },
-      sinceUs: context.nowUs,
-      leftAtUs: null,
-      cancelled: false,
-      bandwidthMibPerS: asked?.bandwidthMibPerS,
-    };
-    delete masterState.moves[vm];
-    // A migration that is aborted is not retried at once.
-    entry.retryAtUs = context.nowUs + RETRY_MOST_US;
-    const ofDisk = hasNoDisk ? ", because its disk there has failed" : "";
-    const why = lost === null ? ofDisk : `, because it cannot be reached there on ${lost}`;
-    const message = `${vm} is being live-migrated from node ${entry.state.owner} to node ${target}${why}.`;
-    context.recordReason("VM_MOVING", message, { vm, from: entry.state.owner, to: target }, asked?.by);
-    changeState(context, entry, { name: "migrating", owner: entry.state.owner, migration });
+    const ofDisk = hasNoDisk ? "because its disk there has failed" : undefined;
+    const why = lost === null ? ofDisk : `because it cannot be reached there on ${lost}`;
+    beginMigration(context, entry, { ...asked, to: target }, markOf(context, entry, target, asked), why);
   }
+}
+
+/** Their plan would be outdated by the time that the cluster is armed again. */
+function dropOptionalRequests({ masterState }: RelocatorContext): void {
+  for (const [vm, { to, purpose }] of Object.entries(masterState.moves)) {
+    if (purpose === undefined) continue;
+    delete masterState.moves[vm];
+    masterState.refusals[vm] = { to, why: "automatic failover is off" };
+  }
+}
+
+/** `why` is a clause for the journal. The purpose of an optional move takes its place. */
+export function beginMigration(
+  context: RelocatorContext,
+  entry: OwnedEntry,
+  { to, bandwidthMibPerS, purpose, by }: Omit<MasterState["moves"][VmId], "askedAtUs">,
+  mark: MoveMark | undefined,
+  why?: string,
+): void {
+  const { masterState, nowUs } = context;
+  const { vm } = entry;
+  const { owner } = entry.state;
+  masterState.counter += 1;
+  const target = { term: masterState.term, number: masterState.counter };
+  const migration = { to, target, sinceUs: nowUs, leftAtUs: null, cancelled: false, bandwidthMibPerS };
+  delete masterState.moves[vm];
+  entry.mark = mark;
+  // A migration that is aborted is not retried at once.
+  entry.retryAtUs = nowUs + RETRY_MOST_US;
+  const clause = purpose?.why ?? why;
+  const message = `${vm} is being live-migrated from node ${owner} to node ${to}${clause === undefined ? "" : `, ${clause}`}.`;
+  const cause = purpose === undefined ? {} : { cause: purpose.cause };
+  context.recordReason("VM_MOVING", message, { vm, from: owner, to, ...cause }, by);
+  changeState(context, entry, { name: "migrating", owner, migration });
 }
 
 /**
@@ -138,7 +160,9 @@ function isRefused(
   newest: StoredRecord,
   asked: MasterState["moves"][VmId],
 ): boolean {
-  const why = whyNotMoved(context, entry, newest, asked.to);
+  const { to, purpose } = asked;
+  const unwanted = purpose === undefined ? null : whyNotOptional(context, entry, newest, to, purpose);
+  const why = unwanted ?? whyNotMoved(context, entry, newest, to);
   if (why === null) return false;
   if (waitsUntil(context, asked.askedAtUs + MOVE_REQUEST_TOKENS * context.state.config.tokenUs)) return true;
   delete context.masterState.moves[entry.vm];
@@ -155,6 +179,9 @@ function whyNotMoved(
   to: NodeId,
 ): string | null {
   const { record } = newest;
+  const { policy } = context.state.config;
+  if (isOutsideHosts(policy, entry.vm, to))
+    return `its rule \`hosts\` allows only node ${rulesOf(policy.rules, entry.vm)?.hosts?.join(", node ")}`;
   if (record.storage === "local")
     return (record.snapshot ?? null) === null
       ? "its disk is on its host only"
@@ -175,7 +202,6 @@ function whyNotMoved(
   const difference = goesLive(entry, record) ? unlikeHosts(context, entry).get(to) : undefined;
   if (difference !== undefined && !restartsForProcessor(context, entry, newest, to))
     return `${whyUnlike([[to, difference]])} (${restartHint(entry)})`;
-  const { policy } = context.state.config;
   const vm = planVmOf(context, { ...entry, tries: [] }, newest, difference !== undefined);
   // An operator may override the groups, so they are left out of this check.
   const reason = planFor(context, [vm], nodes, { ...policy, together: [], apart: [] }).left.get(entry.vm);
@@ -194,11 +220,13 @@ function restartThere(
   entry: OwnedEntry,
   target: NodeId,
   by: Issuer | undefined,
+  mark?: MoveMark,
 ): void {
   const { vm } = entry;
   const { owner } = entry.state;
   entry.moveBroken = false;
   entry.refusedBy = [];
+  entry.mark = mark;
   delete context.masterState.moves[vm];
   const message = `${vm} is being shut down on node ${owner} and will be started on node ${target}.`;
   context.recordReason("VM_RESTARTING", message, { vm, from: owner, to: target }, by);
@@ -225,16 +253,4 @@ function restartInPlace(
     to,
     why: "it is not running there, or could not be started there again",
   };
-}
-
-function isMovable(
-  context: RelocatorContext,
-  { vm, placement, state }: OwnedEntry,
-  record: VmRecord,
-): boolean {
-  const { owner } = state;
-  if (isFenced(context, owner) || record.storage === "local" || record.wanted !== "running") return false;
-  if (record.unprotected !== undefined) return false;
-  const instance = instanceAt(context, owner, vm);
-  return isSameInstance(instance, placement) && instance.state === "running" && instance.confirmed;
 }

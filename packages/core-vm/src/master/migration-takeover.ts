@@ -50,6 +50,7 @@ export function takeOverMove(context: RelocatorContext, entry: VmEntry): void {
   const move = reported ?? endingMove(context, vm, owner);
   if (move === null) return;
   const { to, target } = move;
+  entry.mark = reported?.mark;
   const cancelled = reported?.cancelling === true;
   const migration = { to, target, sinceUs: context.nowUs, leftAtUs: null, cancelled, awaitsTarget: true };
   const message = `The live migration of ${vm} from node ${owner} to node ${to} goes on under this master.`;

@@ -1,10 +1,10 @@
 /** Chooses and checks the host to which a running VM moves. */
-import type { NodeId, VmRecord } from "@quorate/contracts";
-import type { PlanVm } from "../planner/planner.ts";
+import { type NodeId, rulesOf, type VmId, type VmRecord } from "@quorate/contracts";
+import type { PlanPolicy, PlanVm } from "../planner/planner.ts";
 import { forLiveMigration, withProcessors } from "./migration-cpu.ts";
 import { candidateNodes, isFreeBut, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
-import { isTooOld, newestRecord } from "./queries.ts";
-import type { RelocatorContext, StoredRecord, VmEntry } from "./state.ts";
+import { instanceAt, isFenced, isLeaving, isSameInstance, isTooOld, managedVms } from "./queries.ts";
+import type { OwnedEntry, RelocatorContext, StoredRecord, VmEntry } from "./state.ts";
 
 export function goesLive(entry: VmEntry, record: VmRecord): boolean {
   return record.move !== "restart" && !entry.moveBroken;
@@ -24,23 +24,44 @@ export function targetOf(
   const reason = result.left.get(entry.vm);
   if (reason !== undefined)
     context.state.blocked[entry.vm] = isLive ? withProcessors(context, entry, reason) : reason;
-  return result.placed.get(entry.vm) ?? null;
+  const best = result.placed.get(entry.vm) ?? null;
+  const { policy } = context.state.config;
+  const isEmptied =
+    policy.blocked.includes(entry.state.owner ?? 0) || isLeaving(context, entry.state.owner ?? 0);
+  if (best === null || !isEmptied || !hasSoftRules(policy, entry.vm)) return best;
+  // VMs leave one by one, so a soft rule could take the only room that a later VM has.
+  const planned = new Set(leaving.map(({ vm }) => vm));
+  const later = leavingWith(context, entry, (vm) => !planned.has(vm));
+  return planFor(context, [...leaving, ...later], nodes).placed.get(entry.vm) ?? best;
+}
+
+function hasSoftRules({ softApart = [], softTogether = [], rules }: PlanPolicy, vm: VmId): boolean {
+  const isMember = (group: readonly VmId[]) => group.includes(vm);
+  return rulesOf(rules, vm)?.prefer !== undefined || softApart.some(isMember) || softTogether.some(isMember);
 }
 
 /**
  * Returns the VMs in an affinity group with this one that leave its host too. They move one by one to a host with
  * capacity for all of them, so they are apart until the last has arrived.
  */
-function companionsOf(context: RelocatorContext, { vm, state }: VmEntry): PlanVm[] {
-  const groups = context.state.config.policy.together.filter((group) => group.includes(vm));
-  return [...new Set(groups.flat())].flatMap((other) => {
-    const entry = context.masterState.table[other];
-    const newest = newestRecord(context, other);
-    if (other === vm || entry === undefined || newest === null) return [];
+function companionsOf(context: RelocatorContext, entry: VmEntry): PlanVm[] {
+  const groups = context.state.config.policy.together.filter((group) => group.includes(entry.vm));
+  const members = new Set(groups.flat());
+  return members.size === 0 ? [] : leavingWith(context, entry, (vm) => members.has(vm));
+}
+
+/** Returns the other VMs on this VM's host that can leave it and have not begun to. */
+function leavingWith(
+  context: RelocatorContext,
+  { vm, state }: VmEntry,
+  isWanted: (vm: VmId) => boolean,
+): PlanVm[] {
+  return managedVms(context).flatMap(({ entry, newest }) => {
     const { wanted, storage, unprotected, move } = newest.record;
     const leaves =
       entry.state.owner === state.owner && entry.state.name !== "migrating" && wanted === "running";
-    if (!leaves || storage === "local" || unprotected !== undefined) return [];
+    if (!leaves || entry.vm === vm || !isWanted(entry.vm)) return [];
+    if (storage === "local" || unprotected !== undefined) return [];
     const companion = planVmOf(context, entry, newest);
     return [(move ?? "live") === "live" ? forLiveMigration(context, entry, companion) : companion];
   });
@@ -57,4 +78,16 @@ export function canReceive(
   if (lacksStorage(context, target, record) || lacksWatchdog(context, target, record)) return false;
   if (isTooOld(context.known, target, record)) return false;
   return isFreeBut(context, entry.vm, record, [entry.state.owner]);
+}
+
+export function isMovable(
+  context: RelocatorContext,
+  { vm, placement, state }: OwnedEntry,
+  record: VmRecord,
+): boolean {
+  const { owner } = state;
+  if (isFenced(context, owner) || record.storage === "local" || record.wanted !== "running") return false;
+  if (record.unprotected !== undefined) return false;
+  const instance = instanceAt(context, owner, vm);
+  return isSameInstance(instance, placement) && instance.state === "running" && instance.confirmed;
 }

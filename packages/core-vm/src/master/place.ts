@@ -134,10 +134,11 @@ export function planFor(
 /** Returns the VMs that are already placed and use capacity. A migrating VM counts on both hosts. */
 export function fixedVms(context: RelocatorContext, waiting: readonly PlanVm[]): PlanVm[] {
   const fixed: PlanVm[] = [];
+  const names = new Set(waiting.map(({ vm }) => vm));
   for (const { entry, newest } of managedVms(context)) {
     const { vm, prio, wanted, started } = newest.record;
     const { memoryMib, vcpus } = started?.size ?? newest.record;
-    if (waiting.some((other) => other.vm === vm)) continue;
+    if (names.has(vm)) continue;
     const demand = { memoryMib, vcpus, prio, only: null, avoid: [] };
     // Affinity and anti-affinity groups apply to the target of a migration, so the source is listed under another name.
     const migration = migrationOf(entry.state);

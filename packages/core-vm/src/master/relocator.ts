@@ -17,6 +17,7 @@ import { placeAll } from "./place.ts";
 import { askDevices, takeAttempt } from "./power-device.ts";
 import { confirmOff, reviewProofs } from "./power-off-proofs.ts";
 import { planAssignments } from "./assignments.ts";
+import { balance } from "./balance/automatic.ts";
 import { beginMoves } from "./begin-moves.ts";
 import { reviewGuests } from "./guest-restarts.ts";
 import { orderShutdowns } from "./start-order.ts";
@@ -116,6 +117,7 @@ export function stepRelocator(
   reviewGuests(context);
   placeAll(context);
   beginMoves(context);
+  balance(context);
   leaveStorages(context);
   clearStoppingHosts(context);
   orderShutdowns(context);
@@ -128,10 +130,10 @@ export function stepRelocator(
 
 function askToMove(
   masterState: MasterState,
-  { vm, to, bandwidthMibPerS, isRestart, by }: RelocatorInput & { kind: "move" },
+  { vm, to, bandwidthMibPerS, isRestart, purpose, by }: RelocatorInput & { kind: "move" },
   nowUs: number,
 ): void {
-  masterState.moves[vm] = { to, askedAtUs: nowUs, bandwidthMibPerS, isRestart, by };
+  masterState.moves[vm] = { to, askedAtUs: nowUs, bandwidthMibPerS, isRestart, purpose, by };
   delete masterState.refusals[vm];
   const entry = masterState.table[vm];
   if (entry !== undefined) entry.moveFailure = null;

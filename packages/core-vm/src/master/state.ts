@@ -1,6 +1,8 @@
 import type {
   InstanceReport,
   Issuer,
+  MoveMark,
+  MovePurpose,
   NodeId,
   PlacementName,
   QuorumMessage,
@@ -57,6 +59,8 @@ export interface VmQuorumStatus {
   fences: Fence[];
   /** Automatic failover is off, so no new placement is made. */
   disarmed: boolean;
+  /** The votes that may be lost without losing the quorum. No more hosts than that may fail. */
+  spareVotes?: number;
   /** Hosts that are short of disk, memory or CPU time. */
   unwell?: { node: NodeId; writes: boolean }[];
 }
@@ -82,6 +86,8 @@ export interface VmEntry {
   refusedBy: NodeId[];
   /** Why the last live migration failed. */
   moveFailure: { to: NodeId; why: string; hint?: string | undefined; atUs: number } | null;
+  /** The mark of the move that is in progress, or of the last one. */
+  mark?: MoveMark | undefined;
   /** A drain does not migrate the VM before this time. */
   drainPausedUntilUs: number;
   givenAtUs: number;
@@ -195,6 +201,9 @@ export interface MasterState {
       bandwidthMibPerS?: number | undefined;
       /** The VM is to be shut down and started again on `to`, which is its owner. */
       isRestart?: true | undefined;
+      /** The request continues, by a restart, a move whose live migration has failed. */
+      isFallback?: true;
+      purpose?: MovePurpose | undefined;
       by?: Issuer | undefined;
     }
   >;
@@ -207,9 +216,22 @@ export interface MasterState {
   /** The hosts whose disk takes no writes, and since when. */
   diskless: Record<NodeId, number>;
   attempts: Record<NodeId, OffAttempt>;
+  /** It is replaced and never modified, so copies of the state can share it. */
+  balancing?: Balancing;
   replica: "asked" | "here" | "none";
   /** The first placement pass of this mastership is complete. */
   relocated: boolean;
+}
+
+/** What failback and automatic rebalancing remember. */
+export interface Balancing {
+  /** The hosts that can take VMs, and since when. A new `key` starts that time again. */
+  steady: Readonly<Record<NodeId, { key: string; sinceUs: number }>>;
+  /** When a VM was last seen moving or waiting for a lost host, or `steady` last changed. */
+  busyAtUs: number;
+  plannedAtUs: number;
+  /** The automatic moves that have begun and not arrived: how many in a row, and when the last one began. */
+  attempts: Readonly<Record<VmId, { from: PlacementName; count: number; atUs: number }>>;
 }
 
 /** Something that a VM needs, and the hosts that report that they lack it. */

@@ -1,6 +1,6 @@
 /** The hosts of `VmWorld`: their initial state, and the part of a report that a released version understands. */
 import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
-import { createRelocatorState, createVmHostState } from "../../src/index.ts";
+import { createRelocatorState, createVmHostState, type PlanPolicy } from "../../src/index.ts";
 import { type Host, hostConfig, relocatorConfig } from "./model.ts";
 
 export function newHost(
@@ -36,4 +36,8 @@ export function newHost(
 
 export function asReleased(report: VmReport): VmReport {
   return { ...report, copies: report.copies.map(({ migration: _unknown, ...instance }) => instance) };
+}
+
+export function setPolicy(host: Host, policy: PlanPolicy): void {
+  host.relocator = { ...host.relocator, config: { ...host.relocator.config, policy } };
 }

@@ -97,6 +97,7 @@ export class MasterBench {
         fences: this.fences,
         disarmed: this.disarmed,
         unwell: this.unwell,
+        spareVotes: this.members.length - Math.floor(this.state.config.nodes.length / 2) - 1,
       },
     });
   }

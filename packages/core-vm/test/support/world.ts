@@ -1,8 +1,9 @@
-import type { NodeId, VmRecord } from "@quorate/contracts";
+import type { MovePurpose, NodeId, VmRecord } from "@quorate/contracts";
 import { seededRandom } from "@quorate/testing";
 import {
   createRelocatorState,
   createVmHostState,
+  OPEN_POLICY,
   type RelocatorInput,
   type RunningVm,
   stepRelocator,
@@ -25,7 +26,7 @@ import {
   relocatorConfig,
 } from "./model.ts";
 import type { Guests } from "./guests.ts";
-import { asReleased, newHost } from "./hosts.ts";
+import { asReleased, newHost, setPolicy } from "./hosts.ts";
 import { checkGates, evaluateOrder } from "./invariants.ts";
 import { Oracle, TOKEN_US } from "./oracle.ts";
 import type { Snapshots } from "./snapshots.ts";
@@ -67,6 +68,8 @@ export class VmWorld {
   lossShare = 0;
   failShare = 0;
   slowShare = 0;
+  failsMigrations = false;
+  policy = OPEN_POLICY;
   readonly #queue = new EventQueue();
   #cut = new Set<NodeId>();
 
@@ -228,9 +231,9 @@ export class VmWorld {
     this.#vm(this.host(node), { kind: "runs", running });
   }
 
-  move(vm: string, to: NodeId): void {
+  move(vm: string, to: NodeId, purpose?: MovePurpose): void {
     this.trace(`MOVE ${vm} to ${to}`);
-    for (const host of this.hosts) this.#relocate(host, { kind: "move", vm, to });
+    for (const host of this.hosts) this.#relocate(host, { kind: "move", vm, to, purpose });
   }
 
   cancelMove(vm: string): void {
@@ -261,6 +264,7 @@ export class VmWorld {
     const config = hostConfig(host.node, this.watchdogUs(host.node));
     host.vms = createVmHostState(config, { records: host.disk }, host.incarnation, this.#clock(host));
     host.relocator = createRelocatorState(relocatorConfig(host.node, this.#clock(host) - 500_000_000));
+    setPolicy(host, this.policy);
     this.guests?.configure(host);
     this.#notifyStorage(host);
     this.#vm(host, { kind: "tick" });
@@ -497,7 +501,7 @@ export class VmWorld {
       };
       if (host.boot !== boot || host.copies.get(vm) !== source) return giveUp("GONE");
       const fine = !migration.cancelled && this.connected(host.node, to) && isThere;
-      if (!fine || this.random() < this.failShare) {
+      if (!fine || this.failsMigrations || this.random() < this.failShare) {
         source.state = "running";
         return giveUp("MIGRATION_FAILED");
       }

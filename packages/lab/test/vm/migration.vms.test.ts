@@ -99,6 +99,36 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     expect(JSON.parse(await succeeds(from, "status", "--json"))).toMatchObject({ degraded: [] });
   });
 
+  it("fails back, is rebalanced, and comes back after a drain under another master", async () => {
+    const { from, to, third } = await hosts();
+    await succeeds(from, "vm", "policy", "busy", "--prefer", String(to), "--failback", "yes");
+    await expect.poll(busy, POLL).toMatchObject({ node: to, state: "running", movingTo: null });
+    expect(await succeeds(third, "why", "vm:busy")).toContain("failback");
+    await succeeds(from, "vm", "policy", "busy", "--clear-rules");
+
+    await product.shell(to, "sed 's/>busy</>second</; s/55:ee/55:ef/' /tmp/busy.xml > /tmp/second.xml");
+    await succeeds(to, "vm", "define", "/tmp/second.xml");
+    const nodes = async () => (await list()).machines.map(({ node }) => node);
+    expect((await product.quorate(third, "rebalance")).stderr).toContain("--yes");
+    expect(await nodes()).toEqual([to, to]);
+    expect(JSON.parse(await succeeds(third, "rebalance", "--yes", "--json"))).toMatchObject({
+      moved: ["busy"],
+    });
+    const spread = await nodes();
+    expect(spread[0]).not.toBe(to);
+
+    await succeeds(from, "node", "drain", String(to), "--for", "1h");
+    const { master } = await product.converged();
+    await succeeds(from, "master", "move", String(master === from ? third : from));
+    await succeeds(third, "node", "undrain", String(to), "--bring-back");
+    expect(await nodes()).toEqual(spread);
+    expect(await succeeds(from, "log", "-n", "500")).not.toContain("is being shut down");
+    await succeeds(from, "vm", "forget", "second");
+    // This guest ignores its power button.
+    await product.shell(to, "virsh destroy second");
+    await expect.poll(nodes, POLL).toHaveLength(1);
+  });
+
   it("announces the new port of a silent guest with an e1000 to the switch", async () => {
     const { from, to } = await hosts();
     // Only the announcement after its start can have taught the switch this.

@@ -8,6 +8,7 @@ import {
 } from "@quorate/contracts";
 import { LOW_SPACE_BYTES } from "@quorate/runtime";
 import { localTime } from "../local-time.ts";
+import { hostRuleProblems } from "./rule-problems.ts";
 import { groupProblems } from "./group-problems.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { Status } from "./schema.ts";
@@ -107,6 +108,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
   found.push(...unhealthyVms(snapshot.machines), ...hostsThatLack(snapshot.machines));
   for (const { message, facts } of groupProblems(snapshot.machines?.value ?? null))
     add("group_broken", message, facts);
+  found.push(...hostRuleProblems(snapshot.machines?.value ?? null));
   for (const [node, here] of Map.groupBy(status.machines?.unprotected ?? [], (each) => each.node)) {
     const names = here.map(({ vm }) => vm).join(", ");
     add("unprotected", `Unprotected on node ${node}, and so without failover: ${names}.`, { node });

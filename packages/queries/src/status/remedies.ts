@@ -144,6 +144,8 @@ const ROWS = [
     remedy: "Check `libvirtd`, the storage, and the definition's limits.",
   },
   { codes: ["group_broken"], remedy: "Move a VM with `quorate vm move`, or change the group." },
+  { codes: ["outside_hosts"], remedy: "Move the VM with `quorate vm move`, or change its rule." },
+  { codes: ["soft_rule_unmet"], remedy: "This is only a note. See `quorate rebalance --dry-run`." },
   { codes: ["unprotected"], remedy: "Run `quorate vm protect --all` when you are done." },
   { codes: ["drained"], remedy: "Run `quorate node undrain NODE` when you are done." },
   {

@@ -199,6 +199,10 @@ export const StatusSchema = z.object({
     .array(ReasonSchema)
     .optional()
     .describe("What an earlier version did not look for. It counts as degraded once the upgrade is over."),
+  notes: z
+    .array(ReasonSchema)
+    .optional()
+    .describe("Soft groups and preferences that are not met. They do not count as degraded."),
   guarantees: z.array(z.object({ name: z.string(), inForce: z.boolean(), detail: z.string() })),
   reason: ReasonSchema.nullable(),
   ages: z

@@ -7,6 +7,7 @@ import { quorumToleranceText, lossesOf } from "./losses.ts";
 import { type Snapshot, storedRef } from "./snapshot.ts";
 import { vmGuarantees, vmsStatus } from "./vms.ts";
 import type { NodeLine, Status } from "./schema.ts";
+import { softRuleNotes } from "./rule-problems.ts";
 import { withUpgradeWarnings } from "./upgrade-warnings.ts";
 
 export function statusOf(snapshot: Snapshot): Status {
@@ -111,6 +112,8 @@ export function statusOf(snapshot: Snapshot): Status {
   };
   const problems = degradation(snapshot, status).map((problem) => forPeople(problem, hosts));
   Object.assign(status, withUpgradeWarnings(problems, snapshot.machines?.value ?? null));
+  const notes = softRuleNotes(snapshot.machines?.value ?? null).map((note) => forPeople(note, hosts));
+  if (notes.length > 0) status.notes = notes;
   status.summary = hosts.inText(summarize(status));
   return status;
 }

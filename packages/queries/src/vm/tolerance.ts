@@ -1,13 +1,18 @@
 /** Computes how many hosts may fail, in any combination, before a VM stays down. */
-import { NodeIdSchema, type NodeId, ReasonSchema, VmIdSchema } from "@quorate/contracts";
+import {
+  binomial,
+  FAILURE_SETS_LIMIT,
+  NodeIdSchema,
+  type NodeId,
+  ReasonSchema,
+  subsets,
+  VmIdSchema,
+} from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { z } from "zod";
 import type { VmPlan } from "./schema.ts";
 import { planWithout } from "./requests.ts";
 import type { Status } from "../status/schema.ts";
-
-/** The maximum number of plans to request. The master computes each one alongside its real work. */
-const PLAN_REQUESTS_LIMIT = 60;
 
 export const ToleranceSchema = z.object({
   hosts: z.int().describe("How many hosts may fail at once, in any combination, and every VM runs again."),
@@ -68,7 +73,7 @@ export async function search(
     const lost = heaviestFirst.slice(0, count).reduce((sum, votes) => sum + votes, 0);
     if (lost > spareVotes || count >= members.length) return end("votes");
     requests += binomial(members.length, count);
-    if (requests > PLAN_REQUESTS_LIMIT) return end("not-tried");
+    if (requests > FAILURE_SETS_LIMIT) return end("not-tried");
     for (const down of subsets(
       members.map(({ id }) => id),
       count,
@@ -76,18 +81,6 @@ export async function search(
       const left = (await leftWithout(down)).filter(({ vm }) => !waiting.has(vm));
       if (left.length > 0) return end("machines", down, left);
     }
-  }
-}
-
-/** Returns the binomial coefficient: the number of subsets of size `count`. */
-function binomial(of: number, count: number): number {
-  return count === 0 ? 1 : (binomial(of - 1, count - 1) * of) / count;
-}
-
-function* subsets(ids: readonly NodeId[], count: number): Generator<NodeId[]> {
-  if (count === 0) return void (yield []);
-  for (const [index, id] of ids.entries()) {
-    for (const rest of subsets(ids.slice(index + 1), count - 1)) yield [id, ...rest];
   }
 }
 

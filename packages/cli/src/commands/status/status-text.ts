@@ -31,6 +31,9 @@ export function statusText(status: Status, style: StatusStyle): string {
   const blocks = [
     ...groups.map((group) => groupLines(group, style)),
     ...warnings.map((group) => ["A warning until the upgrade is over:", ...groupLines(group, style)]),
+    ...(status.notes === undefined
+      ? []
+      : [["Not a fault:", ...groupLines({ causes: status.notes, related: [] }, style)]]),
   ];
   const lines = [
     verdict === "OK" ? colors.good(headline) : colors.bad(headline),

@@ -9,7 +9,7 @@ import {
   vmLines,
   type NodeDirs,
 } from "@quorate/queries";
-import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import { type MovePurpose, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import { type Bus, issuer } from "@quorate/runtime";
 import { MoveLog } from "./move-log.ts";
 import type { CommandResult } from "../../output.ts";
@@ -25,6 +25,8 @@ const POLL_MS = 250;
 export interface MoveOptions {
   /** In MiB/s; 0 lifts the configuration's limit. */
   readonly bandwidth?: number;
+  /** Set if the master has planned the move. */
+  readonly purpose?: MovePurpose;
 }
 
 /** Moves a VM according to its policy, and waits until it runs on the target or the move has failed. */
@@ -33,7 +35,7 @@ export async function moveVm(
   name: string,
   wanted: string,
   progress: (text: string) => void,
-  { bandwidth }: MoveOptions = {},
+  { bandwidth, purpose }: MoveOptions = {},
 ): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const to = await nodeNamed(bus, nodeId, wanted);
@@ -50,10 +52,10 @@ export async function moveVm(
         "knows no --bandwidth",
         `run on node ${from}: virsh migrate-setspeed ${quotedForShell(vm)} ${bandwidth}`,
       );
-    const order = { vm, to, bandwidthMibPerS: bandwidth, by: issuer() };
+    const order = { vm, to, bandwidthMibPerS: bandwidth, purpose, by: issuer() };
     await bus.request("failover-actuator", "machine-move", asked.node, order, ASK_LIMIT_MS);
     // A move that breaks a group only gets a warning, because released versions accepted it.
-    const warnings = groupWarnings(known.own.groups, lines, vm, to);
+    const warnings = purpose === undefined ? groupWarnings(known.own.groups, lines, vm, to) : [];
     for (const warning of warnings) progress(`warning: ${warning}\n`);
     const log = new MoveLog(began);
     const show = `See: quorate vm show ${quotedForShell(vm)}`;
@@ -172,7 +174,7 @@ export async function cancelMove(paths: NodeDirs, name: string): Promise<Command
   });
 }
 
-async function masterOf(bus: Bus, nodeId: NodeId): Promise<{ node: NodeId; term: number }> {
+export async function masterOf(bus: Bus, nodeId: NodeId): Promise<{ node: NodeId; term: number }> {
   const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
   if (quorum.leader !== null) return { node: quorum.leader, term: quorum.term };
   throw new QuorateError(

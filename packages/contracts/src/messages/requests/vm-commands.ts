@@ -6,6 +6,7 @@ import { ReasonSchema } from "../reason.ts";
 import { DEFINITION_LIMIT_BYTES, VmIdSchema, VmMoveSchema, VmRecordSchema } from "../vm.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { MigrationBandwidthSchema } from "../../vm/migration.ts";
+import { MovePurposeSchema } from "../../vm/balancing.ts";
 import { answer, verb, OptionalIssuerSchema } from "./verb.ts";
 
 const DesiredStateSchema = z.enum(["running", "stopped", "undefined"]);
@@ -113,6 +114,8 @@ export const VM_COMMANDS = {
       vm: VmIdSchema,
       to: NodeIdSchema,
       bandwidthMibPerS: MigrationBandwidthSchema.optional(),
+      /** Set for a move from `machine-plan-moves`. It obeys the VM's groups, and never becomes a restart. */
+      purpose: MovePurposeSchema.optional(),
       by: OptionalIssuerSchema,
     }),
     answer: answer({ term: TermSchema }),

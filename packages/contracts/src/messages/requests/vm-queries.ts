@@ -10,6 +10,7 @@ import {
   VmRecordSchema,
   VmReportSchema,
 } from "../vm.ts";
+import { MovePlanSchema, REBALANCE_MOVES_MAXIMUM } from "../../vm/balancing.ts";
 import { FeatureInUseSchema } from "../../vm/features.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { OfferSummarySchema } from "../../vm/offers.ts";
@@ -211,6 +212,21 @@ export const VM_QUERIES = {
       term: TermSchema,
       moved: z.array(z.object({ vm: VmIdSchema, to: NodeIdSchema })),
       left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })),
+    }),
+  })),
+  /**
+   * Asks the master for at most `limit` live migrations that rebalance the cluster, or for those that bring back the VMs
+   * which left `node` in a drain. `waits` says why there is no plan at present. It changes nothing.
+   */
+  "machine-plan-moves": verb(() => ({
+    request: z.object({
+      goal: z.discriminatedUnion("cause", [
+        z.object({ cause: z.literal("rebalance"), limit: z.int().min(1).max(REBALANCE_MOVES_MAXIMUM) }),
+        z.object({ cause: z.literal("undrain"), node: NodeIdSchema }),
+      ]),
+    }),
+    answer: answer({
+      plan: z.union([MovePlanSchema, z.object({ waits: z.string(), hint: z.string() })]),
     }),
   })),
   /** Asks the master to which host it would live-migrate an unmanaged VM. It changes nothing. */

@@ -1,4 +1,4 @@
-import type { InstanceFailure } from "@quorate/contracts";
+import { type InstanceFailure, isOptionalMove } from "@quorate/contracts";
 import { waitsUntil, wakeAt } from "@quorate/core-step";
 import { MOVE_STALLED } from "../../agent/migration.ts";
 import { inspectEveryUs } from "../../agent/state.ts";
@@ -215,7 +215,7 @@ function refuseMove(
     }
     return;
   }
-  if (newestRecord(context, vm)?.record.move !== "live-or-restart") {
+  if (newestRecord(context, vm)?.record.move !== "live-or-restart" || isOptionalMove(entry.mark)) {
     if (!context.state.config.policy.blocked.includes(owner)) return;
     if (isStalled) entry.drainPausedUntilUs = context.nowUs + DRAIN_PAUSE_US;
     else
@@ -227,5 +227,5 @@ function refuseMove(
   entry.moveBroken = true;
   entry.retryAtUs = context.nowUs;
   delete context.masterState.refusals[vm];
-  context.masterState.moves[vm] = { to: migration.to, askedAtUs: context.nowUs };
+  context.masterState.moves[vm] = { to: migration.to, askedAtUs: context.nowUs, isFallback: true };
 }

@@ -12,6 +12,7 @@ import { serveFenceTest } from "../storage/serve-fence-test.ts";
 import { serveOffers } from "../offers/serve-offers.ts";
 import { serveReplication } from "../replication/serve-replication.ts";
 import { storageCatalog } from "../storage/describe-storages.ts";
+import { answerPlanMoves } from "./plan-moves.ts";
 import { renameVm } from "./rename.ts";
 import { changeDesiredState } from "./desired-state.ts";
 import { cancelMigration } from "./cancel-migration.ts";
@@ -49,6 +50,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
       masterTerm(components);
       return planArrival(components.vmLoop.relocator, arrival, monotonicUs());
     }),
+    bus.serve(service, "machine-plan-moves", ({ goal }) => answerPlanMoves(components, goal)),
     bus.serve(service, "machine-plan-network", (loss) => planForNetwork(components, loss)),
   ];
 }

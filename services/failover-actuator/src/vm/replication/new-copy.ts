@@ -1,7 +1,7 @@
 /** Chooses the host and the files for a second copy. */
 import { randomBytes } from "node:crypto";
 import { posix } from "node:path";
-import { type DiskCopy, type NodeId, QuorateError, type Replication } from "@quorate/contracts";
+import { type DiskCopy, type NodeId, QuorateError, type Replication, rulesOf } from "@quorate/contracts";
 import type { LocalDisk } from "@quorate/host";
 import type { Bus } from "@quorate/runtime";
 import type { VmComponents } from "../components.ts";
@@ -29,16 +29,22 @@ interface WantedCopy {
   readonly directory?: string | undefined;
 }
 
-/** Returns a blank copy on the wanted host, or on the one with the most free space. Throws QuorateError. */
+/**
+ * Returns a blank copy on the wanted host, or else on one that the VM prefers, or else on the one with the most free space.
+ * Throws QuorateError.
+ */
 export async function newCopy(bus: Bus, components: VmComponents, wanted: WantedCopy): Promise<DiskCopy> {
   const { vm, disks, from, to } = wanted;
   const { config, quorumStatus } = components.vmLoop.relocator;
+  const { hosts, prefer = [] } = rulesOf(config.policy.rules, vm) ?? {};
+  const rank = (node: NodeId) => (prefer.includes(node) ? prefer.indexOf(node) : prefer.length);
   const file = from.paths.find((path) => !path.startsWith("/dev/"));
   const directory = wanted.directory ?? (file === undefined ? DEFAULT_DIRECTORY : posix.dirname(file));
   const bytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const judge = async (node: NodeId): Promise<{ node: NodeId; freeBytes: number; objection?: string }> => {
     const unfit = (objection: string) => ({ node, freeBytes: 0, objection });
     if (!config.nodes.includes(node)) return unfit("It is not a host of this cluster.");
+    if (hosts?.includes(node) === false) return unfit(`The rule \`hosts\` of ${vm} excludes it.`);
     if (quorumStatus?.members.includes(node) !== true) return unfit("It is not in the cluster at present.");
     if (to === undefined && config.policy.blocked.includes(node)) return unfit("It is drained.");
     const found = await survey(bus, node, directory).catch(asObjection);
@@ -56,7 +62,7 @@ export async function newCopy(bus: Bus, components: VmComponents, wanted: Wanted
   const judged = await Promise.all(nodes.map(judge));
   const [best] = judged
     .filter(({ objection }) => objection === undefined)
-    .sort((a, b) => b.freeBytes - a.freeBytes);
+    .sort((a, b) => rank(a.node) - rank(b.node) || b.freeBytes - a.freeBytes);
   if (best === undefined) {
     const objections = judged.map(({ node, objection }) => `\n  node ${node}: ${objection}`).join("");
     throw new QuorateError(

@@ -1,0 +1,104 @@
+/** What `quorate rebalance` and `quorate node undrain --bring-back` share: the master's plan, and carrying it out. */
+import { setTimeout as delay } from "node:timers/promises";
+import {
+  hostsWithout,
+  type MovePlan,
+  type NodeId,
+  type OptionalCause,
+  type PlannedMove,
+  QuorateError,
+} from "@quorate/contracts";
+import { failureJson, fetchVmKnowledge, type NodeDirs } from "@quorate/queries";
+import type { Bus } from "@quorate/runtime";
+import { failureText } from "../../output.ts";
+import { masterOf, moveVm } from "../vm/move.ts";
+
+/** The master takes up to a quarter of a second for each move in the largest clusters. */
+const PLAN_LIMIT_MS = 60_000;
+/** A new master, or an undrain that has just been committed, needs a moment. */
+const READY_LIMIT_MS = 5000;
+const POLL_MS = 250;
+
+type Goal = { cause: "rebalance"; limit: number } | { cause: "undrain"; node: NodeId };
+
+/** Throws QuorateError if a host runs a version that neither plans such moves nor records why a VM has moved. */
+export async function refuseOlderHosts(bus: Bus, nodeId: NodeId): Promise<void> {
+  const { own } = await fetchVmKnowledge(bus, nodeId);
+  const reports = Object.fromEntries(own.reports.map((report) => [report.node, report]));
+  const heard = own.reports.map(({ node }) => node).filter((node) => own.silent?.includes(node) !== true);
+  const older = hostsWithout("vm-rules", heard, reports);
+  if (older.length === 0) return;
+  const message = `Node ${older.join(", node ")} runs an older version of Quorate. Nothing was changed.`;
+  throw new QuorateError("UNSAFE", message, "Upgrade it: quorate upgrade");
+}
+
+/** Throws QuorateError MACHINE_BUSY if the master cannot plan at present. */
+export async function fetchPlan(bus: Bus, nodeId: NodeId, goal: Goal): Promise<MovePlan> {
+  for (const endMs = performance.now() + READY_LIMIT_MS; ; await delay(POLL_MS)) {
+    const { node } = await masterOf(bus, nodeId);
+    const { plan } = await bus.request(
+      "failover-actuator",
+      "machine-plan-moves",
+      node,
+      { goal },
+      PLAN_LIMIT_MS,
+    );
+    if ("moves" in plan) return plan;
+    if (performance.now() >= endMs)
+      throw new QuorateError("MACHINE_BUSY", `No VM is moved, because ${plan.waits}.`, plan.hint);
+  }
+}
+
+export function moveLines(moves: readonly PlannedMove[]): string[] {
+  return moves.flatMap(({ vm, from, to, why, fromPercent, toPercent }) => [
+    `${vm}: from node ${from} to node ${to}, ${why}`,
+    `  load of node ${from}: ${fromPercent.before} % -> ${fromPercent.after} %, of node ${to}: ${toPercent.before} % -> ${toPercent.after} %`,
+  ]);
+}
+
+export function stayLines(stays: MovePlan["stays"]): string[] {
+  return stays.map(({ vm, why }) => `${vm} stays where it is: ${why}.`);
+}
+
+export interface MoveResults {
+  readonly moved: string[];
+  readonly failed: { vm: string; error: QuorateError }[];
+}
+
+/**
+ * Makes the moves one after the other. Rebalancing ends at the first failure, because each of its moves was checked for
+ * the layout that the earlier ones leave.
+ */
+export async function makeMoves(
+  paths: NodeDirs,
+  cause: OptionalCause,
+  moves: readonly PlannedMove[],
+  progress: (text: string) => void,
+): Promise<MoveResults> {
+  const results: MoveResults = { moved: [], failed: [] };
+  for (const { vm, from, to, why } of moves) {
+    try {
+      progress((await moveVm(paths, vm, String(to), progress, { purpose: { cause, from, why } })).text);
+      results.moved.push(vm);
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      results.failed.push({ vm, error });
+      if (cause === "rebalance") break;
+    }
+  }
+  return results;
+}
+
+export function resultsJson({ moved, failed }: MoveResults) {
+  return { moved, failed: failed.map(({ vm, error }) => ({ vm, ...failureJson(error) })) };
+}
+
+export function resultsText({ moved, failed }: MoveResults, planned: number): string {
+  const count = moved.length === planned ? String(planned) : `${moved.length} of ${planned}`;
+  const failures = failed.map(({ error }) => failureText(error)).join("");
+  return `${failures}${count} ${planned === 1 ? "VM was" : "VMs were"} live-migrated.\n`;
+}
+
+export function exitOf({ failed: [first] }: MoveResults) {
+  return first === undefined ? {} : { exit: first.error.exitCode };
+}

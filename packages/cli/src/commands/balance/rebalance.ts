@@ -1,0 +1,88 @@
+import { type MovePlan, QuorateError } from "@quorate/contracts";
+import type { NodeDirs } from "@quorate/queries";
+import type { CommandResult, Output } from "../../output.ts";
+import { terminalPrompt } from "../../prompt.ts";
+import { linesText } from "../replication/dialogue.ts";
+import { withVms } from "../vm/vms.ts";
+import {
+  exitOf,
+  fetchPlan,
+  makeMoves,
+  moveLines,
+  refuseOlderHosts,
+  resultsJson,
+  resultsText,
+  stayLines,
+} from "./planned-moves.ts";
+
+export interface RebalanceOptions extends NodeDirs {
+  readonly limit: number;
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly json?: boolean;
+}
+
+const ENDS: Record<MovePlan["end"], string> = {
+  even: "That is even.",
+  limit: "More live migrations would help: run this again afterwards, or raise --limit.",
+  "no-move": "No other VM that may be live-migrated now would make that more even.",
+  tolerance:
+    "Any other live migration that helps would let the cluster survive fewer host failures. See: quorate plan",
+  effort: "The hosts are so full that it took too long to check whether another live migration is safe.",
+};
+
+/** Shows the live migrations that mend rules and even out the hosts, asks, and makes them. */
+export async function rebalance(options: RebalanceOptions, output: Output): Promise<CommandResult> {
+  const planNow = () =>
+    withVms(options, async (bus, { nodeId }) => {
+      await refuseOlderHosts(bus, nodeId);
+      return fetchPlan(bus, nodeId, { cause: "rebalance", limit: options.limit });
+    });
+  const plan = await planNow();
+  const text = planText(plan);
+  if (options.dryRun === true || plan.moves.length === 0)
+    return { json: { ...plan, moved: [], failed: [] }, text };
+  const progress = (more: string) => {
+    if (options.json !== true) output.write(more);
+  };
+  progress(text);
+  if (options.yes !== true) {
+    const answer = await terminalPrompt(output)(`${options.json === true ? text : ""}Continue? [y/N] `);
+    if (!/^y(es)?$/i.test(answer.trim()))
+      throw new QuorateError("USAGE", "No VM was moved.", "Answer y, or add --yes.");
+    // The question may have been open for hours, and only the plan checks how many hosts may fail.
+    if (routesOf(await planNow()) !== routesOf(plan)) {
+      const message = "No VM was moved, because the cluster has changed since these moves were planned.";
+      throw new QuorateError("MACHINE_BUSY", message, "Run it again: quorate rebalance");
+    }
+  }
+  const results = await makeMoves(options, "rebalance", plan.moves, progress);
+  return {
+    json: { ...plan, ...resultsJson(results) },
+    text: resultsText(results, plan.moves.length),
+    ...exitOf(results),
+  };
+}
+
+function routesOf({ moves }: MovePlan): string {
+  return JSON.stringify(moves.map(({ vm, from, to }) => [vm, from, to]));
+}
+
+function planText({ moves, stays, hosts, end }: MovePlan): string {
+  const range = (when: "before" | "after") => {
+    const loads = hosts.map((host) => host[when]);
+    const [least, most] = [Math.min(...loads), Math.max(...loads)];
+    return least === most ? `${least} %` : `${least} % to ${most} %`;
+  };
+  const loads =
+    moves.length === 0
+      ? `The hosts' loads are ${range("before")}.`
+      : `The hosts' loads are ${range("before")} now, and ${range("after")} afterwards.`;
+  const summary =
+    hosts.length === 0 ? "No host accepts VMs at present. See: quorate status" : `${loads} ${ENDS[end]}`;
+  return linesText([
+    ...(moves.length === 0 ? ["There is nothing to move."] : moveLines(moves)),
+    ...stayLines(stays),
+    summary,
+  ]);
+}

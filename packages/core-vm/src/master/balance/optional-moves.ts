@@ -1,0 +1,131 @@
+/** The conditions for a live migration that a VM can do without: rebalancing, failback and the return after a drain. */
+import { hostsWithout, type MovePurpose, type NodeId, type VmRecord } from "@quorate/contracts";
+import { Layout, type Resident } from "../../planner/layout.ts";
+import { forLiveMigration, unlikeHosts, whyUnlike } from "../migration-cpu.ts";
+import { isMovable } from "../move-targets.ts";
+import { candidateNodes, fixedVms, lacksStorage, planFor, planVmOf } from "../place.ts";
+import { answered, instanceAt, isFenced, managedVms, reportOf } from "../queries.ts";
+import { isOwned, type OwnedEntry, type RelocatorContext, type StoredRecord } from "../state.ts";
+
+export interface Wait {
+  waits: string;
+  hint: string;
+}
+
+/** Returns why no optional move is planned at present, or null. */
+export function whyNoPlan(context: RelocatorContext): Wait | null {
+  const { quorumStatus, state, nodes } = context;
+  if (quorumStatus.disarmed) return { waits: "automatic failover is off", hint: "Switch it on: quorate arm" };
+  const silent = nodes.filter((node) => !answered(context, node) && !isFenced(context, node));
+  if (silent.length > 0)
+    return {
+      waits: `node ${silent.join(", node ")} has not reported yet`,
+      hint: "Try again in a few seconds.",
+    };
+  // An older source would not store the mark, and an older master could restart the VM if the migration failed.
+  const older = hostsWithout("vm-rules", quorumStatus.members, state.reports);
+  if (older.length === 0) return null;
+  return {
+    waits: `node ${older.join(", node ")} runs an older version`,
+    hint: "Upgrade it: quorate upgrade",
+  };
+}
+
+/** Returns a VM that is being moved or waits for a lost host. Until it has its host, the loads are not known. */
+export function unsettledVm(context: RelocatorContext): string | undefined {
+  const { masterState, quorumStatus, known } = context;
+  const members = new Set(quorumStatus.members);
+  for (const [vm, { record }] of known.newest) {
+    if (record.wanted !== "running" || record.storage === "local") continue;
+    const state = masterState.table[vm]?.state;
+    if (state === undefined || masterState.moves[vm] !== undefined) return vm;
+    if (state.name === "placed" ? !members.has(state.owner) : state.name !== "unplaced") return vm;
+  }
+  return undefined;
+}
+
+/** Returns the hosts that may receive an optional move: they take VMs, and nothing is known against them. */
+export function healthyHosts(context: RelocatorContext): NodeId[] {
+  const { quorumStatus, state } = context;
+  return candidateNodes(context).flatMap(({ node, memoryMib }) => {
+    const isUnhealthy = quorumStatus.unwell?.some((host) => host.node === node) === true;
+    const isCutOff = (reportOf(context, node)?.networkGone ?? []).length > 0;
+    return memoryMib === 0 || isUnhealthy || isCutOff || state.config.policy.blocked.includes(node)
+      ? []
+      : node;
+  });
+}
+
+/** Returns why the VM stays where it is, whichever host is offered, or null. */
+function whyStays(context: RelocatorContext, entry: OwnedEntry, record: VmRecord): string | null {
+  const { name, owner } = entry.state;
+  if (name !== "placed") return "it is being moved";
+  if ((record.snapshot ?? null) !== null) return "it writes to a snapshot";
+  if (record.storage === "local") return "its disk is on its host only";
+  if (record.unprotected !== undefined) return "it is unprotected";
+  if (record.move === "restart") return "it is set to restart when it moves";
+  const instance = instanceAt(context, owner, entry.vm);
+  if (instance?.state === "paused") return "it is paused";
+  if (!isMovable(context, entry, record)) return "it is not running, or Quorate did not start it";
+  if ((instance?.health?.state ?? "ready") !== "ready") return "its guest is not ready";
+  if (lacksStorage(context, owner, record)) return "its host does not reach its storage";
+  return entry.moveBroken || context.nowUs < entry.retryAtUs ? "its last move has just failed" : null;
+}
+
+/** Checks a requested optional move again, because the cluster may have changed since it was planned. */
+export function whyNotOptional(
+  context: RelocatorContext,
+  entry: OwnedEntry,
+  newest: StoredRecord,
+  to: NodeId,
+  { cause, from }: MovePurpose,
+): string | null {
+  if (entry.state.owner !== from) return `it is no longer on node ${from}`;
+  const stays = whyNoPlan(context)?.waits ?? whyStays(context, entry, newest.record);
+  if (stays !== null) return stays;
+  const difference = unlikeHosts(context, entry).get(to);
+  if (difference !== undefined) return whyUnlike([[to, difference]]);
+  if (!healthyHosts(context).includes(to)) return "that node does not accept VMs at present";
+  const { policy } = context.state.config;
+  const nodes = candidateNodes(context).filter(({ node }) => node === to);
+  // An affinity group comes back from a drain one VM after the other, as it left.
+  const together = cause === "undrain" ? [] : policy.together;
+  const { left } = planFor(context, [planVmOf(context, entry, newest)], nodes, { ...policy, together });
+  return left.get(entry.vm)?.message.replace(/\.$/, "") ?? null;
+}
+
+export function layoutOf(context: RelocatorContext): Layout {
+  return new Layout({
+    members: context.quorumStatus.members,
+    spareVotes: context.quorumStatus.spareVotes,
+    nodes: candidateNodes(context),
+    fixed: fixedVms(context, []),
+    residents: residentsOf(context),
+    policy: context.state.config.policy,
+  });
+}
+
+/** Describes the VMs that have a host. Most are never considered for a move, so the costly parts are computed on demand. */
+function residentsOf(context: RelocatorContext): Resident[] {
+  return managedVms(context).flatMap(({ entry, newest }) => {
+    const { record } = newest;
+    if (!isOwned(entry) || record.wanted !== "running") return [];
+    const { memoryMib, vcpus } = record.started?.size ?? record;
+    const { vm, prio } = record;
+    const restarted = once(() => planVmOf(context, entry, newest, true));
+    return {
+      running: { vm, memoryMib, vcpus, prio, at: entry.state.owner, only: null, avoid: [] },
+      stays: once(() => whyStays(context, entry, record)),
+      migrated: once(() => forLiveMigration(context, entry, planVmOf(context, entry, newest))),
+      restarted: record.storage === "local" ? null : restarted,
+    };
+  });
+}
+
+function once<Value>(compute: () => Value): () => Value {
+  let known: { value: Value } | undefined;
+  return () => {
+    known ??= { value: compute() };
+    return known.value;
+  };
+}

@@ -1,0 +1,252 @@
+/** The hosts' loads and the VMs' rules: whether a VM may be on a host, and how well it is placed there. */
+import { type NodeId, type Reason, rulesOf, type VmId } from "@quorate/contracts";
+import type { PlanNode, PlanPolicy, PlanVm } from "./inputs.ts";
+
+interface Load {
+  node: PlanNode;
+  memoryMib: number;
+  vcpus: number;
+  count: number;
+}
+
+/** Members are counted by host, so that a check takes no longer in a group of thousands. */
+interface Group {
+  placed: number;
+  on: Map<NodeId, number>;
+}
+
+const GROUP_KINDS = ["together", "apart", "softTogether", "softApart"] as const;
+type Membership = Record<(typeof GROUP_KINDS)[number], Group[]>;
+
+/** How far a VM on a host is from its rules, the most important rule first. Zero is best. */
+export type RuleCost = readonly [strict: number, softApart: number, prefer: number, softTogether: number];
+
+const NO_COST: RuleCost = [0, 0, 0, 0];
+
+export function compareCosts(left: RuleCost, right: RuleCost): number {
+  return left[0] - right[0] || left[1] - right[1] || left[2] - right[2] || left[3] - right[3];
+}
+
+function lackAt({ lacks }: PlanVm, node: NodeId): string | undefined {
+  return lacks?.find(({ nodes }) => nodes.includes(node))?.what;
+}
+
+export function isOutsideHosts({ rules }: Pick<PlanPolicy, "rules">, vm: VmId, node: NodeId): boolean {
+  return rulesOf(rules, vm)?.hosts?.includes(node) === false;
+}
+
+function membershipsOf(policy: PlanPolicy): Map<VmId, Membership> {
+  const byMember = new Map<VmId, Membership>();
+  for (const kind of GROUP_KINDS) {
+    for (const members of policy[kind] ?? []) {
+      const group: Group = { placed: 0, on: new Map() };
+      for (const vm of new Set(members)) {
+        const known = byMember.get(vm) ?? { together: [], apart: [], softTogether: [], softApart: [] };
+        known[kind].push(group);
+        byMember.set(vm, known);
+      }
+    }
+  }
+  return byMember;
+}
+
+export class CapacityModel {
+  /** The number of times that a VM was tried on a host. The cores have no clock, so this bounds their effort. */
+  work = 0;
+  /** The hosts that count as failed. */
+  down: readonly NodeId[] = [];
+  readonly policy: PlanPolicy;
+  readonly #loads = new Map<NodeId, Load>();
+  readonly #where = new Map<VmId, NodeId>();
+  readonly #memberships: ReadonlyMap<VmId, Membership>;
+
+  constructor(nodes: readonly PlanNode[], vms: readonly PlanVm[], policy: PlanPolicy) {
+    this.policy = policy;
+    this.#memberships = membershipsOf(policy);
+    for (const node of nodes.toSorted((left, right) => left.node - right.node))
+      this.#loads.set(node.node, { node, memoryMib: 0, vcpus: 0, count: 0 });
+    for (const vm of vms) if (vm.at !== null) this.put(vm, vm.at);
+  }
+
+  nodeOf(vm: VmId): NodeId | undefined {
+    return this.#where.get(vm);
+  }
+
+  put(vm: PlanVm, node: NodeId): void {
+    this.#where.set(vm.vm, node);
+    this.#add(vm, node, 1);
+  }
+
+  remove(vm: PlanVm): void {
+    const node = this.#where.get(vm.vm);
+    if (node === undefined) return;
+    this.#where.delete(vm.vm);
+    this.#add(vm, node, -1);
+  }
+
+  #add(vm: PlanVm, node: NodeId, sign: number): void {
+    const membership = this.#memberships.get(vm.vm);
+    if (membership !== undefined) {
+      for (const kind of GROUP_KINDS) {
+        for (const group of membership[kind]) {
+          group.placed += sign;
+          group.on.set(node, (group.on.get(node) ?? 0) + sign);
+        }
+      }
+    }
+    const load = this.#loads.get(node);
+    // A VM may run on a host that is not a candidate. That host's load is not tracked.
+    if (load === undefined) return;
+    load.memoryMib += sign * vm.memoryMib;
+    load.vcpus += sign * vm.vcpus;
+    load.count += sign;
+  }
+
+  #living(): Load[] {
+    const loads = [...this.#loads.values()];
+    return this.down.length === 0 ? loads : loads.filter(({ node }) => !this.down.includes(node.node));
+  }
+
+  /**
+   * Returns the hosts on which the VM fits, best first: not avoided, then preferred, then healthy, then best by its
+   * soft rules, then least loaded, then lowest id.
+   */
+  candidates(vm: PlanVm, followsSoftRules = true): NodeId[] {
+    const isRanked = followsSoftRules && this.hasSoftRules(vm.vm);
+    const fitting = [];
+    for (const load of this.#living()) {
+      if (this.#objection(vm, load) !== null) continue;
+      const { node } = load.node;
+      fitting.push({
+        node,
+        avoided:
+          (vm.avoid.includes(node) ? 4 : 0) +
+          (vm.preferred === node ? 0 : 2) +
+          (vm.unwell?.includes(node) === true ? 1 : 0),
+        cost: isRanked ? this.cost(vm.vm, node) : NO_COST,
+        share: this.#share(load, vm, 1),
+      });
+    }
+    return fitting
+      .sort(
+        (left, right) =>
+          left.avoided - right.avoided ||
+          compareCosts(left.cost, right.cost) ||
+          left.share - right.share ||
+          left.node - right.node,
+      )
+      .map(({ node }) => node);
+  }
+
+  hasSoftRules(vm: VmId): boolean {
+    const { softApart = [], softTogether = [] } = this.#memberships.get(vm) ?? {};
+    return softApart.length + softTogether.length > 0 || rulesOf(this.policy.rules, vm)?.prefer !== undefined;
+  }
+
+  cost(vm: VmId, node: NodeId): RuleCost {
+    const membership = this.#memberships.get(vm);
+    const prefer = rulesOf(this.policy.rules, vm)?.prefer ?? [];
+    const rank = prefer.indexOf(node);
+    return [
+      (isOutsideHosts(this.policy, vm, node) ? 1 : 0) +
+        this.#membersOn(vm, node, membership?.apart) +
+        this.#membersOff(vm, node, membership?.together),
+      this.#membersOn(vm, node, membership?.softApart),
+      rank === -1 ? prefer.length : rank,
+      this.#membersOff(vm, node, membership?.softTogether),
+    ];
+  }
+
+  /** Counts the other members of the VM's groups on this host. */
+  #membersOn(vm: VmId, node: NodeId, groups: readonly Group[] | undefined): number {
+    if (groups === undefined || groups.length === 0) return 0;
+    const own = this.#where.get(vm) === node ? 1 : 0;
+    return groups.reduce((sum, { on }) => sum + (on.get(node) ?? 0) - own, 0);
+  }
+
+  /** Counts the other members of the VM's groups on other hosts. */
+  #membersOff(vm: VmId, node: NodeId, groups: readonly Group[] | undefined): number {
+    if (groups === undefined || groups.length === 0) return 0;
+    const own = this.#where.has(vm) ? 1 : 0;
+    return groups.reduce((sum, { placed }) => sum + placed - own, 0) - this.#membersOn(vm, node, groups);
+  }
+
+  /** Returns how full the host would be with or without this VM, measured by its scarcer resource. */
+  #share(load: Load, vm: PlanVm | undefined, sign: number): number {
+    const memory = (load.memoryMib + sign * (vm?.memoryMib ?? 0)) / Math.max(1, load.node.memoryMib);
+    const vcpus = (load.vcpus + sign * (vm?.vcpus ?? 0)) / Math.max(1, load.node.vcpus);
+    return Math.max(memory, (vcpus * this.policy.memoryPercent) / Math.max(1, this.policy.vcpuPercent));
+  }
+
+  /** Returns the host's load in percent of its limit, with `vm` added (`sign` 1) or taken away (-1). */
+  percent(node: NodeId, vm?: PlanVm, sign = 1): number {
+    const load = this.#loads.get(node);
+    return load === undefined ? 0 : (this.#share(load, vm, sign) * 10_000) / this.policy.memoryPercent;
+  }
+
+  /** Whether the free capacity of all hosts together is enough for these VMs. If not, no arrangement holds them. */
+  mayHold(vms: readonly PlanVm[]): boolean {
+    const { memoryPercent, vcpuPercent, maximumPerNode, blocked } = this.policy;
+    const free = { memory: 0, vcpus: 0, count: 0 };
+    for (const { node, memoryMib, vcpus, count } of this.#living()) {
+      if (blocked.includes(node.node)) continue;
+      free.memory += Math.max(0, node.memoryMib * memoryPercent - memoryMib * 100);
+      free.vcpus += Math.max(0, node.vcpus * vcpuPercent - vcpus * 100);
+      free.count += Math.max(0, (maximumPerNode ?? Infinity) - count);
+    }
+    for (const { memoryMib, vcpus } of vms) {
+      free.memory -= memoryMib * 100;
+      free.vcpus -= vcpus * 100;
+    }
+    return free.memory >= 0 && free.vcpus >= 0 && free.count >= vms.length;
+  }
+
+  /** Returns why the VM may not go to this host, or null if it may. */
+  objectionAt(vm: PlanVm, node: NodeId): string | null {
+    const load = this.#loads.get(node);
+    return load === undefined ? "not available" : this.#objection(vm, load);
+  }
+
+  #objection(vm: PlanVm, load: Load): string | null {
+    this.work += 1;
+    const { node } = load.node;
+    const { policy } = this;
+    if (isOutsideHosts(policy, vm.vm, node)) return "excluded by its rule `hosts`";
+    if (vm.only !== null && !vm.only.includes(node)) return "not allowed there";
+    if (policy.blocked.includes(node)) return "drained";
+    const lack = lackAt(vm, node);
+    if (lack !== undefined) return `lacks ${lack}`;
+    if (policy.maximumPerNode !== null && load.count >= policy.maximumPerNode)
+      return "has its maximum number of VMs";
+    if ((load.memoryMib + vm.memoryMib) * 100 > load.node.memoryMib * policy.memoryPercent)
+      return "not enough memory";
+    if ((load.vcpus + vm.vcpus) * 100 > load.node.vcpus * policy.vcpuPercent) return "not enough vCPUs";
+    const membership = this.#memberships.get(vm.vm);
+    if (membership === undefined || vm.ignoresGroupsOn === node) return null;
+    if (this.#membersOff(vm.vm, node, membership.together) > 0) return "must run with its group";
+    return this.#membersOn(vm.vm, node, membership.apart) > 0 ? "must be kept apart" : null;
+  }
+
+  /** Returns the objection of every host except `host`, or null if the VM fits on one of them. */
+  objectionsBut(vm: PlanVm, host: NodeId): Map<NodeId, string> | null {
+    const objections = new Map<NodeId, string>();
+    for (const [node, load] of this.#loads) {
+      if (node === host) continue;
+      const objection = this.#objection(vm, load);
+      if (objection === null) return null;
+      objections.set(node, objection);
+    }
+    return objections;
+  }
+
+  whyNot(vm: PlanVm): Reason {
+    const objections = this.#living().map(
+      (load) => `node ${load.node.node}: ${this.#objection(vm, load) ?? "fits"}`,
+    );
+    const message =
+      objections.length === 0
+        ? `No host can take ${vm.vm} now.`
+        : `${vm.vm} fits on no host: ${objections.join(", ")}.`;
+    return { code: "VM_NO_ROOM", message, facts: { vm: vm.vm, memoryMib: vm.memoryMib, vcpus: vm.vcpus } };
+  }
+}

@@ -1,0 +1,49 @@
+/** What the planner is given: hosts, VMs and the policy. */
+import type { VmsConfig, NodeId, VmId } from "@quorate/contracts";
+
+export interface PlanNode {
+  node: NodeId;
+  memoryMib: number;
+  vcpus: number;
+}
+
+export interface PlanVm {
+  vm: VmId;
+  memoryMib: number;
+  vcpus: number;
+  /** VMs with a higher priority are placed first. Ties are broken by name. */
+  prio: number;
+  /** The host on which the VM stays and uses capacity. Null for a VM that is to be placed. */
+  at: NodeId | null;
+  /** The hosts that it may go to. Null allows all. */
+  only: readonly NodeId[] | null;
+  /** The hosts to use only as a last resort, for example because the VM recently failed there. */
+  avoid: readonly NodeId[];
+  /** Hosts that rank after the healthy ones, and before those to avoid. */
+  unwell?: readonly NodeId[];
+  /** The host that an operator asked for. It ranks first, unless it is to be avoided. */
+  preferred?: NodeId | undefined;
+  /** The host to which an operator moves the VM. Its groups do not apply there. */
+  ignoresGroupsOn?: NodeId | undefined;
+  /** What the VM needs and which hosts lack it. It is not placed on those. */
+  lacks?: readonly { what: string; nodes: readonly NodeId[] }[];
+}
+
+type Limits = "memoryPercent" | "vcpuPercent" | "maximumPerNode" | "liveMovesPerNode";
+
+type Rules = "together" | "apart" | "softTogether" | "softApart" | "rules" | "rebalance";
+
+export interface PlanPolicy extends Pick<VmsConfig, Limits | Rules> {
+  /** The hosts on which nothing is placed, because they are drained or blocked by an operator. */
+  blocked: readonly NodeId[];
+}
+
+export const OPEN_POLICY: PlanPolicy = {
+  memoryPercent: 100,
+  vcpuPercent: 400,
+  maximumPerNode: null,
+  liveMovesPerNode: 2,
+  together: [],
+  apart: [],
+  blocked: [],
+};
