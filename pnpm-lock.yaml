@@ -83,6 +83,9 @@ importers:
       '@quorate/journal-file':
         specifier: workspace:*
         version: link:../journal-file
+      '@quorate/notify':
+        specifier: workspace:*
+        version: link:../notify
       '@quorate/provision':
         specifier: workspace:*
         version: link:../provision
@@ -203,6 +206,16 @@ importers:
         specifier: workspace:*
         version: link:../contracts
 
+  packages/core-notify:
+    dependencies:
+      '@quorate/contracts':
+        specifier: workspace:*
+        version: link:../contracts
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
+
   packages/core-quorum:
     dependencies:
       '@quorate/contracts':
@@ -305,6 +318,34 @@ importers:
       playwright-core:
         specifier: 1.64.1
         version: 1.64.1
+
+  packages/notify:
+    dependencies:
+      '@quorate/contracts':
+        specifier: workspace:*
+        version: link:../contracts
+      '@quorate/core-notify':
+        specifier: workspace:*
+        version: link:../core-notify
+      '@quorate/corosync-conf':
+        specifier: workspace:*
+        version: link:../corosync-conf
+      '@quorate/journal-file':
+        specifier: workspace:*
+        version: link:../journal-file
+      '@quorate/queries':
+        specifier: workspace:*
+        version: link:../queries
+      '@quorate/runtime':
+        specifier: workspace:*
+        version: link:../runtime
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
 
   packages/provision:
     dependencies:
@@ -491,6 +532,9 @@ importers:
       '@quorate/journal-file':
         specifier: workspace:*
         version: link:../../packages/journal-file
+      '@quorate/notify':
+        specifier: workspace:*
+        version: link:../../packages/notify
       '@quorate/queries':
         specifier: workspace:*
         version: link:../../packages/queries

@@ -17,6 +17,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   "packages/core-config": own("contracts"),
   "packages/core-failover": own("contracts", "core-step"),
   "packages/core-membership": own("contracts"),
+  "packages/core-notify": own("contracts"),
   "packages/core-quorum": own("contracts"),
   "packages/core-step": own("contracts"),
   "packages/core-vm": own("contracts", "core-step"),
@@ -30,6 +31,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
       "contracts",
       "corosync-conf",
       "journal-file",
+      "notify",
       "provision",
       "queries",
       "runtime",
@@ -48,6 +50,10 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   ],
   "packages/journal-file": [...own("contracts"), "zod"],
   "packages/lab": [...own("contracts", "corosync-conf", "runtime"), "commander", "tinyexec", "zod"],
+  "packages/notify": [
+    ...own("contracts", "core-notify", "corosync-conf", "journal-file", "queries", "runtime"),
+    "zod",
+  ],
   "packages/provision": [...own("contracts", "corosync-conf", "queries", "runtime"), "zod"],
   "packages/sim": [...own("contracts", "core-witness", "corosync-conf", "host"), ...cores, "zod"],
   "packages/supervisor": own("contracts", "corosync-conf", "queries", "runtime"),
@@ -55,7 +61,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   "services/config-distributor": [...serviceKit, ...own("core-config", "journal-file")],
   "services/failover-actuator": [...serviceKit, ...own("core-failover", "core-vm")],
   "services/journal": [
-    ...own("console-server", "contracts", "journal-file", "queries", "runtime"),
+    ...own("console-server", "contracts", "journal-file", "notify", "queries", "runtime"),
     "fastify",
   ],
   // This package also contains the witness, which votes and therefore needs core-quorum.

@@ -18,6 +18,7 @@ import { addConfig } from "./program/configuration.ts";
 import { addEvents, addHistory, addRecording } from "./program/history.ts";
 import { addVms } from "./program/vms.ts";
 import { addMastership } from "./program/mastership.ts";
+import { addNotify } from "./program/notify.ts";
 import { addNodes } from "./program/nodes.ts";
 import { type CommonOptions, withNodeOptions, type SetAction } from "./program/registration.ts";
 import { addGroups } from "./program/rules.ts";
@@ -169,6 +170,7 @@ function buildProgram(output: NamingOutput, args: readonly string[], end: (code:
   addRebalance(program, output, setAction);
   addStorage(program, output, setAction);
   addMastership(program, output, setAction);
+  addNotify(program, output, setAction);
   addEvents(program, output);
   addHistory(program, output, setAction);
   addRecording(program, setAction);

@@ -198,7 +198,7 @@ export class Lab {
   }
 
   /** Starts a command on the host and calls `onLine` for each line of its stdout. */
-  follow(id: number, argv: readonly string[], onLine: (line: string) => void): ChildProcess {
+  follow(id: number | "client", argv: readonly string[], onLine: (line: string) => void): ChildProcess {
     const child = this.spawn(id, argv).on("error", () => {});
     if (child.stdout !== null) createInterface({ input: child.stdout }).on("line", onLine);
     return child;

@@ -14,6 +14,7 @@ export {
 } from "./plan/scripts/node-change.ts";
 export { checkCluster, type Unanswered } from "./plan/check/cluster.ts";
 export { cutScript, UNCUT_SCRIPT } from "./plan/scripts/network-cut.ts";
+export { saveNotifyFileScript } from "./plan/scripts/notify-file.ts";
 export { evaluateSpec } from "./plan/cluster.ts";
 export type { HostFacts, HostInterface } from "./plan/inspect/facts.ts";
 export { probeScript, readProbe } from "./plan/probes/link-probe.ts";

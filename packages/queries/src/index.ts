@@ -58,6 +58,7 @@ export { copyProblemOf } from "./vm/copy-problems.ts";
 export { replicateNotes } from "./vm/replicate-hint.ts";
 export { lackText, lackWithRemedy, offerNotes } from "./vm/offers.ts";
 export { parseDuration, parseMoment } from "./parse-time.ts";
+export { storeNotifyProblems } from "./notify-problems.ts";
 export { storeRollingRestartProblem } from "./rolling-restart-problem.ts";
 export {
   snapshotOver,
@@ -99,9 +100,9 @@ export { chooseHeadline } from "./why/choose.ts";
 export { explain, type Explanation } from "./why/explain.ts";
 export { INCIDENT_FROM } from "./why/headlines.ts";
 export { ago, clock, day, dayAndTime, duration, list, nodesText, withoutMillis } from "./why/phrases.ts";
-export { inLocalTime } from "./why/phrases.ts";
+export { inLocalTime, nodeNamed } from "./why/phrases.ts";
 export { type Readable, readableFor } from "./why/readable.ts";
-export { summaryOf } from "./why/summary.ts";
+export { summaryOf, vmNowText } from "./why/summary.ts";
 export { peerOf } from "./why/rows.ts";
 export { parseTarget, type WhyTarget } from "./why/target.ts";
 export { type Journal } from "./why/journal.ts";

@@ -7,6 +7,7 @@ export {
   DEFAULT_RUN_DIR,
   DEFAULT_STATE_DIR,
   type NodeFile,
+  notifyFilePath,
   readNodeFile,
   readRunningConf,
   type ServiceContext,

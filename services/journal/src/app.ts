@@ -17,6 +17,7 @@ import {
 import type { FastifyInstance } from "fastify";
 import { AddressListener } from "./address-listener.ts";
 import { ConsoleLoader } from "./console-loader.ts";
+import { NotifierLoader } from "./notifier-loader.ts";
 import { JournalSocket } from "./store/socket.ts";
 import { Intake } from "./store/intake.ts";
 import { ClockWatch, FreeSpaceWatch, SupervisorWatch } from "./host-monitors.ts";
@@ -105,7 +106,10 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
 
   const consoleLoader = new ConsoleLoader({ runDir, stateDir, authkeyFile: context.authkeyFile, record });
   const addressListener = new AddressListener(context, consoleLoader, logger);
+  const notifierLoader = new NotifierLoader(context, record);
+  lifecycle.onStop("notifier", () => notifierLoader.close());
   activeIntake.onReceived((decision) => {
+    notifierLoader.onDecision(decision);
     consoleLoader.onDecision(decision);
     // The actuator may have added or removed a cluster address.
     if (decision.service === "failover-actuator") addressListener.reconcile();
@@ -157,6 +161,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
   const timer = setInterval(() => {
     runChecks();
     addressListener.reconcile();
+    notifierLoader.reconcile();
   }, POLL_INTERVAL_MS);
   lifecycle.onStop("clock", () => clearInterval(timer));
 }

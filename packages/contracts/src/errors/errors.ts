@@ -126,6 +126,10 @@ export const ERROR_TABLE = {
     meaning:
       "The file with a power device's password is missing, can be read by others, or has an invalid line.",
   },
+  NOTIFY_INVALID: {
+    exit: EXIT_CODES.configuration,
+    meaning: "The file notify.conf is missing, is open to other users, or has an invalid line.",
+  },
   WATCHDOG_MISSING: {
     exit: EXIT_CODES.error,
     meaning: "The host has no active watchdog, and the VM is not started without one.",

@@ -74,6 +74,7 @@ const REMEDIES: Record<ErrorCode, string> = {
     "Switch the host off and try again when `quorate status` shows it as fenced; a host that runs comes back automatically.",
   SECRETS_INVALID:
     "Write `key=value` lines into the file that `secrets_file` names, on every host: `install -m 600 -o root FILE PATH`.",
+  NOTIFY_INVALID: "Correct what the message names, then run `quorate notify test`.",
   WATCHDOG_MISSING: "Load the driver of the board's watchdog, or correct the section `fencing.watchdog`.",
   WATCHDOG_UNUSABLE: "The message says what is wrong; `wdctl` shows the watchdog's properties.",
   POWER_STILL_ON: "Switch the host off by hand, then `quorate node confirm-off N`.",

@@ -84,6 +84,11 @@ export function rollingRestartSubject(clusterName: string, node: NodeId | "*"): 
   return `${nodePrefix(clusterName, node)}.renewal`;
 }
 
+/** The subject on which the hosts share their incidents. It is outside `quorate.v1`, which integrations may read. */
+export function notifySubject(clusterName: string, node: NodeId | "*"): string {
+  return `quorate.notify.${subjectToken(clusterName)}.${node}`;
+}
+
 /** The subject on which a node publishes an event. With `*` as the node it matches all nodes. */
 export function eventSubject(
   clusterName: string,

@@ -74,6 +74,32 @@ export const JOURNAL_DECISIONS = {
     rule: "What somebody does in the console is a command on that node, and the journal names who gave it.",
     otherwise: "If nobody had given that command, nothing would have been changed.",
   },
+  INCIDENT_OPENED: {
+    weight: "detail",
+    rule: "A fault and all that comes with it are one incident, with one opening message.",
+    otherwise:
+      "Planned work, or a minor problem that passes within a minute, would not have been an incident.",
+  },
+  INCIDENT_CLOSED: {
+    weight: "detail",
+    rule: "An incident is over when all of its problems have stayed away for 15 seconds, or longer if they keep returning.",
+    otherwise: "If one of them had returned in that time, the incident would have stayed open.",
+  },
+  NOTIFY_SENT: {
+    weight: "detail",
+    rule: "One host sends the cluster's notifications, usually the master. A host without a quorum sends its own.",
+    otherwise: "If the receiver had not accepted the message, it would have been kept and tried again.",
+  },
+  NOTIFY_FAILED: {
+    weight: "notable",
+    rule: "A notification that a receiver does not accept is kept, and tried again with increasing delays.",
+    otherwise: "`quorate notify test` shows whether the receiver works again.",
+  },
+  NOTIFY_DROPPED: {
+    weight: "notable",
+    rule: "The messages of all open incidents and of the last 100 closed ones are kept for a receiver that is down.",
+    otherwise: "If the receiver had come back earlier, it would have got them.",
+  },
   JOURNAL_SET_ASIDE: {
     weight: "important",
     headline: 52,

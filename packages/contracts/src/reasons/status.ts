@@ -133,6 +133,21 @@ export const STATUS_FINDINGS = {
     rule: "The disk refuses the journal. Decisions are kept in memory.",
     otherwise: "It ends when the disk accepts writes; look for free space first.",
   },
+  notify_refused: {
+    weight: "notable",
+    rule: "This host's notify.conf is open to other users or has an error, so the host sends no notifications.",
+    otherwise: "It ends when the file is corrected.",
+  },
+  notify_failing: {
+    weight: "notable",
+    rule: "A receiver does not accept the notifications of this host. They are kept and tried again.",
+    otherwise: "It ends when the receiver accepts one, or is removed from notify.conf on all hosts.",
+  },
+  notify_incomplete: {
+    weight: "notable",
+    rule: "Another host has no notify.conf, or one with other receivers, so some incidents would not be told.",
+    otherwise: "It ends when all hosts have the same receivers.",
+  },
   crash_recorded: {
     weight: "notable",
     rule: "A process ended because of a bug in Quorate. A recording that can be replayed was kept.",

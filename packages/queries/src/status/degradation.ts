@@ -169,7 +169,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
     const remedy = `The node works without it. Check the disk (dmesg, smartctl), then remove the copy: rm ${path}`;
     add("STATE_REFUSED", `A state file could not be used: ${message}`, { path, why: code, remedy });
   }
-  found.push(...crashes(snapshot));
+  found.push(...crashes(snapshot), ...snapshot.notifyProblems);
   if (snapshot.renewal !== null) {
     const { process, why } = snapshot.renewal;
     const message = `Not all processes of this node could be replaced by new ones: it stopped at ${process}. ${why}`;

@@ -118,6 +118,12 @@ const ROWS = [
     codes: ["GRANT_REFUSED"],
     remedy: "After a lost vote, wait. Otherwise read `quorate log failover-actuator`.",
   },
+  { codes: ["notify_refused"], remedy: "Run `quorate notify test`, which says what to correct." },
+  {
+    codes: ["notify_failing"],
+    remedy: "Repair the receiver, or correct `notify.conf`. `quorate notify test` tries it at once.",
+  },
+  { codes: ["notify_incomplete"], remedy: "Run `quorate notify copy` on a host that has the right file." },
   { codes: ["crash_recorded"], remedy: "Report it with the recording, then remove the recording." },
   { codes: ["renewal_ended"], remedy: "Install the package again, or go back to the previous version." },
   { codes: ["machine_waits"], remedy: "Run `quorate why vm:NAME`." },

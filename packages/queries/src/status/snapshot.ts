@@ -32,6 +32,7 @@ import {
 } from "@quorate/runtime";
 import { ASK_LIMIT_MS, openBus } from "../bus-client.ts";
 import { parseConfiguration } from "../configuration-file.ts";
+import { readNotifyProblems } from "../notify-problems.ts";
 import { readRollingRestartProblem, type RollingRestartProblem } from "../rolling-restart-problem.ts";
 import { askJournal, type JournalAnswer } from "../journal-source.ts";
 import type { KnownVms } from "../vm/lines.ts";
@@ -94,6 +95,8 @@ export interface Snapshot {
   crashes: CrashRecording[];
   /** Why a rolling restart left old processes running, or null if it did not. */
   renewal: RollingRestartProblem | null;
+  /** Why notifications are not delivered. */
+  notifyProblems: ReceivedReason[];
   journal: Pick<JournalAnswer, "answers" | "problem">;
   /** The quorum-evaluator's state file. It is only read when that service does not answer. */
   durable: ServiceReply<EvaluatorState>;
@@ -152,7 +155,11 @@ export async function takeSnapshot(paths: NodeDirs): Promise<Snapshot> {
 }
 
 /** Like `takeSnapshot`, but uses the caller's bus connection and leaves it open. */
-export async function snapshotOver(bus: Bus | null, where: ReturnType<typeof locateNode>): Promise<Snapshot> {
+export async function snapshotOver(
+  bus: Bus | null,
+  where: ReturnType<typeof locateNode>,
+  { asksMaster = true } = {},
+): Promise<Snapshot> {
   const { nodeId, stateDir, runDir } = where;
   const [quorum, peers, report, distributor, journal] = await Promise.all([
     replyOf(bus, async (open) => {
@@ -190,7 +197,10 @@ export async function snapshotOver(bus: Bus | null, where: ReturnType<typeof loc
     quorum.value === null ? readDurable(stateDir) : { value: null, ageMs: null, problem: "" };
   const configuration = readConfig(distributor, stateDir);
   const managesVms = configuration.config?.machines !== undefined;
-  const machines = managesVms ? await askVms(bus, nodeId, quorum.value?.leader ?? null) : null;
+  const leader = quorum.value?.leader ?? null;
+  const machines = managesVms
+    ? await askVms(bus, nodeId, asksMaster || leader === nodeId ? leader : null)
+    : null;
   return {
     ...where,
     nowUs: monotonicUs(),
@@ -209,6 +219,8 @@ export async function snapshotOver(bus: Bus | null, where: ReturnType<typeof loc
     stateFreeBytes: freeSpaceBytes(stateDir),
     crashes: crashRecordings(stateDir),
     renewal: readRollingRestartProblem(runDir),
+    // What a journal that has ended left behind may no longer be so.
+    notifyProblems: journal.answers ? readNotifyProblems(runDir) : [],
     journal: { answers: journal.answers, problem: journal.problem },
     ...configuration,
   };

@@ -1,4 +1,4 @@
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { type NodeId, NodeIdSchema, QuorateError, type ServiceName } from "@quorate/contracts";
 import { z } from "zod";
@@ -49,6 +49,11 @@ export const DEFAULT_RUN_DIR = "/run/quorate";
 export const DEFAULT_KEYS_DIR = "/etc/quorate";
 export const DEFAULT_CONFIG_FILE = "/etc/quorate/cluster.conf";
 export const DEFAULT_HEALTH_BASE = 7400;
+
+/** The list of the receivers of notifications lies beside the cluster's configuration file. */
+export function notifyFilePath(configFile: string): string {
+  return join(dirname(configFile), "notify.conf");
+}
 
 /**
  * Throws what `readRunFile` throws, such as QuorateError BUS_UNREACHABLE if the node was never started on this host.

@@ -1,0 +1,73 @@
+/** The texts of the opening and the closing message. */
+import type { Finding, Incident } from "./types.ts";
+
+/** These limits keep a message readable on a phone. The JSON form lists all VMs. */
+const FINDINGS_SHOWN = 8;
+const VMS_SHOWN = 12;
+const VMS_IN_TITLE = 4;
+
+interface Text {
+  readonly title: string;
+  readonly lines: readonly string[];
+}
+
+interface Background {
+  readonly cause: string | null;
+  readonly vmStates: ReadonlyMap<string, string>;
+}
+
+/** `findings` begins with the most important one. */
+export function openingText(findings: readonly Finding[], vms: readonly string[], more: Background): Text {
+  const [first] = findings;
+  // That a VM does not run is said by its state, which is newer.
+  const shown = findings.filter((each) => each === first || each.event !== undefined || !isAboutVm(each));
+  const texts = [...new Set(shown.map(({ text }) => text))];
+  const remedies = new Set(findings.flatMap(({ remedy }) => remedy ?? []));
+  const others = vms.filter((vm) => first?.key !== `vm:${vm}` && first?.key !== `loop:${vm}`);
+  const rest = others.length > VMS_IN_TITLE ? ` and ${others.length - VMS_IN_TITLE} more` : "";
+  const affected =
+    others.length === 0 ? "" : `; affected: ${others.slice(0, VMS_IN_TITLE).join(", ")}${rest}`;
+  return {
+    title: `${firstSentence(first?.text ?? "")}${affected}`,
+    lines: [
+      ...some(texts, FINDINGS_SHOWN),
+      ...causeLines(more),
+      ...vmLines(vms, more).filter((line) => !texts.includes(line)),
+      ...[...remedies].slice(0, 3).map((remedy) => `What to do: ${remedy}`),
+    ],
+  };
+}
+
+export function closingText({ opening, items, vms }: Incident, more: Background): Text {
+  const returns = Math.max(0, ...items.map((item) => (item.isCause ? item.returns : 0)));
+  const again =
+    returns === 0 ? [] : [`It happened ${returns} more ${returns === 1 ? "time" : "times"} meanwhile.`];
+  return {
+    title: `Resolved: ${opening.title}`,
+    lines: ["This incident is over.", ...again, ...causeLines(more), ...vmLines(vms, more)],
+  };
+}
+
+function isAboutVm({ key }: Finding): boolean {
+  return key.startsWith("vm:");
+}
+
+function causeLines({ cause }: Background): string[] {
+  return cause === null ? [] : [`Cause: ${cause}`];
+}
+
+function vmLines(vms: readonly string[], { vmStates }: Background): readonly string[] {
+  return some(
+    vms.flatMap((vm) => vmStates.get(vm) ?? []),
+    VMS_SHOWN,
+  );
+}
+
+function some(lines: readonly string[], limit: number): readonly string[] {
+  if (lines.length <= limit) return lines;
+  return [...lines.slice(0, limit), `${lines.length - limit} more are not listed here.`];
+}
+
+function firstSentence(text: string): string {
+  return text.replace(/\.(?: [A-Z].*)?$/s, "");
+}

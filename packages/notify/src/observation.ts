@@ -1,0 +1,241 @@
+/**
+ * Reads the problems of `quorate status`, and a few decisions of the journal, as findings. A problem that is not named
+ * here is an incident once it has lasted for a minute.
+ */
+import type { HostNames, NodeId, ReceivedReason } from "@quorate/contracts";
+import { type Finding, GRACE_MS, type Observation } from "@quorate/core-notify";
+import type { JournalRow } from "@quorate/journal-file";
+import { groupByCause, nodeNamed, type Status, type VmLine, vmNowText } from "@quorate/queries";
+
+/** For what planned work causes and takes its time to undo, such as a VM that waits for a host's reboot. */
+const LONG_GRACE_MS = 15 * 60_000;
+/** Hosts that are switched on together come up minutes apart. */
+const BOOT_GRACE_MS = 5 * 60_000;
+/** A host that was cut off reports its storages as gone until it has probed them again. */
+const STORAGE_GRACE_MS = 20_000;
+
+/** An administrator caused these, and knows. A message about undelivered messages would only join them. */
+const NOT_TOLD: ReadonlySet<string> = new Set([
+  ...["drained", "disarmed", "DISARMED", "unprotected", "NODE_STOPPING", "group_broken"],
+  ...["file_differs", "not_honoured", "NO_CLUSTER_IP", "PORTAL_UNNAMED"],
+  ...["notify_refused", "notify_failing", "notify_incomplete"],
+]);
+/** Every member sees these alike, so the sender's own view counts. Each host announces the others itself. */
+const OF_CLUSTER: ReadonlySet<string> = new Set([
+  ...["no_master", "MASTER_UNABLE", "witness_away", "network-parted", "storage_gone", "host_lacks"],
+  ...["machine_waits", "machine_keeps_ending", "guest_failed", "replication_degraded"],
+]);
+const CRITICAL: ReadonlySet<string> = new Set([
+  ...["no_master", "MASTER_UNABLE", "SERVICE_FAILED", "storage_gone"],
+  ...["machine_waits", "machine_keeps_ending", "guest_failed"],
+]);
+/** No planned work causes these, and they are reported only after a wait of their own. */
+const AT_ONCE: ReadonlySet<string> = new Set(["machine_keeps_ending", "crash_recorded"]);
+/** A VM that waits for these is on its way. */
+const ORDERLY_WAITS: readonly unknown[] = ["VM_WAITS_FOR_ORDER", "VM_MOVE_WAITS", "VM_BOOT_GRACE"];
+/** The facts that tell two problems with one code apart. The others change while it lasts. */
+const IDENTIFYING_FACTS = ["vm", "storage", "service", "subject", "path"];
+
+export interface HostView {
+  readonly status: Status;
+  readonly hosts: HostNames;
+  readonly tokenMs: number;
+  readonly vms: readonly VmLine[];
+  /** The managed VMs that each host ran when it last reported. */
+  readonly lastVms: ReadonlyMap<NodeId, readonly string[]>;
+  /** The hosts that this one has not heard since its start. */
+  readonly neverHeard: readonly NodeId[];
+  /** The recent decisions of this host, oldest first. */
+  readonly rows: readonly JournalRow[];
+  /** Whether this host has belonged to a quorum since its start. */
+  readonly wasMember: boolean;
+}
+
+export function observationOf(view: HostView): Observation {
+  const { status, hosts } = view;
+  const self = status.node.id;
+  const isMember = status.quorate === "yes" && status.role !== "suspended";
+  const inView = status.view?.members ?? [];
+  const members = status.nodes.flatMap(({ id, isMember }) => (isMember && inView.includes(id) ? id : []));
+  const isStopping = status.degraded.some(({ code }) => code === "NODE_STOPPING");
+  const problems = isMember ? problemFindings(view) : [];
+  const isBlind = status.degraded.some(({ code }) => code === "machines_unknown");
+  return {
+    isMember,
+    isolation: isMember || isStopping ? null : isolationOf(view),
+    master: status.leader,
+    members,
+    nodes: status.nodes.map(({ id }) => id),
+    local: [...problems.filter(({ seenBy }) => seenBy === self), ...eventFindings(view)],
+    cluster: [...hostFindings(view, members), ...problems.filter(({ seenBy }) => seenBy === undefined)],
+    isComplete:
+      !isBlind &&
+      status.leader !== null &&
+      status.ages.peers !== null &&
+      status.ages.report !== null &&
+      status.machines?.masterKnown !== false,
+    vmStates: new Map(view.vms.map((line) => [line.vm, hosts.inText(vmNowText(line))])),
+  };
+}
+
+function isolationOf({ status, hosts, tokenMs, lastVms, wasMember }: HostView): Finding {
+  const self = status.node.id;
+  const isSuspended = status.role !== "unknown";
+  const problem = status.degraded.find(({ code }) => code === "suspended") ?? status.degraded[0];
+  const vms = lastVms.get(self) ?? [];
+  const what = isSuspended
+    ? `Node ${self} has no quorum. It serves nothing${vms.length === 0 ? "" : ", and its protected VMs are paused"}.`
+    : `Node ${self} does not know whether it has a quorum. ${problem?.message ?? ""}`.trim();
+  // An election takes up to three tokens, and a process that has ended is restarted sooner.
+  const graceMs = isSuspended ? 3000 + 3 * tokenMs : GRACE_MS;
+  return {
+    key: "quorum",
+    code: problem?.code ?? "suspended",
+    text: hosts.inText(what),
+    remedy: remedyIn(problem),
+    graceMs: wasMember ? graceMs : BOOT_GRACE_MS,
+    isCritical: true,
+    vms,
+    why: `node:${self}`,
+  };
+}
+
+function remedyIn(problem: ReceivedReason | undefined): string | null {
+  const remedy = problem?.facts?.["remedy"];
+  return typeof remedy === "string" ? remedy : null;
+}
+
+function hostFinding({ hosts, lastVms }: HostView, node: NodeId, text: string): Finding {
+  return {
+    key: `host:${node}`,
+    code: "peer_away",
+    text: hosts.inText(text),
+    remedy: null,
+    graceMs: 0,
+    isCritical: true,
+    vms: lastVms.get(node) ?? [],
+    why: `node:${node}`,
+  };
+}
+
+/** Whether the host was taken out of service on purpose. A drained host counts once it has no VMs. */
+function isPlanned({ status, lastVms }: HostView, node: unknown): boolean {
+  const line = status.nodes.find(({ id }) => id === node);
+  if (line === undefined) return false;
+  return line.state === "left" || (line.drainedUntil !== null && (lastVms.get(line.id) ?? []).length === 0);
+}
+
+function hostFindings(view: HostView, members: readonly NodeId[]): Finding[] {
+  const { status, neverHeard } = view;
+  return status.nodes.flatMap(({ id, state, isLocal }) => {
+    if (isLocal || state === "unknown" || (state === "joined" && members.includes(id))) return [];
+    const problem = status.degraded.find(({ code, facts }) => code === "peer_away" && facts?.["node"] === id);
+    const isLost = state === "failed" || state === "one-way";
+    const what = state === "failed" ? "has failed" : isLost ? "does not hear the others" : "is not a member";
+    const graceMs = neverHeard.includes(id) ? BOOT_GRACE_MS : isLost ? 0 : 2 * GRACE_MS;
+    return {
+      ...hostFinding(view, id, `Node ${id} ${what}.`),
+      remedy: remedyIn(problem) ?? "Run `quorate status` there.",
+      graceMs: isPlanned(view, id) ? null : graceMs,
+    };
+  });
+}
+
+function problemFindings(view: HostView): Finding[] {
+  const self = view.status.node.id;
+  return groupByCause(view.status.degraded).flatMap(({ causes: [root, ...alike], related }) => {
+    if (root === undefined) return [];
+    const causeOf = (problem: ReceivedReason) =>
+      root.code === "peer_away" ? `host:${problem.facts?.["node"]}` : keyOf(root, self);
+    return [
+      ...[root, ...alike].map((problem) => ({ problem, cause: undefined })),
+      ...related.map((problem) => ({ problem, cause: causeOf(problem) })),
+    ]
+      .filter(({ problem: { code } }) => code !== "peer_away" && !NOT_TOLD.has(code))
+      .map(({ problem, cause }) => ({ ...problemFinding(view, problem), cause }));
+  });
+}
+
+function keyOf({ code, facts = {} }: ReceivedReason, self: NodeId): string {
+  if (code === "machine_keeps_ending") return `loop:${facts["vm"]}`;
+  if (code === "machine_waits" || code === "guest_failed") return `vm:${facts["vm"]}`;
+  const names = IDENTIFYING_FACTS.flatMap((name) => facts[name] ?? []);
+  const peer = code === "link_down" ? [facts["node"], facts["ring"]] : [];
+  return [code, ...(OF_CLUSTER.has(code) ? [] : [self]), ...names, ...peer].join(":");
+}
+
+function problemFinding(view: HostView, problem: ReceivedReason): Finding {
+  const { code, message, facts = {} } = problem;
+  const { hosts, status } = view;
+  const self = status.node.id;
+  const isLocal = !OF_CLUSTER.has(code);
+  const lost = code === "storage_gone" ? status.machines?.lostStorages : [];
+  return {
+    key: keyOf(problem, self),
+    code,
+    text: isLocal ? `On ${hosts.of(self)}: ${message}` : message,
+    remedy: remedyIn(problem),
+    graceMs: graceOf(view, problem),
+    isCritical: CRITICAL.has(code),
+    vms:
+      typeof facts["vm"] === "string"
+        ? [facts["vm"]]
+        : (lost?.find(({ storage }) => storage === facts["storage"])?.machines ?? []),
+    seenBy: isLocal ? self : undefined,
+  };
+}
+
+function graceOf(view: HostView, { code, facts = {} }: ReceivedReason): number | null {
+  if (AT_ONCE.has(code)) return 0;
+  if (code === "storage_gone") return STORAGE_GRACE_MS;
+  if (code === "replication_degraded") {
+    // A copy that is being built or is catching up needs nobody, however long it takes.
+    const copies = view.vms.find(({ vm }) => vm === facts["vm"])?.replication?.copies ?? [];
+    const isResyncing = copies.some(({ state, failure }) => state === "resyncing" && failure === undefined);
+    return isResyncing ? null : LONG_GRACE_MS;
+  }
+  return isPlanned(view, facts["node"]) || ORDERLY_WAITS.includes(facts["why"]) ? LONG_GRACE_MS : GRACE_MS;
+}
+
+/** Returns the newest event of each kind and VM or host. They may be over before any status shows them. */
+function eventFindings(view: HostView): Finding[] {
+  const newest = new Map<string, Finding>();
+  for (const row of view.rows) {
+    const finding = eventFinding(view, row);
+    if (finding !== null) newest.set(finding.key, { ...finding, event: `${row.run}/${row.seq}` });
+  }
+  return [...newest.values()];
+}
+
+const VM_EVENTS: readonly string[] = [
+  "VM_ENDED",
+  "VM_GUEST_RESET",
+  "VM_GUEST_FAILED",
+  "VM_GUEST_RESTARTED",
+  "VM_STRANDED",
+];
+
+function eventFinding(view: HostView, { code, event, facts, message, node }: JournalRow): Finding | null {
+  const { vm, how, node: peer } = facts;
+  if (code === "HOST_WENT_DOWN")
+    return { ...hostFinding(view, node, nodeNamed(message, node)), code, isLate: true };
+  if (event === "quorum.node_removed" && code === "NODE_SILENT" && typeof peer === "number") {
+    if (isPlanned(view, peer) || view.neverHeard.includes(peer)) return null;
+    return {
+      ...hostFinding(view, peer, `Node ${peer} stopped responding, and was removed from the cluster.`),
+      isLate: true,
+    };
+  }
+  // A guest that shuts down does so because somebody told it to.
+  if (!VM_EVENTS.includes(code) || typeof vm !== "string" || how === "shut-down" || how === "saved")
+    return null;
+  return {
+    key: `vm:${vm}`,
+    code,
+    text: view.hosts.inText(message),
+    remedy: null,
+    graceMs: 0,
+    isCritical: true,
+    vms: [vm],
+  };
+}

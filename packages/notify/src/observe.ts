@@ -1,0 +1,61 @@
+/** The queries behind an observation and behind a message's cause. */
+import { type NodeId, QuorateError } from "@quorate/contracts";
+import {
+  hostNamesOf,
+  type locateNode,
+  queryJournal,
+  snapshotOver,
+  statusOf,
+  vmLines,
+  whyOf,
+} from "@quorate/queries";
+import type { Bus } from "@quorate/runtime";
+import type { HostView } from "./observation.ts";
+
+export type Where = ReturnType<typeof locateNode>;
+
+/** This bounds the memory of the journal's process. A failover of 500 VMs stays below it. */
+const ROWS_LIMIT = 5000;
+/** A fault is noticed at most this long after the decision that explains it. */
+const NOTICED_LATE_MS = 60_000;
+
+/** Only the sender asks the master for the VMs, so that the master's load does not grow with the number of hosts. */
+export async function viewOf(
+  bus: Bus,
+  where: Where,
+  { eventsFromMs, isSender }: { eventsFromMs: number; isSender: boolean },
+): Promise<Omit<HostView, "wasMember">> {
+  const snapshot = await snapshotOver(bus.connected ? bus : null, where, { asksMaster: isSender });
+  const query = { fromMs: eventsFromMs, limit: ROWS_LIMIT, notableOnly: true };
+  const journal = await queryJournal(where, query).catch(nullIfExpected);
+  const known = snapshot.machines?.value ?? null;
+  const peers = snapshot.peers.value?.message.peers ?? [];
+  const lastVms = (known?.own.reports ?? []).map(({ node, copies }): [NodeId, string[]] => [
+    node,
+    copies.flatMap(({ vm, placement, state }) =>
+      placement === null || state === "ended" || state === "moved-out" ? [] : vm,
+    ),
+  ]);
+  return {
+    status: statusOf(snapshot),
+    hosts: hostNamesOf(snapshot),
+    tokenMs: snapshot.config?.tokenMs ?? 0,
+    vms: known === null ? [] : vmLines(known.own, known.master),
+    lastVms: new Map(lastVms),
+    neverHeard: peers.flatMap(({ node, lastHeardUs }) => (lastHeardUs === null ? node : [])),
+    rows: journal?.rows ?? [],
+  };
+}
+
+/** Returns the cause that `quorate why` gives, or null if it knows none since `sinceMs`. */
+export async function causeOf(where: Where, about: string, sinceMs: number): Promise<string | null> {
+  const answer = await whyOf(where, about, ROWS_LIMIT).catch(nullIfExpected);
+  if (answer === null || answer.explanation.cause === null) return null;
+  const isOfThis = answer.explanation.decision.wallMs >= sinceMs - NOTICED_LATE_MS;
+  return isOfThis ? answer.readable.text(answer.summary.cause) : null;
+}
+
+function nullIfExpected(error: unknown): null {
+  if (error instanceof QuorateError) return null;
+  throw error;
+}
