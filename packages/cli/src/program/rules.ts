@@ -51,17 +51,20 @@ export function addPolicy(vm: Command, output: NamingOutput, setAction: SetActio
     return { key, name: option.attributeName() };
   });
   policy.option("--clear-rules", "reset the rules from --after to --failback that are not given");
+  policy.option("--dry-run", "show whether anything would be changed, and change nothing");
   setAction(policy, (options) => {
     const {
       prio,
       move,
       relocateAfter: wait,
       clearRules: clears = false,
+      dryRun = false,
     } = policy.opts<{
       prio?: number;
       move?: VmMove;
       relocateAfter?: number | "default";
       clearRules?: boolean;
+      dryRun?: boolean;
     }>();
     const policies = {
       ...(prio === undefined ? {} : { prio }),
@@ -74,7 +77,7 @@ export function addPolicy(vm: Command, output: NamingOutput, setAction: SetActio
     );
     const name = policy.args[0] ?? "";
     if (clears || Object.keys({ ...policies, ...typed }).length > 0)
-      return setPolicy(options, name, { policies, typed, clears }, output.hosts);
+      return setPolicy(options, name, { policies, typed, clears, dryRun }, output.hosts);
     throw new QuorateError(
       "USAGE",
       "Nothing to set was given, such as --prio, --move or --after.",

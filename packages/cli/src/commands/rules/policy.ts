@@ -20,12 +20,13 @@ import { ruleRows } from "./rule-rows.ts";
 
 export interface PolicyRequest extends Pick<RulesRequest, "typed" | "clears"> {
   readonly policies: Policies;
+  readonly dryRun: boolean;
 }
 
 export async function setPolicy(
   paths: NodeDirs,
   name: string,
-  { policies, typed, clears }: PolicyRequest,
+  { policies, typed, clears, dryRun }: PolicyRequest,
   hosts: HostNames,
 ): Promise<CommandResult> {
   const hasPolicies = Object.keys(policies).length > 0;
@@ -44,8 +45,13 @@ export async function setPolicy(
     const reason = { code: "operator_rules", message: `The operator changed the rules of ${vm}.` } as const;
     const edit = (document: ConfDocument, config: ClusterConfig) =>
       withRules(document, config, { vm, typed, clears, vms }, line);
-    const committed = hasRules ? await changeRules(paths, reason, edit) : null;
     const isRecordNew = record !== null && !isInRecord(known, vm, policies);
+    if (dryRun) {
+      const { document } = await configurationInForce(bus, nodeId);
+      const areRulesNew = hasRules && editRules(document.text, edit).document.text !== document.text;
+      return dryRunResult(vm, isRecordNew || areRulesNew, known.master !== null);
+    }
+    const committed = hasRules ? await changeRules(paths, reason, edit) : null;
     // Without a master, what this node knows may be old, so the command is sent in any case.
     const isSent = record !== null && (isRecordNew || known.master === null);
     const waiting = line?.pending === true && hasPolicies ? { node: line.keeper, isDone: false } : undefined;
@@ -71,6 +77,21 @@ export async function setPolicy(
       text: text.join(""),
     };
   });
+}
+
+function dryRunResult(vm: string, changed: boolean, hasMaster: boolean): CommandResult {
+  if (!hasMaster) {
+    const message = `This node has no master at present, so what it knows of ${vm} may be old.`;
+    throw new QuorateError(
+      "NOT_QUORATE",
+      message,
+      "See which nodes are missing: quorate status. Then try again.",
+    );
+  }
+  return {
+    json: { vm, changed },
+    text: `${vm} would ${changed ? "" : "not "}change.\nNothing was done (--dry-run).\n`,
+  };
 }
 
 function withRules(
