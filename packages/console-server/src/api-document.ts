@@ -17,6 +17,18 @@ export async function apiDocument(): Promise<object> {
           "The state of the cluster, with the same fields as the commands' `--json`. On the host's loopback address, reading needs no login.",
       },
       servers: [{ url: API_PREFIX }],
+      components: {
+        securitySchemes: {
+          token: {
+            type: "http",
+            scheme: "bearer",
+            description:
+              "A token from `quorate token create`, over TLS or loopback. A viewer reads; an operator also acts.",
+          },
+        },
+      },
+      // The empty requirement stands for loopback, and for the session's cookie, whose name depends on the cluster.
+      security: [{ token: [] }, {}],
     },
     // OpenAPI 3.1 has `const`, so it need not be rewritten as `enum`.
     convertConstToEnum: false,

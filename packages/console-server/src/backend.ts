@@ -1,5 +1,6 @@
 import type { Reason } from "@quorate/contracts";
 import { locateNode } from "@quorate/queries";
+import { AccessTokens } from "./access-tokens.ts";
 import { Commands } from "./commands.ts";
 import { ClusterPoller } from "./poller.ts";
 import { Queries } from "./queries.ts";
@@ -24,6 +25,7 @@ export interface Backend {
   queries: Queries;
   sessions: Sessions;
   streams: Streams;
+  tokens: AccessTokens;
   record: ConsoleDeps["record"];
 }
 
@@ -38,12 +40,14 @@ declare module "fastify" {
 export function createBackend(deps: ConsoleDeps): Backend {
   const where = locateNode(deps);
   const poller = new ClusterPoller(deps);
+  const tokens = new AccessTokens(deps.stateDir);
   return {
     commands: new Commands(deps),
     poller,
     queries: new Queries(deps, poller),
-    sessions: new Sessions({ ...deps, cluster: where.clusterName }),
+    sessions: new Sessions({ ...deps, tokens, cluster: where.clusterName }),
     streams: new Streams(poller, where),
+    tokens,
     record: deps.record,
   };
 }

@@ -6,11 +6,22 @@ import type { FastifyError, FastifyReply, FastifyRequest, FastifySchemaValidatio
 /** This fits a VM's definition even if JSON escapes each of its characters as two. */
 export const BODY_BYTES_LIMIT = 2 * DEFINITION_LIMIT_BYTES + 1024;
 
+/** A bearer token that is not accepted. Unlike a missing login, it is answered with 401, as RFC 6750 asks. */
+export class TokenRefused extends QuorateError {
+  constructor(message: string, hint: string) {
+    super("LOGIN_REFUSED", message, hint);
+  }
+}
+
 export function sendError(
   error: FastifyError | QuorateError,
   _request: FastifyRequest,
   reply: FastifyReply,
 ): void {
+  if (error instanceof TokenRefused) {
+    void reply.header("www-authenticate", 'Bearer error="invalid_token"');
+    return void reply.code(401).send(failureJson(error));
+  }
   if (error instanceof QuorateError) return void reply.code(httpStatusOf(error)).send(failureJson(error));
   const { statusCode = 500 } = error;
   if (statusCode >= 500) return void reply.send(error);

@@ -1,7 +1,9 @@
 /** The hooks that decide who may use a route. They run before validation, so a stranger learns nothing from it. */
+import { TLSSocket } from "node:tls";
 import { QuorateError } from "@quorate/contracts";
 import { failureJson, type Session } from "@quorate/queries";
 import type { FastifyReply, FastifyRequest } from "fastify";
+import { TokenRefused } from "./errors.ts";
 
 /** These headers forbid content from other origins, and inline scripts that a crafted name could inject. */
 export const SECURITY_HEADERS = {
@@ -15,6 +17,7 @@ export const SECURITY_HEADERS = {
 };
 
 const LOOPBACK_HOST = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
+const LOOPBACK_ADDRESS = /^(?:(?:::ffff:)?127\.[\d.]+|::1)$/;
 
 export async function addSecurityHeaders(_request: FastifyRequest, reply: FastifyReply): Promise<void> {
   void reply.headers(SECURITY_HEADERS);
@@ -45,22 +48,50 @@ export async function requireSameOrigin({ headers }: FastifyRequest): Promise<vo
   );
 }
 
-/** Any local account may read on loopback. On a cluster address, reading needs a login. */
+/** Any local account may read on loopback. On a cluster address, reading needs a login or a token. */
 export async function requireReader(request: FastifyRequest): Promise<void> {
-  if (request.server.listenerKind === "address") sessionOf(request);
+  // A wrong token is refused on loopback too, so that a script learns of it before it needs to change something.
+  if (request.server.listenerKind === "address" || bearerOf(request) !== null) callerOf(request);
 }
 
 export async function requireOperator(request: FastifyRequest): Promise<void> {
-  const { by, role } = sessionOf(request);
+  const { by, role } = callerOf(request);
   if (role === "operator") return;
   const hint = "A token with the role operator may: quorate token create NAME --role operator";
   throw new QuorateError("LOGIN_REFUSED", `${by} may only look, not change anything.`, hint);
 }
 
-/** Throws QuorateError LOGIN_REFUSED if the request has no valid session. */
-export function sessionOf({ server, headers }: FastifyRequest): Session {
-  const session = server.backend.sessions.read(headers.cookie);
-  if (session !== null) return session;
-  const hint = "Run `quorate console` on the host, and open the link that it prints.";
-  throw new QuorateError("LOGIN_REFUSED", "You are not logged in.", hint);
+/** Identifies the caller by its bearer token if it sends one, or else by its session. Throws QuorateError LOGIN_REFUSED. */
+export function callerOf(request: FastifyRequest): Pick<Session, "by" | "role"> {
+  const { sessions, tokens } = request.server.backend;
+  const secret = bearerOf(request);
+  if (secret === null) {
+    const session = sessions.read(request.headers.cookie);
+    if (session !== null) return session;
+    const hint =
+      "Run `quorate console` on the host, and open the link that it prints. A program sends the header Authorization: Bearer TOKEN.";
+    throw new QuorateError("LOGIN_REFUSED", "You are not logged in.", hint);
+  }
+  if (!isConfidential(request)) {
+    const hint =
+      "Use HTTPS on the cluster address. Others may have read this token: quorate token revoke NAME";
+    throw new TokenRefused("A token is accepted only over TLS or loopback.", hint);
+  }
+  const token = tokens.withSecret(secret);
+  if (token !== null) return { by: token.name, role: token.role };
+  throw new TokenRefused(
+    "This token is unknown, or was revoked.",
+    "See: quorate token list, quorate token create NAME",
+  );
+}
+
+/** Returns null if the request has no bearer token. Other schemes belong to a proxy in front of the console. */
+function bearerOf({ headers }: FastifyRequest): string | null {
+  const [, token = null] = /^Bearer(?: +|$)(.*)$/i.exec(headers.authorization ?? "") ?? [];
+  return token;
+}
+
+/** It looks at the connection itself, because headers such as X-Forwarded-Proto are the client's to choose. */
+function isConfidential({ socket }: FastifyRequest): boolean {
+  return socket instanceof TLSSocket || LOOPBACK_ADDRESS.test(socket.remoteAddress ?? "");
 }

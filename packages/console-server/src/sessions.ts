@@ -1,11 +1,12 @@
-import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { createHmac, timingSafeEqual } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { runningConfiguration, type Session, SessionSchema, consumeLogin } from "@quorate/queries";
-import { type ConsoleToken, QuorateError } from "@quorate/contracts";
+import { type Session, SessionSchema, consumeLogin } from "@quorate/queries";
+import { QuorateError } from "@quorate/contracts";
+import type { AccessTokens } from "./access-tokens.ts";
 
 interface Deps {
   runDir: string;
-  stateDir: string;
+  tokens: AccessTokens;
   authkeyFile: string;
   cluster: string;
 }
@@ -20,14 +21,14 @@ const FAILED_LOGIN_WINDOW_MS = 60_000;
  */
 export class Sessions {
   readonly #runDir: string;
-  readonly #stateDir: string;
+  readonly #tokens: AccessTokens;
   readonly #authkeyFile: string;
   readonly #cookie: string;
   #failedAtMs: number[] = [];
 
-  constructor({ runDir, stateDir, authkeyFile, cluster }: Deps) {
+  constructor({ runDir, tokens, authkeyFile, cluster }: Deps) {
     this.#runDir = runDir;
-    this.#stateDir = stateDir;
+    this.#tokens = tokens;
     this.#authkeyFile = authkeyFile;
     // Browsers share cookies between all ports of a host. A name per cluster keeps tunnels to two clusters from logging
     // each other out.
@@ -70,7 +71,7 @@ export class Sessions {
     if (given.length !== expected.length || !timingSafeEqual(given, expected)) return null;
     const session = SessionSchema.parse(JSON.parse(Buffer.from(body, "base64url").toString()));
     const { token, untilMs } = session;
-    const isRevoked = token !== null && !this.#tokens().some(({ fingerprint }) => fingerprint === token);
+    const isRevoked = token !== null && this.#tokens.withFingerprint(token) === null;
     return isRevoked || untilMs <= Date.now() ? null : session;
   }
 
@@ -78,13 +79,8 @@ export class Sessions {
   #authenticate(secret: string): Omit<Session, "untilMs"> | null {
     const by = consumeLogin(this.#runDir, secret);
     if (by !== null) return { by, role: "operator", token: null };
-    const token = createHash("sha256").update(secret).digest("hex");
-    const known = this.#tokens().find(({ fingerprint }) => fingerprint === token);
-    return known === undefined ? null : { by: known.name, role: known.role, token };
-  }
-
-  #tokens(): readonly ConsoleToken[] {
-    return runningConfiguration(this.#stateDir)?.console?.tokens ?? [];
+    const known = this.#tokens.withSecret(secret);
+    return known === null ? null : { by: known.name, role: known.role, token: known.fingerprint };
   }
 
   #sign(body: string): string {

@@ -26,6 +26,9 @@ describe("the console's OpenAPI document", () => {
       // An empty list of parameters means the same as none.
       (key, value) => (key === "parameters" && value.length === 0 ? undefined : value),
     );
+    // An action's fields `prio` and `move` are optional now. Every request that was valid still is.
+    for (const action of released.components.schemas.Action.oneOf)
+      if (action.properties.action.const === "vm.policy") action.required = ["action", "vm"];
     const now = JSON.parse(JSON.stringify(await apiDocument()));
     expect(breakingChanges(released, now, new Set(["description", "title", "summary"]))).toEqual([]);
   });

@@ -1,16 +1,11 @@
 /** The actions that an operator can take in the console. Each one is carried out by running one `quorate` command. */
-import {
-  DEFINITION_LIMIT_BYTES,
-  type NodeId,
-  PRIO_MAXIMUM,
-  VmMoveSchema,
-  quotedForShell,
-} from "@quorate/contracts";
+import { DEFINITION_LIMIT_BYTES, type NodeId, PRIO_MAXIMUM, quotedForShell } from "@quorate/contracts";
 import { z } from "zod";
 import type { VmLine, VmList, VmPlan } from "./vm/schema.ts";
 import { currentCopies, keptCopiesNotes } from "./vm/copy-texts.ts";
 import { localTime } from "./local-time.ts";
 import { parseDuration } from "./parse-time.ts";
+import { POLICY_FIELDS, policyOptions, policyText } from "./policy-action.ts";
 import type { NodeLine, Status } from "./status/schema.ts";
 
 /** Values are coerced, because a query string delivers everything as text. */
@@ -32,12 +27,9 @@ export const ActionSchema = z.discriminatedUnion("action", [
   z.strictObject({ action: z.literal("vm.stop"), vm: Vm }),
   z.strictObject({ action: z.literal("vm.forget"), vm: Vm }),
   z.strictObject({ action: z.literal("vm.move"), vm: Vm, node: Node }),
-  z.strictObject({
-    action: z.literal("vm.policy"),
-    vm: Vm,
-    prio: z.coerce.number().int().min(0).max(PRIO_MAXIMUM),
-    move: VmMoveSchema,
-  }),
+  z
+    .strictObject({ action: z.literal("vm.policy"), vm: Vm, ...POLICY_FIELDS })
+    .refine((fields) => policyOptions(fields).length > 0, "a policy or rule to set is needed"),
   z
     .strictObject({
       action: z.literal("vm.define"),
@@ -75,7 +67,7 @@ export function argumentsOf(action: Action): string[] {
     case "vm.move":
       return ["vm", "move", ...named(action.vm, String(action.node))];
     case "vm.policy":
-      return ["vm", "policy", "--prio", String(action.prio), "--move", action.move, ...named(action.vm)];
+      return ["vm", "policy", ...policyOptions(action), ...named(action.vm)];
     case "vm.define":
       return ["vm", "define", action.vm === undefined ? DEFINITION_FILE : `--domain=${action.vm}`];
     case "disarm":
@@ -160,7 +152,7 @@ function previewDetails(action: Action, inputs: PreviewInputs): PartialPreview {
     case "vm.move":
       return vmMovePreview(action, vm, status);
     case "vm.policy":
-      return { effects: [policyText(action)], obstacles: [] };
+      return { effects: [policyText(action.vm, action)], obstacles: [] };
     case "vm.define":
       return {
         effects: [
@@ -259,16 +251,6 @@ function vmMovePreview(
       ...(target?.isMember === true ? [] : [`Node ${node} is ${target?.state ?? "not in the node list"}.`]),
     ],
   };
-}
-
-const MOVES = {
-  live: "It is only live-migrated.",
-  restart: "It is moved by shutting it down and starting it on the other host.",
-  "live-or-restart": "It is live-migrated, and moved by a restart where that fails.",
-} as const;
-
-function policyText({ vm, prio, move }: Extract<Action, { action: "vm.policy" }>): string {
-  return `${vm} gets the priority ${prio}: after a failure, higher ones start first. ${MOVES[move]}`;
 }
 
 /** The warning shown before an operator confirms that a host is off. The console and the command share it. */

@@ -7,6 +7,7 @@ import { type Decision, JOURNAL_FILE, type Reason } from "@quorate/contracts";
 import { createLogin } from "@quorate/queries";
 import { JournalStore } from "@quorate/journal-file";
 import { createLogger, Metrics, serveHealth, writeRunFileSync } from "@quorate/runtime";
+import { mentioning } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { ConsoleLoader } from "../src/console-loader.ts";
 
@@ -40,6 +41,10 @@ let server: { port: number; close(): Promise<void> };
 /** A server that behaves like the listener on a cluster address. */
 let network: typeof server;
 const recorded: Reason[] = [];
+
+/** A token's section in the configuration. Its secret is its name. */
+const token = (name: string, role: string) =>
+  `token {\nname: ${name}\nrole: ${role}\nfingerprint: ${createHash("sha256").update(name).digest("hex")}\n}\n`;
 
 function decision(seq: number, message: string): Decision {
   return {
@@ -277,6 +282,44 @@ describe("the console of a node whose other services are down", () => {
     });
   });
 
+  it("sets a VM's rules with a command that the CLI accepts, and keeps their values as text", async () => {
+    const { secret } = createLogin(join(directory, "run"), "anna");
+    const login = await post("/api/v1/session", { secret });
+    const cookie = login.headers["set-cookie"]?.[0]?.split(";")[0] ?? "";
+    const set = (fields: object) =>
+      post("/api/v1/actions", { action: "vm.policy", vm: "web", ...fields }, { cookie });
+    const result = await set({
+      ...{
+        relocate_after: "30s",
+        after: ["none"],
+        after_timeout: "5m",
+        probe: "--prio 9",
+        probe_grace: "default",
+      },
+      ...{
+        probe_timeout: "20s",
+        ready_after: "0",
+        on_failure: "restart",
+        max_restarts: 0,
+        on_shutdown: "stay-off",
+      },
+      ...{ hosts: [2, "node-4"], prefer: [], failback: false, clear_rules: true },
+    });
+    expect(JSON.parse(result.text)).toMatchObject({ error: { code: "BUS_UNREACHABLE" } });
+    expect(recorded.at(-1)?.facts).toMatchObject({
+      command: mentioning(
+        "--after=none,",
+        "'--probe=--prio 9'",
+        "--max-restarts=0",
+        "--hosts=2,node-4",
+        "--failback=no",
+        "--clear-rules",
+      ),
+    });
+    for (const invalid of [{}, { clear_rules: false }, { afterr: "db" }, { probe: "a\0" }, { after: null }])
+      expect([invalid, (await set(invalid)).code]).toEqual([invalid, 400]);
+  });
+
   it("passes a pasted definition to the command, and rejects an oversized one without running it", async () => {
     const { secret } = createLogin(join(directory, "run"), "anna");
     const login = await post("/api/v1/session", { secret });
@@ -310,8 +353,6 @@ describe("the console of a node whose other services are down", () => {
 
   it("requires a token over the network, and ends the session when the token is removed", async () => {
     const configuration = join(directory, "state", "config", "running.conf");
-    const token = (name: string, role: string) =>
-      `token {\nname: ${name}\nrole: ${role}\nfingerprint: ${createHash("sha256").update(name).digest("hex")}\n}\n`;
     const write = (tokens: string) => writeFileSync(configuration, `${CLUSTER}console {\n${tokens}}\n`);
     mkdirSync(join(directory, "state", "config"));
     write(token("wall", "viewer") + token("shift", "operator"));
@@ -335,6 +376,36 @@ describe("the console of a node whose other services are down", () => {
     expect((await post("/api/v1/actions", order, { cookie: shift }, network.port)).code).toBe(409);
     write(token("shift", "operator"));
     expect([(await status(wall)).code, (await status(shift)).code]).toEqual([403, 200]);
+  });
+
+  it("takes a bearer token with its role and name, until it is revoked", async () => {
+    const configuration = join(directory, "state", "config", "running.conf");
+    const write = (tokens: string) => writeFileSync(configuration, `${CLUSTER}console {\n${tokens}}\n`);
+    write(token("wall", "viewer") + token("shift", "operator"));
+    const read = (authorization: string, port = network.port) =>
+      answer("/api/v1/status", { authorization }, "GET", "", port);
+    const act = (secret: string) =>
+      post("/api/v1/actions", { action: "arm" }, { authorization: `Bearer ${secret}` }, network.port);
+    expect([(await read("Bearer wall")).code, (await read("bearer  shift")).code]).toEqual([200, 200]);
+    const before = recorded.length;
+    const fingerprint = createHash("sha256").update("shift").digest("hex");
+    const { secret: link } = createLogin(join(directory, "run"), "anna");
+    for (const wrong of ["shif", "shift x", "", fingerprint, link]) {
+      const { code, headers } = await act(wrong);
+      expect([wrong, code, headers["www-authenticate"]]).toEqual([wrong, 401, mentioning("Bearer")]);
+    }
+    expect((await act("wall")).code).toBe(403);
+    expect(recorded).toHaveLength(before);
+    // The command runs, and fails because no service is there.
+    expect((await act("shift")).code).toBe(409);
+    expect(recorded.at(-1)).toMatchObject({ code: "CONSOLE_ORDER", facts: { by: "shift" } });
+    // A proxy's own login neither admits nor hinders.
+    expect([(await read("Basic d2FsbA==")).code, (await read("Basic eA==", server.port)).code]).toEqual([
+      403, 200,
+    ]);
+    write(token("wall", "viewer"));
+    expect([(await act("shift")).code, (await read("Bearer shift", server.port)).code]).toEqual([401, 401]);
+    expect((await read("Bearer wall")).code).toBe(200);
   });
 
   it("limits the rate of failed logins", async () => {

@@ -11,7 +11,7 @@ import {
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
 import { z } from "zod";
-import { requireOperator, requireSameOrigin, sessionOf } from "../guards.ts";
+import { callerOf, requireOperator, requireSameOrigin } from "../guards.ts";
 import { refusal, REFUSALS, responses } from "./responses.ts";
 
 /** The streaming format, with one JSON object per line: the command's output, and at its end the exit code. */
@@ -39,7 +39,9 @@ export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
     url: "/actions",
     schema: {
       operationId: "act",
-      summary: "Runs the command that GET shows. Needs a login as operator.",
+      summary: "Runs the command that GET shows. Needs a login or a token with the role operator.",
+      description:
+        "The answers to `vm.define` and `vm.policy` have `changed`, which is false if all was so already.",
       body: NamedActionSchema,
       response: {
         200: {
@@ -63,7 +65,7 @@ async function runAction(
   reply: FastifyReply,
 ): Promise<FastifyReply> {
   const { commands, record } = request.server.backend;
-  const { by } = sessionOf(request);
+  const { by } = callerOf(request);
   const args = argumentsOf(action);
   const definition = action.action === "vm.define" ? (action.xml ?? null) : null;
   commands.assertBelowLimit();

@@ -15,6 +15,7 @@ export function refusal(description: string) {
 
 export const REFUSALS = {
   400: refusal("The request is invalid."),
+  401: refusal("The bearer token is unknown or revoked, or came neither over TLS nor over loopback."),
   403: refusal("The user is not logged in, or is not an operator."),
   404: refusal("There is no such thing."),
   421: refusal("The request was not sent to this host's loopback address."),
