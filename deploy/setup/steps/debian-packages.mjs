@@ -40,6 +40,7 @@ export const vmPackages = [
     why: "runs in a guest, where the gate holds its ports; never started on this computer",
   },
   { name: "qemu-block-extra", why: "QEMU's disks on iSCSI and in Ceph" },
+  { name: "qemu-guest-agent", why: "runs in a guest, and answers its probe; never started on this computer" },
   { name: "qemu-system-x86", why: "runs the guests, without KVM" },
   { name: "qemu-utils", why: "qemu-nbd: the disks in the lab's storage host" },
   { name: "systemd", why: "boots in a guest: the gates come before libvirt" },

@@ -7,6 +7,8 @@
 # so an acknowledged number that is not on the disk was lost by a lower layer. Number N is stored in sector (N - 1) modulo
 # the number of sectors. A failed write is answered with 503 and retried with the same number.
 #
+# A request for /hang makes the program hang. The kernel still accepts connections, and the power button is ignored.
+#
 # No modules: there are none in the guest. Numbers of system calls and constants are those of Linux on x86-64.
 my ($name, $write_ms) = @ARGV;
 my ($sector, $magic) = (512, "quorate-guest-1");
@@ -69,6 +71,10 @@ sub serve {
   my $client = $clients{$key};
   my $count = sysread($client->[0], $client->[1], 4096, length $client->[1]);
   if ($count && $client->[1] !~ /\r?\n\r?\n/) { return }
+  if ($count && $client->[1] =~ m{^GET /hang }) {
+    close($client->[0]);
+    sleep while 1;
+  }
   if ($count) {
     my $written = advance();
     my $text = $written

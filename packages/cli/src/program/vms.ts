@@ -1,4 +1,3 @@
-import type { DesiredState } from "@quorate/queries";
 import { MIGRATION_BANDWIDTH_MAXIMUM, PRIO_MAXIMUM } from "@quorate/contracts";
 import { type Command, Option } from "commander";
 import { wholeNumber } from "../argument-types.ts";
@@ -6,11 +5,12 @@ import { forgetVm } from "../commands/rules/forget.ts";
 import { adoptVms } from "../commands/vm/adopt.ts";
 import { defineVms } from "../commands/vm/define.ts";
 import { dumpDefinition } from "../commands/vm/dumpxml.ts";
-import { discoverVms, listVms, planVms, showVm, setVmDesiredState } from "../commands/vm/vms.ts";
+import { discoverVms, listVms, planVms, showVm } from "../commands/vm/vms.ts";
 import { cancelMove, moveVm, type MoveOptions } from "../commands/vm/move.ts";
 import { protectVms } from "../commands/vm/protection.ts";
 import { renameVm } from "../commands/vm/rename.ts";
 import { withToleranceWarning } from "../commands/vm/tolerance-warning.ts";
+import { startOrStop } from "../commands/vm/start-stop.ts";
 import type { NamingOutput } from "../naming-output.ts";
 import { addReplication } from "./replication.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
@@ -66,13 +66,17 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation");
   setAction(adopting, (options) => adoptVms(options, adopting.args, adopting.opts(), output));
-  const stateCommands: [string, DesiredState, string][] = [
-    ["start", "running", "start a VM, on a host that has room for it"],
-    ["stop", "stopped", "shut a VM down; it stays off"],
-  ];
+  const stateCommands = [
+    ["start", "running", "start VMs, in their start order, on hosts that have room"],
+    ["stop", "stopped", "shut VMs down, in the reverse of their start order; they stay off"],
+  ] as const;
   for (const [name, wanted, description] of stateCommands) {
-    const command = withNodeOptions(vm.command(name).description(description).argument("<name>"), "act");
-    setAction(command, (options) => setVmDesiredState(options, command.args[0] ?? "", wanted));
+    const command = withNodeOptions(vm.command(name).description(description), "act")
+      .argument("[name...]")
+      .option("--all", "all VMs, on all hosts");
+    setAction(command, (options) =>
+      startOrStop(options, command.args, { ...command.opts<{ all?: boolean }>(), wanted }),
+    );
   }
   const forgetting = withNodeOptions(vm.command("forget"), "act")
     .description("shut a VM down and stop managing it")

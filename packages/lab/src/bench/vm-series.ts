@@ -7,6 +7,7 @@ import { max, p99, type Series } from "./series-types.ts";
 import { latenessOf } from "./stalled-samples.ts";
 import type { VmBench } from "./vm-bench.ts";
 import { takeManyPaused } from "./many-vms.ts";
+import { takeRecovery } from "./recovery.ts";
 import { takeReplication } from "./replication.ts";
 import type { Sample } from "./results.ts";
 
@@ -104,6 +105,13 @@ async function takeMove(bench: VmBench, round: number): Promise<Sample> {
   });
 }
 
+/** The number of VMs, and how many of them start at once. */
+const RECOVERIES = [
+  [5, null],
+  [50, null],
+  [50, 4],
+] as const;
+
 export const VM_SERIES: readonly Series<VmBench>[] = [
   {
     name: "vm-death",
@@ -158,4 +166,13 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
     shown: [p99("replication_ms", 1000)],
     take: takeReplication,
   },
+  ...RECOVERIES.map(([count, atOnce]) => ({
+    name: `vm-recovery-${count}${atOnce === null ? "" : `-by-${atOnce}`}`,
+    title: `recovery of ${count} VMs, ${atOnce ?? "all"} at once`,
+    // Fifty QEMUs start on two cores. The wait for the host covers that for its storage.
+    topology: { ...TOPOLOGY, guests: 1, tokenMs: 3000, relocateAfterMs: 5000 },
+    n: 5,
+    shown: [p99("recovery_ms"), p99("bare_ms"), p99("percent_of_bare", 110)],
+    take: takeRecovery(count, atOnce),
+  })),
 ];
