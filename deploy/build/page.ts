@@ -1,6 +1,6 @@
 // Builds the console's page: `node page.ts` in packages/console writes static files to dist/. Their size is limited, so
 // that the page loads over a slow link to an overloaded host.
-import { cpSync, readdirSync, readFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { build } from "rolldown";
@@ -23,6 +23,11 @@ await build({
   },
 });
 cpSync(join(directory, "assets"), target, { recursive: true });
+const styles = readdirSync(join(directory, "styles")).sort();
+writeFileSync(
+  join(target, "console.css"),
+  styles.map((name) => readFileSync(join(directory, "styles", name), "utf8")).join(""),
+);
 const bytes = readdirSync(target)
   .filter((name) => !name.endsWith(".map"))
   .map((name) => gzipSync(readFileSync(join(target, name))).length)

@@ -258,7 +258,7 @@ export const checks: readonly Check[] = [
     kind: "tests",
     name: "extended",
     suite: "on request",
-    needs: ["root", "programs", "machines", "hosts", "trixie"],
+    needs: ["root", "programs", "machines", "hosts", "trixie", "browser"],
     description: "further tests on lab hosts and Debian hosts, for which CI has no time",
     timeoutMs: 25 * minuteMs,
   },

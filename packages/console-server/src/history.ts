@@ -6,9 +6,10 @@ import { Timeline, type TimelineUpdate } from "./timeline.ts";
 import type { ClusterPoller } from "./poller.ts";
 
 /** How many of this node's rows are loaded when the first client connects. */
-const OWN_ROWS = 300;
-/** How far back the other nodes' journals are read. */
-const PEER_HISTORY_MS = 60 * 60_000;
+const OWN_ROWS = 1000;
+/** How far back the other nodes' journals are read. Each may send megabytes, so a large cluster gets a shorter time. */
+const PEER_HISTORY_MS = { small: 7 * 24 * 3_600_000, large: 3_600_000 };
+const SMALL_CLUSTER_MAX_HOSTS = 12;
 /** A burst of events from one host within this time causes only one fetch. */
 const BATCH_DELAY_MS = 300;
 /** A node that did not answer is asked again after this time, or when it publishes an event. */
@@ -29,6 +30,7 @@ export class History {
   readonly #fetchedUntilMs = new Map<NodeId, number>();
   readonly #failedMs = new Map<NodeId, number>();
   readonly #fetchTimers = new Map<NodeId, NodeJS.Timeout>();
+  #peerHistoryMs = PEER_HISTORY_MS.large;
   timeline: Timeline | null = null;
 
   constructor(
@@ -80,6 +82,7 @@ export class History {
 
   /** Schedules a fetch for each of these nodes whose decisions have not been fetched yet. */
   fetchNew(nodes: readonly NodeId[]): void {
+    this.#peerHistoryMs = PEER_HISTORY_MS[nodes.length <= SMALL_CLUSTER_MAX_HOSTS ? "small" : "large"];
     const isDue = (node: NodeId) => (this.#failedMs.get(node) ?? 0) < Date.now() - RETRY_MS;
     for (const node of nodes) {
       if (!this.#fetchedUntilMs.has(node) && isDue(node)) this.scheduleFetch(node);
@@ -91,7 +94,7 @@ export class History {
     const bus = await this.#poller.bus().catch(() => null);
     if (bus === null) return;
     const nowMs = Date.now();
-    const fromMs = this.#fetchedUntilMs.get(node) ?? nowMs - PEER_HISTORY_MS;
+    const fromMs = this.#fetchedUntilMs.get(node) ?? nowMs - this.#peerHistoryMs;
     const { decisions, problem } = await peerLog(bus, node, { fromMs, untilMs: nowMs + OVERLAP_MS });
     if (problem !== null) {
       this.#failedMs.set(node, nowMs);

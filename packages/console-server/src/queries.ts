@@ -5,6 +5,8 @@ import {
   downNode,
   type Drill,
   fetchStorageList,
+  fetchVmDetails,
+  fetchVmHistory,
   findNode,
   peerReports,
   type HostVersion,
@@ -13,6 +15,8 @@ import {
   type Links,
   linksOf,
   locateNode,
+  type VmDetails,
+  type VmHistory,
   type VmList,
   type VmPlan,
   type NodeDirs,
@@ -84,6 +88,16 @@ export class Queries {
       "Quorate manages no VMs, or the failover-actuator does not answer.",
       hint,
     );
+  }
+
+  async vm(name: string): Promise<VmDetails> {
+    const { nodeId } = locateNode(this.#paths);
+    const bus = await this.#bus();
+    return unlessVmsOff(bus, nodeId, () => fetchVmDetails(bus, nodeId, name));
+  }
+
+  vmHistory(name: string): Promise<VmHistory> {
+    return fetchVmHistory(locateNode(this.#paths), name, WHY_ROWS_LIMIT);
   }
 
   async storages(): Promise<StorageList> {

@@ -69,6 +69,10 @@ export class Streams {
   #broadcastSnapshot({ status, machines }: ClusterSnapshot): void {
     this.#history.fetchNew(status.nodes.filter(({ isMember }) => isMember).map(({ id }) => id));
     const vmUpdate = this.#vmFeed.update(machines);
+    // Decisions about VMs are not events, so a change of a VM is the only sign that its host or the master made one.
+    const changed = vmUpdate !== null && "change" in vmUpdate ? vmUpdate.change.machines : [];
+    for (const { node, keeper } of changed) this.#history.scheduleFetch(node ?? keeper);
+    if (changed.length > 0 && status.leader !== null) this.#history.scheduleFetch(status.leader);
     for (const stream of this.#streams) {
       if (vmUpdate !== null && "all" in vmUpdate) send(stream, "machines", vmUpdate.all);
       else if (vmUpdate !== null) send(stream, "machines-changed", vmUpdate.change);

@@ -69,7 +69,7 @@ export class MadeUpCluster {
   }
 }
 
-function vmOf(index: number, hosts: number): VmLine {
+export function vmOf(index: number, hosts: number): VmLine {
   const node = (index % hosts) + 1;
   return {
     vm: `vm-${index}`,
@@ -84,6 +84,7 @@ function vmOf(index: number, hosts: number): VmLine {
     snapshot: null,
     obstacles: [],
     elsewhere: [],
+    noOtherHost: null,
     hasDevice: false,
     watchdogS: null,
     unprotected: false,

@@ -83,6 +83,18 @@ try {
   );
   const each = ((await workMs(session)) - worked) / UPDATES;
   process.stdout.write(`processor time of the page for each: ${each.toFixed(0)} ms\n`);
+  await page.goto(`${url}#page=vms&sort=-memory`);
+  await page.getByRole("table").waitFor();
+  const workedBefore = await workMs(session);
+  const inTable = await updates(page, renderers);
+  send(
+    "a change in the sorted table of VMs",
+    inTable.map(({ ms }) => ms),
+    "ms",
+  );
+  const eachInTable = ((await workMs(session)) - workedBefore) / UPDATES;
+  process.stdout.write(`processor time of the page for each: ${eachInTable.toFixed(0)} ms\n`);
+  await page.goto(`${url}#`);
   const startMs = performance.now();
   for (let second = 1; second <= HOUR; second += 1) {
     await live(second);
@@ -158,7 +170,7 @@ async function updates(page: Page, renderers: Renderers): Promise<Change[]> {
     const waited = renderers.waits();
     const sentMs = performance.timeOrigin + performance.now();
     await feed.send("machines-changed", cluster.change(CHANGED_EACH, (100 + number) * 1024));
-    await sendSummary(`Change 2.${number}.`);
+    await sendMarker(`Change 2.${number}.`);
     samples.push({ ms: (await seen) - sentMs, waitedMs: waited() });
   }
   return samples;
@@ -167,7 +179,7 @@ async function updates(page: Page, renderers: Renderers): Promise<Change[]> {
 function shown(page: Page, round: number, number: number): Promise<number> {
   return page.evaluate(async (text) => {
     const frame = () => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
-    while (document.querySelector("h1")?.textContent !== text) await frame();
+    while (document.querySelector(".bar strong")?.textContent !== text) await frame();
     return performance.timeOrigin + performance.now();
   }, `Change ${round}.${number}.`);
 }
@@ -175,11 +187,12 @@ function shown(page: Page, round: number, number: number): Promise<number> {
 async function live(second: number): Promise<void> {
   await feed.send("machines-changed", cluster.change(CHANGED_EACH, 1024 * (1 + (second % 64))));
   await feed.send("decisions", cluster.decide(DECIDED_EACH, Date.now()));
-  await sendSummary(`Change 1.${second}.`);
+  await sendMarker(`Change 1.${second}.`);
 }
 
-async function sendSummary(summary: string): Promise<void> {
-  status = { ...cluster.status, summary };
+/** The cluster's name is on every page, so it marks the frame that shows an update. */
+async function sendMarker(marker: string): Promise<void> {
+  status = { ...cluster.status, cluster: marker };
   await feed.send("status", status);
 }
 

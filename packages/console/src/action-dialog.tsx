@@ -1,6 +1,6 @@
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { ActionPreview, Status } from "@quorate/queries";
-import { useSignal } from "@preact/signals";
+import { signal, useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { queryOf, useAnswer } from "./api.ts";
 import { type Choice, choicesFor, type Field } from "./choices.ts";
@@ -10,12 +10,24 @@ import { useLostFocus } from "./focus.ts";
 import { failureLine, hostNames } from "./hosts.ts";
 import { LoginForm } from "./login.tsx";
 import { Mark } from "./mark.tsx";
-import { runAction, runningAction } from "./running-action.ts";
 import { at, go } from "./route.ts";
+import { sendAction } from "./send-action.ts";
 import { session } from "./session.ts";
 
 /** This matches the node's own limit, which would reject a larger definition too. */
 const DEFINITION_LIMIT_BYTES = 256 * 1024;
+
+/** `hasSucceeded` is null while the command is running. */
+const runningAction = signal<{ output: string; hasSucceeded: boolean | null } | null>(null);
+
+async function runAction(action: Record<string, string>): Promise<void> {
+  const show = (output: string) => {
+    runningAction.value = { output, hasSucceeded: null };
+  };
+  show("");
+  const { end, output } = await sendAction(action, show);
+  runningAction.value = { output, hasSucceeded: end === "succeeded" || end === "moved" };
+}
 
 /**
  * The dialog of actions on the subject named in the URL. It shows an action's effects, the equivalent command and a
@@ -27,7 +39,7 @@ export function ActDialog({ status }: { status: Status }) {
     runningAction.value = null;
   }, [subject]);
   const close = () => {
-    if (at("do") !== "") go({ do: "" });
+    if (at("do") !== "") go({ do: "", choice: "" });
   };
   const found =
     subject === "" ? null : choicesFor(subject, status, machines.value?.machines ?? [], hostNames.value);
@@ -40,7 +52,7 @@ export function ActDialog({ status }: { status: Status }) {
 
 function Choices({ title: of, choices }: { title: string; choices: readonly Choice[] }) {
   // The selection is stored by title, because the list changes as actions are carried out.
-  const chosen = useSignal(choices[0]?.title);
+  const chosen = useSignal(at("choice") || choices[0]?.title);
   const choice = choices.find(({ title }) => title === chosen.value);
   const isBusy = runningAction.value !== null;
   return (

@@ -1,44 +1,45 @@
-import { useEffect } from "preact/hooks";
+import type { Status } from "@quorate/queries";
+import { useEffect, useRef } from "preact/hooks";
 import { ActDialog } from "./action-dialog.tsx";
 import { Board } from "./board.tsx";
-import { Changes } from "./changes.tsx";
 import { Configuration } from "./configuration.tsx";
 import { ageMs, freshness, heardAt, lastStatus } from "./feed.ts";
-import { Headline, toneOf } from "./headline.tsx";
+import { SEARCH_ID } from "./filters.tsx";
+import { clock, seconds } from "./format.ts";
+import { Banner, Headline, toneOf } from "./headline.tsx";
 import { hostNames } from "./hosts.ts";
 import { Links } from "./links.tsx";
 import { LoginForm } from "./login.tsx";
-import { at, linkTo } from "./route.ts";
+import { at, pageLink } from "./route.ts";
 import { isLoginNeeded, logout, session } from "./session.ts";
 import { Storages } from "./storages.tsx";
-import { SEARCH_ID, Timeline } from "./timeline.tsx";
+import { Changes } from "./timeline/changes.tsx";
+import { Timeline } from "./timeline/timeline.tsx";
+import { VmPage } from "./vm/page.tsx";
+import { VmTable } from "./vm/table.tsx";
 import { WhyDialog } from "./why.tsx";
-import { clock, seconds } from "./format.ts";
 
+const OVERVIEW = { page: "", title: "Overview", View: Overview };
 const PAGES = [
-  { page: "", title: "Hosts" },
-  { page: "links", title: "Links" },
-  { page: "storage", title: "Storage" },
-  { page: "configuration", title: "Configuration" },
+  OVERVIEW,
+  { page: "vms", title: "VMs", View: VmTable },
+  { page: "storage", title: "Storage", View: Storages },
+  { page: "links", title: "Links", View: Links },
+  { page: "configuration", title: "Configuration", View: Configuration },
 ];
 
 const SIGNS = { good: "", busy: "", off: "", warn: "! ", bad: "✕ ", unknown: "? " };
 
 export function App() {
   const status = lastStatus.value;
+  const vm = at("page") === "vm" ? at("vm") : "";
+  const current = PAGES.find(({ page }) => page === (at("page") === "vm" ? "vms" : at("page"))) ?? OVERVIEW;
+  const place = vm || current.title;
   useEffect(() => {
-    document.title = status === null ? "Quorate" : `${SIGNS[toneOf(status)]}${status.cluster}`;
+    document.title = status === null ? "Quorate" : `${SIGNS[toneOf(status)]}${place} – ${status.cluster}`;
   });
-  useEffect(() => {
-    const search = (event: KeyboardEvent) => {
-      const isTyping = event.target instanceof Element && event.target.matches("input, select, textarea");
-      if (event.key !== "/" || isTyping || event.ctrlKey || event.metaKey) return;
-      event.preventDefault();
-      document.querySelector<HTMLElement>(`#${SEARCH_ID}`)?.focus();
-    };
-    addEventListener("keydown", search);
-    return () => removeEventListener("keydown", search);
-  }, []);
+  useSearchKey();
+  useNewPage(`${current.page} ${vm}`);
   const isLocked = isLoginNeeded.value && session.value === null;
   return (
     <>
@@ -47,7 +48,7 @@ export function App() {
         <strong>{status?.cluster ?? "Quorate"}</strong>
         <nav aria-label="Pages">
           {PAGES.map(({ page, title }) => (
-            <a key={page} href={linkTo({ page })} aria-current={at("page") === page ? "page" : undefined}>
+            <a key={page} href={pageLink(page)} aria-current={current.page === page ? "page" : undefined}>
               {title}
             </a>
           ))}
@@ -55,7 +56,7 @@ export function App() {
         <FreshnessIndicator />
         {session.value !== null && (
           <button type="button" onClick={() => void logout()}>
-            Log out {session.value.by}
+            Log out <span class="user">{session.value.by}</span>
           </button>
         )}
       </header>
@@ -66,19 +67,57 @@ export function App() {
         </main>
       ) : (
         <main class={`is-${freshness.value}`}>
-          <Headline status={status} />
-          {at("page") === "links" && <Links status={status} />}
-          {at("page") === "storage" && <Storages />}
-          {at("page") === "configuration" && <Configuration status={status} />}
-          {at("page") === "" && <Board status={status} />}
-          {at("page") === "" && <Changes status={status} />}
-          <Timeline status={status} />
+          {current !== OVERVIEW && <Banner status={status} />}
+          {vm === "" ? <current.View status={status} /> : <VmPage key={vm} vm={vm} status={status} />}
         </main>
       )}
       <WhyDialog />
       {status !== null && <ActDialog status={status} />}
     </>
   );
+}
+
+function Overview({ status }: { status: Status }) {
+  return (
+    <>
+      <Headline status={status} />
+      <div class="columns">
+        <div class="stack">
+          <Board status={status} />
+          <Changes status={status} />
+        </div>
+        <Timeline status={status} />
+      </div>
+    </>
+  );
+}
+
+function useSearchKey(): void {
+  useEffect(() => {
+    const search = (event: KeyboardEvent) => {
+      const isTyping =
+        event.target instanceof Element &&
+        event.target.matches("input:not([type=checkbox]), select, textarea");
+      if (event.key !== "/" || isTyping || event.ctrlKey || event.metaKey) return;
+      const field = document.querySelector<HTMLElement>(`#${SEARCH_ID}`);
+      if (field === null) return;
+      event.preventDefault();
+      field.focus();
+    };
+    addEventListener("keydown", search);
+    return () => removeEventListener("keydown", search);
+  }, []);
+}
+
+/** The link that was followed may be gone, so the keyboard and a screen reader continue at the new page's title. */
+function useNewPage(place: string): void {
+  const before = useRef(place);
+  useEffect(() => {
+    if (before.current === place) return;
+    before.current = place;
+    document.querySelector("h1")?.focus({ preventScroll: true });
+    scrollTo(0, 0);
+  }, [place]);
 }
 
 /** Shows whether the displayed data is up to date. */

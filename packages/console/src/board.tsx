@@ -1,30 +1,32 @@
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { HostVersion, VmLine, NodeLine, Status } from "@quorate/queries";
-import { currentCopies, notListedAsDegraded } from "@quorate/queries/copy-texts";
+import { notListedAsDegraded } from "@quorate/queries/copy-texts";
 import { useAnswer } from "./api.ts";
+import { Fact, Facts } from "./facts.tsx";
 import { freshness, linesByHost, machines } from "./feed.ts";
 import { hostNames } from "./hosts.ts";
 import { Mark, type Tone } from "./mark.tsx";
 import { memo } from "./memo.ts";
-import { linkTo, whyBase, whyLink } from "./route.ts";
+import { linkTo, vmLink } from "./route.ts";
+import { HostVms } from "./vm/host-vms.tsx";
 import { EAGER_PLAN_MAX_HOSTS, type WhatIfProps, WhatIf } from "./what-if.tsx";
-import { fenceText, gib, moment, toneOfVm, toneOfNode, plural } from "./format.ts";
+import { fenceText, gib, moment, toneOfNode, plural } from "./format.ts";
 
 /** How many reasons are shown before the rest of the list is collapsed. */
-const SHOWN = 10;
+const SHOWN = 5;
 const POLL_INTERVAL_MS = 60_000;
 
 /** Shows each host as a column with its VMs, plus the VMs that have no host and those that cannot fail over. */
 export function Board({ status }: { status: Status }) {
-  const base = whyBase();
   const hosts = hostNames.value;
   const isKnown = freshness.value !== "unknown";
   // A VM that should run but has no host is listed as waiting instead.
   const unplaced = (linesByHost.value.get(null) ?? []).filter(({ wanted }) => wanted !== "running");
   const memberIds = status.nodes.filter(({ isMember }) => isMember).map(({ id }) => id);
   const versions = useAnswer<HostVersion[]>("versions", memberIds.join(" "), POLL_INTERVAL_MS).answer;
+  const isMixed = new Set(versions?.flatMap(({ version }) => version ?? [])).size > 1;
   return (
-    <section class="hosts" aria-label="Hosts and VMs">
+    <section class="stack" aria-label="Hosts and VMs">
       <Waiting status={status} />
       <div class="board">
         {status.nodes.map((node) => (
@@ -34,7 +36,7 @@ export function Board({ status }: { status: Status }) {
             isKnown={isKnown}
             problem={status.peers.find(({ id }) => id === node.id)?.reason ?? null}
             fence={status.fences.find((each) => each.node === node.id)?.verdict ?? null}
-            version={versions?.find((each) => each.node === node.id)?.version ?? null}
+            version={isMixed ? (versions?.find((each) => each.node === node.id)?.version ?? null) : null}
             fencedBy={fencedBy(status, node)}
             loss={status.losses.find((each) => each.node === node.id) ?? null}
             needed={status.votes?.quorum ?? 0}
@@ -42,7 +44,8 @@ export function Board({ status }: { status: Status }) {
             hasMaster={status.quorate === "yes" && status.leader !== null}
             isSmallCluster={status.nodes.length <= EAGER_PLAN_MAX_HOSTS}
             lines={linesByHost.value.get(node.id) ?? NONE}
-            base={base}
+            whyHref={linkTo({ why: `node:${node.id}`, row: "" })}
+            actionsHref={linkTo({ do: `node:${node.id}` })}
             hosts={hosts}
           />
         ))}
@@ -51,7 +54,7 @@ export function Board({ status }: { status: Status }) {
             <h2>
               <Mark tone="off" label="" /> On no host
             </h2>
-            <VmItems lines={unplaced} here={null} isKnown={isKnown} base={base} hosts={hosts} />
+            <HostVms lines={unplaced} here={null} isKnown={isKnown} hosts={hosts} />
           </article>
         )}
       </div>
@@ -62,10 +65,12 @@ export function Board({ status }: { status: Status }) {
 
 const NONE: readonly VmLine[] = [];
 
-/** Describes how the host is fenced. The VMs for which a lease is not enough are listed below the hosts. */
+/** Describes how the host would be fenced. The VMs for which a lease is not enough are listed below the hosts. */
 function fencedBy({ machines }: Status, { id }: NodeLine): string {
   if (machines === null) return "";
-  return machines.powerDevices.includes(id) ? "its lease, and a power device" : "its lease";
+  return machines.powerDevices.includes(id)
+    ? "its lease, and by its power device where that is not enough"
+    : "its lease";
 }
 
 interface HostProps extends WhatIfProps {
@@ -74,17 +79,16 @@ interface HostProps extends WhatIfProps {
   /** Why the node is not joined. */
   problem: string | null;
   fence: "yes" | "pending" | null;
-  /** The host's Quorate version. */
+  /** The host's Quorate version, or null if all hosts have the same. */
   version: string | null;
-  /** How the host would be fenced. */
-  fencedBy: string;
   lines: readonly VmLine[];
-  base: string;
+  whyHref: string;
+  actionsHref: string;
   hosts: HostNames;
 }
 
 const Host = memo(
-  ({ node, isKnown, problem, fence, version, fencedBy, lines, base, hosts, ...whatIf }: HostProps) => {
+  ({ node, isKnown, problem, fence, version, lines, whyHref, actionsHref, hosts, ...whatIf }: HostProps) => {
     const role = node.letter === "M" ? "master" : node.prio === 0 ? "only votes" : "";
     const state = isKnown ? node.state : "unknown";
     return (
@@ -94,10 +98,9 @@ const Host = memo(
           <span>{node.name ?? `Node ${node.id}`}</span>
           {isKnown && role !== "" && <em>{role}</em>}
         </h2>
-        <p class="faint">
-          {node.name === null ? "" : `node ${node.id}, `}
-          {node.address}, {state}
-          {node.isLocal ? ", this one" : ""}
+        <p class="faint small">
+          {node.address}
+          {state === "joined" ? "" : `, ${state}`}
           {isKnown && node.isMember && version !== null ? `, Quorate ${version}` : ""}
         </p>
         {isKnown && node.drainedUntil !== null && (
@@ -106,16 +109,11 @@ const Host = memo(
         {isKnown && node.state !== "joined" && problem !== null && <p>{hosts.inText(problem)}</p>}
         {isKnown && fence !== null && <p>{fenceText(fence, lines)}</p>}
         {node.isMember && <Capacity node={node} lines={lines} />}
-        <VmItems lines={lines} here={node.id} isKnown={isKnown} base={base} hosts={hosts} />
+        <HostVms lines={lines} here={node.id} isKnown={isKnown} hosts={hosts} />
         {isKnown && node.isMember && <WhatIf node={node.id} {...whatIf} />}
-        {isKnown && node.isMember && fencedBy !== "" && <p class="faint">Fenced by {fencedBy}</p>}
         <p class="links">
-          <a href={whyLink(base, `node:${node.id}`)}>What happened here?</a>
-          <a
-            class="button"
-            href={linkTo({ do: `node:${node.id}` })}
-            aria-label={`Actions for ${hosts.of(node.id)}`}
-          >
+          <a href={whyHref}>What happened here?</a>
+          <a class="button" href={actionsHref} aria-label={`Actions for ${hosts.of(node.id)}`}>
             Actions
           </a>
         </p>
@@ -145,44 +143,6 @@ function Capacity({ node, lines }: { node: NodeLine; lines: readonly VmLine[] })
       </span>
     </div>
   );
-}
-
-interface VmProps {
-  here: number | null;
-  /** Whether the page's data is recent enough to be shown. */
-  isKnown: boolean;
-  base: string;
-  hosts: HostNames;
-}
-
-const VmItems = memo(({ lines, ...props }: VmProps & { lines: readonly VmLine[] }) =>
-  lines.length === 0 ? null : (
-    <ul class="machines">
-      {lines.map((line) => (
-        <VmItem key={line.vm} line={line} {...props} />
-      ))}
-    </ul>
-  ),
-);
-
-const VmItem = memo(({ line, here, isKnown, base, hosts }: VmProps & { line: VmLine }) => (
-  <li>
-    <a class="machine" href={whyLink(base, `vm:${line.vm}`)}>
-      <Mark tone={isKnown ? toneOfVm(line) : "unknown"} label={isKnown ? line.state : "unknown"} />
-      <span class="name">{line.vm}</span>
-      <span class="faint">{isKnown ? noteOf(line, here, hosts) : "unknown"}</span>
-    </a>
-  </li>
-));
-
-function noteOf(line: VmLine, here: number | null, hosts: HostNames): string {
-  if (line.movingTo !== null && line.state !== "unknown")
-    return line.movingTo === here
-      ? `comes from ${line.node === null ? "an unknown host" : hosts.of(line.node)}`
-      : `moves to ${hosts.of(line.movingTo)}`;
-  if (line.state !== "running") return line.state;
-  const copies = line.replication === undefined ? null : currentCopies(line.replication).length;
-  return copies === null || copies === 2 ? `${gib(line.memoryMib)} GiB` : `${copies} of 2 copies`;
 }
 
 /** Lists the VMs that should run but do not. */
@@ -249,13 +209,12 @@ function Reasons({
 
 function ReasonList({ lines }: { lines: readonly { vm: string; why: string }[] }) {
   return (
-    <dl>
+    <Facts layout="list">
       {lines.map(({ vm, why }) => (
-        <div key={vm}>
-          <dt>{vm}</dt>
-          <dd>{why}</dd>
-        </div>
+        <Fact key={vm} name={<a href={vmLink(vm)}>{vm}</a>}>
+          {why}
+        </Fact>
       ))}
-    </dl>
+    </Facts>
   );
 }

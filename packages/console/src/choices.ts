@@ -18,7 +18,7 @@ export interface Choice {
 }
 
 const times = (...values: string[]) => values.map((value) => ({ value, text: value }));
-const MOVES = [
+export const MOVES = [
   { value: "live", text: "live" },
   { value: "restart", text: "by a restart" },
   { value: "live-or-restart", text: "live, or by a restart if that fails" },
@@ -67,7 +67,9 @@ export function choicesFor(
     return choices === null ? null : { title: hosts.inText(`Node ${name}`), choices };
   }
   const line = lines.find(({ vm }) => vm === name);
-  return kind !== "vm" || line === undefined ? null : { title: line.vm, choices: forVm(line, status, hosts) };
+  return kind !== "vm" || line === undefined
+    ? null
+    : { title: line.vm, choices: choicesForVm(line, status, hosts) };
 }
 
 function forCluster(status: Status): Choice[] {
@@ -109,7 +111,7 @@ function forNode(id: string, status: Status): Choice[] | null {
   ];
 }
 
-function forVm(line: VmLine, status: Status, hosts: HostNames): Choice[] {
+export function choicesForVm(line: VmLine, status: Status, hosts: HostNames): Choice[] {
   const { vm, node, prio, wanted } = line;
   const targets = status.nodes
     .filter((each) => each.isMember && each.id !== node && each.prio > 0)

@@ -15,7 +15,7 @@ export function Configuration({ status }: { status: Status }) {
   const shown = Math.max(0, wanted);
   return (
     <section class="card" aria-label="Configuration">
-      <h2>Configuration</h2>
+      <h1 tabIndex={-1}>Configuration</h1>
       <ol class="versions">
         {answer.map(({ ref, storedAt, from, reason, doubt }, index) => (
           <li key={ref.digest + ref.term}>
@@ -64,7 +64,7 @@ function Difference({ now, before }: { now: VersionLine | undefined; before: Ver
   if (before === undefined) {
     return (
       <>
-        <h3>Version {now.ref.version}, the oldest that this node has</h3>
+        <h2>Version {now.ref.version}, the oldest that this node has</h2>
         <pre>{text}</pre>
       </>
     );
@@ -73,9 +73,9 @@ function Difference({ now, before }: { now: VersionLine | undefined; before: Ver
   const parts = differenceOf(older, text);
   return (
     <>
-      <h3>
+      <h2>
         What version {now.ref.version} changed from {before.ref.version}
-      </h3>
+      </h2>
       {parts.length === 0 && <p>Nothing: it was committed anew as it was.</p>}
       {parts.map(({ where, lines }, part) => (
         <pre key={part} class="difference">

@@ -2,6 +2,7 @@
 import type { VmLine, VmList, Status } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 import { computed, signal } from "@preact/signals";
+import { compareNames, rowName } from "./format.ts";
 
 /** The stream sends an event every second. After this much silence, the page shows the age of its data. */
 const STALE_MS = 3500;
@@ -11,7 +12,7 @@ const UNKNOWN_MS = 15_000;
 const RECONNECT_MS = 5000;
 /** A page that has been hidden for this long closes its stream. */
 const HIDDEN_LIMIT_MS = 60_000;
-const ROWS_LIMIT = 1000;
+const ROWS_LIMIT = 2000;
 
 export const lastStatus = signal<Status | null>(null);
 export const machines = signal<VmList | null>(null);
@@ -106,7 +107,7 @@ function reuseUnchanged<Of>(before: readonly Of[], now: readonly Of[]): Of[] {
 
 function takeVms(list: VmList | null, unchanged: readonly VmLine[]): void {
   const lines = [...unchanged, ...(list?.machines ?? [])].toSorted((left, right) =>
-    left.vm < right.vm ? -1 : 1,
+    compareNames(left.vm, right.vm),
   );
   machines.value = list === null ? null : { ...list, machines: lines };
   linesByHost.value = grouped(lines);
@@ -132,7 +133,7 @@ function grouped(lines: readonly VmLine[]): ReadonlyMap<number | null, readonly 
 }
 
 function addDecisions(rows: readonly JournalRow[]): void {
-  const all = new Map([...decisions.value, ...rows].map((row) => [`${row.run} ${row.seq}`, row]));
+  const all = new Map([...decisions.value, ...rows].map((row) => [rowName(row), row]));
   decisions.value = [...all.values()]
     .toSorted((left, right) => right.wallMs - left.wallMs || right.monoUs - left.monoUs)
     .slice(0, ROWS_LIMIT);

@@ -1,5 +1,6 @@
+import type { HostNames } from "@quorate/contracts/host-names";
+import type { JournalRow } from "@quorate/journal-file";
 import type { VmLine, NodeLine } from "@quorate/queries";
-import { currentCopies } from "@quorate/queries/copy-texts";
 import type { Tone } from "./mark.tsx";
 
 export function toneOfNode({ state }: NodeLine): Tone {
@@ -27,15 +28,6 @@ export function fenceText(fence: "yes" | "pending", lines: readonly Pick<VmLine,
   return `${fenced} ${unknown.length > 3 ? `${unknown.length} VMs` : unknown.join(", ")} may still run there.`;
 }
 
-export function toneOfVm({ state, wanted, movingTo, blocked, troubles, replication }: VmLine): Tone {
-  if (state === "unknown") return "unknown";
-  if (movingTo !== null || state === "migrating" || state === "starting") return "busy";
-  if (wanted !== "running") return troubles.length === 0 ? "off" : "warn";
-  const lacksCopy = replication !== undefined && currentCopies(replication).length < 2;
-  if (state === "running") return troubles.length === 0 && blocked === null && !lacksCopy ? "good" : "warn";
-  return "bad";
-}
-
 export function gib(mib: number): string {
   return mib % 1024 === 0 || mib >= 10_240 ? `${Math.round(mib / 1024)}` : (mib / 1024).toFixed(1);
 }
@@ -57,9 +49,46 @@ export function day(ms: number): string {
 }
 
 export function seconds(ms: number): string {
+  if (ms >= 7_200_000) return `${Math.round(ms / 3_600_000)} h`;
+  if (ms >= 180_000) return `${Math.round(ms / 60_000)} min`;
   return ms < 10_000 ? `${(ms / 1000).toFixed(1)} s` : `${Math.round(ms / 1000)} s`;
 }
 
 export function moment(ms: number): string {
   return `${day(ms)}, ${clock(ms)}`;
+}
+
+/** Returns a decision's message with host names. Its VM may be forgotten by now, so the row supplies that name. */
+export function messageOf({ message, facts }: JournalRow, hosts: HostNames): string {
+  const vm = facts["vm"];
+  return (typeof vm === "string" ? hosts.keeping([vm]) : hosts).inText(message);
+}
+
+export function rowName({ run, seq }: JournalRow): string {
+  return `${run} ${seq}`;
+}
+
+/** For text that begins with a host. A host's own name keeps its spelling. */
+export function hostFirst(text: string): string {
+  return text.replace(/^node (?=\d)/, "Node ");
+}
+
+/** Turns a note of the commands, such as "it is unprotected", into a sentence. */
+export function sentence(note: string): string {
+  return note.replace(
+    /^(?:it|its|a|no|the|to|when|on|somebody|disk)(?= )/,
+    (word) => word.charAt(0).toUpperCase() + word.slice(1),
+  );
+}
+
+export function memoryText(mib: number): string {
+  return mib < 1024 ? `${mib} MiB` : `${gib(mib)} GiB`;
+}
+
+/** Numeric order puts vm2 before vm10. */
+export const { compare: compareNames } = new Intl.Collator("en", { numeric: true });
+
+/** A configured time, exactly. */
+export function timeText(ms: number): string {
+  return ms >= 120_000 && ms % 60_000 === 0 ? `${ms / 60_000} min` : `${ms / 1000} s`;
 }

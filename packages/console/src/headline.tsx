@@ -1,48 +1,83 @@
-import type { Status, Tolerance as Answer } from "@quorate/queries";
+import type { ReceivedReason } from "@quorate/contracts";
+import type { HostNames } from "@quorate/contracts/host-names";
+import type { ProblemGroup, Status, Tolerance as Answer } from "@quorate/queries";
+import { groupByCause } from "@quorate/queries/problem-groups";
 import { useAnswer } from "./api.ts";
-import { freshness, heardAt } from "./feed.ts";
+import { freshness, heardAt, machines } from "./feed.ts";
+import { clock, hostFirst, plural } from "./format.ts";
 import { hostNames } from "./hosts.ts";
 import { Mark, type Tone } from "./mark.tsx";
-import { linkTo } from "./route.ts";
+import { linkTo, pageLink } from "./route.ts";
 import { EAGER_PLAN_MAX_HOSTS } from "./what-if.tsx";
 import { LAST } from "./why.tsx";
-import { clock } from "./format.ts";
+import { WithCode } from "./with-code.tsx";
 
 const POLL_INTERVAL_MS = 60_000;
+const CAUSES_SHOWN = 3;
 
 export function toneOf(status: Status): Tone {
   if (freshness.value === "unknown") return "unknown";
-  if (status.quorate !== "yes" || status.leader === null) return "bad";
+  if (status.quorate !== "yes" || status.leader === null || (status.machines?.waiting.length ?? 0) > 0)
+    return "bad";
   return status.degraded.length > 0 ? "warn" : "good";
 }
 
-/** Shows the one-sentence summary, and how many failures the quorum tolerates. */
+/** Says how the VMs and the hosts are. */
+function verdictOf(status: Status, hosts: HostNames): string {
+  const { quorate, leader, nodes, degraded, machines: vms } = status;
+  const here = hostFirst(hosts.of(status.node.id));
+  if (freshness.value === "unknown")
+    return `The present state is unknown. ${here} has not answered since ${clock(heardAt.value ?? 0)}.`;
+  if (quorate === "unknown") return `${here} does not report its state. Ask another host.`;
+  if (quorate === "no") return `${here} has no quorum and is suspended.`;
+  if (leader === null) return `${here} knows no master.`;
+  const away = nodes.filter(({ isMember }) => !isMember).map(({ id }) => id);
+  const who = away.length > 3 ? `${away.length} hosts` : hostFirst(hosts.list(away));
+  const are = (count: number) => `${plural(count, "VM")} ${count === 1 ? "is" : "are"}`;
+  const stopped = vms === null || vms.stopped === 0 ? "" : `, ${vms.stopped} stopped`;
+  const waiting = vms?.waiting.length ?? 0;
+  const ofVms =
+    waiting > 0
+      ? `${are(waiting)} not known to be running.`
+      : vms && `${are(vms.running)} running${stopped}.`;
+  if (away.length > 0) return `${who} ${away.length === 1 ? "is" : "are"} out of the cluster. ${ofVms ?? ""}`;
+  if (waiting > 0) return ofVms ?? "";
+  return `${ofVms ?? ""} ${degraded.length === 0 ? "Nothing is degraded." : "The cluster is degraded."}`;
+}
+
+/** On the other pages, one line says that something is wrong. */
+export function Banner({ status }: { status: Status }) {
+  const tone = toneOf(status);
+  if (tone === "good") return null;
+  return (
+    <section class={`notice banner ${tone}`} aria-label="Summary">
+      <Mark tone={tone} />
+      <p aria-live="polite">
+        {verdictOf(status, hostNames.value)} <a href={pageLink("")}>See the overview</a>
+      </p>
+      {status.disarmedUntil !== null && <Disarmed until={status.disarmedUntil} />}
+    </section>
+  );
+}
+
+/** Shows the verdict, what is wrong, and how many failures the cluster tolerates. */
 export function Headline({ status }: { status: Status }) {
   const isKnown = freshness.value !== "unknown";
   const tone = toneOf(status);
-  const since = heardAt.value === null ? undefined : clock(heardAt.value);
   return (
     <section class={`headline ${tone}`} aria-label="Summary">
       <Mark tone={tone} />
       <div>
-        <h1 aria-live="polite">
-          {isKnown
-            ? status.summary
-            : `${status.cluster}: the present state is unknown. This node has not answered since ${since}.`}
+        <h1 aria-live="polite" tabIndex={-1}>
+          {verdictOf(status, hostNames.value)}
         </h1>
         {isKnown && <Votes status={status} />}
         {isKnown && <Tolerance status={status} />}
-        {isKnown && status.degraded.length > 0 && (
-          <ul class="degraded">
-            {status.degraded.map(({ code, message }) => (
-              <li key={`${code} ${message}`}>{message}</li>
-            ))}
-          </ul>
-        )}
+        {isKnown && <Problems status={status} />}
         {isKnown && (
-          <p class="links">
+          <p class="choices">
             <a class="button" href={linkTo({ why: LAST, row: "" })}>
-              Why?
+              Last incident
             </a>
             <a class="button" href={linkTo({ do: "cluster" })}>
               {status.disarmedUntil === null ? (
@@ -51,7 +86,7 @@ export function Headline({ status }: { status: Status }) {
                 <Disarmed until={status.disarmedUntil} />
               )}
             </a>
-            {status.machines !== null && (
+            {machines.value !== null && (
               <a class="button" href={linkTo({ do: "define" })}>
                 Add a VM
               </a>
@@ -60,6 +95,42 @@ export function Headline({ status }: { status: Status }) {
         )}
       </div>
     </section>
+  );
+}
+
+/** Lists the problems by cause, as `quorate status` does. The VMs that wait have a list of their own. */
+function Problems({ status }: { status: Status }) {
+  const groups = groupByCause(status.degraded.filter(({ code }) => code !== "machine_waits"));
+  if (groups.length === 0) return null;
+  return (
+    <ul class="degraded">
+      {groups.map((group) => (
+        <Problem key={`${group.causes[0]?.code} ${group.causes[0]?.facts?.["remedy"]}`} group={group} />
+      ))}
+    </ul>
+  );
+}
+
+function Problem({ group: { causes, related } }: { group: ProblemGroup }) {
+  const lines = (problems: readonly ReceivedReason[]) =>
+    problems.map(({ message }) => <p key={message}>{message}</p>);
+  const rest = [...causes.slice(CAUSES_SHOWN), ...related];
+  const remedy = causes[0]?.facts?.["remedy"];
+  return (
+    <li>
+      {lines(causes.slice(0, CAUSES_SHOWN))}
+      {remedy != null && (
+        <p class="faint">
+          What to do: <WithCode text={hostNames.value.inText(String(remedy))} />
+        </p>
+      )}
+      {rest.length > 0 && (
+        <details>
+          <summary>{rest.length} more like this, or caused by it</summary>
+          {lines(rest)}
+        </details>
+      )}
+    </li>
   );
 }
 

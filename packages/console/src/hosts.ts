@@ -1,6 +1,5 @@
 /** The hosts' names. The API gives node ids, also inside its sentences, so the page puts the names in. */
 import { HostNames } from "@quorate/contracts/host-names";
-import type { JournalRow } from "@quorate/journal-file";
 import { computed } from "@preact/signals";
 import type { Failure } from "./api.ts";
 import { lastStatus, machines } from "./feed.ts";
@@ -19,12 +18,6 @@ export const hostNames = computed(
       JSON.parse(vmNamesJson.value) as string[],
     ),
 );
-
-/** Returns a decision's message with host names. Its VM may be forgotten by now, so the row supplies that name. */
-export function messageOf({ message, facts }: JournalRow, hosts: HostNames): string {
-  const vm = facts["vm"];
-  return (typeof vm === "string" ? hosts.keeping([vm]) : hosts).inText(message);
-}
 
 export function failureLine({ message, hint }: Failure, hosts: HostNames): string {
   return hosts.inText(`${message} ${hint}`);

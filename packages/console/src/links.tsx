@@ -16,7 +16,7 @@ export function Links({ status }: { status: Status }) {
   const hosts = hostNames.value;
   return (
     <section class="card" aria-label="Links between the hosts">
-      <h2>Links between the hosts</h2>
+      <h1 tabIndex={-1}>Links between the hosts</h1>
       <p class="faint">
         Rows send, columns receive. If only one direction fails, check the cable, the switch or the firewall
         between the two.

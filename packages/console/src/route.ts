@@ -1,7 +1,21 @@
 /** The page's navigation state lives in the URL fragment, so that links can be shared and the back button works. */
 import { signal } from "@preact/signals";
 
-export type Key = "page" | "why" | "row" | "host" | "kind" | "search" | "weight" | "version" | "do" | "login";
+export type Key =
+  | "page"
+  | "vm"
+  | "why"
+  | "row"
+  | "host"
+  | "show"
+  | "search"
+  | "routine"
+  | "sort"
+  | "from"
+  | "version"
+  | "do"
+  | "choice"
+  | "login";
 
 const parameters = signal(read());
 
@@ -37,11 +51,11 @@ export function go(changes: Partial<Record<Key, string>>, how: "push" | "replace
   }
 }
 
-/** Returns the common prefix of the many links that differ only in `why` and `row`. `whyLink` completes it. */
-export function whyBase(): string {
-  return linkTo({ why: "", row: "" });
+/** Links to another page, without this one's filters. It reads no signal, so a memoized component may call it. */
+export function pageLink(page: string, filters: Partial<Record<Key, string>> = {}): string {
+  return `#${new URLSearchParams({ ...(page === "" ? {} : { page }), ...filters }).toString()}`;
 }
 
-export function whyLink(base: string, why: string, row = ""): string {
-  return `${base}&why=${encodeURIComponent(why)}${row === "" ? "" : `&row=${encodeURIComponent(row)}`}`;
+export function vmLink(vm: string): string {
+  return pageLink("vm", { vm });
 }

@@ -1,25 +1,31 @@
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { StorageLine, StorageList } from "@quorate/queries";
 import { currentCopies } from "@quorate/queries/copy-texts";
-import { FENCING_TEXTS, reachText, someOf, storageName, storageNotes } from "@quorate/queries/storage-texts";
+import { STORAGE_PROTECTIONS } from "@quorate/queries/device-texts";
+import { reachText, storageName, storageNotes } from "@quorate/queries/storage-texts";
 import { useAnswer } from "./api.ts";
 import { freshness } from "./feed.ts";
+import { Search } from "./filters.tsx";
+import { hostFirst } from "./format.ts";
 import { failureLine, hostNames } from "./hosts.ts";
-import { Mark, type Tone } from "./mark.tsx";
+import { Marked, type Tone } from "./mark.tsx";
+import { at } from "./route.ts";
+import { VmLinks } from "./vm/links.tsx";
 
 const POLL_INTERVAL_MS = 3000;
 /** With NBD or iSCSI each disk can be a storage of its own. Those with a problem come first. */
 const ROWS_AT_MOST = 200;
-const VMS_AT_MOST = 8;
 const TONES_IN_ORDER: readonly Tone[] = ["bad", "warn", "unknown", "good", "off"];
 
-/** Shows each storage, how it is fenced, which hosts reach it and which VMs use it. */
+/** Shows each storage, which hosts reach it, how it is protected and which VMs use it. */
 export function Storages() {
   const { answer, failure } = useAnswer<StorageList>("storages", null, POLL_INTERVAL_MS);
   const hosts = hostNames.value;
   return (
     <section class="card" aria-label="Storage">
-      <h2>Storage</h2>
+      <h1 tabIndex={-1}>
+        Storage <span class="count">{answer?.storages.length}</span>
+      </h1>
       {failure !== null && <p>{failureLine(failure, hosts)}</p>}
       {answer !== null && freshness.value !== "unknown" && <Listing list={answer} hosts={hosts} />}
       <footer>
@@ -30,20 +36,32 @@ export function Storages() {
 }
 
 function Listing({ list, hosts }: { list: StorageList; hosts: HostNames }) {
+  if (list.storages.length === 0 && list.unreadVms.length === 0) return <p>No managed VM has a disk.</p>;
+  const search = at("search").trim().toLowerCase();
+  const wanted = list.storages.filter((line) =>
+    [storageName(line, hosts), line.kind, ...line.vms].some((text) => text.toLowerCase().includes(search)),
+  );
   const rank = (line: StorageLine) => TONES_IN_ORDER.indexOf(toneOf(line));
-  const shown = list.storages.toSorted((left, right) => rank(left) - rank(right)).slice(0, ROWS_AT_MOST);
-  const hidden = list.storages.length - shown.length;
-  if (shown.length === 0 && list.unreadVms.length === 0) return <p>No managed VM has a disk.</p>;
+  const shown = wanted.toSorted((left, right) => rank(left) - rank(right)).slice(0, ROWS_AT_MOST);
+  // The table says for each storage whether it needs proof.
+  const notes = storageNotes(list, hosts).filter((note) => !note.startsWith('"needs proof"'));
   return (
     <>
-      {storageNotes(list, hosts).map((note) => (
-        <p key={note}>{note}</p>
-      ))}
+      {notes.length > 0 && (
+        <div class="notice warn">
+          {notes.map((note) => (
+            <p key={note}>{hostFirst(note)}</p>
+          ))}
+        </div>
+      )}
+      <form class="filters" onSubmit={(event) => event.preventDefault()}>
+        <Search label="Search for a storage or a VM" />
+      </form>
       <div class="scroll" tabIndex={0} role="region" aria-label="Storages">
-        <table class="matrix">
+        <table class="matrix full">
           <thead>
             <tr>
-              {["storage", "kind", "fencing", "reached by", "VMs"].map((title) => (
+              {["Storage", "Kind", "Reached by", "Protection", "VMs"].map((title) => (
                 <th key={title} scope="col">
                   {title}
                 </th>
@@ -52,25 +70,36 @@ function Listing({ list, hosts }: { list: StorageList; hosts: HostNames }) {
           </thead>
           <tbody>
             {shown.map((line) => (
-              <tr key={`${line.kind} ${line.fencing} ${line.node ?? line.name}`}>
-                <th scope="row" class="wide">
-                  {storageName(line, hosts)}
-                </th>
-                <td>{line.kind}</td>
-                <td>{FENCING_TEXTS[line.fencing]}</td>
-                <td>
-                  <span class="ring">
-                    <Mark tone={toneOf(line)} label="" /> {reachText(line, hosts)}
-                  </span>
-                </td>
-                <td class="wide">{someOf(line.vms, VMS_AT_MOST) || "–"}</td>
-              </tr>
+              <Row key={`${line.kind} ${line.fencing} ${line.node ?? line.name}`} line={line} hosts={hosts} />
             ))}
           </tbody>
         </table>
       </div>
-      {hidden > 0 && <p class="faint">The command lists {hidden} more.</p>}
+      {wanted.length === 0 && <p>No storage matches.</p>}
+      {wanted.length > shown.length && (
+        <p class="faint">Search to see the other {wanted.length - shown.length}.</p>
+      )}
     </>
+  );
+}
+
+function Row({ line, hosts }: { line: StorageLine; hosts: HostNames }) {
+  const { isEnough, text } = STORAGE_PROTECTIONS[line.fencing];
+  return (
+    <tr>
+      <th scope="row" class="wide">
+        {storageName(line, hosts)}
+      </th>
+      <td>{line.kind}</td>
+      <td>
+        <Marked tone={toneOf(line)} text={reachText(line, hosts)} />
+      </td>
+      <td class="wide">
+        {line.kind === "replicated" && "replicated between two hosts; "}
+        {isEnough ? text : <Marked tone="warn" text={text} />}
+      </td>
+      <td class="wide">{line.vms.length === 0 ? "–" : <VmLinks names={line.vms} />}</td>
+    </tr>
   );
 }
 

@@ -4,6 +4,7 @@ import { queryOf, useAnswer } from "./api.ts";
 import { machines } from "./feed.ts";
 import { hostNames } from "./hosts.ts";
 import { Mark, type Tone } from "./mark.tsx";
+import { vmLink } from "./route.ts";
 import { plural } from "./format.ts";
 
 /** In a cluster with more hosts, a host's plan is only fetched when the user expands it. */
@@ -17,6 +18,8 @@ export interface WhatIfProps {
   /** Whether there is a master that can compute a plan. */
   hasMaster: boolean;
   isSmallCluster: boolean;
+  /** How the host would be fenced; empty if Quorate manages no VMs. */
+  fencedBy: string;
 }
 
 /** Shows what the master would do if this host failed now, as `quorate plan --if "node 4 down"` does. */
@@ -27,6 +30,7 @@ export function WhatIf({
   total,
   hasMaster,
   isSmallCluster,
+  fencedBy,
 }: WhatIfProps & { node: number }) {
   const isOpen = useSignal(false);
   const isAsked =
@@ -58,8 +62,9 @@ export function WhatIf({
           ? `Quorum holds with ${votesLeft} of ${total} votes; ${leads}.`
           : `Quorum is lost: ${votesLeft} of ${total} votes are left, ${needed} are needed.`}
       </p>
+      {quorate && fencedBy !== "" && <p>It would be fenced by {fencedBy}.</p>}
       {failure !== null && <p>{hosts.inText(failure.message)}</p>}
-      {answer !== null && <Moves plan={answer} />}
+      {answer !== null && isOpen.value && <Moves plan={answer} />}
       <code>quorate plan --if "node {node} down"</code>
     </details>
   );
@@ -87,7 +92,7 @@ function Moves({ plan: { placed, left, elsewhere, unreachable, orderedWithinMs }
       <ul>
         {placed.map(({ vm, to }) => (
           <li key={vm}>
-            <b>{vm}</b> → {hosts.of(to)}
+            <a href={vmLink(vm)}>{vm}</a> → {hosts.of(to)}
             {elsewhere
               .filter((each) => each.vm === vm)
               .flatMap(({ notes }) => notes)
@@ -96,7 +101,7 @@ function Moves({ plan: { placed, left, elsewhere, unreachable, orderedWithinMs }
         ))}
         {left.map(({ vm, reason }) => (
           <li key={vm}>
-            <b>{vm}</b> stays down: {hosts.inText(reason.message)}
+            <a href={vmLink(vm)}>{vm}</a> stays down: {hosts.inText(reason.message)}
           </li>
         ))}
         {unreachable.map(({ node, storage }) => (

@@ -3,11 +3,12 @@ import type { WhyJson } from "@quorate/queries";
 import type { JournalRow } from "@quorate/journal-file";
 import { queryOf, useAnswer } from "./api.ts";
 import { Command, Dialog } from "./dialog.tsx";
-import { DiskCopies } from "./disk-copies.tsx";
+import { Fact, Facts } from "./facts.tsx";
 import { decisions } from "./feed.ts";
-import { hostNames, messageOf } from "./hosts.ts";
-import { at, go, linkTo } from "./route.ts";
-import { clock } from "./format.ts";
+import { failureLine, hostNames } from "./hosts.ts";
+import { at, go, pageLink } from "./route.ts";
+import { WithCode } from "./with-code.tsx";
+import { clock, messageOf, rowName } from "./format.ts";
 
 const RELATIVE_TIME_LIMIT_MS = 60_000;
 
@@ -25,38 +26,24 @@ export function WhyDialog() {
     if (at("why") !== "") go({ why: "", row: "" });
   };
   const [kind = "", name = ""] = about.split(/:(.*)/s);
-  const isSubject = kind === "vm" || kind === "node";
   const hosts = hostNames.value.keeping(kind === "vm" ? [name] : []);
-  const title = hosts.inText(failure?.message ?? answer?.sentence ?? "Reading the journals …");
+  const subject = { vm: name, node: hosts.of(Number(name)) }[kind];
+  const title =
+    subject === undefined
+      ? about === LAST
+        ? "The last incident"
+        : "Why?"
+      : `The last incident of ${subject}`;
   return (
     <Dialog title={title} isOpen={isOpen} onClose={close}>
       {row !== undefined && <Decision row={row} />}
-      {failure !== null && <p>{hosts.inText(failure.hint)}</p>}
+      {failure !== null && <p>{failureLine(failure, hosts)}</p>}
+      {failure === null && answer === null && <p>Reading the journals …</p>}
       {answer !== null && <Answer answer={answer} hosts={hosts} />}
-      {kind === "vm" && <DiskCopies vm={name} hosts={hosts} />}
-      {isSubject && (
-        <p class="choices">
-          <a class="button" href={linkTo({ why: "", row: "", do: about })}>
-            Actions
-          </a>
-          <a class="button" href={linkTo({ why: "", row: "", ...filterFor(kind, name) })}>
-            Its whole history
-          </a>
-        </p>
-      )}
+      {kind === "node" && <a href={pageLink("", { host: name })}>Its whole history</a>}
       <Command text={`quorate why${about === LAST ? "" : ` ${quoted(about)}`}`} />
     </Dialog>
   );
-}
-
-/** Returns the timeline filter that selects a VM or a node. */
-function filterFor(kind: string, name: string) {
-  const none = { search: "", host: "", kind: "", weight: "" };
-  return kind === "vm" ? { ...none, search: name } : { ...none, host: name };
-}
-
-export function rowName({ run, seq }: JournalRow): string {
-  return `${run} ${seq}`;
 }
 
 /** Shows the decision that the user clicked on. The incident around it is shown below. */
@@ -85,9 +72,40 @@ function Decision({ row }: { row: JournalRow }) {
 }
 
 function Answer({ answer, hosts }: { answer: WhyJson; hosts: HostNames }) {
-  const { others, advice, rule, otherwise, before, decision, after, since, notes } = answer;
+  const { summary, advice, notes } = answer;
   return (
     <>
+      <Facts layout="list">
+        <Fact name="Cause">{hosts.inText(summary.cause)}</Fact>
+        <Fact name="Effect">{hosts.inText(summary.effect)}</Fact>
+        {summary.now !== null && (
+          <Fact name="Now">
+            <WithCode text={hosts.inText(summary.now)} />
+          </Fact>
+        )}
+      </Facts>
+      {advice !== null && (
+        <p class="notice">
+          <WithCode text={hosts.inText(advice)} />
+        </p>
+      )}
+      {notes.map((note) => (
+        <p key={note} class="faint">
+          {hosts.inText(note)}
+        </p>
+      ))}
+      <details>
+        <summary>Step by step</summary>
+        <Chain answer={answer} hosts={hosts} />
+      </details>
+    </>
+  );
+}
+
+function Chain({ answer, hosts }: { answer: WhyJson; hosts: HostNames }) {
+  const { others, rule, otherwise, before, decision, after } = answer;
+  return (
+    <div class="stack">
       {others.map(({ node, sentence: account, problem }) => (
         <p key={node}>
           {hosts.inText(
@@ -97,23 +115,16 @@ function Answer({ answer, hosts }: { answer: WhyJson; hosts: HostNames }) {
           )}
         </p>
       ))}
-      {advice !== null && <p class="advice">{hosts.inText(advice)}</p>}
-      {since !== "" && <p>{hosts.inText(since)}</p>}
       <ol class="chain">
         {[...before, decision, ...after].map((row, index, all) => (
-          <li key={rowName(row)} class={row === decision ? "it" : ""}>
+          <li key={rowName(row)} class={rowName(row) === rowName(decision) ? "it" : ""}>
             <time>{timeIn(row, index === 0 ? undefined : all[0])}</time> <span>{messageOf(row, hosts)}</span>
           </li>
         ))}
       </ol>
       {rule !== null && <p class="faint">The rule: {rule}</p>}
       {otherwise !== null && <p class="faint">Otherwise: {otherwise}</p>}
-      {notes.map((note) => (
-        <p key={note} class="faint">
-          {hosts.inText(note)}
-        </p>
-      ))}
-    </>
+    </div>
   );
 }
 

@@ -54,6 +54,11 @@ export {
   type ReplicationLine,
   sizeText,
 } from "./vm/copy-texts.ts";
+export { fetchVmDetails, type VmDetails, VmDetailsSchema } from "./vm/details.ts";
+export { type GroupLine, groupLines } from "./vm/groups.ts";
+export { fetchVmHistory, type VmHistory, VmHistorySchema } from "./vm/history.ts";
+export { type DevicesAnswer, fetchDevices } from "./vm/devices.ts";
+export { DIFFER_AT_NEXT_START, diskProtection, nicAttachment, nicProtection } from "./vm/device-texts.ts";
 export { copyProblemOf } from "./vm/copy-problems.ts";
 export { replicateNotes } from "./vm/replicate-hint.ts";
 export { lackText, lackWithRemedy, offerNotes } from "./vm/offers.ts";

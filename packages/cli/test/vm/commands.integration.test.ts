@@ -93,6 +93,13 @@ describe("the VM commands", () => {
       problems: [],
     }));
     bus.serve("quorum-evaluator", "status", () => ({ quorum: quorumStatus() }));
+    bus.serve("failover-actuator", "machine-devices", ({ vm }) => {
+      if (vm !== "web") throw new QuorateError("MACHINE_UNKNOWN", "No host has its definition.", "");
+      const disk = { target: "vda", source: "nbd://10.0.9.1/web", storage: "10.0.9.1:10809", kind: "nbd" };
+      const disks = [{ ...disk, fencing: "lease" as const, isReadOnly: false }];
+      const nics = [{ mac: "52:54:00:00:00:01", kind: "bridge", source: "vmbr0", isGated: true }];
+      return { devices: { uuid: "u", disks, nics, differAtNextStart: false } };
+    });
     bus.serve("failover-actuator", "machine-plan", ({ down }) => ({
       term: 1,
       placed: down.map((from) => ({ vm: "web", from, to: 8 })),
@@ -198,10 +205,15 @@ priority     0
 memory       96 MiB
 vcpus        1
 relocatable  yes
+disk         vda: nbd://10.0.9.1/web
+             a failed host's access ends with its lease
+nic          52:54:00:00:00:01 on bridge vmbr0
+             a failed host's access ends with its lease
 instance     on node 2, running, placement 3.100
 `,
     );
     expect((await quorate("vm", "show", "db")).out).toContain(`waits        ${WAITS}`);
+    expect((await quorate("vm", "show", "db")).out).toMatch(/^devices +unknown: No host has its definition/m);
     leader = null;
     expect((await quorate("vm", "list")).out).toContain("No master is known");
     const missing = await quorate("vm", "show", "nobody");

@@ -6,6 +6,8 @@ import {
   StorageListSchema,
   ToleranceSchema,
   VersionLineSchema,
+  VmDetailsSchema,
+  VmHistorySchema,
   VmListSchema,
   VmPlanSchema,
   WhySchema,
@@ -15,6 +17,7 @@ import { z } from "zod";
 import { responses } from "./responses.ts";
 
 const NoParameters = z.strictObject({});
+const OneVm = z.strictObject({ name: z.string().min(1).max(255) });
 const PlanCondition = z.string().max(300);
 
 /** The read-only routes. Each summary names the command that prints the same data. */
@@ -41,6 +44,30 @@ export const queryRoutes: FastifyPluginAsyncZod = async (app) => {
       response: responses(VmListSchema.meta({ id: "MachineList" })),
     },
     handler: () => app.backend.queries.vms(),
+  });
+
+  app.route({
+    method: "GET",
+    url: "/vm",
+    schema: {
+      operationId: "get-vm",
+      summary: "the disks, NICs and groups of quorate vm show",
+      querystring: OneVm,
+      response: responses(VmDetailsSchema.meta({ id: "VmDetails" })),
+    },
+    handler: ({ query }) => app.backend.queries.vm(query.name),
+  });
+
+  app.route({
+    method: "GET",
+    url: "/vm/history",
+    schema: {
+      operationId: "get-vm-history",
+      summary: "what quorate log has about one VM, on all hosts",
+      querystring: OneVm,
+      response: responses(VmHistorySchema.meta({ id: "VmHistory" })),
+    },
+    handler: ({ query }) => app.backend.queries.vmHistory(query.name),
   });
 
   app.route({

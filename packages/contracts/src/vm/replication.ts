@@ -11,10 +11,6 @@ const RandomIdSchema = z.string().regex(/^[\da-f]{8}$/);
 /** The defaults of `machines.resync_bandwidth` and `machines.rebuild_after`. */
 export const REPLICATION_DEFAULTS = { resyncMibPerS: 50, rebuildAfterMs: 1_800_000 } as const;
 
-/** Why a copy is `awaiting-restart` if it reports no failure. */
-export const NEEDS_RESTART =
-  "It was started on an earlier replication or outside Quorate, so it needs a restart.";
-
 const STORAGE_PREFIX = "replicated-";
 
 /** The name under which a VM's record lists its replicated disks. */

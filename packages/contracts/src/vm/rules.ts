@@ -39,24 +39,6 @@ export const VmRulesSchema = z.object({
 });
 export type VmRules = z.infer<typeof VmRulesSchema>;
 
-export const VM_RULE_DEFAULTS = {
-  afterTimeoutMs: 300_000,
-  probeGraceMs: 300_000,
-  probeTimeoutMs: 60_000,
-  /** It applies with `onFailure: "restart"`. Otherwise a VM that ends is restarted without a limit. */
-  maxRestarts: 3,
-} as const;
-
-/** The time within which `maxRestarts` counts. */
-export const RESTART_WINDOW_MS = 3_600_000;
-
-/** The probe as it is written in the configuration. */
-export function probeText(probe: Probe): string {
-  if (probe.kind === "agent") return "agent";
-  if (probe.kind === "http") return probe.url;
-  return `tcp://${probe.host.includes(":") ? `[${probe.host}]` : probe.host}:${probe.port}`;
-}
-
 const indexes = new WeakMap<readonly VmRules[], ReadonlyMap<string, VmRules>>();
 
 /** Returns the rules of a VM. The list is indexed once, because the cores look up thousands of VMs in each step. */

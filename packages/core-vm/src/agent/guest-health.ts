@@ -39,7 +39,7 @@ export function noteBoot(context: VmContext, facts: VmFacts): void {
   // Firmware resets the VM several times during one boot.
   if (health?.state === "booting") return;
   const until = probe === null ? `in ${readyAfterUs(state.config, rules) / 1e6} s` : `when ${probe} answers`;
-  context.recordReason("VM_BOOTING", `${vm} is booting, and counts as ready ${until}.`, { vm });
+  context.recordReason("VM_BOOTING", `${vm} is booting, and counts as ready ${until}.`, { vm, probe });
 }
 
 /** Follows the configuration, and orders the probes that are due. */
@@ -147,7 +147,7 @@ function becomeReady(context: VmContext, facts: VmFacts, health: HealthFacts, be
   const { probe, dueUs, sinceUs } = health;
   facts.health = { state: "ready", probe, sinceUs, dueUs, hasPassed: true };
   if (health.state === "booting" || health.hasFailed === true)
-    context.recordReason("VM_READY", `${vm} is ready: ${because}.`, { vm });
+    context.recordReason("VM_READY", `${vm} is ready: ${because}.`, { vm, probe });
 }
 
 const EVENT_TEXTS = {

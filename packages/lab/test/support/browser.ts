@@ -45,7 +45,7 @@ async function withBrowser<Result>(
 }
 
 /** Returns the page's accessibility problems: axe-core violations and horizontal overflow. */
-async function accessibilityProblems(page: Page): Promise<string[]> {
+export async function accessibilityProblems(page: Page): Promise<string[]> {
   await page.evaluate(axe.source);
   return page.evaluate(async () => {
     const page = globalThis as unknown as {
@@ -147,7 +147,8 @@ export async function watchFailures(product: ProductLab): Promise<string> {
     await page.getByText("3 of 3 votes, 2 needed").waitFor();
     await product.lab.kill(master);
     await page.getByText("2 of 3 votes, 2 needed").waitFor();
-    const failover = page.getByRole("article").filter({ hasText: `Node ${master} fell silent, node` });
+    const failover = page.locator(".incident", { hasText: `Node ${master} fell silent` }).first();
+    await failover.getByText("became master").first().click();
     await failover.getByText("address answers").waitFor();
     const steps = await failover.innerText();
     await product.lab.start(master);
@@ -172,12 +173,23 @@ export async function confirmOffInConsole(
   host: number,
   silent: number,
 ): Promise<string> {
+  return withConsole(product, host, (page) =>
+    runAction(page, silent, "Confirm that it is off", String(silent)),
+  );
+}
+
+/** Runs `body` with that host's console, logged in as root. */
+export async function withConsole<Result>(
+  product: ProductLab,
+  host: number,
+  body: (page: Page) => Promise<Result>,
+): Promise<Result> {
   const login = await loginAt(product, host);
   return withBrowser(product.lab, host, async (browser) => {
     const page = await browser.newPage();
     page.setDefaultTimeout(LIMIT_MS);
     await page.goto(login);
-    return runAction(page, silent, "Confirm that it is off", String(silent));
+    return body(page);
   });
 }
 
@@ -208,7 +220,7 @@ export async function watchVote(lab: Lab, host: number, voter: string, lose: () 
 export async function operateInConsole(product: ProductLab): Promise<{ output: string; flaws: string[] }> {
   const { master, slaves } = await product.converged();
   const [host = 0, next = 0] = slaves;
-  const leads = (node: number) => ({ level: 1, name: new RegExp(`node ${node} .*is master`) });
+  const leads = (node: number) => ({ level: 2, name: new RegExp(`Node ${node} ?master`) });
   const login = await loginAt(product, host);
   return withBrowser(product.lab, host, async (browser) => {
     const page = await browser.newPage({ viewport: { width: 360, height: 800 } });

@@ -21,6 +21,8 @@ export async function apiAnswers(product: ProductLab, host: number): Promise<[st
   const [{ ref }] = (await ask("/config/log")).body as [{ ref: { digest: string } }];
   const queries: Record<string, string> = {
     "/plan": "?if=node%204%20down",
+    "/vm": "?name=vm1",
+    "/vm/history": "?name=vm1",
     "/config/version": `?digest=${ref.digest}`,
     "/actions": "?action=node.drain&node=4&for=2h",
   };

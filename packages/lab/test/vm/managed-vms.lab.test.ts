@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
+import { mentioning } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type ManagedVm, guestsServe } from "../../src/guest/managed-vms.ts";
 import { DEFINITION_DIRECTORY } from "../../src/guest/guests.ts";
@@ -17,6 +18,8 @@ import {
 import { ipBatch, LAB_MARK } from "../../src/switch.ts";
 import type { LabPlan } from "../../src/plan.ts";
 import { ProductLab } from "../product-lab.ts";
+import { withConsole } from "../support/browser.ts";
+import { readVmPage } from "../support/browser-vms.ts";
 import { LOW_PROBE_RATE } from "../support/probe-rate.ts";
 
 const LIMIT_MS = 60_000;
@@ -155,6 +158,19 @@ describe.runIf(process.arch === "x64")("managed VMs", () => {
     await product.lab.start(host);
     await product.converged();
     traffic.close();
+  });
+
+  it("have a page in the console with their devices, their next host and that failover", async () => {
+    const owner = ownerOf(await vmsNow(), "vm1");
+    const other = product.ids.find((id) => id !== owner) ?? 0;
+    expect(await withConsole(product, other, (page) => readVmPage(page, "vm1"))).toMatchObject({
+      flaws: [],
+      state: mentioning("running", `node ${owner}`),
+      failover: expect.stringMatching(/restarted on node \d/),
+      disks: mentioning("vda", "nbd", "lease"),
+      nics: mentioning("vmbr0", "lease"),
+      history: mentioning("fell silent", `started on node ${owner}`),
+    });
   });
 
   it("have decisions that replay identically from a recording", async () => {

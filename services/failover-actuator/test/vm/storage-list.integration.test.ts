@@ -82,6 +82,18 @@ describe("a host's answer about storages", () => {
     await expect
       .poll(async () => (await used(four)).map(({ kind }) => kind).sort(), POLL)
       .toEqual(["iscsi", "nbd"]);
+    const { devices } = await four.bus.request(
+      "failover-actuator",
+      "machine-devices",
+      4,
+      { vm: "vm1" },
+      5000,
+    );
+    expect(devices).toMatchObject({
+      disks: [{ target: "vda", kind: "nbd", fencing: "lease" }],
+      nics: [{ kind: "bridge", isGated: true }],
+      differAtNextStart: true,
+    });
   });
 });
 

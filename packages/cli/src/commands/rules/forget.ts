@@ -1,11 +1,11 @@
 import { QuorateError, quotedForShell } from "@quorate/contracts";
 import { removeVmRules, vmsWithSection } from "@quorate/corosync-conf";
-import { fetchVmKnowledge, type NodeDirs, vmLines } from "@quorate/queries";
+import { fetchVmKnowledge, type NodeDirs, vmLines, groupLines } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { configurationInForce } from "../config/change.ts";
 import { setVmDesiredState, vmNamed, withVms } from "../vm/vms.ts";
 import { changeRules } from "./change-rules.ts";
-import { groupLines, someNames } from "./rule-rows.ts";
+import { someNames } from "./rule-rows.ts";
 
 /**
  * Forgets a VM, and then removes its section, whose probe could get the next VM of that name restarted. Groups and the

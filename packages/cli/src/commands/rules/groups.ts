@@ -8,13 +8,15 @@ import {
   type NodeDirs,
   type VmLine,
   vmLines,
+  type GroupLine,
+  groupLines,
 } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { formatTable } from "../../table.ts";
 import { configurationInForce } from "../config/change.ts";
 import { vmNamed, withVms } from "../vm/vms.ts";
 import { type ChangedRules, changeRules } from "./change-rules.ts";
-import { type GroupLine, groupLines, someNames } from "./rule-rows.ts";
+import { someNames } from "./rule-rows.ts";
 
 export async function createGroup(
   paths: NodeDirs,

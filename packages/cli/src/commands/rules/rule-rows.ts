@@ -1,26 +1,8 @@
 import { type HostNames, probeText, VM_RULE_DEFAULTS } from "@quorate/contracts";
 import { durationText } from "@quorate/corosync-conf";
-import type { KnownVms, VmLine } from "@quorate/queries";
-
-export interface GroupLine {
-  readonly placement: "together" | "apart";
-  readonly strict: boolean;
-  readonly members: readonly string[];
-}
+import type { GroupLine, VmLine } from "@quorate/queries";
 
 const NAMES_MAX = 10;
-
-export function groupLines(groups: KnownVms["groups"]): GroupLine[] {
-  const { together = [], apart = [], softTogether = [], softApart = [] } = groups ?? {};
-  const lines = (all: string[][], placement: GroupLine["placement"], strict: boolean) =>
-    all.map((members) => ({ placement, strict, members }));
-  return [
-    ...lines(together, "together", true),
-    ...lines(softTogether, "together", false),
-    ...lines(apart, "apart", true),
-    ...lines(softApart, "apart", false),
-  ];
-}
 
 /** The rows of `vm show` for a VM's rules. Defaults are filled in where they belong to a rule that is set. */
 export function ruleRows(rules: VmLine["rules"], hosts: HostNames): [string, string][] {

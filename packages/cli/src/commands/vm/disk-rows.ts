@@ -11,7 +11,7 @@ export function diskRows(line: VmLine): Row[] {
   const rows = [
     ...disks.map(
       ({ target, sizeBytes }): Row => [
-        "disk",
+        "replicated",
         `${target}, ${sizeText(sizeBytes)} on each host, replicated over TCP port ${port}`,
       ],
     ),

@@ -1,11 +1,10 @@
-import { fetchVmKnowledge, vmLines, matchName, type NodeDirs } from "@quorate/queries";
+import { fetchVmKnowledge, vmLines, matchName, type NodeDirs, groupLines } from "@quorate/queries";
 import { QuorateError, quotedForShell, type Reason, VmIdSchema } from "@quorate/contracts";
 import { renameVmInRules, vmsWithSection } from "@quorate/corosync-conf";
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { configurationInForce } from "../config/change.ts";
 import { changeRules, editRules } from "../rules/change-rules.ts";
-import { groupLines } from "../rules/rule-rows.ts";
 import { lineOf, withVms } from "./vms.ts";
 import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./pending.ts";
 

@@ -3,6 +3,7 @@ import {
   downNode,
   findNode,
   forgottenNote,
+  fetchDevices,
   fetchVmKnowledge,
   healthText,
   keptCopiesNotes,
@@ -32,6 +33,7 @@ import {
   unlessVmsOff,
   VmStates,
   type DesiredState,
+  groupLines,
 } from "@quorate/queries";
 import {
   type HostNames,
@@ -44,6 +46,7 @@ import {
 } from "@quorate/contracts";
 import { nearestWord } from "@quorate/corosync-conf";
 import { type Bus, issuer } from "@quorate/runtime";
+import { deviceRows } from "./device-rows.ts";
 import { diskRows } from "./disk-rows.ts";
 import { domainTable } from "./domain-table.ts";
 import type { NamingOutput } from "../../naming-output.ts";
@@ -51,7 +54,7 @@ import type { CommandResult } from "../../output.ts";
 import { relocateAfterText, requireRelocateAfter } from "./relocate-after.ts";
 import { configurationInForce, withBus } from "../config/change.ts";
 import { COMMAND_LIMIT_MS, pendingJson, pendingText, type Recorded } from "./pending.ts";
-import { groupLines, groupRows, ruleRows } from "../rules/rule-rows.ts";
+import { groupRows, ruleRows } from "../rules/rule-rows.ts";
 
 /** This allows for reading every definition from libvirt. */
 export const DISCOVER_LIMIT_MS = 15_000;
@@ -86,6 +89,7 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
     const line = lineOf(vmLines(own, master), wanted);
     const instances = new VmStates(own, master).instancesOf(line.vm, (master ?? own).reports);
     const groups = groupLines(own.groups).filter(({ members }) => members.includes(line.vm));
+    const devices = await fetchDevices(bus, nodeId, line.vm);
     const rows: [string, string][] = [
       ["name", line.vm],
       ["node", line.node === null ? "none" : hosts.short(line.node)],
@@ -112,6 +116,7 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
         : [["progress", migrationText(line.migration)] as [string, string]]),
       ...(line.blocked === null ? [] : [["waits", line.blocked] as [string, string]]),
       ...[...offerNotes(line), ...noOtherHostNotes(line)].map((note): [string, string] => ["hosts", note]),
+      ...deviceRows(line, devices),
       ...diskRows(line),
       ...(line.pending === true ? [["command", pendingNote(line)] as [string, string]] : []),
       ...line.troubles.map((failure): [string, string] => ["trouble", failure]),
@@ -122,7 +127,7 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
     ];
     const width = Math.max(...rows.map(([name]) => name.length));
     return {
-      json: { ...line, ...(groups.length === 0 ? {} : { groups }), copies: instances },
+      json: { ...line, ...(groups.length === 0 ? {} : { groups }), ...devices, copies: instances },
       text: rows.map(([name, value]) => `${name.padEnd(width)}  ${value}\n`).join(""),
     };
   });

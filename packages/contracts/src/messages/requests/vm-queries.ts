@@ -11,6 +11,7 @@ import {
   VmReportSchema,
 } from "../vm.ts";
 import { MovePlanSchema, REBALANCE_MOVES_MAXIMUM } from "../../vm/balancing.ts";
+import { VmDevicesSchema } from "../../vm/devices.ts";
 import { FeatureInUseSchema } from "../../vm/features.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { OfferSummarySchema } from "../../vm/offers.ts";
@@ -156,6 +157,11 @@ export const VM_QUERIES = {
   "machine-storages": verb(() => ({
     request: z.object({ withCatalog: z.boolean() }),
     answer: answer({ probes: StorageProbesSchema, catalog: StorageCatalogSchema.optional() }),
+  })),
+  /** Returns the disks and NICs of a VM on any host. */
+  "machine-devices": verb(() => ({
+    request: z.object({ vm: VmIdSchema }),
+    answer: answer({ devices: VmDevicesSchema }),
   })),
   /** Returns the newest record of a VM on any host, and the text of its definition. */
   "machine-export": verb(() => ({

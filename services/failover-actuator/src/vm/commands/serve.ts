@@ -4,6 +4,7 @@ import { type Bus, type BusSubscription, monotonicUs } from "@quorate/runtime";
 import { confirmOff, masterTerm } from "./confirm-off.ts";
 import { Definer } from "./define.ts";
 import { describe } from "./describe.ts";
+import { describeDevices } from "./describe-devices.ts";
 import { discover } from "./discover.ts";
 import { exportVm } from "./export.ts";
 import { serveFirmware } from "../firmware/commands.ts";
@@ -26,6 +27,9 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     bus.serve(service, "machine-storages", ({ withCatalog }) => ({
       probes: components.storages.probes,
       ...(withCatalog ? { catalog: storageCatalog(components) } : {}),
+    })),
+    bus.serve(service, "machine-devices", async ({ vm }) => ({
+      devices: await describeDevices(components, vm),
     })),
     ...serveOffers(bus, components),
     ...serveFenceTest(bus, components),

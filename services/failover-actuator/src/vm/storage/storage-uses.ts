@@ -16,10 +16,13 @@ export interface VmUses {
 type DiskImage = VmDefinition["disks"][number]["images"][number];
 
 export function storageUsesOf({ disks }: VmDefinition, sharedMounts: readonly string[]): StorageUse[] {
-  return disks.flatMap(({ images }) => images.map((image) => useOf(image, sharedMounts)));
+  return disks.flatMap(({ images }) => images.map((image) => storageUseOf(image, sharedMounts)));
 }
 
-function useOf({ kind, source, storage, endpoints }: DiskImage, sharedMounts: readonly string[]): StorageUse {
+export function storageUseOf(
+  { kind, source, storage, endpoints }: DiskImage,
+  sharedMounts: readonly string[],
+): StorageUse {
   const servers = endpoints.map(({ address, port }) => `${address}:${port}`);
   if (storage !== undefined) {
     const fencing: StorageFencing = storage.fencing === "none" ? "proof" : storage.fencing;
