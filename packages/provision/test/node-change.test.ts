@@ -270,6 +270,22 @@ describe("the steps of a change of nodes", () => {
     expect(planChange(change, world.hosts).steps).toEqual([]);
   });
 
+  it("take a node out of the rules of VMs, and are not planned while a VM may run only there", () => {
+    const planWith = (hosts: string) => {
+      const world = new World();
+      const document = world.hosts.get("a")?.memory.document;
+      world.recover(`${document}machines {\nvm {\nname: web\nhosts: ${hosts}\n}\n}\n`);
+      return planChange({ join: null, leave: 2 }, world.hosts);
+    };
+    const { steps, findings } = planWith("2 3");
+    expect(findings).toMatchObject([{ isFatal: false, what: expect.stringContaining("web") as string }]);
+    const rules = steps?.flatMap((step) =>
+      step.kind === "unlist" ? configOf(step.document).machines?.rules : [],
+    );
+    expect(rules).toEqual([{ vm: "web", hosts: [3] }]);
+    expect(() => planWith("2")).toThrow("web may run only on node 2");
+  });
+
   it("start the node that the quorum lacks, and change nothing else without a quorum", () => {
     const hosts = runningHosts();
     for (const [name, facts] of hosts) {

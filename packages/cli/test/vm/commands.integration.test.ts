@@ -22,6 +22,7 @@ import {
   WAITS,
   withReplicated,
 } from "@quorate/queries/test/vm-fixture";
+import { quorumStatus } from "./quorum-fixture.ts";
 import { runProgram } from "../run-program.ts";
 
 describe("the VM commands", () => {
@@ -92,7 +93,7 @@ describe("the VM commands", () => {
       text: configText,
       problems: [],
     }));
-    bus.serve("quorum-evaluator", "status", () => ({ quorum: quorumStatus() }));
+    bus.serve("quorum-evaluator", "status", () => ({ quorum: quorumStatus(leader) }));
     bus.serve("failover-actuator", "machine-devices", ({ vm }) => {
       if (vm !== "web") throw new QuorateError("MACHINE_UNKNOWN", "No host has its definition.", "");
       const disk = { target: "vda", source: "nbd://10.0.9.1/web", storage: "10.0.9.1:10809", kind: "nbd" };
@@ -163,34 +164,6 @@ describe("the VM commands", () => {
     own = known();
     requests.length = 0;
   });
-
-  function quorumStatus() {
-    const ref = { term: 1, version: 1, digest: "ab".repeat(32) };
-    return {
-      stampUs: Number(process.hrtime.bigint() / 1000n),
-      node: 4,
-      bootId: "0123456789abcdef",
-      term: 1,
-      role: leader === null ? ("suspended" as const) : ("master" as const),
-      leader,
-      masterLeaseEndUs: 0,
-      nodeLeaseEndUs: 0,
-      promise: null,
-      view: { term: 1, number: 1, members: [] },
-      out: false,
-      amnesic: false,
-      votes: { total: 3, quorum: 2, present: 3 },
-      quorate: "yes" as const,
-      fences: [],
-      stored: ref,
-      committed: ref,
-      joint: false,
-      disarmedUntil: null,
-      readmit: [],
-      problems: [],
-      reason: { code: "MASTER" as const, message: "Master." },
-    };
-  }
 
   const quorate = (...args: string[]) => runProgram(...args, ...where);
 
@@ -281,6 +254,45 @@ instance     on node 2, running, placement 3.100
     expect(requests).toMatchObject(
       [30_000, 90_000, 2500, 0, null].map((relocateAfterMs) => ({ vm: "web", prio: null, relocateAfterMs })),
     );
+  });
+
+  it("set rules only if they can hold, and if no host would ignore them", async () => {
+    const served = buses[0]?.serve("config-distributor", "propose", ({ base, text }) => {
+      configText = text;
+      return { ref: { ...base, digest: revisionDigest(text) } };
+    });
+    onTestFinished(() => {
+      served?.unsubscribe();
+      configText = CLUSTER_CONF;
+    });
+    const start = `${CLUSTER_CONF}machines {\n}\n`;
+    configText = start;
+    const errorsOf = async (line: string) => (await quorate(...line.split(" "))).errors;
+    const reported = (...more: number[]) => {
+      const all = [...known().reports, ...more.map((node) => report(node, [], []))];
+      own = known({ reports: all.map((each) => ({ ...each, features: ["vm-rules"] })) });
+    };
+    expect(await errorsOf("vm policy web --prio 3 --after db")).toContain(
+      "newer version of Quorate on node 2",
+    );
+    reported();
+    expect(await errorsOf("vm policy web --after db")).toContain("on node 8");
+    reported(8);
+    expect(await errorsOf("vm policy disk --hosts 2,8")).toContain("only on node 4");
+    expect(await errorsOf("group add apart web db raw old")).toContain("only 3 hosts");
+    expect([configText, requests]).toEqual([start, []]);
+    expect(await errorsOf("vm policy web --after db")).toBe("");
+    // Once rules are in use, a silent host blocks nothing, and an old one only blocks new rules.
+    reported();
+    expect(await errorsOf("vm policy db --on-failure restart")).toBe("");
+    expect(await errorsOf("vm policy db --prio 3 --after web")).toContain("cycle");
+    own = known();
+    expect(await errorsOf("vm policy db --clear-rules")).toBe("");
+    expect([configText.includes("on_failure"), configText.includes("after: db"), requests]).toEqual([
+      false,
+      true,
+      [],
+    ]);
   });
 
   it("show a VM's move policy", async () => {

@@ -75,10 +75,13 @@ export function setDisarmedUntil(document: ConfDocument, disarmedUntil: string |
 
 /** Applies the splices, which must not overlap, and parses the new text. */
 export function spliced(document: ConfDocument, splices: readonly Splice[]): ConfDocument {
-  let text = document.text;
+  let text = "";
+  let end = document.text.length;
   for (const splice of splices.toSorted((a, b) => b.start - a.start)) {
-    text = text.slice(0, splice.start) + splice.text + text.slice(splice.end);
+    text = splice.text + document.text.slice(splice.end, end) + text;
+    end = splice.start;
   }
+  text = document.text.slice(0, end) + text;
   if (text === document.text) return document;
   const parsed = parseDocument(text, document.fileName);
   invariant(parsed.ok, "an edit broke the syntax of a configuration");

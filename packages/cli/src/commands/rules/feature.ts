@@ -15,7 +15,8 @@ export async function requireVmRules(
   if (rulesIn(after).every((rule) => inUse.has(rule))) return;
   const nodes = after.nodes.map(({ id }) => id).filter((node) => before.nodes.some(({ id }) => id === node));
   const known = before.machines === undefined ? null : await fetchVmKnowledge(bus, nodeId);
-  const all = [...(known?.own.reports ?? []), ...(known?.master?.reports ?? [])];
+  // This node's copies count first, because an older master drops the features from the reports of newer hosts.
+  const all = [...(known?.master?.reports ?? []), ...(known?.own.reports ?? [])];
   const reports = Object.fromEntries(all.map((report) => [report.node, report]));
   const lacking = hostsWithout("vm-rules", nodes, reports);
   const older = lacking.filter((node) => node in reports);

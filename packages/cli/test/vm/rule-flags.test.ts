@@ -1,0 +1,35 @@
+import { parseConfiguration } from "@quorate/queries";
+import { CLUSTER_CONF } from "@quorate/testing";
+import { expect, test } from "vitest";
+import { keyChangesOf, type TypedRules } from "../../src/commands/rules/rule-flags.ts";
+
+const TEXT = `${CLUSTER_CONF.replaceAll(/nodeid: (\d+)/g, "$&\nname: h$1")}machines {\nvm {\nname: web\nafter: gone\n}\n}\n`;
+const { config } = parseConfiguration(TEXT, "f");
+const changesOf = (typed: TypedRules, clears = false) =>
+  keyChangesOf({ vm: "web", typed, clears, vms: ["web", "db", "Home Server", "none"] }, config);
+
+test.each([
+  ["DB,home server", 'db "Home Server"'],
+  ["db gone db", "db gone"],
+  ["none,", "none"],
+  ["default", null],
+  ["", null],
+])("--after %j is written as %j", (after, written) => {
+  expect(changesOf({ after })).toEqual({ after: written });
+});
+
+test("a word that is both a keyword and a VM is refused, and so is a mistyped name", () => {
+  expect(() => changesOf({ after: "none" })).toThrow("ambiguous");
+  expect(() => changesOf({ after: "db,wbe" })).toThrow("no VM wbe");
+  expect(() => changesOf({ hosts: "h3" })).toThrow("No node h3");
+});
+
+test("hosts are written as ids, in the order given", () => {
+  expect(changesOf({ prefer: "H8, 2,h8", hosts: "none" })).toEqual({ prefer: "8 2", hosts: null });
+});
+
+test("clearing removes every rule that is not given", () => {
+  const { probe, ...others } = changesOf({ probe: "agent" }, true);
+  expect(probe).toBe("agent");
+  expect(Object.values(others)).toEqual(Array.from({ length: 11 }, () => null));
+});
