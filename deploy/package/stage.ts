@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, wr
 import { dirname, join, relative } from "node:path";
 import { gzipSync } from "node:zlib";
 import { cliOutput } from "../../packages/cli/src/index.ts";
-import { VM_FEATURES } from "../../packages/contracts/src/index.ts";
+import { ROUTES_FEATURE, VM_FEATURES } from "../../packages/contracts/src/index.ts";
 import { documentationPages } from "./documentation.ts";
 import { copyright } from "./licences.ts";
 import { manualPages } from "./manual-pages.ts";
@@ -88,7 +88,7 @@ function control(architecture: Architecture, { version }: Release, kilobytes: nu
   return `Package: quorate
 Version: ${version}
 Host-Keys: yes
-Features: ${["host-keys", ...VM_FEATURES].join(" ")}
+Features: ${["host-keys", ROUTES_FEATURE, ...VM_FEATURES].join(" ")}
 Architecture: ${architecture}
 Maintainer: ${MAINTAINER}
 Installed-Size: ${kilobytes}

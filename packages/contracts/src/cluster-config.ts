@@ -66,6 +66,10 @@ export const ClusterIpSchema = z.object({
    * address.
    */
   witness: z.string().optional(),
+  /** Takes the place of the host's default route for what is sent from this address. */
+  gateway: z.string().optional(),
+  /** Routes that only the master has, with this address as their source. `to` is a network or `default`. */
+  routes: z.array(z.object({ to: z.string(), via: z.string() })).optional(),
 });
 export type ClusterIp = z.infer<typeof ClusterIpSchema>;
 

@@ -1,6 +1,7 @@
 import { assertNever, type ClusterIp, type Reason } from "@quorate/contracts";
 import { isRepeating } from "./announcing.ts";
 import { applyGateSeen, applyLoaded, applyRenewal, applyClose } from "./apply-gate.ts";
+import { applyRoutesSeen } from "./plan-routes.ts";
 import { noteReadiness, noteServiceFailure } from "./plan-service.ts";
 import { applyPingAnswer } from "./plan-ping-target.ts";
 import {
@@ -16,6 +17,7 @@ import {
   type StepError,
   clearFailure,
   count,
+  isEmpty,
   noteFailure,
   failureOf,
   completeOperation,
@@ -57,6 +59,9 @@ export function takeOutcome(
       return applyGateSeen(context, outcome);
     case "address-seen":
       if (step.kind === "inspect-address") applyAddressSeen(context, step.ip, outcome, isHeld);
+      return;
+    case "routes-seen":
+      if (step.kind === "change-routes") applyRoutesSeen(context, step, outcome, verdict);
       return;
     case "probed":
       return applyProbed(context, operation, outcome);
@@ -180,6 +185,8 @@ function applyDone(context: FailoverContext, operation: FailoverOperation, relea
       setSeen(facts, "present", [step.ip.device]);
       facts.validUntilUs = nowUs + step.validSeconds * 1_000_000;
       if (!added) return;
+      // Routes with this source went with the address.
+      state.routes.stale ||= !isEmpty(state.routes.entries);
       const again = facts.lost;
       facts.lost = false;
       if (again) facts.announce = { fromUs: nowUs, next: 0 };
@@ -197,6 +204,8 @@ function applyDone(context: FailoverContext, operation: FailoverOperation, relea
       if (facts === undefined) return;
       setSeen(facts, "absent", []);
       facts.inspectedAtUs = nowUs;
+      // The routes that go with it were not removed by another program.
+      if (release === null) state.routes.inspectedAtUs = null;
       const { address, device } = step.ip;
       const message = `${address} must be removed from this host and set again.`;
       const why: Reason = release ?? { code: "NOT_WANTED", message };
@@ -286,6 +295,7 @@ function applyDone(context: FailoverContext, operation: FailoverOperation, relea
     case "renew-gate":
     case "inspect-gate":
     case "inspect-address":
+    case "change-routes":
     case "probe-address":
     case "ask-witness":
     case "inspect-carrier":

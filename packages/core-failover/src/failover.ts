@@ -12,6 +12,7 @@ import { planAddresses } from "./plan-address.ts";
 import { isServiceGone, planFiles } from "./plan-files.ts";
 import { gateNow, isOpenFor, planGate } from "./plan-gate.ts";
 import { planPower } from "./plan-power.ts";
+import { areRoutesSettled, planRoutes } from "./plan-routes.ts";
 import { planService } from "./plan-service.ts";
 import { planPingTargets } from "./plan-ping-target.ts";
 import { reportOf } from "./report.ts";
@@ -35,7 +36,7 @@ export type FailoverInput =
   /** A hint that something may have changed. It triggers an inspection and is not trusted by itself. */
   | { kind: "changed"; what: "address"; address: string; change: "added" | "removed" }
   | { kind: "changed"; what: "link"; device: string }
-  | { kind: "changed"; what: "service" | "everything" }
+  | { kind: "changed"; what: "service" | "routes" | "everything" }
   | { kind: "foreign-claim"; address: string; mac: string }
   /** The host was suspended (CLOCK_BOOTTIME advanced without CLOCK_MONOTONIC), which voids all earlier leases. */
   | { kind: "clock-jumped"; jumpUs: number }
@@ -68,6 +69,7 @@ export function step(
   planAddresses(context, verdict);
   planPingTargets(context);
   planGate(context, verdict);
+  planRoutes(context, verdict);
   planService(context, verdict);
   planPower(context);
   if (verdict.kind === "hold") wakeAt(context, verdict.leaseEndUs + 1);
@@ -80,13 +82,13 @@ export function step(
 }
 
 /**
- * Whether nothing of a mastership remains: the gate is closed, and the addresses, service and files are gone. While
+ * Whether nothing of a mastership remains: the gate is closed, and the addresses, routes, service and files are gone. While
  * automatic failover is off, the service and its files may remain.
  */
 export function isTakenDown(state: FailoverState, nowUs: number): boolean {
   const isOfMastership = (key: string) => !key.startsWith("carrier:") && !key.startsWith("power:");
   if (Object.keys(state.operations).some(isOfMastership)) return false;
-  if (gateNow(state, nowUs) !== "shut" || !areAddressesGone(state)) return false;
+  if (gateNow(state, nowUs) !== "shut" || !areAddressesGone(state) || !areRoutesSettled(state)) return false;
   const verdict = evaluateGrant(state, nowUs);
   if (verdict.kind !== "release") return false;
   const files = [state.files.lock, state.files.marker];
@@ -144,6 +146,9 @@ function takeChange(context: FailoverContext, input: FailoverInput & { kind: "ch
     }
     case "service":
       state.service.stale = true;
+      return;
+    case "routes":
+      state.routes.stale = true;
       return;
     case "everything":
       state.service.stale = true;

@@ -2,6 +2,7 @@ import type { Problem, ProblemCode, ReceivedReason, ReportMessage } from "@quora
 import { CLAIM_MEMORY_US } from "./config.ts";
 import type { Verdict } from "./grant.ts";
 import { gateNow } from "./plan-gate.ts";
+import { routeProblems, routesOf } from "./plan-routes.ts";
 import { SLOW_START_REMEDY } from "./plan-service.ts";
 import { silentPingTarget } from "./plan-ping-target.ts";
 import { compareGrantNames } from "./step.ts";
@@ -41,6 +42,8 @@ export function reportOf(state: FailoverState, verdict: Verdict, nowUs: number):
     problems: problemsOf(state, verdict, eligibility, nowUs),
     guarantees: reuseIfEqual(guaranteesOf(state), state.last?.report.guarantees),
   };
+  const routes = routesOf(state);
+  if (routes.length > 0) report.routes = routes;
   if (heard !== null) report.heard = { term: heard.term, generation: heard.generation };
   const { grant, power } = state;
   if (grant?.proveOff !== undefined && power.offAskedAtUs !== null)
@@ -182,6 +185,7 @@ function problemsOf(
       add("ADDRESS_ELSEWHERE", `${address} is on ${others} as well, not only on ${device}.`, remedy);
     }
   }
+  problems.push(...routeProblems(state));
   if (state.service.slow) add("SERVICE_SLOW", slowStart(state), SLOW_START_REMEDY);
   if (state.service.unable) {
     const remedy = "Look at the service's own log. It is restarted automatically, with increasing delays.";

@@ -9,6 +9,7 @@ import {
 } from "@quorate/contracts";
 import type { FailoverConfig } from "./config.ts";
 import { type PingTargetFacts, pingTargetsOf } from "./ping-target.ts";
+import { type RouteFacts, unknownRoutes } from "./routes.ts";
 import type { Carrier, FileState, GrantName, Step } from "./step.ts";
 import {
   clearFailure,
@@ -128,6 +129,7 @@ export interface FailoverState extends StepLedger<Step> {
   gate: GateFacts;
   /** Keyed by address. It holds every configured address, and those of an older configuration until they are gone. */
   addresses: Record<string, AddressFacts>;
+  routes: RouteFacts;
   /** Keyed by device. */
   carriers: Record<string, CarrierFacts>;
   /** Keyed by address and device. */
@@ -206,6 +208,7 @@ export function createFailoverState(
       readBackFor: null,
     },
     addresses: {},
+    routes: unknownRoutes(),
     carriers: {},
     pingTargets: {},
     files: {
@@ -236,6 +239,7 @@ export function adoptConfig(state: FailoverState, config: FailoverConfig, nowUs:
     clearFailure(state, "service", "inspect-service");
   }
   state.config = config;
+  state.routes.retryAtUs = 0;
   state.pingTargets = pingTargetsOf(state.pingTargets, config, nowUs);
   for (const ip of config.clusterIps) {
     const known = state.addresses[ip.address];
@@ -315,6 +319,7 @@ export function copyState(state: FailoverState): FailoverState {
     claim: state.claim === null ? null : { ...state.claim },
     gate: { ...state.gate },
     addresses,
+    routes: { ...state.routes },
     carriers: copyEach(state.carriers),
     pingTargets: copyEach(state.pingTargets),
     files: { lock: { ...state.files.lock }, marker: { ...state.files.marker } },

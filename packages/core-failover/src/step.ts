@@ -1,4 +1,4 @@
-import type { ClusterIp, NodeId } from "@quorate/contracts";
+import type { ClusterIp, NodeId, RoutingChanges, RoutingResult } from "@quorate/contracts";
 import type { StepError } from "@quorate/core-step";
 
 /** Identifies one decision of the quorum-evaluator. Grant names only ever increase. */
@@ -32,6 +32,7 @@ export type Step =
   | { kind: "add-address"; ip: ClusterIp; validSeconds: number }
   | { kind: "refresh-address"; ip: ClusterIp; validSeconds: number }
   | { kind: "remove-address"; ip: ClusterIp }
+  | ({ kind: "change-routes" } & RoutingChanges)
   | { kind: "announce"; ip: ClusterIp }
   /** Listens for ARP packets in which another computer claims one of these addresses. */
   | { kind: "watch-claims"; ips: ClusterIp[] }
@@ -85,6 +86,7 @@ export type StepOutcome =
       holdsRawFrames: boolean;
     }
   | { kind: "address-seen"; present: boolean; devices: string[]; validSeconds: number | null }
+  | ({ kind: "routes-seen" } & RoutingResult)
   /** `foreignMac` is the MAC address that answered, or null if none did. */
   | { kind: "probed"; foreignMac: string | null }
   /** `isThere` is true if the ping target answered. */

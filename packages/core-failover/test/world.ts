@@ -18,6 +18,7 @@ import {
   step,
 } from "../src/index.ts";
 import type { OrderedStep } from "@quorate/core-step";
+import { RoutingTables } from "./routing-tables.ts";
 
 export const VIP: ClusterIp = { address: "10.0.0.100", family: 4, device: "vmbr0", prefixLength: 24 };
 export const VIP6: ClusterIp = { address: "fd00::100", family: 6, device: "vmbr0", prefixLength: 64 };
@@ -72,6 +73,7 @@ export class World {
   stopTakesUs = 0;
   foreign = false;
   pingTargetAnswers = true;
+  readonly routing = new RoutingTables();
   otherIsOn = true;
   /** The kinds of step that currently fail. */
   readonly broken = new Set<Step["kind"]>();
@@ -218,6 +220,7 @@ export class World {
         return;
       default: {
         const generation = this.#generation;
+        const routesUs = what.kind === "change-routes" ? this.routing.takesUs : 0;
         // The process writes files itself, so those steps end with it. An external tool may still finish its step.
         const own = ["persist-closed", "write-file", "remove-file"].includes(what.kind);
         this.#later(
@@ -226,7 +229,7 @@ export class World {
             const outcome = this.#carryOut(what);
             if (generation === this.#generation) this.#answer(id, outcome);
           },
-          what.kind === "stop-service" ? this.stopTakesUs : 0,
+          what.kind === "stop-service" ? this.stopTakesUs : routesUs,
         );
       }
     }
@@ -397,6 +400,8 @@ export class World {
         return { kind: "probed", foreignMac: this.foreign ? "02:00:00:00:00:99" : null };
       case "ask-witness":
         return { kind: "witness-asked", isThere: this.pingTargetAnswers };
+      case "change-routes":
+        return this.routing.change(what);
       case "ask-power":
         return { kind: "power-seen", isOff: !this.otherIsOn };
       case "cut-power":

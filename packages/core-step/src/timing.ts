@@ -60,6 +60,8 @@ function derive(tokenUs: number) {
     inspectLinkUs: Math.max(5 * tokenUs, 5 * SECOND_US),
     /** The kernel reports a lost carrier up to a second late, so a master polls it with every second grant. */
     inspectCarrierHeldUs: Math.round(tokenUs * 0.6),
+    /** Routes are polled, because a host with a routing daemon would report thousands of changes. */
+    inspectRoutesHeldUs: Math.max(tokenUs, SECOND_US),
     inspectFileUs: Math.max(3 * tokenUs, 3 * SECOND_US),
     inspectServiceUs: Math.max(3 * tokenUs, 3 * SECOND_US),
     readinessHeldUs: Math.max(tokenUs, SECOND_US),

@@ -50,6 +50,10 @@ export function shownValues(read: ReadConfig): ShownValue[] {
   for (const [index, section] of sectionsNamed(root, "cluster_ip").entries()) {
     const computed = { CloudMask: String(config.clusterIps[index]?.prefixLength ?? "") };
     rows.push(...shown(`cluster_ip[${index}]`, "cluster_ip", [section], computed));
+    for (const [at, route] of sectionsNamed(section, "route").entries()) {
+      const via = config.clusterIps[index]?.gateway;
+      rows.push(...shown(`cluster_ip[${index}].route[${at}]`, "cluster_ip.route", [route], { via }));
+    }
   }
   rows.push(
     ...shown("ihttpd", "ihttpd", sectionsNamed(root, "ihttpd"), { count: String(config.ihttpdPorts.length) }),

@@ -14,5 +14,6 @@ export {
   createFakeService,
   FakeServiceProcess,
 } from "./managed-service/fake-service.ts";
+export { createFakeRouting, FakeRoutingTables } from "./routing/fake-routing.ts";
 export { createFakeStorageProbe, FakeStorages } from "./storage-probe/fake-storage-probe.ts";
 export { createFakeWatchdog, FakeWatchdogDevice } from "./watchdog/fake-watchdog.ts";

@@ -1,6 +1,8 @@
 // The cluster address, its gate and its announcements.
 export type { Address } from "./address/address.ts";
 export { createRealAddress } from "./address/real-address.ts";
+export { NO_ROUTING_CHANGES, type Routing } from "./routing/routing.ts";
+export { createRealRouting } from "./routing/real-routing.ts";
 export type { Gate, GateVip } from "./gate/gate.ts";
 export type { FilterAnswer, FilterReading, KernelFilter, NewPermit } from "./gate/kernel-filter.ts";
 export { LeaseGate } from "./gate/lease-gate.ts";

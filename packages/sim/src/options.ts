@@ -15,6 +15,8 @@ export type ClusterSetup = {
    * 1.
    */
   addressApart?: boolean;
+  /** The cluster address has a gateway and a route. */
+  routes?: boolean;
   /** `udp` is multicast, where one lost datagram may be lost for every receiver. */
   transport: "udp" | "udpu";
 };

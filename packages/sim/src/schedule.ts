@@ -100,6 +100,7 @@ export type FaultKind =
   /** The kernel executes commands up to `upToUs` later. */
   | { kind: "kernel-slow"; node: NodeRef; upToUs: number; forUs: number }
   | { kind: "flush-ruleset"; node: NodeRef }
+  /** Its routes and rules go too, as when the host's networking is restarted. */
   | { kind: "remove-address"; node: NodeRef }
   /** A computer outside the cluster announces the cluster address and answers for it. */
   | { kind: "foreign-claim"; forUs: number }

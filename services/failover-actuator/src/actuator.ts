@@ -1,6 +1,7 @@
 import {
   assertNever,
   type ClusterConfig,
+  hasRoutes,
   type ReceivedReason,
   type StepArguments,
   type NodeId,
@@ -19,7 +20,7 @@ import {
   isTakenDown,
   type Step,
 } from "@quorate/core-failover";
-import type { LinkEvent, PowerDevice } from "@quorate/host";
+import { type LinkEvent, NO_ROUTING_CHANGES, type PowerDevice } from "@quorate/host";
 import { ReportQueue, InputRecorder, type Logger, LoopClock } from "@quorate/runtime";
 import { type Drivers, type ServiceDrivers, sameServiceDrivers, sameService } from "./drivers.ts";
 import { executeStep } from "./executor.ts";
@@ -121,6 +122,18 @@ export class Actuator {
   }
 
   /**
+   * The core polls routes only while some are configured or known. An earlier incarnation may have left some that the
+   * configuration has lost since, so this looks for them once. It starts processes.
+   */
+  async findLeftoverRoutes(): Promise<void> {
+    const { routing } = this.#options.drivers;
+    if (hasRoutes(this.#config)) return;
+    const found = await routing.change(NO_ROUTING_CHANGES).catch(() => null);
+    if (found !== null && found.entries.length > 0) this.loop.input({ kind: "changed", what: "routes" });
+    else if (!hasRoutes(this.#config)) await routing.close();
+  }
+
+  /**
    * Closes the gate and releases all resources, the managed service last. Resolves when that is done, or after
    * `limitMs`. The bus should stay connected meanwhile, because the next master learns of the progress from the report.
    */
@@ -147,7 +160,7 @@ export class Actuator {
     this.#stopping.abort();
     await Promise.allSettled([...this.#inFlight]);
     this.#reports.flush();
-    const closing = [drivers.gate, drivers.address, drivers.announcer, drivers.linkMonitor];
+    const closing = [drivers.gate, drivers.address, drivers.routing, drivers.announcer, drivers.linkMonitor];
     await Promise.allSettled([
       ...closing.map((driver) => driver.close()),
       this.#serviceDrivers.service?.close(),

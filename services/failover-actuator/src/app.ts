@@ -1,4 +1,4 @@
-import { QuorateError, type Reason } from "@quorate/contracts";
+import { QuorateError, ROUTES_FEATURE, type Reason } from "@quorate/contracts";
 import { decodeText, encodeText, hostConfig } from "@quorate/corosync-conf";
 import { type FailoverEvent, warmUpTakeOvers } from "@quorate/core-failover";
 import {
@@ -146,7 +146,7 @@ export async function startFailoverActuator(
   });
   bus.serve("failover-actuator", "status", () => {
     const { report } = actuator.loop;
-    if (report !== null) return { report: vmController.withVms(report) };
+    if (report !== null) return { report: vmController.withVms(report), features: [ROUTES_FEATURE] };
     throw new QuorateError(
       "REQUEST_TIMEOUT",
       "The failover-actuator has just started and cannot answer yet.",
@@ -172,6 +172,7 @@ export async function startFailoverActuator(
   // This spawns a process, so it must not run while a gate waits for its renewal. A failure is ignored here, because it
   // recurs and is reported when the address is needed.
   await Promise.allSettled(config.clusterIps.map((ip) => drivers.address.prepare(ip)));
+  await actuator.findLeftoverRoutes();
   const health = serveHealth(context, {
     metrics,
     readiness: () => readiness(bus, actuator),

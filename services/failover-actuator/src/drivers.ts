@@ -19,6 +19,7 @@ import type {
   ManagedService,
   PowerDevice,
   ReadinessProbe,
+  Routing,
   StorageDriver,
   StorageDriverContext,
   StorageProbe,
@@ -51,6 +52,7 @@ export interface ServiceDrivers {
 export interface Drivers {
   gate: Gate;
   address: Address;
+  routing: Routing;
   carrier: Carrier;
   announcer: Announcer;
   linkMonitor: LinkMonitor;

@@ -91,6 +91,8 @@ async function act(step: Step, deps: ExecutorDeps): Promise<StepOutcome> {
     case "remove-address":
       await address.remove(step.ip);
       return done;
+    case "change-routes":
+      return { kind: "routes-seen", ...(await deps.drivers.routing.change(step)) };
     case "announce":
       await announcer.announce(step.ip);
       return done;

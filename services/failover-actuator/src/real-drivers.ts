@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { assertNever, type ClusterConfig } from "@quorate/contracts";
+import { assertNever, type ClusterConfig, hasRoutes } from "@quorate/contracts";
 import {
   createBridgeFilter,
   createCommandService,
@@ -14,12 +14,14 @@ import {
   createRealHypervisor,
   createRealLinkMonitor,
   createRealLockFile,
+  createRealRouting,
   createRealVmGate,
   createRealStorageProbe,
   createRealWatchdog,
   createStorageDrivers,
   createUnitService,
   type HostContext,
+  NO_ROUTING_CHANGES,
   type VmGate,
   type ManagedService,
 } from "@quorate/host";
@@ -43,6 +45,7 @@ export function createRealDrivers(options: RealDriversOptions, vmGate?: VmGate):
   return {
     gate: createRealGate(context),
     address: createRealAddress(ipTool),
+    routing: createRealRouting(context),
     carrier: createRealCarrier(ipTool),
     announcer: createRealAnnouncer(context),
     linkMonitor: createRealLinkMonitor(context),
@@ -87,6 +90,7 @@ export async function createReadyDrivers(
     drivers.linkMonitor.start(),
     drivers.announcer.watch([]),
     ...config.clusterIps.map((ip) => drivers.address.inspect(ip)),
+    hasRoutes(config) ? drivers.routing.change(NO_ROUTING_CHANGES) : undefined,
   ]);
   return drivers;
 }

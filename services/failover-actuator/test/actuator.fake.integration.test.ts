@@ -19,6 +19,17 @@ function untilPublished(event: string): Promise<void> {
 }
 
 describe("the actuator on fakes", () => {
+  it("removes the gateway that an earlier incarnation added and the configuration has lost since", async () => {
+    await master();
+    const clusterIps = CONFIG.clusterIps.map((ip) => ({ ...ip, gateway: "10.92.0.1" }));
+    await host.actuator.configure({ ...CONFIG, clusterIps });
+    await host.until("it has the gateway", () => host.report?.routes?.[0]?.state === "present");
+    await host.restart();
+    expect(host.routing.entries).toHaveLength(3);
+    await host.actuator.findLeftoverRoutes();
+    await host.until("the gateway is gone", () => host.routing.entries.length === 0);
+  });
+
   it("becomes master, reports at once, and releases its resources in order", async () => {
     await master();
     expect(host.answers(VIP)).toBe(true);

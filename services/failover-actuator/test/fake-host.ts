@@ -11,11 +11,13 @@ import {
   createFakeLockFile,
   createFakeVmGate,
   createFakeReadinessProbe,
+  createFakeRouting,
   createFakeService,
   createFakeStorageProbe,
   createFakeWatchdog,
   FakeFiles,
   FakeKernel,
+  FakeRoutingTables,
   FakeVmKernel,
   FakeVms,
   FakeServiceProcess,
@@ -52,6 +54,10 @@ export const CONFIG: ClusterConfig = {
 export class FakeHost {
   readonly kernel = new FakeKernel(monotonicUs);
   readonly tables = new FakeTables(monotonicUs);
+  readonly routing = new FakeRoutingTables({
+    nowUs: monotonicUs,
+    hasAddress: (address) => this.kernel.address(address) !== undefined,
+  });
   readonly libvirt = new FakeVms();
   readonly vmKernel = new FakeVmKernel(monotonicUs);
   readonly files = new FakeFiles();
@@ -73,6 +79,7 @@ export class FakeHost {
     return {
       gate: createFakeGate(context, { tables: this.tables }),
       address: createFakeAddress(this.kernel),
+      routing: createFakeRouting(this.routing),
       carrier: createFakeCarrier(this.kernel),
       announcer: createFakeAnnouncer(this.kernel, this.tables),
       linkMonitor: createFakeLinkMonitor(this.kernel),

@@ -4,6 +4,7 @@
  * sender's CLOCK_MONOTONIC, which all services of a host share.
  */
 import { z } from "zod";
+import { ClusterRouteSchema } from "../cluster-routes.ts";
 import {
   BootIdSchema,
   CarriedVoterStateSchema,
@@ -195,6 +196,8 @@ export const ReportMessageSchema = z.object({
   /** The result of `proveOff`: the power device reported the host as off, in reply to a query sent at `askedAtUs`. */
   provedOff: z.object({ node: NodeIdSchema, askedAtUs: MicrosecondsSchema }).optional(),
   address: z.enum(["absent", "present", "unknown"]),
+  /** The configured routes, and whether each is on this host. Missing if there are none. */
+  routes: z.array(ClusterRouteSchema.extend({ state: z.enum(["absent", "present", "unknown"]) })).optional(),
   service: z.enum(["stopped", "starting", "ready", "failing", "stopping", "none"]),
   /** Current problems, worst first. */
   problems: z.array(ReasonSchema),

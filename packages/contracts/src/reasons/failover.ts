@@ -115,6 +115,23 @@ export const FAILOVER_DECISIONS = {
     rule: "The cluster address belongs on one interface only.",
     otherwise: "If it had not been on the other interface, nothing would have been removed.",
   },
+  ROUTE_ADDED: {
+    weight: "notable",
+    rule: "The master adds the gateway and the routes of a cluster address as soon as it has that address.",
+    otherwise: "If this host were not master, it would have only its own routes.",
+  },
+  ROUTE_REMOVED: {
+    weight: "notable",
+    rule: "Quorate removes its routes and rules from a host that is not master, and those that are no longer configured. It leaves the host's own alone.",
+    otherwise: "If this host were master and they were configured, it would have kept them.",
+  },
+  ROUTE_FAILED: {
+    weight: "important",
+    headline: 63,
+    rule: "A route that cannot be added or removed is reported and tried again. The master keeps the address meanwhile, and never replaces a route of the host's own.",
+    otherwise:
+      "If the kernel had accepted the route and the host had none to the same network, it would be in place.",
+  },
   CARRIER: {
     weight: "important",
     headline: 61,

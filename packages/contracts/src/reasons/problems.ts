@@ -28,6 +28,7 @@ export const SERVICE_PROBLEMS = [
   "PORTAL_UNNAMED",
   "REGISTER_BEHIND",
   "renewal_ended",
+  "ROUTE_FAILED",
   "SERVICE_FAILED",
   "SERVICE_SLOW",
   "SERVICE_STOPPING",

@@ -53,8 +53,10 @@ export function withMissingSettings(
     const present = sectionsNamed(running.root, name);
     if (present.some((each) => contentOf(each) === contentOf(section))) continue;
     if (!isSameHosts && name !== "machines") unchanged.add(name);
-    else if (WHOLE.has(name) && present.length === 0) add([name], section);
-    else if (!BY_KEY.has(name)) unchanged.add(name);
+    else if (WHOLE.has(name) && present.length === 0) {
+      add([name], section);
+      for (const inner of subsectionsOf(section)) add([name, inner.name], inner);
+    } else if (!BY_KEY.has(name)) unchanged.add(name);
     else {
       // Even an empty `machines` section turns VM management on.
       if (name === "machines" && sectionsNamed(document.root, name).length === 0) add([name], section);

@@ -46,6 +46,34 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
       "Needed only with two hosts: with three or more they see among themselves whose port is silent. A wrong one makes each election a token longer.",
   },
   {
+    section: "cluster_ip",
+    key: "gateway",
+    type: { kind: "gateway" },
+    use: "honoured",
+    defaultDescription: "none",
+    description:
+      "Router for what is sent from this address, in place of the host's default route. The host's own traffic is not affected.",
+  },
+  {
+    section: "cluster_ip.route",
+    key: "to",
+    type: { kind: "destination" },
+    use: "honoured",
+    defaultDescription: "none: needed in each section",
+    description:
+      "Where the route leads. It must not contain a node, the witness or storage. `default` is for hosts without a default route.",
+    tradeOff: "The master's connections to there come from the cluster address, so they break when it moves.",
+  },
+  {
+    section: "cluster_ip.route",
+    key: "via",
+    also: ["gateway"],
+    type: { kind: "gateway" },
+    use: "honoured",
+    defaultDescription: "the address's `gateway`",
+    description: "Router on the interface of the address.",
+  },
+  {
     section: "ihttpd",
     key: "count",
     type: { kind: "integer", minimum: 0, maximum: 64 },

@@ -48,6 +48,11 @@ export const REFERENCE_SECTIONS: readonly ReferenceSection[] = [
     "honoured",
     "A cluster address: one section for each, IPv4 or IPv6. Without any, the cluster elects a master that holds no address.",
   ),
+  repeatable(
+    "cluster_ip.route",
+    "honoured",
+    "A route that only the master has, with the cluster address as its source: one section for each, 64 at most.",
+  ),
   section("ihttpd", "honoured", "The ports of the managed service."),
   repeatable("managed_service", "honoured", "The service that runs only on the master. At most one."),
   section("machines", "honoured", "The VMs that Quorate manages. Without this section it manages none."),

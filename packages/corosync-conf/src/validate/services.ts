@@ -11,6 +11,7 @@ import type { ConfSection } from "../syntax/document.ts";
 import { sectionsNamed } from "../syntax/document.ts";
 import type { Findings } from "./findings.ts";
 import type { LocatedNode } from "./nodes.ts";
+import { type OwnDestination, RouteReader } from "./routes.ts";
 import { TypedSection } from "./typed-section.ts";
 
 const NOWHERE: Position = { line: 1, column: 1 };
@@ -19,13 +20,14 @@ function typedOf(root: ConfSection, path: string, findings: Findings): TypedSect
   return new TypedSection(path, sectionsNamed(root, path), findings, NOWHERE);
 }
 
-/** Reads every `cluster_ip` section, in file order. */
+/** Reads every `cluster_ip` section, in file order. No route may lead to a node or to one of `destinations`. */
 export function readClusterIps(
   root: ConfSection,
   nodes: readonly LocatedNode[],
+  destinations: readonly OwnDestination[],
   findings: Findings,
 ): ClusterIp[] {
-  const clusterIps: ClusterIp[] = [];
+  const read: { section: ConfSection; typed: TypedSection; ip: ClusterIp }[] = [];
   const seen = new Map<string, { readonly whose: string; readonly line: number }>();
   for (const { config, addressPositions, position } of nodes) {
     for (const [ring, address] of config.addresses.entries()) {
@@ -33,6 +35,7 @@ export function readClusterIps(
       seen.set(address, { whose: `the ${key} of node ${config.id}`, line });
     }
   }
+  const ofNodes = [...seen].map(([address, { whose }]) => ({ address, whose }));
   const sections = sectionsNamed(root, "cluster_ip");
   if (sections.length === 0) {
     const remedy =
@@ -73,15 +76,21 @@ export function readClusterIps(
     }
     const device = typed.stringOrDefault("CloudIpDev").value;
     const pingTarget = readPingTarget(typed, address, [...seen.keys()], findings);
-    clusterIps.push({
+    const ip = {
       address: address.text,
       family: address.family,
       device,
       prefixLength,
       ...(pingTarget === undefined ? {} : { witness: pingTarget }),
-    });
+    };
+    read.push({ section, typed, ip });
   }
-  return clusterIps;
+  const routes = new RouteReader(findings, [...ofNodes, ...destinations]);
+  const clusterAddresses = new Set(seen.keys());
+  return read.map(({ section, typed, ip }) => ({
+    ...ip,
+    ...routes.read(section, typed, ip, clusterAddresses),
+  }));
 }
 
 /**

@@ -10,6 +10,7 @@ import { readPowerDevices, readWatchdog, warnOfIdleDevices } from "./fencing.ts"
 import { isNodelistRead, readNodes } from "./nodes.ts";
 import { quorumSection, readVotes, reportNotHonoured, votingNodes, warnOfSingleFailures } from "./quorum.ts";
 import { readVms } from "./vms.ts";
+import { ownDestinations } from "./routes.ts";
 import { readClusterIps, readManagedService, readMiscSettings, readPorts } from "./services.ts";
 import { readRings, readTotem } from "./totem.ts";
 import { readTwoNode } from "./two-node.ts";
@@ -92,11 +93,11 @@ function validateConfig(root: ConfSection, options: ReadOptions, findings: Findi
   if (counted.length > 0)
     reportNotHonoured(root, quorum, votes, { nodes: voting, powerDevices, isTwoNode }, findings);
   reportOtherNotHonoured(root, findings);
-  const clusterIps = readClusterIps(root, nodes, findings);
   const ihttpdPorts = readPorts(root, findings);
   const managedService = readManagedService(root, findings);
   const console = readConsole(root, { managedService, ihttpdPorts }, findings);
   const machines = readVms(root, counted.length === 0 ? null : counted.map(({ config }) => config), findings);
+  const clusterIps = readClusterIps(root, nodes, ownDestinations({ witness, machines }), findings);
   if (powerDevices !== undefined && !isTwoNode) warnOfIdleDevices(root, findings);
   const watchdog = readWatchdog(root, totem.tokenMs, findings);
   const miscSettings = readMiscSettings(root, ihttpdPorts, findings);

@@ -15,6 +15,7 @@ import {
   CLUSTER_NAME_EXPECTATION,
   INTERFACE_EXPECTATION,
 } from "./pasted-text.ts";
+import { checkDestination, checkGateway, DESTINATION_EXPECTATION, GATEWAY_EXPECTATION } from "./routes.ts";
 import { isSafeToken, TIMING_INEQUALITY, TOKEN_MAXIMUM_MS, TOKEN_MINIMUM_MS, timingOf } from "../timing.ts";
 
 /** The type of a key's value. The reference table gives one for each key, and both validation and the manual use it. */
@@ -31,6 +32,9 @@ export type ValueType =
   | { readonly kind: "network" }
   /** A network with its prefix length. */
   | { readonly kind: "subnet" }
+  | { readonly kind: "gateway" }
+  /** Where a route leads: a network, one address or `default`. */
+  | { readonly kind: "destination" }
   /** TCP ports and ranges of them. */
   | { readonly kind: "ports" }
   | { readonly kind: "multicast" }
@@ -114,6 +118,10 @@ function checkFilled(type: ValueType, key: string, text: string): CheckedValue {
     }
     case "subnet":
       return checkSubnet(type, key, text);
+    case "gateway":
+      return checkGateway(key, text);
+    case "destination":
+      return checkDestination(key, text);
     case "ports":
       return checkPorts(type, key, text);
     case "multicast": {
@@ -284,6 +292,10 @@ export function expectation(type: ValueType): string {
       return "the address of a network or of an interface in it";
     case "subnet":
       return "a network with its prefix length, as 10.0.9.0/24 or fd00:9::/64";
+    case "gateway":
+      return GATEWAY_EXPECTATION;
+    case "destination":
+      return DESTINATION_EXPECTATION;
     case "ports":
       return "ports and ranges of them, as 3300, 6800-7568";
     case "multicast":

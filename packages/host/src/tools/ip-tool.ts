@@ -18,10 +18,11 @@ export interface IpTool {
   close(): Promise<void>;
 }
 
-export function createIpTool(context: HostContext): IpTool {
+/** `options` are passed to `ip` and apply to every command. */
+export function createIpTool(context: HostContext, options: readonly string[] = []): IpTool {
   const session = new ToolSession(context, {
     tool: "ip",
-    arguments: ["-j", "-force", "-batch", "-"],
+    arguments: [...options, "-j", "-force", "-batch", "-"],
     findMarkerError(text, mark) {
       const start = text.lastIndexOf(`Object "${mark}" is unknown`);
       const whole = start >= 0 && /^[^\n]*\nCommand failed [^\n]*\n$/.test(text.slice(start));

@@ -60,6 +60,7 @@ const ROWS = [
     remedy: "Find that computer by the MAC address shown, and remove the address there.",
   },
   { codes: ["ADDRESS_ELSEWHERE"], remedy: "Remove the address there, and from `/etc/network/interfaces`." },
+  { codes: ["ROUTE_FAILED"], remedy: "Correct the route in `cluster_ip`, or remove the host's own." },
   { codes: ["TABLES_LOST"], remedy: "The rules are reloaded. Find what flushed them." },
   { codes: ["MASTER_UNABLE"], remedy: "Fix what the message names, on any host." },
   {

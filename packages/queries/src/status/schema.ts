@@ -7,6 +7,7 @@ import {
   NodeIdSchema,
   PeerStateSchema,
   ReasonSchema,
+  ReportMessageSchema,
   RoleSchema,
 } from "@quorate/contracts";
 import { z } from "zod";
@@ -182,6 +183,9 @@ export const StatusSchema = z.object({
     addresses: z.array(z.object({ address: z.string(), prefixLength: z.int(), device: z.string() })),
     state: z.enum(["absent", "present", "unknown"]).describe("Here, on this node."),
     gate: z.enum(["shut", "open", "unknown"]),
+    routes: ReportMessageSchema.shape.routes.describe(
+      "Missing if none is configured; `state` is for this node.",
+    ),
   }),
   networks: z
     .array(NetworkSchema)

@@ -1,5 +1,13 @@
 import { consoleAddresses } from "../console-login.ts";
-import { drainLeftMs, type HostNames, type NodeId, type ReceivedReason, type Role } from "@quorate/contracts";
+import {
+  clusterRoutesOf,
+  clusterRouteText,
+  drainLeftMs,
+  type HostNames,
+  type NodeId,
+  type ReceivedReason,
+  type Role,
+} from "@quorate/contracts";
 import { hostNamesOf } from "../host-names.ts";
 import { remedyOf } from "./remedies.ts";
 import { degradation } from "./degradation.ts";
@@ -31,6 +39,7 @@ export function statusOf(snapshot: Snapshot): Status {
   if (witness?.votes === true) members.push(witness.id);
   const wallMs = snapshot.wallClock.getTime();
   const hosts = hostNamesOf(snapshot);
+  const routes = routeLines(snapshot);
   const status: Status = {
     summary: "",
     node: {
@@ -93,6 +102,7 @@ export function statusOf(snapshot: Snapshot): Status {
       })),
       state: report?.address ?? "unknown",
       gate: report?.gate ?? "unknown",
+      ...(routes.length === 0 ? {} : { routes }),
     },
     networks: snapshot.peers.value?.message.networks ?? [],
     console: config === null ? [] : consoleAddresses(config),
@@ -122,6 +132,13 @@ export function statusOf(snapshot: Snapshot): Status {
 function forPeople(problem: ReceivedReason, hosts: HostNames): ReceivedReason {
   const { code, message, facts } = problem;
   return { code, message: hosts.inText(message), facts: { ...facts, remedy: remedyOf(problem, hosts) } };
+}
+
+function routeLines({ config, report }: Snapshot): NonNullable<Status["clusterIp"]["routes"]> {
+  const states = new Map(report.value?.routes?.map((route) => [clusterRouteText(route), route.state]));
+  return (config?.clusterIps ?? [])
+    .flatMap(clusterRoutesOf)
+    .map((route) => ({ ...route, state: states.get(clusterRouteText(route)) ?? "unknown" }));
 }
 
 function nodeLines(snapshot: Snapshot, leader: NodeId | null): NodeLine[] {

@@ -24,6 +24,8 @@ const ADVICE: Readonly<Record<string, string>> = {
   "ruleset-flushed":
     "Load packet filter rules with `nft -f` and a file that deletes only its own tables; `systemctl restart nftables` flushes all.",
   "foreign-claim": "Find the computer with that MAC address and remove the cluster address from it.",
+  ROUTE_FAILED:
+    "Correct the route in `cluster_ip`, or remove the host's own route to that network: `ip route`.",
   "host-went-down":
     "The host's last log lines may say why: `journalctl -b -1 -e` there, and the event log of its BMC.",
   "clock-stepped": "Let chrony or ntpd adjust the clock gradually instead of setting it.",

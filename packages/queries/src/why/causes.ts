@@ -119,6 +119,7 @@ function rootCause(near: readonly JournalRow[], headline: JournalRow): Cause | n
     case "VM_STARTED":
     case "VM_REACHABLE":
     case "STORAGE_GONE":
+    case "ROUTE_FAILED":
       return causeFromMessage(headline);
     case "HOST_WENT_DOWN":
       return wentDown(headline);

@@ -73,6 +73,12 @@ export class LivenessChecker {
       if (marker?.kind !== "ours" || marker.term !== term)
         missing.push(`the marker on node ${host.id} is not of its term ${term}`);
     }
+    for (const host of world.all) {
+      // A gateway is one route and two rules, and the simulated address has one more route.
+      const wanted = world.cluster.routes === true && holders.includes(host) ? 4 : 0;
+      const found = host.up ? host.kernel.routing.entries.length : wanted;
+      if (found !== wanted) missing.push(`node ${host.id} has ${found} routes and rules, not ${wanted}`);
+    }
     missing.push(...(world.vmChecker?.missing() ?? []));
     const newest = newestRevision(world.all);
     for (const { id } of configOf(newest.text).nodes) {

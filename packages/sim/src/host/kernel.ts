@@ -1,5 +1,6 @@
 import { KERNEL_TICK_US } from "@quorate/contracts";
 import type { FilterAnswer, FilterReading, GateVip, KernelFilter, NewPermit } from "@quorate/host";
+import { FakeRoutingTables } from "@quorate/host/fakes";
 import { CLUSTER_IP } from "../world/config.ts";
 
 /** What the kernel needs from its host. */
@@ -16,13 +17,17 @@ const SECOND_US = 1_000_000;
 
 /**
  * The parts of a host's kernel that concern the cluster address: the nftables tables with their timeouts, the address,
- * the carrier and the managed service's process. It keeps running whatever happens to Quorate's processes. Each boot
+ * its routes, the carrier and the managed service's process. It keeps running whatever happens to Quorate's processes. Each boot
  * creates a new one.
  */
 export class Kernel {
   carrier = true;
   service: "stopped" | "running" | "failed" = "stopped";
   serviceStartedLocalUs = 0;
+  readonly routing = new FakeRoutingTables({
+    nowUs: () => this.deps.localUs(),
+    hasAddress: (address) => address === CLUSTER_IP.address && this.hasAddress,
+  });
   /** The addresses that the loaded tables guard, or null if no tables are loaded. */
   private guardedAddresses: readonly string[] | null = null;
   private flushed = false;

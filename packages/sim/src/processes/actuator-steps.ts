@@ -75,6 +75,8 @@ export function executeStep(actuator: Actuator, step: Step, answer: Answer): voi
         if (kernel.removeAddress()) actuator.addressChanged("removed");
         return DONE;
       });
+    case "change-routes":
+      return command(() => ({ kind: "routes-seen", ...kernel.routing.change(step) }));
     case "announce":
       return command(() => {
         if (kernel.answers) world.announced(host);

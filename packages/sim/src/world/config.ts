@@ -13,6 +13,7 @@ import type { ClusterSetup } from "../options.ts";
 
 /** The cluster address of every simulated cluster, and its network device. */
 export const CLUSTER_IP = { address: "10.0.0.100", family: 4, device: "vmbr0", prefixLength: 24 } as const;
+const ROUTES = { gateway: "10.0.0.254", routes: [{ to: "10.8.0.0/16", via: "10.0.0.253" }] };
 export const SERVICE_PORT = 1500;
 
 /** VM management is always enabled, so that the evaluator renews node leases as often as VM gates need. */
@@ -39,7 +40,7 @@ export type ListedNode = { id: NodeId; prio: number; votes: number };
 
 /**
  * Writes a configuration in a small grammar that is much faster to parse than cluster.conf. Its lines are `totem TOKEN
- * RINGS TRANSPORT [apart]`, `version N`, `node ID PRIO VOTES`, `witness ID`, `two_node HEAD_START` and, while
+ * RINGS TRANSPORT [apart]`, `version N`, `node ID PRIO VOTES`, `witness ID`, `two_node HEAD_START`, `routes` and, while
  * automation is off, `disarmed UNTIL`.
  */
 export function formatConfig(version: number, setup: ClusterSetup, nodes: readonly ListedNode[]): string {
@@ -52,6 +53,7 @@ export function formatConfig(version: number, setup: ClusterSetup, nodes: readon
     ...lines,
     ...(setup.witness === undefined ? [] : [`witness ${setup.witness}`]),
     ...(setup.headStartMs === undefined ? [] : [`two_node ${setup.headStartMs}`]),
+    ...(setup.routes === true ? ["routes"] : []),
     "",
   ].join("\n");
 }
@@ -82,6 +84,7 @@ function parse(text: string): ClusterConfig {
   let disarmedUntil: string | undefined;
   let witness: number | undefined;
   let headStartMs: number | undefined;
+  let hasRoutes = false;
   for (const line of text.split("\n")) {
     const [keyword, ...rest] = line.split(" ");
     if (keyword === "totem") totem = rest;
@@ -89,6 +92,7 @@ function parse(text: string): ClusterConfig {
     else if (keyword === "disarmed") disarmedUntil = rest[0];
     else if (keyword === "witness") witness = Number(rest[0]);
     else if (keyword === "two_node") headStartMs = Number(rest[0]);
+    else if (keyword === "routes") hasRoutes = true;
     else if (keyword === "node")
       nodes.push({ id: Number(rest[0]), prio: Number(rest[1]), votes: Number(rest[2]) });
     else if (line !== "") throw new Error(`the simulator's own document is broken: ${line}`);
@@ -114,7 +118,7 @@ function parse(text: string): ClusterConfig {
     })),
     ...(witness === undefined ? {} : { witness: { id: witness, address: "192.0.2.9", port: 5409, key: "" } }),
     ...(headStartMs === undefined ? {} : { twoNode: { headStartMs } }),
-    clusterIps: [{ ...CLUSTER_IP }],
+    clusterIps: [{ ...CLUSTER_IP, ...(hasRoutes ? ROUTES : {}) }],
     machines: VMS_CONFIG,
     managedService: {
       kind: "unit",

@@ -97,6 +97,7 @@ export function applyFault(world: World, action: FaultKind): boolean {
       return onHost(world, action.node, (host) => host.kernel.flushRuleset());
     case "remove-address":
       return onHost(world, action.node, (host) => {
+        host.kernel.routing.flush();
         if (host.kernel.removeAddress()) host.actuator.addressChanged("removed");
       });
     case "foreign-claim":

@@ -34,6 +34,7 @@ import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { retryTransient } from "../../retry.ts";
 import { requireVmRules } from "../rules/feature.ts";
+import { requireRoutes } from "./require-routes.ts";
 
 const STATUS_LIMIT_MS = 1000;
 /** A commit takes a few round trips. It takes longer only during an election. */
@@ -133,8 +134,9 @@ export async function propose(
       const { base, running } = await retryTransient(() => committedRevision(bus, nodeId));
       const text = nextText(running, base.version + 1, edit, changesKeys);
       const configOf = (each: string) => parseConfiguration(each, "running.conf").config;
-      if (!keepsRules)
-        await requireVmRules(bus, nodeId, { before: configOf(running), after: configOf(text) });
+      const [before, after] = [configOf(running), configOf(text)];
+      if (!keepsRules) await requireVmRules(bus, nodeId, { before, after });
+      await requireRoutes(bus, before, after);
       const proposal = { base, text, reason: issuedBy(reason, issuer()) };
       const answer = await bus.request("config-distributor", "propose", nodeId, proposal, PROPOSE_LIMIT_MS);
       return committedResult(base, answer.ref, reason);

@@ -1,5 +1,5 @@
 /** The details that `quorate status --verbose` prints. */
-import type { HostNames } from "@quorate/contracts";
+import { clusterRouteText, type HostNames } from "@quorate/contracts";
 import { localTime, networkRows, type Status, vmStatusRows } from "@quorate/queries";
 import { formatTable } from "../../table.ts";
 
@@ -98,6 +98,10 @@ export function statusDetails(
           ({ address, prefixLength, device }) => `${address}/${prefixLength} on ${device}`,
         )),
     `here: ${clusterIp.state}, gate ${clusterIp.gate}`,
+  );
+  part(
+    "Routes",
+    ...(clusterIp.routes ?? []).map((route) => `${clusterRouteText(route)}; here: ${route.state}`),
   );
   part("Network", ...networkRows(status.networks));
   const ports = status.service.ports.length === 0 ? "" : ` (port ${status.service.ports.join(", ")})`;

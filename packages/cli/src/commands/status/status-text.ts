@@ -1,5 +1,5 @@
 /** Formats `quorate status`: the verdict, then the problems with their remedies, then a few lines on the cluster. */
-import { type HostNames, printable, type ReceivedReason } from "@quorate/contracts";
+import { clusterRouteText, type HostNames, printable, type ReceivedReason } from "@quorate/contracts";
 import { groupByCause, type ProblemGroup, type Status, verdictOf } from "@quorate/queries";
 import { statusDetails } from "./status-details.ts";
 
@@ -94,7 +94,7 @@ function codesOf({ code, facts }: ReceivedReason): string {
   return code === "machine_waits" && typeof why === "string" ? `${code}, ${why}` : code;
 }
 
-/** Returns at most nine lines, however large the cluster is. */
+/** Returns at most ten lines, however large the cluster is. */
 function overview(status: Status, { hosts, colors }: StatusStyle): string[] {
   const { version, committed } = status.configuration;
   const configuration =
@@ -102,6 +102,7 @@ function overview(status: Status, { hosts, colors }: StatusStyle): string[] {
   const rows: [string, string | null][] = [
     ["Cluster", `${status.cluster}, seen from ${hosts.of(status.node.id)}; configuration ${configuration}`],
     ["Master", masterText(status, hosts)],
+    ["Routes", routesText(status)],
     ["Hosts", hostsText(status, hosts)],
     ["Quorum", quorumText(status)],
     ["Fencing", fencingText(status, hosts)],
@@ -137,6 +138,16 @@ function masterText(
   const holds = clusterIp.state === "present" && clusterIp.gate === "open";
   const ready = service.state === "ready" ? "; the service is ready" : "";
   return `${master}, which ${holds ? "holds" : "does not hold"} ${addresses}${ready}`;
+}
+
+function routesText({ leader, node, clusterIp: { routes = [] } }: Status): string | null {
+  const [first] = routes;
+  if (first === undefined) return null;
+  const what = routes.length === 1 ? clusterRouteText(first) : `${routes.length} configured`;
+  if (leader !== node.id) return `${what}; for the state, ask the master`;
+  if (routes.some(({ state }) => state === "unknown")) return `${what}; unknown whether in place`;
+  const missing = routes.filter(({ state }) => state === "absent").length;
+  return `${what}; ${missing === 0 ? "in place" : `${missing} MISSING`}`;
 }
 
 function shortList(ids: readonly number[], hosts: HostNames): string {

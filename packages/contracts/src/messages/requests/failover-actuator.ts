@@ -8,7 +8,14 @@ import { VM_REPLICATION_REQUESTS } from "./vm-replication.ts";
 
 export const ACTUATOR_REQUESTS = {
   recording,
-  status: verb(() => ({ request: z.object({}), answer: answer({ report: ReportMessageSchema }) })),
+  status: verb(() => ({
+    request: z.object({}),
+    answer: answer({
+      report: ReportMessageSchema,
+      /** The features of this version that do not depend on VM management. Released versions name none. */
+      features: z.array(z.string()).optional(),
+    }),
+  })),
   /** Lists the MAC addresses of this host's interfaces. */
   interfaces: verb(() => ({
     request: z.object({}),

@@ -3,6 +3,7 @@ import {
   ConfigRefSchema,
   EvaluatorStateSchema,
   FeatureInUseSchema,
+  ROUTES_IN_USE,
   FencingNoteSchema,
 } from "@quorate/contracts";
 import { decodeText } from "@quorate/corosync-conf";
@@ -26,7 +27,7 @@ const StatusSchema = z.object({
   node: z.object({ id: z.number() }),
   leader: z.number().nullable(),
   view: z.object({ members: z.array(z.number()) }).nullable(),
-  clusterIp: z.object({ state: z.string(), gate: z.string() }),
+  clusterIp: z.object({ state: z.string(), gate: z.string(), routes: z.array(z.unknown()).optional() }),
   service: z.object({ state: z.string() }),
   peers: z.array(z.object({ config: ConfigRefSchema.nullable() })).optional(),
   machines: z
@@ -161,7 +162,10 @@ function readStatus(text: string): ClusterStatus | null {
     holdsAddress: status.clusterIp.state === "present" && status.clusterIp.gate === "open",
     service: status.service.state,
     heard: (status.peers ?? []).flatMap(({ config }) => config ?? []),
-    featuresInUse: status.machines?.featuresInUse ?? [],
+    featuresInUse: [
+      ...(status.machines?.featuresInUse ?? []),
+      ...(status.clusterIp.routes === undefined ? [] : [ROUTES_IN_USE]),
+    ],
     fencingNotes: status.machines?.fencingNotes ?? [],
     degraded: status.degraded.map(({ code, message, facts }) => {
       const about = typeof facts?.node === "number" ? { node: facts.node } : {};
