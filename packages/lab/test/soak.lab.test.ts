@@ -13,7 +13,7 @@ it.runIf(process.arch === "x64")(
   "a short, fixed round of the soak test finds nothing",
   async () => {
     const log: string[] = [];
-    const { commands, violations } = await runRound([...drawSteps(1, STEPS), HEAL], {
+    const { commands, violations } = await runRound([...drawSteps(27, STEPS), HEAL], {
       lab: testLabName("soak"),
       release: null,
       tokenMs: 1000,

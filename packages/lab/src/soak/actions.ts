@@ -1,5 +1,6 @@
 /** What a step means in the present state: command lines and faults. Pure. */
 import { DEFINITION_DIRECTORY } from "../guest/guests.ts";
+import { hangCommand, ruleCommands } from "./rule-commands.ts";
 import { pick, type Step, type StepKind } from "./steps.ts";
 import {
   connectedHosts,
@@ -46,7 +47,17 @@ const LIMIT = "maximum_per_node: 1";
 const applying = (edit: string) =>
   `quorate config show | sed '${edit}' > /tmp/new.conf && quorate config apply /tmp/new.conf`;
 
-const NEED_A_VM: readonly StepKind[] = ["start", "stop", "forget", "rename", "move", "policy", "virsh"];
+const NEED_A_VM: readonly StepKind[] = [
+  "start",
+  "stop",
+  "forget",
+  "rename",
+  "move",
+  "policy",
+  "rules",
+  "hang",
+  "virsh",
+];
 
 const MISTAKES = [
   "quorate vm start nosuch",
@@ -54,6 +65,10 @@ const MISTAKES = [
   "quorate vm define /tmp/nosuch.xml",
   "quorate vm define --domain nosuch",
   "quorate node drain 99",
+  "quorate vm stop vm2 nosuch",
+  "quorate vm policy vm2 --prio 5 --after vm2",
+  "quorate vm policy vm2 --hosts 2 --prefer 4",
+  "quorate notify test",
   `head -c 400 ${DEFINITION_DIRECTORY}/vm2.xml > /tmp/cut.xml && quorate vm define /tmp/cut.xml`,
   applying("s/^machines {/&\\n\\tshutdown_grace: soon/"),
 ];
@@ -84,6 +99,8 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
   const listed = vms.find(({ vm }) => guestOf(vm) === guest);
   const vm = listed?.vm ?? guest;
   const otherName = vm === guest ? guest.replace("vm", "web") : guest;
+  const otherGuest = pick(GUESTS, step.guest + 1);
+  const other = vms.find((each) => guestOf(each.vm) === otherGuest)?.vm ?? otherGuest;
   const command = (line: string, rest: Partial<CommandAction> = {}): Action[] => [
     { kind: "command", host, line, ...rest },
   ];
@@ -113,6 +130,29 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
       return command(
         `quorate vm policy ${vm} ${pick(["--prio 0", "--prio 9", "--move restart", "--move live"], step.variant)}`,
       );
+    case "rules":
+      return command(pick(ruleCommands(vm, guest, other, target), step.variant));
+    case "hang":
+      // A hold may keep a VM that this one needs from being ready, and then it is not restarted.
+      return listed?.state === "running" && model.holds.length === 0
+        ? command(hangCommand(vm, guest), { affects: [guest] })
+        : [];
+    case "several": {
+      const [verb, wanted] = pick(
+        [
+          ["start", "running"],
+          ["stop", "stopped"],
+        ] as const,
+        step.variant,
+      );
+      const affects = wanted === "stopped" ? GUESTS : [];
+      return command(`quorate vm ${verb} ${vm} ${other}`, {
+        affects,
+        sets: { [vm]: wanted, [other]: wanted },
+      });
+    }
+    case "rebalance":
+      return command(pick(["quorate rebalance --yes", "quorate rebalance --dry-run"], step.variant));
     case "mistake":
       return command(pick(MISTAKES, step.variant));
     case "unmanaged":
