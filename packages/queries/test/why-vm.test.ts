@@ -174,3 +174,25 @@ describe("why a VM with replicated disks", () => {
     });
   });
 });
+
+describe("why a VM with a probe", () => {
+  const row = (atMs: number, code: string): JournalEntry => [atMs, A, code, `vm1: ${code}.`, of("vm1")];
+  const start = (atMs: number) =>
+    ["VM_STARTED", "VM_BOOTING", "VM_REACHABLE"].map((code, index) => row(atMs + index, code));
+
+  it("was restarted: because it hung, whatever reboots followed", () => {
+    const host = journal(2, [
+      BEFORE,
+      row(60_000, "VM_PROBE_FAILED"),
+      row(60_010, "VM_GUEST_RESTARTED"),
+      ...start(70_000),
+      row(78_000, "VM_READY"),
+      row(500_000, "VM_BOOTING"),
+      row(530_000, "VM_READY"),
+    ]);
+    expect(why(host)).toMatchObject({
+      code: "VM_PROBE_FAILED",
+      since: expect.stringMatching(/restarted on node 2 .* 8\.0 s later/),
+    });
+  });
+});

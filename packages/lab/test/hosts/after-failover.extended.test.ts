@@ -129,7 +129,7 @@ describe.runIf(process.arch === "x64")("a database and two web servers", { timeo
     await hosts.host(4).boot();
     await expect.poll(async () => new Set(Object.values(await readyOn())), POLL).toEqual(new Set([2, 4, 8]));
     expect(boots()).toEqual([2, 2, 1]);
-    await expect.poll(messages, POLL).toHaveLength(2);
+    await expect.poll(() => messages(), POLL).toHaveLength(2);
     const told = await messages();
     expect(told.map(({ state }) => state).sort()).toEqual(["closed", "opened"]);
     expect(told[0]?.id).toBe(told[1]?.id);

@@ -55,7 +55,9 @@ export function vmIncident(journals: readonly Journal[], wanted: string): Incide
     wanted,
   );
   if (name === undefined) return null;
-  const about = rowsAboutVm(journals, name).filter((_, index, all) => !isNewMasterWait(all, index));
+  const about = withoutReboots(rowsAboutVm(journals, name)).filter(
+    (_, index, all) => !isNewMasterWait(all, index),
+  );
   const notable = about.filter(({ row }) => row.weight !== "detail");
   const incident = sinceLastLoss(lastIncident(notable.length > 0 ? notable : about), journals);
   const causes = incident.filter(({ row }) => !isConsequence(row));
@@ -94,6 +96,16 @@ function rowsAboutVm(journals: readonly Journal[], name: string): SourcedRow[] {
       storages = textFact(row, "storages")?.split(" ") ?? storages;
     }
     return true;
+  });
+}
+
+/** A healthy guest's own reboot is no incident, and must not pass for the end of an earlier one. */
+function withoutReboots(about: readonly SourcedRow[]): SourcedRow[] {
+  let isReboot = false;
+  return about.filter(({ row }, index) => {
+    if (row.code === "VM_BOOTING") isReboot = isRecovery(about[index - 1]?.row);
+    else if (row.code !== "VM_READY") isReboot = false;
+    return !isReboot;
   });
 }
 
@@ -161,7 +173,10 @@ function outcomeText(last: JournalRow, later: readonly JournalRow[]): string | n
   const isReady = last.code === "VM_READY";
   if (start?.code === "VM_STARTED") {
     const ready = isReady ? `, and was ready ${duration(last.wallMs - start.wallMs)} later` : "";
-    return `was started on node ${start.node} at ${clock(start.wallMs)}${ready}`;
+    const has = (wanted: ReasonCode) => later.some(({ code }) => code === wanted);
+    const order = has("VM_WAITS_FOR_ORDER") ? ", after waiting for the VMs that it needs" : "";
+    const verb = has("VM_GUEST_RESTARTED") ? "restarted" : "started";
+    return `was ${verb} on node ${start.node} at ${clock(start.wallMs)}${order}${ready}`;
   }
   if (isReady) return `was ready ${where}`;
   return start === undefined ? `was running ${where}` : `arrived ${where}`;
