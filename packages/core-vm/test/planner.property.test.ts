@@ -10,6 +10,7 @@ interface Case {
 
 const NAMES = ["a", "b", "c", "d", "e"];
 const group = fc.uniqueArray(fc.constantFrom(...NAMES), { minLength: 2, maxLength: 3 });
+const someNodes = fc.uniqueArray(fc.integer({ min: 1, max: 3 }), { minLength: 1 });
 
 const small: fc.Arbitrary<Case> = fc
   .record({
@@ -38,6 +39,15 @@ const small: fc.Arbitrary<Case> = fc
       liveMovesPerNode: fc.constant(1),
       together: fc.array(group, { maxLength: 1 }),
       apart: fc.array(group, { maxLength: 1 }),
+      softTogether: fc.array(group, { maxLength: 1 }),
+      softApart: fc.array(group, { maxLength: 1 }),
+      rules: fc.uniqueArray(
+        fc.record(
+          { vm: fc.constantFrom(...NAMES), hosts: someNodes, prefer: someNodes },
+          { requiredKeys: ["vm"] },
+        ),
+        { selector: ({ vm }) => vm, maxLength: 3 },
+      ),
       blocked: fc.uniqueArray(fc.integer({ min: 1, max: 3 }), { maxLength: 1 }),
     }),
   })
@@ -71,7 +81,9 @@ function isAllowed({ nodes, vms, policy }: Case, where: ReadonlyMap<string, numb
   if (placedPairs(policy.apart).some(([one, other]) => where.get(one) === where.get(other))) return false;
   return vms.every((vm) => {
     const node = where.get(vm.vm);
-    return node === undefined || vm.at !== null || vm.only === null || vm.only.includes(node);
+    if (node === undefined || vm.at !== null) return true;
+    const hosts = policy.rules?.find((rules) => rules.vm === vm.vm)?.hosts;
+    return vm.only?.includes(node) !== false && hosts?.includes(node) !== false;
   });
 }
 

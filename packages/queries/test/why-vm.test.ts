@@ -57,6 +57,16 @@ describe("why a VM", () => {
     });
   });
 
+  it("failed back: neither an earlier failed migration nor a change of master hides that", () => {
+    const master = journal(4, [
+      [20_000, A, "VM_MOVE_FAILED", "The move of vm1 failed.", of("vm1")],
+      [61_000, A, "VM_MOVING", "vm1 is live-migrated (failback).", of("vm1", { cause: "failback" })],
+      [62_000, A, "VM_MOVE_TAKEN_OVER", "It goes on under this master.", of("vm1")],
+      [64_000, A, "VM_REACHABLE", "vm1 is reachable here.", of("vm1")],
+    ]);
+    expect(why(journal(2, [BEFORE]), master)?.code).toBe("VM_MOVING");
+  });
+
   it("was moved: a new master's wait for a report is the reason only while it lasts", () => {
     const waits: JournalEntry = [
       61_000,

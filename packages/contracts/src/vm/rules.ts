@@ -34,7 +34,7 @@ export const VmRulesSchema = z.object({
   hosts: NodesSchema.optional(),
   /** The hosts that it prefers, the best first. */
   prefer: NodesSchema.optional(),
-  /** It is live-migrated to a host that it prefers as soon as that host can take it. */
+  /** It is live-migrated to a host that it prefers once that host has been healthy for a minute. */
   failback: z.boolean().optional(),
 });
 export type VmRules = z.infer<typeof VmRulesSchema>;

@@ -13,6 +13,8 @@ interface Load {
 interface Group {
   placed: number;
   on: Map<NodeId, number>;
+  /** For a strict affinity group: the rules `hosts` of its members. */
+  hosts: (readonly NodeId[])[];
 }
 
 const GROUP_KINDS = ["together", "apart", "softTogether", "softApart"] as const;
@@ -39,7 +41,8 @@ function membershipsOf(policy: PlanPolicy): Map<VmId, Membership> {
   const byMember = new Map<VmId, Membership>();
   for (const kind of GROUP_KINDS) {
     for (const members of policy[kind] ?? []) {
-      const group: Group = { placed: 0, on: new Map() };
+      const limits = kind === "together" ? members.map((vm) => rulesOf(policy.rules, vm)?.hosts) : [];
+      const group: Group = { placed: 0, on: new Map(), hosts: limits.filter((hosts) => hosts !== undefined) };
       for (const vm of new Set(members)) {
         const known = byMember.get(vm) ?? { together: [], apart: [], softTogether: [], softApart: [] };
         known[kind].push(group);
@@ -108,8 +111,8 @@ export class CapacityModel {
   }
 
   /**
-   * Returns the hosts on which the VM fits, best first: not avoided, then preferred, then healthy, then best by its
-   * soft rules, then least loaded, then lowest id.
+   * Returns the hosts on which the VM fits, best first: not avoided, then preferred, then open to its whole affinity
+   * group, then healthy, then best by its soft rules, then least loaded, then lowest id.
    */
   candidates(vm: PlanVm, followsSoftRules = true): NodeId[] {
     const isRanked = followsSoftRules && this.hasSoftRules(vm.vm);
@@ -120,8 +123,9 @@ export class CapacityModel {
       fitting.push({
         node,
         avoided:
-          (vm.avoid.includes(node) ? 4 : 0) +
-          (vm.preferred === node ? 0 : 2) +
+          (vm.avoid.includes(node) ? 8 : 0) +
+          (vm.preferred === node ? 0 : 4) +
+          (this.#excludesGroup(vm.vm, node) ? 2 : 0) +
           (vm.unwell?.includes(node) === true ? 1 : 0),
         cost: isRanked ? this.cost(vm.vm, node) : NO_COST,
         share: this.#share(load, vm, 1),
@@ -136,6 +140,12 @@ export class CapacityModel {
           left.node - right.node,
       )
       .map(({ node }) => node);
+  }
+
+  /** Whether a member that starts later could not join the VM on this host. */
+  #excludesGroup(vm: VmId, node: NodeId): boolean {
+    const groups = this.#memberships.get(vm)?.together;
+    return groups?.some(({ hosts }) => hosts.some((allowed) => !allowed.includes(node))) === true;
   }
 
   hasSoftRules(vm: VmId): boolean {

@@ -56,6 +56,10 @@ describe("the rule `hosts`", () => {
     ]);
   });
 
+  it("leads the first VM of an affinity group to a host on which the others may start later", () => {
+    expect(placed([vmOf("b")], { ...only(3), together: [["a", "b"]] })).toEqual({ b: 3 });
+  });
+
   it("chooses the host of a VM that is adopted", () => {
     const { state, nowUs } = masterOf({ hosts: HOSTS, vms: [], policy: only(3) });
     const hosts = [2, 3].map((node) => ({ node, memoryMib: 0, vcpus: 0 }));

@@ -169,6 +169,7 @@ export const VM_RULE_KEYS: readonly ReferenceKey[] = [
     type: BOOLEAN,
     use: "honoured",
     default: "no",
-    description: "Whether the VM is live-migrated to a host in `prefer` as soon as that host can take it.",
+    description:
+      "Whether the VM is live-migrated to a host in `prefer` once that host has been healthy for a minute.",
   },
 ];

@@ -21,6 +21,7 @@ const CONSEQUENCES: readonly ReasonCode[] = [
   "VM_RECOGNISED",
   "VM_MOVED",
   "VM_MOVE_WAITS",
+  "VM_MOVE_TAKEN_OVER",
   "VM_ORDER_REFUSED",
   "STORAGE_BACK",
   "COPY_RESYNCING",
@@ -128,7 +129,7 @@ function isNewMasterWait(about: readonly SourcedRow[], index: number): boolean {
  */
 function lastIncident(about: readonly SourcedRow[]): readonly SourcedRow[] {
   let from = about.findLastIndex(({ row }) => !isConsequence(row));
-  while (from > 0 && !isRecovery(about[from - 1]?.row)) from -= 1;
+  while (from > 0 && !isRecovery(about[from - 1]?.row) && !isPlannedMove(about[from]?.row)) from -= 1;
   return about.slice(Math.max(0, from));
 }
 
@@ -152,6 +153,11 @@ function sinceLastLoss(incident: readonly SourcedRow[], journals: readonly Journ
     if (wasThere) return incident.slice(from);
   }
   return incident;
+}
+
+/** Only a healthy VM is rebalanced or fails back, so whatever happened to it before is over. */
+function isPlannedMove(row: JournalRow | undefined): boolean {
+  return row?.code === "VM_MOVING" && textFact(row, "cause") !== null;
 }
 
 function isRecovery(row: JournalRow | undefined): boolean {

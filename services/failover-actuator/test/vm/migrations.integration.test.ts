@@ -34,7 +34,7 @@ async function hostWith(xml: string, peer: Peer) {
     bandwidthMibPerS: () => undefined,
     progressed: () => {},
   } as unknown as MigrationsOptions);
-  return { migrations, there };
+  return { migrations, there, hypervisor };
 }
 
 const isAccepted = (act: Promise<void>) =>
@@ -70,4 +70,13 @@ describe("a host compares processors itself, whatever the master has ordered", (
       expect(await isAccepted(migrations.checkArrival(record, 8)), JSON.stringify(peer)).toBe(isReceived);
     }
   });
+});
+
+it("a backup holds back an optional migration, and no other", async () => {
+  for (const isOptional of [true, false]) {
+    const { migrations, hypervisor } = await hostWith(PLAIN, "silent");
+    hypervisor.signOfBackup = async () => "libvirt runs a job for it (Backup)";
+    const step = { kind: "migrate-copy" as const, vm: "vm1", to: 8, isOptional };
+    expect(await isAccepted(migrations.send(step))).toBe(!isOptional);
+  }
 });
