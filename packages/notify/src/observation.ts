@@ -2,7 +2,7 @@
  * Reads the problems of `quorate status`, and a few decisions of the journal, as findings. A problem that is not named
  * here is an incident once it has lasted for a minute.
  */
-import type { HostNames, NodeId, ReceivedReason } from "@quorate/contracts";
+import type { HostNames, NodeId, ReasonCode, ReceivedReason } from "@quorate/contracts";
 import { type Finding, GRACE_MS, type Observation } from "@quorate/core-notify";
 import type { JournalRow } from "@quorate/journal-file";
 import { groupByCause, nodeNamed, type Status, type VmLine, vmNowText } from "@quorate/queries";
@@ -14,25 +14,54 @@ const BOOT_GRACE_MS = 5 * 60_000;
 /** A host that was cut off reports its storages as gone until it has probed them again. */
 const STORAGE_GRACE_MS = 20_000;
 
+function codes(...listed: ReasonCode[]): ReadonlySet<unknown> {
+  return new Set(listed);
+}
+
 /** An administrator caused these, and knows. A message about undelivered messages would only join them. */
-const NOT_TOLD: ReadonlySet<string> = new Set([
-  ...["drained", "disarmed", "DISARMED", "unprotected", "NODE_STOPPING", "group_broken"],
-  ...["file_differs", "not_honoured", "NO_CLUSTER_IP", "PORTAL_UNNAMED"],
-  ...["notify_refused", "notify_failing", "notify_incomplete"],
-]);
+const NOT_TOLD = codes(
+  "drained",
+  "disarmed",
+  "DISARMED",
+  "unprotected",
+  "NODE_STOPPING",
+  "group_broken",
+  "file_differs",
+  "not_honoured",
+  "NO_CLUSTER_IP",
+  "PORTAL_UNNAMED",
+  "outside_hosts",
+  "soft_rule_unmet",
+  "notify_refused",
+  "notify_failing",
+  "notify_incomplete",
+);
 /** Every member sees these alike, so the sender's own view counts. Each host announces the others itself. */
-const OF_CLUSTER: ReadonlySet<string> = new Set([
-  ...["no_master", "MASTER_UNABLE", "witness_away", "network-parted", "storage_gone", "host_lacks"],
-  ...["machine_waits", "machine_keeps_ending", "guest_failed", "replication_degraded"],
-]);
-const CRITICAL: ReadonlySet<string> = new Set([
-  ...["no_master", "MASTER_UNABLE", "SERVICE_FAILED", "storage_gone"],
-  ...["machine_waits", "machine_keeps_ending", "guest_failed"],
-]);
+const OF_CLUSTER = codes(
+  "no_master",
+  "MASTER_UNABLE",
+  "witness_away",
+  "network-parted",
+  "storage_gone",
+  "host_lacks",
+  "machine_waits",
+  "machine_keeps_ending",
+  "guest_failed",
+  "replication_degraded",
+);
+const CRITICAL = codes(
+  "no_master",
+  "MASTER_UNABLE",
+  "SERVICE_FAILED",
+  "storage_gone",
+  "machine_waits",
+  "machine_keeps_ending",
+  "guest_failed",
+);
 /** No planned work causes these, and they are reported only after a wait of their own. */
-const AT_ONCE: ReadonlySet<string> = new Set(["machine_keeps_ending", "crash_recorded"]);
+const AT_ONCE = codes("machine_keeps_ending", "crash_recorded");
 /** A VM that waits for these is on its way. */
-const ORDERLY_WAITS: readonly unknown[] = ["VM_WAITS_FOR_ORDER", "VM_MOVE_WAITS", "VM_BOOT_GRACE"];
+const ORDERLY_WAITS = codes("VM_WAITS_FOR_ORDER", "VM_START_QUEUED", "VM_MOVE_WAITS", "VM_BOOT_GRACE");
 /** The facts that tell two problems with one code apart. The others change while it lasts. */
 const IDENTIFYING_FACTS = ["vm", "storage", "service", "subject", "path"];
 
@@ -160,7 +189,7 @@ function keyOf({ code, facts = {} }: ReceivedReason, self: NodeId): string {
   if (code === "machine_keeps_ending") return `loop:${facts["vm"]}`;
   if (code === "machine_waits" || code === "guest_failed") return `vm:${facts["vm"]}`;
   const names = IDENTIFYING_FACTS.flatMap((name) => facts[name] ?? []);
-  const peer = code === "link_down" ? [facts["node"], facts["ring"]] : [];
+  const peer = code === "link_down" || code === "host_lacks" ? [facts["node"], facts["ring"]] : [];
   return [code, ...(OF_CLUSTER.has(code) ? [] : [self]), ...names, ...peer].join(":");
 }
 
@@ -194,7 +223,7 @@ function graceOf(view: HostView, { code, facts = {} }: ReceivedReason): number |
     const isResyncing = copies.some(({ state, failure }) => state === "resyncing" && failure === undefined);
     return isResyncing ? null : LONG_GRACE_MS;
   }
-  return isPlanned(view, facts["node"]) || ORDERLY_WAITS.includes(facts["why"]) ? LONG_GRACE_MS : GRACE_MS;
+  return isPlanned(view, facts["node"]) || ORDERLY_WAITS.has(facts["why"]) ? LONG_GRACE_MS : GRACE_MS;
 }
 
 /** Returns the newest event of each kind and VM or host. They may be over before any status shows them. */
@@ -207,13 +236,7 @@ function eventFindings(view: HostView): Finding[] {
   return [...newest.values()];
 }
 
-const VM_EVENTS: readonly string[] = [
-  "VM_ENDED",
-  "VM_GUEST_RESET",
-  "VM_GUEST_FAILED",
-  "VM_GUEST_RESTARTED",
-  "VM_STRANDED",
-];
+const VM_EVENTS = codes("VM_ENDED", "VM_GUEST_RESET", "VM_GUEST_FAILED", "VM_GUEST_RESTARTED", "VM_STRANDED");
 
 function eventFinding(view: HostView, { code, event, facts, message, node }: JournalRow): Finding | null {
   const { vm, how, node: peer } = facts;
@@ -227,8 +250,7 @@ function eventFinding(view: HostView, { code, event, facts, message, node }: Jou
     };
   }
   // A guest that shuts down does so because somebody told it to.
-  if (!VM_EVENTS.includes(code) || typeof vm !== "string" || how === "shut-down" || how === "saved")
-    return null;
+  if (!VM_EVENTS.has(code) || typeof vm !== "string" || how === "shut-down" || how === "saved") return null;
   return {
     key: `vm:${vm}`,
     code,
