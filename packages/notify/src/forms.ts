@@ -1,4 +1,4 @@
-/** What each kind of receiver gets. No form lets its service read markup, a mention or a header in a name. */
+/** What each kind of receiver gets. No form lets its service take a part of a name for markup or a header. */
 import type { Notification } from "./notification.ts";
 import type { Target } from "./notify-file.ts";
 
