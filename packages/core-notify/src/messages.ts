@@ -31,7 +31,7 @@ export function openingText(findings: readonly Finding[], vms: readonly string[]
     title: `${firstSentence(first?.text ?? "")}${affected}`,
     lines: [
       ...some(texts, FINDINGS_SHOWN),
-      ...causeLines(more),
+      ...(texts.includes(more.cause ?? "") ? [] : causeLines(more)),
       ...vmLines(vms, more).filter((line) => !texts.includes(line)),
       ...[...remedies].slice(0, 3).map((remedy) => `What to do: ${remedy}`),
     ],

@@ -89,6 +89,8 @@ export class Notifier {
   async close(isSwitchedOff: boolean): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#timer);
+    this.#store();
+    this.#unstored = null;
     if (isSwitchedOff) rmSync(this.#storedPath, { force: true });
     storeNotifyProblems(this.#where.runDir, []);
     await this.#bus.close();
@@ -172,7 +174,9 @@ export class Notifier {
     switch (effect.kind) {
       case "persist":
         this.#unstored = effect.incidents;
-        return this.#store();
+        // The announcement leaves first. A slow disk must not keep the others from learning of a delivery.
+        setImmediate(() => this.#store());
+        return;
       case "announce":
         this.#bus.publish(notifySubject(clusterName, nodeId), AnnouncementSchema, effect.announcement);
         return;
@@ -184,6 +188,7 @@ export class Notifier {
         const { receiver, incident, phase, scope } = effect;
         const target = this.#file?.receivers.find(({ name }) => name === receiver);
         if (target === undefined) return;
+        this.#store();
         const notification = notificationOf(incident, phase, scope, {
           cluster: clusterName,
           host: this.#hostName,

@@ -5,7 +5,7 @@
 import type { HostNames, NodeId, ReasonCode, ReceivedReason } from "@quorate/contracts";
 import { type Finding, GRACE_MS, type Observation } from "@quorate/core-notify";
 import type { JournalRow } from "@quorate/journal-file";
-import { groupByCause, nodeNamed, type Status, type VmLine, vmNowText } from "@quorate/queries";
+import { groupByCause, type Status, type VmLine, vmNowText } from "@quorate/queries";
 
 /** For what planned work causes and takes its time to undo, such as a VM that waits for a host's reboot. */
 const LONG_GRACE_MS = 15 * 60_000;
@@ -241,7 +241,15 @@ const VM_EVENTS = codes("VM_ENDED", "VM_GUEST_RESET", "VM_GUEST_FAILED", "VM_GUE
 function eventFinding(view: HostView, { code, event, facts, message, node }: JournalRow): Finding | null {
   const { vm, how, node: peer } = facts;
   if (code === "HOST_WENT_DOWN")
-    return { ...hostFinding(view, node, nodeNamed(message, node)), code, isLate: true };
+    return {
+      ...hostFinding(
+        view,
+        node,
+        `Node ${node} went down without a clean shutdown (power loss, crash or reset).`,
+      ),
+      code,
+      isLate: true,
+    };
   if (event === "quorum.node_removed" && code === "NODE_SILENT" && typeof peer === "number") {
     if (isPlanned(view, peer) || view.neverHeard.includes(peer)) return null;
     return {

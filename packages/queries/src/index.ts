@@ -105,7 +105,7 @@ export { chooseHeadline } from "./why/choose.ts";
 export { explain, type Explanation } from "./why/explain.ts";
 export { INCIDENT_FROM } from "./why/headlines.ts";
 export { ago, clock, day, dayAndTime, duration, list, nodesText, withoutMillis } from "./why/phrases.ts";
-export { inLocalTime, nodeNamed } from "./why/phrases.ts";
+export { inLocalTime } from "./why/phrases.ts";
 export { type Readable, readableFor } from "./why/readable.ts";
 export { summaryOf, vmNowText } from "./why/summary.ts";
 export { peerOf } from "./why/rows.ts";

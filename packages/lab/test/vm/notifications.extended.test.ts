@@ -46,6 +46,10 @@ describe("notifications of real hosts", { timeout: 400_000 }, () => {
     expect(opened).toMatchObject({ scope: "cluster", vms: ["vm1", "vm2"] });
     expect(opened.text).toContain(`Cause: Node ${master} stopped responding`);
     const sender = Number(opened.host.replace("node ", ""));
+    // A sender that is killed before it has read the receiver's answer rightly sends the message again.
+    await expect
+      .poll(() => product.shell(sender, "cat /var/lib/quorate/notify.state"), POLL)
+      .toContain('"waitingFor":[]');
     await product.lab.signalNamed(sender, "journal", "SIGKILL");
     const third = product.ids.find((id) => id !== master && id !== sender);
     expect(await product.quorate(sender, "master", "move", String(third))).toMatchObject({ code: 0 });
@@ -53,7 +57,7 @@ describe("notifications of real hosts", { timeout: 400_000 }, () => {
     const closed = await messages.first({ state: "closed", id: opened.id });
     expect(closed.host).not.toBe(opened.host);
     expect(closed.text).toContain("power");
-    expect(news()).toEqual(["cluster opened", "cluster closed"]);
+    expect(news(), JSON.stringify(messages.received)).toEqual(["cluster opened", "cluster closed"]);
   });
 
   it("tell of a VM that crashes, and not of the planned work before it", async () => {
@@ -71,7 +75,7 @@ describe("notifications of real hosts", { timeout: 400_000 }, () => {
     const opened = await messages.first({ state: "opened" }, mark);
     expect(opened).toMatchObject({ vms: ["vm1"], codes: expect.arrayContaining(["VM_ENDED"]) });
     await messages.first({ state: "closed", id: opened.id });
-    expect(news()).toEqual(["cluster opened", "cluster closed"]);
+    expect(news(), JSON.stringify(messages.received)).toEqual(["cluster opened", "cluster closed"]);
   });
 
   it("come from a host that is cut off too, which keeps what it cannot deliver", async () => {
@@ -86,7 +90,12 @@ describe("notifications of real hosts", { timeout: 400_000 }, () => {
     await product.lab.heal();
     await messages.first({ state: "closed", id: own.id });
     await messages.first({ state: "closed", id: opened.id });
-    expect(news().sort()).toEqual(["cluster closed", "cluster opened", "host closed", "host opened"]);
+    expect(news().sort(), JSON.stringify(messages.received)).toEqual([
+      "cluster closed",
+      "cluster opened",
+      "host closed",
+      "host opened",
+    ]);
   });
 
   it("are tested by a command, and missed by status where a file is refused or missing", async () => {
@@ -97,6 +106,6 @@ describe("notifications of real hosts", { timeout: 400_000 }, () => {
     expect(await product.quorate(4, "notify", "test")).toMatchObject({ code: 78 });
     await expect.poll(() => problemsOn(4), POLL).toEqual(["notify_refused"]);
     await expect.poll(() => problemsOn(2), POLL).toEqual(["notify_incomplete", "notify_incomplete"]);
-    expect(news()).toEqual(["host test"]);
+    expect(news(), JSON.stringify(messages.received)).toEqual(["host test"]);
   });
 });
