@@ -1,7 +1,7 @@
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { ActionPreview, Status } from "@quorate/queries";
 import { signal, useSignal } from "@preact/signals";
-import { useEffect } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { queryOf, useAnswer } from "./api.ts";
 import { type Choice, choicesFor, type Field } from "./choices.ts";
 import { Command, Dialog } from "./dialog.tsx";
@@ -85,16 +85,21 @@ function Choices({ title: of, choices }: { title: string; choices: readonly Choi
 }
 
 function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
-  const values = useSignal<Record<string, string>>(
-    Object.fromEntries(fields.map(({ name, first }) => [name, first])),
-  );
+  // What counts as changed must not shift when somebody else changes the VM while the form is open.
+  const firsts = useRef(Object.fromEntries(fields.map(({ name, first }) => [name, first]))).current;
+  const values = useSignal<Record<string, string>>(firsts);
   const typed = useSignal("");
-  const request = { ...action, ...values.value };
+  const sent = fields.flatMap(({ name, isRule }): [string, string][] => {
+    const value = values.value[name] ?? "";
+    if (isRule !== true) return [[name, value]];
+    return value === firsts[name] ? [] : [[name, value.trim() || "default"]];
+  });
+  const request = { ...action, ...Object.fromEntries(sent) };
   const { xml } = values.value;
   // The definition is left out of the preview request. It is too long for a query string, and does not affect the
   // preview.
   const previewRequest = xml === undefined ? request : { ...request, xml: "" };
-  const isFilled = fields.every(({ name }) => values.value[name] !== "");
+  const isFilled = sent.every(([, value]) => value !== "") && (sent.length > 0 || fields.length === 0);
   const isTooLarge = new Blob([xml ?? ""]).size > DEFINITION_LIMIT_BYTES;
   const { answer, failure } = useAnswer<ActionPreview>(
     isFilled || xml !== undefined ? `actions?${queryOf(previewRequest)}` : null,
@@ -183,7 +188,7 @@ function Preview({ preview, hosts }: { preview: ActionPreview; hosts: HostNames 
 }
 
 function Input({
-  field: { label, form },
+  field: { label, form, example, isRule = false },
   value,
   onValue,
 }: {
@@ -201,9 +206,19 @@ function Input({
     );
   }
   return (
-    <label>
+    <label class={isRule ? "rule" : undefined}>
+      {" "}
       {label} {form === "number" && <input type="number" min="0" required value={value} onInput={onInput} />}
-      {form === "line" && <input type="text" autocomplete="off" required value={value} onInput={onInput} />}
+      {form === "line" && (
+        <input
+          type="text"
+          autocomplete="off"
+          required={!isRule}
+          placeholder={example}
+          value={value}
+          onInput={onInput}
+        />
+      )}
       {typeof form !== "string" && (
         <select value={value} onChange={onInput}>
           {form.map((option) => (

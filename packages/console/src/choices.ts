@@ -1,6 +1,7 @@
 /** The actions on offer for a host, a VM or the cluster, and the input that each one needs. */
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { VmLine, Status } from "@quorate/queries";
+import { ruleFields } from "./vm/rule-fields.ts";
 
 export interface Field {
   name: string;
@@ -8,6 +9,10 @@ export interface Field {
   /** The type of the input, or the options to choose from. */
   form: "number" | "line" | "text" | readonly { value: string; text: string }[];
   first: string;
+  /** What an empty field shows. */
+  example?: string;
+  /** A rule is sent only if it was changed, and an empty one is reset. */
+  isRule?: boolean;
 }
 
 export interface Choice {
@@ -123,10 +128,15 @@ export function choicesForVm(line: VmLine, status: Status, hosts: HostNames): Ch
     ...(runs && targets.length > 0
       ? [{ title: "Move it", action: { action: "vm.move", vm }, fields: [target] }]
       : []),
+    // A start clears the count of restarts.
+    ...(runs && line.isCrashLoop === true
+      ? [{ title: "Try it again", action: { action: "vm.start", vm }, fields: [] }]
+      : []),
     runs
       ? { title: "Shut it down", action: { action: "vm.stop", vm }, fields: [] }
       : { title: "Start it", action: { action: "vm.start", vm }, fields: [] },
     { title: "Change its policy", action: { action: "vm.policy", vm }, fields: [prioOf(prio), how] },
+    { title: "Change its rules", action: { action: "vm.policy", vm }, fields: ruleFields(line, hosts) },
     { title: "Stop managing it", action: { action: "vm.forget", vm }, fields: [] },
   ];
 }

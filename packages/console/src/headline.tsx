@@ -74,6 +74,7 @@ export function Headline({ status }: { status: Status }) {
         {isKnown && <Votes status={status} />}
         {isKnown && <Tolerance status={status} />}
         {isKnown && <Problems status={status} />}
+        {isKnown && <Notes status={status} />}
         {isKnown && (
           <p class="choices">
             <a class="button" href={linkTo({ why: LAST, row: "" })}>
@@ -108,6 +109,22 @@ function Problems({ status }: { status: Status }) {
         <Problem key={`${group.causes[0]?.code} ${group.causes[0]?.facts?.["remedy"]}`} group={group} />
       ))}
     </ul>
+  );
+}
+
+/** What does not count as degraded, such as a soft rule that is not met. */
+function Notes({ status: { warnings = [], notes = [] } }: { status: Status }) {
+  const all = [...warnings, ...notes];
+  if (all.length === 0) return null;
+  return (
+    <details class="faint">
+      <summary>{plural(all.length, "note")}</summary>
+      {all.map(({ message }) => (
+        <p key={message}>
+          <WithCode text={hostNames.value.inText(message)} />
+        </p>
+      ))}
+    </details>
   );
 }
 

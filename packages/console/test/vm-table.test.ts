@@ -3,7 +3,7 @@ import type { VmLine } from "@quorate/queries";
 import { describe, expect, it } from "vitest";
 import { vmOf } from "../bench/cluster.ts";
 import type { ActionEnd } from "../src/send-action.ts";
-import { type BulkResult, roundsOf, runRounds } from "../src/vm/bulk.ts";
+import { type BulkResult, roundsOf, runRounds, whySkipped } from "../src/vm/bulk.ts";
 import { rowsOf, type TableFilter } from "../src/vm/rows.ts";
 
 const line = (vm: string, change: Partial<VmLine> = {}): VmLine => ({ ...vmOf(0, 1), vm, ...change });
@@ -46,6 +46,12 @@ describe("a bulk action", () => {
     const names = ["web", "db", "dns"];
     expect(roundsOf(names, all, { action: "vm.start" })).toEqual([["db", "dns"], ["web"]]);
     expect(roundsOf(names, all, { action: "vm.stop" })).toEqual([["web"], ["db", "dns"]]);
+  });
+
+  it("starts a VM that has used up its restarts, although it is set to run", () => {
+    const skipped = (change: Partial<VmLine>) =>
+      whySkipped(line("db", change), { action: "vm.start" }) !== null;
+    expect([skipped({}), skipped({ isCrashLoop: true })]).toEqual([true, false]);
   });
 
   /** `ends` has the answers to a VM's successive commands, after which they succeed. */

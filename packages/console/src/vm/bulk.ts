@@ -14,8 +14,9 @@ export interface BulkResult {
 }
 
 /** Returns why the action would do nothing to the VM, or null if it applies. */
-export function whySkipped({ wanted, node }: VmLine, action: BulkAction): string | null {
-  if (action.action === "vm.start") return wanted === "running" ? "already set to run" : null;
+export function whySkipped({ wanted, node, isCrashLoop }: VmLine, action: BulkAction): string | null {
+  if (action.action === "vm.start")
+    return wanted === "running" && isCrashLoop !== true ? "already set to run" : null;
   if (wanted !== "running") return action.action === "vm.stop" ? "already set to stay off" : "not running";
   return action.action === "vm.move" && String(node) === action.node ? "already there" : null;
 }

@@ -64,6 +64,16 @@ describe.runIf(process.arch === "x64")("the console with VMs", { timeout: 300_00
       await expect.poll(() => product.shell(lost, "virsh list --name"), { timeout: LIMIT_MS }).toBe("\n");
       expect(await runOnAllVms(page, "Start")).toContain("2 succeeded");
       await running(2);
+
+      await page.getByRole("table").getByRole("link", { name: "vm2" }).click();
+      await page.getByRole("link", { name: "Change its rules" }).click();
+      const dialog = page.getByRole("dialog");
+      await dialog.getByLabel("Starts after").fill("");
+      await dialog.getByLabel("If it shuts down").selectOption("stay-off");
+      await dialog.getByText("quorate vm policy --after=default --on-shutdown=stay-off vm2").waitFor();
+      expect(await accessibilityProblems(page)).toEqual([]);
+      await dialog.getByRole("button", { name: "Change its rules" }).click();
+      await page.getByRole("region", { name: "Rules" }).getByText("it stays off").waitFor();
       expect((await product.quorate(master, "vm", "show", "vm1")).stdout).toEqual(mentioning("vda", "vmbr0"));
     });
   });
