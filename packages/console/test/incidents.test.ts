@@ -118,6 +118,15 @@ describe("a failover", () => {
     });
   });
 
+  it("has the election that is recorded a moment before the silence, also right after a handover", () => {
+    const handover = [row(1000, 4, "MOVE_ORDERED"), elected(1030, 2)];
+    const incidents = incidentsOf([...handover, elected(5000, 4), silent(5002, 4, 2), removed(5008, 4, 2)]);
+    expect(incidents.map(({ kind, rows }) => [kind, rows.length])).toEqual([
+      ["loss", 3],
+      ["handover", 2],
+    ]);
+  });
+
   it("does not take in what an operator or a guest does meanwhile", () => {
     const started = [ofVm(12_050, 8, "VM_ORDERED", "new", { by: "anna" }), ...restarted(12_000, 8, "new")];
     const crashed = [ofVm(13_000, 8, "VM_ENDED", "old"), ...restarted(14_000, 8, "old")];

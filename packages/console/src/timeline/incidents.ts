@@ -77,10 +77,16 @@ export const GUEST_FAULTS: ReadonlySet<string> = new Set<ReasonCode>([
 /** Returns the incidents, newest first. Each row is in exactly one. */
 export function incidentsOf(rows: readonly JournalRow[]): Incident[] {
   const sorter = new Sorter();
-  const timeOf = ({ code, wallMs }: JournalRow) => (code === "VM_ORDERED" ? wallMs - ORDER_LATE_MS : wallMs);
   for (const row of rows.toSorted((left, right) => timeOf(left) - timeOf(right) || left.seq - right.seq))
     sorter.add(row);
   return sorter.incidents.sort((left, right) => right.first.wallMs - left.first.wallMs);
+}
+
+/** Services and hosts may record an effect a moment before its cause, so those causes are sorted in earlier. */
+function timeOf(row: JournalRow): number {
+  const { silentMs } = row.facts;
+  if (isSilence(row) && typeof silentMs === "number") return row.wallMs - silentMs / 2;
+  return row.code === "VM_ORDERED" ? row.wallMs - ORDER_LATE_MS : row.wallMs;
 }
 
 /** Returns the incidents that touched one VM, without the decisions about other VMs. */

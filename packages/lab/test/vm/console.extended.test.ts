@@ -1,7 +1,7 @@
 import { mentioning } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { DEFINITION_DIRECTORY } from "../../src/guest/guests.ts";
-import { LIMIT_MS, ProductLab } from "../product-lab.ts";
+import { ProductLab } from "../product-lab.ts";
 import { accessibilityProblems, withConsole } from "../support/browser.ts";
 import { readVmPage, runOnAllVms } from "../support/browser-vms.ts";
 import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
@@ -34,11 +34,7 @@ describe.runIf(process.arch === "x64")("the console with VMs", { timeout: 300_00
     for (const vm of ["vm1", "vm2"])
       await product.shell(lost, `quorate vm define ${DEFINITION_DIRECTORY}/${vm}.xml`);
     await withConsole(product, watching, async (page) => {
-      const running = (count: number) =>
-        page
-          .getByRole("row", { name: /vm\d running(?!,)/ })
-          .nth(count - 1)
-          .waitFor();
+      const bothAre = (name: string) => page.getByRole("cell", { name, exact: true }).nth(1).waitFor();
       await page.getByRole("heading", { name: "2 VMs are running. Nothing is degraded." }).waitFor();
       const before = await readVmPage(page, "vm2");
       expect(before).toMatchObject({
@@ -61,9 +57,10 @@ describe.runIf(process.arch === "x64")("the console with VMs", { timeout: 300_00
       expect(await runOnAllVms(page, "Move", String(lost))).toContain("2 succeeded");
       expect(await product.shell(lost, "virsh list --name | sort | xargs")).toBe("vm1 vm2\n");
       expect(await runOnAllVms(page, "Shut down", "2")).toContain("2 succeeded");
-      await expect.poll(() => product.shell(lost, "virsh list --name"), { timeout: LIMIT_MS }).toBe("\n");
+      await bothAre("stopped");
+      expect(await product.shell(lost, "virsh list --name")).toBe("\n");
       expect(await runOnAllVms(page, "Start")).toContain("2 succeeded");
-      await running(2);
+      await bothAre("running");
 
       await page.getByRole("table").getByRole("link", { name: "vm2" }).click();
       await page.getByRole("link", { name: "Change its rules" }).click();
