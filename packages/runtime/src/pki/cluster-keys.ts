@@ -30,9 +30,12 @@ function newRoutePassword(): KeyFile {
 }
 
 function newCertificate(config: ClusterConfig): KeyFile[] {
-  // The certificate lists only addresses, which nodes connect to. A name may not be ASCII, and nats-server refuses such
-  // names.
-  const addresses = config.nodes.flatMap((node) => node.addresses);
+  // The certificate lists only addresses, which nodes and the API's clients connect to. A name may not be ASCII, and
+  // nats-server refuses such names.
+  const addresses = [
+    ...config.nodes.flatMap((node) => node.addresses),
+    ...config.clusterIps.map(({ address }) => address),
+  ];
   const certificate = createClusterCertificate(config.clusterName, addresses);
   return [
     { name: KEY_FILES.key, content: Buffer.from(certificate.keyPem), mode: 0o600 },
