@@ -1,5 +1,5 @@
 /** What `vm define` has changed, or would change with `--dry-run`. */
-import type { DefinitionChange, NodeId } from "@quorate/contracts";
+import { type DefinitionChange, type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { withDefinitionSource } from "./definition-file.ts";
@@ -39,7 +39,9 @@ export async function checkDefinitions(
       { xml, ...settings },
       COMMAND_LIMIT_MS,
     );
-    const { vm, changes } = await withDefinitionSource(name, asked);
+    const { vm, changes } = await withDefinitionSource(name, asked).catch((error: unknown) =>
+      explainSilence(error, via),
+    );
     options.onName?.(vm);
     machines.push({ vm, changed: changes.length > 0, changes });
   }
@@ -51,4 +53,11 @@ export async function checkDefinitions(
       machines.length === 1 ? machines[0] : { changed: machines.some(({ changed }) => changed), machines },
     text: `${lines.join("")}Nothing was done (--dry-run).\n`,
   };
+}
+
+/** The bus does not tell a process that is down from one that does not know the request. */
+function explainSilence(error: unknown, node: NodeId): never {
+  if (!(error instanceof QuorateError) || error.code !== "BUS_UNREACHABLE") throw error;
+  const message = `Node ${node} does not answer, or its version of Quorate has no --dry-run. Nothing was changed.`;
+  throw new QuorateError(error.code, message, "See: quorate status -v", { cause: error });
 }
