@@ -49,6 +49,7 @@ async function provide(needs: readonly Prerequisite[]): Promise<string | undefin
       emulated: needs.includes("emulated") && hasGuests,
       containers: needs.includes("containers"),
       ceph: needs.includes("ceph"),
+      ansible: needs.includes("ansible"),
     });
     return undefined;
   } catch (error) {

@@ -20,6 +20,7 @@ export type Prerequisite =
   | "trixie"
   | "emulated"
   | "containers"
+  | "ansible"
   | "ceph";
 
 type CheckBase = {
@@ -258,7 +259,7 @@ export const checks: readonly Check[] = [
     kind: "tests",
     name: "extended",
     suite: "on request",
-    needs: ["root", "programs", "machines", "hosts", "trixie", "browser"],
+    needs: ["root", "programs", "machines", "hosts", "trixie", "browser", "ansible"],
     description: "further tests on lab hosts and Debian hosts, for which CI has no time",
     timeoutMs: 25 * minuteMs,
   },

@@ -60,6 +60,7 @@ export async function stage({ root, tree, node, architecture, release }: Plan): 
   cpSync(join(root, "docs"), join(tree, docDirectory), { recursive: true });
   for (const [path, text] of documentationPages(root)) save(`${docDirectory}/${path}`, text);
   cpSync(join(root, "deploy/monitoring"), join(tree, docDirectory, "examples"), { recursive: true });
+  cpSync(join(root, "deploy/ansible"), join(tree, docDirectory, "examples/ansible"), { recursive: true });
   save(`${docDirectory}/examples/node.env`, readFileSync(join(units, "node.env.example")));
   save(`${docDirectory}/copyright`, copyright(bundles(root), node));
   save(`${docDirectory}/changelog.gz`, gzipSync(changelog(release), { level: 9 }));

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { checkDebian, ensureDebianPackages } from "./steps/debian.mjs";
 import {
+  ansiblePackages,
   browserPackages,
   cephPackages,
   containerPackages,
@@ -34,12 +35,12 @@ export const root = dirname(dirname(dirname(realpathSync(fileURLToPath(import.me
  * - `vms`: what the lab's VMs need; `firmware` adds UEFI and a TPM for guests
  * - `hosts`: the Debian 12 system from which tests boot whole hosts, and Quorate's package; `trixie` adds Debian 13
  * - `emulated`: with `hosts` and `vms`, the image from which tests boot hosts with their own kernel
- * - `containers`, `browser`, `ceph`: what the tests of containers, of the console and of Ceph need
+ * - `containers`, `browser`, `ceph`, `ansible`: what the tests of containers, the console, Ceph and the role need
  * - `alerts`: promtool, which checks the alert rules
  * - `scripts`: the tools that check shell scripts and Perl files
  * - `packaging`: the tools that build Quorate's Debian package
  * `onlyBuild` skips the base list of Debian packages, which building and packaging do not need.
- * @param {{ vms?: boolean, hosts?: boolean, trixie?: boolean, emulated?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, alerts?: boolean, scripts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
+ * @param {{ vms?: boolean, hosts?: boolean, trixie?: boolean, emulated?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, ansible?: boolean, alerts?: boolean, scripts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
  */
 export async function setup({
   vms = false,
@@ -50,6 +51,7 @@ export async function setup({
   browser = false,
   firmware = false,
   ceph = false,
+  ansible = false,
   alerts = false,
   scripts = false,
   packaging = false,
@@ -65,6 +67,7 @@ export async function setup({
     ...(browser ? browserPackages : []),
     ...(firmware ? firmwarePackages : []),
     ...(ceph ? cephPackages : []),
+    ...(ansible ? ansiblePackages : []),
     ...(hosts ? hostPackages : []),
     ...(emulated ? emulatedHostPackages : []),
     ...(containers ? containerPackages : []),

@@ -108,6 +108,9 @@ export const hostPackages = [
   { name: "openssh-client", why: "their keys, by which one host reaches the other" },
 ];
 
+/** The packages for the test of deploy/ansible. */
+export const ansiblePackages = [{ name: "ansible-core", why: "runs the role against whole Debian hosts" }];
+
 /** The packages that Debian's installer leaves on a host, including ifupdown and sshd. */
 const installed =
   "systemd systemd-sysv dbus udev ifupdown iproute2 iputils-ping openssh-server ca-certificates procps less rsync " +

@@ -1,0 +1,126 @@
+argument_specs:
+  main:
+    short_description: Install a Quorate cluster and declare its VMs
+    description:
+      - The hosts of the play form one cluster. VMs that are not listed are left alone.
+    options:
+      quorate_package:
+        type: path
+        description: Quorate's Debian package on the control node. Needed only for hosts that lack Quorate.
+      quorate_address:
+        type: str
+        required: true
+        description: The cluster address with its mask, such as 10.0.0.50/24. Used when the cluster is created.
+      quorate_cluster_name:
+        type: str
+        default: quorate
+        description: Used when the cluster is created.
+      quorate_service:
+        type: str
+        description: The systemd unit that runs on the master. Used when the cluster is created.
+      quorate_ports:
+        type: list
+        elements: int
+        default: []
+        description: The ports of that service. Used when the cluster is created.
+      quorate_token_ms:
+        type: int
+        description: How long a host may be silent. Used when the cluster is created. By default it is measured.
+      quorate_voter:
+        type: bool
+        default: false
+        description: This host votes but never becomes master. Used when the host joins.
+      quorate_ssh_name:
+        type: str
+        description: The name by which the other hosts reach this one with ssh. By default, its ansible_host.
+      quorate_vms:
+        type: list
+        elements: dict
+        default: []
+        description: The VMs. A policy or rule that a VM does not list is reset to its default.
+        options:
+          name:
+            type: str
+            required: true
+            description: The same as the name in its XML.
+          xml:
+            type: str
+            description: The text of its libvirt definition. Needed unless the state is absent.
+          state:
+            type: str
+            choices: [running, stopped, defined, absent]
+            default: running
+            description:
+              - With defined, the role neither starts nor stops it.
+              - With absent, it is shut down and forgotten. Its disks stay.
+          prio:
+            type: int
+            description: Higher is started first.
+          move:
+            type: str
+            choices: [live, restart, live-or-restart]
+            description: How it leaves a host.
+          relocate_after:
+            type: str
+            description: How long it waits for a lost host, such as 30s.
+          after:
+            type: list
+            elements: str
+            description: The VMs that must be ready before it starts.
+          after_timeout:
+            type: str
+            description: How long it waits for them, such as 5m.
+          probe:
+            type: str
+            description: tcp://ADDRESS:PORT, an HTTP URL, or agent.
+          probe_grace:
+            type: str
+            description: How long the guest may take to boot.
+          probe_timeout:
+            type: str
+            description: How long the probe must fail before the guest counts as failed.
+          ready_after:
+            type: str
+            description: When a guest without a probe counts as ready.
+          on_failure:
+            type: str
+            choices: [report, restart]
+            description: What happens to a guest that has failed.
+          max_restarts:
+            type: int
+            description: The most restarts after failures within an hour.
+          on_shutdown:
+            type: str
+            choices: [restart, stay-off]
+            description: What happens to a guest that shuts itself down.
+          hosts:
+            type: list
+            elements: str
+            description: The only hosts on which it may run, by node id, name or address.
+          prefer:
+            type: list
+            elements: str
+            description: The hosts that it prefers, the best first.
+          failback:
+            type: bool
+            description: It returns to a host that it prefers.
+      quorate_groups:
+        type: list
+        elements: dict
+        default: []
+        description: Affinity and anti-affinity groups. Any other group that has only VMs of quorate_vms is removed.
+        options:
+          placement:
+            type: str
+            required: true
+            choices: [apart, together]
+            description: Whether the members run on different hosts or on one.
+          members:
+            type: list
+            elements: str
+            required: true
+            description: The names of the VMs.
+          soft:
+            type: bool
+            default: false
+            description: The group never keeps a VM down.

@@ -1,0 +1,32 @@
+_quorate_package_copy: /var/cache/apt/archives/quorate-from-ansible.deb
+
+# The reachable hosts, as tasks/cluster.yml has classified them.
+_quorate_hosts: "{{ ansible_play_hosts | map('extract', hostvars, '_quorate_host') | list }}"
+_quorate_nodes: "{{ _quorate_hosts | selectattr('is_node') | list }}"
+
+# Commands that are known to change something begin with this, so that check mode only prints them.
+_quorate_program: "{{ ['echo', 'quorate'] if ansible_check_mode else ['quorate'] }}"
+_quorate_dry_run: "{{ ['--dry-run'] if ansible_check_mode else [] }}"
+
+# The flags of `quorate vm policy` for the VM `item`. They reset what it does not list.
+_quorate_policy_flags: >-
+  {%- set flags = ['--clear-rules'] -%}
+  {%- for key, value in item.items() if key not in ['name', 'xml', 'state'] -%}
+    {%- if value is boolean -%}
+      {%- set text = 'yes' if value else 'no' -%}
+    {%- elif value is sequence and value is not string -%}
+      {#- The last comma shows that none and default are names. -#}
+      {%- set text = value | map('string') | map('regex_replace', '$', ',') | join -%}
+    {%- else -%}
+      {%- set text = value -%}
+    {%- endif -%}
+    {%- set _ = flags.append('--' ~ key | replace('_', '-') ~ '=' ~ text) -%}
+  {%- endfor -%}
+  {{ flags }}
+
+_quorate_vm_defaults:
+  state: running
+  prio: 0
+  move: live
+  relocate_after: default
+  after: []
