@@ -15,7 +15,7 @@ const GUESTS = { db: guestOf(1), web1: guestOf(2), web2: guestOf(3) };
 const probe = (vm: keyof typeof GUESTS) =>
   `--probe http://${GUESTS[vm].address}/ --probe-timeout 10s --on-failure restart`;
 
-const SET_UP = `set -e
+const SET_UP = `set -e; cd /root
 quorate config set machines.rebalance_cooldown=10s machines.shutdown_grace=5s
 quorate vm define db.xml --node 4; quorate vm define web1.xml --node 4; quorate vm define web2.xml --node 2
 quorate vm policy db ${probe("db")}
@@ -47,11 +47,11 @@ describe.runIf(process.arch === "x64")("a database and two web servers", { timeo
     guests = await GuestWatch.start(hosts.network, LOW_PROBE_RATE);
     answers = guests.observe();
     for (const [name, guest] of Object.entries(GUESTS))
-      await admin.run(`cat > ${name}.xml`, { input: installedXml(name, guest) });
+      await admin.run(`cat > /root/${name}.xml`, { input: installedXml(name, guest) });
     // Three hosts and their guests share two cores.
     const edit = "s/^totem {/&\\n token: 3000/";
-    await admin.run(`quorate config show | sed '${edit}' > new.conf
-      grep -q '^machines' new.conf || echo 'machines { }' >> new.conf; quorate config apply new.conf`);
+    await admin.run(`quorate config show | sed '${edit}' > /root/new.conf
+      grep -q '^machines' /root/new.conf || echo 'machines { }' >> /root/new.conf; quorate config apply /root/new.conf`);
     await untilConverged(hosts.hosts);
     await admin.run(SET_UP, { timeoutMs: POLL.timeout });
     await expect.poll(readyOn, POLL).toEqual({ db: 4, web1: 4, web2: 2 });
@@ -69,7 +69,7 @@ describe.runIf(process.arch === "x64")("a database and two web servers", { timeo
   beforeEach(({ onTestFailed }) => {
     onTestFailed(async () => {
       for (const host of hosts.hosts) {
-        const output = await host.try("quorate vm list; quorate log -n 40; cat notified").catch(() => null);
+        const output = await host.try("quorate vm list; quorate log -n 40; cat /root/notified").catch(() => null);
         process.stderr.write(`--- ${host.name}\n${output?.stdout}${output?.stderr}\n`);
       }
     });
