@@ -73,7 +73,7 @@ describe("a guest with a probe", () => {
 
   it("is exempt during a backup, and for a probe_timeout after it", () => {
     const bench = ready();
-    bench.probes = { a: { ...DOWN, backup: "a job" } };
+    bench.probes = { a: { ...DOWN, exemption: "a job" } };
     bench.run(10 * SECOND_US);
     bench.probes = { a: DOWN };
     bench.run(1.5 * SECOND_US);
@@ -121,6 +121,16 @@ describe("a guest with a probe", () => {
     bench.run(7 * SECOND_US);
     expect(healthOf(bench)).toEqual({ state: "booting" });
     bench.run(3 * SECOND_US);
+    expect(healthOf(bench)).toEqual({ state: "failed", why: "no answer" });
+  });
+
+  it("fails in a reboot loop", () => {
+    const bench = ready();
+    bench.probes = { a: DOWN };
+    for (let times = 0; times < 8; times += 1) {
+      bench.input({ kind: "guest", vm: "a", what: "reboot" });
+      bench.run(5 * SECOND_US);
+    }
     expect(healthOf(bench)).toEqual({ state: "failed", why: "no answer" });
   });
 
@@ -206,6 +216,14 @@ describe("starts_per_node", () => {
     bench.run(4 * SECOND_US);
     expect(started(bench)).toEqual(["b", "c", "a"]);
     expect(timesOf(bench, "VM_START_QUEUED")).toBe(2);
+  });
+
+  it("is not held up by a guest that keeps rebooting", () => {
+    const bench = starting({ startsPerNode: 1, rules }, orders);
+    bench.run(5 * SECOND_US);
+    bench.input({ kind: "guest", vm: "b", what: "reboot" });
+    bench.run(5 * SECOND_US);
+    expect(started(bench)).toEqual(["b", "c"]);
   });
 
   it("is not held up by a VM that cannot be prepared", () => {

@@ -83,6 +83,30 @@ describe("a failed guest", () => {
     expect(bench.history).toEqual([]);
   });
 
+  it("is left alone if those that need it have become unreachable with it", () => {
+    const bench = cluster({ b: { after: ["a"] }, c: { after: ["a"] } });
+    for (const vm of ["a", "b", "c"])
+      bench.guests[vm] = { health: { ...FAILED.health, isUnreachable: true } };
+    bench.members = [3, 2, 1];
+    bench.pass(20);
+    expect(bench.history).toEqual([]);
+  });
+
+  it("is left alone while a VM that it needs is stopped on purpose", () => {
+    const bench = cluster({ b: { after: ["a"] } });
+    bench.command("a", { wanted: "stopped" });
+    fail(bench, "b");
+    bench.pass(20);
+    expect(bench.history).toEqual(["stop a"]);
+  });
+
+  it("is left alone if it could not start again", () => {
+    const bench = cluster({ a: { hosts: [3] } });
+    bench.fence(3);
+    fail(bench, "a");
+    expect([bench.history, holdOf(bench, "a")]).toEqual([["start c"], "VM_RESTART_HELD"]);
+  });
+
   it("is restarted although others have long been failing", () => {
     const bench = cluster({ b: { onFailure: "report" }, c: { onFailure: "report" } });
     fail(bench, "b", "c");

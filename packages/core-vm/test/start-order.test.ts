@@ -46,6 +46,27 @@ describe("the start order", () => {
     expect(bench.codes.filter((code) => code === "VM_ORDER_TIMEOUT")).toHaveLength(2);
   });
 
+  it("does not wait for ever for a VM that keeps crashing and waiting itself", () => {
+    const bench = new RulesBench(CHAIN, ON_ONE_HOST);
+    bench.fence(3);
+    for (let seconds = 0; seconds < 60; seconds += 2) {
+      bench.pass(2);
+      bench.crash("app");
+    }
+    expect(bench.history).toContain("start a-proxy");
+  });
+
+  it("keeps the room of a waiting VM from a live migration", () => {
+    const bench = new RulesBench([{ vm: "app", after: ["db"], hosts: [1] }], { db: 2, app: 1, other: 3 });
+    bench.command("app", { memoryMib: 950 });
+    bench.guests["db"] = { health: { state: "booting" } };
+    bench.crash("app");
+    bench.pass(3);
+    bench.input({ kind: "move", vm: "other", to: 1 });
+    bench.pass(3);
+    expect(bench.state.masterState?.refusals["other"]?.why).toContain("memory");
+  });
+
   it("does not wait for a VM that is stopped on purpose", () => {
     const bench = new RulesBench(CHAIN, { db: 2, app: 3 });
     bench.command("db", { wanted: "stopped" });

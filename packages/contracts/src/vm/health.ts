@@ -11,6 +11,8 @@ export const GuestHealthSchema = z.object({
   state: z.enum(["booting", "ready", "failing", "failed"]),
   /** Why the last probe failed. */
   why: z.string().optional(),
+  /** Nothing comes back from the guest's address, not even a refusal. */
+  isUnreachable: z.boolean().optional(),
   /** With `failed`: why that does not justify a restart, such as a backup in progress. */
   exemption: z.string().optional(),
 });

@@ -118,7 +118,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "start-copy": {
       const facts = factsFor(context.state, step.vm);
       facts.unannounced = true;
-      noteBoot(context, facts);
+      noteBoot(context, facts, "start");
       // A reset during the start may have paused the guest, and inspections ignored it.
       if (context.nowUs < (facts.reconnectsUntilUs ?? 0)) context.state.instancesStale = true;
       return setInstance(context, step.vm, "running");

@@ -12,6 +12,11 @@ export interface HealthFacts {
   readonly dueUs: number;
   /** The probe has passed since the guest booted, so `probe_timeout` applies instead of `probe_grace`. */
   readonly hasPassed: boolean;
+  /** When the first of the boots began that have followed each other without the guest becoming ready. */
+  readonly firstBootUs?: number;
+  /** Until when the boot counts against `starts_per_node`. Only a start by Quorate does. */
+  readonly countsUntilUs?: number | undefined;
+  readonly isUnreachable?: boolean | undefined;
   /** It has counted as failed, and has not been ready since. */
   readonly hasFailed?: boolean;
   readonly why?: string | undefined;
@@ -30,6 +35,8 @@ export interface GuestEvent {
 export interface ProbeResult {
   /** Null if the probe has passed. */
   readonly failure: string | null;
-  /** The sign of a backup in progress, if the step asked for that and there is one. */
-  readonly backup?: string | undefined;
+  /** Nothing came back from the guest's address, not even a refusal. */
+  readonly isUnreachable?: boolean | undefined;
+  /** Why the failure is not the guest's fault: a fault of this host, or a backup if the step asked to look for one. */
+  readonly exemption?: string | undefined;
 }

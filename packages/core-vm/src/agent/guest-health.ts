@@ -19,6 +19,8 @@ import type { VmContext, VmFacts, VmHostConfig, VmOperation } from "./state.ts";
 /** A booting guest is probed often, because other VMs may be waiting for it. */
 const BOOT_INTERVAL_US = 1_000_000;
 const INTERVAL_MOST_US = 10_000_000;
+/** An update may reboot a guest several times, and each reboot renews its grace. A guest in a reboot loop must still fail. */
+const REBOOTS_WITHIN_GRACES = 3;
 
 const probeOf = (rules: VmRules | undefined) => (rules?.probe === undefined ? null : probeText(rules.probe));
 const timeoutUs = (rules: VmRules) => (rules.probeTimeoutMs ?? VM_RULE_DEFAULTS.probeTimeoutMs) * 1000;
@@ -29,17 +31,22 @@ function readyAfterUs(config: VmHostConfig, rules: VmRules | undefined): number 
 }
 
 /** Begins the watch anew, because the guest was started or has rebooted. */
-export function noteBoot(context: VmContext, facts: VmFacts): void {
+export function noteBoot(context: VmContext, facts: VmFacts, how: "start" | "reboot"): void {
   const { state, nowUs } = context;
   const { vm, health } = facts;
   const rules = rulesOf(state.config.rules, vm);
   const probe = probeOf(rules);
-  if (probe === null && readyAfterUs(state.config, rules) === 0) return;
-  facts.health = { state: "booting", probe, sinceUs: nowUs, dueUs: nowUs, hasPassed: false };
+  const bootUs = rules?.probe === undefined ? readyAfterUs(state.config, rules) : graceUs(rules);
+  if (probe === null && bootUs === 0) return;
+  const firstBootUs = health?.firstBootUs ?? nowUs;
+  if (nowUs > firstBootUs + REBOOTS_WITHIN_GRACES * bootUs) return;
+  const countsUntilUs = how === "start" ? nowUs + bootUs : health?.countsUntilUs;
+  const times = { sinceUs: nowUs, dueUs: nowUs, firstBootUs, countsUntilUs };
+  facts.health = { state: "booting", probe, ...times, hasPassed: false };
   // Firmware resets the VM several times during one boot.
   if (health?.state === "booting") return;
-  const until = probe === null ? `in ${readyAfterUs(state.config, rules) / 1e6} s` : `when ${probe} answers`;
-  context.recordReason("VM_BOOTING", `${vm} is booting, and counts as ready ${until}.`, { vm, probe });
+  const until = probe === null ? `in ${bootUs / 1e6} s` : `when ${probe} answers`;
+  context.recordReason("VM_BOOTING", `${vm} is booting, and counts as ready ${until}.`, { vm });
 }
 
 /** Follows the configuration, and orders the probes that are due. */
@@ -115,7 +122,7 @@ export function takeProbe(context: VmContext, operation: VmOperation, result: Pr
   const isFailed = health.state === "failed" || nowUs >= sinceUs + limitUs;
   // A probe that did not look for a backup justifies no restart, even if the rules have asked for one since.
   const unchecked = step.checksBackup ? undefined : "its host has not checked whether it is being backed up";
-  const text = exemptionOf(context, facts) ?? result.backup ?? (isFailed ? unchecked : undefined);
+  const text = exemptionOf(context, facts) ?? result.exemption ?? (isFailed ? unchecked : undefined);
   const earlier = nowUs < (health.exemption?.untilUs ?? 0) ? health.exemption : undefined;
   const untilUs = text === unchecked ? nowUs : nowUs + timeoutUs(rules);
   facts.health = {
@@ -123,6 +130,7 @@ export function takeProbe(context: VmContext, operation: VmOperation, result: Pr
     state: isFailed ? "failed" : health.state === "booting" ? "booting" : "failing",
     sinceUs,
     why: result.failure,
+    isUnreachable: result.isUnreachable,
     hasFailed: isFailed || health.hasFailed === true,
     exemption: text === undefined ? earlier : { text, untilUs },
   };
@@ -165,7 +173,7 @@ export function takeGuestEvent(context: VmContext, { vm, what }: GuestEvent): vo
     facts.resetsAtUs = [...recentResets(context, facts), context.nowUs];
     context.recordReason("VM_GUEST_RESET", `${vm} ${EVENT_TEXTS[what]}.`, { vm });
   }
-  noteBoot(context, facts);
+  noteBoot(context, facts, "reboot");
 }
 
 function recentResets({ nowUs }: VmContext, { resetsAtUs = [] }: VmFacts): number[] {
@@ -177,9 +185,9 @@ export function healthReport(context: VmContext, facts: VmFacts): Pick<InstanceR
   const resets = facts.resetsAtUs === undefined ? 0 : recentResets(context, facts).length;
   const counted = resets === 0 ? {} : { resets };
   if (facts.health === undefined || facts.health.state === "unknown") return counted;
-  const { state, why, exemption } = facts.health;
+  const { state, why, exemption, isUnreachable } = facts.health;
   // A booting guest fails its probe in changing ways, and each change would cause a report.
   if (state === "booting" || state === "ready") return { health: { state }, ...counted };
   const exempt = state === "failed" && exemption !== undefined ? { exemption: exemption.text } : {};
-  return { health: { state, why, ...exempt }, ...counted };
+  return { health: { state, why, ...exempt, ...(isUnreachable === true && { isUnreachable }) }, ...counted };
 }

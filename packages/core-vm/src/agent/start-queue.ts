@@ -14,7 +14,7 @@ export function vmsThatMayStart(context: VmContext): ReadonlySet<VmId> | null {
   const { vms, config } = context.state;
   if (config.startsPerNode === undefined) return null;
   const all = Object.values(vms);
-  const free = Math.max(0, config.startsPerNode - all.filter(isBooting).length);
+  const free = Math.max(0, config.startsPerNode - all.filter((facts) => isBooting(context, facts)).length);
   const prioOf = ({ record }: VmFacts) => record?.prio ?? 0;
   const waiting = all
     .filter((facts) => wantsToStart(context, facts))
@@ -22,8 +22,9 @@ export function vmsThatMayStart(context: VmContext): ReadonlySet<VmId> | null {
   return new Set(waiting.slice(0, free).map(({ vm }) => vm));
 }
 
-function isBooting({ instance, health }: VmFacts): boolean {
-  return instance?.state === "starting" || (instance?.state === "running" && health?.state === "booting");
+function isBooting(context: VmContext, { instance, health }: VmFacts): boolean {
+  if (instance?.state !== "running") return instance?.state === "starting";
+  return health?.state === "booting" && waitsUntil(context, health.countsUntilUs ?? 0);
 }
 
 function wantsToStart(context: VmContext, facts: VmFacts): boolean {

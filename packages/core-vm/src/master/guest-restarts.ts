@@ -1,18 +1,21 @@
 /** `on_failure: restart`: restarts guests that have panicked, tripped their watchdog or failed their probe. */
 import { type InstanceReport, type NodeId, rulesOf, VM_RULE_DEFAULTS, type VmId } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
+import { planFor, planVmOf } from "./place.ts";
 import { isLeaving, newestRecord } from "./queries.ts";
-import { currentInstance, entryNamed, unreadyDependencies } from "./readiness.ts";
+import { currentInstance, entryNamed, missingDependencies } from "./readiness.ts";
 import { crashLoopText, expireRestarts, takeRestart } from "./restart-limit.ts";
 import { isIn, type OwnedEntry, type RelocatorContext, type VmEntry } from "./state.ts";
 import { changeState } from "./vm-state.ts";
 
 /** A guest that fails together with this many others is not restarted: the cause is probably outside it. */
 const MANY_OTHERS = 2;
+/** A new master hears the hosts one by one, and must not act on the first failure before it knows of the others. */
+const HEAR_ALL_TOKENS = 2;
 
 /** The probes of the whole cluster at this moment. */
 interface Probes {
-  /** The guests that fail although all the VMs that they need are ready. */
+  /** The failing guests, except those that are reachable and may only lack a VM that they need. */
   readonly failing: { vm: VmId; sinceUs: number }[];
   /** The hosts on which some probe passes. */
   readonly passingOn: Set<NodeId>;
@@ -45,7 +48,8 @@ function noteProbe(
   if (state === "ready" && entry.state.owner !== null) probes.passingOn.add(entry.state.owner);
   const isFailing = state === "failing" || state === "failed";
   entry.failingSinceUs = isFailing ? (entry.failingSinceUs ?? context.nowUs) : undefined;
-  if (entry.failingSinceUs !== undefined && unreadyDependencies(context, entry.vm).length === 0)
+  if (entry.failingSinceUs === undefined) return;
+  if (instance?.health?.isUnreachable === true || missingDependencies(context, entry.vm).length === 0)
     probes.failing.push({ vm: entry.vm, sinceUs: entry.failingSinceUs });
 }
 
@@ -61,7 +65,10 @@ function reviewGuest(
   const record = newestRecord(context, vm)?.record;
   // A guest that recovers from a shared cause gets the time for that even if it had not counted as failed yet.
   const shared = entry.failingSinceUs === undefined ? null : sharedCauseOf(context, entry, probes);
-  const hasFailed = pausedBy !== undefined || (instance.state === "running" && health?.state === "failed");
+  const heardAllAtUs = (entry.failingSinceUs ?? 0) + HEAR_ALL_TOKENS * context.state.config.tokenUs;
+  const hasFailed =
+    pausedBy !== undefined ||
+    (instance.state === "running" && health?.state === "failed" && !waitsUntil(context, heardAllAtUs));
   if (!hasFailed || record?.wanted !== "running" || isLeaving(context, owner)) {
     entry.restartHold = undefined;
     return;
@@ -70,7 +77,7 @@ function reviewGuest(
     (context.quorumStatus.disarmed ? "automatic failover is off" : null) ??
     (record.unprotected === undefined ? null : "it is unprotected") ??
     (context.masterState.moves[vm] === undefined ? null : "it is about to be moved") ??
-    (pausedBy === undefined ? (health?.exemption ?? shared) : null);
+    (pausedBy === undefined ? (health?.exemption ?? shared ?? whyNoStart(context, entry)) : null);
   if (why !== null) return hold(context, entry, "VM_RESTART_HELD", `is not restarted: ${why}.`);
   if (!takeRestart(context, entry)) return hold(context, entry, "VM_CRASH_LOOP", crashLoopText(entry));
   const cause = pausedBy ?? "probe";
@@ -79,10 +86,19 @@ function reviewGuest(
     watchdog: "its guest's watchdog has expired",
     probe: `its probe has failed (${health?.why ?? "no answer"})`,
   }[cause];
-  const message = `${vm} is being restarted on node ${owner}, because ${because}.`;
+  const message = `${vm} is being restarted, because ${because}.`;
   context.recordReason("VM_GUEST_RESTARTED", message, { vm, node: owner, cause });
   entry.restartHold = undefined;
+  entry.mark = undefined;
   changeState(context, entry, { name: "restarting", owner, restart: { to: owner, isByOperator: false } });
+}
+
+/** A guest with one failing probe may still do other work, so it is not shut down if it could not start again. */
+function whyNoStart(context: RelocatorContext, entry: OwnedEntry): string | null {
+  const newest = newestRecord(context, entry.vm);
+  if (newest === null) return null;
+  const reason = planFor(context, [planVmOf(context, entry, newest, true)]).left.get(entry.vm);
+  return reason === undefined ? null : `it could not be started again (${reason.message.replace(/\.$/, "")})`;
 }
 
 function hold(
@@ -103,7 +119,7 @@ function sharedCauseOf(context: RelocatorContext, entry: OwnedEntry, probes: Pro
   const { vm, failingSinceUs = 0 } = entry;
   const timeoutMs =
     rulesOf(context.state.config.policy.rules, vm)?.probeTimeoutMs ?? VM_RULE_DEFAULTS.probeTimeoutMs;
-  const [needed] = unreadyDependencies(context, vm);
+  const [needed] = missingDependencies(context, vm);
   let others = 0;
   for (const other of probes.failing) {
     if (other.vm !== vm && Math.abs(other.sinceUs - failingSinceUs) <= timeoutMs * 1000) others += 1;

@@ -27,6 +27,9 @@ import { reliesOnWatchdog, nameOf } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 import { changeState, migrationOf, restartOf } from "./vm-state.ts";
 
+/** While VMs wait for their start order, one that fits nowhere causes a new plan of them all only this often. */
+const REPLAN_US = 2_000_000;
+
 /**
  * Places every VM that should run, and of which no unfenced instance can remain, on the best host. With `isForecast`,
  * hosts that lack something are not used as a fallback: a real start there is tried, but cannot be predicted to work.
@@ -54,8 +57,15 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
   // The wait can be long, so the plan is made again only when there is something to start.
   const isHeld = (entry: VmEntry | undefined) =>
     !isForecast && entry !== undefined && waitsForOrder(context, entry);
-  const entries = waiting.map(({ vm }) => masterState.table[vm]);
-  if (entries.every((entry) => entry?.plannedOn !== undefined && isHeld(entry))) return;
+  const others = waiting.filter(({ vm }) => {
+    const entry = masterState.table[vm];
+    return entry?.plannedOn === undefined || !isHeld(entry);
+  });
+  if (others.length === 0) return;
+  const isRetry =
+    others.length < waiting.length && others.every(({ vm }) => state.blocked[vm]?.code === "VM_NO_ROOM");
+  if (isRetry && waitsUntil(context, (masterState.plannedAtUs ?? 0) + REPLAN_US)) return;
+  masterState.plannedAtUs = context.nowUs;
   const { placed, left } = isForecast
     ? planFor(context, waiting)
     : planWithFallback(context, waiting, (vms) => planFor(context, vms));
@@ -131,7 +141,7 @@ export function planFor(
   return plan(nodes, [...fixedVms(context, vms), ...vms], policy);
 }
 
-/** Returns the VMs that are already placed and use capacity. A migrating VM counts on both hosts. */
+/** Returns the VMs that are already placed and use capacity. A migrating VM counts on both hosts, and a waiting one where it is planned. */
 export function fixedVms(context: RelocatorContext, waiting: readonly PlanVm[]): PlanVm[] {
   const fixed: PlanVm[] = [];
   const names = new Set(waiting.map(({ vm }) => vm));
@@ -143,7 +153,8 @@ export function fixedVms(context: RelocatorContext, waiting: readonly PlanVm[]):
     // Affinity and anti-affinity groups apply to the target of a migration, so the source is listed under another name.
     const migration = migrationOf(entry.state);
     if (migration !== null) fixed.push({ ...demand, vm, at: migration.to });
-    const name = migration === null ? vm : `${vm} (leaving)`;
+    if (entry.plannedOn !== undefined) fixed.push({ ...demand, vm, at: entry.plannedOn });
+    const name = migration === null && entry.plannedOn === undefined ? vm : `${vm} (leaving)`;
     if (entry.state.owner !== null && wanted === "running")
       fixed.push({ ...demand, vm: name, at: entry.state.owner });
   }

@@ -29,10 +29,18 @@ function isReady(context: RelocatorContext, vm: VmId): boolean {
   return !isProbed || context.known.at.get(entry.state.owner)?.features.includes("vm-rules") !== true;
 }
 
-/** Returns the VMs in this VM's `after` that should run and are not ready. One that is stopped or unknown does not count. */
-export function unreadyDependencies(context: RelocatorContext, vm: VmId): VmId[] {
+/** Returns the managed VMs in this VM's `after` that are not ready, including those that are stopped on purpose. */
+export function missingDependencies(context: RelocatorContext, vm: VmId): VmId[] {
   const after = rulesOf(context.state.config.policy.rules, vm)?.after ?? [];
-  return after.filter(
-    (each) => newestRecord(context, each)?.record.wanted === "running" && !isReady(context, each),
+  return after.filter((each) => {
+    const wanted = newestRecord(context, each)?.record.wanted ?? "undefined";
+    return wanted === "stopped" || (wanted === "running" && !isReady(context, each));
+  });
+}
+
+/** Returns those of them that should run, and so are worth waiting for. */
+export function unreadyDependencies(context: RelocatorContext, vm: VmId): VmId[] {
+  return missingDependencies(context, vm).filter(
+    (each) => newestRecord(context, each)?.record.wanted === "running",
   );
 }

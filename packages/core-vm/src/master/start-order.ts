@@ -14,12 +14,18 @@ export function waitsForOrder(context: RelocatorContext, entry: VmEntry): boolea
   const { vm } = entry;
   const unready = unreadyDependencies(context, vm);
   if (unready.length === 0) return false;
-  // Otherwise all VMs of a chain would reach their limits together, and start in no order.
-  const isChained = unready.some((each) => context.state.blocked[each]?.code === "VM_WAITS_FOR_ORDER");
-  const sinceUs = isChained ? context.nowUs : (entry.orderWaitSinceUs ?? context.nowUs);
+  const { firstUs = context.nowUs, sinceUs: countedFromUs = context.nowUs } = entry.orderWait ?? {};
+  // Otherwise all VMs of a chain would reach their limits together, and start in no order. One that has had its start
+  // and waits again does not count, or a crash loop would make the wait endless.
+  const isChained = unready.some(
+    (each) =>
+      context.state.blocked[each]?.code === "VM_WAITS_FOR_ORDER" &&
+      (entryNamed(context, each)?.givenAtUs ?? 0) < firstUs,
+  );
+  const sinceUs = isChained ? context.nowUs : countedFromUs;
   const limitUs = timeoutUs(context, vm);
   if (!waitsUntil(context, sinceUs + limitUs)) return false;
-  entry.orderWaitSinceUs = sinceUs;
+  entry.orderWait = { firstUs, sinceUs };
   const message = `${vm} waits until ${namesAre(unready)} ready, for at most ${limitUs / 1e6} s (after).`;
   block(context, vm, "VM_WAITS_FOR_ORDER", message);
   return true;
@@ -34,8 +40,8 @@ export function noteOrderTimeout(context: RelocatorContext, { vm }: VmEntry): vo
 }
 
 export function endOrderWait(entry: VmEntry): void {
-  if (entry.orderWaitSinceUs === undefined) return;
-  entry.orderWaitSinceUs = undefined;
+  if (entry.orderWait === undefined) return;
+  entry.orderWait = undefined;
   entry.plannedOn = undefined;
 }
 

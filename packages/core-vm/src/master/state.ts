@@ -101,8 +101,9 @@ export interface VmEntry {
   /** How many of those failures were ends of a guest that had started. Absent means none. */
   ends?: number;
   retryAtUs: number;
-  /** Since when the VM has been waiting for those in its `after`, and the host that was planned for it meanwhile. */
-  orderWaitSinceUs?: number | undefined;
+  /** When the VM began to wait for those in its `after`, and since when its time limit counts. */
+  orderWait?: { firstUs: number; sinceUs: number } | undefined;
+  /** The host on which its room is kept meanwhile. */
   plannedOn?: NodeId | undefined;
   /** Since when the VM is to be shut down, and whether that waits for VMs that start after it. */
   shutdownWait?: { sinceUs: number; isHeld: boolean } | undefined;
@@ -219,6 +220,8 @@ export interface MasterState {
   /** It is replaced and never modified, so copies of the state can share it. */
   balancing?: Balancing;
   replica: "asked" | "here" | "none";
+  /** When `placeAll` last made a plan. */
+  plannedAtUs?: number;
   /** The first placement pass of this mastership is complete. */
   relocated: boolean;
 }

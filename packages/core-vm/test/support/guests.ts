@@ -79,7 +79,7 @@ export class Guests {
     const isWell = guest !== undefined && !guest.isHung && !guest.isBackedUp && nowUs >= guest.readyAtUs;
     if (isWell && this.#isReachable(host, step.vm) && !host.storageGone) return outcome;
     const backup = step.checksBackup && guest?.isBackedUp === true ? "a backup" : undefined;
-    return { kind: "probed", failure: "no answer", backup };
+    return { kind: "probed", failure: "no answer", exemption: backup };
   }
 
   #isReachable(host: Host, vm: string): boolean {

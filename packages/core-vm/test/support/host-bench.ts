@@ -50,7 +50,7 @@ export class HostBench {
   /** Whether the storage lacks this host's key, which a join gives it only while no VM may write. */
   isUnregistered = false;
   /** The result of each VM's probes. A VM that is not named here passes. */
-  probes: Record<string, { failure: string; backup?: string }> = {};
+  probes: Record<string, { failure: string; exemption?: string }> = {};
   number = 0;
   term = 1;
 

@@ -32,6 +32,13 @@ export function readDefinition(
       "Use a <name> of at most 63 letters, digits, blanks and _ . + - that begins with a letter or digit.",
     );
   }
+  // The cores keep VMs in plain objects by name.
+  if (name in Object.prototype)
+    throw definitionError(
+      positionOf(domain, fileName),
+      `${quotedShort(name)} is a reserved name`,
+      "Use another <name>.",
+    );
   const uuid = readUuid(domain, name, fileName);
   const devices = child(domain, "devices");
   const disks =

@@ -1,10 +1,9 @@
 /** `quorate vm start` and `quorate vm stop` for several VMs. */
 import { QuorateError } from "@quorate/contracts";
 import { fetchVmKnowledge, type NodeDirs, type VmLine, vmLines } from "@quorate/queries";
-import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
-import { COMMAND_LIMIT_MS, pendingJson } from "./pending.ts";
-import { lineOf, setVmDesiredState, withVms } from "./vms.ts";
+import { pendingJson } from "./pending.ts";
+import { lineOf, recordChange, setVmDesiredState, withVms } from "./vms.ts";
 
 type Wanted = "running" | "stopped";
 type Ordered = Pick<VmLine, "vm" | "prio" | "rules">;
@@ -22,22 +21,22 @@ export async function startOrStop(
   const [only] = names;
   if (only !== undefined && names.length === 1) return setVmDesiredState(paths, only, wanted);
   return withVms(paths, async (bus, { nodeId }) => {
-    const { own, master } = await fetchVmKnowledge(bus, nodeId);
-    const lines = vmLines(own, master);
+    const known = await fetchVmKnowledge(bus, nodeId);
+    const lines = vmLines(known.own, known.master);
     const inOrder = inStartOrder(all ? lines : [...new Set(names.map((name) => lineOf(lines, name)))]);
     // The master holds a VM back only for those whose command it already has.
     const chosen = wanted === "running" ? inOrder : inOrder.toReversed();
     const machines: { vm: string; node: number; wanted: Wanted; pending?: true }[] = [];
-    for (const { vm, keeper } of chosen) {
-      const body = { vm, wanted, prio: null, move: null, by: issuer() };
-      const asked = own.recorded === undefined ? keeper : nodeId;
-      const { recorded } = await bus
-        .request("failover-actuator", "machine-wish", asked, body, COMMAND_LIMIT_MS)
-        .catch((error: unknown) => {
-          if (!(error instanceof QuorateError) || machines.length === 0) throw error;
-          const done = `The command was stored for ${machines.map((each) => each.vm).join(", ")}, and then failed for ${vm}`;
-          throw new QuorateError(error.code, `${done}: ${error.message}`, error.hint);
-        });
+    const commands = chosen.map((line) => ({
+      ...line,
+      send: recordChange(bus, nodeId, known, line, { wanted }),
+    }));
+    for (const { vm, keeper, send } of commands) {
+      const recorded = await send().catch((error: unknown) => {
+        if (!(error instanceof QuorateError) || machines.length === 0) throw error;
+        const done = `The command was stored for ${machines.map((each) => each.vm).join(", ")}, and then failed for ${vm}`;
+        throw new QuorateError(error.code, `${done}: ${error.message}`, error.hint);
+      });
       machines.push({ vm, node: recorded?.node ?? keeper, wanted, ...pendingJson(recorded) });
     }
     return { json: { machines }, text: textOf(wanted, machines) };

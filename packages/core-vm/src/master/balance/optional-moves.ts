@@ -31,7 +31,7 @@ export function whyNoPlan(context: RelocatorContext): Wait | null {
   };
 }
 
-/** Returns a VM that is being moved or waits for a lost host. Until it has its host, the loads are not known. */
+/** Returns a VM that is being moved, or waits for a lost host or its start order. Until it has its host, the loads are not known. */
 export function unsettledVm(context: RelocatorContext): string | undefined {
   const { masterState, quorumStatus, known } = context;
   const members = new Set(quorumStatus.members);
@@ -39,6 +39,7 @@ export function unsettledVm(context: RelocatorContext): string | undefined {
     if (record.wanted !== "running" || record.storage === "local") continue;
     const state = masterState.table[vm]?.state;
     if (state === undefined || masterState.moves[vm] !== undefined) return vm;
+    if (masterState.table[vm]?.plannedOn !== undefined) return vm;
     if (state.name === "placed" ? !members.has(state.owner) : state.name !== "unplaced") return vm;
   }
   return undefined;
