@@ -1,19 +1,8 @@
 /** The actions on offer for a host, a VM or the cluster, and the input that each one needs. */
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { VmLine, Status } from "@quorate/queries";
+import type { Field } from "./field.ts";
 import { ruleFields } from "./vm/rule-fields.ts";
-
-export interface Field {
-  name: string;
-  label: string;
-  /** The type of the input, or the options to choose from. */
-  form: "number" | "line" | "text" | readonly { value: string; text: string }[];
-  first: string;
-  /** What an empty field shows. */
-  example?: string;
-  /** A rule is sent only if it was changed, and an empty one is reset. */
-  isRule?: boolean;
-}
 
 export interface Choice {
   title: string;

@@ -1,4 +1,5 @@
 /** An incident in one line: what happened, and what came of it. */
+import type { ReasonCode } from "@quorate/contracts";
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { JournalRow } from "@quorate/journal-file";
 import { hostFirst, messageOf, plural, seconds } from "../format.ts";
@@ -23,6 +24,17 @@ const REMOVALS: Readonly<Record<string, string | undefined>> = {
   NODE_LEAVES: "left the cluster",
   NODE_REBOOTED: "rebooted",
 };
+
+/** What can happen to a VM while its host stays in the cluster. */
+const HOST_FAULTS: ReadonlySet<string> = new Set<ReasonCode>([
+  "VM_LEASE_LAPSED",
+  "VM_GATE_LATE",
+  "VM_STORAGE_GONE",
+  "VM_STRANDED",
+  "VM_NO_ROOM",
+  "DISKS_ALONE",
+  "COPY_FAILED",
+]);
 
 /** Each follows "was" or "were", and precedes a host. */
 export const STAGE_TEXTS: Readonly<Record<Exclude<Stage, "waiting">, string>> = {
@@ -78,12 +90,21 @@ function headOf(incident: Incident, hosts: HostNames): Head {
   if (kind === "start" || (kind === "routine" && admitted.length > 0)) {
     const isReturn = admitted.length > 0 && started.every((node) => admitted.includes(node));
     const title = isReturn ? about(admitted, "rejoined") : `Quorate started on ${hostsText(started, hosts)}`;
-    return { tone: "good", title };
+    const crashed = unique(rows.filter(({ code }) => code === "HOST_WENT_DOWN").map(({ node }) => node));
+    return {
+      tone: "good",
+      title,
+      more: crashed.length === 0 ? "" : about(crashed, "had gone down without a clean shutdown."),
+    };
   }
   const row = kind === "routine" ? (rows.find(isNews) ?? first) : first;
+  const alike = unique(rows.filter(({ code }) => code === row.code).map(({ node }) => node)).filter(
+    (node) => node !== row.node,
+  );
   return {
     tone: kind === "fault" ? "warn" : "off",
     title: `${hosts.of(row.node)}: ${sentenceOf(row, hosts)}`,
+    more: alike.length === 0 ? "" : `Likewise on ${hostsText(alike, hosts)}.`,
   };
 }
 
@@ -112,7 +133,7 @@ function lossHead(incident: Incident, hosts: HostNames): Head {
 function vmHead({ first, rows }: Incident, hosts: HostNames): Head {
   const others = unique(rows.flatMap((row) => vmOf(row) ?? [])).filter((vm) => vm !== vmOf(first));
   const failure = rows.find(({ code }) => code === "VM_MOVE_FAILED" || code === "VM_FAILED");
-  const isFault = failure !== undefined || GUEST_FAULTS.has(first.code);
+  const isFault = failure !== undefined || GUEST_FAULTS.has(first.code) || HOST_FAULTS.has(first.code);
   const { by } = first.facts;
   const isMove = first.code === "VM_MOVING";
   const restart = rows.find(({ code }) => code === "VM_GUEST_RESTARTED");

@@ -1,7 +1,7 @@
 import type { HostNames } from "@quorate/contracts/host-names";
 import { probeText } from "@quorate/contracts/rule-values";
 import type { VmLine } from "@quorate/queries";
-import type { Field } from "../choices.ts";
+import type { Field } from "../field.ts";
 
 const options = (texts: Record<string, string>) =>
   Object.entries(texts).map(([value, text]) => ({ value, text }));
