@@ -177,11 +177,13 @@ function Votes({ status }: { status: Status }) {
 }
 
 /** Shows how many hosts may fail before a VM stays down, as `quorate plan` does. */
-function Tolerance({ status: { machines, quorate, leader, nodes } }: { status: Status }) {
+function Tolerance({ status: { machines: vms, quorate, leader, nodes, configuration } }: { status: Status }) {
   const members = nodes.filter(({ isMember }) => isMember).map(({ id }) => id);
   const isAsked =
-    machines !== null && quorate === "yes" && leader !== null && nodes.length <= EAGER_PLAN_MAX_HOSTS;
-  const when = `${leader} ${members.join(" ")}`;
+    vms !== null && quorate === "yes" && leader !== null && nodes.length <= EAGER_PLAN_MAX_HOSTS;
+  // A host that has rejoined can take VMs only a moment later, which shows in their lines.
+  const stranded = machines.value?.machines.filter(({ noOtherHost }) => noOtherHost !== null).length;
+  const when = `${leader} ${members.join(" ")} ${configuration.digest} ${vms?.running} ${stranded}`;
   const { answer } = useAnswer<Answer>(isAsked ? "tolerance" : null, when, POLL_INTERVAL_MS);
   // `Votes` already says that the quorum tolerates no failure.
   const isShownAbove = answer?.hosts === 0 && answer.end === "votes";

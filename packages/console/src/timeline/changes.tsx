@@ -5,7 +5,7 @@ import { moment } from "../format.ts";
 import { hostNames } from "../hosts.ts";
 import { Mark } from "../mark.tsx";
 import { memo } from "../memo.ts";
-import type { Incident } from "./incidents.ts";
+import { type Incident, isElection } from "./incidents.ts";
 import { outcomesOf } from "./outcomes.ts";
 import { StartedNote, StepBars } from "./step-bars.tsx";
 import { beganMs, type Step, stepsOf } from "./steps.ts";
@@ -18,8 +18,16 @@ const NONE: readonly Drill[] = [];
 /** Shows how long each step of the last failover took, and the results of drills. The timeline has the earlier ones. */
 export function Changes({ status }: { status: Status }) {
   const drills = useAnswer<Drill[]>("drills", status.leader).answer ?? NONE;
-  const last = incidents.value.find((incident) => incident.kind === "loss" && beganMs(incident) !== null);
+  const last = incidents.value.find(isFailover);
   return <Bars failover={last} drills={drills} hosts={hostNames.value} />;
+}
+
+/** Nothing fails over when a slave without VMs is lost. */
+function isFailover(incident: Incident): boolean {
+  const { kind, rows } = incident;
+  return (
+    kind === "loss" && beganMs(incident) !== null && (rows.some(isElection) || outcomesOf(rows).length > 0)
+  );
 }
 
 interface BarsProps {

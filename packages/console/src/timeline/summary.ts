@@ -2,7 +2,7 @@
 import type { ReasonCode } from "@quorate/contracts";
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { JournalRow } from "@quorate/journal-file";
-import { hostFirst, messageOf, plural, seconds } from "../format.ts";
+import { hostFirst, messageOf, moment, plural, seconds } from "../format.ts";
 import type { Tone } from "../mark.tsx";
 import { GUEST_FAULTS, type Incident, isElection, isSilence, peerOf, vmOf } from "./incidents.ts";
 import { type Outcome, outcomesOf, type Stage } from "./outcomes.ts";
@@ -70,7 +70,11 @@ export function summaryOf(incident: Incident, hosts: HostNames): Summary {
     more,
     elected === undefined ? "" : `${hostFirst(hosts.of(elected.node))} became master.`,
     back.length === 0 ? "" : `${hostFirst(hostsText(back, hosts))} rejoined.`,
-    ...outcomeTexts(outcomes, kind === "vm" ? first.wallMs : beganMs(incident), hosts),
+    ...outcomeTexts(
+      outcomes,
+      kind === "vm" && outcomes.length === 1 ? first.wallMs : beganMs(incident),
+      hosts,
+    ),
   ];
   return { tone, title, effect: effects.filter((text) => text !== "").join(" ") };
 }
@@ -175,10 +179,12 @@ function outcomeTexts(outcomes: readonly Outcome[], fromMs: number | null, hosts
 /** An order's message ends with the whole command, which the details show. */
 function sentenceOf(row: JournalRow, hosts: HostNames): string {
   const { by } = row.facts;
-  const text = messageOf(row, hosts).replace(/\.$/, "");
+  const text = messageOf(row, hosts)
+    .replace(/\.$/, "")
+    .replace(/(?<=until )\d{4}-[\d-]+T[\d:.]+Z/, (time) => moment(Date.parse(time)));
   if (typeof by !== "string") return text;
   const end = text.indexOf(` (${by} `);
-  return (end === -1 ? text : text.slice(0, end)).replace(/^An operator/, () => by);
+  return (end === -1 ? text : text.slice(0, end)).replace(/^(?:An|The) operator/, () => by);
 }
 
 function hostsText(nodes: readonly number[], hosts: HostNames): string {

@@ -83,6 +83,14 @@ const Result = memo(({ vm, result: { state, output } }: { vm: string; result: Bu
   <li>
     <a href={vmLink(vm)}>{vm}</a>
     <Marked tone={TONES[state]} text={state} />
-    <span class="faint">{output}</span>
+    <span class="faint">{state === "succeeded" ? withoutProgress(vm, output) : output}</span>
   </li>
 ));
+
+/** A move prints its progress in lines that begin with the VM's name and a colon. */
+function withoutProgress(vm: string, output: string): string {
+  return output
+    .split("\n")
+    .filter((line) => !line.startsWith(`${vm}: `))
+    .join("\n");
+}

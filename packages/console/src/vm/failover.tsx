@@ -2,7 +2,7 @@ import type { HostNames } from "@quorate/contracts/host-names";
 import type { Status, VmLine, VmPlan } from "@quorate/queries";
 import { noOtherHostNotes, offerNotes, proofNeeded, replicateNotes } from "@quorate/queries/vm-texts";
 import { queryOf, useAnswer } from "../api.ts";
-import { seconds, sentence, timeText } from "../format.ts";
+import { sentence, timeText } from "../format.ts";
 import { Marked, type Tone } from "../mark.tsx";
 import { failoverOf } from "./state.ts";
 
@@ -67,7 +67,7 @@ function verdictOf({ vm }: VmLine, { placed, left, orderedWithinMs }: VmPlan, ho
   const { to, relocateAfterMs = 0, after = [] } = place;
   const when =
     after.length === 0
-      ? `within ${seconds(orderedWithinMs)}`
+      ? `within ${timeText(orderedWithinMs)}`
       : `as soon as ${after.join(" and ")} ${after.length === 1 ? "is" : "are"} ready again`;
   const wait =
     relocateAfterMs === 0
