@@ -6,6 +6,7 @@ const V4 = "address: 192.0.2.10";
 const route = (...lines: string[]) => ["route {", ...lines, "}"];
 const to = (destination: string) => route(`to: ${destination}`, "via: 192.0.2.1");
 const file = (...lines: string[]) => section("cluster_ip", ...lines);
+const probe = (text: string) => `machines {\nvm {\nname: db\nprobe: ${text}\n}\n}\n`;
 
 function read(text: string) {
   const result = readClusterConfig(text, "f");
@@ -56,6 +57,15 @@ describe("the routes of a cluster address", () => {
     [file(V4, ...to("default"), ...to("0.0.0.0/0")), "22:6 there is already a route to default (line 17)"],
     [file(V4, ...to("10.0.0.0/8")), "18:6 the route to 10.0.0.0/8 covers 10.0.0.1, the ring0_addr of node 1"],
     [file(V4, ...to("10.8.1.0/24")) + storage, "18:6 the route to 10.8.1.0/24 covers 10.8.0.0/16"],
+    [
+      file(V4, ...to("10.8.0.0/16")) + probe("tcp://10.8.0.5:5432"),
+      "18:6 the route to 10.8.0.0/16 covers 10.8.0.5, which the probe of db checks",
+    ],
+    [file(V4, ...to("10.8.0.5")) + probe("http://10.8.0.5:8080/up"), "18:6 the route to 10.8.0.5"],
+    [
+      file("address: fd02::10", ...route("to: fd08::/48", "via: fd02::1")) + probe("https://[FD08:0::5]/"),
+      "18:6 the route to fd08::/48 covers fd08::5",
+    ],
     [file(V4, ...many), "274:6 there are more than 64 routes"],
   ])("are refused with the place and the cause (%#)", (text, expected) => {
     const result = readClusterConfig(text, "f");

@@ -61,7 +61,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "none: needed in each section",
     description:
-      "Where the route leads. It must not contain a node, the witness or storage. `default` is for hosts without a default route.",
+      "Where the route leads. It must not contain a node, the witness, storage or the address of a VM's probe. `default` is for hosts without a default route.",
     tradeOff: "The master's connections to there come from the cluster address, so they break when it moves.",
   },
   {

@@ -1,5 +1,5 @@
 /** Reads `gateway` and the sections `route` of a `cluster_ip`. */
-import type { ClusterConfig, ClusterIp } from "@quorate/contracts";
+import type { ClusterConfig, ClusterIp, Probe } from "@quorate/contracts";
 import { isInNetwork } from "@quorate/contracts/addresses";
 import { type ConfSection, sectionsNamed } from "../syntax/document.ts";
 import type { Findings } from "./findings.ts";
@@ -25,7 +25,15 @@ export function ownDestinations({
   return [
     ...(witness === undefined ? [] : [{ address: witness.address, whose: "the witness" }]),
     ...storage.map((address) => ({ address, whose: "the storage of VMs" })),
+    ...(machines?.rules ?? []).flatMap(({ vm, probe }) =>
+      hostsOf(probe).map((address) => ({ address, whose: `which the probe of ${vm} checks` })),
+    ),
   ];
+}
+
+function hostsOf(probe: Probe | undefined): string[] {
+  if (probe === undefined || probe.kind === "agent") return [];
+  return [probe.kind === "tcp" ? probe.host : new URL(probe.url).hostname.replace(/^\[(.*)\]$/, "$1")];
 }
 
 /** Reads the routes of all cluster addresses, which share the master's main table. */
