@@ -1,3 +1,4 @@
+export { phasesFor } from "./delivery.ts";
 export { initialState, isUnsettled, type NotifyState } from "./state.ts";
 export { step } from "./step.ts";
 export { EVENT_MS, GRACE_MS } from "./timing.ts";

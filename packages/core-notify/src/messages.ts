@@ -5,6 +5,8 @@ import type { Finding, Incident } from "./types.ts";
 const FINDINGS_SHOWN = 8;
 const VMS_SHOWN = 12;
 const VMS_IN_TITLE = 4;
+/** The text of a finding with such a key names its VM. */
+const VM_KEYS = ["vm", "guest", "loop"];
 
 interface Text {
   readonly title: string;
@@ -23,7 +25,7 @@ export function openingText(findings: readonly Finding[], vms: readonly string[]
   const shown = findings.filter((each) => each === first || each.event !== undefined || !isAboutVm(each));
   const texts = [...new Set(shown.map(({ text }) => text))];
   const remedies = new Set(findings.flatMap(({ remedy }) => remedy ?? []));
-  const others = vms.filter((vm) => first?.key !== `vm:${vm}` && first?.key !== `loop:${vm}`);
+  const others = vms.filter((vm) => !VM_KEYS.some((kind) => first?.key === `${kind}:${vm}`));
   const rest = others.length > VMS_IN_TITLE ? ` and ${others.length - VMS_IN_TITLE} more` : "";
   const affected =
     others.length === 0 ? "" : `; affected: ${others.slice(0, VMS_IN_TITLE).join(", ")}${rest}`;

@@ -1,9 +1,13 @@
 /** How the hosts come to have the same incidents. Merging is idempotent, and its order does not matter. */
+import { isFinished, union } from "./delivery.ts";
 import { CLOSED_LIMIT, HISTORY_MS } from "./timing.ts";
 import type { Incident, Message } from "./types.ts";
 
-export function versionOf({ revision, opening, closing }: Incident): string {
-  return [revision, opening.waitingFor, closing?.waitingFor ?? "open"].join("/");
+export function versionOf(incident: Incident): string {
+  const { revision, receivers, opening, closing } = incident;
+  // Every announcement has the versions of all incidents, so the usual one is short.
+  if (isFinished(incident)) return `${revision}/finished`;
+  return [revision, receivers, opening.doneFor, closing?.doneFor ?? "open"].join("/");
 }
 
 /** Returns `own` itself if `theirs` adds nothing. */
@@ -26,14 +30,15 @@ function mergedIncident(own: Incident, theirs: Incident): Incident {
   const other = base === own ? theirs : own;
   return {
     ...base,
-    opening: stillWaiting(base.opening, other.opening),
-    closing: base.closing === null ? null : stillWaiting(base.closing, other.closing),
+    receivers: union(own.receivers, theirs.receivers),
+    opening: mergedMessage(base.opening, other.opening),
+    closing: base.closing === null ? null : mergedMessage(base.closing, other.closing),
   };
 }
 
-function stillWaiting(message: Message, other: Message | null): Message {
+function mergedMessage(message: Message, other: Message | null): Message {
   if (other === null) return message;
-  return { ...message, waitingFor: message.waitingFor.filter((name) => other.waitingFor.includes(name)) };
+  return { ...message, doneFor: union(message.doneFor, other.doneFor) };
 }
 
 /** Drops the oldest closed incidents, and the details of old ones. Returns `incidents` itself if there are none. */
@@ -46,9 +51,7 @@ export function pruned(
     .toSorted((left, right) => closedAtMs(right) - closedAtMs(left) || (left.id < right.id ? -1 : 1))
     .slice(CLOSED_LIMIT);
   const isOld = (incident: Incident) =>
-    incident.closing?.waitingFor.length === 0 &&
-    incident.items.length > 0 &&
-    wallMs - closedAtMs(incident) > HISTORY_MS;
+    isFinished(incident) && incident.items.length > 0 && wallMs - closedAtMs(incident) > HISTORY_MS;
   if (dropped.length === 0 && !incidents.some(isOld)) return { kept: incidents, dropped };
   const kept = incidents
     .filter((incident) => !dropped.includes(incident))

@@ -12,7 +12,7 @@ export interface NotifyState {
   /** The only part that is stored. */
   readonly incidents: Incidents;
   readonly timers: Readonly<Record<Scope, Timers>>;
-  /** The receivers in this host's file, by name. It is empty while that file is refused. */
+  /** The receivers in this host's file, by id. It is empty while that file is refused. */
   readonly channels: ReadonlyMap<string, Channel>;
   readonly observation: Observation | null;
   /** The hosts that were heard lately. */

@@ -4,7 +4,15 @@
  * continues where the last one stopped. See docs/adr/0060.
  */
 import type { Reason } from "@quorate/contracts";
-import { IDLE_CHANNEL, pendingFor, withoutWaiting } from "./delivery.ts";
+import {
+  idleChannel,
+  phasesFor,
+  postponedAfterFailure,
+  turnOf,
+  waitingFor,
+  withDone,
+  withoutRemoved,
+} from "./delivery.ts";
 import { merged, pruned, versionOf } from "./replication.ts";
 import type { NotifyState, Peer } from "./state.ts";
 import { ANNOUNCE_MS, CATCH_UP_MS, EXPLAIN_LIMIT_MS, retryMs, SEND_PAUSE_MS, SILENT_MS } from "./timing.ts";
@@ -42,7 +50,10 @@ function take(context: Context, input: NotifyInput): void {
   switch (input.kind) {
     case "receivers":
       state.channels = new Map(
-        input.names.map((name) => [name, { ...(state.channels.get(name) ?? IDLE_CHANNEL), notBeforeMs: 0 }]),
+        input.receivers.map(({ id, name }) => [
+          id,
+          { ...(state.channels.get(id) ?? idleChannel(name)), name, notBeforeMs: 0 },
+        ]),
       );
       return;
     case "observed":
@@ -92,7 +103,8 @@ function chooseSender({ state, nowMs }: Context): void {
   const isInStep = (member: number) => {
     const peer = state.peers.get(member);
     if (peer === undefined) return member === node;
-    return peer.heardAtMs >= sinceMs && !peer.isSender && agrees(state.incidents.cluster, peer);
+    // What was heard until this host took over cannot show whether another one did so at the same moment.
+    return peer.heardAtMs > sinceMs && !peer.isSender && agrees(state.incidents.cluster, peer);
   };
   state.sender = {
     sinceMs,
@@ -175,9 +187,13 @@ function prune(context: Context, scope: Scope): void {
   const { kept, dropped } = pruned(context.state.incidents[scope], context.wallMs);
   setIncidents(context, scope, kept);
   if (!scopesToSend(context.state).includes(scope)) return;
-  for (const { id, closing } of dropped) {
-    if (closing === null || closing.waitingFor.length === 0) continue;
-    const message = `Incident ${id} was dropped before ${closing.waitingFor.join(" and ")} had its messages.`;
+  for (const incident of dropped) {
+    const { id } = incident;
+    const names = waitingFor(incident).map(
+      (receiver) => context.state.channels.get(receiver)?.name ?? "a receiver that this host does not have",
+    );
+    if (names.length === 0) continue;
+    const message = `Incident ${id} was dropped before ${[...new Set(names)].join(" and ")} had its messages.`;
     context.reasons.push({ code: "NOTIFY_DROPPED", message, facts: { incident: id } });
   }
 }
@@ -190,30 +206,33 @@ function scopesToSend({ sender, channels }: NotifyState): readonly Scope[] {
 function deliver(context: Context): void {
   const { state, nowMs } = context;
   const scopes = scopesToSend(state);
-  // A receiver that has left the file of this host is still waited for while another host has it.
-  const named = new Set([
-    ...state.channels.keys(),
-    ...[...state.peers.values()].flatMap((peer) => peer.receivers),
-  ]);
+  const own = [...state.channels.keys()];
+  const ofPeers = new Set([...state.peers.values()].flatMap((peer) => peer.receivers));
   for (const scope of scopes)
-    setIncidents(
-      context,
-      scope,
-      withoutWaiting(state.incidents[scope], (_id, _phase, name) => !named.has(name)),
-    );
+    setIncidents(context, scope, withoutRemoved(state.incidents[scope], own, ofPeers));
   const channels = new Map(state.channels);
   for (const [receiver, channel] of state.channels) {
     if (channel.inFlight !== null) continue;
-    const pending = scopes
-      .flatMap((scope) => pendingFor(state.incidents[scope], scope, receiver))
-      .toSorted((left, right) => left.atMs - right.atMs);
-    // The oldest goes first. If the receiver refuses just that one, the others get their turn.
-    const next = pending[channel.isRefusal ? channel.failures % pending.length : 0];
-    if (next === undefined) channels.set(receiver, { ...IDLE_CHANNEL, notBeforeMs: channel.notBeforeMs });
+    const pending = scopes.flatMap((scope) =>
+      state.incidents[scope].flatMap((incident) => {
+        const [phase] = phasesFor(incident, receiver, own);
+        if (phase === undefined) return [];
+        return {
+          scope,
+          phase,
+          incident,
+          turn: turnOf(channel, incident.id),
+          atMs: incident[phase]?.atMs ?? 0,
+        };
+      }),
+    );
+    const [next] = pending.toSorted((left, right) => left.turn - right.turn || left.atMs - right.atMs);
+    if (next === undefined) channels.set(receiver, idleChannel(channel.name, channel.notBeforeMs));
     else if (nowMs >= channel.notBeforeMs) {
       const { scope, phase, incident } = next;
-      channels.set(receiver, { ...channel, inFlight: { scope, phase, id: incident.id } });
-      context.effects.push({ kind: "send", receiver, scope, phase, incident });
+      const postponed = channel.postponed.filter((id) => pending.some((each) => each.incident.id === id));
+      channels.set(receiver, { ...channel, postponed, inFlight: { scope, phase, id: incident.id } });
+      context.effects.push({ kind: "send", receiver, scope, phase, incident, isRetry: channel.failures > 0 });
     }
   }
   state.channels = channels;
@@ -224,33 +243,37 @@ function takeOutcome(context: Context, receiver: string, outcome: Outcome): void
   const channel = state.channels.get(receiver);
   if (channel?.inFlight == null) return;
   const { scope, id, phase } = channel.inFlight;
-  const facts = { incident: id, receiver };
+  const { name } = channel;
+  const facts = { incident: id, receiver: name };
   if (outcome.ok) {
-    const isThis = (...sent: string[]) => sent.join() === [id, phase, receiver].join();
-    setIncidents(context, scope, withoutWaiting(state.incidents[scope], isThis));
+    const incidents = state.incidents[scope].map((each) =>
+      each.id === id ? withDone(each, phase, [receiver]) : each,
+    );
+    setIncidents(context, scope, incidents);
     state.channels = new Map(state.channels).set(receiver, {
-      ...IDLE_CHANNEL,
-      notBeforeMs: nowMs + SEND_PAUSE_MS,
+      ...idleChannel(name, nowMs + SEND_PAUSE_MS),
+      postponed: channel.postponed,
     });
     reasons.push({
       code: "NOTIFY_SENT",
-      message: `The ${phase} message of incident ${id} was sent to ${receiver}.`,
+      message: `The ${phase} message of incident ${id} was sent to ${name}.`,
       facts,
     });
     return;
   }
-  const { problem, retryAfterMs, isRefusal = false } = outcome;
+  const { problem, retryAfterMs } = outcome;
   const failures = channel.failures + 1;
   const notBeforeMs = nowMs + retryMs(failures, retryAfterMs);
   state.channels = new Map(state.channels).set(receiver, {
+    name,
     inFlight: null,
     failures,
     problem,
-    isRefusal,
+    postponed: postponedAfterFailure(channel, id),
     notBeforeMs,
   });
   if (channel.problem !== null) return;
-  const message = `The ${phase} message of incident ${id} could not be sent to ${receiver}: ${problem}. It is kept and tried again.`;
+  const message = `The ${phase} message of incident ${id} could not be sent to ${name}: ${problem}. It is kept and tried again.`;
   reasons.push({ code: "NOTIFY_FAILED", message, facts });
 }
 

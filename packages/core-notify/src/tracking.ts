@@ -1,5 +1,6 @@
 /** Turns findings into incidents: what belongs together, when it is told, and when it is over. */
 import type { NodeId } from "@quorate/contracts";
+import { union } from "./delivery.ts";
 import { closingText, openingText } from "./messages.ts";
 import {
   EVENT_MS,
@@ -144,7 +145,8 @@ function closedIfOver(incident: Incident, situation: Situation): Incident {
     ...incident,
     revision: incident.revision + 1,
     endedAtMs: items.reduce((latest, { endedAtMs }) => Math.max(latest, endedAtMs ?? 0), beganAtMs),
-    closing: { ...text, atMs: situation.wallMs, waitingFor: situation.receivers },
+    receivers: union(incident.receivers, situation.receivers),
+    closing: { ...text, atMs: situation.wallMs, doneFor: [] },
   };
 }
 
@@ -218,7 +220,8 @@ function openIfDue(
     beganAtMs: draft.beganAtMs,
     endedAtMs: null,
     items: itemsOf(findings, causeKeys, (key) => earlier.get(key)?.length ?? 0),
-    opening: { ...openingText(told, vms, { cause, vmStates }), atMs: wallMs, waitingFor: receivers },
+    receivers: receivers.toSorted(),
+    opening: { ...openingText(told, vms, { cause, vmStates }), atMs: wallMs, doneFor: [] },
     closing: null,
   };
 }
@@ -228,7 +231,7 @@ function rankOf({ key, cause, isCritical }: Finding): number {
   if (key.startsWith("host:")) return 0;
   if (cause !== undefined) return 4;
   if (!isCritical) return 3;
-  return key.startsWith("vm:") ? 2 : 1;
+  return key.startsWith("vm:") || key.startsWith("guest:") ? 2 : 1;
 }
 
 function vmsOf(sources: readonly Pick<Finding, "vms">[]): string[] {

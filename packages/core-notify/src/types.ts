@@ -63,8 +63,8 @@ export interface Message {
   readonly lines: readonly string[];
   /** When it was written, on the wall clock. */
   readonly atMs: number;
-  /** The receivers that do not have it yet. */
-  readonly waitingFor: readonly string[];
+  /** The ids of the receivers that have it, or that were removed before they had it. */
+  readonly doneFor: readonly string[];
 }
 
 export interface Incident {
@@ -77,6 +77,8 @@ export interface Incident {
   readonly beganAtMs: number;
   readonly endedAtMs: number | null;
   readonly items: readonly Item[];
+  /** The ids of the receivers that are owed both messages. */
+  readonly receivers: readonly string[];
   readonly opening: Message;
   readonly closing: Message | null;
 }
@@ -106,15 +108,16 @@ export type Outcome =
       readonly ok: false;
       /** It contains nothing from the notify file. */
       readonly problem: string;
-      /** The receiver works, and may have failed because of this one message. */
-      readonly isRefusal?: boolean;
       /** How long the receiver wants to be left alone. */
       readonly retryAfterMs?: number;
     };
 
 export type NotifyInput =
   | { readonly kind: "tick" }
-  | { readonly kind: "receivers"; readonly names: readonly string[] }
+  | {
+      readonly kind: "receivers";
+      readonly receivers: readonly { readonly id: string; readonly name: string }[];
+    }
   | { readonly kind: "observed"; readonly observation: Observation }
   | { readonly kind: "heard"; readonly announcement: Announcement }
   | { readonly kind: "explained"; readonly question: string; readonly cause: string | null }
@@ -131,6 +134,8 @@ export type NotifyEffect =
       readonly scope: Scope;
       readonly phase: Phase;
       readonly incident: Incident;
+      /** The last attempt with this receiver has failed. */
+      readonly isRetry: boolean;
     };
 
 /** Timers use the monotonic clock. The wall clock dates messages and the history. */

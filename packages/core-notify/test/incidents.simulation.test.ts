@@ -1,16 +1,31 @@
 import { SEED, seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { GRACE_MS } from "../src/index.ts";
+import { ANNOUNCE_MS } from "../src/timing.ts";
 import { finding, World } from "./world.ts";
 
 const PAIR = ["cluster opening", "cluster closing"];
 const DOWN = { ok: false, problem: "it is down" } as const;
+/** The answer takes a second, and its announcement may be lost and be repeated. */
+const SPREAD_S = 1 + ANNOUNCE_MS / 1000;
 const waits = (vm: string, cause?: string) => finding(`vm:${vm}`, { graceMs: GRACE_MS, vms: [vm], cause });
 const crash = (vm: string, event: string) => finding(`vm:${vm}`, { vms: [vm], event });
 
 function started(size = 3, seed = 1): World {
   const world = new World(size, seed);
   world.run(20);
+  return world;
+}
+
+/** A cluster with closed incidents that one of its receivers has not accepted. */
+function withBacklog(receivers: string[], down: string, count = 1): World {
+  const world = started();
+  world.writeFile(receivers);
+  world.answer = (_, receiver) => (receiver === down ? DOWN : { ok: true });
+  for (let index = 0; index < count; index++) {
+    world.local.set(1, [crash(`vm${index}`, `a/${index}`)]);
+    world.run(100);
+  }
   return world;
 }
 
@@ -183,14 +198,30 @@ describe("delivery", () => {
     expect(second - first).toBeGreaterThanOrEqual(300);
   });
 
-  it("is not blocked by one message that the receiver refuses", () => {
+  it("is not blocked by messages that always fail, whose closing ones wait", () => {
     const world = started();
-    world.answer = ({ vms }) => (vms.includes("bad") ? { ...DOWN, isRefusal: true } : { ok: true });
-    world.local.set(1, [crash("bad", "a/1")]);
-    world.run(60);
+    world.answer = ({ vms }) => (vms.includes("good") ? { ok: true } : DOWN);
+    for (const vm of ["bad1", "bad2", "bad3"]) {
+      world.local.set(1, [crash(vm, `a/${vm}`)]);
+      world.run(600);
+    }
     world.local.set(1, [crash("good", "a/2")]);
-    world.run(600);
+    world.run(150);
     expect(world.told).toEqual(PAIR);
+    world.answer = ({ vms }) => (vms.includes("bad1") ? DOWN : { ok: true });
+    world.run(600);
+    const about = (vm: string) =>
+      world.received.flatMap(({ incident, what }) => (incident.vms.includes(vm) ? what : []));
+    expect(["bad1", "bad2", "bad3"].map(about)).toEqual([[], PAIR, PAIR]);
+  });
+
+  it("goes by age again once a receiver is back", () => {
+    const world = withBacklog(["pager"], "pager", 6);
+    world.answer = () => ({ ok: true });
+    world.run(150);
+    const vms = world.received.flatMap(({ incident }) => incident.vms);
+    expect(vms).toHaveLength(12);
+    expect(vms.slice(1)).toEqual(vms.slice(1).sort());
   });
 
   it("keeps 100 closed incidents, and says what it drops", () => {
@@ -205,48 +236,117 @@ describe("delivery", () => {
   });
 });
 
+describe("an edit of the receivers", () => {
+  it("repeats nothing when a dead one is removed", () => {
+    const world = withBacklog(["dead", "pager"], "dead");
+    world.writeFile(["pager"]);
+    world.run(300);
+    world.writeFile(["pager", "new"]);
+    world.run(300);
+    expect(world.told).toEqual(PAIR);
+  });
+
+  it("keeps the messages of one that is down when another is removed", () => {
+    const world = withBacklog(["old", "pager"], "pager");
+    world.writeFile(["pager"]);
+    world.run(300);
+    world.answer = () => ({ ok: true });
+    world.run(150);
+    expect(world.toldTo("pager")).toEqual(PAIR);
+  });
+
+  it.each([[[1, 2, 3]], [[3]]])("on the hosts %j gives a corrected one its messages, once", (nodes) => {
+    const world = withBacklog(["mistyped", "mail"], "mistyped");
+    world.writeFile(["corrected", "mail"], nodes);
+    world.run(20);
+    expect(world.toldTo("corrected")).toEqual(PAIR);
+    world.writeFile(["corrected", "mail"]);
+    world.master = 1;
+    world.run(300);
+    expect([world.toldTo("corrected"), world.toldTo("mail")]).toEqual([PAIR, PAIR]);
+  });
+
+  it("gives a new one the open incidents, and not what waits for another", () => {
+    const world = withBacklog(["dead"], "dead");
+    world.findings = [finding("storage")];
+    world.run(30);
+    world.writeFile(["dead", "new"]);
+    world.run(30);
+    world.findings = [];
+    world.run(30);
+    expect(world.toldTo("new")).toEqual(PAIR);
+  });
+
+  it("keeps the closing message for one that only another host has", () => {
+    const world = started();
+    world.writeFile(["pager"], [3]);
+    world.findings = [finding("storage")];
+    world.run(30);
+    world.master = 1;
+    world.findings = [];
+    world.run(100);
+    world.master = 3;
+    world.run(30);
+    expect([world.toldTo("pager"), world.toldTo("webhook")]).toEqual([PAIR, PAIR]);
+  });
+});
+
 describe("under random faults", () => {
   const seeds = Array.from({ length: seriesLength({ short: 25, long: 500 }) }, (_, index) => SEED + index);
 
-  it.each(seeds)("seed %i: each fault has one id, which is opened and then closed", (seed) => {
-    const world = started(3 + (seed % 3), seed);
-    world.loss = world.pick([0, 0.1]);
-    const disturb = (seconds: number) => {
-      for (let left = seconds; left > 0; left -= 10) {
-        const dice = world.random();
-        if (dice < 0.08) world.restartJournal(world.pick(world.nodes));
-        else if (dice < 0.16) world.master = world.pick(world.members);
-        else if (dice < 0.2) world.answer = () => DOWN;
-        else if (dice < 0.3) world.answer = () => ({ ok: true });
-        world.run(10);
+  // With seed 226, two hosts become the sender in the same second.
+  it.each([...new Set([...seeds, 226])])(
+    "seed %i: each fault has one id, which is opened and then closed",
+    (seed) => {
+      const world = started(3 + (seed % 3), seed);
+      world.loss = world.pick([0, 0.1]);
+      const disturb = (seconds: number) => {
+        for (let left = seconds; left > 0; left -= 10) {
+          const dice = world.random();
+          if (dice < 0.08) world.restartJournal(world.pick(world.nodes));
+          else if (dice < 0.16) world.master = world.pick(world.members);
+          else if (dice < 0.2) world.answer = () => DOWN;
+          else if (dice < 0.3) world.answer = () => ({ ok: true });
+          world.run(10);
+        }
+      };
+      const faults: string[] = [];
+      for (const node of world.nodes) {
+        const kind = world.pick(["power", "network", "crash"]);
+        faults.push(kind === "crash" ? `vm:vm${node}` : `host:${node}`);
+        if (world.random() < 0.5) world.master = node;
+        if (kind === "power") world.powerOff(node);
+        else if (kind === "network") world.cutOff.add(node);
+        else world.local.set(node, [crash(`vm${node}`, `a/${node}`)]);
+        if (kind === "network") world.interruptions.push({ node, atS: world.nowS });
+        disturb(150);
+        if (kind === "power") world.powerOn(node);
+        world.cutOff.clear();
+        disturb(100);
       }
-    };
-    const faults: string[] = [];
-    for (const node of world.nodes) {
-      const kind = world.pick(["power", "network", "crash"]);
-      faults.push(kind === "crash" ? `vm:vm${node}` : `host:${node}`);
-      if (world.random() < 0.5) world.master = node;
-      if (kind === "power") world.powerOff(node);
-      else if (kind === "network") world.cutOff.add(node);
-      else world.local.set(node, [crash(`vm${node}`, `a/${node}`)]);
-      disturb(150);
-      if (kind === "power") world.powerOn(node);
-      world.cutOff.clear();
-      disturb(100);
-    }
-    world.answer = () => ({ ok: true });
-    world.run(200);
-    const byId = Map.groupBy(world.received, ({ id }) => id);
-    for (const messages of byId.values()) {
-      // A message is repeated if its sender ends before the others know that it was accepted.
-      const phases = [...new Set(messages.map(({ what }) => what.split(" ")[1]))];
-      expect(phases).toEqual(["opening", "closing"]);
-      expect(messages.at(-1)?.what).toContain("closing");
-      expect(messages.length).toBeLessThanOrEqual(4);
-    }
-    const causes = [...byId.values()].flatMap(([first]) =>
-      first?.what === "cluster opening" ? first.incident.items.map(({ key }) => key) : [],
-    );
-    expect(causes.sort()).toEqual(faults.sort());
-  });
+      world.answer = () => ({ ok: true });
+      world.run(200);
+      const byId = Map.groupBy(world.received, ({ id }) => id);
+      for (const messages of byId.values()) {
+        const phases = [...new Set(messages.map(({ what }) => what.split(" ")[1]))];
+        expect(phases).toEqual(["opening", "closing"]);
+        expect(messages.at(-1)?.what).toContain("closing");
+        // A message is repeated only if its sender is interrupted before the others know that it was accepted.
+        const repeated = messages.filter(({ what }, index) =>
+          messages.slice(index + 1).some((later) => later.what === what),
+        );
+        const unexplained = repeated.filter(
+          ({ from, atS }) =>
+            !world.interruptions.some(
+              (each) => each.node === from && each.atS >= atS && each.atS <= atS + SPREAD_S,
+            ),
+        );
+        expect(unexplained).toEqual([]);
+      }
+      const causes = [...byId.values()].flatMap(([first]) =>
+        first?.what === "cluster opening" ? first.incident.items.map(({ key }) => key) : [],
+      );
+      expect(causes.sort()).toEqual(faults.sort());
+    },
+  );
 });

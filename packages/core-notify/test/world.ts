@@ -1,4 +1,4 @@
-/** A cluster of notification cores with a lossy bus and one receiver. Time passes in steps of a second. */
+/** A cluster of notification cores with a lossy bus and receivers. Time passes in steps of a second. */
 import { seededRandom } from "@quorate/testing";
 import {
   type Finding,
@@ -16,6 +16,7 @@ export interface Received {
   readonly id: string;
   readonly what: string;
   readonly from: number;
+  readonly to: string;
   readonly atS: number;
   readonly incident: Incident;
 }
@@ -47,13 +48,16 @@ export class World {
   readonly cutOff = new Set<number>();
   /** These hosts have no notify file. */
   readonly withoutFile = new Set<number>();
-  answer: (incident: Incident) => Outcome = () => ({ ok: true });
+  /** When a host was restarted, switched off or cut off. */
+  readonly interruptions: { node: number; atS: number }[] = [];
+  answer: (incident: Incident, receiver: string) => Outcome = () => ({ ok: true });
   isComplete = true;
   loss = 0;
   master: number;
   nowS = 0;
   readonly #states = new Map<number, NotifyState>();
   readonly #disks = new Map<number, string>();
+  readonly #files = new Map<number, string[]>();
   readonly #off = new Set<number>();
   readonly #skewMs = new Map<number, number>();
   #inTransit: { to: number; input: NotifyInput }[] = [];
@@ -88,6 +92,20 @@ export class World {
 
   powerOff(node: number): void {
     this.#off.add(node);
+    this.interruptions.push({ node, atS: this.nowS });
+  }
+
+  /** The receivers are given by id. Their names follow from their order, as in a real file. */
+  writeFile(ids: string[], nodes = this.nodes): void {
+    const receivers = ids.map((id, index) => ({ id, name: `webhook ${index + 1}` }));
+    for (const node of nodes) {
+      this.#files.set(node, ids);
+      this.#take(node, { kind: "receivers", receivers });
+    }
+  }
+
+  toldTo(receiver: string): string[] {
+    return this.received.flatMap(({ to, what }) => (to === receiver ? what : []));
   }
 
   powerOn(node: number): void {
@@ -99,7 +117,8 @@ export class World {
     const stored = this.#disks.get(node);
     this.#states.set(node, initialState(node, stored === undefined ? undefined : JSON.parse(stored)));
     this.#inTransit = this.#inTransit.filter(({ to }) => to !== node);
-    this.#take(node, { kind: "receivers", names: ["webhook"] });
+    this.interruptions.push({ node, atS: this.nowS });
+    this.writeFile(this.#files.get(node) ?? ["webhook"], [node]);
   }
 
   run(seconds: number): void {
@@ -164,13 +183,14 @@ export class World {
       }
     } else {
       const { incident, scope, phase, receiver } = effect;
-      const outcome = this.answer(incident);
+      const outcome = this.answer(incident, receiver);
       this.attempts.push(this.nowS);
       if (outcome.ok)
         this.received.push({
           id: incident.id,
           what: `${scope} ${phase}`,
           from: node,
+          to: receiver,
           atS: this.nowS,
           incident,
         });

@@ -1,5 +1,5 @@
 /** Connects the notification core to the bus, the queries, the disk and the receivers. The journal runs it. */
-import { lstatSync, rmSync } from "node:fs";
+import { lstatSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import {
   type Decision,
@@ -33,8 +33,9 @@ import { type Receiver, readNotifyFile } from "./notify-file.ts";
 import { observationOf } from "./observation.ts";
 import { causeOf, viewOf, type Where } from "./observe.ts";
 import { problemsOf } from "./problems.ts";
+import { receiversById } from "./receiver-ids.ts";
 import { AnnouncementSchema, StoredSchema } from "./schemas.ts";
-import { send } from "./send.ts";
+import { limitMsOf, send } from "./send.ts";
 
 const TICK_MS = 1000;
 /** The host is observed at the long interval until a decision or a pending message calls for the short one. */
@@ -51,7 +52,8 @@ export class Notifier {
   readonly #sinceMs: number;
   readonly #timer: NodeJS.Timeout;
   #state: NotifyState;
-  #file: { stamp: string; receivers: readonly Receiver[]; refusal: QuorateError | null } | null = null;
+  #file: { stamp: string; receivers: ReadonlyMap<string, Receiver>; refusal: QuorateError | null } | null =
+    null;
   #hostName: string;
   #observedAtMs = Number.NEGATIVE_INFINITY;
   #isObserving = false;
@@ -115,16 +117,34 @@ export class Notifier {
 
   #readFile(): void {
     const path = notifyFilePath(this.#context.configFile);
-    const facts = lstatSync(path, { throwIfNoEntry: false });
-    const stamp = `${facts?.ino} ${facts?.ctimeMs}`;
+    const stamp = [path, this.#context.authkeyFile]
+      .map((each) => lstatSync(each, { throwIfNoEntry: false }))
+      .map((facts) => `${facts?.ino} ${facts?.ctimeMs}`)
+      .join();
     if (stamp === this.#file?.stamp) return;
     try {
-      this.#file = { stamp, receivers: readNotifyFile(path).receivers, refusal: null };
+      this.#file = {
+        stamp,
+        receivers: receiversById(readNotifyFile(path).receivers, this.#idKey()),
+        refusal: null,
+      };
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      this.#file = { stamp, receivers: [], refusal: error };
+      this.#file = { stamp, receivers: new Map(), refusal: error };
     }
-    this.#take({ kind: "receivers", names: this.#file.receivers.map(({ name }) => name) });
+    this.#take({
+      kind: "receivers",
+      receivers: [...this.#file.receivers].map(([id, { name }]) => ({ id, name })),
+    });
+  }
+
+  /** The cluster's key gives a receiver the same id on all hosts. Without it, a repeated message is better than none. */
+  #idKey(): Buffer | string {
+    try {
+      return readFileSync(this.#context.authkeyFile);
+    } catch {
+      return this.#context.credentials.password;
+    }
   }
 
   async #observe(): Promise<void> {
@@ -185,15 +205,16 @@ export class Notifier {
         return this.#take({ kind: "explained", question: effect.question, cause });
       }
       case "send": {
-        const { receiver, incident, phase, scope } = effect;
-        const target = this.#file?.receivers.find(({ name }) => name === receiver);
+        const { receiver, incident, phase, scope, isRetry } = effect;
+        const target = this.#file?.receivers.get(receiver);
         if (target === undefined) return;
         this.#store();
         const notification = notificationOf(incident, phase, scope, {
           cluster: clusterName,
           host: this.#hostName,
         });
-        return this.#take({ kind: "sent", receiver, outcome: await send(target, notification) });
+        const outcome = await send(target, notification, limitMsOf(target, isRetry));
+        return this.#take({ kind: "sent", receiver, outcome });
       }
     }
   }

@@ -96,7 +96,11 @@ export function observationOf(view: HostView): Observation {
     members,
     nodes: status.nodes.map(({ id }) => id),
     local: [...problems.filter(({ seenBy }) => seenBy === self), ...eventFindings(view)],
-    cluster: [...hostFindings(view, members), ...problems.filter(({ seenBy }) => seenBy === undefined)],
+    cluster: [
+      ...hostFindings(view, members),
+      ...problems.filter(({ seenBy }) => seenBy === undefined),
+      ...unrecoveredGuests(view, problems),
+    ],
     isComplete:
       !isBlind &&
       status.leader !== null &&
@@ -185,9 +189,28 @@ function problemFindings(view: HostView): Finding[] {
   });
 }
 
+/** These keep a guest's incident open while it is shut down, does not run, or boots. `status` shows no failed probe then. */
+function unrecoveredGuests({ vms }: HostView, problems: readonly Finding[]): Finding[] {
+  const waiting = problems.flatMap((problem) => (problem.code === "machine_waits" ? problem.vms : []));
+  const unready = vms.flatMap(({ vm, health }) =>
+    health?.state === "failing" || health?.state === "booting" ? vm : [],
+  );
+  return [...new Set([...waiting, ...unready])].map((vm) => ({
+    key: `guest:${vm}`,
+    code: "guest_failed",
+    text: `${vm} is not ready.`,
+    remedy: null,
+    graceMs: null,
+    isCritical: false,
+    vms: [vm],
+  }));
+}
+
+/** A guest's failure has a key of its own, so that its incident does not hide that the VM has ended or cannot start. */
 function keyOf({ code, facts = {} }: ReceivedReason, self: NodeId): string {
   if (code === "machine_keeps_ending") return `loop:${facts["vm"]}`;
-  if (code === "machine_waits" || code === "guest_failed") return `vm:${facts["vm"]}`;
+  if (code === "guest_failed") return `guest:${facts["vm"]}`;
+  if (code === "machine_waits") return `vm:${facts["vm"]}`;
   const names = IDENTIFYING_FACTS.flatMap((name) => facts[name] ?? []);
   const peer = code === "link_down" || code === "host_lacks" ? [facts["node"], facts["ring"]] : [];
   return [code, ...(OF_CLUSTER.has(code) ? [] : [self]), ...names, ...peer].join(":");
@@ -236,7 +259,8 @@ function eventFindings(view: HostView): Finding[] {
   return [...newest.values()];
 }
 
-const VM_EVENTS = codes("VM_ENDED", "VM_GUEST_RESET", "VM_GUEST_FAILED", "VM_GUEST_RESTARTED", "VM_STRANDED");
+const VM_EVENTS = codes("VM_ENDED", "VM_STRANDED");
+const GUEST_EVENTS = codes("VM_GUEST_RESET", "VM_GUEST_FAILED", "VM_GUEST_RESTARTED");
 
 function eventFinding(view: HostView, { code, event, facts, message, node }: JournalRow): Finding | null {
   const { vm, how, node: peer } = facts;
@@ -257,10 +281,11 @@ function eventFinding(view: HostView, { code, event, facts, message, node }: Jou
       isLate: true,
     };
   }
+  const kind = GUEST_EVENTS.has(code) ? "guest" : VM_EVENTS.has(code) ? "vm" : null;
   // A guest that shuts down does so because somebody told it to.
-  if (!VM_EVENTS.has(code) || typeof vm !== "string" || how === "shut-down" || how === "saved") return null;
+  if (kind === null || typeof vm !== "string" || how === "shut-down" || how === "saved") return null;
   return {
-    key: `vm:${vm}`,
+    key: `${kind}:${vm}`,
     code,
     text: view.hosts.inText(message),
     remedy: null,

@@ -1,7 +1,8 @@
 /** What `quorate status` says about this host's notifications. */
 import type { NodeId, Problem, QuorateError } from "@quorate/contracts";
-import type { NotifyState } from "@quorate/core-notify";
+import { type NotifyState, phasesFor } from "@quorate/core-notify";
 import { nodesText } from "@quorate/queries";
+import { kindOf } from "./receiver-ids.ts";
 
 /** `silent` lists the members that could send notifications, and have not been heard to for a while. */
 export function problemsOf(
@@ -15,20 +16,20 @@ export function problemsOf(
   }
   const { incidents, channels, peers } = state;
   const problems: Problem[] = [];
-  for (const [receiver, { problem }] of channels) {
+  const own = [...channels.keys()];
+  for (const [id, { name: receiver, problem }] of channels) {
     if (problem === null) continue;
-    const count = [...incidents.cluster, ...incidents.host]
-      .flatMap(({ opening, closing }) => [opening, closing])
-      .filter((message) => message?.waitingFor.includes(receiver)).length;
+    const count = [...incidents.cluster, ...incidents.host].flatMap((each) =>
+      phasesFor(each, id, own),
+    ).length;
     const message = `${count === 1 ? "1 notification waits" : `${count} notifications wait`} for ${receiver}: ${problem}.`;
     problems.push({ code: "notify_failing", message, facts: { receiver } });
   }
   if (silent.length > 0)
     problems.push({ code: "notify_incomplete", message: `There is no notify.conf on ${nodesText(silent)}.` });
-  const names = (receivers: Iterable<string>) => [...receivers].sort().join();
-  const differing = [...peers.values()].filter(
-    ({ receivers }) => names(receivers) !== names(channels.keys()),
-  );
+  // The settings may differ on purpose, for example if each host has a token of its own.
+  const kinds = (ids: readonly string[]) => ids.map(kindOf).sort().join();
+  const differing = [...peers.values()].filter(({ receivers }) => kinds(receivers) !== kinds(own));
   if (differing.length > 0) {
     const where = nodesText(differing.map(({ node }) => node).sort((left, right) => left - right));
     const message = `The notify.conf on ${where} has other receivers than this host's, or is refused.`;

@@ -30,7 +30,7 @@ const ItemSchema = z.object({
   endedAtMs: z.number().nullable(),
 });
 
-const MessageSchema = z.object({ title: z.string(), lines: texts, atMs: z.number(), waitingFor: texts });
+const MessageSchema = z.object({ title: z.string(), lines: texts, atMs: z.number(), doneFor: texts });
 
 const IncidentsSchema = z
   .array(
@@ -43,6 +43,7 @@ const IncidentsSchema = z
       beganAtMs: z.number(),
       endedAtMs: z.number().nullable(),
       items: z.array(ItemSchema).readonly(),
+      receivers: texts,
       opening: MessageSchema,
       closing: MessageSchema.nullable(),
     }),

@@ -3,16 +3,23 @@
  * server's answer and a program's output may all repeat a secret.
  */
 import { spawn } from "node:child_process";
-import { readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { request as httpRequest, type IncomingMessage, STATUS_CODES } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Outcome } from "@quorate/core-notify";
 import { httpForm, mailForm } from "./forms.ts";
 import type { Notification } from "./notification.ts";
 import type { Target } from "./notify-file.ts";
+import { canOthersChange } from "./program-path.ts";
 
 const LIMIT_MS = 30_000;
+const PROGRAM_RETRY_LIMIT_MS = 120_000;
 const ANSWER_LIMIT_BYTES = 16_384;
+
+/** A program that was killed may have delivered already. With the same limit it would do so again without end. */
+export function limitMsOf(target: Target, isRetry: boolean): number {
+  return isRetry && !("url" in target) ? PROGRAM_RETRY_LIMIT_MS : LIMIT_MS;
+}
 
 /** Never throws, and takes at most `limitMs`. */
 export async function send(target: Target, notification: Notification, limitMs = LIMIT_MS): Promise<Outcome> {
@@ -109,8 +116,7 @@ function outcomeOf({ statusCode = 0, headers }: IncomingMessage, answer: string)
   // Telegram gives the seconds in its body. The header has seconds or a date.
   const wait = headers["retry-after"] ?? /"retry_after"\s*:\s*(\d+)/.exec(answer)?.[1] ?? "";
   const retryAfterMs = /^\d+$/.test(wait) ? Number(wait) * 1000 : Date.parse(wait) - Date.now();
-  const isRefusal = statusCode >= 400 && statusCode < 500 && statusCode !== 429;
-  return { ok: false, problem, isRefusal, ...(retryAfterMs > 0 ? { retryAfterMs } : {}) };
+  return { ok: false, problem, ...(retryAfterMs > 0 ? { retryAfterMs } : {}) };
 }
 
 function variablesOf({ id, state, severity, cluster, host, title, text }: Notification): NodeJS.ProcessEnv {
@@ -125,10 +131,12 @@ function run(
   variables: NodeJS.ProcessEnv,
   limitMs: number,
 ): Promise<Outcome> | Outcome {
-  const facts = statSync(program, { throwIfNoEntry: false });
-  if (facts === undefined) return { ok: false, problem: `${what} is not installed at its path` };
-  if ((facts.uid !== 0 && facts.uid !== process.geteuid?.()) || (facts.mode & 0o022) !== 0)
-    return { ok: false, problem: `${what} is not run, because a user other than root can change it` };
+  if (!existsSync(program)) return { ok: false, problem: `${what} is not installed at its path` };
+  if (canOthersChange(program))
+    return {
+      ok: false,
+      problem: `${what} is not run, because a user other than root can change it, or a directory or link that leads to it`,
+    };
   const env = {
     PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     HOME: "/root",
@@ -158,11 +166,7 @@ function run(
       end({ ok: false, problem: `${what} could not be started (${codeOf(error)})` }),
     );
     child.on("exit", (code, signal) =>
-      end(
-        code === 0
-          ? { ok: true }
-          : { ok: false, problem: `${what} ended with ${code ?? signal}`, isRefusal: true },
-      ),
+      end(code === 0 ? { ok: true } : { ok: false, problem: `${what} ended with ${code ?? signal}` }),
     );
     // A program need not read its input.
     child.stdin.on("error", () => undefined).end(input);

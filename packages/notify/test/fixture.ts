@@ -21,7 +21,7 @@ export function notificationAbout(
     title: `${vm} crashed`,
     lines: Array<string>(lines).fill(`${vm} is running.`),
     atMs: 0,
-    waitingFor: [],
+    doneFor: [],
   };
   const incident: Incident = {
     id: "abc-2",
@@ -32,6 +32,7 @@ export function notificationAbout(
     beganAtMs: 0,
     endedAtMs: 5000,
     items: [],
+    receivers: [],
     opening: message,
     closing: message,
   };

@@ -4,6 +4,7 @@ import { QuorateError } from "@quorate/contracts";
 import { temporaryDirectory } from "@quorate/testing";
 import { expect, it, onTestFinished } from "vitest";
 import { parseNotifyFile, readNotifyFile } from "../src/notify-file.ts";
+import { receiversById } from "../src/receiver-ids.ts";
 import { receiverOf } from "./fixture.ts";
 
 function refusalOf(read: () => unknown): string {
@@ -24,6 +25,17 @@ it("reads a file from Windows, with pasted quotes and two receivers of a kind", 
     { name: "slack", url: new URL("https://a.example/x") },
     { name: "slack 2" },
   ]);
+});
+
+it("a receiver's id follows from its settings and the cluster's key, and not from its place", () => {
+  const idsOf = (key: string, ...paths: string[]) => {
+    const text = paths.map((path) => `webhook {\nurl: https://a.example/${path}\n}\n`).join("");
+    return [...receiversById(parseNotifyFile(text, "f"), key).keys()];
+  };
+  const [first, second, ...alike] = idsOf("key", "a", "SECRET", "a");
+  expect(idsOf("key", "SECRET")).toEqual([second]);
+  expect(new Set([first, second, ...alike, ...idsOf("other key", "SECRET")]).size).toBe(4);
+  expect(second).toMatch(/^webhook:[\w-]{8}$/);
 });
 
 it("reads lists of addresses, and arguments in quotes", () => {

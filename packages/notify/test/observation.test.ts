@@ -1,8 +1,8 @@
 import { HostNames, type ReceivedReason, receivedCode } from "@quorate/contracts";
-import { GRACE_MS } from "@quorate/core-notify";
+import { GRACE_MS, initialState, type NotifyInput, type Observation, step } from "@quorate/core-notify";
 import type { JournalRow } from "@quorate/journal-file";
-import type { NodeLine, Status } from "@quorate/queries";
-import { expect, it } from "vitest";
+import type { NodeLine, Status, VmLine } from "@quorate/queries";
+import { describe, expect, it } from "vitest";
 import { type HostView, observationOf } from "../src/observation.ts";
 
 type Facts = NonNullable<ReceivedReason["facts"]>;
@@ -62,6 +62,7 @@ it("a failed host counts at once, with its VMs, and explains those that wait for
   ).toMatchObject([
     { key: "host:3", graceMs: 0, vms: ["db", "web"], text: expect.stringContaining("h3") },
     { key: "vm:db", cause: "host:3" },
+    { key: "guest:db", graceMs: null },
   ]);
 });
 
@@ -90,12 +91,31 @@ it("a problem that this code does not know is told, but not what an administrato
 
 it("the newest crash or restart of each VM is an event, and a shutdown is not", () => {
   const rows = [
-    row("VM_ENDED", { vm: "db", how: "died" }),
+    row("VM_GUEST_RESET", { vm: "db" }),
     row("VM_GUEST_RESTARTED", { vm: "db", node: 2, cause: "probe" }, 2),
     row("VM_ENDED", { vm: "web", how: "shut-down" }, 3),
     row("VM_STARTED", { vm: "web" }, 4),
   ];
-  expect(observe([], {}, { rows }).local).toMatchObject([{ key: "vm:db", event: "r/2", graceMs: 0 }]);
+  expect(observe([], {}, { rows }).local).toMatchObject([{ key: "guest:db", event: "r/2", graceMs: 0 }]);
+});
+
+it("a guest that is being shut down or boots keeps its incident open", () => {
+  const vms = ["failing", "booting", "ready"].map(
+    (state) =>
+      ({
+        vm: state,
+        state: "running",
+        node: 1,
+        wanted: "running",
+        blocked: null,
+        troubles: [],
+        health: { state },
+      }) as unknown as VmLine,
+  );
+  expect(observe([], {}, { vms }).cluster).toMatchObject([
+    { key: "guest:failing", graceMs: null },
+    { key: "guest:booting", graceMs: null },
+  ]);
 });
 
 it("a host without a quorum says so, unless it is being stopped", () => {
@@ -105,4 +125,68 @@ it("a host without a quorum says so, unless it is being stopped", () => {
     isolation: { code: "suspended" },
   });
   expect(observe([problem("NODE_STOPPING")], {}, {}, own).isolation).toBeNull();
+});
+
+describe("the messages about a VM", () => {
+  const FAILED = problem("guest_failed", { vm: "db", node: 2 });
+  const WAITS = problem("machine_waits", { vm: "db" });
+  const ENDED = row("VM_ENDED", { vm: "db", how: "died" });
+  const RESTARTED = row("VM_GUEST_RESTARTED", { vm: "db", node: 2, cause: "probe" });
+
+  /** Each period has its seconds, its problems and the decisions so far. Returns the titles that are sent in each. */
+  function toldIn(...periods: [number, ReceivedReason[], ...JournalRow[]][]): string[][] {
+    let state = initialState(1);
+    let nowMs = 0;
+    const take = (input: NotifyInput): string[] => {
+      const result = step(state, input, { nowMs, wallMs: nowMs });
+      state = result.state;
+      return result.effects.flatMap((effect) => {
+        if (effect.kind !== "send") return [];
+        take({ kind: "sent", receiver: effect.receiver, outcome: { ok: true } });
+        return effect.incident[effect.phase]?.title ?? [];
+      });
+    };
+    take({ kind: "receivers", receivers: [{ id: "mail:a", name: "mail" }] });
+    return periods.map(([seconds, problems, ...rows]) => {
+      const observation: Observation = { ...observe(problems, {}, { rows }), members: [1] };
+      take({ kind: "observed", observation });
+      return Array.from({ length: seconds }).flatMap(() => {
+        nowMs += 1000;
+        return take({ kind: "tick" });
+      });
+    });
+  }
+
+  it("tell of a failed probe after a minute", () => {
+    expect(toldIn([55, [FAILED]], [20, [FAILED]], [30, []])).toEqual([
+      [],
+      ["guest_failed"],
+      ["Resolved: guest_failed"],
+    ]);
+  });
+
+  it("tell of a crash loop at once, although the first crash is still open", () => {
+    const loop = problem("machine_keeps_ending", { vm: "db" });
+    expect(toldIn([10, [], ENDED], [10, [loop], ENDED])).toEqual([["VM_ENDED"], ["machine_keeps_ending"]]);
+  });
+
+  it("tell of a crash while a failed probe is open, and resolve neither while the VM is down", () => {
+    expect(toldIn([600, [FAILED]], [600, [WAITS], ENDED], [60, []])).toEqual([
+      ["guest_failed"],
+      ["VM_ENDED"],
+      ["Resolved: guest_failed", "Resolved: VM_ENDED"],
+    ]);
+  });
+
+  it("are one incident for a hang and its restart", () => {
+    expect(toldIn([600, [FAILED]], [40, [WAITS], RESTARTED], [60, [], RESTARTED])).toEqual([
+      ["guest_failed"],
+      [],
+      ["Resolved: guest_failed"],
+    ]);
+  });
+
+  it("tell that the restart after a hang does not succeed", () => {
+    expect(toldIn([600, [FAILED]], [600, [WAITS], RESTARTED])).toEqual([["guest_failed"], ["machine_waits"]]);
+  });
 });

@@ -1,13 +1,13 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingHttpHeaders, type RequestListener, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { temporaryDirectory, until } from "@quorate/testing";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
-import { send } from "../src/send.ts";
+import { limitMsOf, send } from "../src/send.ts";
 import { decodedHeader, HOSTILE, notificationAbout, receiverOf } from "./fixture.ts";
 
 const directory = temporaryDirectory();
@@ -129,10 +129,10 @@ it.each([
 
 describe("a failure", () => {
   it.each([
-    [429, { "retry-after": "30" }, "", { retryAfterMs: 30_000, isRefusal: false }],
+    [429, { "retry-after": "30" }, "", { retryAfterMs: 30_000 }],
     [429, {}, '{"ok":false,"parameters":{"retry_after":7}}', { retryAfterMs: 7000 }],
     [503, { "retry-after": "Fri, 01 Jan 2100 00:00:00 GMT" }, "", { retryAfterMs: expect.any(Number) }],
-    [404, {}, "no /SECRET here".repeat(100_000), { isRefusal: true }],
+    [404, {}, "no /SECRET here".repeat(100_000), {}],
     [302, { location: "/SECRET" }, "", {}],
   ])("with status %i is named without what the server says", async (status, headers, body, expected) => {
     const { address, requests } = await listen((_, response) =>
@@ -186,6 +186,36 @@ describe("a failure", () => {
     const problems = ["with 3", "can change it", "EACCES", "not installed"];
     expect(outcomes).toMatchObject(problems.map((text) => ({ problem: expect.stringContaining(text) })));
     expect(JSON.stringify(outcomes)).not.toContain("SECRET");
+  });
+
+  it("follows from a directory that others can write to, anywhere on the way to a command", async () => {
+    const open = join(directory, "open");
+    mkdirSync(join(open, "closed"), { recursive: true, mode: 0o755 });
+    symlinkSync(script("safe", "exit 0"), join(open, "out"));
+    symlinkSync("open/closed/deep", join(directory, "in"));
+    symlinkSync("open/out", join(directory, "through"));
+    const paths = [
+      script("open/near", "exit 0"),
+      script("open/closed/deep", "exit 0"),
+      ...["open/out", "in", "through"].map((name) => join(directory, name)),
+    ];
+    const refused = { ok: false, problem: expect.stringContaining("can change it") };
+    for (const [mode, expected] of [
+      [0o777, refused],
+      [0o775, refused],
+      [0o1777, { ok: true }],
+      [0o755, { ok: true }],
+    ] as const) {
+      chmodSync(open, mode);
+      for (const path of paths)
+        expect(await send(receiverOf("command", `run: ${path}`), message), path).toEqual(expected);
+    }
+  });
+
+  it("gives a program more time for the next attempt, so that a slow one is not repeated without end", () => {
+    const command = receiverOf("command", "run: /bin/true");
+    expect([limitMsOf(command, false), limitMsOf(command, true)]).toEqual([30_000, 120_000]);
+    expect(limitMsOf(receiverOf("webhook", "url: https://a.example"), true)).toBe(30_000);
   });
 
   it("of a command that hangs ends its children too", async () => {

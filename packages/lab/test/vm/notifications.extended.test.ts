@@ -49,7 +49,7 @@ describe("notifications of real hosts", { timeout: 400_000 }, () => {
     // A sender that is killed before it has read the receiver's answer rightly sends the message again.
     await expect
       .poll(() => product.shell(sender, "cat /var/lib/quorate/notify.state"), POLL)
-      .toContain('"waitingFor":[]');
+      .toMatch(/"doneFor":\["command:[^"]+","webhook:/);
     await product.lab.signalNamed(sender, "journal", "SIGKILL");
     const third = product.ids.find((id) => id !== master && id !== sender);
     expect(await product.quorate(sender, "master", "move", String(third))).toMatchObject({ code: 0 });
