@@ -2,6 +2,7 @@ import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type MigrationProgress, QuorateError } from "@quorate/contracts";
+import { coalesced } from "../tools/coalesced.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { completeDefinition } from "../definition/complete-definition.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
@@ -86,6 +87,10 @@ class RealHypervisor implements Hypervisor {
   readonly #states: StateQuery;
   readonly #migrations = new MigrationTracker();
   readonly #statusDirectory: string;
+  /** A failover starts many VMs at once. */
+  readonly #prepareStart = coalesced(() =>
+    Promise.all([this.#refuseAtShutdown(), this.#makeDirectoryTraversable()]),
+  );
   #status: StatusDirectory | undefined;
 
   constructor(context: HostContext, { uri, timeoutMs, statusDirectory }: RealHypervisorOptions) {
@@ -194,8 +199,7 @@ class RealHypervisor implements Hypervisor {
   }
 
   async start(_name: string, xml: string, { paused = false } = {}): Promise<void> {
-    await this.#refuseAtShutdown();
-    await this.#makeDirectoryTraversable();
+    await this.#prepareStart();
     await withFile(xml, (path) =>
       this.#virsh(["create", path, ...(paused ? ["--paused"] : [])], START_TIMEOUT_MS),
     );

@@ -3,6 +3,7 @@ import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
 import { LeaseRule, type LeaseGateOptions, type LeaseRequest } from "../gate/lease-gate.ts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import { vmUser } from "../definition/vm-number.ts";
+import { coalesced } from "../tools/coalesced.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import {
   type GatedResources,
@@ -24,6 +25,8 @@ export class LeaseVmGate implements VmGate {
   #gated: GatedResources = NOTHING_GATED;
   /** Incremented by `close` and `unload`, so that a load that began earlier does not bring the tables back. */
   #generation = 0;
+  /** A failover resets many VMs at once, and each inspection lists the rules of all. */
+  readonly #inspectForReset = coalesced(() => this.#rule.inspect());
 
   constructor(context: HostContext, filter: VmFilter, sockets: VmSockets, options: LeaseGateOptions = {}) {
     this.#rule = new LeaseRule(context, filter, stillOpen, options);
@@ -124,7 +127,7 @@ export class LeaseVmGate implements VmGate {
   }
 
   async #assertClosed(vm: string): Promise<void> {
-    const { differences, open } = await this.#rule.inspect();
+    const { differences, open } = await this.#inspectForReset();
     const isOpen = open.some((opening) => opening.vm === vm && opening.storage);
     const why = isOpen ? `The storage gate of ${vm} is open.` : differences[0];
     if (why === undefined) return;

@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/contracts";
 import type { StorageEndpoint } from "../storage/endpoints.ts";
+import { coalesced } from "../tools/coalesced.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { normaliseAddress } from "@quorate/contracts/addresses";
 import { isVmUser } from "../definition/vm-number.ts";
@@ -45,6 +46,7 @@ const MAX_ROUNDS = 5;
 export class RealVmSockets implements VmSockets {
   readonly #context: HostContext;
   readonly #processesDirectory: string | undefined;
+  readonly #listForReset = coalesced(() => this.#list());
 
   /** `processesDirectory` is where libvirt stores the pid files of its VMs. */
   constructor(context: HostContext, processesDirectory?: string) {
@@ -58,7 +60,7 @@ export class RealVmSockets implements VmSockets {
       inode === 0 && (endpoints.has(peer) || isWithin({ address, port }, networks));
     let seen: ReadonlySet<string> | undefined;
     for (let round = 0; round <= MAX_ROUNDS; round += 1) {
-      const found = (await this.#list()).filter(
+      const found = (await this.#listForReset()).filter(
         (connection) => connection.user === user || isOrphan(connection),
       );
       seen ??= new Set(found.map(({ cookie }) => cookie));

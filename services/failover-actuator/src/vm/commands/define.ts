@@ -9,6 +9,7 @@ import {
 } from "@quorate/contracts";
 import { desiredOf, outdatedDiskWarnings } from "@quorate/core-vm";
 import {
+  coalesced,
   hotpluggedDevices,
   keepSnapshots,
   restoreDisks,
@@ -453,22 +454,5 @@ function serialQueue() {
     const queued = last.then(act);
     last = queued.catch(() => undefined);
     return queued;
-  };
-}
-
-/**
- * Coalesces calls: all calls made while a request is running share the next request, so no caller gets a stale result.
- */
-function coalesced<Answer>(ask: () => Promise<Answer>): () => Promise<Answer> {
-  let running: Promise<unknown> = Promise.resolve();
-  let next: Promise<Answer> | null = null;
-  return () => {
-    next ??= running.then(() => {
-      next = null;
-      const answer = ask();
-      running = answer.catch(() => undefined);
-      return answer;
-    });
-    return next;
   };
 }
