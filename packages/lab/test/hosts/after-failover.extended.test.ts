@@ -69,7 +69,9 @@ describe.runIf(process.arch === "x64")("a database and two web servers", { timeo
   beforeEach(({ onTestFailed }) => {
     onTestFailed(async () => {
       for (const host of hosts.hosts) {
-        const output = await host.try("quorate vm list; quorate log -n 40; cat /root/notified").catch(() => null);
+        const output = await host
+          .try("quorate vm list; quorate log -n 40; cat /root/notified")
+          .catch(() => null);
         process.stderr.write(`--- ${host.name}\n${output?.stdout}${output?.stderr}\n`);
       }
     });
