@@ -54,7 +54,6 @@ describe.runIf(process.arch === "x64")("a database and two web servers", { timeo
       grep -q '^machines' /root/new.conf || echo 'machines { }' >> /root/new.conf; quorate config apply /root/new.conf`);
     await untilConverged(hosts.hosts);
     await admin.run(SET_UP, { timeoutMs: POLL.timeout });
-    await expect.poll(readyOn, POLL).toEqual({ db: 4, web1: 4, web2: 2 });
     const input = "command {\n  run: /usr/bin/tee -a /root/notified\n}\n";
     await admin.run("umask 077; cat > /etc/quorate/notify.conf; quorate notify copy", { input });
     await admin.run("quorate master move 4");
@@ -103,6 +102,7 @@ describe.runIf(process.arch === "x64")("a database and two web servers", { timeo
   }
 
   it("return in order after their host's power cut, as planned, and one message names the cause", async () => {
+    await expect.poll(readyOn, POLL).toEqual({ db: 4, web1: 4, web2: 2 });
     const { placed } = z
       .object({ placed: z.array(z.looseObject({ vm: z.string(), to: z.int() })) })
       .parse(JSON.parse(await admin.run("quorate plan --if 'node 4 down' --json")));
