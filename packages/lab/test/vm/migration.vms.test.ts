@@ -109,6 +109,8 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     await product.shell(to, "sed 's/>busy</>second</; s/55:ee/55:ef/' /tmp/busy.xml > /tmp/second.xml");
     await succeeds(to, "vm", "define", "/tmp/second.xml");
     const nodes = async () => (await list()).machines.map(({ node }) => node);
+    // The guests are too small to make the loads of the hosts differ.
+    await succeeds(from, "group", "add", "apart", "busy", "second", "--soft");
     expect((await product.quorate(third, "rebalance")).stderr).toContain("--yes");
     expect(await nodes()).toEqual([to, to]);
     expect(JSON.parse(await succeeds(third, "rebalance", "--yes", "--json"))).toMatchObject({

@@ -37,7 +37,7 @@ export async function undrainAndBringBack(
   const results = await makeMoves(paths, "undrain", moves, progress);
   const json = { ...(undrained.json as object), moves, stays, ...resultsJson(results) };
   if (moves.length + stays.length === 0) {
-    const text = `No VM is known to have left node ${node} in a drain and not to have been moved since. To fill it: quorate rebalance\n`;
+    const text = `Nothing is brought back: no VM on another host is known to have left node ${node} in a drain. To fill it: quorate rebalance\n`;
     return { json, text };
   }
   const again = `When that has changed, run this again, or move one yourself: quorate vm move NAME ${node}`;
