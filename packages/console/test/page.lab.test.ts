@@ -7,6 +7,7 @@ import { Feed } from "../bench/feed.ts";
 /** The product refuses such a name. The page must not rely on that. */
 const ODD_NAME = "node 2 <img src=x> &host=1#%";
 const REFUSED = "vm-21";
+const MOVES: Readonly<Record<string, string>> = { "vm-31": "restart", "vm-36": "live-or-restart" };
 
 let browser: Browser;
 beforeAll(async () => {
@@ -17,7 +18,9 @@ afterAll(() => browser.close());
 
 async function open(fragment: string): Promise<Page> {
   const { status, machines } = new MadeUpCluster({ hosts: 5, vms: 250 });
-  const lines = machines.machines.map((line, index) => (index === 0 ? { ...line, vm: ODD_NAME } : line));
+  const lines = machines.machines.map((line, index) =>
+    index === 0 ? { ...line, vm: ODD_NAME } : { ...line, move: MOVES[line.vm] },
+  );
   const session = { session: { by: "anna", role: "operator" }, isNeeded: false };
   const feed = new Feed({ session }, () => [
     ["machines", { ...machines, machines: lines }],
@@ -88,4 +91,26 @@ it("shuts down the selected VMs by keyboard, three at a time, and none that the 
   expect(stopped.toSorted()).toEqual(wanted.map((vm) => `vm.stop ${vm}`));
   expect(await results.getByRole("listitem").first().textContent()).toBe(`${REFUSED}failed<b>${REFUSED}</b>`);
   expect(await hasFocus(page.getByRole("button", { name: "Shut down" }))).toBe(true);
+});
+
+it("names the VMs that a move restarts, and then needs a typed confirmation", async () => {
+  const page = await open("page=vms");
+  const dialog = page.getByRole("dialog");
+  const moveWith = async (...vms: string[]) => {
+    for (const vm of vms) await page.getByRole("checkbox", { name: `Select ${vm}`, exact: true }).check();
+    await page.getByRole("button", { name: "Move", exact: true }).click();
+    await dialog.getByRole("combobox").selectOption("3");
+  };
+  await moveWith("vm-1");
+  await dialog.getByRole("button", { name: "Move 1 VM", disabled: false }).waitFor();
+  await page.keyboard.press("Escape");
+  await moveWith("vm-31", "vm-36");
+  await dialog.getByRole("button", { name: "Move 3 VMs to", disabled: true }).waitFor();
+  expect(await dialog.locator(".names").allInnerTexts()).toEqual([
+    "1 VM: vm-1",
+    "Shut down and restarted there: vm-31",
+    "Restarted there if live migration fails: vm-36",
+  ]);
+  await dialog.getByLabel("to confirm").fill("3");
+  await dialog.getByRole("button", { name: "Move 3 VMs to", disabled: false }).waitFor();
 });

@@ -7,7 +7,7 @@ import { plural } from "../format.ts";
 import { hostNames } from "../hosts.ts";
 import { LoginForm } from "../login.tsx";
 import { session } from "../session.ts";
-import { type BulkAction, roundsOf, whySkipped } from "./bulk.ts";
+import { type BulkAction, restartWarning, roundsOf, whySkipped } from "./bulk.ts";
 import { bulk, runBulk } from "./bulk-results.tsx";
 
 type Verb = BulkAction["action"];
@@ -23,7 +23,7 @@ const VERBS: Readonly<Record<Verb, { title: string; effect: string }>> = {
   },
   "vm.move": {
     title: "Move",
-    effect: "Each is live-migrated if its policy allows it, and otherwise restarted there.",
+    effect: "Each is live-migrated, unless it is listed as restarted.",
   },
 };
 
@@ -97,10 +97,13 @@ function Confirmation({
   const typed = useSignal("");
   const action: BulkAction = verb === "vm.move" ? { action: verb, node: target.value } : { action: verb };
   const byReason = Map.groupBy(lines, (line) => whySkipped(line, action));
-  const names = (byReason.get(null) ?? []).map(({ vm }) => vm);
+  const included = byReason.get(null) ?? [];
+  const names = included.map(({ vm }) => vm);
+  const byWarning = Map.groupBy(included, (line) => restartWarning(line, action));
   const to = target.value === "" ? "" : ` to ${hosts.of(Number(target.value))}`;
   const title = `${VERBS[verb].title} ${plural(names.length, "VM")}${to}`;
-  const needsTyping = verb === "vm.stop" && names.length > 1;
+  const mayRestart = [...byWarning.keys()].some((warning) => warning !== null);
+  const needsTyping = mayRestart || (verb === "vm.stop" && names.length > 1);
   const isOperator = session.value?.role === "operator";
   const canSubmit =
     isOperator &&
@@ -121,16 +124,13 @@ function Confirmation({
     >
       {verb === "vm.move" && <Target status={status} target={target} />}
       {names.length > 0 && <p>{VERBS[verb].effect}</p>}
-      {[...byReason].map(([reason, group]) => (
-        <p
-          key={reason}
-          class={`names ${reason === null ? "" : "faint"}`}
-          tabIndex={group.length > 20 ? 0 : undefined}
-        >
-          <b>{reason === null ? plural(group.length, "VM") : `Left out, ${reason}`}:</b>{" "}
-          {group.map(({ vm }) => vm).join(", ")}
-        </p>
+      {[...byWarning].map(([warning, group]) => (
+        <Names key={warning} label={warning ?? plural(group.length, "VM")} lines={group} />
       ))}
+      {[...byReason].map(
+        ([reason, group]) =>
+          reason !== null && <Names key={reason} label={`Left out, ${reason}`} lines={group} isFaint />,
+      )}
       {session.value?.role === "viewer" && <p>{session.value.by} may only look, not change anything.</p>}
       {isOperator && needsTyping && (
         <label>
@@ -151,6 +151,22 @@ function Confirmation({
         </button>
       )}
     </form>
+  );
+}
+
+function Names({
+  label,
+  lines,
+  isFaint = false,
+}: {
+  label: string;
+  lines: readonly VmLine[];
+  isFaint?: boolean;
+}) {
+  return (
+    <p class={`names ${isFaint ? "faint" : ""}`} tabIndex={lines.length > 20 ? 0 : undefined}>
+      <b>{label}:</b> {lines.map(({ vm }) => vm).join(", ")}
+    </p>
   );
 }
 

@@ -21,6 +21,13 @@ export function whySkipped({ wanted, node, isCrashLoop }: VmLine, action: BulkAc
   return action.action === "vm.move" && String(node) === action.node ? "already there" : null;
 }
 
+/** Says how the action may interrupt a VM that one would expect to keep running, or returns null. */
+export function restartWarning({ move }: VmLine, { action }: BulkAction): string | null {
+  if (action !== "vm.move") return null;
+  if (move === "restart") return "Shut down and restarted there";
+  return move === "live-or-restart" ? "Restarted there if live migration fails" : null;
+}
+
 /**
  * Returns the names in rounds, each of which is finished before the next begins. A VM is started after those that it
  * needs, and shut down before them. `all` supplies the VMs in between that are not selected.
