@@ -28,6 +28,13 @@ it("does not count a VM that is down already, and names it", async () => {
   expect(sentenceOf(found)).not.toContain("all VMs");
 });
 
+it("does not put a host next to the number of VMs", () => {
+  const left = ["a", "b", "c", "d"].map((vm) => ({ vm, reason }));
+  expect(sentenceOf({ hosts: 0, end: "machines", down: [4], left })).toBe(
+    "Not every host may fail: 4 VMs would stay down without node 4.",
+  );
+});
+
 it("stops when the quorum is lost, also with unequal votes, and limits the requests to the master", async () => {
   const none = plans(() => []);
   expect(await search(hosts(5), 2, none)).toMatchObject({ hosts: 2, end: "votes" });

@@ -96,8 +96,8 @@ function verdictOf({ hosts, end, down, left }: Found, vms: string): string {
   const good = `${tolerates}, and ${vms} run again`;
   if (end === "machines") {
     const names = left.map(({ vm }) => vm);
-    const shown = names.length > 3 ? `${names.length} VMs would stay` : `${names.join(", ")} would stay`;
-    const without = `without node ${down.join(" and node ")} ${shown} down`;
+    const shown = names.length > 3 ? `${names.length} VMs` : names.join(", ");
+    const without = `${shown} would stay down without node ${down.join(" and node ")}`;
     return hosts === 0 ? `Not every host may fail: ${without}.` : `${good}; ${without}.`;
   }
   if (hosts === 0) {
