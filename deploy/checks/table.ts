@@ -261,7 +261,7 @@ export const checks: readonly Check[] = [
     suite: "on request",
     needs: ["root", "programs", "machines", "hosts", "trixie", "browser", "ansible"],
     description: "further tests on lab hosts and Debian hosts, for which CI has no time",
-    timeoutMs: 25 * minuteMs,
+    timeoutMs: 60 * minuteMs,
   },
   {
     kind: "tests",
