@@ -38,3 +38,4 @@ export * from "./vm/storages.ts";
 export * from "./voters.ts";
 export * from "./vm/migration.ts";
 export * from "./vm/names.ts";
+export { lostParts } from "./vm/lost-parts.ts";

@@ -11,6 +11,8 @@ import {
   withReplication,
 } from "../../src/index.ts";
 import { parseResourceStates } from "../../src/storage/replicated/resource-states.ts";
+import { replicationMarks } from "../../src/storage/replicated/replicated.ts";
+import type { HostImage } from "../../src/storage/storage-kind.ts";
 
 const FILE = "/var/lib/libvirt/images/web 1.qcow2";
 const VOLUME = "/dev/vms/data";
@@ -66,6 +68,13 @@ describe("the definition of a replicated VM", () => {
       ["local", "/srv/b.img"],
     ]);
     expect(plain).not.toContain("block");
+  });
+
+  it("is what the original XML becomes when it is defined again", async () => {
+    const recognise = (images: readonly HostImage[]) =>
+      Promise.resolve({ marks: replicationMarks(RECORD, images), warnings: [] });
+    const storage = new HostStorage(new Map([["replicated", { recognise } as never]]));
+    expect((await storage.recognise(XML, () => true, { before: marked })).xml).toBe(marked);
   });
 
   it("is refused where the cluster does not know its replication, as after a restore", async () => {

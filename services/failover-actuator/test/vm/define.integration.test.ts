@@ -317,6 +317,16 @@ describe("a repeated definition", () => {
     expect(recordOf(host)).toMatchObject({ prio: 6, vcpus: 2, wanted: "stopped" });
   });
 
+  it("is checked for a disk that the VM would lose", async () => {
+    const host = await site.host(4, configFor([4]));
+    const local = localDefinitionOf("vm1", 1);
+    const check = (xml: string) => ask(host, "machine-define-check", { xml });
+    await host.define("vm1", 1, local.replace("/vm/vm1", "/vm/copy"));
+    expect(await check(local)).toMatchObject({ replaces: ["the disk /var/lib/vm/copy"] });
+    const sameDisk = local.replace("/vm/vm1", "/vm/copy").replace("<vcpu>1<", "<vcpu>2<");
+    expect(await check(sameDisk)).toMatchObject({ changes: ["definition"], replaces: [] });
+  });
+
   it("can be checked without effect, and is then refused as it would be", async () => {
     const host = await site.host(4, configFor([4]));
     const check = (change: object) => ask(host, "machine-define-check", change);

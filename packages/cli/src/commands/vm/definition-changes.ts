@@ -3,7 +3,9 @@ import { type DefinitionChange, type NodeId, QuorateError } from "@quorate/contr
 import type { Bus } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { withDefinitionSource } from "./definition-file.ts";
+import { notesText } from "./definition-notes.ts";
 import { COMMAND_LIMIT_MS, nodeToAsk } from "./pending.ts";
+import { unmetNeeds } from "./unmet-needs.ts";
 
 const CHANGE_TEXTS: Record<DefinitionChange, string> = {
   new: "it becomes managed",
@@ -39,15 +41,24 @@ export async function checkDefinitions(
       { xml, ...settings },
       COMMAND_LIMIT_MS,
     );
-    const { vm, changes } = await withDefinitionSource(name, asked).catch((error: unknown) =>
-      explainSilence(error, via),
-    );
+    const {
+      vm,
+      changes,
+      obstacles,
+      elsewhere,
+      warnings = [],
+      replaces,
+      outdated,
+    } = await withDefinitionSource(name, asked).catch((error: unknown) => explainSilence(error, via));
     options.onName?.(vm);
-    machines.push({ vm, changed: changes.length > 0, changes });
+    const lacking = await unmetNeeds(bus, via, xml);
+    const notes = { obstacles, elsewhere, warnings, replaces, outdated, lacking };
+    machines.push({ vm, changed: changes.length > 0, changes, ...notes });
   }
-  const lines = machines.map(({ vm, changed, changes }) =>
-    changed ? `${vm} would change: ${changesText(changes)}.\n` : `${vm} would not change.\n`,
-  );
+  const lines = machines.map((checked) => {
+    const outcome = checked.changed ? `would change: ${changesText(checked.changes)}` : "would not change";
+    return `${checked.vm} ${outcome}.\n${notesText(checked)}`;
+  });
   return {
     json:
       machines.length === 1 ? machines[0] : { changed: machines.some(({ changed }) => changed), machines },

@@ -2,7 +2,7 @@
  * A new definition with the name of a stopped VM replaces that VM. The only sign of this is a different UUID or disk.
  */
 import { ASK_LIMIT_MS } from "@quorate/queries";
-import { type NodeId, QuorateError } from "@quorate/contracts";
+import { lostParts, type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
 /** The VM names known before the command. They are fetched once for all of its files. */
@@ -27,9 +27,7 @@ export async function watchReplacement(
   const before = (await names).has(vm) ? await partsOf(bus, node, vm) : null;
   return async () => {
     const after = before === null ? null : await partsOf(bus, node, vm);
-    if (before === null || after === null) return [];
-    const remaining = new Set(after.flatMap(({ keys }) => keys));
-    return before.flatMap(({ name, keys }) => (keys.some((key) => remaining.has(key)) ? [] : name));
+    return before === null || after === null ? [] : lostParts(before, after);
   };
 }
 

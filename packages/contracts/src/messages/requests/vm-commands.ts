@@ -75,7 +75,17 @@ export const VM_COMMANDS = {
       wanted: DesiredStateSchema.nullable(),
       node: NodeIdSchema.optional(),
     }),
-    answer: answer({ vm: VmIdSchema, changes: z.array(DefinitionChangeSchema) }),
+    answer: answer({
+      vm: VmIdSchema,
+      changes: z.array(DefinitionChangeSchema),
+      obstacles: z.array(z.string()),
+      elsewhere: z.array(z.string()),
+      warnings: z.array(z.string()).optional(),
+      /** The UUID and the written disks that the VM has and the new definition lacks. */
+      replaces: z.array(z.string()),
+      /** Those of the warnings that name a disk at which an ended replication has left old data. */
+      outdated: z.array(z.string()),
+    }),
   })),
   /**
    * Changes a VM's desired state (`wanted`) or policies. The state "undefined" ends its management and keeps its

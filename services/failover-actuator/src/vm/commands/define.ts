@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { setImmediate as yieldToEventLoop, setTimeout as delay } from "node:timers/promises";
 import {
   type FirmwareContent,
+  lostParts,
   printable,
   QuorateError,
   quotedForShell,
@@ -28,6 +29,7 @@ import type { VmComponents } from "../components.ts";
 import { basisOf, confirmation, recordCommand, requireRecords } from "./record-command.ts";
 import { refuseClash, refuseLateName, refuseRival } from "./clashes.ts";
 import { changesOf } from "./definition-changes.ts";
+import { partsOf } from "./export.ts";
 import { withGatedPorts } from "../gates/port-marks.ts";
 
 /** How long a definition waits for this host to finish with an unmanaged domain that has just ended. */
@@ -50,6 +52,8 @@ interface Staged extends StagedDefinition {
   readonly completedBy: string | undefined;
   /** What the VM's storage still needs. */
   readonly warnings: readonly string[];
+  /** Those of the warnings that name a disk with old data. */
+  readonly outdated: readonly string[];
 }
 
 /**
@@ -133,7 +137,8 @@ export class Definer {
         else await refuseClash(components, known.parsed, prefetched.replica);
         await refuseForInstance(components, known.parsed);
       }
-      return { vm: known.parsed.name, changes };
+      const replaces = changes.includes("definition") ? await replacedParts(components, known.parsed) : [];
+      return { ...answerFor(known), changes, replaces, outdated: known.outdated.map(printable) };
     } finally {
       known.settle(isReferenced(components, known.digest));
     }
@@ -186,7 +191,7 @@ export class Definer {
   async #stage(request: string, isRunning: boolean): Promise<Staged> {
     const { definitions } = this.#components;
     const before = this.#components.records.desired;
-    const { xml, parsed, warnings } = await this.#parseQueue(async () => {
+    const { xml, parsed, warnings, outdated } = await this.#parseQueue(async () => {
       // Parsing blocks the event loop, which also renews the leases, so it yields before each definition.
       await yieldToEventLoop();
       const resolved = await resolveDefinition(
@@ -210,14 +215,23 @@ export class Definer {
         current?.includes(source) === true ? [] : source,
       );
       const outdated = outdatedDiskWarnings(this.#components.records.replications.values(), added);
-      return { xml: whole, parsed: definition, warnings: [...recognised.warnings, ...outdated] };
+      return { xml: whole, parsed: definition, warnings: [...recognised.warnings, ...outdated], outdated };
     });
     // If the record changed during the completion, the empty digest forces another completion.
     const isSame =
       desiredOf(before, parsed.name) === desiredOf(this.#components.records.desired, parsed.name);
     const completedBy = isSame ? knownRecord(this.#components, parsed.name)?.definition : "";
-    return { ...(await definitions.stage(xml, parsed)), completedBy, warnings };
+    return { ...(await definitions.stage(xml, parsed)), completedBy, warnings, outdated };
   }
+}
+
+/** Lists the UUID and the written disks that the VM has and the new definition lacks. */
+async function replacedParts(components: VmComponents, parsed: VmDefinition): Promise<string[]> {
+  const record = knownRecord(components, parsed.name);
+  // A lost definition has no text to compare with.
+  if (record === null || (await currentDefinition(components, parsed.name)) === null) return [];
+  const { parsed: before } = await components.definitions.find(record.definition, components.otherNodes());
+  return before === null ? [] : lostParts(partsOf(before), partsOf(parsed)).map(printable);
 }
 
 /** Refuses a definition that does not fit the instance that runs under its name, or that the gates cannot hold. */

@@ -26,7 +26,7 @@ export async function exportVm(components: VmComponents, vm: VmId, withFirmware?
   };
 }
 
-function partsOf({ uuid, disks }: VmDefinition) {
+export function partsOf({ uuid, disks }: VmDefinition) {
   const written = disks.filter(({ writing }) => writing !== "none");
   return [
     { name: `the UUID ${uuid}`, keys: [uuid] },
