@@ -211,11 +211,24 @@ describe.runIf(process.arch === "x64")("the Ansible role", { timeout: 5 * LIMIT_
       [{ afterr: ["db1"] }, "afterr"],
       [{ xml: definitionOf("db1") }, "<name>web1</name>"],
       [{ name: "db1" }, "more than once"],
+      [{ xml: definitionOf("web1").replace(/<disk [^]*<\/disk>/, "") }, "web1 would lose the disk"],
     ] as const) {
       const { code, output, changes } = await playbook.run(declared({ db1: { prio: 99 }, web1 }));
       expect([code, changes, output]).toEqual([2, [], expect.stringContaining(word)]);
     }
     expect(await traces()).toEqual(before);
+  });
+
+  it("restores a group that it has removed when a rule is refused", async () => {
+    const groups = () => hosts.host(4).run("quorate group list --json");
+    const { code, output, changes } = await playbook.run(
+      declared({ web2: { probe: "nonsense", state: "stopped" } }),
+    );
+    expect([code, changes], output).toEqual([
+      2,
+      expect.arrayContaining(["Restore the removed groups: apart db1 web2"]),
+    ]);
+    expect(JSON.parse(await groups())).toMatchObject({ groups: [{ members: ["db1", "web2"] }] });
   });
 
   const withoutWeb2 = { ...declared({ web2: { state: "absent" } }), quorate_groups: [] };
@@ -225,7 +238,11 @@ describe.runIf(process.arch === "x64")("the Ansible role", { timeout: 5 * LIMIT_
     await copyGuestImage([hosts.host(NEW.id)]);
     const inventory = readFileSync(join(ROOT, "deploy/ansible/inventory.yml"), "utf8");
     playbook.write("inventory.yml", inventory.replace("  vars:", `    ${NEW.address}:\n  vars:`));
-    expect((await playbook.run(SETTINGS, "--limit", NEW.address)).code).toBe(2);
+    const limited = await playbook.run(SETTINGS, "--limit", NEW.address);
+    expect([limited.code, limited.output]).toEqual([
+      2,
+      expect.stringContaining("No cluster is created under"),
+    ]);
     expect(await changesOf(withoutWeb2)).toEqual(
       expect.arrayContaining([`Add hosts to the cluster: ${NEW.address}`, "Forget VMs: web2"]),
     );

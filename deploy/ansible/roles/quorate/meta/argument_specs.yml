@@ -53,6 +53,10 @@ argument_specs:
             description:
               - With defined, the role neither starts nor stops it.
               - With absent, it is shut down and forgotten. Its disks stay.
+          allow_replace:
+            type: bool
+            default: false
+            description: Accept an xml that lacks the VM's UUID or one of its disks, or names a disk with old data. Set it for one run.
           prio:
             type: int
             description: Higher is started first.

@@ -33,6 +33,14 @@
         _quorate_has_cluster: "{{ _quorate_nodes | length > 0 }}"
         _quorate_newcomers: "{{ _quorate_hosts | rejectattr('is_node') | list }}"
 
+    # The hosts that are left out may be the cluster.
+    - name: Refuse to create a cluster under --limit
+      ansible.builtin.assert:
+        that: ansible_limit is not defined
+        fail_msg: No cluster is created under --limit, because the other hosts may have one. Run the play on all hosts.
+        quiet: true
+      when: not _quorate_has_cluster
+
     # The hosts that do not answer may be the cluster.
     - name: Require all hosts for a new cluster
       ansible.builtin.assert:

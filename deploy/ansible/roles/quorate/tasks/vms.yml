@@ -1,5 +1,4 @@
 # New VMs are defined as stopped and started last, so that their rules and groups hold from the first start on.
-# Old rules are removed before new ones are added, because Quorate refuses rules that contradict each other.
 
 # A cluster that was just created takes a moment to manage VMs.
 - name: List the VMs
@@ -27,10 +26,11 @@
       {%- endfor -%}
       {{ known }}
     # An empty value counts as a missing one, and YAML reads a name such as 100 as a number.
+    # The xml is left out, because Ansible prints the item of a task that fails.
     _quorate_declared_vms: >-
       {%- set vms = [] -%}
       {%- for given in quorate_vms -%}
-        {%- set vm = _quorate_vm_defaults | combine(dict(given.items() | rejectattr(1, 'none'))) -%}
+        {%- set vm = _quorate_vm_defaults | combine(dict(given.items() | rejectattr(1, 'none') | rejectattr(0, 'eq', 'xml'))) -%}
         {%- set _ = vms.append(vm | combine({'name': vm.name | string, 'after': vm.after | map('string') | list})) -%}
       {%- endfor -%}
       {{ vms }}
@@ -44,99 +44,74 @@
   vars:
     _quorate_lines: "{{ (_quorate_vm_list.stdout | from_json).machines }}"
 
+- name: Read the definitions
+  ansible.builtin.set_fact:
+    _quorate_comparisons: {}
+    _quorate_xml: "{{ dict(quorate_vms | map(attribute='name') | map('string') | zip(quorate_vms | map(attribute='xml', default=''))) }}"
+  no_log: true
+
+- name: Check the definitions before anything changes
+  ansible.builtin.import_tasks: check-definitions.yml
+  vars:
+    # A VM may take over the UUID or a disk of one that is forgotten below.
+    _quorate_will_forget: "{{ _quorate_absent_vms | length > 0 }}"
+
 - name: Forget VMs
   ansible.builtin.command:
     argv: "{{ _quorate_program + ['vm', 'forget', '--', item] }}"
   check_mode: false
-  loop: "{{ _quorate_declared_vms | selectattr('state', 'eq', 'absent') | map(attribute='name') | select('in', _quorate_known_vms) | list }}"
+  loop: "{{ _quorate_absent_vms }}"
 
-# The list may be incomplete just after an election, and defining a running VM as stopped would shut it down.
-- name: Make sure that the new VMs are new
-  ansible.builtin.command:
-    argv: [quorate, vm, define, "-", --dry-run, --json]
-    stdin: "{{ item.xml }}"
-  register: _quorate_result
-  changed_when: false
-  failed_when: _quorate_result.rc != 0 or 'new' not in (_quorate_result.stdout | from_json).changes
-  loop: "{{ _quorate_declared_vms | rejectattr('state', 'eq', 'absent') | rejectattr('name', 'in', _quorate_known_vms) | list }}"
-  loop_control:
-    label: "{{ item.name }}"
-
-# The host that has a known VM sees its local disks.
-- name: Define VMs
-  ansible.builtin.command:
-    argv: >-
-      {{ ['quorate', 'vm', 'define', '-', '--json'] + _quorate_dry_run
-         + (['--node=' ~ _quorate_known_vms[item.name].keeper] if item.name in _quorate_known_vms else ['--stopped', '--anywhere']) }}
-    stdin: "{{ item.xml }}"
-  register: _quorate_result
-  changed_when: _quorate_result.rc == 0 and (_quorate_result.stdout | from_json).changed
-  check_mode: false
-  loop: "{{ _quorate_declared_vms | rejectattr('state', 'eq', 'absent') | list }}"
-  loop_control:
-    label: "{{ item.name }}"
-
-- name: Remove groups
-  ansible.builtin.command:
-    argv: "{{ _quorate_program + ['group', 'remove', '--'] + item.members }}"
-  register: _quorate_removed_groups
-  check_mode: false
-  loop: >-
-    {%- set stale = [] -%}
-    {%- set names = _quorate_declared_vms | map(attribute='name') | list -%}
-    {%- set kept = _quorate_declared_groups | map(attribute='placement') | zip(_quorate_declared_groups | map(attribute='members')) | list -%}
-    {%- for group in _quorate_known_groups if (group.placement, group.members) not in kept and group.members is subset(names) -%}
-      {%- set _ = stale.append(group) -%}
-    {%- endfor -%}
-    {{ stale }}
-  loop_control:
-    label: "{{ item.placement }} {{ item.members | join(' ') }}"
-
-- name: Remove VMs from start orders
-  ansible.builtin.command:
-    argv: "{{ _quorate_program + ['vm', 'policy', '--after=' ~ item.after | map('regex_replace', '$', ',') | join, '--', item.name] }}"
-  register: _quorate_shortened_orders
-  check_mode: false
-  loop: >-
-    {%- set shortened = [] -%}
-    {%- set known = _quorate_known_vms -%}
-    {%- for vm in _quorate_declared_vms if vm.name in known and vm.state != 'absent' -%}
-      {%- set before = known[vm.name].get('rules', {}).get('after', []) -%}
-      {%- if before is not subset(vm.after) -%}
-        {%- set _ = shortened.append({'name': vm.name, 'after': before | select('in', vm.after) | list}) -%}
-      {%- endif -%}
-    {%- endfor -%}
-    {{ shortened }}
-  loop_control:
-    label: "{{ item.name }}"
-
-# The module command would expand a $ in a probe's URL.
-- name: Set policies and rules
-  ansible.builtin.shell:
-    cmd: "{{ (['quorate', 'vm', 'policy', '--json'] + _quorate_dry_run + _quorate_policy_flags + ['--', item.name]) | map('quote') | join(' ') }}"
-  register: _quorate_result
-  changed_when: (_quorate_result.stdout | default('{}', true) | from_json).changed | default(_quorate_needs_earlier_change)
-  failed_when: _quorate_result.rc != 0 and not _quorate_needs_earlier_change
-  check_mode: false
-  loop: "{{ _quorate_declared_vms | rejectattr('state', 'eq', 'absent') | list }}"
-  loop_control:
-    label: "{{ item.name }}"
+- name: Check the definitions that clashed with a forgotten VM
+  ansible.builtin.include_tasks: check-definitions.yml
   vars:
-    # In check mode the tasks above have not acted, so these refusals do not mean that the real run fails.
-    _quorate_code: "{{ (_quorate_result.stdout | default('{}', true) | from_json).get('error', {}).get('code') }}"
-    _quorate_needs_earlier_change: >-
-      {{ ansible_check_mode and (
-           (_quorate_code == 'MACHINE_UNKNOWN' and ([item.name] + item.after) | reject('in', _quorate_known_vms) | list
-              is subset(_quorate_declared_vms | rejectattr('state', 'eq', 'absent') | map(attribute='name') | list))
-           or (_quorate_code == 'CONFIG_INVALID' and (_quorate_removed_groups is changed or _quorate_shortened_orders is changed))) }}
+    _quorate_will_forget: false
+  when: not ansible_check_mode and _quorate_comparisons | dict2items | selectattr('value.refusal') | list | length > 0
 
-- name: Add groups
+- name: Show notes on the definitions
+  ansible.builtin.debug:
+    msg: "{{ _quorate_notes }}"
+  loop: "{{ _quorate_comparisons | list }}"
+  when: _quorate_notes | length > 0
+  vars:
+    _quorate_notes: >-
+      {%- set found = _quorate_comparisons[item] -%}
+      {%- set notes = found.warnings | default([]) | list -%}
+      {%- for key, label in [('replaces', 'loses '), ('obstacles', 'not relocatable by lease: '), ('elsewhere', 'on another host: ')] -%}
+        {%- set _ = notes.extend(found.get(key, []) | map('regex_replace', '^', label)) -%}
+      {%- endfor -%}
+      {%- for lack in found.lacking | default([]) -%}
+        {%- set _ = notes.append('missing on node ' ~ lack.nodes | join(' and node ') ~ ': ' ~ lack.what ~ '. ' ~ lack.remedy) -%}
+      {%- endfor -%}
+      {{ notes }}
+
+# no_log hides a console password, but also names and errors. The next task shows those.
+- name: Store the definitions that differ
   ansible.builtin.command:
-    argv: "{{ _quorate_program + ['group', 'add'] + (['--soft'] if item.soft else []) + ['--', item.placement] + item.members }}"
-  check_mode: false
-  loop: "{{ _quorate_declared_groups | reject('in', _quorate_known_groups) | list }}"
+    argv: "{{ ['quorate'] + _quorate_define }}"
+    stdin: "{{ _quorate_xml[item] }}"
+  register: _quorate_defined
+  changed_when: false
+  failed_when: false
+  when: not ansible_check_mode
+  no_log: true
+  loop: "{{ _quorate_comparisons | dict2items | rejectattr('value.changed', 'false') | map(attribute='key') | list }}"
+
+- name: Define VMs
+  ansible.builtin.debug:
+    msg: "{{ _quorate_comparisons[_quorate_name].changes | default([]) if _quorate_succeeded else _quorate_refusal }}"
+  changed_when: _quorate_succeeded
+  failed_when: not _quorate_succeeded
+  loop: "{{ _quorate_defined.results | map(attribute='item') | list }}"
   loop_control:
-    label: "{{ item.placement }} {{ item.members | join(' ') }}"
+    loop_var: _quorate_name
+    index_var: _quorate_index
+  vars:
+    item: "{{ _quorate_defined.results[_quorate_index] }}"
+    _quorate_succeeded: "{{ ansible_check_mode or item.rc | default(1) == 0 }}"
+
+- name: Set rules and groups
+  ansible.builtin.import_tasks: rules.yml
 
 # One command for all VMs lets the master follow their start order.
 - name: Stop and start VMs

@@ -8,10 +8,24 @@ _quorate_nodes: "{{ _quorate_hosts | selectattr('is_node') | list }}"
 _quorate_program: "{{ ['echo', 'quorate'] if ansible_check_mode else ['quorate'] }}"
 _quorate_dry_run: "{{ ['--dry-run'] if ansible_check_mode else [] }}"
 
+_quorate_absent_vms: >-
+  {{ _quorate_declared_vms | selectattr('state', 'eq', 'absent') | map(attribute='name') | select('in', _quorate_known_vms) | list }}
+
+# The command that defines the VM named `item`. The host that has a known VM sees its local disks.
+_quorate_define: >-
+  {{ ['vm', 'define', '-', '--json']
+     + (['--node=' ~ _quorate_known_vms[item].keeper] if item in _quorate_known_vms else ['--stopped', '--anywhere']) }}
+
+# What that command printed and why it failed, for its registered result `item`.
+_quorate_answer: "{{ item.stdout | from_json if item.stdout | default('') is match('{') else {} }}"
+_quorate_refusal: >-
+  {{ _quorate_answer.error.message ~ ' ' ~ _quorate_answer.error.hint if 'error' in _quorate_answer
+     else item.stderr | default('', true) or item.msg | default('The command failed.') }}
+
 # The flags of `quorate vm policy` for the VM `item`. They reset what it does not list.
 _quorate_policy_flags: >-
   {%- set flags = ['--clear-rules'] -%}
-  {%- for key, value in item.items() if key not in ['name', 'xml', 'state'] -%}
+  {%- for key, value in item.items() if key not in ['name', 'state', 'allow_replace'] -%}
     {%- if value is boolean -%}
       {%- set text = 'yes' if value else 'no' -%}
     {%- elif value is sequence and value is not string -%}
@@ -26,6 +40,7 @@ _quorate_policy_flags: >-
 
 _quorate_vm_defaults:
   state: running
+  allow_replace: false
   prio: 0
   move: live
   relocate_after: default
