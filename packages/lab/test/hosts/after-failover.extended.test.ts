@@ -121,7 +121,7 @@ describe.runIf(process.arch === "x64")("a database and two web servers", { timeo
     await expect
       .poll(() => messages(survivors), POLL)
       .toMatchObject([{ state: "opened", vms: ["db", "web1"] }]);
-    expect((await messages(survivors))[0]?.text).toMatch(/^Cause: node-4 /m);
+    expect((await messages(survivors))[0]?.text).toMatch(/^Cause: Node 4 stopped responding/m);
     expect(await admin.run("quorate why vm:web1")).toContain("was ready");
   });
 
