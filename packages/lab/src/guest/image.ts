@@ -9,6 +9,7 @@ import {
   globSync,
   mkdirSync,
   readFileSync,
+  rmSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
@@ -67,6 +68,8 @@ export async function buildGuestImage(root: string, directory: string): Promise<
 async function putEmulator(directory: string): Promise<void> {
   copyFileSync(join(ASSETS, EMULATOR_FILE), join(directory, EMULATOR_FILE));
   const emulator = join(directory, "qemu");
+  // A killed run may have left its links behind.
+  rmSync(emulator, { recursive: true, force: true });
   mkdirSync(join(emulator, "bin"), { recursive: true });
   copyFileSync(await whichProgram("qemu-system-x86_64"), join(emulator, "bin/qemu-system-x86_64"));
   for (const name of ["share", "lib"]) symlinkSync(join("/usr", name), join(emulator, name));
