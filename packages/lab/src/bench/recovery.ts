@@ -15,17 +15,18 @@ const DIRECTORY = "/var/lib/quorate-guests";
 export function takeRecovery(count: number, atOnce: number | null) {
   const names = Array.from({ length: count }, (_, index) => `tiny${index + 1}`);
   return async (bench: VmBench, round: number): Promise<Sample> => {
-    const master = await bench.master();
-    const others = bench.othersOf(master);
+    await bench.waitForFullView();
+    // This host stays drained, so that all VMs go to the same one.
+    const [spare = 0, ...others] = bench.ids;
     const [lost = 0, target = 0] = round % 2 === 0 ? others : others.toReversed();
-    if (((await readVms(bench.lab, master)) ?? []).length === 0) await setUp(bench, master, names, atOnce);
+    if (((await readVms(bench.lab, spare)) ?? []).length === 0) await setUp(bench, spare, names, atOnce);
     const bareMs = await timeBare(bench, target, names, atOnce ?? count);
-    await shell(bench, master, `quorate node drain ${target} && quorate vm start --all`);
-    await untilAll(bench, master, "running");
-    await shell(bench, master, `quorate node undrain ${target}`);
+    await shell(bench, spare, `quorate node drain ${target} && quorate vm start --all`);
+    await untilAll(bench, spare, "running");
+    await shell(bench, spare, `quorate node undrain ${target}`);
     const recoveryMs = await timeRecovery(bench, { lost, target }, names);
-    await shell(bench, master, "quorate vm stop --all");
-    await untilAll(bench, master, "stopped");
+    await shell(bench, spare, "quorate vm stop --all");
+    await untilAll(bench, spare, "stopped");
     await bench.lab.start(lost);
     const values = { recovery_ms: recoveryMs, bare_ms: bareMs, percent_of_bare: (100 * recoveryMs) / bareMs };
     return bench.sample(`${count} VMs from node-${lost} to node-${target}`, values);
@@ -33,7 +34,7 @@ export function takeRecovery(count: number, atOnce: number | null) {
 }
 
 /** The VMs have no disk, so they can run anywhere, and no guest, so they are not given time to shut down. */
-async function setUp(bench: VmBench, master: number, names: readonly string[], atOnce: number | null) {
+async function setUp(bench: VmBench, spare: number, names: readonly string[], atOnce: number | null) {
   const write = (name: string, index: number) => {
     const xml = tinyDomainXml(name, index).replace(/<disk .*<\/disk>/s, "");
     writeFileSync(join(guestImageDirectory(bench.lab.record()), `${name}.xml`), xml);
@@ -46,9 +47,9 @@ async function setUp(bench: VmBench, master: number, names: readonly string[], a
   const edit = `s/^machines {/&${keys}/; s/vcpu_percent: .*/vcpu_percent: 5000/`;
   await shell(
     bench,
-    master,
+    spare,
     `quorate config show | sed '${edit}' > /tmp/new.conf && quorate config apply /tmp/new.conf &&
-    quorate node drain ${master} && quorate vm define --stopped ${DIRECTORY}/tiny*.xml`,
+    quorate node drain ${spare} && quorate vm define --stopped ${DIRECTORY}/tiny*.xml`,
   );
 }
 
@@ -86,9 +87,9 @@ async function timeRecovery(
   return Math.max(...reachableMs.values()) - Math.min(...orderedMs);
 }
 
-async function untilAll(bench: VmBench, master: number, wanted: string): Promise<void> {
+async function untilAll(bench: VmBench, spare: number, wanted: string): Promise<void> {
   const isDone = async () =>
-    (await readVms(bench.lab, master))?.every(({ state }) => state === wanted) === true;
+    (await readVms(bench.lab, spare))?.every(({ state }) => state === wanted) === true;
   if (!(await waitUntil(isDone, LIMIT_MS, 1000))) throw bench.error(`not all VMs are ${wanted}`);
 }
 
