@@ -108,6 +108,7 @@ describe("the shutdown order", () => {
     bench.members = [3, 2, 1];
     bench.pass(18);
     expect(bench.history).toEqual([]);
+    expect(bench.state.blocked["db"]?.code).toBe("VM_SHUTDOWN_WAITS");
     expect(bench.assignments.get(2)?.orders).toMatchObject([{ vm: "app", kind: "stop" }]);
     bench.pass(4);
     expect(bench.history).toEqual(["stop db"]);

@@ -206,3 +206,9 @@ describe("why a VM with a probe", () => {
     });
   });
 });
+
+it("why a VM is off: because an operator stopped it, not because of what came before", () => {
+  const order = (atMs: number): JournalEntry => [atMs, A, "VM_ORDERED", "An operator asked.", of("vm1")];
+  const host = journal(2, [BEFORE, [20_000, A, "VM_PROBE_FAILED", "vm1 fails.", of("vm1")], order(90_000)]);
+  expect(why(host)?.code).toBe("VM_ORDERED");
+});

@@ -62,7 +62,8 @@ export function planHealth(context: VmContext): void {
     }
     if (facts.health?.probe !== probe) {
       const first = probe === null ? "ready" : "unknown";
-      facts.health = { state: first, probe, sinceUs: nowUs, dueUs: nowUs, hasPassed: false };
+      const hasFailed = facts.health?.hasFailed === true;
+      facts.health = { state: first, probe, sinceUs: nowUs, dueUs: nowUs, hasPassed: false, hasFailed };
     }
     if (!isObservable(context, facts)) facts.health = interrupted(facts.health, nowUs);
     else if (rules?.probe !== undefined) planProbe(context, facts, facts.health, rules);
@@ -143,7 +144,7 @@ export function takeProbe(context: VmContext, operation: VmOperation, result: Pr
 
 function exemptionOf({ state }: VmContext, { vm, record, health, passedProbe }: VmFacts): string | undefined {
   // A mistyped probe, or a host without a route to the guest, must not restart a healthy VM.
-  if (passedProbe !== health?.probe) return "this probe has never passed on this host";
+  if (passedProbe !== health?.probe) return "this probe has never passed on its host";
   if ((record?.snapshot ?? null) !== null) return "it writes to a snapshot, as during a backup";
   if (record?.storages.some((storage) => state.storageGone.includes(storage)) === true)
     return "its storage does not answer its host";

@@ -67,9 +67,10 @@ export function orderShutdowns(context: RelocatorContext): void {
             endsFirst(context, entryNamed(context, each)) &&
             waitsUntil(context, sinceUs + timeoutUs(context, each)),
         );
-    if (first.length > 0 && entry.shutdownWait?.isHeld !== true) {
+    if (first.length > 0) {
       const message = `${vm} is shut down after ${first.join(", ")}, in the reverse of the start order.`;
-      context.recordReason("VM_SHUTDOWN_WAITS", message, { vm });
+      state.blocked[vm] = { code: "VM_SHUTDOWN_WAITS", message, facts: { vm } };
+      if (entry.shutdownWait?.isHeld !== true) context.recordReason("VM_SHUTDOWN_WAITS", message, { vm });
     }
     // The time is kept after the limit, or the wait would begin again.
     entry.shutdownWait = runs ? { sinceUs, isHeld: first.length > 0 } : undefined;

@@ -7,7 +7,7 @@ import type { Sample } from "./results.ts";
  * A value in the table, and the target that its statistic must not exceed. With a null target the value is only
  * displayed.
  */
-export type Shown = { value: string; statistic: "p99" | "max"; target: number | null };
+export type Shown = { value: string; statistic: "median" | "p99" | "max"; target: number | null };
 
 export const p99 = (value: string, target: number | null = null): Shown => ({
   value,

@@ -10,6 +10,7 @@ Each guest writes a counter to a disk on a storage host, and returns it over HTT
 | \`vm_start_ordered_ms\` | The time from the host's failure until the master logs its decision to start the VM. |
 | \`vm_running_ms\` | The time from the failure until libvirt reports the VM as running on the new host. |
 | \`vm_answer_ms\` | The time from the failure until a client gets its first response. This includes the guest's boot, which takes several seconds without KVM. |
+| \`recovery_ms\`, \`bare_ms\` | See [the recovery of many VMs](figures.md#recovery-of-many-vms). |
 | \`double_starts\` | How often an outside observer saw a VM run twice: two instances responded at once or wrote in turns, or two hosts wrote to one disk at once. |
 | \`lost_writes\` | The number of counter values that a guest returned but that are missing on its disk. |
 

@@ -172,7 +172,12 @@ export const VM_SERIES: readonly Series<VmBench>[] = [
     // Fifty QEMUs start on two cores. The wait for the host covers that for its storage.
     topology: { ...TOPOLOGY, guests: 1, tokenMs: 3000, relocateAfterMs: 5000 },
     n: 5,
-    shown: [p99("recovery_ms"), p99("bare_ms"), p99("percent_of_bare", 110)],
+    // Both times vary by a fifth between samples, so the worst ratio would measure the computer.
+    shown: [
+      p99("recovery_ms"),
+      p99("bare_ms"),
+      { value: "percent_of_bare", statistic: "median" as const, target: 110 },
+    ],
     take: takeRecovery(count, atOnce),
   })),
 ];

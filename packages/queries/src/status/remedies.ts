@@ -176,7 +176,10 @@ const ROWS = [
     codes: ["VM_NO_CURRENT_COPY"],
     remedy: "Bring back the hosts of its copies. `quorate vm show NAME` lists them, and the last resort.",
   },
-  { codes: ["VM_NO_ROOM"], remedy: "Make room, undrain a host, or change limits or groups." },
+  {
+    codes: ["VM_NO_ROOM"],
+    remedy: "Make room, undrain a host, or change limits, groups or the VM's `hosts`.",
+  },
   { codes: ["VM_STORAGE_GONE"], remedy: "Repair the storage." },
   { codes: ["VM_MOVE_WAITS"], remedy: "Wait, or move it with `quorate vm move`." },
   {

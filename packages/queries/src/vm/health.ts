@@ -50,7 +50,7 @@ export function healthNotes(fields: HealthFields, isExplained: boolean): string[
   return [
     ...(isCrashLoop === true && !isExplained ? [`it is in a crash loop: it ${crashLoopText(fields)}`] : []),
     ...(isFailing ? [`its probe fails: ${health.why ?? "no answer"}`] : []),
-    ...(restartHold === undefined ? [] : [restartHold]),
+    ...(restartHold === undefined ? [] : [restartHold.replace(/\.$/, "")]),
   ];
 }
 

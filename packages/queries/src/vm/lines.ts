@@ -302,7 +302,7 @@ export function noOtherHostNotes(line: VmLine): string[] {
 
 /** Puts the VM's name before a note, unless the VM is already the subject of the note. */
 export function aboutVm(vm: string, note: string): string {
-  const isSubject = ["waits", "is", "has", "may"].some((verb) => note.startsWith(`${vm} ${verb}`));
+  const isSubject = ["waits", "is", "has", "may", "fits"].some((verb) => note.startsWith(`${vm} ${verb}`));
   return isSubject ? note : `${vm}: ${note}`;
 }
 

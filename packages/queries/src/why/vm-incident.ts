@@ -129,8 +129,13 @@ function isNewMasterWait(about: readonly SourcedRow[], index: number): boolean {
  */
 function lastIncident(about: readonly SourcedRow[]): readonly SourcedRow[] {
   let from = about.findLastIndex(({ row }) => !isConsequence(row));
-  while (from > 0 && !isRecovery(about[from - 1]?.row) && !isPlannedMove(about[from]?.row)) from -= 1;
+  while (from > 0 && !isRecovery(about[from - 1]?.row) && !isDeliberate(about[from]?.row)) from -= 1;
   return about.slice(Math.max(0, from));
+}
+
+/** Whether this is somebody's decision, which nothing before it has caused. */
+function isDeliberate(row: JournalRow | undefined): boolean {
+  return row?.code === "VM_ORDERED" || row?.code === "VM_STAYS_OFF" || isPlannedMove(row);
 }
 
 /**

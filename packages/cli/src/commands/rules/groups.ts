@@ -23,7 +23,7 @@ export async function createGroup(
   typed: readonly string[],
   { placement, strict }: Omit<GroupLine, "members">,
 ): Promise<CommandResult> {
-  const { lines } = await vmsAndGroups(paths);
+  const { lines, groups } = await vmsAndGroups(paths);
   const vms = [...lines.keys()];
   const members = [...new Set(namesIn(typed).map((name) => vmNamed(vms, name)))].sort();
   if (members.length < 2)
@@ -38,9 +38,16 @@ export async function createGroup(
   );
   const group = { placement, strict, members };
   const notes = stateOf(group, lines);
+  const wasOther = groups.some(
+    (each) =>
+      each.placement === placement &&
+      each.strict !== strict &&
+      each.members.toSorted().join() === members.join(),
+  );
+  const before = wasOther ? ` (the group was ${strict ? "soft" : "strict"})` : "";
   return {
     json: { ...group, changed: committed.changed },
-    text: `${rule}. ${outcome(committed)}\n${notes.map((note) => `At present ${note}.\n`).join("")}`,
+    text: `${rule}${before}. ${outcome(committed)}\n${notes.map((note) => `At present ${note}.\n`).join("")}`,
   };
 }
 
