@@ -76,12 +76,14 @@ describe.runIf(process.arch === "x64")("a database and two web servers", { timeo
     });
   });
 
-  afterEach(() => {
+  afterEach(expectNoHarm);
+
+  function expectNoHarm(): void {
     const disks = guests.verify();
     expect(guests.failure).toBeNull();
     expect(doubleStarts(answers.report(), disks, [])).toEqual([]);
     expect(disks.flatMap(({ lost }) => lost)).toEqual([]);
-  });
+  }
 
   /** The host of each VM whose guest is ready. */
   async function readyOn(): Promise<Record<string, number | null>> {
