@@ -3,10 +3,10 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { z } from "zod";
 import type { DebianHost } from "../../src/debian/debian-host.ts";
 import type { DebianHosts } from "../../src/debian/debian-hosts.ts";
-import { doubleStarts } from "../../src/guest/double-starts.ts";
 import { type GuestObservation, guestOf, GuestWatch } from "../../src/index.ts";
 import { NotificationSchema } from "../support/notifications.ts";
 import { LOW_PROBE_RATE } from "../support/probe-rate.ts";
+import { expectNoHarm } from "./no-harm.ts";
 import { startCluster, untilConverged } from "./stock-cluster.ts";
 import { copyGuestImage, installedXml } from "./stock-vm.ts";
 
@@ -76,14 +76,7 @@ describe.runIf(process.arch === "x64")("a database and two web servers", { timeo
     });
   });
 
-  afterEach(expectNoHarm);
-
-  function expectNoHarm(): void {
-    const disks = guests.verify();
-    expect(guests.failure).toBeNull();
-    expect(doubleStarts(answers.report(), disks, [])).toEqual([]);
-    expect(disks.flatMap(({ lost }) => lost)).toEqual([]);
-  }
+  afterEach(() => expectNoHarm(guests, answers));
 
   /** The host of each VM whose guest is ready. */
   async function readyOn(): Promise<Record<string, number | null>> {

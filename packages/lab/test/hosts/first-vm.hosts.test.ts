@@ -4,13 +4,13 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { z } from "zod";
 import type { DebianHost } from "../../src/debian/debian-host.ts";
 import type { DebianHosts } from "../../src/debian/debian-hosts.ts";
-import { doubleStarts } from "../../src/guest/double-starts.ts";
 import { kernelArguments, STORAGE_ADDRESS } from "../../src/guest/guests.ts";
 import { INITRD_FILE, KERNEL_FILE } from "../../src/guest/image.ts";
 import { startIscsi } from "../../src/guest/iscsi.ts";
 import { type GuestObservation, guestOf, GuestWatch } from "../../src/index.ts";
 import { poll } from "../../src/processes.ts";
 import { bridgeOf, ipBatch } from "../../src/switch.ts";
+import { expectNoHarm } from "./no-harm.ts";
 import { firstCluster, startHosts, untilConverged } from "./stock-cluster.ts";
 import { copyGuestImage } from "./stock-vm.ts";
 
@@ -65,14 +65,7 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     });
   });
 
-  afterEach(expectNoHarm);
-
-  function expectNoHarm(): void {
-    const disks = guests.verify();
-    expect(guests.failure).toBeNull();
-    expect(doubleStarts(answers.report(), disks, [])).toEqual([]);
-    expect(disks.flatMap(({ lost }) => lost)).toEqual([]);
-  }
+  afterEach(() => expectNoHarm(guests, answers));
 
   /** How often the guest has booted, once it answers again. */
   async function boots(): Promise<number | undefined> {

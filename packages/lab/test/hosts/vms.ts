@@ -2,7 +2,6 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from "vitest";
 import { z } from "zod";
 import type { DebianHost } from "../../src/debian/debian-host.ts";
 import type { DebianHosts } from "../../src/debian/debian-hosts.ts";
-import { doubleStarts } from "../../src/guest/double-starts.ts";
 import {
   type GuestAnswer,
   type GuestObservation,
@@ -15,6 +14,7 @@ import {
 } from "../../src/index.ts";
 import { waitUntil } from "../../src/processes.ts";
 import { question } from "../../src/cluster/query.ts";
+import { expectNoHarm } from "./no-harm.ts";
 import { firstCluster, untilConverged } from "./stock-cluster.ts";
 import { copyGuestImage, installedXml } from "./stock-vm.ts";
 import { LOW_PROBE_RATE } from "../support/probe-rate.ts";
@@ -191,14 +191,12 @@ export function describeVms(bed: () => DebianHosts): void {
 
 /** Asserts that the VM never ran twice and lost no write, and that the address is served and never had two holders. */
 function expectNoViolations(): void {
-  expect([guests.failure, storage.failure, observer.failure]).toEqual([null, null, null]);
+  expect([storage.failure, observer.failure]).toEqual([null, null]);
   const { dualMs, silence } = address.report();
   address.close();
   expect(dualMs).toBe(0);
   expect(silence.http.open && silence.http.longestMs > 5000).toBe(false);
-  const disks = guests.verify();
-  expect(doubleStarts(answers.report(), disks, traffic.report())).toEqual([]);
-  expect(disks.flatMap(({ lost }) => lost)).toEqual([]);
+  expectNoHarm(guests, answers, traffic);
 }
 
 /** Returns the VM's next answer that matches. */
