@@ -4,6 +4,7 @@ import { signal, useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { queryOf, useAnswer } from "./api.ts";
 import { type Choice, choicesFor } from "./choices.ts";
+import { Confirm, isConfirmed } from "./confirm.tsx";
 import { Command, Dialog } from "./dialog.tsx";
 import { machines } from "./feed.ts";
 import type { Field } from "./field.ts";
@@ -109,13 +110,7 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
   // The dialog calls the host by its name, so that name is what confirms it.
   const isHostTyped = action["node"] !== undefined && answer?.typed === action["node"];
   const confirmation = isHostTyped ? hosts.short(Number(action["node"])) : (answer?.typed ?? null);
-  // The check cannot be left to the button: Enter in a field also submits the form, even for users who see no button.
-  const canSubmit =
-    session.value?.role === "operator" &&
-    answer !== null &&
-    isFilled &&
-    !isTooLarge &&
-    (confirmation === null || confirmation === typed.value.trim());
+  const canSubmit = answer !== null && isFilled && !isTooLarge && isConfirmed(confirmation, typed.value);
   const form = useLostFocus<HTMLFormElement>(`${session.value?.by} ${runningAction.value === null}`);
   return (
     <form
@@ -144,29 +139,7 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
       )}
       {failure !== null && <p>{failureLine(failure, hosts)}</p>}
       {answer !== null && <Preview preview={answer} hosts={hosts} />}
-      {answer !== null && session.value?.role === "viewer" && (
-        <p>{session.value.by} may only look, not change anything.</p>
-      )}
-      {answer !== null && session.value?.role === "operator" && (
-        <>
-          {confirmation !== null && (
-            <label>
-              Type <b>{confirmation}</b> to confirm:{" "}
-              <input
-                type="text"
-                autocomplete="off"
-                value={typed.value}
-                onInput={(event) => {
-                  typed.value = event.currentTarget.value;
-                }}
-              />
-            </label>
-          )}
-          <button type="submit" class="primary" disabled={!canSubmit}>
-            {title}
-          </button>
-        </>
-      )}
+      {answer !== null && <Confirm title={title} phrase={confirmation} typed={typed} canSubmit={canSubmit} />}
     </form>
   );
 }

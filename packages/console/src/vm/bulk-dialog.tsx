@@ -1,5 +1,6 @@
 import type { Status, VmLine } from "@quorate/queries";
 import { useSignal } from "@preact/signals";
+import { Confirm, isConfirmed } from "../confirm.tsx";
 import { Dialog } from "../dialog.tsx";
 import { freshness, machines } from "../feed.ts";
 import { useLostFocus } from "../focus.ts";
@@ -103,13 +104,8 @@ function Confirmation({
   const to = target.value === "" ? "" : ` to ${hosts.of(Number(target.value))}`;
   const title = `${VERBS[verb].title} ${plural(names.length, "VM")}${to}`;
   const mayRestart = [...byWarning.keys()].some((warning) => warning !== null);
-  const needsTyping = mayRestart || (verb === "vm.stop" && names.length > 1);
-  const isOperator = session.value?.role === "operator";
-  const canSubmit =
-    isOperator &&
-    names.length > 0 &&
-    (verb !== "vm.move" || to !== "") &&
-    (!needsTyping || typed.value.trim() === String(names.length));
+  const phrase = mayRestart || (verb === "vm.stop" && names.length > 1) ? String(names.length) : null;
+  const canSubmit = names.length > 0 && (verb !== "vm.move" || to !== "") && isConfirmed(phrase, typed.value);
   const form = useLostFocus<HTMLFormElement>(session.value?.by);
   return (
     <form
@@ -131,25 +127,7 @@ function Confirmation({
         ([reason, group]) =>
           reason !== null && <Names key={reason} label={`Left out, ${reason}`} lines={group} isFaint />,
       )}
-      {session.value?.role === "viewer" && <p>{session.value.by} may only look, not change anything.</p>}
-      {isOperator && needsTyping && (
-        <label>
-          Type <b>{names.length}</b> to confirm:{" "}
-          <input
-            type="text"
-            autocomplete="off"
-            value={typed.value}
-            onInput={(event) => {
-              typed.value = event.currentTarget.value;
-            }}
-          />
-        </label>
-      )}
-      {isOperator && (
-        <button type="submit" class="primary" disabled={!canSubmit}>
-          {title}
-        </button>
-      )}
+      <Confirm title={title} phrase={phrase} typed={typed} canSubmit={canSubmit} />
     </form>
   );
 }
