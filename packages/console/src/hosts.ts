@@ -10,7 +10,6 @@ const nodesJson = computed(() =>
 );
 const vmNamesJson = computed(() => JSON.stringify((machines.value?.machines ?? []).map(({ vm }) => vm)));
 
-/** A memoized component must get this as a prop. */
 export const hostNames = computed(
   () =>
     new HostNames(

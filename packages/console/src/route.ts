@@ -51,7 +51,7 @@ export function go(changes: Partial<Record<Key, string>>, how: "push" | "replace
   }
 }
 
-/** Links to another page, without this one's filters. It reads no signal, so a memoized component may call it. */
+/** Links to another page, without this one's filters. */
 export function pageLink(page: string, filters: Partial<Record<Key, string>> = {}): string {
   return `#${new URLSearchParams({ ...(page === "" ? {} : { page }), ...filters }).toString()}`;
 }
