@@ -1,6 +1,7 @@
 import type { Status } from "@quorate/queries";
 import { useEffect, useRef } from "preact/hooks";
 import { ActDialog } from "./action-dialog.tsx";
+import { Addresses } from "./addresses.tsx";
 import { Board } from "./board.tsx";
 import { Configuration } from "./configuration.tsx";
 import { ageMs, freshness, heardAt, lastStatus } from "./feed.ts";
@@ -84,6 +85,7 @@ function Overview({ status }: { status: Status }) {
       <div class="columns">
         <div class="stack">
           <Board status={status} />
+          <Addresses status={status} />
           <Changes status={status} />
         </div>
         <Timeline status={status} />

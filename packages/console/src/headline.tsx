@@ -74,7 +74,6 @@ export function Headline({ status }: { status: Status }) {
         {isKnown && <Votes status={status} />}
         {isKnown && <Tolerance status={status} />}
         {isKnown && <Problems status={status} />}
-        {isKnown && <Notes status={status} />}
         {isKnown && (
           <p class="choices">
             <a class="button" href={linkTo({ why: LAST, row: "" })}>
@@ -99,32 +98,28 @@ export function Headline({ status }: { status: Status }) {
   );
 }
 
-/** Lists the problems by cause, as `quorate status` does. The VMs that wait have a list of their own. */
-function Problems({ status }: { status: Status }) {
-  const groups = groupByCause(status.degraded.filter(({ code }) => code !== "machine_waits"));
-  if (groups.length === 0) return null;
+/** Lists what `quorate status` does, under the same titles. The VMs that wait have a list of their own. */
+function Problems({ status: { degraded, warnings = [], notes } }: { status: Status }) {
   return (
-    <ul class="degraded">
-      {groups.map((group) => (
-        <Problem key={`${group.causes[0]?.code} ${group.causes[0]?.facts?.["remedy"]}`} group={group} />
-      ))}
-    </ul>
+    <>
+      <Groups groups={groupByCause(degraded.filter(({ code }) => code !== "machine_waits"))} />
+      <Groups title="A warning until the upgrade is over:" groups={groupByCause(warnings)} />
+      <Groups title="Not a fault:" groups={notes === undefined ? [] : [{ causes: notes, related: [] }]} />
+    </>
   );
 }
 
-/** What does not count as degraded, such as a soft rule that is not met. */
-function Notes({ status: { warnings = [], notes = [] } }: { status: Status }) {
-  const all = [...warnings, ...notes];
-  if (all.length === 0) return null;
+function Groups({ title, groups }: { title?: string; groups: readonly ProblemGroup[] }) {
+  if (groups.length === 0) return null;
   return (
-    <details class="faint">
-      <summary>{plural(all.length, "note")}</summary>
-      {all.map(({ message }) => (
-        <p key={message}>
-          <WithCode text={hostNames.value.inText(message)} />
-        </p>
-      ))}
-    </details>
+    <div>
+      {title !== undefined && <b>{title}</b>}
+      <ul class="degraded" aria-label={title}>
+        {groups.map((group) => (
+          <Problem key={`${group.causes[0]?.code} ${group.causes[0]?.facts?.["remedy"]}`} group={group} />
+        ))}
+      </ul>
+    </div>
   );
 }
 
@@ -143,7 +138,9 @@ function Problem({ group: { causes, related } }: { group: ProblemGroup }) {
       )}
       {rest.length > 0 && (
         <details>
-          <summary>{rest.length} more like this, or caused by it</summary>
+          <summary>
+            {rest.length} more like this{related.length > 0 && ", or caused by it"}
+          </summary>
           {lines(rest)}
         </details>
       )}

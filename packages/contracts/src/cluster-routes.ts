@@ -32,11 +32,6 @@ export function hasRoutes({ clusterIps }: Pick<ClusterConfig, "clusterIps">): bo
   return clusterIps.some((ip) => clusterRoutesOf(ip).length > 0);
 }
 
-export function clusterRouteText({ address, kind, to, via }: ClusterRoute): string {
-  if (kind === "gateway") return `gateway ${via} of ${address}`;
-  return `${to === "default" ? "default route" : `route to ${to}`} via ${via} from ${address}`;
-}
-
 export const MAIN_TABLE = 254;
 
 export interface KernelRoute {

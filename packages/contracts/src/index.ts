@@ -1,6 +1,7 @@
 export * from "./messages/voter-state.ts";
 export * from "./util/breaking-changes.ts";
 export * from "./cluster-config.ts";
+export * from "./cluster-route-text.ts";
 export * from "./cluster-routes.ts";
 export * from "./messages/cluster-records.ts";
 export * from "./util/compiled.ts";
