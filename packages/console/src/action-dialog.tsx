@@ -11,24 +11,34 @@ import type { Field } from "./field.ts";
 import { useLostFocus } from "./focus.ts";
 import { failureLine, hostNames } from "./hosts.ts";
 import { LoginForm } from "./login.tsx";
-import { Mark } from "./mark.tsx";
+import { Mark, type Tone } from "./mark.tsx";
 import { at, go } from "./route.ts";
-import { sendAction } from "./send-action.ts";
+import { type ActionEnd, sendAction } from "./send-action.ts";
 import { session } from "./session.ts";
 
 /** This matches the node's own limit, which would reject a larger definition too. */
 const DEFINITION_LIMIT_BYTES = 256 * 1024;
 
-/** `hasSucceeded` is null while the command is running. */
-const runningAction = signal<{ output: string; hasSucceeded: boolean | null } | null>(null);
+const FAILED = { tone: "bad", text: "It failed." } as const;
+const UNKNOWN = { tone: "unknown", text: "Its result is unknown." } as const;
+const OUTCOMES: Readonly<Record<ActionEnd | "running", { tone: Tone; text: string }>> = {
+  running: { tone: "busy", text: "Working …" },
+  succeeded: { tone: "good", text: "It succeeded." },
+  failed: FAILED,
+  busy: FAILED,
+  "logged-out": FAILED,
+  moved: UNKNOWN,
+  lost: UNKNOWN,
+};
+
+const runningAction = signal<{ output: string; end: keyof typeof OUTCOMES } | null>(null);
 
 async function runAction(action: Record<string, string>): Promise<void> {
   const show = (output: string) => {
-    runningAction.value = { output, hasSucceeded: null };
+    runningAction.value = { output, end: "running" };
   };
   show("");
-  const { end, output } = await sendAction(action, show);
-  runningAction.value = { output, hasSucceeded: end === "succeeded" || end === "moved" };
+  runningAction.value = await sendAction(action, show);
 }
 
 /**
@@ -209,16 +219,15 @@ function Input({
 function Progress() {
   const outcome = useLostFocus<HTMLParagraphElement>(runningAction.value === null);
   if (runningAction.value === null) return null;
-  const { output, hasSucceeded } = runningAction.value;
-  const tone = hasSucceeded === null ? "busy" : hasSucceeded ? "good" : "bad";
+  const { output, end } = runningAction.value;
+  const { tone, text } = OUTCOMES[end];
   return (
     <>
       <pre aria-live="polite">{output === "" ? "…" : output}</pre>
       <p class="outcome" role="status" tabIndex={-1} ref={outcome}>
-        <Mark tone={tone} label="" />{" "}
-        {hasSucceeded === null ? "Working …" : hasSucceeded ? "It succeeded." : "It failed."}
+        <Mark tone={tone} label="" /> {text}
       </p>
-      {hasSucceeded === false && (
+      {tone === "bad" && (
         <button
           type="button"
           onClick={() => {

@@ -108,7 +108,7 @@ const Host = memo(
         )}
         {isKnown && node.state !== "joined" && problem !== null && <p>{hosts.inText(problem)}</p>}
         {isKnown && fence !== null && <p>{fenceText(fence, lines)}</p>}
-        {node.isMember && <Capacity node={node} lines={lines} />}
+        {isKnown && node.isMember && <Capacity node={node} lines={lines} />}
         <HostVms lines={lines} here={node.id} isKnown={isKnown} hosts={hosts} />
         {isKnown && node.isMember && <WhatIf node={node.id} {...whatIf} />}
         <p class="links">

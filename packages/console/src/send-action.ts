@@ -12,7 +12,8 @@ import { session } from "./session.ts";
 export type ActionEnd = "succeeded" | "failed" | "busy" | "logged-out" | "moved" | "lost";
 
 const CUT_OFF = {
-  moved: "The cluster address has moved; the command was carried on there. See: What happened.\n",
+  moved:
+    "The cluster address has moved. It is not known whether the command was carried out. See: What happened.\n",
   lost: "This node no longer answers. It is not known whether the command was carried out. See: What happened.\n",
 };
 
@@ -53,6 +54,13 @@ export async function sendAction(
   } finally {
     unfollow();
   }
+  // Only the master answers on the cluster address.
+  if (
+    moved.signal.aborted &&
+    action["action"] === "master.move" &&
+    action["node"] === String(lastStatus.value?.node.id)
+  )
+    return { end: "succeeded", output: `${output}The new master now serves this page.\n` };
   const end = moved.signal.aborted ? "moved" : "lost";
   return { end, output: output + CUT_OFF[end] };
 }

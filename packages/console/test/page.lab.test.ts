@@ -1,4 +1,5 @@
 /** The built page in Debian's Chromium, with a synthetic cluster of 250 VMs. The lab's tests use real hosts. */
+import type { Status } from "@quorate/queries";
 import { type Browser, chromium, type Locator, type Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { MadeUpCluster } from "../bench/cluster.ts";
@@ -16,15 +17,19 @@ beforeAll(async () => {
 });
 afterAll(() => browser.close());
 
-async function open(fragment: string): Promise<Page> {
-  const { status, machines } = new MadeUpCluster({ hosts: 5, vms: 250 });
+const { status, machines } = new MadeUpCluster({ hosts: 5, vms: 250 });
+let feed: Feed;
+
+/** Host 2 serves the page, and host 1 is master, unless `changes` say otherwise. */
+async function open(fragment: string, changes: Partial<Status> = {}): Promise<Page> {
   const lines = machines.machines.map((line, index) =>
     index === 0 ? { ...line, vm: ODD_NAME } : { ...line, move: MOVES[line.vm] },
   );
   const session = { session: { by: "anna", role: "operator" }, isNeeded: false };
-  const feed = new Feed({ session }, () => [
+  const actions = { effects: [], obstacles: [], command: "quorate", typed: null };
+  feed = new Feed({ session, actions }, () => [
     ["machines", { ...machines, machines: lines }],
-    ["status", status],
+    ["status", { ...status, ...changes }],
   ]);
   const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
   onTestFinished(async () => {
@@ -113,4 +118,76 @@ it("names the VMs that a move restarts, and then needs a typed confirmation", as
   ]);
   await dialog.getByLabel("to confirm").fill("3");
   await dialog.getByRole("button", { name: "Move 3 VMs to", disabled: false }).waitFor();
+});
+
+it("shows the routes of a cluster address, with their states only where they are known", async () => {
+  const common = { address: "10.0.9.9", via: "10.0.0.254" };
+  const clusterIp: Status["clusterIp"] = {
+    ...status.clusterIp,
+    state: "present",
+    gate: "open",
+    routes: [
+      { ...common, kind: "gateway", to: "default", state: "present" },
+      { ...common, kind: "route", to: "10.7.0.0/16", state: "absent" },
+      { ...common, kind: "route", to: "10.8.0.0/16", state: "unknown" },
+    ],
+  };
+  const page = await open("", { clusterIp, leader: 2 });
+  const card = page.getByRole("region", { name: "Cluster address" });
+  const tones = () =>
+    card.locator(".mark").evaluateAll((marks) => marks.map(({ classList }) => classList[1]));
+  await expect.poll(tones).toEqual(["good", "good", "bad", "unknown"]);
+  expect(await card.getByRole("listitem").nth(1).innerText()).toMatch(
+    /10\.7\.0\.0\/16 via 10\.0\.0\.254.*missing/,
+  );
+  await feed.send("status", { ...status, clusterIp });
+  await expect.poll(tones).toEqual(["unknown"]);
+  expect(await card.getByRole("listitem").count()).toBe(3);
+  await feed.send("status", { ...status, clusterIp: { ...clusterIp, gate: "shut", routes: [] }, leader: 2 });
+  await expect.poll(tones).toEqual(["bad"]);
+});
+
+it("shows notes and upgrade warnings apart, as text and with their remedies, and stays healthy", async () => {
+  const notes = [{ code: "soft_rule_unmet", message: ODD_NAME, facts: { remedy: "quorate rebalance" } }];
+  const warnings = [
+    { code: "group_broken", message: "vm-1 is misplaced.", facts: { vm: "vm-1", remedy: "Move it." } },
+  ];
+  const page = await open("", { notes, warnings });
+  const listed = (name: string) => page.locator(".headline.good").getByRole("list", { name }).innerText();
+  expect(await listed("Not a fault")).toBe(`${ODD_NAME}\n\nWhat to do: quorate rebalance`);
+  expect(await listed("until the upgrade is over")).toContain("Move it.");
+  await page.evaluate(() => location.assign("#page=vm&vm=vm-1"));
+  await page.locator(".notice.warn", { hasText: /misplaced.*Move it/ }).waitFor();
+});
+
+it.each([
+  ["vm:vm-1", "Shut it down", "unknown"],
+  ["node:3", "Make it master", "good"],
+  ["node:4", "Make it master", "unknown"],
+])(
+  "when the address moves to host 3 during an action (%s, %s), its result is %s",
+  async (subject, choice, tone) => {
+    const page = await open(new URLSearchParams({ do: subject, choice }).toString());
+    await page.route("**/api/v1/actions", () =>
+      feed.send("status", { ...status, node: { ...status.node, id: 3 } }),
+    );
+    await page.getByRole("button", { name: choice }).click();
+    expect(await page.locator(".outcome .mark:not(.busy)").getAttribute("class")).toBe(`mark ${tone}`);
+  },
+);
+
+it("leaves the table's other rows alone when one VM changes", async () => {
+  const page = await open("page=vms");
+  const rows = page.locator("tbody");
+  const touched = await rows.evaluateHandle((body) => {
+    const names = new Set<string | undefined>();
+    new MutationObserver((changes) => {
+      for (const { target } of changes) names.add(target.parentElement?.closest("tr")?.cells[1]?.textContent);
+    }).observe(body, { subtree: true, characterData: true });
+    return names;
+  });
+  const changed = machines.machines.slice(1, 2).map((line) => ({ ...line, memoryMib: 777 }));
+  await feed.send("machines-changed", { ...machines, machines: changed, gone: [] });
+  await rows.getByText("777 MiB").waitFor();
+  expect(await touched.evaluate((names) => [...names])).toEqual(["vm-1"]);
 });

@@ -20,7 +20,7 @@ const VERBS: Readonly<Record<Verb, { title: string; effect: string }>> = {
   },
   "vm.stop": {
     title: "Shut down",
-    effect: "Each is shut down before the VMs that it needs, and stays off until it is started here.",
+    effect: "Each is shut down before the VMs that it needs, and stays off until it is started again.",
   },
   "vm.move": {
     title: "Move",

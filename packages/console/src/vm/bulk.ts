@@ -17,7 +17,8 @@ export interface BulkResult {
 export function whySkipped({ wanted, node, isCrashLoop }: VmLine, action: BulkAction): string | null {
   if (action.action === "vm.start")
     return wanted === "running" && isCrashLoop !== true ? "already set to run" : null;
-  if (wanted !== "running") return action.action === "vm.stop" ? "already set to stay off" : "not running";
+  if (wanted !== "running")
+    return action.action === "vm.stop" ? "already set to stay off" : "set to stay off";
   return action.action === "vm.move" && String(node) === action.node ? "already there" : null;
 }
 

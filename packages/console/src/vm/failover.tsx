@@ -18,15 +18,20 @@ export function IfItsHostFails({ line, status, hosts }: { line: VmLine; status: 
   const path = isAsked ? `plan?${queryOf({ if: `node ${node} down` })}` : null;
   const { answer, failure } = useAnswer<VmPlan>(path, when, POLL_INTERVAL_MS);
   const verdict = (): Verdict => {
-    if (wanted !== "running") return { tone: "off", text: "It should be stopped, so it is started nowhere." };
-    if (!isMember) return { tone: "unknown", text: "It has no working host now." };
+    if (wanted !== "running") return { tone: "off", text: "It is set to stay off, so it is not restarted." };
+    // A host that is cut off sees no other as a member, although the VM may be running well there.
+    if (status.leader === null) return { tone: "unknown", text: "No master is known, so there is no plan." };
+    if (!isMember)
+      return {
+        tone: "unknown",
+        text: node === null ? "It has no host now." : "Its host is out of the cluster already.",
+      };
     if (loss?.quorate === false)
       return { tone: "bad", text: "The cluster loses its quorum, and it stays down." };
     if (status.disarmedUntil !== null)
       return { tone: "warn", text: "Automatic failover is off, so it stays down." };
     if (answer !== null) return verdictOf(line, answer, hosts);
-    const why =
-      failure?.message ?? (isAsked ? "Asking the master …" : "No master is known, so there is no plan.");
+    const why = failure?.message ?? (isAsked ? "Asking the master …" : "This host has no plan for that.");
     return { tone: "unknown", text: why };
   };
   const { tone, text } = verdict();

@@ -69,15 +69,19 @@ function Actions({ line, status, hosts }: VmProps) {
 function Now({ line, status, hosts }: VmProps) {
   const { vm, node, restarts, resets } = line;
   const health = healthOf(line);
-  const remedies = status.degraded.flatMap(({ facts }) =>
-    facts?.["vm"] === vm ? (facts["remedy"] ?? []) : [],
+  const problems = [...status.degraded, ...(status.warnings ?? [])].filter(
+    ({ facts }) => facts?.["vm"] === vm,
   );
-  const notes = notesOf(line);
+  const remedies = problems.flatMap(({ facts }) => facts?.["remedy"] ?? []);
+  // Some problems, such as a host that its rules exclude, do not show in the VM's line.
+  const ownNotes = notesOf(line);
+  const notes = ownNotes.length > 0 ? ownNotes : problems.map(({ message }) => message);
+  const tone = toneOfVm(line);
   return (
     <>
       <Facts layout="row">
         <Fact name="State">
-          <Marked tone={toneOfVm(line)} text={stateOf(line, hosts)} />
+          <Marked tone={tone} text={stateOf(line, hosts)} />
         </Fact>
         <Fact name="Host">
           {node === null ? "none" : <a href={pageLink("vms", { host: String(node) })}>{hosts.of(node)}</a>}
@@ -97,7 +101,7 @@ function Now({ line, status, hosts }: VmProps) {
         {resets !== undefined && <Fact name="Resets in the last hour">{resets}</Fact>}
       </Facts>
       {notes.length > 0 && (
-        <div class={`notice ${toneOfVm(line)}`}>
+        <div class={`notice ${tone === "good" && problems.length > 0 ? "warn" : tone}`}>
           {notes.map((note) => (
             <p key={note}>{sentence(hosts.inText(note))}</p>
           ))}
