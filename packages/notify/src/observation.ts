@@ -277,7 +277,7 @@ function eventFinding(view: HostView, { code, event, facts, message, node }: Jou
   if (event === "quorum.node_removed" && code === "NODE_SILENT" && typeof peer === "number") {
     if (isPlanned(view, peer) || view.neverHeard.includes(peer)) return null;
     return {
-      ...hostFinding(view, peer, `Node ${peer} stopped responding, and was removed from the cluster.`),
+      ...hostFinding(view, peer, `Node ${peer} stopped responding, and was declared failed.`),
       isLate: true,
     };
   }

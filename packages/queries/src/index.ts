@@ -108,6 +108,7 @@ export { ago, clock, day, dayAndTime, duration, list, nodesText, withoutMillis }
 export { inLocalTime } from "./why/phrases.ts";
 export { type Readable, readableFor } from "./why/readable.ts";
 export { summaryOf, vmNowText } from "./why/summary.ts";
+export { withGuestOutcome } from "./why/vm-incident.ts";
 export { peerOf } from "./why/rows.ts";
 export { parseTarget, type WhyTarget } from "./why/target.ts";
 export { type Journal } from "./why/journal.ts";

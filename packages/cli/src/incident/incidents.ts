@@ -13,6 +13,7 @@ import {
   type Journal,
   incidentViews,
   summaryOf,
+  withGuestOutcome,
   withoutGuesses,
 } from "@quorate/queries";
 
@@ -33,17 +34,15 @@ export function incidentsOf(own: Journal, others: readonly Journal[], limit: num
   const allRows = journals.map(({ rows }) => rows);
   return incidentViews(own, others, INCIDENT_FROM)
     .slice(-limit)
-    .flatMap(({ rows, headline }) => {
-      const explanation = explain(rows, headline);
+    .flatMap((view) => {
+      const { rows, headline, vm, since = "" } = withGuestOutcome(view, journals);
+      const explanation = { ...explain(rows, headline), since };
       if (isFirstStart(rows, explanation)) return [];
       const accounts = hostsInvolved(explanation).map((node) =>
         accountOf(node, journals.find((journal) => journal.node === node)?.rows ?? [], beganMs(explanation)),
       );
       const away = outagesIn(explanation, allRows);
-      const { cause, effect } = summaryOf(
-        { explanation, accounts, away, vm: undefined, journals: allRows },
-        "none",
-      );
+      const { cause, effect } = summaryOf({ explanation, accounts, away, vm, journals: allRows }, "none");
       return {
         atMs: headline.wallMs,
         sentence: withAccounts(explanation, accounts),

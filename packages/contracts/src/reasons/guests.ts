@@ -19,18 +19,21 @@ export const GUEST_DECISIONS = {
   },
   VM_GUEST_FAILED: {
     weight: "important",
+    headline: 55,
     rule: "A guest that has panicked or tripped its watchdog is left as it is where its definition asks for that, unless its rules say `on_failure: restart` and libvirt has paused it.",
     otherwise:
       "With `<on_crash>destroy</on_crash>` and `<watchdog action='reset'>` it would have been started again.",
   },
   VM_GUEST_RESET: {
     weight: "important",
+    headline: 55,
     rule: "With `<on_crash>restart</on_crash>` or `<watchdog action='reset'>`, libvirt resets a guest that has panicked or hung. Its QEMU process stays, so `max_restarts` does not limit this.",
     otherwise:
       "With `<on_crash>destroy</on_crash>` or `action='poweroff'` Quorate would have started it again, and counted that.",
   },
   VM_GUEST_RESTARTED: {
     weight: "important",
+    headline: 56,
     rule: "With `on_failure: restart`, a failed guest is restarted on its host. After a failed probe it is first asked to shut down, and has `shutdown_grace` for that.",
     otherwise: "With `on_failure: report` it would only have been reported.",
   },
@@ -41,6 +44,7 @@ export const GUEST_DECISIONS = {
   },
   VM_CRASH_LOOP: {
     weight: "important",
+    headline: 57,
     rule: "A VM is restarted after a failure at most `max_restarts` times within an hour.",
     otherwise: "`quorate vm start` clears the count, and so does a change of master.",
   },

@@ -11,7 +11,7 @@ import type { HostExplanation } from "./schema.ts";
 import { headlineOf, INCIDENT_FROM, type Severities, severitiesOf, incidents } from "./headlines.ts";
 import { wentDown } from "./local-causes.ts";
 import { nodeNamed } from "./phrases.ts";
-import { durationUs, isSameBoot, numberFact, peerOf, uncleanBootOf } from "./rows.ts";
+import { durationUs, failedGuestOf, isSameBoot, numberFact, peerOf, uncleanBootOf } from "./rows.ts";
 
 /** Causes that this host can only observe from outside. */
 const REMOTE_CAUSES: readonly string[] = [
@@ -80,7 +80,8 @@ function firstHeadlineSince(
   const untilMs = sinceMs + SAME_INCIDENT_MS;
   const [first, second] = incidents(rows, severities)
     .filter((incident) => (incident.at(-1)?.wallMs ?? 0) >= sinceMs)
-    .flatMap((incident) => headlineOf(incident, severities) ?? []);
+    .flatMap((incident) => headlineOf(incident, severities) ?? [])
+    .filter((row) => failedGuestOf(row) === null);
   if (first === undefined) return null;
   // A brief stall does not explain a host's silence if the next thing that the host recorded is its boot.
   const isBeforeBoot = second !== undefined && !isSameBoot(first, second);

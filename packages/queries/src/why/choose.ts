@@ -2,7 +2,7 @@ import { assertNever } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { headlineOf, type Severities, severitiesOf, incidents, REPORTED_FROM } from "./headlines.ts";
 import { vmIncident } from "./vm-incident.ts";
-import { peerOf, roleAfter } from "./rows.ts";
+import { failedGuestOf, peerOf, roleAfter } from "./rows.ts";
 import type { WhyTarget } from "./target.ts";
 
 /** A query for a time finds the nearest incident within this distance. */
@@ -30,6 +30,7 @@ export function chooseHeadline(rows: readonly JournalRow[], target: WhyTarget): 
 /** Returns the latest important decision that affected the node. */
 function aboutNode(rows: readonly JournalRow[], severities: Severities, node: number): JournalRow | null {
   const about = rows.filter((row) => {
+    if (failedGuestOf(row) !== null) return false;
     if (row.event === "quorum.master_changed") return row.new === node || row.old === node;
     const peer = peerOf(row);
     if (row.node === node) return peer === null || roleAfter(row) !== null;

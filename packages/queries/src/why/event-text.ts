@@ -18,6 +18,11 @@ const VM_WAITS: Partial<Record<ReasonCode, (host: string) => string>> = {
   VM_NO_CURRENT_COPY: () => "waited for a current copy of its disks",
 };
 
+const MEMBERSHIP_ENDS: Partial<Record<ReasonCode, string>> = {
+  NODE_SILENT: "was declared failed",
+  NODE_UNLISTED: "was removed from the node list",
+};
+
 const PEER_STATES: Readonly<Record<string, string>> = {
   failed: "lost contact with",
   suspect: "missed heartbeats of",
@@ -57,7 +62,8 @@ export function eventText(rows: readonly JournalRow[], row: JournalRow, withTerm
     case "quorum.quorum_changed":
       return `${who} ${row.new === "no" ? "lost quorum" : "gained quorum"}`;
     case "quorum.node_removed":
-      return `node ${peerOf(row)} was removed from the cluster`;
+      // "Removed" would suggest `quorate node remove`, but the node stays in the list and returns by itself.
+      return `node ${peerOf(row)} ${MEMBERSHIP_ENDS[row.code] ?? "stopped being a member"}`;
     case "membership.peer_state_changed":
       return `${who} ${PEER_STATES[String(row.new)] ?? "noticed a change of"} node ${peerOf(row)}`;
     case "quorum.handover_started":

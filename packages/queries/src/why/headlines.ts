@@ -1,6 +1,6 @@
 import { decisionRule, type NodeId, type ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { durationUs, isSameBoot, leaderAfter, roleAfter, INCIDENT_US } from "./rows.ts";
+import { durationUs, failedGuestOf, isSameBoot, leaderAfter, roleAfter, INCIDENT_US } from "./rows.ts";
 
 /** Rows below this severity, such as recoveries and routine events, never form an incident of their own. */
 export const REPORTED_FROM = 45;
@@ -112,6 +112,8 @@ function severityOf(row: JournalRow, isCatchingUp: boolean): number {
       return row.new === "failed" || row.new === "one-way" ? 52 : row.new === "left" ? 50 : 10;
     case null:
       if (isShortStall(row)) return SHORT_STALL_SEVERITY;
+      // VM_ENDED has no rank of its own, because it also stands for a guest that was shut down.
+      if (failedGuestOf(row) !== null) return Math.max(ofCode, INCIDENT_FROM);
       // A link that comes back up is the end of a problem.
       if (row.code === "CARRIER" && row.message.endsWith("up.")) return 30;
       return ofCode;
@@ -152,17 +154,25 @@ function startsNewIncident(
   );
 }
 
-/** Groups the important rows into incidents, oldest first. A gap of five seconds ends an incident. */
+/**
+ * Groups the important rows into incidents, oldest first. A gap of five seconds ends an incident. Each failed guest has
+ * incidents of its own.
+ */
 export function incidents(rows: readonly JournalRow[], severities: Severities): JournalRow[][] {
   const found: JournalRow[][] = [];
-  let last: JournalRow | null = null;
+  const newest = new Map<string | null, JournalRow[]>();
   for (const row of rows) {
     if ((severities.get(row) ?? 0) < REPORTED_FROM) continue;
-    const incident = found.at(-1);
-    const goesOn = last !== null && isSameBoot(last, row) && row.monoUs - last.monoUs < INCIDENT_US;
-    if (incident !== undefined && goesOn && !startsNewIncident(incident, row, severities)) incident.push(row);
-    else found.push([row]);
-    last = row;
+    const guest = failedGuestOf(row);
+    const incident = newest.get(guest) ?? [];
+    const last = incident.at(-1);
+    const goesOn = last !== undefined && isSameBoot(last, row) && row.monoUs - last.monoUs < INCIDENT_US;
+    if (goesOn && !startsNewIncident(incident, row, severities)) incident.push(row);
+    else {
+      const begun = [row];
+      found.push(begun);
+      newest.set(guest, begun);
+    }
   }
   return found;
 }

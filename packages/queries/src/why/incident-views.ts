@@ -8,7 +8,7 @@ import { chooseHeadline } from "./choose.ts";
 import { headlineOf, INCIDENT_FROM, severitiesOf, incidents, REPORTED_FROM } from "./headlines.ts";
 import { vmIncident } from "./vm-incident.ts";
 import type { Journal, IncidentView } from "./journal.ts";
-import { isFirstOfBoot, roleAfter, INCIDENT_US } from "./rows.ts";
+import { failedGuestOf, isFirstOfBoot, roleAfter, INCIDENT_US } from "./rows.ts";
 import type { WhyTarget } from "./target.ts";
 
 interface View extends Journal {
@@ -63,17 +63,27 @@ export function incidentViews(own: Journal, others: readonly Journal[], least: n
       .filter(({ rows, headline, severity }) => severity >= INCIDENT_FROM && !isFirstOfBoot(rows, headline)),
   ].toSorted((left, right) => left.headline.wallMs - right.headline.wallMs);
   const groups: View[][] = [];
+  // A guest's failure may lie between two hosts' views of another incident.
+  const newest = new Map<string | null, View[]>();
   for (const view of views) {
-    const last = groups.at(-1);
+    const guest = failedGuestOf(view.headline);
+    const last = newest.get(guest);
     const isSame = last?.every((other) => other.node !== view.node && isSameIncident(other, view));
     if (last !== undefined && isSame === true) last.push(view);
-    else groups.push([view]);
+    else {
+      const begun = [view];
+      groups.push(begun);
+      newest.set(guest, begun);
+    }
   }
   return groups.flatMap((group) => bestView(group.toSorted(byNearness(own.node))) ?? []);
 }
 
 function isSameIncident(left: View, right: View): boolean {
-  const isShared = Math.max(left.severity, right.severity) >= SHARED_FROM;
+  const guest = failedGuestOf(left.headline);
+  if (guest !== failedGuestOf(right.headline)) return false;
+  // A guest's host records its failure, and the master its restart.
+  const isShared = guest !== null || Math.max(left.severity, right.severity) >= SHARED_FROM;
   return isShared && Math.abs(left.headline.wallMs - right.headline.wallMs) < INCIDENT_MS;
 }
 

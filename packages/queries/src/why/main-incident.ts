@@ -9,6 +9,7 @@ import type { IncidentView, Journal } from "./journal.ts";
 import { removalBehind } from "./outages.ts";
 import { isSameBoot, roleAfter, uncleanBootOf } from "./rows.ts";
 import type { WhyTarget } from "./target.ts";
+import { withGuestOutcome } from "./vm-incident.ts";
 
 /** If one of these is the most severe row of an incident, Quorate recovered without a failover. */
 const MINOR: readonly ReasonCode[] = [
@@ -36,9 +37,11 @@ export function mainIncident(
 ): MainIncident | null {
   const newest = chooseIncidentView(own, others, target);
   if (newest === null) return null;
-  if (!isOpenEnded(target)) return { view: newest, later: null };
+  if (target.kind === "vm") return { view: newest, later: null };
+  const journals = [own, ...others];
+  if (!isOpenEnded(target)) return { view: withGuestOutcome(newest, journals), later: null };
   const serious = isMinor(newest.headline) ? seriousBefore(newest, own, others, target) : null;
-  const view = serious ?? newest;
+  const view = withGuestOutcome(serious ?? newest, journals);
   return { view: lossBefore(view, own, others) ?? view, later: serious === null ? null : newest };
 }
 

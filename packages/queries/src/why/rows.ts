@@ -26,6 +26,19 @@ export function vmsOf(row: JournalRow): string[] {
   return [...(one === null ? [] : [one]), ...(many === null ? [] : splitVmNames(many))];
 }
 
+const GUEST_FAILURES: readonly string[] = [
+  "VM_GUEST_FAILED",
+  "VM_GUEST_RESET",
+  "VM_GUEST_RESTARTED",
+  "VM_CRASH_LOOP",
+];
+
+/** The VM whose guest has hung or panicked, or null for any other decision. Such an incident is not its host's. */
+export function failedGuestOf(row: JournalRow): string | null {
+  const isEnded = row.code === "VM_ENDED" && ["panicked", "hung"].includes(textFact(row, "how") ?? "");
+  return isEnded || GUEST_FAILURES.includes(row.code) ? textFact(row, "vm") : null;
+}
+
 export function roleAfter(row: JournalRow): Role | null {
   if (row.event !== "quorum.role_changed") return null;
   return row.new === "master" || row.new === "slave" || row.new === "suspended" ? row.new : null;

@@ -6,7 +6,7 @@ import type { JournalRow } from "@quorate/journal-file";
 import { matchName } from "../configuration-file.ts";
 import { eventText } from "./event-text.ts";
 import { clock, duration, nodeNamed } from "./phrases.ts";
-import { vmsOf, peerOf, removalsWithoutJournal, textFact } from "./rows.ts";
+import { failedGuestOf, vmsOf, peerOf, removalsWithoutJournal, textFact } from "./rows.ts";
 import type { Journal, IncidentView } from "./journal.ts";
 
 /** Codes that are always the effect of something else, such as a placement, a start or opening gates. */
@@ -70,13 +70,38 @@ export function vmIncident(journals: readonly Journal[], wanted: string): Incide
   if (entry === undefined) return null;
   const later = incident.slice(incident.indexOf(entry) + 1).map(({ row }) => row);
   const { node, rows, row: headline } = entry;
+  return { node, rows, headline, newMaster: null, ...sequelOf(name, headline, later) };
+}
+
+/** Adds what became of the VM if the incident is a guest's failure. Any other view is returned as it is. */
+export function withGuestOutcome(view: IncidentView, journals: readonly Journal[]): IncidentView {
+  const { headline } = view;
+  const name = failedGuestOf(headline);
+  if (name === null) return view;
+  const about = withoutReboots(rowsAboutVm(journals, name)).map(({ row }) => row);
+  const later = about.slice(about.indexOf(headline) + 1).filter(({ weight }) => weight !== "detail");
+  const next = later.findIndex(
+    (row, index) =>
+      isDeliberate(row) ||
+      failedGuestOf(row) !== null ||
+      (!isConsequence(row) && isRecovery(later[index - 1])),
+  );
+  return { ...view, ...sequelOf(name, headline, next === -1 ? later : later.slice(0, next)) };
+}
+
+/** Describes how the incident went on after its headline. */
+function sequelOf(
+  name: string,
+  headline: JournalRow,
+  later: readonly JournalRow[],
+): Pick<IncidentView, "since" | "vm"> {
   const ends = later.filter((row) => !isConsequence(row) || RECOVERY_CODES.includes(row.code));
   // When the VM was back matters more than when its second copy was.
   const ofVm = ends.findLast(({ code }) => code !== "DISKS_REPLICATED");
   const last = isRecovery(ofVm) ? ofVm : ends.at(-1);
-  const outcome = last === undefined ? null : outcomeText(last, later);
+  const outcome = last === undefined ? null : outcomeText(last, later, headline);
   const since = last === undefined ? "" : sinceText(name, last, outcome, headline);
-  return { node, rows, headline, newMaster: null, since, vm: { name, outcome } };
+  return { since, vm: { name, outcome } };
 }
 
 /** Returns the rows of all journals that concern the VM, oldest first. */
@@ -174,7 +199,7 @@ function isConsequence({ code, facts }: JournalRow): boolean {
 }
 
 /** Describes how the incident ended for the VM. Returns null if its last row is not a recovery. */
-function outcomeText(last: JournalRow, later: readonly JournalRow[]): string | null {
+function outcomeText(last: JournalRow, later: readonly JournalRow[], headline: JournalRow): string | null {
   if (!isConsequence(last)) return null;
   const where = `on node ${last.node} at ${clock(last.wallMs)}`;
   if (last.code === "STORAGE_BACK") return `had its storage back ${where}`;
@@ -184,7 +209,7 @@ function outcomeText(last: JournalRow, later: readonly JournalRow[]): string | n
   const isReady = last.code === "VM_READY";
   if (start?.code === "VM_STARTED") {
     const ready = isReady ? `, and was ready ${duration(last.wallMs - start.wallMs)} later` : "";
-    const has = (wanted: ReasonCode) => later.some(({ code }) => code === wanted);
+    const has = (wanted: ReasonCode) => [headline, ...later].some(({ code }) => code === wanted);
     const order = has("VM_WAITS_FOR_ORDER") ? ", after waiting for the VMs that it needs" : "";
     const verb = has("VM_GUEST_RESTARTED") ? "restarted" : "started";
     return `was ${verb} on node ${start.node} at ${clock(start.wallMs)}${order}${ready}`;
