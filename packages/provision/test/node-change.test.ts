@@ -301,6 +301,16 @@ describe("the steps of a change of nodes", () => {
     expect(planChange(ADD, hosts)).toMatchObject({ steps: null, findings: [{ code: "NOT_QUORATE" }] });
   });
 
+  it("does not suggest `recover` when no node that stays could be asked", () => {
+    const hosts = runningHosts();
+    const leave: NodeChange = { join: null, leave: 1 };
+    hosts.delete("b");
+    hosts.set("c", { ...(hosts.get("c") ?? stockHost(3)), status: null });
+    const [finding] = planChange(leave, hosts).findings;
+    expect(finding?.what).toMatch(/ssh does not reach node 2\b.*does not answer on node 3\b/);
+    expect(finding?.remedy).not.toContain("recover");
+  });
+
   it.each<[string, NodeChange, (world: World) => void]>([
     [
       "is a node of another cluster already",

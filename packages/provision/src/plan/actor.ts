@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import type { RunningCluster } from "./members.ts";
+import { hostAt, type RunningCluster } from "./members.ts";
 import type { Finding, Hosts } from "./spec.ts";
 
 /** The host on which configuration changes are run, and its view of the cluster. */
@@ -29,6 +29,25 @@ export function chooseActor(members: Hosts, leaving: NodeId | null): Actor | nul
   );
   const [actor] = candidates.toSorted((left, right) => right.rank - left.rank);
   return actor === undefined ? null : { host: actor.host, view: actor.view, hasMaster: actor.rank > 0 };
+}
+
+/** No host could be asked, so nothing is known about the quorum, and `quorate recover` must not be suggested. */
+export function noActor(cluster: RunningCluster, hosts: Hosts, leaving: NodeId | null): Finding {
+  const others = cluster.config.nodes.filter(({ id }) => id !== leaving);
+  const unreached = others.filter((node) => hostAt(cluster, node, hosts) === null);
+  const idle = others.filter((node) => !unreached.includes(node));
+  const names = (nodes: typeof others) => nodes.map(({ id }) => `node ${id}`).join(", ");
+  const causes = [
+    ...(unreached.length === 0 ? [] : [`ssh does not reach ${names(unreached)}`]),
+    ...(idle.length === 0 ? [] : [`the service quorate does not run or does not answer on ${names(idle)}`]),
+  ];
+  return {
+    code: "NOT_QUORATE",
+    host: null,
+    what: `No host can make the change, because ${causes.join(", and ") || "no node would remain"}.`,
+    remedy: "One of the nodes that stay must be running and reachable by ssh. See: quorate check",
+    isFatal: true,
+  };
 }
 
 export function noMaster({ config }: RunningCluster): Finding {

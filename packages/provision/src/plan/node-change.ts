@@ -8,7 +8,7 @@
  */
 import { haveOwnKeys, type NodeConfig, type NodeId, heartbeatSendersOf } from "@quorate/contracts";
 import { revisionDigest, readClusterConfig } from "@quorate/corosync-conf";
-import { type Actor, chooseActor, noMaster } from "./actor.ts";
+import { type Actor, chooseActor, noActor, noMaster } from "./actor.ts";
 import { joinFindings, type Joining, type JoiningHost, leaveFindings } from "./change-findings.ts";
 import {
   addressesFor,
@@ -74,7 +74,7 @@ export function planChange(change: NodeChange, hosts: Hosts): ChangePlan {
   const cluster = clusterOf(members);
   if ("isFatal" in cluster) return { steps: null, findings: [cluster], cluster: null, actor: null };
   const actor = chooseActor(members, leave);
-  if (actor === null) return { steps: null, findings: [noMaster(cluster)], cluster, actor };
+  if (actor === null) return { steps: null, findings: [noActor(cluster, members, leave)], cluster, actor };
   const joining = join === null || newcomer === undefined ? null : { ...join, facts: newcomer };
   const listed = joining === null ? undefined : nodeAt(cluster, joining.facts);
   const found = cluster.config.nodes.find(({ id }) => id === leave);
