@@ -33,6 +33,7 @@ export * from "./vm/health.ts";
 export * from "./vm/offers.ts";
 export * from "./vm/rules.ts";
 export * from "./vm/rule-values.ts";
+export * from "./vm/rules-in-use.ts";
 export * from "./vm/portals.ts";
 export * from "./vm/replication.ts";
 export * from "./vm/storages.ts";

@@ -19,7 +19,7 @@ export const VM_FEATURES = [
   "nfs-gate",
   "san-storage",
   "replicated-disks",
-  /** The sections `vm`, soft groups, `starts_per_node`, `ready_after` and rebalancing. */
+  /** The settings that `vmRuleSettings` lists. */
   "vm-rules",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];

@@ -1,4 +1,10 @@
-import { type ClusterConfig, hostsWithout, type NodeId, QuorateError } from "@quorate/contracts";
+import {
+  type ClusterConfig,
+  hostsWithout,
+  type NodeId,
+  QuorateError,
+  vmRuleSettings,
+} from "@quorate/contracts";
 import { fetchVmKnowledge, hostVersions } from "@quorate/queries";
 import { type Bus, QUORATE_VERSION } from "@quorate/runtime";
 
@@ -40,18 +46,7 @@ export async function requireVmRules(
 
 /** One string for each setting that needs the feature. */
 function rulesIn({ machines }: ClusterConfig): string[] {
-  const {
-    rules = [],
-    softApart = [],
-    softTogether = [],
-    startsPerNode,
-    readyAfterMs,
-    rebalance,
-  } = machines ?? {};
-  return [
-    ...rules.flatMap(({ vm, ...rest }) => Object.entries(rest).map((rule) => [vm, rule])),
-    ...softApart.map((members) => ["apart", members]),
-    ...softTogether.map((members) => ["together", members]),
-    ...Object.entries({ startsPerNode, readyAfterMs, rebalance }).filter(([, value]) => value !== undefined),
-  ].map((setting) => JSON.stringify(setting));
+  const { rules, softGroups, keys } = vmRuleSettings(machines);
+  const ofVms = rules.flatMap(({ vm, ...rest }) => Object.entries(rest).map((rule) => [vm, rule]));
+  return [...ofVms, ...softGroups, ...keys].map((setting) => JSON.stringify(setting));
 }

@@ -1,22 +1,12 @@
-import { type FeatureInUse, quotedForShell, type VmsConfig } from "@quorate/contracts";
+import { type FeatureInUse, quotedForShell, vmRuleSettings, type VmsConfig } from "@quorate/contracts";
 
 /** With more commands than this, editing the file is quicker. */
 const COMMANDS_MAX = 6;
 
 /** An older version accepts these keys with a warning, so nothing but this check would stop a downgrade. */
 export function vmRulesInUse(machines: VmsConfig | undefined): FeatureInUse[] {
-  const {
-    rules = [],
-    softApart = [],
-    softTogether = [],
-    startsPerNode,
-    readyAfterMs,
-    rebalance,
-  } = machines ?? {};
-  const groups = [...softApart, ...softTogether];
-  const keys = Object.entries({ starts_per_node: startsPerNode, ready_after: readyAfterMs, rebalance })
-    .filter(([, value]) => value !== undefined)
-    .map(([key]) => key);
+  const { rules, softGroups: groups, keys: settings } = vmRuleSettings(machines);
+  const keys = settings.map(([key]) => key);
   const parts = [
     ...(rules.length === 0 ? [] : ["sections vm"]),
     ...(groups.length === 0 ? [] : ["groups with strict: no"]),
@@ -25,7 +15,7 @@ export function vmRulesInUse(machines: VmsConfig | undefined): FeatureInUse[] {
   if (parts === "") return [];
   const commands = () => [
     ...rules.map(({ vm }) => `quorate vm policy ${quotedForShell(vm)} --clear-rules`),
-    ...groups.map((members) => `quorate group remove ${members.map(quotedForShell).join(" ")}`),
+    ...groups.map(({ members }) => `quorate group remove ${members.map(quotedForShell).join(" ")}`),
     ...(keys.length === 0
       ? []
       : [`quorate config set ${keys.map((key) => `machines.${key}=default`).join(" ")}`]),
