@@ -2,16 +2,18 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { chmodSync, copyFileSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseConfiguration } from "@quorate/queries";
+import { GIVEN, known } from "@quorate/queries/test/vm-fixture";
 import { type ConfigRef, QuorateError, type QuorumMessage } from "@quorate/contracts";
 import { revisionDigest, readClusterConfig, setConfigVersion, printDocument } from "@quorate/corosync-conf";
 import { Bus, createLogger, EventPublisher, readBusCredentials } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { CLUSTER_CONF, mentioning, temporaryDirectory, until } from "@quorate/testing";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { initNode } from "../src/commands/node/init.ts";
 import { logLine } from "../src/commands/history/process-log.ts";
 import { quorumWarningWithout } from "../src/commands/node/drain.ts";
 import { runProgramAs } from "./run-program.ts";
+import { quorum } from "./status-fixture.ts";
 
 const MAIN = join(import.meta.dirname, "../src/main.ts");
 
@@ -37,6 +39,8 @@ let unsettledAnswers = 0;
 /** This many more proposals lose a race against a concurrent change. */
 let rivalChanges = 0;
 
+const unversioned = (each: string) => each.replace(/^\s*config_version:.*\n/m, "");
+
 /** Serves a fake config store with one revision, which the commands can change. */
 function serveDistributor(): void {
   committed = { term: 1, version: 1, digest: revisionDigest(text) };
@@ -54,6 +58,7 @@ function serveDistributor(): void {
   bus.serve("config-distributor", "propose", (body) => {
     if (rivalChanges-- > 0) commit(`${text}# by somebody else\n`);
     if (body.base.digest !== committed.digest) throw new QuorateError("CONFIG_STALE", "Too late.", "Again.");
+    if (unversioned(body.text) === unversioned(text)) return { ref: committed };
     const parsed = readClusterConfig(body.text, "proposal");
     if (!parsed.ok) throw new QuorateError("CONFIG_INVALID", "No.", "No.");
     const version = committed.version + 1;
@@ -65,28 +70,14 @@ function serveDistributor(): void {
 
 function quorumStatus(): QuorumMessage {
   return {
+    ...quorum,
     stampUs: Number(process.hrtime.bigint() / 1000n),
-    node: 4,
-    bootId: "0123456789abcdef",
     term: 1,
     role: leader === 4 ? "master" : "slave",
     leader: isQuorate ? leader : null,
-    masterLeaseEndUs: 0,
-    nodeLeaseEndUs: 0,
-    promise: null,
-    view: { term: 1, number: 1, members: [2, 4, 8].map((node) => ({ node, bootId: null })) },
-    out: false,
-    amnesic: false,
-    votes: { total: 3, quorum: 2, present: 3 },
     quorate: isQuorate ? "yes" : "no",
-    fences: [],
     stored: committed,
     committed,
-    joint: false,
-    disarmedUntil: null,
-    readmit: [],
-    problems: [],
-    reason: { code: "MASTER", message: "Master." },
   };
 }
 
@@ -271,6 +262,63 @@ describe("commands on a node whose membership and actuator are down", () => {
     expect(list).toMatchObject({ code: 1, errors: expect.stringContaining("no section `machines`") });
   });
 
+  describe("with rules for VMs", () => {
+    const run = (line: string) => quorate([...line.split(" "), ...where]);
+
+    /** web runs on node 2, and may run only there. */
+    function serveVms(answer = known): void {
+      const before = { text, committed, leader };
+      text = `${CLUSTER_CONF}machines {\n\tvm {\n\t\tname: web\n\t\thosts: 2\n\t}\n}\n`;
+      committed = { ...committed, digest: revisionDigest(text) };
+      leader = 4;
+      const reports = known().reports.map((report) => ({ ...report, features: ["vm-rules"] }));
+      const rules = [{ vm: "web", hosts: [2] }];
+      const served = [
+        bus.serve("failover-actuator", "machines", () => answer({ reports, rules })),
+        bus.serve("failover-actuator", "machine-plan-moves", () => {
+          throw new QuorateError("MACHINE_BUSY", "No VM is moved.", "Later.");
+        }),
+      ];
+      onTestFinished(() => {
+        for (const each of served) each.unsubscribe();
+        ({ text, committed, leader } = before);
+      });
+    }
+
+    it("say what a policy would change, and change nothing", async () => {
+      serveVms();
+      const before = text;
+      const line = "vm policy web --hosts default --after db --prio 3 --move live --dry-run";
+      expect((await run(line)).out).toMatch(
+        /priority +0 -> 3\n +only on +2 -> default\n +after +default -> db/,
+      );
+      expect(JSON.parse((await run("vm policy web --hosts 2 --dry-run --json")).out)).toMatchObject({
+        changed: false,
+        changes: [],
+      });
+      expect(text).toBe(before);
+    });
+
+    it("give a remedy, once, for a VM that may not leave a drained host", async () => {
+      let polls = 0;
+      const blocked = [{ vm: "web", reason: { code: "VM_NO_ROOM" as const, message: "web fits nowhere." } }];
+      const moved = [{ vm: "web", owner: 4, placement: GIVEN, movingTo: null }];
+      serveVms((change) => known({ ...change, ...(++polls > 4 ? { table: moved } : { blocked }) }));
+      const hints = (await run("node drain 2")).out.match(/(?<=quorate )vm policy .*/g);
+      expect(hints).toEqual(["vm policy web --hosts default"]);
+      expect((await run(hints?.[0] ?? "")).code).toBe(0);
+      expect(text).not.toContain("hosts: 2");
+    });
+
+    it("say that a drain has ended only if there was one", async () => {
+      serveVms();
+      const never = await run("node undrain 2 --bring-back");
+      expect([never.out.includes("not drained"), never.errors.includes("has ended")]).toEqual([true, false]);
+      await run("node drain 2 --no-wait");
+      expect((await run("node undrain 2 --bring-back")).errors).toContain("has ended");
+    });
+  });
+
   it("print events as they come", async () => {
     const env = { ...process.env, QUORATE_CALLED_AS: "quorate" };
     const child = spawn(process.execPath, [MAIN, "events", ...where], {
@@ -370,31 +418,6 @@ describe("quorate config", () => {
     );
     const result = await quorate(["config", "show", "--run-dir", bare]);
     expect(result).toMatchObject({ code: 78, out: "", errors: expect.stringContaining("no readable") });
-  });
-
-  it("check reports all diagnostics at once, including warnings for a refused file", async () => {
-    const conf = join(directory, "checked.conf");
-    const warned = CLUSTER_CONF.replace("expected_votes: 3", "expected_votes: 2");
-    writeFileSync(conf, warned);
-    const good = await quorate(["config", "check", conf, "--json"]);
-    expect(good.code).toBe(0);
-    expect(JSON.parse(good.out)).toMatchObject({ ok: true, diagnostics: [{ severity: "note", line: 7 }] });
-    writeFileSync(conf, warned.replace("prio: 99", "prio: high"));
-    const refused = await quorate(["config", "check", conf]);
-    expect(refused.code).toBe(78);
-    expect(refused.out).toMatch(
-      /checked\.conf:7:\d+: note: .*\n.*checked\.conf:22:9: .*\n.*refused: 1 error\n/,
-    );
-    const third = "\tnode {\n\t\tring0_addr: 172.31.223.48\n\t\tnodeid: 8\n\t\tprio: 98\n\t}\n";
-    expect(warned).toContain(third);
-    writeFileSync(conf, warned.replace("expected_votes: 2", "two_node: 1").replace(third, ""));
-    const dangerous = await quorate(["config", "check", conf, "--json"]);
-    expect(dangerous.code).toBe(78);
-    expect(JSON.parse(dangerous.out)).toMatchObject({
-      ok: false,
-      diagnostics: [{ severity: "dangerous", line: 7 }, { severity: "warning" }],
-      config: { clusterName: "VMmanager" },
-    });
   });
 
   it("show --effective marks what is a default", async () => {

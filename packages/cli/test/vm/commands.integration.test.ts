@@ -22,8 +22,8 @@ import {
   WAITS,
   withReplicated,
 } from "@quorate/queries/test/vm-fixture";
-import { quorumStatus } from "./quorum-fixture.ts";
 import { runProgram } from "../run-program.ts";
+import { quorum } from "../status-fixture.ts";
 
 describe("the VM commands", () => {
   let directory: string;
@@ -93,7 +93,7 @@ describe("the VM commands", () => {
       text: configText,
       problems: [],
     }));
-    bus.serve("quorum-evaluator", "status", () => ({ quorum: quorumStatus(leader) }));
+    bus.serve("quorum-evaluator", "status", () => ({ quorum: { ...quorum, leader } }));
     bus.serve("failover-actuator", "machine-devices", ({ vm }) => {
       if (vm !== "web") throw new QuorateError("MACHINE_UNKNOWN", "No host has its definition.", "");
       const disk = { target: "vda", source: "nbd://10.0.9.1/web", storage: "10.0.9.1:10809", kind: "nbd" };

@@ -4,16 +4,7 @@ import type { CommandResult } from "../../output.ts";
 import { undrain } from "../node/drain.ts";
 import { linesText } from "../replication/dialogue.ts";
 import { nodeNamed, withVms } from "../vm/vms.ts";
-import {
-  exitOf,
-  fetchPlan,
-  makeMoves,
-  moveLines,
-  refuseOlderHosts,
-  resultsJson,
-  resultsText,
-  stayLines,
-} from "./planned-moves.ts";
+import { fetchPlan, makeMoves, moveLines, refuseOlderHosts, stayLines } from "./planned-moves.ts";
 
 /** Ends a node's drain, and live-migrates back the VMs that left it in a drain. It may be repeated. */
 export async function undrainAndBringBack(
@@ -30,21 +21,17 @@ export async function undrainAndBringBack(
   const { moves, stays } = await withVms(paths, (bus, { nodeId }) =>
     fetchPlan(bus, nodeId, { cause: "undrain", node }),
   ).catch((error: unknown) => {
-    if (!(error instanceof QuorateError)) throw error;
+    if (!(error instanceof QuorateError) || !undrained.json.changed) throw error;
     throw new QuorateError(error.code, `The drain of node ${node} has ended. ${error.message}`, error.hint);
   });
   progress(linesText(moveLines(moves)));
-  const results = await makeMoves(paths, "undrain", moves, progress);
-  const json = { ...(undrained.json as object), moves, stays, ...resultsJson(results) };
+  const made = await makeMoves(paths, "undrain", moves, progress);
+  const json = { ...undrained.json, moves, stays, ...made.json };
   if (moves.length + stays.length === 0) {
     const text = `Nothing is brought back: no VM on another host is known to have left node ${node} in a drain. To fill it: quorate rebalance\n`;
     return { json, text };
   }
   const again = `When that has changed, run this again, or move one yourself: quorate vm move NAME ${node}`;
   const left = stays.length === 0 ? "" : linesText([...stayLines(stays), again]);
-  return {
-    json,
-    text: (moves.length === 0 ? "" : resultsText(results, moves.length)) + left,
-    ...exitOf(results),
-  };
+  return { ...made, json, text: made.text + left };
 }

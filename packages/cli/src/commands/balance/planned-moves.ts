@@ -10,7 +10,7 @@ import {
 } from "@quorate/contracts";
 import { failureJson, fetchVmKnowledge, type NodeDirs } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
-import { failureText } from "../../output.ts";
+import { type CommandResult, failureText } from "../../output.ts";
 import { masterOf, moveVm } from "../vm/move.ts";
 
 /** The master takes up to a quarter of a second for each move in the largest clusters. */
@@ -60,7 +60,7 @@ export function stayLines(stays: MovePlan["stays"]): string[] {
   return stays.map(({ vm, why }) => `${vm} stays where it is: ${why}.`);
 }
 
-export interface MoveResults {
+interface MoveResults {
   readonly moved: string[];
   readonly failed: { vm: string; error: QuorateError }[];
 }
@@ -74,7 +74,7 @@ export async function makeMoves(
   cause: OptionalCause,
   moves: readonly PlannedMove[],
   progress: (text: string) => void,
-): Promise<MoveResults> {
+): Promise<CommandResult & { json: object }> {
   const results: MoveResults = { moved: [], failed: [] };
   for (const { vm, from, to, why } of moves) {
     try {
@@ -86,19 +86,16 @@ export async function makeMoves(
       if (cause === "rebalance") break;
     }
   }
-  return results;
+  const { moved, failed } = results;
+  return {
+    json: { moved, failed: failed.map(({ vm, error }) => ({ vm, ...failureJson(error) })) },
+    text: moves.length === 0 ? "" : resultsText(results, moves.length),
+    ...(failed[0] === undefined ? {} : { exit: failed[0].error.exitCode }),
+  };
 }
 
-export function resultsJson({ moved, failed }: MoveResults) {
-  return { moved, failed: failed.map(({ vm, error }) => ({ vm, ...failureJson(error) })) };
-}
-
-export function resultsText({ moved, failed }: MoveResults, planned: number): string {
+function resultsText({ moved, failed }: MoveResults, planned: number): string {
   const count = moved.length === planned ? String(planned) : `${moved.length} of ${planned}`;
   const failures = failed.map(({ error }) => failureText(error)).join("");
   return `${failures}${count} ${planned === 1 ? "VM was" : "VMs were"} live-migrated.\n`;
-}
-
-export function exitOf({ failed: [first] }: MoveResults) {
-  return first === undefined ? {} : { exit: first.error.exitCode };
 }

@@ -4,16 +4,7 @@ import type { CommandResult, Output } from "../../output.ts";
 import { terminalPrompt } from "../../prompt.ts";
 import { linesText } from "../replication/dialogue.ts";
 import { withVms } from "../vm/vms.ts";
-import {
-  exitOf,
-  fetchPlan,
-  makeMoves,
-  moveLines,
-  refuseOlderHosts,
-  resultsJson,
-  resultsText,
-  stayLines,
-} from "./planned-moves.ts";
+import { fetchPlan, makeMoves, moveLines, refuseOlderHosts, stayLines } from "./planned-moves.ts";
 
 export interface RebalanceOptions extends NodeDirs {
   readonly limit: number;
@@ -56,12 +47,8 @@ export async function rebalance(options: RebalanceOptions, output: Output): Prom
       throw new QuorateError("MACHINE_BUSY", message, "Run it again: quorate rebalance");
     }
   }
-  const results = await makeMoves(options, "rebalance", plan.moves, progress);
-  return {
-    json: { ...plan, ...resultsJson(results) },
-    text: resultsText(results, plan.moves.length),
-    ...exitOf(results),
-  };
+  const made = await makeMoves(options, "rebalance", plan.moves, progress);
+  return { ...made, json: { ...plan, ...made.json } };
 }
 
 function routesOf({ moves }: MovePlan): string {

@@ -107,7 +107,7 @@ async function committedRevision(bus: Bus, nodeId: NodeId): Promise<{ base: Conf
   return { base, running: text };
 }
 
-interface Committed extends CommandResult {
+export interface Committed extends CommandResult {
   readonly json: { ref: ConfigRef; changed: boolean; reason?: Reason };
 }
 

@@ -4,16 +4,24 @@ import {
   nextMasterOf,
   stateText,
   fetchVmKnowledge,
+  type KnownVms,
   type VmLine,
   vmLines,
   parseConfiguration,
   type NodeDirs,
 } from "@quorate/queries";
-import { type ClusterConfig, type NodeId, QuorateError, quotedForShell, votersOf } from "@quorate/contracts";
+import {
+  type ClusterConfig,
+  type NodeId,
+  printable,
+  QuorateError,
+  quotedForShell,
+  votersOf,
+} from "@quorate/contracts";
 import { setMaintenanceUntil } from "@quorate/corosync-conf";
 import { MoveLog } from "../vm/move-log.ts";
 import type { CommandResult } from "../../output.ts";
-import { moveMaster, propose, withBus, withLocalTime } from "../config/change.ts";
+import { type Committed, moveMaster, propose, withBus, withLocalTime } from "../config/change.ts";
 
 const POLL_MS = 250;
 
@@ -50,7 +58,7 @@ export async function drain(
   return waitUntilEmpty(paths, nodeArg, until, { untilMs, progress, log });
 }
 
-export async function undrain(paths: NodeDirs, nodeArg: string): Promise<CommandResult> {
+export async function undrain(paths: NodeDirs, nodeArg: string): Promise<Committed> {
   const message = `${hostAsTyped(nodeArg)} gets VMs again.`;
   let node: NodeId | undefined;
   const committed = await propose(paths, { code: "operator_undrain", message }, ({ document, text }) => {
@@ -59,9 +67,9 @@ export async function undrain(paths: NodeDirs, nodeArg: string): Promise<Command
     if (config.machines !== undefined) node = id;
     return setMaintenanceUntil(document, id, null);
   });
-  return node === undefined
-    ? committed
-    : { ...committed, text: committed.text + (await movesInProgressText(paths, node)) };
+  const note = committed.json.changed ? "" : `${hostAsTyped(nodeArg)} is not drained. `;
+  const moves = node === undefined ? "" : await movesInProgressText(paths, node);
+  return { ...committed, text: note + committed.text + moves };
 }
 
 /** An id becomes "Node 4", which the output replaces by the host's name. A name or an address is unchanged. */
@@ -128,6 +136,7 @@ async function waitUntilEmpty(
     // With VM management off there are no VMs to wait for, and no service would answer the request.
     if (config.machines === undefined) return empty();
     let hasPrintedHint = false;
+    const advised = new Set<string>();
     while (Date.now() < untilMs) {
       const { own, master } = await fetchVmKnowledge(bus, nodeId);
       const lines = vmLines(own, master);
@@ -139,6 +148,10 @@ async function waitUntilEmpty(
         if (news !== "") progress(news);
       }
       const here = lines.filter((line) => isHere(line, node));
+      for (const line of limitedByHosts(here, master, config).filter(({ vm }) => !advised.has(vm))) {
+        advised.add(line.vm);
+        progress(printable(hostsRemedy(line.vm)));
+      }
       if (!hasPrintedHint && here.some(({ blocked, movingTo }) => blocked !== null && movingTo === null)) {
         hasPrintedHint = true;
         progress(`Ctrl-C ends the waiting, not the drain. To end the drain: quorate node undrain ${node}\n`);
@@ -157,6 +170,31 @@ async function waitUntilEmpty(
       "See: quorate vm list",
     );
   });
+}
+
+/** The VMs that fit on no other host, while their rule `hosts` excludes some. */
+function limitedByHosts(
+  here: readonly VmLine[],
+  master: KnownVms | null,
+  { nodes }: ClusterConfig,
+): VmLine[] {
+  const unplaced = new Set(
+    master?.blocked.flatMap(({ vm, reason }) => (reason.code === "VM_NO_ROOM" ? vm : [])),
+  );
+  return here.filter(
+    ({ vm, node, rules, storage }) =>
+      unplaced.has(vm) &&
+      storage !== "local" &&
+      nodes.some(({ id }) => id !== node && rules?.hosts?.includes(id) === false),
+  );
+}
+
+function hostsRemedy(vm: string): string {
+  const name = quotedForShell(vm);
+  return (
+    `  what to do: To keep ${vm} off during the drain: quorate vm stop ${name}\n` +
+    `  Or, to let it run on any host: quorate vm policy ${name} --hosts default\n`
+  );
 }
 
 function stuckText(node: NodeId, stuck: readonly VmLine[]): string {

@@ -3,7 +3,7 @@ import { removeVmRules, vmsWithSection } from "@quorate/corosync-conf";
 import { fetchVmKnowledge, type NodeDirs, vmLines, groupLines } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { configurationInForce } from "../config/change.ts";
-import { setVmDesiredState, vmNamed, withVms } from "../vm/vms.ts";
+import { forgetRecord, vmNamed, withVms } from "../vm/vms.ts";
 import { changeRules } from "./change-rules.ts";
 import { someNames } from "./rule-rows.ts";
 
@@ -19,7 +19,7 @@ export async function forgetVm(paths: NodeDirs, name: string): Promise<CommandRe
   const declared = vmsWithSection(document);
   const vm = vmNamed([...vms, ...declared], name);
   const { json, text } = vms.includes(vm)
-    ? await setVmDesiredState(paths, vm, "undefined")
+    ? await forgetRecord(paths, vm)
     : { json: { vm, node: null, wanted: "undefined" }, text: `Quorate manages no VM ${vm}.\n` };
   const hasRules = declared.includes(vm);
   if (hasRules) await removeRules(paths, vm);

@@ -15,6 +15,8 @@ import { configurationInForce } from "../config/change.ts";
 import { pendingJson, pendingText } from "../vm/pending.ts";
 import { type Policies, policiesText, recordChange, vmNamed, withVms } from "../vm/vms.ts";
 import { type ChangedRules, changeRules, editRules, warningLines } from "./change-rules.ts";
+import { requireVmRules } from "./feature.ts";
+import { dryRunResult, policyChanges, ruleChanges } from "./policy-changes.ts";
 import { keyChangesOf, type RulesRequest } from "./rule-flags.ts";
 import { ruleRows } from "./rule-rows.ts";
 
@@ -47,9 +49,18 @@ export async function setPolicy(
       withRules(document, config, { vm, typed, clears, vms }, line);
     const isRecordNew = record !== null && !isInRecord(known, vm, policies);
     if (dryRun) {
-      const { document } = await configurationInForce(bus, nodeId);
-      const areRulesNew = hasRules && editRules(document.text, edit).document.text !== document.text;
-      return dryRunResult(vm, isRecordNew || areRulesNew, known.master !== null);
+      const { document, config: before } = await configurationInForce(bus, nodeId);
+      const edited = hasRules ? editRules(document.text, edit) : null;
+      const after = edited?.config ?? before;
+      if (known.master === null) throw noMaster(vm);
+      await requireVmRules(bus, nodeId, { before, after });
+      const [old, next] = [before, after].map(({ machines }) => rulesOf(machines?.rules, vm));
+      const changes = [
+        ...(isRecordNew && line !== undefined ? policyChanges(line, policies) : []),
+        ...ruleChanges(old, next, hosts),
+      ];
+      const changed = isRecordNew || !isDeepStrictEqual(old, next);
+      return dryRunResult(vm, changed, changes, warningLines(edited ?? { warnings: [] }));
     }
     const committed = hasRules ? await changeRules(paths, reason, edit) : null;
     // Without a master, what this node knows may be old, so the command is sent in any case.
@@ -79,19 +90,12 @@ export async function setPolicy(
   });
 }
 
-function dryRunResult(vm: string, changed: boolean, hasMaster: boolean): CommandResult {
-  if (!hasMaster) {
-    const message = `This node has no master at present, so what it knows of ${vm} may be old.`;
-    throw new QuorateError(
-      "NOT_QUORATE",
-      message,
-      "See which nodes are missing: quorate status. Then try again.",
-    );
-  }
-  return {
-    json: { vm, changed },
-    text: `${vm} would ${changed ? "" : "not "}change.\nNothing was done (--dry-run).\n`,
-  };
+function noMaster(vm: string): QuorateError {
+  return new QuorateError(
+    "NOT_QUORATE",
+    `This node has no master at present, so what it knows of ${vm} may be old.`,
+    "See which nodes are missing: quorate status. Then try again.",
+  );
 }
 
 function withRules(

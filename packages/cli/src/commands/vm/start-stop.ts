@@ -1,11 +1,11 @@
-/** `quorate vm start` and `quorate vm stop` for several VMs. */
+/** `quorate vm start` and `quorate vm stop`. */
 import { QuorateError } from "@quorate/contracts";
 import { fetchVmKnowledge, type NodeDirs, type VmLine, vmLines } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { pendingJson } from "./pending.ts";
-import { lineOf, recordChange, setVmDesiredState, withVms } from "./vms.ts";
+import { startStopText, type Wanted } from "./start-stop-text.ts";
+import { lineOf, recordChange, withVms } from "./vms.ts";
 
-type Wanted = "running" | "stopped";
 type Ordered = Pick<VmLine, "vm" | "prio" | "rules">;
 
 export async function startOrStop(
@@ -18,8 +18,6 @@ export async function startOrStop(
     const message = all ? "--all was given together with names." : "No VM was named.";
     throw new QuorateError("USAGE", message, `Run quorate vm ${verb} NAME, or quorate vm ${verb} --all`);
   }
-  const [only] = names;
-  if (only !== undefined && names.length === 1) return setVmDesiredState(paths, only, wanted);
   return withVms(paths, async (bus, { nodeId }) => {
     const known = await fetchVmKnowledge(bus, nodeId);
     const lines = vmLines(known.own, known.master);
@@ -31,6 +29,7 @@ export async function startOrStop(
       ...line,
       send: recordChange(bus, nodeId, known, line, { wanted }),
     }));
+    // A VM that is as wanted gets the command too, because that clears its count of restarts.
     for (const { vm, keeper, send } of commands) {
       const recorded = await send().catch((error: unknown) => {
         if (!(error instanceof QuorateError) || machines.length === 0) throw error;
@@ -39,17 +38,12 @@ export async function startOrStop(
       });
       machines.push({ vm, node: recorded?.node ?? keeper, wanted, ...pendingJson(recorded) });
     }
-    return { json: { machines }, text: textOf(wanted, machines) };
+    const isSingle = names.length === 1;
+    return {
+      json: isSingle ? machines[0] : { machines },
+      text: startStopText(known, machines, { wanted, isSingle }),
+    };
   });
-}
-
-function textOf(wanted: Wanted, machines: readonly { vm: string; pending?: true }[]): string {
-  if (machines.length === 0) return "Quorate manages no VMs.\n";
-  const names = (some: typeof machines) => some.map(({ vm }) => vm).join(", ");
-  const pending = machines.filter((each) => each.pending === true);
-  const note = pending.length === 0 ? "" : `This is recorded, not yet done, for ${names(pending)}.\n`;
-  const what = wanted === "running" ? `start ${names(machines)}` : `shut down ${names(machines)}`;
-  return `Quorate will ${what}. To follow that: quorate vm list\n${note}`;
 }
 
 /** Sorts by priority, but puts each VM behind those in its `after`. The configuration has no cycles. */

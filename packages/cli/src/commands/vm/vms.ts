@@ -220,37 +220,23 @@ export function policiesText({ prio, move, relocateAfterMs }: Policies): string 
   ].join(", ");
 }
 
-/** Starts, stops or forgets a VM. */
-export async function setVmDesiredState(
-  paths: NodeDirs,
-  name: string,
-  wanted: DesiredState,
-): Promise<CommandResult & { json: object }> {
+/** Shuts a VM down and stops managing it. The text says what will happen, because only the command is awaited. */
+export async function forgetRecord(paths: NodeDirs, name: string): Promise<CommandResult & { json: object }> {
   return withVms(paths, async (bus, { nodeId }) => {
     const known = await fetchVmKnowledge(bus, nodeId);
     const line = lineOf(vmLines(known.own, known.master), name);
+    const wanted = "undefined";
     const recorded = await recordChange(bus, nodeId, known, line, { wanted })();
     const { vm } = line;
     const node = recorded?.node ?? line.keeper;
-    const kept = wanted === "undefined" ? keptCopiesNotes(line) : [];
+    const kept = keptCopiesNotes(line);
     const copies = kept.length === 0 ? {} : { replication: line.replication };
+    const sentence = `Quorate will shut down ${vm} on node ${node} and forget it. Its disks are kept.`;
     return {
       json: { vm, node, wanted, ...copies, ...pendingJson(recorded) },
-      text: `${[desiredStateText(vm, wanted, node), ...kept.map(printable)].join("\n")}\n${pendingText(recorded)}`,
+      text: `${[sentence, ...kept.map(printable)].join("\n")}\n${pendingText(recorded)}`,
     };
   });
-}
-
-/** The command returns once the request is stored, so the sentence says what will happen, not what has. */
-function desiredStateText(vm: string, wanted: DesiredState, node: NodeId): string {
-  switch (wanted) {
-    case "running":
-      return `Quorate will start ${vm} and keep it running. To follow it: quorate vm show ${quotedForShell(vm)}`;
-    case "stopped":
-      return `Quorate will shut down ${vm} on node ${node} and keep it off.`;
-    case "undefined":
-      return `Quorate will shut down ${vm} on node ${node} and forget it. Its disks are kept.`;
-  }
 }
 
 /** Shows what would happen to the VMs after the supposed failures. It runs the real planner on the live state. */

@@ -1,0 +1,38 @@
+import type { KnownVms } from "@quorate/queries";
+import { known } from "@quorate/queries/test/vm-fixture";
+import { expect, it } from "vitest";
+import { startStopText, type Wanted } from "../../src/commands/vm/start-stop-text.ts";
+
+/** In the fixture web and raw run, old is stopped, and db waits for room. */
+function textOf(wanted: Wanted, names: string[], own = known(), master: KnownVms | null = own): string {
+  const sent = names.map((vm) => ({ vm, node: 2 }));
+  return startStopText({ own, master }, sent, { wanted, isSingle: names.length === 1 });
+}
+const after = (...names: string[]) =>
+  known({
+    rules: [
+      { vm: "db", after: names },
+      { vm: "old", after: ["db", "web"] },
+    ],
+  });
+
+it("announces only what is left to do", () => {
+  expect(textOf("running", ["web", "raw"])).toBe("web, raw are running already.\n");
+  expect(textOf("stopped", ["old"])).toBe("old is stopped already.\n");
+  expect(textOf("running", ["web", "old", "db"])).toMatch(/will start old, db\..*\nweb is running already/);
+  expect(textOf("stopped", ["web", "old"])).toMatch(/will shut down web\..*\nold is stopped already/);
+});
+
+it("does not say that a VM is as wanted without a master", () => {
+  expect(textOf("running", ["web"], known(), null)).not.toContain("already");
+});
+
+it("names what a VM waits for, and what it starts without", () => {
+  expect(textOf("running", ["old"], after())).toContain("old waits until db is ready, for at most 5 min");
+  expect(textOf("running", ["db"], after("old", "web"))).toMatch(/does not wait.*: quorate vm start old\n$/);
+});
+
+it("has no note on a VM that is ready, not managed, or started by the same command", () => {
+  expect(textOf("running", ["db"], after("web", "nobody"))).not.toContain("(after)");
+  expect(textOf("running", ["db", "old"], after())).not.toContain("(after)");
+});
