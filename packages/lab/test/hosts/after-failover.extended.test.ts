@@ -7,6 +7,7 @@ import { type GuestObservation, guestOf, GuestWatch } from "../../src/index.ts";
 import { NotificationSchema } from "../support/notifications.ts";
 import { LOW_PROBE_RATE } from "../support/probe-rate.ts";
 import { expectNoHarm } from "./no-harm.ts";
+import { describeRuleMaintenance } from "./rule-maintenance.ts";
 import { startCluster, untilConverged } from "./stock-cluster.ts";
 import { copyGuestImage, installedXml } from "./stock-vm.ts";
 
@@ -142,6 +143,11 @@ describe.runIf(process.arch === "x64")("a database and two web servers", { timeo
       .toHaveLength(2);
     expect(JSON.parse(await admin.run("quorate vm show web2 --json"))).toMatchObject({ restarts: 1 });
     expect(boots()).toEqual([2, 2, 2]);
+    expect(await admin.run("quorate incident")).toContain("web2 was restarted");
     await untilConverged(hosts.hosts);
+  });
+
+  describe("in maintenance", () => {
+    describeRuleMaintenance(() => hosts, boots);
   });
 });
