@@ -191,3 +191,9 @@ it("leaves the table's other rows alone when one VM changes", async () => {
   await rows.getByText("777 MiB").waitFor();
   expect(await touched.evaluate((names) => [...names])).toEqual(["vm-1"]);
 });
+
+it("gives no verdict on a VM's host from a host that is cut off", async () => {
+  const nodes = status.nodes.map((node) => ({ ...node, isMember: node.isLocal }));
+  const page = await open("page=vm&vm=vm-2", { quorate: "no", leader: null, nodes });
+  expect(await page.getByRole("region", { name: "Failover" }).innerText()).toContain("No master is known");
+});
