@@ -2,9 +2,9 @@ import type { HostNames } from "@quorate/contracts/host-names";
 import type { ActionPreview, Status } from "@quorate/queries";
 import { signal, useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
+import { ActionForm } from "./action-form.tsx";
 import { queryOf, useAnswer } from "./api.ts";
 import { type Choice, choicesFor } from "./choices.ts";
-import { Confirm, isConfirmed } from "./confirm.tsx";
 import { Command, Dialog } from "./dialog.tsx";
 import { machines } from "./feed.ts";
 import type { Field } from "./field.ts";
@@ -100,7 +100,6 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
   // What counts as changed must not shift when somebody else changes the VM while the form is open.
   const firsts = useRef(Object.fromEntries(fields.map(({ name, first }) => [name, first]))).current;
   const values = useSignal<Record<string, string>>(firsts);
-  const typed = useSignal("");
   const sent = fields.flatMap(({ name, isRule }): [string, string][] => {
     const value = values.value[name] ?? "";
     if (isRule !== true) return [[name, value]];
@@ -120,16 +119,13 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
   // The dialog calls the host by its name, so that name is what confirms it.
   const isHostTyped = action["node"] !== undefined && answer?.typed === action["node"];
   const confirmation = isHostTyped ? hosts.short(Number(action["node"])) : (answer?.typed ?? null);
-  const canSubmit = answer !== null && isFilled && !isTooLarge && isConfirmed(confirmation, typed.value);
-  const form = useLostFocus<HTMLFormElement>(`${session.value?.by} ${runningAction.value === null}`);
   return (
-    <form
-      ref={form}
-      class="proposal"
-      onSubmit={(event) => {
-        event.preventDefault();
-        if (canSubmit) void runAction(request);
-      }}
+    <ActionForm
+      title={answer === null ? null : title}
+      phrase={confirmation}
+      isValid={isFilled && !isTooLarge}
+      isHidden={runningAction.value !== null}
+      onConfirm={() => void runAction(request)}
     >
       {fields.map((field) => (
         <Input
@@ -149,8 +145,7 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
       )}
       {failure !== null && <p>{failureLine(failure, hosts)}</p>}
       {answer !== null && <Preview preview={answer} hosts={hosts} />}
-      {answer !== null && <Confirm title={title} phrase={confirmation} typed={typed} canSubmit={canSubmit} />}
-    </form>
+    </ActionForm>
   );
 }
 

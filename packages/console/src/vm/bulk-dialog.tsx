@@ -1,9 +1,8 @@
 import type { Status, VmLine } from "@quorate/queries";
 import { useSignal } from "@preact/signals";
-import { Confirm, isConfirmed } from "../confirm.tsx";
+import { ActionForm } from "../action-form.tsx";
 import { Dialog } from "../dialog.tsx";
 import { freshness, machines } from "../feed.ts";
-import { useLostFocus } from "../focus.ts";
 import { plural } from "../format.ts";
 import { hostNames } from "../hosts.ts";
 import { LoginForm } from "../login.tsx";
@@ -95,7 +94,6 @@ function Confirmation({
 }: Omit<BulkProps, "lines"> & { request: Request }) {
   const hosts = hostNames.value;
   const target = useSignal("");
-  const typed = useSignal("");
   const action: BulkAction = verb === "vm.move" ? { action: verb, node: target.value } : { action: verb };
   const byReason = Map.groupBy(lines, (line) => whySkipped(line, action));
   const included = byReason.get(null) ?? [];
@@ -105,18 +103,16 @@ function Confirmation({
   const title = `${VERBS[verb].title} ${plural(names.length, "VM")}${to}`;
   const mayRestart = [...byWarning.keys()].some((warning) => warning !== null);
   const phrase = mayRestart || (verb === "vm.stop" && names.length > 1) ? String(names.length) : null;
-  const canSubmit = names.length > 0 && (verb !== "vm.move" || to !== "") && isConfirmed(phrase, typed.value);
-  const form = useLostFocus<HTMLFormElement>(session.value?.by);
+  const run = () => {
+    void runBulk(title, action, roundsOf(names, machines.value?.machines ?? [], action));
+    onRun();
+  };
   return (
-    <form
-      ref={form}
-      class="proposal"
-      onSubmit={(event) => {
-        event.preventDefault();
-        if (!canSubmit) return;
-        void runBulk(title, action, roundsOf(names, machines.value?.machines ?? [], action));
-        onRun();
-      }}
+    <ActionForm
+      title={title}
+      phrase={phrase}
+      isValid={names.length > 0 && (verb !== "vm.move" || to !== "")}
+      onConfirm={run}
     >
       {verb === "vm.move" && <Target status={status} target={target} />}
       {names.length > 0 && <p>{VERBS[verb].effect}</p>}
@@ -127,8 +123,7 @@ function Confirmation({
         ([reason, group]) =>
           reason !== null && <Names key={reason} label={`Left out, ${reason}`} lines={group} isFaint />,
       )}
-      <Confirm title={title} phrase={phrase} typed={typed} canSubmit={canSubmit} />
-    </form>
+    </ActionForm>
   );
 }
 
