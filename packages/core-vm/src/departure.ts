@@ -1,6 +1,7 @@
 import type { ClusterConfig, InstanceReport, NodeId, VmId } from "@quorate/contracts";
 import { STOP_RETRY_US } from "./master/states/migrating.ts";
 import { isLeftBehind, isStillHere, staysBehind } from "./agent/host-stop.ts";
+import { instanceKey } from "./agent/operations.ts";
 import type { VmFacts, VmHostState } from "./agent/state.ts";
 import type { RelocatorState } from "./master/state.ts";
 import { isLeaving } from "./master/queries.ts";
@@ -88,7 +89,7 @@ function hasVms({ reports }: RelocatorState, node: NodeId): boolean {
 
 function progressOf({ orders, operations }: VmHostState, { vm, instance, movedTo }: VmFacts): string {
   const order = orders[vm]?.order;
-  const step = operations[`copy:${vm}`]?.step;
+  const step = operations[instanceKey(vm)]?.step;
   if (step?.kind === "shutdown-copy") return `is shut down, up to ${Math.round(step.graceUs / 1_000_000)} s`;
   if (instance?.state === "migrating" && order?.kind === "migrate") return `moves to node ${order.to}`;
   if (instance?.state === "incoming") return "was being moved here";

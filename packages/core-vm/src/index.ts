@@ -1,16 +1,8 @@
 export { diskUseOf } from "./agent/disk-use.ts";
 export type { RunningVm } from "./agent/live-changes.ts";
 export { refusalsToUnprotect } from "./agent/protection.ts";
-export {
-  createVmHostState,
-  type GateOpening,
-  type InstanceEnd,
-  runsUnprotected,
-  type SeenInstance,
-  type VmHostState,
-  type VmOutcome,
-  type VmStep,
-} from "./agent/state.ts";
+export type { GateOpening, InstanceEnd, SeenInstance, VmOutcome, VmStep } from "./agent/operations.ts";
+export { createVmHostState, runsUnprotected, type VmHostState } from "./agent/state.ts";
 export { stepVmHost, type VmHostInput } from "./agent/step.ts";
 export {
   createStorageWatch,

@@ -16,13 +16,8 @@ import type {
 } from "@quorate/contracts";
 import { type Departure, departureOf } from "./departure.ts";
 import { stepVmHost, type VmHostInput } from "./agent/step.ts";
-import {
-  createVmHostState,
-  type VmHostConfig,
-  type VmHostState,
-  type VmOutcome,
-  type VmStep,
-} from "./agent/state.ts";
+import type { VmOutcome, VmStep } from "./agent/operations.ts";
+import { createVmHostState, type VmHostConfig, type VmHostState } from "./agent/state.ts";
 import { isOffWanted } from "./master/power-device.ts";
 import { type RelocatorInput, stepRelocator } from "./master/relocator.ts";
 import {

@@ -126,3 +126,23 @@ it("the kill is repeated once per token, because the step may begin to mount aft
   bench.run(3_000_000, "out");
   expect(bench.kinds().filter((kind) => kind === "destroy-copy").length).toBeOneOf([2, 3]);
 });
+
+it("a migration does not begin while the cancellation of the last one is in flight", () => {
+  const migrate = (number: number): VmOrder => {
+    return { kind: "migrate", vm: "a", placement: OURS, to: 2, target: { term: 1, number } };
+  };
+  const bench = running();
+  bench.held.add("migrate-copy").add("cancel-migration");
+  bench.assign([migrate(11)]);
+  bench.assign([run()]);
+  bench.failing.add("migrate-copy");
+  bench.held.delete("migrate-copy");
+  bench.run(100_000);
+  const migrations = () => bench.kinds().filter((kind) => kind === "migrate-copy").length;
+  bench.assign([migrate(12)]);
+  bench.run(500_000);
+  expect(migrations()).toBe(1);
+  bench.held.clear();
+  bench.run(100_000);
+  expect(migrations()).toBe(2);
+});

@@ -3,19 +3,20 @@
  * a pause, a resume or a live migration waits for those. A guest cannot shut down without its disk either.
  */
 import { orderStep, waitsUntil } from "@quorate/core-step";
-import { factsFor, type VmContext, type VmFacts, type VmHostState, type VmStep } from "./state.ts";
+import { instanceKey, type VmStep } from "./operations.ts";
+import { factsFor, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
 
 /** A start and a shutdown are left to their timeouts: one may be installing firmware files, the other may still succeed. */
 const KILLABLE: readonly VmStep["kind"][] = ["pause-copy", "migrate-copy", "receive-copy"];
 
 export function hasStep({ operations }: VmHostState, { vm }: VmFacts): boolean {
-  return operations[`copy:${vm}`] !== undefined;
+  return operations[instanceKey(vm)] !== undefined;
 }
 
 /** Whether a step on the instance has been in flight behind the closed gate for a token. */
 export function isBlockedByGate(context: VmContext, { vm, quietSinceUs }: VmFacts): boolean {
   const { operations, config } = context.state;
-  const operation = operations[`copy:${vm}`];
+  const operation = operations[instanceKey(vm)];
   if (operation === undefined) return false;
   return !waitsUntil(context, Math.max(operation.startedAtUs, quietSinceUs) + config.tokenUs);
 }
@@ -27,7 +28,7 @@ export function killKey(vm: string): string {
 /** Destroys an instance whose gate will never open again, because only that ends its blocked step. */
 export function killIfBlocked(context: VmContext, facts: VmFacts): void {
   const { vm } = facts;
-  const operation = context.state.operations[`copy:${vm}`];
+  const operation = context.state.operations[instanceKey(vm)];
   if (operation === undefined || !KILLABLE.includes(operation.step.kind)) return;
   // The kill is repeated, because the step may not have reached its storage yet when the last one ran.
   if (operation.overtaken && waitsUntil(context, (facts.killedAtUs ?? 0) + context.state.config.tokenUs))
@@ -38,7 +39,7 @@ export function killIfBlocked(context: VmContext, facts: VmFacts): void {
 /** Notes that the kill has completed. The instance's state still follows from the outcome of the blocked step. */
 export function takeKilled({ state, nowUs }: VmContext, vm: string): void {
   factsFor(state, vm).killedAtUs = nowUs;
-  const blocked = state.operations[`copy:${vm}`];
+  const blocked = state.operations[instanceKey(vm)];
   if (blocked !== undefined) blocked.overtaken = true;
   state.instancesStale = true;
 }

@@ -8,20 +8,19 @@ import {
   failureOf,
   wakeAt,
 } from "@quorate/core-step";
+import type { GateOpening, VmOperation } from "./operations.ts";
 import {
   ENDLESS_US,
   factsFor,
-  type GateOpening,
   isGateClosed,
   isToBegin,
   isUnprotected,
   leaseEndUs,
   leaseVerdict,
   needsReset,
-  type VmFacts,
-  type VmOperation,
-  type VmHostState,
   type VmContext,
+  type VmFacts,
+  type VmHostState,
 } from "./state.ts";
 import { wantsEndless } from "./protection.ts";
 import { forgetJoins } from "./storage-fence.ts";

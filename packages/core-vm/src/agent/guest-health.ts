@@ -14,7 +14,8 @@ import { orderStep, waitsUntil, wakeAt } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import { hasStep } from "./blocked.ts";
 import type { GuestEvent, HealthFacts, ProbeResult } from "./guest-facts.ts";
-import type { VmContext, VmFacts, VmHostConfig, VmOperation } from "./state.ts";
+import type { VmOperation } from "./operations.ts";
+import type { VmContext, VmFacts, VmHostConfig } from "./state.ts";
 
 /** A booting guest is probed often, because other VMs may be waiting for it. */
 const BOOT_INTERVAL_US = 1_000_000;

@@ -6,68 +6,29 @@ import {
   type VmOrder,
   type VmRecord,
 } from "@quorate/contracts";
-import { killIfBlocked, killKey } from "./blocked.ts";
-import { isClaimed } from "./gates.ts";
-import { graceUs, noteReturns, orderWhileLeaving } from "./host-stop.ts";
-import { planProtection } from "./protection.ts";
-import { vmsThatMayStart, waitsInQueue } from "./start-queue.ts";
-import { blocksRegistration, isJoined, planFence, planJoin } from "./storage-fence.ts";
-import { guardOf, isGuarded, isWatchdogLost } from "./watchdog.ts";
-import {
-  type HeldOrder,
-  isGateClosed,
-  isToBegin,
-  isUnmanaged,
-  leaseVerdict,
-  needsReset,
-  INSPECT_KEY,
-  inspectEveryUs,
-  setSuspended,
-  type VmFacts,
-  type VmHostState,
-  type VmContext,
-} from "./state.ts";
+import { orderStep, sortedValues, wakeAt } from "@quorate/core-step";
 import {
   comparePlacements,
   compareRecords,
-  FIRST_PLACEMENT,
   isGated,
-  reliesOnWatchdog,
   nameOf,
-  shorterGuarantee,
+  reliesOnWatchdog,
   samePlacement,
+  shorterGuarantee,
   startedFrom,
 } from "../placement.ts";
-import { clearFailure, hasFailed, orderStep, sortedValues, wakeAt, backOffUs } from "@quorate/core-step";
-import { beginMigration, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
-import { ageMark, noteMark, releasedMark } from "./move-mark.ts";
-
-const RESUME_FIRST_US = 200_000;
-const RESUME_MOST_US = 10_000_000;
-
-/** Orders an inspection of the instances at start-up, periodically, and whenever they may have changed. */
-export function planInspection(context: VmContext): void {
-  const { state, nowUs } = context;
-  if (state.instancesSeenAtUs === null && areGatesFirst(state, nowUs))
-    return wakeAt(context, state.startedAtUs + state.config.tokenUs);
-  const inspectAtUs = (state.instancesSeenAtUs ?? 0) + inspectEveryUs(context.timing.tokenUs);
-  if (state.instancesSeenAtUs !== null) wakeAt(context, inspectAtUs);
-  if (state.instancesSeenAtUs === null || state.instancesStale || nowUs >= inspectAtUs) {
-    const vms = sortedValues(state.vms).flatMap(({ vm, instance }) => (instance === null ? [] : vm));
-    // The flag is cleared now and not with the outcome, because the outcome may miss a change during the inspection.
-    if (orderStep(context, INSPECT_KEY, { kind: "inspect-copies", vms })) state.instancesStale = false;
-  }
-}
-
-/**
- * Whether the first inspection must wait, for a token at most, until the gates that an earlier incarnation left open
- * are renewed. An inspection spawns processes, which on a busy host could use up the time that those gates have left.
- */
-function areGatesFirst(state: VmHostState, nowUs: number): boolean {
-  const { vms, gatesSeen, operations, startedAtUs, config } = state;
-  if (nowUs >= startedAtUs + config.tokenUs || !Object.values(vms).some(isClaimed)) return false;
-  return !gatesSeen || operations["gates"] !== undefined || hasFailed(state, "gates", "renew-gates");
-}
+import { isClaimed } from "./gates.ts";
+import { graceUs, noteReturns, orderWhileLeaving } from "./host-stop.ts";
+import { beginMigration, cancelKey, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
+import { ageMark, noteMark } from "./move-mark.ts";
+import { planProtection } from "./protection.ts";
+import { discardLeftovers, dropUnmanaged, releaseWhatIsOver, resetStorage, retire } from "./retire.ts";
+import { vmsThatMayStart, waitsInQueue } from "./start-queue.ts";
+import { instanceKey } from "./operations.ts";
+import { type HeldOrder, isUnmanaged, needsReset, type VmContext, type VmFacts } from "./state.ts";
+import { isJoined, planFence, planJoin } from "./storage-fence.ts";
+import { resume, suspendToRegister, suspendUnconfirmed } from "./suspend.ts";
+import { guardOf, isGuarded, isWatchdogLost } from "./watchdog.ts";
 
 /** Compares each VM's order with its instance, and orders the steps that are missing. */
 export function planInstances(context: VmContext): void {
@@ -99,10 +60,6 @@ export function planInstances(context: VmContext): void {
   planJoin(context);
   noteReturns(context);
   saveRecords(context);
-}
-
-function key(facts: VmFacts): string {
-  return `copy:${facts.vm}`;
 }
 
 function planVm(
@@ -203,7 +160,8 @@ function planRun(
   if (!isFenced || !isJoined(context.state, facts)) return;
   if (!facts.open.storage || facts.record === null || !isGuarded(context, facts.record)) return;
   if (waitsInQueue(context, facts, mayStart)) return;
-  if (!orderStep(context, key(facts), { kind: "start-copy", vm: facts.vm, record: facts.record })) return;
+  if (!orderStep(context, instanceKey(facts.vm), { kind: "start-copy", vm: facts.vm, record: facts.record }))
+    return;
   facts.begun = { ...facts.begun, started: true };
   facts.instance = { state: "starting", placement: order.placement, sinceUs: nowUs };
   facts.failure = null;
@@ -268,28 +226,6 @@ function endUnguarded(context: VmContext, facts: VmFacts): void {
   retire(context, facts);
 }
 
-/**
- * Resumes in a fixed order: old connections are reset, the storage gate opens, the VM runs, and the network gate opens
- * last.
- */
-function resume(context: VmContext, facts: VmFacts): void {
-  const { record } = facts;
-  if (!isClaimed(facts) || record === null) return;
-  // A new incarnation feeds the watchdog before it resumes a VM that relies on it.
-  if (!isGuarded(context, record)) return;
-  if (facts.storage === "dirty") return resetStorage(context, facts);
-  const dueUs = resumeAtUs(facts);
-  if (context.nowUs < dueUs) return wakeAt(context, dueUs);
-  if (!isJoined(context.state, facts)) return;
-  if (facts.open.storage) orderStep(context, key(facts), { kind: "resume-copy", vm: facts.vm });
-}
-
-/** The first resume is immediate. A VM that keeps pausing is resumed with exponential back-off. */
-function resumeAtUs({ relapses }: VmFacts): number {
-  if (relapses === null || relapses.times < 2) return 0;
-  return relapses.atUs + backOffUs(RESUME_FIRST_US, RESUME_MOST_US, relapses.times - 2);
-}
-
 function planStop(context: VmContext, facts: VmFacts): void {
   const { vm } = facts;
   const state = facts.instance?.state;
@@ -300,7 +236,7 @@ function planStop(context: VmContext, facts: VmFacts): void {
   if (state === "incoming" || state === "incoming-complete") retire(context, facts);
   if (state !== "running") return;
   const step = { kind: "shutdown-copy" as const, vm, graceUs: graceUs(context) };
-  if (!orderStep(context, key(facts), step)) return;
+  if (!orderStep(context, instanceKey(facts.vm), step)) return;
   const seconds = Math.round(step.graceUs / 1_000_000);
   context.recordReason("VM_SHUTTING_DOWN", `${vm} was asked to shut down, and has ${seconds} s for it.`, {
     vm,
@@ -321,7 +257,8 @@ function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kin
     return noteUnguarded(context, facts, record, placement);
   }
   if (!facts.open.storage || !isJoined(context.state, facts)) return;
-  if (!orderStep(context, key(facts), { kind: "receive-copy", vm: facts.vm, record, from })) return;
+  if (!orderStep(context, instanceKey(facts.vm), { kind: "receive-copy", vm: facts.vm, record, from }))
+    return;
   facts.receiveTried = placement;
   facts.instance = { state: "incoming", placement, sinceUs: context.nowUs };
 }
@@ -332,152 +269,25 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
   if (state === "paused") return facts.instance.held === true ? undefined : resume(context, facts);
   if (state !== "running" || samePlacement(facts.migrationTried, order.target)) return;
   if (facts.record?.unprotected !== undefined) return;
+  // The cancellation of the last migration would abort this one.
+  if (context.state.operations[cancelKey(facts.vm)] !== undefined) return;
   const { to, bandwidthMibPerS } = order;
   const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
   const optional = isOptionalMove(order.mark) ? { isOptional: true } : {};
-  if (!orderStep(context, key(facts), { kind: "migrate-copy", vm: facts.vm, to, ...limit, ...optional }))
+  if (
+    !orderStep(context, instanceKey(facts.vm), {
+      kind: "migrate-copy",
+      vm: facts.vm,
+      to,
+      ...limit,
+      ...optional,
+    })
+  )
     return;
   beginMigration(context, facts, order);
   facts.migrationTried = order.target;
   facts.instance = { ...facts.instance, state: "migrating", sinceUs: context.nowUs };
   facts.failure = null;
-}
-
-function resetStorage(context: VmContext, facts: VmFacts): void {
-  // A reset proves nothing while the gate may still pass traffic.
-  if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
-  const ended = facts.instance === null || facts.destroyed;
-  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm, ended });
-}
-
-/**
- * Forgets an unmanaged domain that has ended. Nothing is destroyed or reset, because its administrator may be starting
- * it again.
- */
-function dropUnmanaged(context: VmContext, facts: VmFacts): void {
-  // It may be a managed VM whose record was lost, and whose gate an earlier incarnation left open.
-  if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
-  if (!isQuiet(context, facts)) return;
-  facts.instance = null;
-  facts.wasOut = false;
-}
-
-/**
- * Removes an instance for good: it closes the gate, destroys the instance and resets its connections. Each stage waits
- * until the previous one is certain.
- */
-function retire(context: VmContext, facts: VmFacts): void {
-  if (facts.instance === null) return;
-  if (samePlacement(facts.confirmed, facts.instance.placement)) facts.confirmed = null;
-  if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
-  if (facts.instance.state === "migrating") {
-    cancelMigration(context, facts);
-    // A migration that is blocked on a silent storage ignores the cancellation until that connection is reset.
-    if (facts.storage === "dirty" && context.state.unserved[facts.vm] !== undefined)
-      resetStorage(context, facts);
-  }
-  if (context.state.operations[key(facts)] !== undefined) return killIfBlocked(context, facts);
-  if (context.state.operations[killKey(facts.vm)] !== undefined) return;
-  if (!facts.destroyed) {
-    orderStep(context, key(facts), { kind: "destroy-copy", vm: facts.vm });
-    return;
-  }
-  if (facts.storage !== "clean" || facts.hasLeftovers) return resetStorage(context, facts);
-  if (!isQuiet(context, facts)) return;
-  facts.instance = null;
-  facts.destroyed = false;
-  facts.wasOut = false;
-  // Nothing repeats these steps now, so their failures are no longer a problem.
-  for (const kind of ["pause-copy", "resume-copy"] as const) clearFailure(context.state, key(facts), kind);
-}
-
-/**
- * Whether nothing that the instance sent can still be in transit, which a report of no instance also asserts. The
- * source of a live migration need not wait, because it stopped only after all its writes were acknowledged.
- */
-function isQuiet(context: VmContext, facts: VmFacts): boolean {
-  const atUs = facts.quietSinceUs + context.state.config.storageSettleUs;
-  if (facts.movedTo !== null || context.nowUs >= atUs) return true;
-  wakeAt(context, atUs);
-  return false;
-}
-
-/**
- * Pauses a managed VM that has no confirmation under a valid lease. This waits until its gate has been closed or has
- * expired.
- */
-function suspendUnconfirmed(context: VmContext, facts: VmFacts): void {
-  const { state, nowUs } = context;
-  const { instance, record } = facts;
-  if (instance === null || facts.confirmed !== null || !state.gatesSeen) return;
-  if (leaseVerdict(state, nowUs) === "pending" || !isGateClosed(facts, nowUs)) return;
-  if (record === null || !samePlacement(instance.placement, record.placement)) return;
-  if (isJustTaken(context, facts)) return;
-  if (instance.state === "migrating") cancelMigration(context, facts);
-  if (instance.state === "running") suspend(context, facts);
-  if (instance.state === "paused" && facts.storage === "dirty") resetStorage(context, facts);
-}
-
-function suspendToRegister(context: VmContext, facts: VmFacts): void {
-  if (!blocksRegistration(context.state, facts)) return;
-  const { vm } = facts;
-  if (facts.record?.suspended !== true) {
-    const message = `${vm} is being paused for a moment, so that this host can register with its storage again.`;
-    context.recordReason("VM_PAUSED_TO_JOIN", message, { vm });
-  }
-  suspend(context, facts);
-}
-
-/**
- * Whether the VM was already running under libvirt when it became managed, and has no order yet. It keeps running under
- * this host's lease. That is safe because it is not gated, so no master starts it elsewhere until this host is proven
- * off.
- */
-function isJustTaken({ state, nowUs }: VmContext, { vm, record, wasOut }: VmFacts): boolean {
-  if (record === null || !samePlacement(record.placement, FIRST_PLACEMENT)) return false;
-  const isUnheld = record.started?.gated === false && !wasOut;
-  return isUnheld && state.orders[vm] === undefined && leaseVerdict(state, nowUs) === "yes";
-}
-
-/**
- * Stores `suspended` before pausing, or the next incarnation would take the pause for a foreign one and never resume
- * the VM. If the write fails, the VM is paused anyway.
- */
-function suspend(context: VmContext, facts: VmFacts): void {
-  setSuspended(facts, true);
-  const isStored = facts.saved?.suspended === true || hasFailed(context.state, "records", "save-records");
-  if (isStored) orderStep(context, key(facts), { kind: "pause-copy", vm: facts.vm });
-}
-
-/** Releases the placement once nothing of the VM is left. The release is reported only after it is on disk. */
-function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
-  const { record, instance } = facts;
-  if (record === null || record.released !== null || instance !== null || record.unprotected !== undefined)
-    return;
-  if (context.state.operations[key(facts)] !== undefined) return;
-  const order = context.state.orders[facts.vm]?.order;
-  const isRun = order?.kind === "run" && samePlacement(order.placement, record.placement);
-  // A stopping host starts nothing, and releases the placement so that another host can.
-  const stillWanted = isRun && context.state.leaving === null;
-  if (stillWanted && isToBegin(facts, record.placement)) return;
-  if (record.started != null && facts.hasLeftovers && !discardLeftovers(context, facts)) return;
-  // If the instance was found gone at start-up, it may have sent something just before this process or the host
-  // restarted.
-  if (!isQuiet(context, facts)) return;
-  facts.record = { ...record, ...releasedMark(facts), started: null, released: { to: facts.movedTo } };
-  facts.movedTo = null;
-  facts.confirmed = null;
-}
-
-/**
- * Resets the storage of an instance that an earlier incarnation started. Returns true if that has failed behind a closed
- * gate. The placement can then be released, because the gate does not open again before a reset has succeeded.
- */
-function discardLeftovers(context: VmContext, facts: VmFacts): boolean {
-  const hasTried = hasFailed(context.state, `storage:${facts.vm}`, "reset-storage");
-  if (hasTried && isGateClosed(facts, context.nowUs)) return true;
-  resetStorage(context, facts);
-  return false;
 }
 
 function saveRecords(context: VmContext): void {

@@ -9,7 +9,8 @@ import {
   type VmId,
   type VmOrder,
 } from "@quorate/contracts";
-import type { VmFacts, VmOperation, VmHostState, VmContext } from "./state.ts";
+import type { VmOperation } from "./operations.ts";
+import type { VmContext, VmFacts, VmHostState } from "./state.ts";
 import { addSample, beginHistory, type ProgressHistory, stallOf } from "./migration-progress.ts";
 import { samePlacement } from "../placement.ts";
 import { type StepError, orderStep, waitsUntil } from "@quorate/core-step";
@@ -52,6 +53,10 @@ export function stallHint(vm: VmId, { latest }: ProgressHistory): string {
   return `Raise the limit (migration_bandwidth, or --bandwidth of quorate vm move), try again when the guest is less busy, or allow a restart: quorate vm policy ${quotedForShell(vm)} --move live-or-restart`;
 }
 
+export function cancelKey(vm: VmId): string {
+  return `cancel:${vm}`;
+}
+
 export function cancelMigration(context: VmContext, facts: VmFacts): void {
   const { vm, migration } = facts;
   if (migration?.cancelled === null) {
@@ -63,7 +68,7 @@ export function cancelMigration(context: VmContext, facts: VmFacts): void {
     };
     facts.migration = { ...migration, cancelled };
   }
-  orderStep(context, `cancel:${vm}`, { kind: "cancel-migration", vm });
+  orderStep(context, cancelKey(vm), { kind: "cancel-migration", vm });
 }
 
 /** Returns why this host cancelled the migration that has just failed. libvirt only reports "canceled by client". */

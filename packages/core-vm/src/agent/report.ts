@@ -1,4 +1,5 @@
 import { compareViews, type InstanceReport, VM_FEATURES, type VmReport } from "@quorate/contracts";
+import { instanceKey } from "./operations.ts";
 import {
   isGateClosed,
   isToBegin,
@@ -174,6 +175,6 @@ function isRetainedAndPaused(context: VmContext, facts: VmFacts): boolean {
  */
 function isPauseBlocked(context: VmContext, facts: VmFacts): boolean {
   const isRunning = facts.instance?.state === "running";
-  if (isRunning && hasFailed(context.state, `copy:${facts.vm}`, "pause-copy")) return true;
+  if (isRunning && hasFailed(context.state, instanceKey(facts.vm), "pause-copy")) return true;
   return isBlockedByGate(context, facts);
 }

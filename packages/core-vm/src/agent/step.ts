@@ -9,24 +9,25 @@ import {
   type VmAssignment,
 } from "@quorate/contracts";
 import { takeVmOutcome } from "./apply.ts";
-import { planInstances, planInspection } from "./instances.ts";
+import { planInspection } from "./inspection.ts";
+import { planInstances } from "./instances.ts";
 import { noteLapses, planGates } from "./gates.ts";
 import type { GuestEvent } from "./guest-facts.ts";
 import { planHealth, takeGuestEvent } from "./guest-health.ts";
 import { cleanUnderTerm, planReport } from "./report.ts";
+import type { VmOutcome } from "./operations.ts";
 import {
   copyHostState,
   ENDLESS_US,
   factsFor,
-  WATCHDOG_KEY,
   leaseVerdict,
+  type VmContext,
   type VmFacts,
   type VmGrant,
   type VmHostConfig,
   type VmHostEffect,
   type VmHostState,
-  type VmOutcome,
-  type VmContext,
+  WATCHDOG_KEY,
 } from "./state.ts";
 import { beginToLeave, endLeaving } from "./host-stop.ts";
 import { type ProtectionRequest, takeMarks, takeProtectionRequest } from "./protection.ts";

@@ -12,14 +12,8 @@ import {
   type StepError,
   waitsUntil,
 } from "@quorate/core-step";
-import {
-  leaseVerdict,
-  type VmContext,
-  type VmFacts,
-  type VmHostState,
-  type VmOperation,
-  type VmOutcome,
-} from "./state.ts";
+import { instanceKey, type VmOperation, type VmOutcome } from "./operations.ts";
+import { leaseVerdict, type VmContext, type VmFacts, type VmHostState } from "./state.ts";
 import { samePlacement, usesFencingStorage } from "../placement.ts";
 
 export const JOIN_KEY = "join";
@@ -51,7 +45,7 @@ function mayBeSuperseded(record: VmRecord): boolean {
 function mayWrite(state: VmHostState, { vm, instance, destroyed }: VmFacts): boolean {
   if (instance === null || destroyed) return false;
   // libvirt may carry out a resume long after the request was given up.
-  const key = `copy:${vm}`;
+  const key = instanceKey(vm);
   if (state.operations[key]?.step.kind === "resume-copy" || hasFailed(state, key, "resume-copy")) return true;
   if (instance.state === "paused") return instance.held === true && instance.pausedBy === undefined;
   return !["incoming", "incoming-complete", "moved-out"].includes(instance.state);
@@ -143,7 +137,7 @@ export function blocksRegistration(state: VmHostState, facts: VmFacts): boolean 
 function keepsWriting(state: VmHostState, facts: VmFacts): boolean {
   const { vm, record, instance } = facts;
   if (record === null || !mayBeSuperseded(record) || !mayWrite(state, facts)) return false;
-  const isShuttingDown = state.operations[`copy:${vm}`]?.step.kind === "shutdown-copy";
+  const isShuttingDown = state.operations[instanceKey(vm)]?.step.kind === "shutdown-copy";
   return instance?.held === true || instance?.state === "migrating" || isShuttingDown;
 }
 
@@ -177,7 +171,7 @@ export function planFence(context: VmContext, facts: VmFacts): boolean {
     return false;
   }
   if (isJoined(state, facts))
-    orderStep(context, `copy:${vm}`, { kind: "fence-storage", vm, record, ...begun.fence });
+    orderStep(context, instanceKey(vm), { kind: "fence-storage", vm, record, ...begun.fence });
   return false;
 }
 

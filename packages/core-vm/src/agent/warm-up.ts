@@ -1,6 +1,7 @@
 import type { VmRecord } from "@quorate/contracts";
 import { stepVmHost, type VmHostInput } from "./step.ts";
-import { createVmHostState, type VmOutcome, type VmStep } from "./state.ts";
+import type { VmOutcome, VmStep } from "./operations.ts";
+import { createVmHostState } from "./state.ts";
 
 const TOKEN_US = 1_000_000;
 const TICK_US = 50_000;

@@ -98,7 +98,7 @@ export const SLOW_STEP_GUARDS = guards({
   },
   "failed-pause-ends-with-its-instance": {
     rule: "A failed pause or resume is forgotten when its instance is gone.",
-    edits: edit(INSTANCES, '["pause-copy", "resume-copy"] as const', "[]"),
+    edits: edit(`${AGENT}/retire.ts`, '["pause-copy", "resume-copy"] as const', "[]"),
     breaks: "any",
     attempts: [seedsOf("nfs-return", 20)],
     settled:

@@ -2,6 +2,8 @@ import { edit, guards, seedsOf } from "./mutation.ts";
 
 const AGENT = "packages/core-vm/src/agent";
 const INSTANCES = `${AGENT}/instances.ts`;
+const RETIRE = `${AGENT}/retire.ts`;
+const SUSPEND = `${AGENT}/suspend.ts`;
 const REPORT = `${AGENT}/report.ts`;
 const HOST_FENCE = `${AGENT}/storage-fence.ts`;
 const MASTER_FENCE = "packages/core-vm/src/master/storage-fence.ts";
@@ -16,14 +18,14 @@ export const STORAGE_GUARDS = guards({
         'if (step.ended && facts.storage === "clean")',
         'if (facts.storage === "clean")',
       ),
-      ...edit(INSTANCES, "facts.instance === null || facts.destroyed;", "false;"),
+      ...edit(RETIRE, "facts.instance === null || facts.destroyed;", "false;"),
     ],
     attempts: [seedsOf("nfs-return", 10)],
   },
   "leftovers-before-the-release": {
     rule: "A host that finds an instance gone releases its placement only behind a closed gate, after a reset.",
     edits: [
-      ...edit(INSTANCES, "record.started != null && facts.hasLeftovers &&", "false &&"),
+      ...edit(RETIRE, "record.started != null && facts.hasLeftovers &&", "false &&"),
       ...edit(INSTANCES, "facts.instance === null && facts.wasFoundOpen &&", "false &&"),
       ...edit(REPORT, "return facts.wasFoundOpen ?", "return false ?"),
     ],
@@ -67,7 +69,7 @@ export const STORAGE_GUARDS = guards({
   },
   "blocked-instance-is-killed": {
     rule: "An instance that has lost its placement is destroyed even while its migration hangs.",
-    edits: edit(INSTANCES, "return killIfBlocked(context, facts);", "return;"),
+    edits: edit(RETIRE, "return killIfBlocked(context, facts);", "return;"),
     breaks: "liveness",
     attempts: [seedsOf("nfs-blocked-migration", 20)],
   },
@@ -114,11 +116,7 @@ export const STORAGE_GUARDS = guards({
   },
   "resume-after-the-registration": {
     rule: "A VM resumes only after the registration has completed, under a confirmation that still holds then.",
-    edits: edit(
-      INSTANCES,
-      "if (!isJoined(context.state, facts)) return;\n  if (facts.open",
-      "if (facts.open",
-    ),
+    edits: edit(SUSPEND, "if (!isJoined(context.state, facts)) return;\n  if (facts.open", "if (facts.open"),
     attempts: [seedsOf("san-late-writer", 10)],
   },
   "no-new-key-while-in-doubt": {
@@ -141,7 +139,7 @@ export const STORAGE_GUARDS = guards({
   },
   "idle-guest-is-paused-to-register": {
     rule: "A running VM that keeps its host from registering is paused for that.",
-    edits: edit(INSTANCES, "if (!blocksRegistration(context.state, facts)) return;", "return;"),
+    edits: edit(SUSPEND, "if (!blocksRegistration(context.state, facts)) return;", "return;"),
     breaks: "liveness",
     attempts: [seedsOf("san-idle-guest", 10)],
   },

@@ -5,7 +5,8 @@ const PLACEMENT = "packages/core-vm/src/placement.ts";
 const HOST = "packages/core-vm/src/agent/step.ts";
 const GATES = "packages/core-vm/src/agent/gates.ts";
 const INSTANCES = "packages/core-vm/src/agent/instances.ts";
-const APPLY = "packages/core-vm/src/agent/apply.ts";
+const RETIRE = "packages/core-vm/src/agent/retire.ts";
+const OBSERVE = "packages/core-vm/src/agent/observe.ts";
 const REPORT = "packages/core-vm/src/agent/report.ts";
 const MIGRATING = "packages/core-vm/src/master/states/migrating.ts";
 const POWER_OFF = "packages/core-vm/src/master/power-off-proofs.ts";
@@ -197,7 +198,7 @@ export const VM_GUARDS = guards({
     rule: "A shut storage gate resets TCP: bytes queued before the lease ended must never arrive later.",
     edits: [
       {
-        file: INSTANCES,
+        file: RETIRE,
         find: '  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm, ended });',
         replace: '  Object.assign(facts, { storage: "clean", hasLeftovers: false, wasFoundOpen: false });',
       },
@@ -213,7 +214,7 @@ export const VM_GUARDS = guards({
         replace: "untilUs = Math.max(untilUs, atUs);",
       },
       {
-        file: INSTANCES,
+        file: RETIRE,
         find: "if (facts.movedTo !== null || context.nowUs >= atUs) return true;",
         replace: "if (facts.movedTo !== null || context.nowUs >= 0) return true;",
       },
@@ -224,7 +225,7 @@ export const VM_GUARDS = guards({
     rule: "Connections that were reset while a VM was paused are reset again when it has ended: anybody can have resumed it meanwhile.",
     edits: [
       {
-        file: APPLY,
+        file: OBSERVE,
         find: '  if (facts.storage === "clean" && facts.instance?.state !== "running") facts.storage = "dirty";',
         replace: "",
       },

@@ -1,0 +1,98 @@
+/** Applies what the kernel has confirmed about the gates. */
+import { count } from "@quorate/core-step";
+import { renews } from "./gates.ts";
+import type { Outcome, VmOperation } from "./operations.ts";
+import { ENDLESS_US, factsFor, isUnprotected, leaseVerdict, type VmContext, type VmFacts } from "./state.ts";
+
+/** QEMU's NBD client doubles the time between its attempts to reconnect, up to 16 s, and fails requests meanwhile. */
+const RECONNECT_US = 20_000_000;
+
+/** A close counts only where no older renewal, of this incarnation or the previous one, can reopen the gate. */
+export function applyClose(context: VmContext, operation: VmOperation, vms: readonly string[]): void {
+  const { state, nowUs, timing } = context;
+  if (operation.startedAtUs < state.startedAtUs + timing.permitUs) return;
+  for (const vm of vms) {
+    const facts = state.vms[vm];
+    if (facts === undefined || renews(state.operations["gates"], vm)) continue;
+    // Traffic may have passed until now, through an opening by this incarnation or an unknown one by the previous
+    // incarnation.
+    facts.quietSinceUs = Math.max(facts.quietSinceUs, Math.min(nowUs, facts.openUntilUs));
+    facts.openUntilUs = 0;
+    facts.isEndless = false;
+    facts.open = { network: false, storage: false };
+    if (facts.storage === "in-use") facts.storage = "dirty";
+  }
+}
+
+export function applyRenewed(context: VmContext, operation: VmOperation, leaseEndUs: number): void {
+  const { step } = operation;
+  if (step.kind !== "renew-gates" || context.nowUs >= leaseEndUs) return;
+  for (const { vm, network, storage, endless } of step.open) {
+    const facts = context.state.vms[vm];
+    // An overtaken renewal may have been committed before or after the close.
+    if (facts === undefined || operation.overtaken) continue;
+    if (facts.open.storage && facts.renewedUntilUs > 0 && !facts.isEndless)
+      noteGap(context, facts, operation);
+    if (network && !facts.open.network) {
+      const message = `${vm} is connected to its network and storage here.`;
+      context.recordReason("VM_REACHABLE", message, { vm, storages: facts.record?.storages.join(" ") ?? "" });
+    }
+    // While the gate was closed, QEMU may have paused the guest on a dead connection, and the notification may be late.
+    if (storage && !facts.open.storage && facts.instance?.state === "running")
+      context.state.instancesStale = true;
+    const isConnected = ["starting", "running", "paused"].includes(facts.instance?.state ?? "");
+    if (storage && !facts.open.storage && isConnected) facts.reconnectsUntilUs = context.nowUs + RECONNECT_US;
+    facts.open = { network, storage };
+    facts.renewedUntilUs = leaseEndUs;
+    facts.isEndless = endless === true;
+    // This opening has replaced an endless one, and no endless renewal can take effect after it.
+    if (endless !== true && facts.openUntilUs === ENDLESS_US && operation.startedAtUs >= facts.endlessDueUs)
+      facts.openUntilUs = leaseEndUs;
+  }
+}
+
+/** Records a gap if this renewal began after the previous opening had expired, although the lease was still valid. */
+function noteGap(context: VmContext, facts: VmFacts, { startedAtUs }: VmOperation): void {
+  const { vm, renewedUntilUs } = facts;
+  if (startedAtUs < renewedUntilUs) return;
+  const ms = Math.round((startedAtUs - renewedUntilUs + context.timing.permitUs) / 1000);
+  const message = `${vm} was cut off from network and storage for about ${ms} ms, because this host was too busy to renew its lease in time.`;
+  context.recordReason("VM_GATE_LATE", message, { vm, ms });
+  facts.open = { network: false, storage: false };
+  // The gap explains any pause for a disk error, so the VM is resumed at once, without back-off.
+  facts.relapses = null;
+}
+
+const LONGEST_LEASE_US = 86_400_000_000;
+
+/**
+ * Adopts gates that are still open after a restart. Their lease has not lapsed, so the master's confirmation still
+ * holds.
+ */
+export function applyGatesSeen(context: VmContext, outcome: Outcome<"gates-seen">): void {
+  const { state, nowUs } = context;
+  state.gatesSeen = true;
+  for (const { vm, network, storage, remainingUs } of outcome.open) {
+    const facts = factsFor(context.state, vm);
+    if (remainingUs <= 0 || facts.storage !== "dirty" || facts.open.storage) continue;
+    // An earlier incarnation with a longer token may have opened the gate for longer than the current token.
+    facts.openUntilUs = Math.max(facts.openUntilUs, nowUs + remainingUs);
+    facts.wasFoundOpen = storage;
+    const { record } = facts;
+    // An endless opening proves nothing about a lease.
+    if (facts.openUntilUs === ENDLESS_US) {
+      if (!isUnprotected(facts) || !storage) continue;
+      facts.open = { network, storage };
+      facts.storage = "in-use";
+      facts.isEndless = remainingUs > LONGEST_LEASE_US;
+      continue;
+    }
+    if (record === null || record.released !== null || leaseVerdict(state, nowUs) !== "yes") continue;
+    facts.open = { network, storage };
+    facts.renewedUntilUs = nowUs + remainingUs;
+    facts.storage = storage ? "in-use" : "dirty";
+    facts.confirmed = storage ? record.placement : null;
+    if (storage) facts.wasOut = false;
+    count(context, "gates_adopted");
+  }
+}

@@ -1,0 +1,191 @@
+/** Applies an inspection of the instances: which have ended, appeared or been paused, and why. */
+import { type InstanceState, quotedForShell, rulesOf } from "@quorate/contracts";
+import { samePlacement } from "../placement.ts";
+import {
+  instanceKey,
+  type InstanceEnd,
+  type SeenInstance,
+  type Outcome,
+  type VmOperation,
+} from "./operations.ts";
+import {
+  factsFor,
+  isUnmanaged,
+  RELAPSE_RESET_US,
+  setSuspended,
+  type VmContext,
+  type VmFacts,
+} from "./state.ts";
+
+/** Caps the delay before a resume at 400 ms, so that the guest runs soon after QEMU has reconnected. */
+const EXPECTED_RELAPSES_MAX = 3;
+
+export function setInstance(context: VmContext, vm: string, state: InstanceState): void {
+  const facts = factsFor(context.state, vm);
+  if (facts.instance === null) return;
+  facts.instance = { state, placement: facts.instance.placement, sinceUs: context.nowUs };
+  facts.destroyed = false;
+  markStorageDirty(facts);
+}
+
+/**
+ * Marks the storage connections dirty again when an instance is not running. After a reset, its writes against the
+ * closed gate may be queued in new connections. That holds for a paused instance too: anything may have resumed it
+ * since, and it may have written before it ended.
+ */
+function markStorageDirty(facts: VmFacts): void {
+  if (facts.storage === "clean" && facts.instance?.state !== "running") facts.storage = "dirty";
+}
+
+export function applyInstancesSeen(
+  context: VmContext,
+  operation: VmOperation,
+  { copies, ends }: Outcome<"copies-seen">,
+): void {
+  const { state, nowUs } = context;
+  state.instancesSeenAtUs = nowUs;
+  const seen = new Map(copies.map((instance) => [instance.vm, instance]));
+  for (const vm of new Set([...Object.keys(state.vms), ...seen.keys()].sort())) {
+    const facts = factsFor(context.state, vm);
+    // The outcome of an operation in flight on this instance is more reliable than the inspection.
+    if (state.operations[instanceKey(vm)] !== undefined) continue;
+    const observed = seen.get(vm);
+    if ((facts.instance?.sinceUs ?? 0) > operation.startedAtUs) state.instancesStale = true;
+    else if (observed === undefined) noteEnd(context, facts, ends?.[vm] ?? "died");
+    else takeSeen(context, facts, observed);
+  }
+}
+
+const END_TEXTS = {
+  "shut-down": "was shut down, by its guest or by virsh shutdown",
+  destroyed: "was killed outside Quorate, for example by virsh destroy",
+  saved: "was saved to a file and ended; it is started from its disk, without the saved state",
+  died: "ended unexpectedly: its QEMU process crashed or was killed",
+  panicked: "crashed: its guest panicked",
+  hung: "hung, and was ended by its guest's <watchdog>",
+  "host-shutdown": "was shut down with its host",
+} as const;
+
+/** Handles an instance that has disappeared. A VM that should run is started again, unless its guest may stay off. */
+function noteEnd(context: VmContext, facts: VmFacts, how: InstanceEnd): void {
+  const { vm, instance } = facts;
+  if (instance === null || instance.state === "ended" || instance.state === "moved-out") return;
+  // The target's instance appears only when the source begins to send.
+  if (instance.state === "incoming") return;
+  if (isUnmanaged(context.state, facts)) return setInstance(context, vm, "ended");
+  if (how === "shut-down" && staysOff(context, facts)) return setInstance(context, vm, "ended");
+  const isDeliberate = how === "shut-down" || how === "destroyed" || how === "saved";
+  const remedy = isDeliberate ? ` To keep it off: quorate vm stop ${quotedForShell(vm)}` : "";
+  const message = `${vm} ${END_TEXTS[how]}.`;
+  context.recordReason("VM_ENDED", message + remedy, { vm, how });
+  // A host that is shutting down shuts its guests down first, so only the other kinds of end suggest a restart on this
+  // host.
+  const code =
+    how === "shut-down" || how === "host-shutdown" || how === "saved" ? "VM_SHUT_DOWN" : "VM_ENDED";
+  if (instance.placement !== null)
+    facts.failure = { vm, placement: instance.placement, code, message: `It ${END_TEXTS[how]}.` };
+  setInstance(context, vm, "ended");
+}
+
+/** Applies `on_shutdown: stay-off` like a `vm stop`, unless Quorate may have asked for the shutdown. */
+function staysOff(context: VmContext, facts: VmFacts): boolean {
+  const { config, orders, leaving } = context.state;
+  const { vm, record, instance } = facts;
+  if (rulesOf(config.rules, vm)?.onShutdown !== "stay-off" || record?.wanted !== "running") return false;
+  const kind = orders[vm]?.order.kind;
+  if (leaving !== null || (kind !== "run" && kind !== "migrate")) return false;
+  if (!samePlacement(instance?.placement, record.placement)) return false;
+  facts.record = { ...record, wanted: "stopped", revision: record.revision + 1 };
+  const message = `${vm} ${END_TEXTS["shut-down"]}, and stays off (on_shutdown). To start it: quorate vm start ${quotedForShell(vm)}`;
+  context.recordReason("VM_STAYS_OFF", message, { vm });
+  return true;
+}
+
+function takeSeen(context: VmContext, facts: VmFacts, observed: SeenInstance): void {
+  takeState(context, facts, observed);
+  takeGuestFault(context, facts, observed);
+}
+
+/**
+ * Holds a guest that has panicked or hung. Resuming it would not revive it, and would hide its state from other
+ * monitoring.
+ */
+function takeGuestFault(context: VmContext, facts: VmFacts, { pausedBy }: SeenInstance): void {
+  const { vm, instance } = facts;
+  if (instance === null || instance.pausedBy === pausedBy) return;
+  const { pausedBy: _before, ...rest } = instance;
+  facts.instance = rest;
+  if (pausedBy === undefined || instance.state !== "paused" || instance.placement === null) return;
+  facts.instance = { ...rest, held: true, pausedBy };
+  const what =
+    pausedBy === "panic"
+      ? "crashed: its guest panicked, and is preserved as its definition says (on_crash)"
+      : "hung, and was paused by its guest's <watchdog>";
+  const isRestarted = rulesOf(context.state.config.rules, vm)?.onFailure === "restart";
+  const message = `${vm} ${what}.${isRestarted ? "" : ` To restart it: virsh destroy ${quotedForShell(vm)}`}`;
+  context.recordReason("VM_GUEST_FAILED", message, { vm, pausedBy });
+}
+
+function takeState(
+  context: VmContext,
+  facts: VmFacts,
+  { state: seen, held: isHeld, pausedBy }: SeenInstance,
+): void {
+  const { nowUs } = context;
+  const { vm, instance, record } = facts;
+  if (instance === null) {
+    const ours = record !== null && record.released === null;
+    // A pause by an earlier incarnation is not held, so this one resumes it. The same goes for the record of an older
+    // version, which lacks `suspended` and treated every pause as its own.
+    const held = ours && isHeld === true && record.suspended === false;
+    facts.instance = { state: seen, placement: ours ? record.placement : null, sinceUs: nowUs, held };
+    facts.destroyed = false;
+    // The instance's history before this incarnation is unknown. Finding its gate still open clears this flag.
+    facts.wasOut = true;
+    if (!ours) context.recordReason("VM_FOREIGN", `${vm} runs here, but Quorate did not start it.`, { vm });
+    return;
+  }
+  // An instance that ended and has reappeared was started outside Quorate.
+  if (instance.state === "ended" && !isUnmanaged(context.state, facts)) {
+    if (seen === "running" || seen === "paused") facts.destroyed = false;
+    return;
+  }
+  if (instance.state === seen) return;
+  const stopped = instance.state === "running" && seen === "paused";
+  // libvirt may carry out this host's own pause long after the request was given up.
+  const held = stopped && isHeld === true && record?.suspended !== true;
+  if (stopped && isHeld !== true && pausedBy === undefined) noteRelapse(context, facts);
+  if (pausedBy === undefined && (held || instance.held === true)) notePause(context, facts, held);
+  facts.instance = { ...instance, state: seen, sinceUs: nowUs, held };
+  markStorageDirty(facts);
+}
+
+/** Records a pause or resume from outside Quorate. The record notes on disk that this host did not pause the VM. */
+function notePause(context: VmContext, facts: VmFacts, held: boolean): void {
+  const { vm } = facts;
+  if (held) setSuspended(facts, false);
+  const message = held
+    ? `${vm} was paused outside Quorate, perhaps for a backup. It is left alone until it is resumed.`
+    : `${vm} was resumed.`;
+  context.recordReason("VM_PAUSED", message, { vm, held });
+}
+
+/**
+ * Counts consecutive pauses by QEMU. A guest that was paused for a disk error, for example, pauses again as soon as it
+ * is resumed.
+ */
+function noteRelapse(context: VmContext, facts: VmFacts): void {
+  const { nowUs } = context;
+  const { vm, relapses: known } = facts;
+  // The storage may have failed the write because this host is no longer registered.
+  facts.joinedFor = null;
+  const again = known !== null && nowUs < known.atUs + RELAPSE_RESET_US;
+  const times = again ? known.times + 1 : 1;
+  facts.relapses =
+    nowUs < (facts.reconnectsUntilUs ?? 0)
+      ? { times: Math.min(times, EXPECTED_RELAPSES_MAX), atUs: nowUs, isExpected: true }
+      : { times, atUs: nowUs };
+  if (again) return;
+  const message = `${vm} was paused by QEMU, as after a disk error. It will be resumed when its storage is available.`;
+  context.recordReason("VM_DISK_PAUSE", message, { vm });
+}

@@ -1,0 +1,136 @@
+/** The operations that the core orders from its shell, and their outcomes. */
+import type {
+  InstanceReport,
+  NodeId,
+  Probe,
+  StorageFence,
+  ViewName,
+  VmId,
+  VmInventory,
+  VmRecord,
+} from "@quorate/contracts";
+import type { Operation, StepError } from "@quorate/core-step";
+import type { ProbeResult } from "./guest-facts.ts";
+
+/** The traffic that one VM's gate passes. */
+export interface GateOpening {
+  vm: VmId;
+  network: boolean;
+  storage: boolean;
+  /** The opening outlasts the lease, until a later renewal or a close replaces it. */
+  endless?: true;
+}
+
+/** A VM on this host that is fenced by its storage. */
+export interface StorageUser {
+  record: VmRecord;
+  /** False promises that the VM issues no new write until the step has completed. */
+  mayWrite: boolean;
+  /** The instance starts elsewhere only once this host is off, so not even its requests in flight hold up a registration. */
+  isUngated: boolean;
+}
+
+/** An operation for the shell to perform. The shell returns one outcome for each, in any order. */
+export type VmStep =
+  /**
+   * Lists all instances on this host, managed or not. It completes only when no operation of an earlier incarnation is
+   * in flight.
+   */
+  | { kind: "inspect-copies"; vms: VmId[] }
+  | { kind: "inspect-gates" }
+  /** Opens exactly these gates until the lease ends, under a permit, and closes all others. */
+  | { kind: "renew-gates"; open: GateOpening[]; leaseEndUs: number; permitUs: number }
+  /**
+   * Closes the gates and reads them back from the kernel. A closed storage gate resets the connections that reach it.
+   */
+  | { kind: "shut-gates"; vms: VmId[] }
+  /**
+   * Completes when none of the VM's earlier connections, and no bytes queued in one, remain on this host. With `ended` no
+   * instance is left, and the writes that the kernel has queued for it are discarded too.
+   */
+  | { kind: "reset-storage"; vm: VmId; ended: boolean }
+  /**
+   * Registers this host, under `view`, with the storages that fence these VMs. An existing registration is replaced
+   * atomically. A missing one is created only where no VM that `mayWrite` has a disk and no request is in flight. It
+   * begins only when no earlier such step, of any incarnation, can still take effect.
+   */
+  | { kind: "join-storage"; view: ViewName; users: StorageUser[] }
+  /** Completes when the storage of the VM's next start refuses those hosts, and has finished or aborted their requests. */
+  | ({ kind: "fence-storage"; vm: VmId; record: VmRecord } & StorageFence)
+  /** Writes all records of this host, atomically and durably. */
+  | ({ kind: "save-records" } & VmInventory)
+  | { kind: "start-copy"; vm: VmId; record: VmRecord }
+  | { kind: "pause-copy"; vm: VmId }
+  | { kind: "resume-copy"; vm: VmId }
+  /** Also succeeds if there is no instance. */
+  | { kind: "destroy-copy"; vm: VmId }
+  /** Asks the guest to shut down, and destroys it after the grace period. It completes when the instance has ended. */
+  | { kind: "shutdown-copy"; vm: VmId; graceUs: number }
+  /** Completes when a paused target is waiting for the migration. */
+  | { kind: "receive-copy"; vm: VmId; record: VmRecord; from: NodeId }
+  /** On success the source has stopped for good and the target is complete. On failure the source keeps running. */
+  | {
+      kind: "migrate-copy";
+      vm: VmId;
+      to: NodeId;
+      bandwidthMibPerS?: number | undefined;
+      isOptional?: boolean;
+    }
+  | { kind: "cancel-migration"; vm: VmId }
+  /** Sends a frame from each of the VM's MAC addresses, so that the switches learn its port. */
+  | { kind: "announce-copy"; vm: VmId }
+  /** Probes the guest once. If that fails and `checksBackup` is set, it also looks for a backup in progress. */
+  | { kind: "probe-guest"; vm: VmId; probe: Probe; checksBackup: boolean }
+  /**
+   * Takes over and feeds a watchdog that an earlier incarnation left armed. The outcome is `done` if there was none.
+   */
+  | { kind: "adopt-watchdog" }
+  /** Arms and feeds the watchdog. The outcome has the actual timeout, which is never longer than the requested one. */
+  | { kind: "arm-watchdog"; timeoutUs: number }
+  | { kind: "feed-watchdog" }
+  | { kind: "disarm-watchdog" };
+
+export type VmOutcome =
+  /** `forced` means that the guest did not shut down in time and was destroyed. */
+  | { kind: "done"; forced?: boolean }
+  | { kind: "failed"; error: StepError }
+  /** `ends` tells how the instances that are gone have ended, where that is known. */
+  | { kind: "copies-seen"; copies: SeenInstance[]; ends?: Readonly<Record<VmId, InstanceEnd>> }
+  | { kind: "gates-seen"; open: (GateOpening & { remainingUs: number })[] }
+  | { kind: "renewed"; leaseEndUs: number }
+  /**
+   * This host is registered for all users but these. The `blocked` ones need a new registration on a storage that is
+   * being written to.
+   */
+  | { kind: "joined"; blocked: VmId[]; failures: { vm: VmId; error: StepError }[] }
+  | ({ kind: "probed" } & ProbeResult)
+  | { kind: "armed"; timeoutUs: number };
+
+export type InstanceEnd =
+  | "shut-down"
+  | "host-shutdown"
+  | "destroyed"
+  | "saved"
+  | "died"
+  | "panicked"
+  | "hung";
+
+export interface SeenInstance {
+  vm: VmId;
+  state: "running" | "paused" | "incoming" | "incoming-complete" | "migrating" | "moved-out";
+  /** The VM was paused deliberately and, as far as the shell knows, not by Quorate. */
+  held?: true;
+  /** The guest has panicked, or its watchdog has paused it. */
+  pausedBy?: GuestFault;
+}
+
+export type GuestFault = NonNullable<InstanceReport["pausedBy"]>;
+
+export type VmOperation = Operation<VmStep>;
+
+export type Outcome<Kind> = VmOutcome & { kind: Kind };
+
+/** The key of the operations on a VM's instance, of which only one is in flight at a time. */
+export function instanceKey(vm: VmId): string {
+  return `copy:${vm}`;
+}

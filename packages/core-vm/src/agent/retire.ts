@@ -1,0 +1,99 @@
+/** Removes an instance and its storage connections, and then releases its placement. */
+import { clearFailure, hasFailed, orderStep, wakeAt } from "@quorate/core-step";
+import { samePlacement } from "../placement.ts";
+import { killIfBlocked, killKey } from "./blocked.ts";
+import { cancelMigration } from "./migration.ts";
+import { releasedMark } from "./move-mark.ts";
+import { instanceKey } from "./operations.ts";
+import { isGateClosed, isToBegin, type VmContext, type VmFacts } from "./state.ts";
+
+export function resetStorage(context: VmContext, facts: VmFacts): void {
+  // A reset proves nothing while the gate may still pass traffic.
+  if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
+  const ended = facts.instance === null || facts.destroyed;
+  orderStep(context, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm, ended });
+}
+
+/**
+ * Forgets an unmanaged domain that has ended. Nothing is destroyed or reset, because its administrator may be starting
+ * it again.
+ */
+export function dropUnmanaged(context: VmContext, facts: VmFacts): void {
+  // It may be a managed VM whose record was lost, and whose gate an earlier incarnation left open.
+  if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
+  if (!isQuiet(context, facts)) return;
+  facts.instance = null;
+  facts.wasOut = false;
+}
+
+/**
+ * Removes an instance for good: it closes the gate, destroys the instance and resets its connections. Each stage waits
+ * until the previous one is certain.
+ */
+export function retire(context: VmContext, facts: VmFacts): void {
+  if (facts.instance === null) return;
+  if (samePlacement(facts.confirmed, facts.instance.placement)) facts.confirmed = null;
+  if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
+  if (facts.instance.state === "migrating") {
+    cancelMigration(context, facts);
+    // A migration that is blocked on a silent storage ignores the cancellation until that connection is reset.
+    if (facts.storage === "dirty" && context.state.unserved[facts.vm] !== undefined)
+      resetStorage(context, facts);
+  }
+  if (context.state.operations[instanceKey(facts.vm)] !== undefined) return killIfBlocked(context, facts);
+  if (context.state.operations[killKey(facts.vm)] !== undefined) return;
+  if (!facts.destroyed) {
+    orderStep(context, instanceKey(facts.vm), { kind: "destroy-copy", vm: facts.vm });
+    return;
+  }
+  if (facts.storage !== "clean" || facts.hasLeftovers) return resetStorage(context, facts);
+  if (!isQuiet(context, facts)) return;
+  facts.instance = null;
+  facts.destroyed = false;
+  facts.wasOut = false;
+  // Nothing repeats these steps now, so their failures are no longer a problem.
+  for (const kind of ["pause-copy", "resume-copy"] as const)
+    clearFailure(context.state, instanceKey(facts.vm), kind);
+}
+
+/**
+ * Whether nothing that the instance sent can still be in transit, which a report of no instance also asserts. The
+ * source of a live migration need not wait, because it stopped only after all its writes were acknowledged.
+ */
+function isQuiet(context: VmContext, facts: VmFacts): boolean {
+  const atUs = facts.quietSinceUs + context.state.config.storageSettleUs;
+  if (facts.movedTo !== null || context.nowUs >= atUs) return true;
+  wakeAt(context, atUs);
+  return false;
+}
+
+/** Releases the placement once nothing of the VM is left. The release is reported only after it is on disk. */
+export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
+  const { record, instance } = facts;
+  if (record === null || record.released !== null || instance !== null || record.unprotected !== undefined)
+    return;
+  if (context.state.operations[instanceKey(facts.vm)] !== undefined) return;
+  const order = context.state.orders[facts.vm]?.order;
+  const isRun = order?.kind === "run" && samePlacement(order.placement, record.placement);
+  // A stopping host starts nothing, and releases the placement so that another host can.
+  const stillWanted = isRun && context.state.leaving === null;
+  if (stillWanted && isToBegin(facts, record.placement)) return;
+  if (record.started != null && facts.hasLeftovers && !discardLeftovers(context, facts)) return;
+  // If the instance was found gone at start-up, it may have sent something just before this process or the host
+  // restarted.
+  if (!isQuiet(context, facts)) return;
+  facts.record = { ...record, ...releasedMark(facts), started: null, released: { to: facts.movedTo } };
+  facts.movedTo = null;
+  facts.confirmed = null;
+}
+
+/**
+ * Resets the storage of an instance that an earlier incarnation started. Returns true if that has failed behind a closed
+ * gate. The placement can then be released, because the gate does not open again before a reset has succeeded.
+ */
+export function discardLeftovers(context: VmContext, facts: VmFacts): boolean {
+  const hasTried = hasFailed(context.state, `storage:${facts.vm}`, "reset-storage");
+  if (hasTried && isGateClosed(facts, context.nowUs)) return true;
+  resetStorage(context, facts);
+  return false;
+}

@@ -1,0 +1,82 @@
+/** Pauses a VM that must not run at present, and resumes it when it may. */
+import { backOffUs, hasFailed, orderStep, wakeAt } from "@quorate/core-step";
+import { FIRST_PLACEMENT, samePlacement } from "../placement.ts";
+import { isClaimed } from "./gates.ts";
+import { cancelMigration } from "./migration.ts";
+import { resetStorage } from "./retire.ts";
+import { instanceKey } from "./operations.ts";
+import { isGateClosed, leaseVerdict, setSuspended, type VmContext, type VmFacts } from "./state.ts";
+import { blocksRegistration, isJoined } from "./storage-fence.ts";
+import { isGuarded } from "./watchdog.ts";
+
+const RESUME_FIRST_US = 200_000;
+const RESUME_MOST_US = 10_000_000;
+
+/**
+ * Resumes in a fixed order: old connections are reset, the storage gate opens, the VM runs, and the network gate opens
+ * last.
+ */
+export function resume(context: VmContext, facts: VmFacts): void {
+  const { record } = facts;
+  if (!isClaimed(facts) || record === null) return;
+  // A new incarnation feeds the watchdog before it resumes a VM that relies on it.
+  if (!isGuarded(context, record)) return;
+  if (facts.storage === "dirty") return resetStorage(context, facts);
+  const dueUs = resumeAtUs(facts);
+  if (context.nowUs < dueUs) return wakeAt(context, dueUs);
+  if (!isJoined(context.state, facts)) return;
+  if (facts.open.storage) orderStep(context, instanceKey(facts.vm), { kind: "resume-copy", vm: facts.vm });
+}
+
+/** The first resume is immediate. A VM that keeps pausing is resumed with exponential back-off. */
+function resumeAtUs({ relapses }: VmFacts): number {
+  if (relapses === null || relapses.times < 2) return 0;
+  return relapses.atUs + backOffUs(RESUME_FIRST_US, RESUME_MOST_US, relapses.times - 2);
+}
+
+/**
+ * Pauses a managed VM that has no confirmation under a valid lease. This waits until its gate has been closed or has
+ * expired.
+ */
+export function suspendUnconfirmed(context: VmContext, facts: VmFacts): void {
+  const { state, nowUs } = context;
+  const { instance, record } = facts;
+  if (instance === null || facts.confirmed !== null || !state.gatesSeen) return;
+  if (leaseVerdict(state, nowUs) === "pending" || !isGateClosed(facts, nowUs)) return;
+  if (record === null || !samePlacement(instance.placement, record.placement)) return;
+  if (isJustTaken(context, facts)) return;
+  if (instance.state === "migrating") cancelMigration(context, facts);
+  if (instance.state === "running") suspend(context, facts);
+  if (instance.state === "paused" && facts.storage === "dirty") resetStorage(context, facts);
+}
+
+export function suspendToRegister(context: VmContext, facts: VmFacts): void {
+  if (!blocksRegistration(context.state, facts)) return;
+  const { vm } = facts;
+  if (facts.record?.suspended !== true) {
+    const message = `${vm} is being paused for a moment, so that this host can register with its storage again.`;
+    context.recordReason("VM_PAUSED_TO_JOIN", message, { vm });
+  }
+  suspend(context, facts);
+}
+
+/**
+ * Whether the VM was already running under libvirt when it became managed, and has no order yet. It keeps running under
+ * this host's lease. That is safe because it is not gated, so no master starts it elsewhere until this host is proven
+ * off.
+ */
+function isJustTaken({ state, nowUs }: VmContext, { vm, record, wasOut }: VmFacts): boolean {
+  if (record === null || !samePlacement(record.placement, FIRST_PLACEMENT)) return false;
+  const isUnheld = record.started?.gated === false && !wasOut;
+  return isUnheld && state.orders[vm] === undefined && leaseVerdict(state, nowUs) === "yes";
+}
+
+/**
+ * Stores `suspended` before pausing, or the next incarnation would take the pause for a foreign one and never resume
+ * the VM. If the write fails, the VM is paused anyway.
+ */
+function suspend(context: VmContext, facts: VmFacts): void {
+  setSuspended(facts, true);
+  const isStored = facts.saved?.suspended === true || hasFailed(context.state, "records", "save-records");
+  if (isStored) orderStep(context, instanceKey(facts.vm), { kind: "pause-copy", vm: facts.vm });
+}
