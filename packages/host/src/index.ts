@@ -44,7 +44,7 @@ export { couldBePortal, hasUnnamedServers, usesIscsi } from "./storage/iscsi/por
 export { ownUserWarnings } from "./definition/own-user-warnings.ts";
 export { hotpluggedDevices } from "./definition/hotplugged-devices.ts";
 export { liveObstacles, needsSameProcessor } from "./definition/migration-obstacles.ts";
-export { vmNumber, vmUser, tapName } from "./definition/vm-number.ts";
+export { isVmLink, vmNumber, vmUser, tapName } from "./definition/vm-number.ts";
 export { hostProcessor } from "./hypervisor/processor.ts";
 export { snapshotObstacle } from "./hypervisor/migration-job.ts";
 export { followDisks, keepSnapshots, runningDisks } from "./definition/running-disks.ts";

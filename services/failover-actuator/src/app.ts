@@ -25,6 +25,7 @@ import { VmSubsystemController } from "./vm/subsystem-controller.ts";
 import { eventMeter, exportMetrics, exportStorages } from "./metrics.ts";
 import { exportReplications, seenReplications } from "./replication-metrics.ts";
 import { createRealDrivers } from "./real-drivers.ts";
+import { LinkChanges } from "./vm/watchers/link-changes.ts";
 
 /** A clean stop includes stopping the managed service, which can be slow. */
 export const STOP_LIMIT_MS = 58_000;
@@ -110,9 +111,12 @@ export async function startFailoverActuator(
   );
   // A successor must take over before the gates close, and it has the most time right after a renewal.
   lifecycle.onSuccession(() => untilRenewed(actuator, vmController));
+  const linkChanges = new LinkChanges();
   const unlisten = drivers.linkMonitor.listen((event) => {
-    vmController.subsystem?.components.offers.own.linksChanged();
-    if (event.kind !== "address") vmController.subsystem?.components.running.onLinksChanged();
+    const components = vmController.subsystem?.components;
+    const isRelevant = linkChanges.isRelevant(event);
+    if (isRelevant) components?.offers.own.linksChanged();
+    if (event.kind !== "address") components?.running.onLinksChanged({ mayBeNewBridge: isRelevant });
   });
   lifecycle.onStop("machines", async () => {
     unlisten();

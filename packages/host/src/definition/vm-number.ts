@@ -49,6 +49,11 @@ export function storageLinkName(number: number): string {
   return `${TAP_PREFIX}${number.toString(16).padStart(7, "0")}.s`;
 }
 
+/** Whether this is the name of a managed VM's tap or storage link. */
+export function isVmLink(device: string): boolean {
+  return device.startsWith(TAP_PREFIX) && /^[\da-f]{7}\./.test(device.slice(TAP_PREFIX.length));
+}
+
 /** Returns a stable MAC address in QEMU's range, for a NIC whose definition names none. */
 export function vmMac(number: number, nic: number): string {
   const digest = createHash("sha256").update(`${number}/${nic}`).digest("hex");

@@ -1,7 +1,7 @@
-import type { HostContext } from "../tools/host-context.ts";
-import { virsh, type VirshOptions } from "./virsh.ts";
+import type { VirshSession } from "./virsh-session.ts";
+import { virsh } from "./virsh.ts";
 
-/** How many domains one virsh process dumps. A process per domain would take seconds on a host with hundreds. */
+/** How many domains one line dumps. A process per domain would take seconds on a host with hundreds. */
 const BATCH_SIZE = 32;
 /** The limit for the XML of one batch. A domain with many disks and snapshots has about 100 KiB. */
 const OUTPUT_LIMIT_BYTES = 33_554_432;
@@ -11,8 +11,7 @@ const OUTPUT_LIMIT_BYTES = 33_554_432;
  * UUIDs. A domain that has disappeared in the meantime is omitted.
  */
 export async function domainXml(
-  context: HostContext,
-  options: VirshOptions,
+  session: VirshSession,
   handles: readonly string[],
   flags = "",
 ): Promise<string[]> {
@@ -21,7 +20,16 @@ export async function domainXml(
     const batch = handles.slice(at, at + BATCH_SIZE).map((handle) => `dumpxml ${flags} '${handle}'`);
     // virsh exits with the status of its last command, and `hostname` does not fail because of a missing domain.
     const line = [...batch, "hostname"].join("; ");
-    found.push(...partsOf(await virsh(context, options, [line], OUTPUT_LIMIT_BYTES)));
+    const parts = await session.run({
+      line,
+      parse(text) {
+        const whole = partsOf(text);
+        return whole.length === batch.length ? whole : null;
+      },
+      runSeparately: async (context, options) =>
+        partsOf(await virsh(context, options, [line], OUTPUT_LIMIT_BYTES)),
+    });
+    found.push(...parts);
   }
   return found;
 }

@@ -2,7 +2,6 @@ import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type MigrationProgress, QuorateError } from "@quorate/contracts";
-import { coalesced } from "../tools/coalesced.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { completeDefinition } from "../definition/complete-definition.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
@@ -33,8 +32,9 @@ import { resolveDefinition } from "../definition/resolve-definition.ts";
 import { restoreDisks, withMarksOf } from "../storage/kinds.ts";
 import { mayHaveMarks } from "../storage/marks.ts";
 import { withMigratedDisks } from "../storage/migrated-disks.ts";
-import { StateQuery } from "./state-query.ts";
-import { runTool } from "../tools/run-tool.ts";
+import { StartPreparation } from "./start-preparation.ts";
+import { queryStates } from "./state-query.ts";
+import { VirshSession } from "./virsh-session.ts";
 import {
   type DomainCommand,
   domainHandle,
@@ -67,12 +67,10 @@ const MIGRATE_TIMEOUT_MS = 2 ** 31 - 1;
 /** A guest that is still booting ignores the power button, so the request is repeated. */
 const PRESS_AGAIN_MS = 5000;
 const UUID_LENGTH = 36;
-/** Libvirt creates a subdirectory here for each VM's process. */
-const PROCESSES_DIRECTORY = "/var/lib/libvirt/qemu";
 
 /**
  * Drives libvirt through virsh: one process per command (20 to 35 ms), plus one long-lived process for events and one
- * for states.
+ * for states, XML and announcements.
  */
 export function createRealHypervisor(context: HostContext, options: RealHypervisorOptions): Hypervisor {
   return new RealHypervisor(context, options);
@@ -84,13 +82,10 @@ class RealHypervisor implements Hypervisor {
   readonly #uri: string;
   readonly #timeoutMs: number;
   readonly #events: DomainEvents;
-  readonly #states: StateQuery;
+  readonly #session: VirshSession;
   readonly #migrations = new MigrationTracker();
   readonly #statusDirectory: string;
-  /** A failover starts many VMs at once. */
-  readonly #prepareStart = coalesced(() =>
-    Promise.all([this.#refuseAtShutdown(), this.#makeDirectoryTraversable()]),
-  );
+  readonly #preparation: StartPreparation;
   #status: StatusDirectory | undefined;
 
   constructor(context: HostContext, { uri, timeoutMs, statusDirectory }: RealHypervisorOptions) {
@@ -98,9 +93,10 @@ class RealHypervisor implements Hypervisor {
     this.#context = context;
     this.#uri = uri;
     this.#timeoutMs = timeoutMs ?? DEFAULT_TIMEOUT_MS;
+    this.#preparation = new StartPreparation(context);
     this.#events = new DomainEvents(context, uri);
     this.resources = createRealResources(context, this.#options());
-    this.#states = new StateQuery(context, this.#options());
+    this.#session = new VirshSession(context, this.#options());
   }
 
   /**
@@ -118,7 +114,7 @@ class RealHypervisor implements Hypervisor {
   }
 
   async inspect(): Promise<ObservedVm[]> {
-    return this.#migrations.classify(await this.#states.query(), (domains) => this.#jobsOf(domains));
+    return this.#migrations.classify(await queryStates(this.#session), (domains) => this.#jobsOf(domains));
   }
 
   async live(names: readonly string[]): Promise<LiveVm[]> {
@@ -126,7 +122,7 @@ class RealHypervisor implements Hypervisor {
     for (const name of names)
       handles.push(await domainHandle(this.#context, this.#options(), { name, active: true }));
     const running = handles.filter((handle) => handle !== null);
-    const found = await domainXml(this.#context, this.#options(), running);
+    const found = await domainXml(this.#session, running);
     return found.flatMap((xml) => {
       const name = nameOfRunning(xml);
       return name === null ? [] : [{ name, xml: restoreDisks(xml) }];
@@ -146,7 +142,7 @@ class RealHypervisor implements Hypervisor {
     ]);
     const names = new Map(all.map((line) => [line.slice(0, UUID_LENGTH), line.slice(UUID_LENGTH).trim()]));
     const flags = "--inactive --security-info";
-    const found = await domainXml(this.#context, this.#options(), [...names.keys()], flags);
+    const found = await domainXml(this.#session, [...names.keys()], flags);
     return found.flatMap((xml) => {
       const uuid = uuidOf(xml) ?? "";
       const name = names.get(uuid);
@@ -199,14 +195,14 @@ class RealHypervisor implements Hypervisor {
   }
 
   async start(_name: string, xml: string, { paused = false } = {}): Promise<void> {
-    await this.#prepareStart();
+    await this.#preparation.prepare();
     await withFile(xml, (path) =>
       this.#virsh(["create", path, ...(paused ? ["--paused"] : [])], START_TIMEOUT_MS),
     );
   }
 
   async receive(): Promise<void> {
-    await this.#makeDirectoryTraversable();
+    await this.#preparation.makeDirectoryTraversable();
   }
 
   async replug(names: readonly string[]): Promise<string[]> {
@@ -244,7 +240,7 @@ class RealHypervisor implements Hypervisor {
     } catch (error) {
       // The error is harmless if the VM is already running.
       const isRunning = (each: DomainProcess) => each.name === name && each.process === "running";
-      if (!(await this.#states.query()).some(isRunning)) throw error;
+      if (!(await queryStates(this.#session)).some(isRunning)) throw error;
     }
     // Reading the completed job makes libvirt forget the migration. Otherwise the next pause would look like a fresh
     // arrival.
@@ -332,7 +328,14 @@ class RealHypervisor implements Hypervisor {
   }
 
   async announce(name: string): Promise<void> {
-    await this.#runOnActive(name, (domain) => ["qemu-monitor-command", domain, ANNOUNCE_SELF]);
+    const handle = await domainHandle(this.#context, this.#options(), { name, active: true });
+    if (handle === null) return;
+    await this.#session.run({
+      line: `qemu-monitor-command '${handle}' '${ANNOUNCE_SELF}'`,
+      parse: (text) => (text.includes('{"return":') ? text : null),
+      runSeparately: () =>
+        this.#runOnActive(name, (domain) => ["qemu-monitor-command", domain, ANNOUNCE_SELF]),
+    });
   }
 
   takeGuestEvents(): GuestEvent[] {
@@ -347,10 +350,8 @@ class RealHypervisor implements Hypervisor {
     return signOfBackup((command) => this.#runOnActive(name, command));
   }
 
-  async isHostStopping(): Promise<boolean> {
-    const command = ["systemctl", "is-system-running"];
-    const state = await runTool(this.#context, command, { isLowPriority: true }).catch(() => null);
-    return state?.output.trim() === "stopping";
+  isHostStopping(): Promise<boolean> {
+    return this.#preparation.isHostStopping();
   }
 
   endOf(name: string): VmEnd | null {
@@ -369,7 +370,7 @@ class RealHypervisor implements Hypervisor {
   close(): Promise<void> {
     this.#events.close();
     this.#status?.close();
-    return this.#states.close();
+    return this.#session.close();
   }
 
   /** Waits for the VM to stop, driven by lifecycle events rather than by polling. */
@@ -411,25 +412,6 @@ class RealHypervisor implements Hypervisor {
         return found === undefined ? [] : [[name, found] as const];
       }),
     );
-  }
-
-  /**
-   * Lets VM processes outside libvirt's user and group traverse the directory, but not list it, as upstream's mode 0751
-   * does. Debian's package sets 0750, and resets it at every upgrade.
-   */
-  async #makeDirectoryTraversable(): Promise<void> {
-    // If this fails, the start reports the permission error.
-    await runTool(this.#context, ["chmod", "o+x", PROCESSES_DIRECTORY], { isLowPriority: true });
-  }
-
-  /**
-   * During a host shutdown, libvirt-guests stops the guests one by one and waits until none of them runs. A VM
-   * restarted here would delay the shutdown and then die with the host.
-   */
-  async #refuseAtShutdown(): Promise<void> {
-    if (!(await this.isHostStopping())) return;
-    const hint = "It is started on another host, or here when this one is back.";
-    throw new QuorateError("HYPERVISOR_DOWN", "This host is being shut down.", hint);
   }
 
   #options(timeoutMs = this.#timeoutMs): VirshOptions {

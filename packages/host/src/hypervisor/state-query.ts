@@ -1,8 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { HostContext } from "../tools/host-context.ts";
-import { ToolSession } from "../tools/tool-session.ts";
 import { type DomainProcess, parseDomainStates } from "./domain-states.ts";
-import { SYSTEM_URI, unanswered, virsh, type VirshOptions } from "./virsh.ts";
+import type { VirshSession } from "./virsh-session.ts";
+import { virsh } from "./virsh.ts";
 
 /**
  * After a guest panic, libvirt records QEMU's pause at once, but the panic only milliseconds later, on another thread.
@@ -25,64 +24,17 @@ export function parseSessionStates(text: string): DomainProcess[] | null {
   return isAnswer && NEXT_PROMPT.test(text) ? parseDomainStates(lines.join("\n")) : null;
 }
 
-/**
- * Queries which domains have a process, which every host does every few seconds. Starting virsh costs 40 ms of CPU, so
- * one virsh stays running while libvirt answers. That session gives no exit codes, so on any unexpected output the
- * query is repeated in a separate virsh.
- */
-export class StateQuery {
-  readonly #context: HostContext;
-  readonly #options: VirshOptions;
-  readonly #session: ToolSession;
-  #isAnswering = false;
-  #isQueryInFlight = false;
-  #closed = false;
-
-  constructor(context: HostContext, options: VirshOptions) {
-    this.#context = context;
-    this.#options = options;
-    this.#session = new ToolSession(context, {
-      tool: "virsh",
-      arguments: ["--quiet", "-c", options.uri],
-      findMarkerError(text, mark) {
-        const at = text.lastIndexOf(`error: unknown command: '${mark}'\n`);
-        return at < 0 ? undefined : at;
-      },
+/** Queries which domains have a process, which every host does every few seconds. Throws as documented on `Hypervisor`. */
+export async function queryStates(session: VirshSession): Promise<DomainProcess[]> {
+  const query = () =>
+    session.run({
+      line: LINE,
+      parse: parseSessionStates,
+      runSeparately: async (context, options) => parseDomainStates(await virsh(context, options, COMMAND)),
     });
-  }
-
-  /** Throws as documented on `Hypervisor`. */
-  async query(): Promise<DomainProcess[]> {
-    const states = await this.#queryOnce();
-    if (!states.some(({ isUnexplained }) => isUnexplained)) return states;
-    // The caller resumes a VM that is paused without a reason, and must not do that to a guest that has panicked.
-    await delay(PANIC_NOTED_WITHIN_MS);
-    return (await this.#queryOnce()).map(({ isUnexplained: _flag, ...state }) => state);
-  }
-
-  async #queryOnce(): Promise<DomainProcess[]> {
-    // A query never queues behind another, which libvirt may never answer.
-    if (this.#isAnswering && !this.#isQueryInFlight && !this.#closed) {
-      const { timeoutMs } = this.#options;
-      this.#isQueryInFlight = true;
-      const answer = await this.#session
-        .execute(LINE, timeoutMs)
-        .finally(() => (this.#isQueryInFlight = false));
-      const states = answer.kind === "answered" ? parseSessionStates(answer.text) : null;
-      // If `close` was called in the meantime, a virsh that had just been started must be stopped too.
-      if (states !== null && !this.#closed) return states;
-      this.#isAnswering = false;
-      await this.#session.close();
-      if (answer.kind === "lost" && answer.timedOut) throw unanswered("domstats", timeoutMs);
-    }
-    const states = parseDomainStates(await virsh(this.#context, this.#options, COMMAND));
-    // A session has no home directory, which connections other than the system one may need.
-    this.#isAnswering = this.#options.uri === SYSTEM_URI;
-    return states;
-  }
-
-  close(): Promise<void> {
-    this.#closed = true;
-    return this.#session.close();
-  }
+  const states = await query();
+  if (!states.some(({ isUnexplained }) => isUnexplained)) return states;
+  // The caller resumes a VM that is paused without a reason, and must not do that to a guest that has panicked.
+  await delay(PANIC_NOTED_WITHIN_MS);
+  return (await query()).map(({ isUnexplained: _flag, ...state }) => state);
 }

@@ -258,7 +258,7 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     await nowhere.close();
   });
 
-  it("report states without a new process each time, and fail once libvirtd is gone", async () => {
+  it("report states and XML, and announce, without a new process each time, and fail once libvirtd is gone", async () => {
     const dying = await startLibvirtd();
     const log = join(tmpdir(), `tools-${process.pid}`);
     const hypervisor = createRealHypervisor(logging(dying.context, log), { uri: URI });
@@ -268,7 +268,11 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
       await hypervisor.inspect();
       writeFileSync(log, "");
       expect(await hypervisor.inspect()).toMatchObject([{ name: "a", state: "running" }]);
+      expect(await hypervisor.live(["a"])).toMatchObject([{ name: "a" }]);
+      await hypervisor.announce("a");
       expect(readFileSync(log, "utf8")).toBe("");
+      expect(await hypervisor.live(["gone", "a"])).toMatchObject([{ name: "a" }]);
+      await hypervisor.inspect();
       process.kill(dying.libvirtdPid, "SIGKILL");
       await expect(hypervisor.inspect()).rejects.toMatchObject({ code: "HYPERVISOR_DOWN" });
     } finally {

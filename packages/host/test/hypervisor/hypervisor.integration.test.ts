@@ -1,4 +1,4 @@
-import { mkdirSync, rmSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mentioning, temporaryDirectory } from "@quorate/testing";
 import { beforeEach, describe, expect, it, vi } from "vitest";
@@ -305,6 +305,17 @@ describe("a host that is being shut down", () => {
     };
     expect(await startOn("stopping")).toContain("being shut down");
     expect(await startOn("degraded")).toBeUndefined();
+  });
+
+  it("does not restart a guest that it has shut down just after another start", async () => {
+    const state = join(temporaryDirectory(), "state");
+    writeFileSync(state, "running");
+    const commandPrefix = ["sh", "-c", `[ "$0" != systemctl ] || cat ${state}`];
+    const hypervisor = createRealHypervisor({ nowUs: () => 0, commandPrefix }, { uri: "qemu:///system" });
+    await hypervisor.start("a", definitionOf("a", 1));
+    writeFileSync(state, "stopping");
+    expect(await hypervisor.isHostStopping()).toBe(true);
+    await expect(hypervisor.start("a", definitionOf("a", 1))).rejects.toThrow("being shut down");
   });
 });
 

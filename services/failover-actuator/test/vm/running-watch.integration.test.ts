@@ -109,7 +109,7 @@ describe("a VM whose bridge was recreated", () => {
     const host = await running();
     host.libvirt.isDown = true;
     host.libvirt.unplugged.add("vm1");
-    host.components.running.onLinksChanged();
+    host.components.running.onLinksChanged({ mayBeNewBridge: true });
     await until("libvirt was asked", () => host.components.running.problem !== null);
     host.libvirt.isDown = false;
     host.libvirt.changed();

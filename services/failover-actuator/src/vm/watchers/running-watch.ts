@@ -52,8 +52,9 @@ export class RunningWatch {
   #problem: QuorateError | null = null;
   /** The problems of individual VMs, which do not affect the others. */
   readonly #problems = new Map<string, QuorateError>();
-  /** The VMs whose NICs have been checked since the last link change, which may have recreated a bridge. */
-  #plugged = new Set<string>();
+  #mayHaveNewBridge = true;
+  /** The VMs whose taps may be older than their bridge, and have not been checked since. */
+  #mayBeUnplugged = new Set<string>();
   /** The running VMs with an Open vSwitch port that is not behind the gate. */
   #unhooked: ReadonlyMap<string, QuorateError> = new Map();
   #closed = false;
@@ -89,8 +90,8 @@ export class RunningWatch {
   }
 
   /** Called when the kernel reports a change of this host's links. */
-  onLinksChanged(): void {
-    this.#plugged = new Set();
+  onLinksChanged({ mayBeNewBridge }: { mayBeNewBridge: boolean }): void {
+    this.#mayHaveNewBridge ||= mayBeNewBridge;
     this.#options.ruleset.recheckPorts();
     this.poll();
   }
@@ -167,14 +168,19 @@ export class RunningWatch {
   }
 
   async #replug(): Promise<void> {
-    const plugged = this.#plugged;
-    const names = [...runningRecords(this.#options.host()).keys()].filter((vm) => !plugged.has(vm));
+    const host = this.#options.host();
+    if (this.#mayHaveNewBridge && host.instancesSeenAtUs !== null) {
+      const present = Object.values(host.vms).filter(({ instance }) => instance !== null);
+      this.#mayBeUnplugged = new Set(present.map(({ vm }) => vm));
+      this.#mayHaveNewBridge = false;
+    }
+    const names = [...runningRecords(host).keys()].filter((vm) => this.#mayBeUnplugged.has(vm));
     if (names.length === 0) return;
     for (const vm of await this.#options.hypervisor.replug(names)) {
       const message = `${vm} was cut off when a bridge of this host was created again, and is connected to it again.`;
       this.#options.logReason({ code: "VM_REPLUGGED", message, facts: { vm } });
     }
-    for (const vm of names) plugged.add(vm);
+    for (const vm of names) this.#mayBeUnplugged.delete(vm);
   }
 
   /** Returns whether the comparison succeeded. If not, the next poll repeats it. */
