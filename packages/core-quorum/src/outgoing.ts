@@ -187,7 +187,7 @@ export function roleReason(state: QuorumState, nowUs: number): ReceivedReason {
       if (durable.out)
         return {
           code: "OUT",
-          message: "This node was removed from the cluster, and the master has not readmitted it yet.",
+          message: "This node has dropped out of the cluster, and the master has not readmitted it yet.",
         };
       if (state.wonTerm !== null) return lapsed(state.wonTerm);
       return withStandBlocker(state, "NO_LEASE", "This node has no lease from a quorum.");

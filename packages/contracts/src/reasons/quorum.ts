@@ -127,7 +127,7 @@ export const QUORUM_DECISIONS = {
   },
   OUT: {
     weight: "important",
-    rule: "A node that was removed from the cluster stays out until the master readmits it. Until then it must run nothing that now runs elsewhere, and it must be heard in both directions for a token.",
+    rule: "A node that has dropped out of the cluster stays out until the master readmits it. Until then it must run nothing that now runs elsewhere, and it must be heard in both directions for a token.",
     otherwise: "If the master had heard this node in time, it would not have removed it.",
   },
   AMNESIC: {

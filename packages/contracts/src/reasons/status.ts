@@ -9,7 +9,7 @@ export const STATUS_FINDINGS = {
   },
   suspended: {
     weight: "notable",
-    rule: "This node has no quorum, or was removed from the cluster. It serves nothing.",
+    rule: "This node has no quorum, or has dropped out of the cluster. It serves nothing.",
     otherwise: "It ends when the node reaches a quorum and is readmitted.",
   },
   no_master: {

@@ -37,7 +37,7 @@ export function noteLapses(context: VmContext): void {
       facts.confirmed = null;
       const why =
         state.grant?.out === true
-          ? "this host was removed from the cluster"
+          ? "this host has dropped out of the cluster"
           : "this host has lost its quorum";
       if (!isUnprotected(facts)) context.recordReason("VM_LEASE_LAPSED", `${vm}: ${why}.`, { vm });
     }

@@ -18,7 +18,7 @@ export function whyNotOff(state: RelocatorState, node: NodeId, nowUs: number): s
   const fence = quorumStatus.fences.find((each) => each.node === node);
   if (fence === undefined) {
     const isAwaited = !config.nodes.includes(node) && ungatedHolders(buildRecordIndex(state)).includes(node);
-    if (!isAwaited) return `Node ${node} was not removed from the cluster.`;
+    if (!isAwaited) return `Node ${node} has not dropped out of the cluster.`;
   } else if (fence.verdict !== "yes" || fence.atUs === null)
     return `Node ${node} is not fenced yet, so it may still run VMs.`;
   const heardAtUs = state.heardAtUs[node];

@@ -78,7 +78,7 @@ export const FENCING_KEYS: readonly ReferenceKey[] = [
     description:
       "The program that switches the host off, of Debian's fence-agents or one that speaks as they do: `key=value` lines on its input; `action=status` ends with 0 for on and 2 for off. Every node that may become master needs it.",
     formula:
-      "The master runs it, and only for a host that was removed from the cluster, is fenced and silent, while a VM that the gates do not hold waits for it: `status`, then `off`, then `status` until it says off.",
+      "The master runs it, and only for a host that has dropped out of the cluster, is fenced and silent, while a VM that the gates do not hold waits for it: `status`, then `off`, then `status` until it says off.",
     tradeOff: "The host stays off until somebody switches it on.",
   },
   {

@@ -61,7 +61,7 @@ export function statusDetails(
   part("Cluster", `${status.cluster}, term ${status.term ?? "unknown"}`);
   part(
     "This host",
-    `node ${status.node.id}, ${status.role}${status.out ? ", removed from the cluster" : ""}; view ${view}`,
+    `node ${status.node.id}, ${status.role}${status.out ? ", not yet readmitted" : ""}; view ${view}`,
   );
   if (status.votes !== null) {
     const { present, total, quorum } = status.votes;
