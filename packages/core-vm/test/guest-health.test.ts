@@ -134,6 +134,16 @@ describe("a guest with a probe", () => {
     expect(healthOf(bench)).toEqual({ state: "failed", why: "no answer" });
   });
 
+  it("gets probe_grace for a reboot long after one from which it never became ready", () => {
+    const bench = ready();
+    bench.probes = { a: DOWN };
+    for (const seconds of [30, 7]) {
+      bench.input({ kind: "guest", vm: "a", what: "reboot" });
+      bench.run(seconds * SECOND_US);
+    }
+    expect(healthOf(bench)).toEqual({ state: "booting" });
+  });
+
   it("has no health before its first probe if it was already running", () => {
     const bench = running();
     bench.held.add("probe-guest");

@@ -12,8 +12,8 @@ export interface HealthFacts {
   readonly dueUs: number;
   /** The probe has passed since the guest booted, so `probe_timeout` applies instead of `probe_grace`. */
   readonly hasPassed: boolean;
-  /** When the first of the boots began that have followed each other without the guest becoming ready. */
-  readonly firstBootUs?: number;
+  /** The boots that have followed each other within their grace time, without the guest becoming ready. */
+  readonly boots?: { readonly firstUs: number; readonly lastUs: number };
   /** Until when the boot counts against `starts_per_node`. Only a start by Quorate does. */
   readonly countsUntilUs?: number | undefined;
   readonly isUnreachable?: boolean | undefined;

@@ -39,10 +39,14 @@ export function noteBoot(context: VmContext, facts: VmFacts, how: "start" | "reb
   const probe = probeOf(rules);
   const bootUs = rules?.probe === undefined ? readyAfterUs(state.config, rules) : graceUs(rules);
   if (probe === null && bootUs === 0) return;
-  const firstBootUs = health?.firstBootUs ?? nowUs;
-  if (nowUs > firstBootUs + REBOOTS_WITHIN_GRACES * bootUs) return;
+  const loop = health?.boots !== undefined && nowUs < health.boots.lastUs + bootUs ? health.boots : undefined;
+  const boots = { firstUs: loop?.firstUs ?? nowUs, lastUs: nowUs };
+  if (health !== undefined && nowUs > boots.firstUs + REBOOTS_WITHIN_GRACES * bootUs) {
+    facts.health = { ...health, boots };
+    return;
+  }
   const countsUntilUs = how === "start" ? nowUs + bootUs : health?.countsUntilUs;
-  const times = { sinceUs: nowUs, dueUs: nowUs, firstBootUs, countsUntilUs };
+  const times = { sinceUs: nowUs, dueUs: nowUs, boots, countsUntilUs };
   facts.health = { state: "booting", probe, ...times, hasPassed: false };
   // Firmware resets the VM several times during one boot.
   if (health?.state === "booting") return;
