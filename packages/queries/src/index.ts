@@ -109,9 +109,9 @@ export { inLocalTime } from "./why/phrases.ts";
 export { type Readable, readableFor } from "./why/readable.ts";
 export { summaryOf, vmNowText } from "./why/summary.ts";
 export { withGuestOutcome } from "./why/vm-incident.ts";
-export { peerOf } from "./why/rows.ts";
+export { failedGuestOf, peerOf } from "./why/rows.ts";
 export { parseTarget, type WhyTarget } from "./why/target.ts";
-export { type Journal } from "./why/journal.ts";
+export type { IncidentView, Journal } from "./why/journal.ts";
 export { chooseIncidentView, incidentViews } from "./why/incident-views.ts";
 export { nextMasterOf } from "./status/losses.ts";
 export {

@@ -8,8 +8,10 @@ import {
   beganMs,
   explain,
   type Explanation,
+  failedGuestOf,
   hostsInvolved,
   INCIDENT_FROM,
+  type IncidentView,
   type Journal,
   incidentViews,
   summaryOf,
@@ -32,9 +34,10 @@ export interface Incident {
 export function incidentsOf(own: Journal, others: readonly Journal[], limit: number): Incident[] {
   const journals = [own, ...others];
   const allRows = journals.map(({ rows }) => rows);
-  return incidentViews(own, others, INCIDENT_FROM)
+  return withoutRepeats(incidentViews(own, others, INCIDENT_FROM))
     .slice(-limit)
-    .flatMap((view) => {
+    .flatMap(({ view, times }) => {
+      const repeated = times === 1 ? "" : ` That happened ${times} times in a row; this is the last.`;
       const { rows, headline, vm, since = "" } = withGuestOutcome(view, journals);
       const explanation = { ...explain(rows, headline), since };
       if (isFirstStart(rows, explanation)) return [];
@@ -45,12 +48,28 @@ export function incidentsOf(own: Journal, others: readonly Journal[], limit: num
       const { cause, effect } = summaryOf({ explanation, accounts, away, vm, journals: allRows }, "none");
       return {
         atMs: headline.wallMs,
-        sentence: withAccounts(explanation, accounts),
-        summary: { cause, effect },
+        sentence: withAccounts(explanation, accounts) + repeated,
+        summary: { cause: cause + repeated, effect },
         cause: explanation.cause?.kind ?? null,
         away,
       };
     });
+}
+
+/** Keeps the last of a guest's equal failures between two other incidents, so that they do not push those off the list. */
+function withoutRepeats(views: readonly IncidentView[]): { view: IncidentView; times: number }[] {
+  const counts = new Map<IncidentView, number>();
+  const lastOf = new Map<string, IncidentView>();
+  for (const view of views) {
+    const guest = failedGuestOf(view.headline);
+    const key = `${view.headline.code} ${guest}`;
+    if (guest === null) lastOf.clear();
+    const before = lastOf.get(key);
+    counts.set(view, before === undefined ? 1 : (counts.get(before) ?? 0) + 1);
+    if (before !== undefined) counts.delete(before);
+    lastOf.set(key, view);
+  }
+  return [...counts].map(([view, times]) => ({ view, times }));
 }
 
 function isFirstStart(rows: Journal["rows"], { cause }: Explanation): boolean {

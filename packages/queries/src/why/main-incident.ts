@@ -7,7 +7,7 @@ import { INCIDENT_FROM, isShortStall, severitiesOf } from "./headlines.ts";
 import { chooseIncidentView } from "./incident-views.ts";
 import type { IncidentView, Journal } from "./journal.ts";
 import { removalBehind } from "./outages.ts";
-import { isSameBoot, roleAfter, uncleanBootOf } from "./rows.ts";
+import { failedGuestOf, isSameBoot, roleAfter, uncleanBootOf } from "./rows.ts";
 import type { WhyTarget } from "./target.ts";
 import { withGuestOutcome } from "./vm-incident.ts";
 
@@ -23,6 +23,8 @@ const MINOR: readonly ReasonCode[] = [
 
 /** A minor event does not displace a serious incident that happened up to this long before it. */
 const RECENT_MS = 24 * 3_600_000;
+/** Nor does a guest's failure this soon after one, which may well be its cause. */
+const GUEST_RECENT_MS = 600_000;
 
 export interface MainIncident {
   view: IncidentView;
@@ -40,7 +42,7 @@ export function mainIncident(
   if (target.kind === "vm") return { view: newest, later: null };
   const journals = [own, ...others];
   if (!isOpenEnded(target)) return { view: withGuestOutcome(newest, journals), later: null };
-  const serious = isMinor(newest.headline) ? seriousBefore(newest, own, others, target) : null;
+  const serious = seriousBefore(newest, own, others, target);
   const view = withGuestOutcome(serious ?? newest, journals);
   return { view: lossBefore(view, own, others) ?? view, later: serious === null ? null : newest };
 }
@@ -50,6 +52,7 @@ export function mainIncidentFromMs(rows: readonly JournalRow[], target: WhyTarge
   if (!isOpenEnded(target)) return chooseHeadline(rows, target)?.wallMs ?? null;
   const headline = chooseHeadline(withoutMinor(rows), target) ?? chooseHeadline(rows, target);
   if (headline === null) return null;
+  if (failedGuestOf(headline) !== null) return headline.wallMs - GUEST_RECENT_MS;
   if (uncleanBootOf(rows, headline) === undefined) return headline.wallMs;
   const earlier = rows.slice(0, rows.indexOf(headline)).filter((row) => !isSameBoot(row, headline));
   // A host that was cut off before it went down was removed when it lost its role.
@@ -76,7 +79,12 @@ function seriousBefore(
   others: readonly Journal[],
   target: WhyTarget,
 ): IncidentView | null {
-  const filtered = ({ node, rows }: Journal) => ({ node, rows: withoutMinor(rows) });
+  const isOfGuest = failedGuestOf(minor.headline) !== null;
+  if (!isOfGuest && !isMinor(minor.headline)) return null;
+  const filtered = ({ node, rows }: Journal) => ({
+    node,
+    rows: withoutMinor(rows).filter((row) => !isOfGuest || failedGuestOf(row) === null),
+  });
   const view = chooseIncidentView(filtered(own), others.map(filtered), target);
   if (view === null) return null;
   const { headline } = view;
@@ -84,7 +92,8 @@ function seriousBefore(
   const rows = [own, ...others].find(({ node }) => node === view.node)?.rows ?? view.rows;
   const isSerious =
     (severitiesOf(rows).get(headline) ?? 0) >= INCIDENT_FROM && causeOf(rows, headline)?.kind !== "started";
-  return isSerious && minor.headline.wallMs - headline.wallMs < RECENT_MS ? { ...view, rows } : null;
+  const isRecent = minor.headline.wallMs - headline.wallMs < (isOfGuest ? GUEST_RECENT_MS : RECENT_MS);
+  return isSerious && isRecent ? { ...view, rows } : null;
 }
 
 /** A host's boot after a power cut is the end of an incident. The other hosts recorded what the power cut did. */

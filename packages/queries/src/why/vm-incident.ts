@@ -39,6 +39,8 @@ const RECOVERY_CODES: readonly ReasonCode[] = [
 ];
 
 const HOST_LOST: readonly ReasonCode[] = ["VM_LEASE_LAPSED", "VM_WAITS_FOR_ANSWER", "VM_OWNER_NOT_FENCED"];
+/** A guest's failure causes none of these. */
+const OTHER_INCIDENT: readonly ReasonCode[] = [...HOST_LOST, "VM_WAITS_FOR_HOST", "VM_MOVING"];
 
 /** The service that acts on a removal may record that before the one that decided it. */
 const NOTICED_EARLY_MS = 1000;
@@ -80,11 +82,15 @@ export function withGuestOutcome(view: IncidentView, journals: readonly Journal[
   if (name === null) return view;
   const about = withoutReboots(rowsAboutVm(journals, name)).map(({ row }) => row);
   const later = about.slice(about.indexOf(headline) + 1).filter(({ weight }) => weight !== "detail");
+  // Without a probe, nothing records that a guest is back after a reset.
+  const isOver = (index: number) => headline.code === "VM_GUEST_RESET" || isRecovery(later[index - 1]);
   const next = later.findIndex(
     (row, index) =>
       isDeliberate(row) ||
       failedGuestOf(row) !== null ||
-      (!isConsequence(row) && isRecovery(later[index - 1])),
+      OTHER_INCIDENT.includes(row.code) ||
+      (!isConsequence(row) && isOver(index)) ||
+      (row.code === "VM_PLACED" && headline.code === "VM_GUEST_RESET"),
   );
   return { ...view, ...sequelOf(name, headline, next === -1 ? later : later.slice(0, next)) };
 }
