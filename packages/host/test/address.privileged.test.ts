@@ -162,7 +162,7 @@ describe.each([
       .poll(() => events)
       .toEqual(
         expect.arrayContaining([
-          { kind: "link", change: "changed", device: "net0", carrier: false },
+          expect.objectContaining({ kind: "link", change: "changed", device: "net0", carrier: false }),
           { kind: "address", change: "added", device: "net0", address: "10.9.0.100" },
           { kind: "address", change: "removed", device: "net0", address: "10.9.0.100" },
         ]),

@@ -9,6 +9,8 @@ export type LinkEvent =
       readonly kind: "link";
       readonly change: "changed" | "removed";
       readonly device: string;
+      /** The kernel's interface index, which differs when a link of the same name is created again. */
+      readonly index?: number;
       /** The bridge or bond that it is a port of. */
       readonly master?: string;
       readonly carrier: boolean;

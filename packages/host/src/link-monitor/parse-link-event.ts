@@ -13,9 +13,9 @@ export function parseLinkEvent(line: string): LinkEvent | undefined {
       address: normaliseAddress(text),
     };
   }
-  const link = /^(Deleted )?\d+: ([^:@\s]+)(?:@[^:\s]+)?: <([^>]*)>/.exec(line);
+  const link = /^(Deleted )?(\d+): ([^:@\s]+)(?:@[^:\s]+)?: <([^>]*)>/.exec(line);
   if (link === null) return undefined;
-  const [, deleted, device = "", flags = ""] = link;
+  const [, deleted, index, device = "", flags = ""] = link;
   // A port that leaves its bridge is also reported as "Deleted", with its master, although the link still exists.
   const master = / master (\S+)/.exec(line)?.[1];
   const removed = deleted !== undefined && master === undefined;
@@ -23,6 +23,7 @@ export function parseLinkEvent(line: string): LinkEvent | undefined {
     kind: "link",
     change: removed ? "removed" : "changed",
     device,
+    index: Number(index),
     ...(master === undefined ? {} : { master }),
     carrier: !removed && flags.split(",").includes("LOWER_UP"),
   };

@@ -2,8 +2,8 @@ import { type LinkEvent, tapName } from "@quorate/host";
 import { expect, it } from "vitest";
 import { LinkChanges } from "../../src/vm/watchers/link-changes.ts";
 
-const link = (device: string, change: "changed" | "removed" = "changed"): LinkEvent => {
-  return { kind: "link", change, device, carrier: change === "changed" };
+const link = (device: string, change: "changed" | "removed" = "changed", index = 7): LinkEvent => {
+  return { kind: "link", change, device, index, carrier: change === "changed" };
 };
 const address = (device: string): LinkEvent => {
   return { kind: "address", change: "added", device, address: "fe80::1" };
@@ -18,6 +18,7 @@ it("a bridge counts when it appears, disappears or gets an address, and after mi
   const bridge = link("qvb1234567");
   expect(relevance(bridge, bridge, link("qvb1234567", "removed"), bridge)).toEqual([true, false, true, true]);
   expect(relevance(bridge, address("qvb1234567"), { kind: "restarted" }, bridge)).not.toContain(false);
+  expect(relevance(bridge, link("qvb1234567", "changed", 8))).toEqual([true, true]);
 });
 
 it("the tap of a managed VM never counts", () => {

@@ -5,22 +5,23 @@ import { isVmLink, type LinkEvent } from "@quorate/host";
  * others, for its tap and its bridge, and each check of the links starts a process.
  */
 export class LinkChanges {
-  readonly #known = new Set<string>();
+  readonly #indexes = new Map<string, number | undefined>();
 
   isRelevant(event: LinkEvent): boolean {
     if (event.kind === "restarted") {
-      this.#known.clear();
+      this.#indexes.clear();
       return true;
     }
     const { device } = event;
     if (isVmLink(device)) return false;
     if (event.kind === "address") return true;
     if (event.change === "removed") {
-      this.#known.delete(device);
+      this.#indexes.delete(device);
       return true;
     }
-    if (this.#known.has(device)) return false;
-    this.#known.add(device);
+    // The index reveals a new link even if the removal of the old one was missed.
+    if (event.index !== undefined && this.#indexes.get(device) === event.index) return false;
+    this.#indexes.set(device, event.index);
     return true;
   }
 }
