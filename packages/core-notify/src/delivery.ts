@@ -71,8 +71,22 @@ export function withDone(incident: Incident, phase: Phase, done: readonly string
   };
 }
 
+/** A receiver's id begins with its kind. */
+export function kindOf(id: string): string {
+  return id.replace(/:.*/, "");
+}
+
 /**
- * Stops waiting for receivers that no host has any more, once those of this host have the messages instead. Returns
+ * Returns the receivers of a peer for which this host has no counterpart. Where each host has a token of its own, one of
+ * the same kind that the peer lacks leads to the same people.
+ */
+export function withoutCounterpart(ofPeer: readonly string[], own: readonly string[]): string[] {
+  const kinds = new Set(own.filter((receiver) => !ofPeer.includes(receiver)).map(kindOf));
+  return ofPeer.filter((receiver) => !kinds.has(kindOf(receiver)));
+}
+
+/**
+ * Stops waiting for receivers that are not in `ofPeers`, once those of this host have the messages instead. Returns
  * `incidents` itself if there are none.
  */
 export function withoutRemoved(

@@ -3,3 +3,4 @@ export { initialState, isUnsettled, type NotifyState } from "./state.ts";
 export { step } from "./step.ts";
 export { EVENT_MS, GRACE_MS } from "./timing.ts";
 export type * from "./types.ts";
+export { kindOf } from "./delivery.ts";

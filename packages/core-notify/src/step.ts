@@ -11,6 +11,7 @@ import {
   turnOf,
   waitingFor,
   withDone,
+  withoutCounterpart,
   withoutRemoved,
 } from "./delivery.ts";
 import { merged, pruned, versionOf } from "./replication.ts";
@@ -207,7 +208,9 @@ function deliver(context: Context): void {
   const { state, nowMs } = context;
   const scopes = scopesToSend(state);
   const own = [...state.channels.keys()];
-  const ofPeers = new Set([...state.peers.values()].flatMap((peer) => peer.receivers));
+  const ofPeers = new Set(
+    [...state.peers.values()].flatMap((peer) => withoutCounterpart(peer.receivers, own)),
+  );
   for (const scope of scopes)
     setIncidents(context, scope, withoutRemoved(state.incidents[scope], own, ofPeers));
   const channels = new Map(state.channels);

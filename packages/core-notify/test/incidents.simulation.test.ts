@@ -236,6 +236,24 @@ describe("delivery", () => {
   });
 });
 
+it("hosts with a token each do not repeat a closed incident when they become the sender", () => {
+  const world = new World();
+  for (const node of world.nodes) world.writeFile([`webhook:${node}`], [node]);
+  world.master = 1;
+  world.findings = [finding("disk")];
+  world.run(60);
+  world.master = 2;
+  world.findings = [];
+  world.run(300);
+  const told = [...world.told];
+  expect(told.at(-1)).toBe("cluster closing");
+  for (const node of [3, 1]) {
+    world.master = node;
+    world.run(300);
+  }
+  expect(world.told).toEqual(told);
+});
+
 describe("an edit of the receivers", () => {
   it("repeats nothing when a dead one is removed", () => {
     const world = withBacklog(["dead", "pager"], "dead");

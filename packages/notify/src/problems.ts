@@ -1,8 +1,7 @@
 /** What `quorate status` says about this host's notifications. */
 import type { NodeId, Problem, QuorateError } from "@quorate/contracts";
-import { type NotifyState, phasesFor } from "@quorate/core-notify";
+import { kindOf, type NotifyState, phasesFor } from "@quorate/core-notify";
 import { nodesText } from "@quorate/queries";
-import { kindOf } from "./receiver-ids.ts";
 
 /** `silent` lists the members that could send notifications, and have not been heard to for a while. */
 export function problemsOf(

@@ -18,7 +18,3 @@ export function receiversById(receivers: readonly Receiver[], key: Buffer | stri
   }
   return byId;
 }
-
-export function kindOf(id: string): string {
-  return id.replace(/:.*/, "");
-}
