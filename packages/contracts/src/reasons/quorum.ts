@@ -128,7 +128,7 @@ export const QUORUM_DECISIONS = {
   OUT: {
     weight: "important",
     rule: "A node that has dropped out of the cluster stays out until the master readmits it. Until then it must run nothing that now runs elsewhere, and it must be heard in both directions for a token.",
-    otherwise: "If the master had heard this node in time, it would not have removed it.",
+    otherwise: "If the master had heard this node in time, the node would not have dropped out.",
   },
   AMNESIC: {
     weight: "important",

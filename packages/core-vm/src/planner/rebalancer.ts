@@ -1,5 +1,5 @@
 /**
- * Chooses live migrations that mend rules or even out the hosts (ADR 59). Each one lowers the sum of all `RuleCost`s, or
+ * Chooses live migrations that satisfy rules or even out the hosts (ADR 59). Each one lowers the sum of all `RuleCost`s, or
  * leaves it and lowers the load of the fuller of its two hosts. So no series of them leads back to an earlier layout.
  */
 import type { MovePlan, NodeId, PlannedMove, VmId } from "@quorate/contracts";
@@ -186,7 +186,7 @@ function byName(left: { resident: Resident; to: NodeId }, right: { resident: Res
 
 function whyMended([strict, softApart, prefer]: RuleCost, isOutside: boolean): string {
   if (isOutside) return "because its rule `hosts` excludes its present host";
-  if (strict < 0) return "to mend a strict group";
+  if (strict < 0) return "to satisfy a strict group";
   if (softApart < 0) return "to keep it apart from its soft group";
   return prefer < 0 ? "because it prefers that host" : "to bring it together with its soft group";
 }

@@ -61,7 +61,7 @@ describe("the plan of `quorate rebalance`", () => {
     });
   });
 
-  it("mends rules on hosts that are even, and uses neither a drained nor an unhealthy host", () => {
+  it("satisfies rules on hosts that are even, and uses neither a drained nor an unhealthy host", () => {
     const policy = { softApart: [["a", "b"]], blocked: [2] };
     const master = masterOf({ hosts: [1e6, 1e6, 1e6, 1e6], vms: onFirst("a", "b"), policy });
     master.unwell = [{ node: 3, writes: true }];

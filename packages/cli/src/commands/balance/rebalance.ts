@@ -22,7 +22,7 @@ const ENDS: Record<MovePlan["end"], string> = {
   effort: "The hosts are so full that it took too long to check whether another live migration is safe.",
 };
 
-/** Shows the live migrations that mend rules and even out the hosts, asks, and makes them. */
+/** Shows the live migrations that satisfy rules and even out the hosts, asks, and makes them. */
 export async function rebalance(options: RebalanceOptions, output: Output): Promise<CommandResult> {
   const planNow = () =>
     withVms(options, async (bus, { nodeId }) => {
