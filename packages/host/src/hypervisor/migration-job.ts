@@ -72,9 +72,3 @@ export function migrationRefused(
     isSameHost ? error.hint : "The VM keeps running on its current host. Try again.",
   );
 }
-
-/** QEMU sends five RARP frames from each NIC, of whatever model, and has a virtio guest announce its own addresses too. */
-export const ANNOUNCE_SELF = JSON.stringify({
-  execute: "announce-self",
-  arguments: { initial: 50, max: 550, rounds: 5, step: 100 },
-});

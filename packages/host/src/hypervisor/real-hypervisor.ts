@@ -44,7 +44,8 @@ import {
   type VirshOptions,
   virshOfDomain,
 } from "./virsh.ts";
-import { ANNOUNCE_SELF, migrationFlags, migrationRefused, parseMigrationProgress } from "./migration-job.ts";
+import { MacAnnouncements } from "./mac-announcements.ts";
+import { migrationFlags, migrationRefused, parseMigrationProgress } from "./migration-job.ts";
 import { isInContainer } from "../tools/host-mounts.ts";
 
 export interface RealHypervisorOptions {
@@ -83,6 +84,7 @@ class RealHypervisor implements Hypervisor {
   readonly #timeoutMs: number;
   readonly #events: DomainEvents;
   readonly #session: VirshSession;
+  readonly #announcements: MacAnnouncements;
   readonly #migrations = new MigrationTracker();
   readonly #statusDirectory: string;
   readonly #preparation: StartPreparation;
@@ -97,6 +99,7 @@ class RealHypervisor implements Hypervisor {
     this.#events = new DomainEvents(context, uri);
     this.resources = createRealResources(context, this.#options());
     this.#session = new VirshSession(context, this.#options());
+    this.#announcements = new MacAnnouncements(context, this.#options(), this.#session);
   }
 
   /**
@@ -327,15 +330,8 @@ class RealHypervisor implements Hypervisor {
     return parseMigrationProgress(stats ?? "");
   }
 
-  async announce(name: string): Promise<void> {
-    const handle = await domainHandle(this.#context, this.#options(), { name, active: true });
-    if (handle === null) return;
-    await this.#session.run({
-      line: `qemu-monitor-command '${handle}' '${ANNOUNCE_SELF}'`,
-      parse: (text) => (text.includes('{"return":') ? text : null),
-      runSeparately: () =>
-        this.#runOnActive(name, (domain) => ["qemu-monitor-command", domain, ANNOUNCE_SELF]),
-    });
+  announce(name: string): Promise<void> {
+    return this.#announcements.announce(name);
   }
 
   takeGuestEvents(): GuestEvent[] {
