@@ -144,6 +144,23 @@ describe("a guest with a probe", () => {
     expect(healthOf(bench)).toEqual({ state: "booting" });
   });
 
+  it("is not ready after a pause until its network is connected again", () => {
+    const bench = ready();
+    bench.run(1_200_000, "none");
+    bench.reports = [];
+    bench.held.add("resume-copy");
+    bench.run(200_000);
+    bench.assign([run()]);
+    bench.run(300_000);
+    bench.held.clear();
+    bench.held.add("renew-gates");
+    bench.answerAll();
+    expect([bench.reports.at(-1)?.copies[0]?.state, healthOf(bench)]).toEqual(["running", undefined]);
+    bench.held.clear();
+    bench.run(100_000);
+    expect(healthOf(bench)).toEqual({ state: "ready" });
+  });
+
   it("has no health before its first probe if it was already running", () => {
     const bench = running();
     bench.held.add("probe-guest");

@@ -192,6 +192,8 @@ export function healthReport(context: VmContext, facts: VmFacts): Pick<InstanceR
   const counted = resets === 0 ? {} : { resets };
   if (facts.health === undefined || facts.health.state === "unknown") return counted;
   const { state, why, exemption, isUnreachable } = facts.health;
+  // A guest that has just been resumed is still cut off, and of no use to those that wait for it.
+  if (state === "ready" && !facts.open.network) return counted;
   // A booting guest fails its probe in changing ways, and each change would cause a report.
   if (state === "booting" || state === "ready") return { health: { state }, ...counted };
   const exempt = state === "failed" && exemption !== undefined ? { exemption: exemption.text } : {};
