@@ -61,7 +61,7 @@ describe("an operator's confirmation that a host is off", () => {
     const why = (node = 2) => whyNotOff(master.state, node, master.nowUs);
     expect(why()).toMatch(mentioning("node 2", "member"));
     expect(why(1)).toMatch(mentioning("node 1", "master"));
-    expect(why(9)).toMatch(mentioning("node 9", "removed"));
+    expect(why(9)).toMatch(mentioning("node 9", "dropped out"));
     master.fence(2, "pending");
     master.sendQuorumStatus();
     expect(why()).toMatch(mentioning("node 2", "fenced"));
