@@ -23,7 +23,7 @@ const MINOR: readonly ReasonCode[] = [
 
 /** A minor event does not displace a serious incident that happened up to this long before it. */
 const RECENT_MS = 24 * 3_600_000;
-/** Nor does a guest's failure this soon after one, which may well be its cause. */
+/** A guest's failure does not displace a serious incident up to this long before it, which may have caused it. */
 const GUEST_RECENT_MS = 600_000;
 
 export interface MainIncident {
