@@ -34,6 +34,17 @@ const RELEASES = [
       [8, "vm3"],
     ],
   },
+  {
+    release: "5d979295",
+    commands: 90,
+    newest: { term: 4, version: 5 },
+    versions: 7,
+    decided: [
+      [2, "vm1"],
+      [8, "vm2"],
+      [2, "vm3"],
+    ],
+  },
 ] as const;
 
 const fileOf = (release: string, path: string) =>

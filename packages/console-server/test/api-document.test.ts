@@ -17,8 +17,8 @@ describe("the console's OpenAPI document", () => {
     }
   });
 
-  it("has every route and field that was released", async () => {
-    const file = "../../contracts/test/released/7f31c106/surface/openapi.json";
+  it.each(["7f31c106", "5d979295"])("has every route and field of release %s", async (release) => {
+    const file = `../../contracts/test/released/${release}/surface/openapi.json`;
     // A VM's name may have blanks now. Every name that was allowed still is.
     const text = readFileSync(join(import.meta.dirname, file), "utf8");
     const released = JSON.parse(

@@ -8,11 +8,14 @@ const surface = (release: string, name: string) => readJson(`released/${release}
 const schema = (name: string) => readJson(`../../../docs/schemas/${name}`);
 const SENTENCES = new Set(["description", "title", "summary"]);
 
-it.each(["998cd12", "7f31c106"])("every exit code of %s is there, and every error has its own", (release) => {
-  const errors = Object.fromEntries(Object.entries(ERROR_TABLE).map(([code, { exit }]) => [code, exit]));
-  const now = { exitCodes: EXIT_CODES, errors };
-  expect(breakingChanges(surface(release, "exit-codes.json"), now)).toEqual([]);
-});
+it.each(["998cd12", "7f31c106", "5d979295"])(
+  "every exit code of %s is there, and every error has its own",
+  (release) => {
+    const errors = Object.fromEntries(Object.entries(ERROR_TABLE).map(([code, { exit }]) => [code, exit]));
+    const now = { exitCodes: EXIT_CODES, errors };
+    expect(breakingChanges(surface(release, "exit-codes.json"), now)).toEqual([]);
+  },
+);
 
 it("every event can be read by the schema of 998cd12", () => {
   const released = surface("998cd12", "events.schema.json");
@@ -21,8 +24,10 @@ it("every event can be read by the schema of 998cd12", () => {
   expect(breakingChanges(released, schema("events.json"), SENTENCES)).toEqual([]);
 });
 
-it.each(["events.json", "asyncapi.json"])("every event can be read by %s of 7f31c106", (name) => {
-  expect(breakingChanges(surface("7f31c106", name), schema(name), SENTENCES)).toEqual([]);
+describe.each(["7f31c106", "5d979295"])("release %s", (release) => {
+  it.each(["events.json", "asyncapi.json"])("can read every event by its %s", (name) => {
+    expect(breakingChanges(surface(release, name), schema(name), SENTENCES)).toEqual([]);
+  });
 });
 
 describe("the compatibility check", () => {

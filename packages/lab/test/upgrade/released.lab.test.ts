@@ -24,8 +24,18 @@ type Stored = {
   checkout: string;
   /** Where the VMs ran. The third is stopped. */
   homes: Record<string, number | null>;
-  /** The commands whose output was saved, by file name, in addition to those that both releases have. */
+  /** The commands whose output was saved, by file name, in addition to those that all releases have. */
   commands: Record<string, string[]>;
+};
+
+const SINCE_SECOND_RELEASE = {
+  "config-show-effective.json": ["config", "show", "--effective"],
+  "drill-list.json": ["drill", "--list"],
+  "keys.json": ["keys"],
+  "links.json": ["links"],
+  "plan.json": ["plan"],
+  "token-list.json": ["token", "list"],
+  "vm-discover.json": ["vm", "discover"],
 };
 
 const STORED: Stored[] = [
@@ -46,14 +56,19 @@ const STORED: Stored[] = [
     version: 3,
     checkout: "/opt/quorate",
     homes: { vm1: 2, vm2: 2, vm3: null },
+    commands: SINCE_SECOND_RELEASE,
+  },
+  {
+    release: "5d979295",
+    term: 4,
+    version: 5,
+    checkout: "/opt/quorate",
+    homes: { vm1: 2, vm2: 8, vm3: null },
     commands: {
-      "config-show-effective.json": ["config", "show", "--effective"],
-      "drill-list.json": ["drill", "--list"],
-      "keys.json": ["keys"],
-      "links.json": ["links"],
-      "plan.json": ["plan"],
-      "token-list.json": ["token", "list"],
-      "vm-discover.json": ["vm", "discover"],
+      ...SINCE_SECOND_RELEASE,
+      "group-list.json": ["group", "list"],
+      "rebalance.json": ["rebalance", "--dry-run"],
+      "storage-list.json": ["storage", "list"],
     },
   },
 ];

@@ -1,5 +1,5 @@
 /**
- * A running cluster of the last release is upgraded host by host, used while its versions are mixed, and rolled back.
+ * A running cluster of a release is upgraded host by host, used while its versions are mixed, and rolled back.
  */
 import { HEALTH_PORTS } from "@quorate/contracts";
 import { beforeAll, beforeEach, describe, expect, it } from "vitest";
@@ -12,10 +12,10 @@ import { install, withRelease } from "../../src/releases.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
 import { LOW_PROBE_RATE } from "../support/probe-rate.ts";
 
-const RELEASE = "7f31c106";
+const RELEASES = ["7f31c106", "5d979295"] as const;
 
 // The guests' kernel is Debian's for x86-64.
-describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two VMs`, () => {
+describe.runIf(process.arch === "x64").each(RELEASES)("a running cluster of %s with two VMs", (release) => {
   let product: ProductLab;
   let watchers: VmWatchers;
   let answers: GuestObservation;
@@ -23,7 +23,7 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
 
   beforeAll(async () => {
     const topology = { ...DEFAULT_TOPOLOGY, guests: 2 };
-    product = await ProductLab.up("rolling", topology, (plan) => withRelease(plan, RELEASE));
+    product = await ProductLab.up("rolling", topology, (plan) => withRelease(plan, release));
     await product.converged();
     watchers = await VmWatchers.start(product.lab, LOW_PROBE_RATE);
     [answers, writes] = [watchers.guests.observe(), watchers.observe()];
@@ -75,7 +75,7 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
     expect(writes.verdict()).toEqual({ doubleStarts: [], lostWrites: 0 });
   }
 
-  /** The release's journal serves all health ports, so they pass between processes in both directions. */
+  /** The journal of 7f31c106 serves all health ports, so they pass between processes in both directions. */
   async function expectHealthPortsServed(): Promise<void> {
     const urls = Object.values(HEALTH_PORTS).map((port) => `http://127.0.0.1:${port}/livez`);
     const curl = ["curl", "--fail", "--fail-early", "--max-time", "10", ...urls];
@@ -120,7 +120,7 @@ describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two
   });
 
   it("rolls back to the release, keeping the changes made meanwhile", async () => {
-    for (const id of [8, 4, 2]) await change(id, RELEASE);
+    for (const id of [8, 4, 2]) await change(id, release);
     await expectHealthPortsServed();
     expect(await priorities(8)).toEqual([9, 3]);
     await moveTo(2, "vm2", 8);
