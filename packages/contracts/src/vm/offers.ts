@@ -8,6 +8,14 @@ const UNMET_REQUIREMENT_FIELDS = {
   remedy: z.string().describe("What to do on a host that lacks it."),
 };
 
+/** A reason for which a host would refuse a start, whatever the definition requires. */
+const HostRefusalSchema = z.object({
+  ...UNMET_REQUIREMENT_FIELDS,
+  /** Missing if the host would refuse every VM. */
+  vms: z.array(z.string()).optional(),
+});
+export type HostRefusal = z.infer<typeof HostRefusalSchema>;
+
 /** The requirements that one host meets and lacks, by key. A key in neither list has not been checked. */
 export const HostOfferSchema = z.object({
   /** Changes with the content. The host's report carries it, and the others fetch the offer when it is new. */
@@ -16,6 +24,7 @@ export const HostOfferSchema = z.object({
   lacks: z.array(z.object({ key: z.string(), ...UNMET_REQUIREMENT_FIELDS })),
   /** The bridge that each libvirt network uses on this host. */
   bridges: z.array(z.object({ network: z.string(), bridge: z.string() })).optional(),
+  refusals: z.array(HostRefusalSchema).optional(),
 });
 export type HostOffer = z.infer<typeof HostOfferSchema>;
 

@@ -52,6 +52,26 @@ describe("three hosts", () => {
     await until("the master knows it", () => four.components.vmLoop.relocator.lacks?.["vm1"] === undefined);
   });
 
+  it("report for which VMs they would refuse a start, until they no longer would", async () => {
+    const [two, four, eight] = hosts;
+    await four.define("vm1", 1);
+    await four.define("vm2", 2);
+    const lacks = () => four.components.vmLoop.relocator.lacks ?? {};
+    two.components.offers.own.setRefusals("all", [{ kind: "a", what: "room", remedy: "" }]);
+    eight.components.offers.own.setRefusals("one", [{ kind: "b", what: "a name", remedy: "", vms: ["vm2"] }]);
+    await until("the master knows both", () => lacks()["vm2"]?.length === 2);
+    expect(lacks()).toEqual({
+      vm1: [{ what: "room", nodes: [2] }],
+      vm2: [
+        { what: "room", nodes: [2] },
+        { what: "a name", nodes: [8] },
+      ],
+    });
+    two.components.offers.own.setRefusals("all", []);
+    await until("the first is withdrawn", () => lacks()["vm1"] === undefined);
+    expect((await four.ask()).offers?.lacking).toMatchObject([{ kind: "b", nodes: [8], vms: ["vm2"] }]);
+  });
+
   it("all report the failover obstacles of a third host's VM, under the current configuration", async () => {
     const [two, , eight] = hosts;
     const named = async () => (await eight.ask()).obstacles;

@@ -1,5 +1,12 @@
 /** Compares what VMs need with what hosts offer. The cost grows with VMs plus hosts times distinct requirements. */
-import type { UnmetRequirement, HostOffer, NodeId, OfferSummary, VmId } from "@quorate/contracts";
+import type {
+  UnmetRequirement,
+  HostOffer,
+  HostRefusal,
+  NodeId,
+  OfferSummary,
+  VmId,
+} from "@quorate/contracts";
 
 /** An offer, indexed for lookups by key. */
 export interface IndexedOffer {
@@ -8,6 +15,7 @@ export interface IndexedOffer {
   readonly lacks: ReadonlyMap<string, HostOffer["lacks"][number]>;
   /** The bridge of each libvirt network. */
   readonly bridges: ReadonlyMap<string, string>;
+  readonly refusals: readonly HostRefusal[];
 }
 
 export interface VmNeeds {
@@ -25,12 +33,13 @@ export interface VmNeeds {
 /** The offer of each host, or undefined if it has not sent one. */
 export type Offers = ReadonlyMap<NodeId, IndexedOffer | undefined>;
 
-export function indexOffer({ digest, has, lacks, bridges = [] }: HostOffer): IndexedOffer {
+export function indexOffer({ digest, has, lacks, bridges = [], refusals = [] }: HostOffer): IndexedOffer {
   return {
     digest,
     has: new Set(has),
     lacks: new Map(lacks.map((lack) => [lack.key, lack])),
     bridges: new Map(bridges.map(({ network, bridge }) => [network, bridge])),
+    refusals,
   };
 }
 
@@ -39,13 +48,15 @@ export function summariseOffers(vms: readonly VmNeeds[], offers: Offers): OfferS
   const byKey = new Map<string, { lacking: UnmetRequirement[]; unchecked: NodeId[] }>();
   const lacking = new Map<UnmetRequirement | string, OfferSummary["lacking"][number]>();
   const unchecked = new Map<string, OfferSummary["unchecked"][number]>();
+  const refusals = refusalsByVm(hosts, offers);
   for (const { vm, keys, home, runsOn, isUnsaved = false } of vms) {
     const found = (keys ?? []).map((key) => {
       const known = byKey.get(key) ?? hostsOn(key, hosts, offers);
       byKey.set(key, known);
       return known;
     });
-    const lacks = found.flatMap((each) => each.lacking);
+    const refused = [null, vm].flatMap((each) => [...(refusals.get(each)?.values() ?? [])]);
+    const lacks = [...refused, ...found.flatMap((each) => each.lacking)];
     for (const lack of lacks) {
       const usesOwn = lack.kind === "hugepages";
       if (home === null && !usesOwn) {
@@ -77,10 +88,31 @@ function hostsOn(key: string, hosts: readonly NodeId[], offers: Offers) {
     if (offer?.has.has(key) === true) continue;
     const lack = offer?.lacks.get(key);
     if (lack === undefined) unchecked.push(node);
-    else if (lacking.has(lack.what)) lacking.get(lack.what)?.nodes.push(node);
-    else lacking.set(lack.what, { kind: lack.kind, what: lack.what, remedy: lack.remedy, nodes: [node] });
+    else addNode(lacking, lack, node);
   }
   return { lacking: [...lacking.values()], unchecked };
+}
+
+/** The refusals of each VM, grouped by their text. Those of every VM are under null. */
+function refusalsByVm(hosts: readonly NodeId[], offers: Offers) {
+  const byVm = new Map<VmId | null, Map<string, UnmetRequirement>>();
+  for (const node of hosts)
+    for (const refusal of offers.get(node)?.refusals ?? [])
+      for (const vm of refusal.vms ?? [null]) {
+        const lacking = byVm.get(vm) ?? new Map<string, UnmetRequirement>();
+        byVm.set(vm, lacking);
+        addNode(lacking, refusal, node);
+      }
+  return byVm;
+}
+
+function addNode(
+  lacking: Map<string, UnmetRequirement>,
+  { kind, what, remedy }: HostRefusal,
+  node: NodeId,
+): void {
+  if (lacking.has(what)) lacking.get(what)?.nodes.push(node);
+  else lacking.set(what, { kind, what, remedy, nodes: [node] });
 }
 
 function addTo<Name, Group>(

@@ -265,7 +265,9 @@ export class OfferWatch {
   #informMaster(managed: readonly StoredRecord[]): void {
     if (this.#timer === undefined) return;
     const offers = this.#hostOffers();
-    const isLacking = [...offers.values()].some((offer) => offer !== undefined && offer.lacks.size > 0);
+    const isLacking = [...offers.values()].some(
+      (offer) => offer !== undefined && offer.lacks.size + offer.refusals.length > 0,
+    );
     const needs: Record<"both" | "start" | "live", VmNeeds[]> = { both: [], start: [], live: [] };
     for (const stored of isLacking ? managed : []) {
       const { definition, started } = stored.record;

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { HostOffer } from "@quorate/contracts";
+import type { HostOffer, HostRefusal } from "@quorate/contracts";
 import type { HostResources, Requirement, Verdict } from "@quorate/host/resources";
 
 /** The interval for checks that run virsh. `HostResources.mark` detects a change of libvirt's objects sooner. */
@@ -22,7 +22,9 @@ interface Checked {
 export class OwnOffer {
   readonly #resources: HostResources;
   readonly #checked = new Map<string, Checked>();
-  #offer = offerOf(this.#checked);
+  /** By the name of the component that found them. */
+  readonly #refusals = new Map<string, readonly HostRefusal[]>();
+  #offer = offerOf(this.#checked, []);
   #changeStamp: string | null = null;
   #pending: Promise<void> = Promise.resolve();
 
@@ -56,7 +58,14 @@ export class OwnOffer {
 
   keepOnly(keys: ReadonlySet<string>): void {
     for (const key of this.#checked.keys()) if (!keys.has(key)) this.#checked.delete(key);
-    this.#offer = offerOf(this.#checked);
+    this.#update();
+  }
+
+  /** Replaces the refusals that `source` has set before. */
+  setRefusals(source: string, refusals: readonly HostRefusal[]): void {
+    if (JSON.stringify(refusals) === JSON.stringify(this.#refusals.get(source) ?? [])) return;
+    this.#refusals.set(source, refusals);
+    this.#update();
   }
 
   linksChanged(): void {
@@ -72,6 +81,10 @@ export class OwnOffer {
     const queued = this.#pending.then(() => this.#checkDue());
     this.#pending = queued.catch(() => undefined);
     return queued;
+  }
+
+  #update(): void {
+    this.#offer = offerOf(this.#checked, [...this.#refusals.values()].flat());
   }
 
   #expire(kinds: ReadonlySet<Requirement["kind"]>): void {
@@ -101,11 +114,11 @@ export class OwnOffer {
       checked.verdict = verdicts.get(key);
       if (checked.verdict?.has === true) checked.bridge = checked.verdict.bridge;
     }
-    this.#offer = offerOf(this.#checked);
+    this.#update();
   }
 }
 
-function offerOf(checked: ReadonlyMap<string, Checked>): HostOffer {
+function offerOf(checked: ReadonlyMap<string, Checked>, refusals: HostRefusal[]): HostOffer {
   const all = [...checked];
   const has = all.flatMap(([key, { verdict }]) => (verdict?.has === true ? key : []));
   const lacks = all.flatMap(([key, { requirement, verdict }]) =>
@@ -117,8 +130,14 @@ function offerOf(checked: ReadonlyMap<string, Checked>): HostOffer {
       : [],
   );
   const digest = createHash("sha256")
-    .update(JSON.stringify([has, lacks, bridges]))
+    .update(JSON.stringify([has, lacks, bridges, ...refusals]))
     .digest("base64url")
     .slice(0, 10);
-  return { digest, has, lacks, ...(bridges.length === 0 ? {} : { bridges }) };
+  return {
+    digest,
+    has,
+    lacks,
+    ...(bridges.length === 0 ? {} : { bridges }),
+    ...(refusals.length === 0 ? {} : { refusals }),
+  };
 }
