@@ -83,12 +83,13 @@ async function main(): Promise<number> {
     process.stderr.write(`${request}\n`);
     return 64;
   }
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-    process.on(signal, () => {
-      isInterrupted = true;
-      endPrograms();
-    });
-  }
+  const interrupt = () => {
+    isInterrupted = true;
+    endPrograms();
+  };
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, interrupt);
+  // Without a listener, a reader that has closed the output would end this process and leave the checks running.
+  for (const stream of [process.stdout, process.stderr]) stream.on("error", interrupt);
   const outcomes = await runAll(request);
   if (isInterrupted) {
     process.stderr.write("interrupted\n");

@@ -7,6 +7,7 @@ import { Command, CommanderError, Option } from "commander";
 import { DEFAULT_TOPOLOGY } from "./configuration.ts";
 import { startSingleHost } from "./emulated/single-host.ts";
 import { reportFailure } from "./failure.ts";
+import { onInterruption } from "./interruption.ts";
 import { Lab } from "./lab.ts";
 import { labText, observationText } from "./status-text.ts";
 import { ROOT } from "./paths.ts";
@@ -154,7 +155,7 @@ function jsonLine({ stalledMs, ...report }: TallyReport): string {
 
 async function watchLab(options: { for?: number; json?: boolean }): Promise<void> {
   const stop = new AbortController();
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => stop.abort());
+  onInterruption(() => stop.abort());
   const observer = await Observer.start(open());
   const whole = observer.observe();
   const end = options.for === undefined ? Number.POSITIVE_INFINITY : Date.now() + options.for * 1000;

@@ -12,6 +12,7 @@ import { runStorageDrill } from "./drill/storage.ts";
 import { BED_STORAGES } from "./emulated/storage-kinds.ts";
 import { hostLogTails, INTERRUPTED, reportFailure } from "./failure.ts";
 import { defineGuests, readVms } from "./guest/managed-vms.ts";
+import { onInterruption } from "./interruption.ts";
 import { Lab } from "./lab.ts";
 import { guestLines, labText } from "./status-text.ts";
 import { ROOT } from "./paths.ts";
@@ -46,9 +47,7 @@ async function main(): Promise<number> {
   addTopologyOptions(program, DEFAULT_TOPOLOGY);
   program.parse();
   const options = program.opts<StartOptions>();
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-    process.on(signal, () => stop.abort());
-  }
+  onInterruption(() => stop.abort());
   const storage = BED_STORAGES.find(({ name }) => name === options.storage);
   if (storage !== undefined) {
     if (options.drill !== true || options.vms !== true) {

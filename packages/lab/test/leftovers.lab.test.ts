@@ -104,6 +104,19 @@ describe("down", () => {
     await nothingIsLeft(before, made);
   });
 
+  it("runs when the reader of `npm start` closes the output", async () => {
+    const before = mounts();
+    const child = spawn(process.execPath, [join(ROOT, "packages/lab/src/start.ts"), "--lab", NAME], {
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    const exited = new Promise((resolve) => child.once("exit", resolve));
+    await new Promise((resolve) => child.stdout.once("data", resolve));
+    const made = namespacesOf(Lab.open(NAME));
+    child.stdout.destroy();
+    expect(await exited).toBe(0);
+    await nothingIsLeft(before, made);
+  });
+
   it("cleans up by the marker when the record is damaged", async () => {
     const before = mounts();
     const lab = await Lab.up(NAME, idlePlan(NAME));

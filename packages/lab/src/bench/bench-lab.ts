@@ -3,6 +3,7 @@ import { loadavg } from "node:os";
 import { QuorateError } from "@quorate/contracts";
 import { type Converged, readConverged } from "../cluster/converged.ts";
 import { hostLogTails, INTERRUPTED, reportFailure } from "../failure.ts";
+import { onInterruption } from "../interruption.ts";
 import { Lab, requireRoot } from "../lab.ts";
 import { readNodeStatus, type NodeStatus } from "../cluster/node-status.ts";
 import { poll } from "../processes.ts";
@@ -117,16 +118,14 @@ export class BenchLab {
 
 let isInterrupted = false;
 
-/** On SIGINT, SIGTERM or SIGHUP, takes the lab down and then exits. Requires root. */
+/** On a signal or a closed output, takes the lab down and then exits. Requires root. */
 export function takeDownOnSignal(labName: string): void {
   requireRoot();
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-    process.once(signal, () => {
-      isInterrupted = true;
-      process.stderr.write(`${signal}: taking lab ${labName} down\n`);
-      void Lab.down(labName).finally(() => process.exit(INTERRUPTED));
-    });
-  }
+  onInterruption((cause) => {
+    isInterrupted = true;
+    process.stderr.write(`${cause}: taking lab ${labName} down\n`);
+    void Lab.down(labName).finally(() => process.exit(INTERRUPTED));
+  });
 }
 
 /** Like `reportFailure`, but silent after Ctrl-C, which makes every operation in flight fail. */
