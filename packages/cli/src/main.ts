@@ -1,17 +1,14 @@
 import { basename } from "node:path";
 import { isMainThread } from "node:worker_threads";
 import { serveSeeds } from "@quorate/sim";
+import { tolerateClosedOutput } from "./closed-output.ts";
 import { runCommand } from "./program.ts";
 
 const calledAs = basename(process.env["QUORATE_CALLED_AS"] ?? process.argv[1] ?? "quorate").replace(
   /\.[mc]?[jt]s$/,
   "",
 );
-// A reader such as `head` may close the pipe early, which is not an error.
-process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-  if (error.code === "EPIPE") process.exit(0);
-  throw error;
-});
+tolerateClosedOutput();
 // The bundle is a single file, so this is also the entry point of the simulator's worker threads.
 if (!isMainThread) serveSeeds();
 else {

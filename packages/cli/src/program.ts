@@ -1,6 +1,7 @@
 import { EXIT_CODES, HostNames, QuorateError } from "@quorate/contracts";
 import { Argument, type Command } from "commander";
 import { choiceOption } from "./argument-types.ts";
+import { exitOnClosedOutput } from "./closed-output.ts";
 import { showConsole } from "./commands/console/console.ts";
 import { showLinks } from "./commands/status/links.ts";
 import { createToken, listTokens, revokeToken } from "./commands/console/token.ts";
@@ -53,6 +54,11 @@ function namesHosts(command: Command): boolean {
   return NAMING_COMMANDS.some((pattern) => pattern.test(commandName(command)));
 }
 
+function printsEndlessly(command: Command): boolean {
+  const { watch, follow } = command.opts<{ watch?: boolean; follow?: boolean }>();
+  return watch === true || follow === true || /^(?:events|top|simulate)\b/.test(commandName(command));
+}
+
 /** Runs one command line and returns its exit code. Errors are printed with their remedy. */
 export async function runCommand(
   calledAs: string,
@@ -75,7 +81,10 @@ export async function runCommand(
 
 function buildProgram(output: NamingOutput, args: readonly string[], end: (code: number) => void): Command {
   const program = newProgram(output, args);
-  program.hook("preAction", (_program, command) => refuseInContainer(command));
+  program.hook("preAction", (_program, command) => {
+    refuseInContainer(command);
+    if (printsEndlessly(command)) exitOnClosedOutput();
+  });
   const setAction: SetAction = (command, run) => {
     command.action(async () => {
       const options: CommonOptions = command.opts();

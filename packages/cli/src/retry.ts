@@ -1,5 +1,5 @@
 import { setTimeout } from "node:timers/promises";
-import { type ErrorCode, QuorateError } from "@quorate/contracts";
+import { type ErrorCode, isOutcomeUnknown, QuorateError } from "@quorate/contracts";
 
 const POLL_MS = 250;
 /** A new master first commits the configuration again, and accepts no change until then. */
@@ -23,5 +23,28 @@ export async function retryTransient<Result>(
       if (!isTransient || performance.now() >= giveUpMs) throw error;
       await setTimeout(POLL_MS);
     }
+  }
+}
+
+/** A restarted process, a new connection to the bus or a new master is there within moments. */
+const RECONNECTING: readonly ErrorCode[] = ["BUS_UNREACHABLE", "NOT_MASTER"];
+
+/**
+ * Sends a repeatable request, and sends it again if its answer was lost, to find out what happened. If that fails too,
+ * the error is REQUEST_TIMEOUT, because the first request may still take effect.
+ */
+export async function repeatIfUnanswered<Result>(
+  send: (isRepeated: boolean) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await send(false);
+  } catch (first) {
+    if (!isOutcomeUnknown(first)) throw first;
+    return await retryTransient(() => send(true), RECONNECTING).catch((second: unknown) => {
+      if (!(second instanceof QuorateError)) throw second;
+      // The second error's message may say that nothing was changed, which holds only for the second request.
+      const message = `${first.message} Asking again failed too (${second.code}).`;
+      throw new QuorateError(first.code, message, first.hint, { cause: second });
+    });
   }
 }

@@ -1,17 +1,14 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { vmLines, vmTable } from "@quorate/queries";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { revisionDigest } from "@quorate/corosync-conf";
-import { Bus, createLogger, person } from "@quorate/runtime";
-import { freePort } from "@quorate/runtime/test/free-port";
-import { until, temporaryDirectory, CLUSTER_CONF } from "@quorate/testing";
+import { type Bus, person } from "@quorate/runtime";
+import { CLUSTER_CONF } from "@quorate/testing";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { DOMAINS, HUGE_DOMAIN, RUNNING_DOMAINS } from "./domain-fixture.ts";
 import { confirmOff } from "../../src/commands/node/confirm-off.ts";
-import { initNode } from "../../src/commands/node/init.ts";
+import { LocalBus } from "./local-bus.ts";
 import {
   copy,
   GIVEN,
@@ -26,10 +23,9 @@ import { runProgram } from "../run-program.ts";
 import { quorum } from "../status-fixture.ts";
 
 describe("the VM commands", () => {
-  let directory: string;
-  let server: ChildProcess;
+  const local = new LocalBus();
+  const { directory, where } = local;
   const buses: Bus[] = [];
-  let where: string[];
   let leader: number | null = 4;
   let own = known();
   let startsOn = 4;
@@ -37,14 +33,8 @@ describe("the VM commands", () => {
   const requests: object[] = [];
   const moveRequests: string[] = [];
 
-  function serve(node: number, port: number): Bus {
-    const bus = new Bus({
-      credentials: { url: `nats://127.0.0.1:${port}`, user: "service", password: "x" },
-      clusterName: "VMmanager",
-      nodeId: node,
-      name: "test",
-      logger: createLogger({ service: "test", node, level: "silent" }),
-    });
+  async function serve(node: number): Promise<Bus> {
+    const bus = await local.connect(node);
     buses.push(bus);
     bus.serve("failover-actuator", "machines", () => own);
     bus.serve("failover-actuator", "machine-wish", (body) => {
@@ -55,36 +45,9 @@ describe("the VM commands", () => {
   }
 
   beforeAll(async () => {
-    directory = temporaryDirectory();
-    const runDir = join(directory, "run");
-    const stateDir = join(directory, "state");
-    const config = join(directory, "cluster.conf");
-    where = ["--run-dir", runDir];
-    writeFileSync(config, CLUSTER_CONF);
-    await initNode({ config, nodeId: 4, stateDir, keysDir: join(directory, "keys"), force: false });
-    const port = await freePort();
-    mkdirSync(runDir);
-    const node = {
-      nodeId: 4,
-      clusterName: "VMmanager",
-      stateDir,
-      runDir,
-      keysDir: directory,
-      configFile: config,
-    };
-    writeFileSync(join(runDir, "node.json"), JSON.stringify({ ...node, busPort: port, healthBase: 0 }));
-    const url = `nats://127.0.0.1:${port}`;
-    writeFileSync(join(runDir, "bus.json"), JSON.stringify({ url, user: "service", password: "x" }));
-    server = spawn(
-      "nats-server",
-      ["-a", "127.0.0.1", "-p", String(port), "--user", "service", "--pass", "x"],
-      {
-        stdio: "ignore",
-      },
-    );
-    const bus = serve(4, port);
-    serve(2, port);
-    await until("the bus", () => buses.every(({ connected }) => connected));
+    await local.start();
+    const bus = await serve(4);
+    await serve(2);
     const ref = { term: 1, version: 1, digest: revisionDigest(CLUSTER_CONF) };
     bus.serve("config-distributor", "status", () => ({
       stored: ref,
@@ -152,12 +115,7 @@ describe("the VM commands", () => {
       throw new QuorateError("DEFINITION_BROKEN", "the definition:2:3: no name.", "Give it one.");
     });
   });
-  afterAll(async () => {
-    for (const bus of buses) await bus.close();
-    server.kill("SIGKILL");
-    await once(server, "exit");
-    rmSync(directory, { recursive: true, force: true });
-  });
+  afterAll(() => local.remove());
   beforeEach(() => {
     moveRequests.length = 0;
     leader = 4;

@@ -80,7 +80,10 @@ export const ERROR_TABLE = {
   DISK_FULL: { exit: EXIT_CODES.error, meaning: "The state could not be written." },
   HOST_UNREACHABLE: { exit: EXIT_CODES.unreachable, meaning: "A host cannot be reached by ssh." },
   BUS_UNREACHABLE: { exit: EXIT_CODES.unreachable, meaning: "The node's local NATS server does not answer." },
-  REQUEST_TIMEOUT: { exit: EXIT_CODES.unreachable, meaning: "No answer came in time." },
+  REQUEST_TIMEOUT: {
+    exit: EXIT_CODES.unreachable,
+    meaning: "No answer came in time. A change may have been made, unless the message says otherwise.",
+  },
   MESSAGE_INVALID: { exit: EXIT_CODES.error, meaning: "A message has an unexpected format." },
   NOT_MASTER: {
     exit: EXIT_CODES.error,
@@ -183,6 +186,11 @@ export class QuorateError extends Error {
   get exitCode(): ExitCode {
     return ERROR_TABLE[this.code].exit;
   }
+}
+
+/** Whether the request may have been carried out, or may yet be. */
+export function isOutcomeUnknown(error: unknown): error is QuorateError & { code: "REQUEST_TIMEOUT" } {
+  return error instanceof QuorateError && error.code === "REQUEST_TIMEOUT";
 }
 
 /** Makes a `switch` over a union exhaustive. Reaching it at run time is a bug. */

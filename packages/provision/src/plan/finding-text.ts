@@ -5,13 +5,23 @@ export function noteLine({ host, what, remedy }: Finding): string {
   return `\nNote: ${host === null ? what : `${host} ${what}.`}\n      ${remedy}\n`;
 }
 
+const NOTHING_DONE = "Nothing was done.";
+
 /** Builds the error that refuses a command, from the fatal findings. */
 export function refusalError(findings: readonly Finding[]): QuorateError {
   const fatal = findings.filter(({ isFatal }) => isFatal);
   const line = ({ host, what }: Finding) => (host === null ? what : `${host} ${what}.`);
   return new QuorateError(
     fatal[0]?.code ?? "USAGE",
-    `Nothing was done. ${fatal.map(line).join("\n")}`,
+    `${NOTHING_DONE} ${fatal.map(line).join("\n")}`,
     fatal.map(({ remedy }) => remedy).join("\n"),
   );
+}
+
+/** Corrects a refusal that comes after the command's first steps, because a host has changed meanwhile. */
+export function refusedHalfway(error: unknown): unknown {
+  if (!(error instanceof QuorateError) || !error.message.startsWith(NOTHING_DONE)) return error;
+  const stopped = "The command stopped halfway, and the steps so far stay done.";
+  const hint = `${error.hint}\nThen run the same command again: it continues from there.`;
+  return new QuorateError(error.code, stopped + error.message.slice(NOTHING_DONE.length), hint);
 }

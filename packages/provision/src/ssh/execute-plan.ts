@@ -1,4 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
+import { refusedHalfway } from "../plan/finding-text.ts";
 import { CHANGED_MEANWHILE } from "../plan/scripts/shell.ts";
 import type { Hosts } from "../plan/spec.ts";
 import { scriptError } from "./host-set.ts";
@@ -40,7 +41,12 @@ export async function executePlan<Kind extends string, Step extends { kind: Kind
 ): Promise<Hosts> {
   let hosts = seen;
   for (let batches = 0; batches < maxBatches; batches += 1) {
-    const batch = next(hosts);
+    let batch: Batch<Step> | null;
+    try {
+      batch = next(hosts);
+    } catch (error) {
+      throw batches === 0 ? error : refusedHalfway(error);
+    }
     if (batch === null) return hosts;
     for (const kind of new Set(batch.steps.map((step) => step.kind))) progress(`${labels[kind].begin}…`);
     let inFlight = batch.steps.length;

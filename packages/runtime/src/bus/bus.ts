@@ -179,7 +179,8 @@ export class Bus {
 
   /**
    * Sends a request to one service of one node. Throws QuorateError: the service's own error, BUS_UNREACHABLE if the
-   * local server or that service is down, REQUEST_TIMEOUT, or MESSAGE_INVALID if the answer does not match the schema.
+   * request was not delivered, REQUEST_TIMEOUT if it may have been, or MESSAGE_INVALID if the answer does not match the
+   * schema.
    */
   async request<Service extends ServiceName, Name extends Verb<Service>>(
     service: Service,

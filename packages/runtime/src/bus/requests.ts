@@ -104,10 +104,11 @@ export function requestFailure(
       { cause: error },
     );
   }
+  // The request may have left before the connection was lost.
   return new QuorateError(
-    "BUS_UNREACHABLE",
-    `Asking ${target} failed: ${text}.`,
-    "See log/nats-server.log in the state directory.",
+    "REQUEST_TIMEOUT",
+    `The connection to the local NATS server ended before ${target} answered ${verb}: ${text}.`,
+    "It is not known whether it was done. Check with `quorate status`, then try again. For the cause, see log/nats-server.log in the state directory.",
     { cause: error },
   );
 }

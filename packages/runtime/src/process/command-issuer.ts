@@ -38,7 +38,7 @@ export function commandText(args: readonly string[]): string {
     const arg = args[index] ?? "";
     if (PATH_OPTIONS.includes(arg)) index += 1;
     else if (PATH_OPTIONS.every((option) => !arg.startsWith(`${option}=`)))
-      parts.push(WITH_SECRETS.includes(parts.join(" ")) ? "…" : quotedForShell(arg));
+      parts.push(WITH_SECRETS.includes(parts.slice(0, 4).join(" ")) ? "…" : quotedForShell(arg));
   }
   return parts.join(" ");
 }

@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/contracts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, VmSite } from "./support/vm-site.ts";
+import { configFor, definitionOf, VmSite } from "./support/vm-site.ts";
 
 let site: VmSite;
 beforeEach(async () => {
@@ -10,7 +10,7 @@ beforeEach(async () => {
 afterEach(() => site.remove());
 
 /** Node 2 has just enabled VM management. Node 4 has the cluster's records, and only it answers a read. */
-async function startSlave() {
+async function startSlave(commitFailure?: QuorateError) {
   const config = configFor([2, 4]);
   const [slave, master] = [await site.host(2, config), await site.host(4, config)];
   const ref = { term: 1, version: 1, writer: "master" };
@@ -18,6 +18,8 @@ async function startSlave() {
     term: 1,
     delta: { ref, origin: null, since: null, entries: [] },
   }));
+  if (commitFailure !== undefined)
+    master.bus.serve("config-distributor", "records-commit", () => Promise.reject(commitFailure));
   slave.bus.serve("config-distributor", "records-read", () => {
     throw new QuorateError("NOT_MASTER", "Node 2 is not the master.", "");
   });
@@ -39,3 +41,19 @@ describe("a command that comes before the quorum-evaluator has published its sta
     await expect(slave.components.records.prepare()).rejects.toMatchObject({ code: "NOT_QUORATE" });
   });
 });
+
+it.each([
+  ["NOT_QUORATE", true],
+  ["REQUEST_TIMEOUT", false],
+] as const)(
+  "after a definition's commit has failed with %s, libvirt's autostart is %s",
+  async (code, autostart) => {
+    const slave = await startSlave(new QuorateError(code, "The commit has failed.", "Repeat it."));
+    slave.answerStatus({ term: 1, number: 1, leader: 4, members: [2, 4], fenced: [], out: false });
+    slave.libvirt.persistentDomains.set("vm1", { xml: definitionOf("vm1", 1), autostart: true });
+    const error = await slave.define("vm1", 1).catch((thrown: unknown) => thrown);
+    expect(error).toMatchObject({ code });
+    expect(slave.libvirt.persistentDomains.get("vm1")?.autostart).toBe(autostart);
+    expect((error as QuorateError).hint.includes("virsh autostart vm1")).toBe(!autostart);
+  },
+);

@@ -1,7 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import {
   ASK_LIMIT_MS,
-  failureJson,
   findNode,
   fetchVmKnowledge,
   localTime,
@@ -20,9 +19,11 @@ import { withMissingSettings } from "@quorate/corosync-conf";
 import { type Bus, issuer } from "@quorate/runtime";
 import { readBackup, type SavedVm } from "./backup-file.ts";
 import type { NamingOutput } from "../../naming-output.ts";
-import { failureText, type CommandResult } from "../../output.ts";
+import type { CommandResult } from "../../output.ts";
+import { repeatIfUnanswered } from "../../retry.ts";
 import { propose, withBus } from "../config/change.ts";
 import { notesText } from "../vm/definition-notes.ts";
+import { asFailure, type Failed, failuresJson, failuresText, isNodeFailure } from "../vm/outcomes.ts";
 import { COMMAND_LIMIT_MS } from "../vm/pending.ts";
 import { askForUnmanaged, refuseRunningInstance } from "./unmanaged-instances.ts";
 
@@ -73,10 +74,14 @@ export async function restoreBackup(
         (now) => withMissingSettings(now.document, saved.document, isSameHosts).document,
       );
     }
-    const { managed, hosts } = before ?? (hasVms ? await untilReady(bus) : { managed: new Set(), hosts: [] });
+    const { managed, hosts } =
+      before ??
+      (hasVms
+        ? await untilReady(bus).catch((error: unknown) => afterAdding(added, error))
+        : { managed: new Set(), hosts: [] });
     const present = backup.vms.filter(({ vm }) => managed.has(vm));
     const restored: (SavedVm & { pending: boolean; notes: string })[] = [];
-    const refused: { vm: string; error: QuorateError }[] = [];
+    const failed: Failed[] = [];
     const missing = backup.vms.filter(({ vm }) => !managed.has(vm));
     const unmanaged = await askForUnmanaged(bus, missing.length === 0 ? [] : hosts);
     output.keep(unmanaged.domains.map(({ name }) => name));
@@ -87,16 +92,16 @@ export async function restoreBackup(
         const shared = hosts[restored.length % hosts.length] ?? nodeId;
         const node = each.disksOn === undefined ? shared : hostWithDisks(config, each, fallback);
         restored.push({ ...each, ...(await restoreVm(bus, each, node)) });
-      } catch (error) {
-        if (!(error instanceof QuorateError)) throw error;
-        refused.push({ vm: each.vm, error });
+      } catch (thrown) {
+        const error = asFailure(thrown);
+        failed.push({ name: each.vm, error });
         // Without a quorum the rest would fail in the same way, each after a timeout.
-        if (["NOT_QUORATE", "REQUEST_TIMEOUT", "BUS_UNREACHABLE"].includes(error.code)) break;
+        if (error.code === "NOT_QUORATE" || isNodeFailure(error)) break;
       }
     }
     const ran = restored.filter(({ wasRunning }) => wasRunning);
     const pending = restored.filter((each) => each.pending);
-    const untried = backup.vms.length - present.length - restored.length - refused.length;
+    const untried = namesOf(missing.slice(restored.length + failed.length));
     const unasked = restored.length === 0 ? [] : [...absent, ...unmanaged.unasked];
     const lines = [
       `Backup of ${backup.cluster} from ${localTime(backup.madeAt)}.`,
@@ -113,10 +118,8 @@ export async function restoreBackup(
         `These ran when the backup was made: ${namesOf(ran).join(", ")}. Make sure that no host outside this cluster still runs them, then start each: quorate vm start NAME`,
       unasked.length > 0 &&
         `Node ${unasked.join(", node ")} could not be asked which VMs run there. Check that before you start any of these.`,
-      untried > 0 && `${untried} were not tried. Repeat the command.`,
     ].filter((line) => line !== false);
     const notes = restored.flatMap((each) => (each.notes === "" ? [] : `${each.vm}:\n${each.notes}`));
-    const failures = refused.map(({ vm, error }) => `${vm} was not restored:\n${failureText(error)}`);
     return {
       json: {
         configuration: { added, kept },
@@ -125,12 +128,20 @@ export async function restoreBackup(
         pending: namesOf(pending),
         wereRunning: namesOf(ran),
         unasked,
-        refused: refused.map(({ vm, error }) => ({ vm, ...failureJson(error) })),
+        ...failuresJson("vm", failed, untried),
       },
-      text: `${lines.join("\n")}\n${[...notes, ...failures].join("")}`,
-      ...(refused[0] === undefined ? {} : { exit: refused[0].error.exitCode }),
+      text: `${lines.join("\n")}\n${notes.join("")}${failuresText("restored", failed, untried)}`,
+      ...(failed[0] === undefined ? {} : { exit: failed[0].error.exitCode }),
     };
   });
+}
+
+/** The hosts report their VMs only once the section `machines` is there, so that cannot be checked beforehand. */
+function afterAdding(added: readonly string[], thrown: unknown): never {
+  const error = asFailure(thrown);
+  if (added.length === 0) throw error;
+  const message = `${error.message} This was added to the configuration, and stays: ${added.join(", ")}.`;
+  throw new QuorateError(error.code, message, error.hint);
 }
 
 function namesOf(vms: readonly { vm: string }[]): string[] {
@@ -212,7 +223,7 @@ function hostWithDisks(
 /** In the result, `pending` means that the VM's host has not confirmed the definition yet. */
 async function restoreVm(
   bus: Bus,
-  { xml, prio, move, relocateAfterMs, firmware }: SavedVm,
+  { vm, xml, prio, move, relocateAfterMs, firmware }: SavedVm,
   node: NodeId,
 ): Promise<{ pending: boolean; notes: string }> {
   const body = {
@@ -224,6 +235,23 @@ async function restoreVm(
     firmware,
     by: issuer(),
   };
-  const answer = await bus.request("failover-actuator", "machine-define", bus.nodeId, body, COMMAND_LIMIT_MS);
-  return { pending: answer.recorded?.isDone === false, notes: notesText(answer) };
+  return await repeatIfUnanswered(async (isRepeated) => {
+    try {
+      const answer = await bus.request(
+        "failover-actuator",
+        "machine-define",
+        bus.nodeId,
+        body,
+        COMMAND_LIMIT_MS,
+      );
+      return { pending: answer.recorded?.isDone === false, notes: notesText(answer) };
+    } catch (error) {
+      // The node refuses to restore a VM twice, so the list shows whether the first request has restored it.
+      if (!isRepeated) throw error;
+      const { own, master } = await fetchVmKnowledge(bus, bus.nodeId);
+      const line = vmLines(own, master).find((each) => each.vm === vm);
+      if (line === undefined) throw error;
+      return { pending: line.pending === true, notes: "" };
+    }
+  });
 }

@@ -51,6 +51,10 @@ export async function drain(
   const committed = await propose(paths, { code: "operator_drain", message }, ({ document, text }) => {
     const { config } = parseConfiguration(text, "running.conf");
     return setMaintenanceUntil(document, findNode(config, nodeArg).id, until);
+  }).catch((error: unknown) => {
+    if (!(error instanceof QuorateError) || nextMaster === null) throw error;
+    const moved = `Node ${nextMaster} has become master, and stays it. Storing the drain then failed`;
+    throw new QuorateError(error.code, `${moved}: ${error.message}`, error.hint);
   });
   const shown = withLocalTime(committed, until);
   if (!wait) return shown;

@@ -5,6 +5,7 @@ import { fetchVmKnowledge, type NodeDirs, type VmLine, vmLines } from "@quorate/
 import type { Bus } from "@quorate/runtime";
 import type { CommandResult, Output } from "../../output.ts";
 import { terminalPrompt } from "../../prompt.ts";
+import { stoppedAt } from "../vm/outcomes.ts";
 import { lineOf, withVms } from "../vm/vms.ts";
 
 /** A request may inspect the disks of two hosts, one after the other, and then wait for a quorum. */
@@ -60,19 +61,12 @@ export async function forEachVm<Result>(
   const lines = await fetchLines(dialogue);
   const vms = [...new Set(names.map((name) => lineOf(lines, name).vm))];
   const results: Result[] = [];
-  for (const [index, vm] of vms.entries()) {
+  for (const vm of vms) {
     try {
       results.push(await act(vm));
     } catch (error) {
       if (!(error instanceof QuorateError) || vms.length === 1) throw error;
-      const [before, after] = [vms.slice(0, index), vms.slice(index + 1)];
-      const message = [
-        error.message,
-        `The command stopped at ${vm}.`,
-        ...(before.length === 0 ? [] : [`It stays in effect for ${before.join(", ")}.`]),
-        ...(after.length === 0 ? [] : [`Nothing was done to ${after.join(", ")}.`]),
-      ];
-      throw new QuorateError(error.code, message.join("\n"), error.hint);
+      throw stoppedAt(error, vms, vm);
     }
   }
   return results;

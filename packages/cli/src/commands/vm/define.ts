@@ -1,4 +1,4 @@
-import { failureJson, type NodeDirs } from "@quorate/queries";
+import type { NodeDirs } from "@quorate/queries";
 import { type DefinitionChange, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import { type Bus, issuer } from "@quorate/runtime";
 import { changesText, checkDefinitions } from "./definition-changes.ts";
@@ -17,7 +17,9 @@ import {
   STOPPED,
   UNKNOWN,
 } from "./first-start.ts";
-import { failureText, type CommandResult } from "../../output.ts";
+import type { CommandResult } from "../../output.ts";
+import { repeatIfUnanswered, retryTransient } from "../../retry.ts";
+import { asFailure, failuresJson, failuresText, isNodeFailure } from "./outcomes.ts";
 import { type DefinitionNotes, notesText } from "./definition-notes.ts";
 import { unmetNeeds } from "./unmet-needs.ts";
 import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./vms.ts";
@@ -41,13 +43,18 @@ export interface DefineOptions {
   readonly onName?: (vm: string) => void;
 }
 
+interface Sending extends DefineOptions {
+  /** Called when a request has got no answer and is sent again. */
+  readonly onRepeat?: () => void;
+}
+
 interface DefinedVm extends DefinitionNotes {
   readonly vm: string;
   readonly node: NodeId;
   /** A quorum has stored the definition, but the VM's host has not confirmed it yet. */
   readonly pending?: true;
   readonly changed: boolean;
-  /** Missing if the node runs an earlier version, which stores every definition. */
+  /** Missing if the node runs an earlier version, which stores every definition, or if its answer was lost. */
   readonly changes?: readonly DefinitionChange[];
 }
 
@@ -109,58 +116,73 @@ function askedFor({ node, changes }: DefinedVm, { runsOn }: FirstStart, { anywhe
   return anywhere === true || changes?.includes("new") === false ? (runsOn ?? node) : node;
 }
 
-/** Defines each file independently: an error in one does not stop the others. */
+/**
+ * Defines each file independently: an error in one does not stop the others, but a node that no longer answers does.
+ * A file that was not tried has no result.
+ */
+async function defineEach(bus: Bus, node: NodeId, files: readonly string[], options: DefineOptions) {
+  const results = new Map<number, DefinedVm | QuorateError>();
+  const remaining = files.entries();
+  let senders = MAX_CONCURRENT_REQUESTS;
+  let hasAnswered = false;
+  let isNodeLost = false;
+  const takeNext = async () => {
+    for (const [index, file] of remaining) {
+      if (isNodeLost) return;
+      let wasRepeated = false;
+      const sending = { ...options, onRepeat: () => (wasRepeated = true) };
+      const send = async () =>
+        define(bus, node, file, readDefinitionFile(file), sending, options.node === undefined);
+      // A node that has answered before is waited for, or a lost connection would fail all remaining files at once.
+      const result = await retryTransient(send, hasAnswered ? ["BUS_UNREACHABLE"] : []).catch(asFailure);
+      results.set(index, result);
+      if (result instanceof QuorateError) isNodeLost ||= isNodeFailure(result);
+      else hasAnswered = true;
+      // The requests wait too long for each other, so fewer are sent at a time.
+      if (wasRepeated && senders > 1) {
+        senders -= 1;
+        return;
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: senders }, takeNext));
+  return files.map((name, index) => ({ name, result: results.get(index) }));
+}
+
 async function defineAll(
   bus: Bus,
   node: NodeId,
   files: readonly string[],
   options: DefineOptions,
 ): Promise<CommandResult> {
-  const results: (DefinedVm | QuorateError)[] = [];
-  const remaining = files.entries();
-  const takeNext = async () => {
-    for (const [index, file] of remaining) {
-      try {
-        results[index] = await define(
-          bus,
-          node,
-          file,
-          readDefinitionFile(file),
-          options,
-          options.node === undefined,
-        );
-      } catch (error) {
-        if (!(error instanceof QuorateError)) throw error;
-        results[index] = error;
-      }
-    }
-  };
-  await Promise.all(Array.from({ length: MAX_CONCURRENT_REQUESTS }, takeNext));
-  const defined = results.flatMap((each) => (each instanceof QuorateError ? [] : [each]));
-  const refused = results.flatMap((error, index) =>
-    error instanceof QuorateError ? [{ file: files[index] ?? "?", error }] : [],
+  const results = await defineEach(bus, node, files, options);
+  const defined = results.flatMap(({ result }) => (result instanceof QuorateError ? [] : (result ?? [])));
+  const failed = results.flatMap(({ name, result }) =>
+    result instanceof QuorateError ? { name, error: result } : [],
   );
+  const untried = results.flatMap(({ name, result }) => (result === undefined ? name : []));
   const warned = defined.flatMap((each) => {
     const warnings = warningsOf(each);
     return warnings === "" ? [] : [`${each.vm}:\n${warnings}`];
   });
-  const failures = refused.map(({ file, error }) => `${file} was refused:\n${failureText(error)}`);
-  const [first] = refused;
+  const [first] = failed;
+  const failures = failuresJson("file", failed, untried);
+  const isKnown = failures.unknown.length === 0;
   const startOf = await startsOf(bus, defined, options);
   const unchanged = defined.filter(({ changed }) => !changed).length;
   const kept =
     unchanged === 0
       ? ""
-      : unchanged === defined.length
+      : unchanged === defined.length && isKnown
         ? " Nothing was changed."
         : ` Unchanged: ${unchanged}.`;
   return {
     json: {
-      changed: unchanged < defined.length,
+      changed: unchanged < defined.length || !isKnown,
       machines: defined.map((each) => withStart(each, startOf(each))),
-      refused: refused.map(({ file, error }) => ({ file, ...failureJson(error) })),
+      ...failures,
     },
-    text: `${defined.length} of ${files.length} VMs are managed by Quorate${firstStartsText(defined.map(startOf))}.${kept}\n${[...warned, ...failures].join("")}`,
+    text: `${isKnown ? "" : "At least "}${defined.length} of ${files.length} VMs are managed by Quorate${firstStartsText(defined.map(startOf))}.${kept}\n${warned.join("")}${failuresText("defined", failed, untried)}`,
     ...(first === undefined ? {} : { exit: first.error.exitCode }),
   };
 }
@@ -184,7 +206,7 @@ async function define(
   node: NodeId,
   name: string,
   xml: string,
-  { prio, stopped, onName }: DefineOptions,
+  { prio, stopped, onName, onRepeat }: Sending,
   anywhere = false,
 ): Promise<DefinedVm> {
   onName?.(vmNameIn(xml));
@@ -193,13 +215,13 @@ async function define(
   const via = await nodeToAsk(bus, bus.nodeId, node);
   const findLostParts = await watchReplacement(bus, via, xml);
   const targetNode = via === node ? {} : { node };
-  const asked = bus.request(
-    "failover-actuator",
-    "machine-define",
-    via,
-    { ...body, ...targetNode },
-    DEFINE_LIMIT_MS,
-  );
+  const asked = repeatIfUnanswered(async (isRepeated) => {
+    if (isRepeated) onRepeat?.();
+    const request = { ...body, ...targetNode };
+    const answer = await bus.request("failover-actuator", "machine-define", via, request, DEFINE_LIMIT_MS);
+    // The answer to a repeated request does not list what the first one has changed.
+    return isRepeated ? { ...answer, changes: undefined } : answer;
+  });
   // `recorded` says which host stores the VM's record and whether it has confirmed. It is set if a quorum stored the command.
   const {
     vm,

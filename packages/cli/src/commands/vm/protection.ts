@@ -1,5 +1,5 @@
 import { ASK_LIMIT_MS, fetchVmKnowledge, vmLines, type NodeDirs, unprotectedOf } from "@quorate/queries";
-import { type NodeId, QuorateError } from "@quorate/contracts";
+import { isOutcomeUnknown, type NodeId, QuorateError } from "@quorate/contracts";
 import { type Bus, issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { lineOf, withVms } from "./vms.ts";
@@ -11,6 +11,12 @@ const POLL_MS = 250;
 const PROTECTED = "is protected.";
 const UNPROTECTED =
   "is unprotected: it runs on without Quorate, and is not started elsewhere if its host fails.";
+
+interface Failure {
+  why: string;
+  /** The host may have carried out the request. */
+  isUnknown?: boolean;
+}
 
 interface Chosen {
   vm: string;
@@ -44,8 +50,10 @@ export async function protectVms(
       ({ vm, node }) => `${vm} on node ${node} ${isWanted ? PROTECTED : UNPROTECTED}`,
     );
     if (failures.size > 0) {
-      const stays = [...failures].map(
-        ([vm, why]) => `${vm} stays ${isWanted ? "unprotected" : "protected"}: ${why}.`,
+      const stays = [...failures].map(([vm, { why, isUnknown }]) =>
+        isUnknown === true
+          ? `It is not known whether ${vm} is protected now: ${why}.`
+          : `${vm} stays ${isWanted ? "unprotected" : "protected"}: ${why}.`,
       );
       throw new QuorateError(
         "MACHINE_BUSY",
@@ -80,8 +88,9 @@ async function applyOnHost(
   node: NodeId,
   chosen: readonly Chosen[],
   isWanted: boolean,
-): Promise<Map<string, string>> {
+): Promise<Map<string, Failure>> {
   const vms = chosen.map(({ vm }) => vm);
+  let isAccepted = false;
   try {
     const order = { vms, protected: isWanted, by: issuer() };
     const { refused } = await bus.request(
@@ -91,7 +100,8 @@ async function applyOnHost(
       order,
       ASK_LIMIT_MS,
     );
-    const failures = new Map(refused.map(({ vm, why }) => [vm, why]));
+    isAccepted = true;
+    const failures = new Map<string, Failure>(refused.map(({ vm, why }) => [vm, { why }]));
     const late = await awaitHost(
       bus,
       node,
@@ -101,11 +111,15 @@ async function applyOnHost(
     const why = isWanted
       ? `node ${node} could not write it down, or not renew its gates, within ${LIMIT_MS / 1000} s`
       : "not every host has stored the change; each needs this version of Quorate and a disk that takes writes";
-    for (const vm of late) failures.set(vm, why);
+    for (const vm of late) failures.set(vm, { why });
     return failures;
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    return new Map(vms.map((vm) => [vm, `node ${node} does not answer, or has an older version of Quorate`]));
+    const failure =
+      isAccepted || isOutcomeUnknown(error)
+        ? { why: `node ${node} got the request or may have, and does not answer`, isUnknown: true }
+        : { why: `node ${node} does not answer, or has an older version of Quorate` };
+    return new Map(vms.map((vm) => [vm, failure]));
   }
 }
 

@@ -2,6 +2,7 @@
 import { QuorateError } from "@quorate/contracts";
 import { fetchVmKnowledge, type NodeDirs, type VmLine, vmLines } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
+import { stoppedAt } from "./outcomes.ts";
 import { pendingJson } from "./pending.ts";
 import { startStopText, type Wanted } from "./start-stop-text.ts";
 import { lineOf, recordChange, withVms } from "./vms.ts";
@@ -32,9 +33,12 @@ export async function startOrStop(
     // A VM that is as wanted gets the command too, because that clears its count of restarts.
     for (const { vm, keeper, send } of commands) {
       const recorded = await send().catch((error: unknown) => {
-        if (!(error instanceof QuorateError) || machines.length === 0) throw error;
-        const done = `The command was stored for ${machines.map((each) => each.vm).join(", ")}, and then failed for ${vm}`;
-        throw new QuorateError(error.code, `${done}: ${error.message}`, error.hint);
+        if (!(error instanceof QuorateError) || chosen.length === 1) throw error;
+        throw stoppedAt(
+          error,
+          chosen.map((each) => each.vm),
+          vm,
+        );
       });
       machines.push({ vm, node: recorded?.node ?? keeper, wanted, ...pendingJson(recorded) });
     }

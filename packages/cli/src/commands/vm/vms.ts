@@ -51,6 +51,7 @@ import { diskRows } from "./disk-rows.ts";
 import { domainTable } from "./domain-table.ts";
 import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
+import { repeatIfUnanswered } from "../../retry.ts";
 import { relocateAfterText, requireRelocateAfter } from "./relocate-after.ts";
 import { configurationInForce, withBus } from "../config/change.ts";
 import { COMMAND_LIMIT_MS, pendingJson, pendingText, type Recorded } from "./pending.ts";
@@ -207,8 +208,17 @@ export function recordChange(
   const { wanted = null, prio = null, move = null, relocateAfterMs } = desired;
   if (typeof relocateAfterMs === "number") requireRelocateAfter((master ?? own).reports);
   const body = { vm, wanted, prio, move, relocateAfterMs, by: issuer() };
-  return async () =>
-    (await bus.request("failover-actuator", "machine-wish", asked, body, COMMAND_LIMIT_MS)).recorded;
+  const send = async (isRepeated: boolean) => {
+    try {
+      return (await bus.request("failover-actuator", "machine-wish", asked, body, COMMAND_LIMIT_MS)).recorded;
+    } catch (error) {
+      const isGone = error instanceof QuorateError && error.code === "MACHINE_UNKNOWN";
+      // The first request has forgotten the VM. Without the cluster's records it may only have left that host.
+      if (isGone && isRepeated && wanted === "undefined" && own.recorded !== undefined) return undefined;
+      throw error;
+    }
+  };
+  return () => repeatIfUnanswered(send);
 }
 
 /** The predicate of a sentence about the VM. */

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { setImmediate as yieldToEventLoop, setTimeout as delay } from "node:timers/promises";
 import {
   type FirmwareContent,
+  isOutcomeUnknown,
   lostParts,
   printable,
   QuorateError,
@@ -80,8 +81,8 @@ export class Definer {
   /**
    * Resolves when a quorum has stored the definition. Without the cluster's records, it resolves when the definition is
    * on this host's disk and has been reported to the others.
-   * Throws QuorateError, and nothing has changed then: no file is left, and the packet filter and libvirt's autostart
-   * are as before.
+   * Throws QuorateError. Unless that is REQUEST_TIMEOUT, nothing has changed then: no file is left, and the packet
+   * filter and libvirt's autostart are as before.
    */
   async define(request: DefineRequest) {
     const components = this.#components;
@@ -308,6 +309,11 @@ async function restoringAutostart<Result>(
   try {
     return await act();
   } catch (error) {
+    if (hadAutostart && isOutcomeUnknown(error)) {
+      // The VM may be managed by now, and libvirt must not start it at boot then.
+      const hint = `${error.hint}\nIf ${vm} is to stay unmanaged: virsh autostart ${quotedForShell(vm)}`;
+      throw new QuorateError(error.code, `${error.message} libvirt's autostart of ${vm} is off now.`, hint);
+    }
     if (hadAutostart)
       await hypervisor
         .setAutostart(vm, true)

@@ -192,9 +192,9 @@ export class ClusterRecords {
     const giveUp = () =>
       reject(
         new QuorateError(
-          "NOT_MASTER",
-          "The master changed during a commit.",
-          "It is tried again automatically.",
+          "REQUEST_TIMEOUT",
+          "The master changed during a commit. It is not known whether that will take effect.",
+          "Quorate repeats its own commits. If a command has failed, repeat it.",
         ),
       );
     this.#onMasterChange.add(giveUp);

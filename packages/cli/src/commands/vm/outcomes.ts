@@ -1,0 +1,57 @@
+/** The outcomes of a command that sends one request for each of many VMs. */
+import { type ErrorCode, isOutcomeUnknown, QuorateError } from "@quorate/contracts";
+import { failureJson } from "@quorate/queries";
+import { failureText } from "../../output.ts";
+import { someNames } from "../rules/rule-rows.ts";
+
+export interface Failed {
+  readonly name: string;
+  readonly error: QuorateError;
+}
+
+/** These say nothing about the VM, so the next request would fail too. */
+const NODE_FAILURES: readonly ErrorCode[] = ["REQUEST_TIMEOUT", "BUS_UNREACHABLE"];
+
+export function isNodeFailure({ code }: QuorateError): boolean {
+  return NODE_FAILURES.includes(code);
+}
+
+/** A request is `refused` only if it has changed nothing. `key` is the field for the name. */
+export function failuresJson(key: "file" | "vm", failed: readonly Failed[], untried: readonly string[]) {
+  const entries = (isUnknown: boolean) =>
+    failed
+      .filter(({ error }) => isOutcomeUnknown(error) === isUnknown)
+      .map(({ name, error }) => ({ [key]: name, ...failureJson(error) }));
+  return { refused: entries(false), unknown: entries(true), untried };
+}
+
+export function failuresText(
+  verb: "defined" | "restored",
+  failed: readonly Failed[],
+  untried: readonly string[],
+): string {
+  const texts = failed.map(({ name, error }) => {
+    const outcome = isOutcomeUnknown(error) ? `may or may not have been ${verb}` : "was refused";
+    return `${name} ${outcome}:\n${failureText(error)}`;
+  });
+  const rest = untried.length === 0 ? "" : `Not tried: ${someNames(untried)}. Repeat the command.\n`;
+  return texts.join("") + rest;
+}
+
+/** Returns an expected failure as a value, so that the other VMs' results are not lost. */
+export function asFailure(error: unknown): QuorateError {
+  if (error instanceof QuorateError) return error;
+  throw error;
+}
+
+/** The error of a command that handles `vms` in order, and ends at the first one that fails. */
+export function stoppedAt(error: QuorateError, vms: readonly string[], vm: string): QuorateError {
+  const index = vms.indexOf(vm);
+  const [before, after] = [vms.slice(0, index), vms.slice(index + 1)];
+  const message = [
+    `The command stopped at ${vm}: ${error.message}`,
+    ...(before.length === 0 ? [] : [`It stays in effect for ${before.join(", ")}.`]),
+    ...(after.length === 0 ? [] : [`Nothing was done to ${after.join(", ")}.`]),
+  ];
+  return new QuorateError(error.code, message.join("\n"), error.hint);
+}

@@ -1,0 +1,211 @@
+/** A command says "refused" only if nothing has changed. Without an answer it finds out, or says that it does not know. */
+import { spawn } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { EXIT_CODES, QuorateError } from "@quorate/contracts";
+import { revisionDigest } from "@quorate/corosync-conf";
+import { known, record, report } from "@quorate/queries/test/vm-fixture";
+import type { Bus } from "@quorate/runtime";
+import { CLUSTER_CONF, mentioning, until } from "@quorate/testing";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { writeBackup } from "../../src/commands/backup/backup-file.ts";
+import { vmNameIn } from "../../src/commands/vm/replacement-warning.ts";
+import { runProgram } from "../run-program.ts";
+import { quorum } from "../status-fixture.ts";
+import { LocalBus } from "./local-bus.ts";
+
+const unconfirmed = () => new QuorateError("REQUEST_TIMEOUT", "No quorum confirmed it in time.", "");
+const noQuorum = () => new QuorateError("NOT_QUORATE", "Nothing was changed.", "");
+
+const WITH_VMS = `${CLUSTER_CONF}\nmachines {\n}\n`;
+
+let node: LocalBus;
+let bus: Bus;
+let vms: string[];
+let configuration: string;
+let hasQuorum: "yes" | "no";
+
+beforeEach(async () => {
+  node = new LocalBus();
+  await node.start();
+  bus = await node.connect(4);
+  [vms, configuration, hasQuorum] = [["a", "b", "c"], WITH_VMS, "yes"];
+  bus.serve("failover-actuator", "machines", () => {
+    const records = vms.map((vm) => record(vm));
+    const reports = [report(2, [], []), report(4, records, vms), report(8, [], [])];
+    return known({ reports, table: [], blocked: [], recorded: [] });
+  });
+  bus.serve("quorum-evaluator", "status", () => ({ quorum: { ...quorum, leader: 4, quorate: hasQuorum } }));
+  bus.serve("config-distributor", "status", () => {
+    const ref = { term: 1, version: 1, digest: revisionDigest(configuration) };
+    return { stored: ref, committed: ref, fileNote: null, text: configuration, problems: [] };
+  });
+  return () => node.remove();
+});
+
+async function quorate(...args: string[]) {
+  await bus.barrier();
+  const { code, out } = await runProgram(...args, ...node.where, "--json");
+  return { code, json: JSON.parse(out) };
+}
+
+describe("vm define", () => {
+  const stored = new Set<string>();
+  afterEach(() => stored.clear());
+
+  /** `answer` runs after the definition is stored, and may withhold the answer or fail. */
+  function serveDefine(answer: (vm: string, isNew: boolean) => void | Promise<void>): void {
+    bus.serve("failover-actuator", "machine-define", async ({ xml }) => {
+      const vm = vmNameIn(xml);
+      const isNew = !stored.has(vm);
+      stored.add(vm);
+      await answer(vm, isNew);
+      return { vm, obstacles: [], changes: isNew ? ["new" as const] : [] };
+    });
+  }
+
+  function filesOf(count: number): string[] {
+    return Array.from({ length: count }, (_, index) => {
+      const file = join(node.directory, `vm${index}.xml`);
+      writeFileSync(file, `<domain><name>vm${index}</name></domain>`);
+      return file;
+    });
+  }
+
+  it("finds out that a definition without an answer was stored, and calls that a change", async () => {
+    serveDefine((_, isNew) => {
+      if (isNew) throw unconfirmed();
+    });
+    const { code, json } = await quorate("vm", "define", "--stopped", ...filesOf(40));
+    expect(code).toBe(EXIT_CODES.ok);
+    expect(json).toMatchObject({ changed: true, refused: [], unknown: [], untried: [] });
+    expect(json.machines.filter(({ changed }: { changed: boolean }) => changed)).toHaveLength(40);
+  });
+
+  it("does not call it refused if only the second request is, and leaves the other files untried", async () => {
+    serveDefine((_, isNew) => {
+      throw isNew ? unconfirmed() : noQuorum();
+    });
+    const files = filesOf(40);
+    const { code, json } = await quorate("vm", "define", "--stopped", ...files);
+    expect(code).toBe(EXIT_CODES.unreachable);
+    expect(json).toMatchObject({ changed: true, machines: [], refused: [] });
+    expect(json.unknown.map(({ file }: { file: string }) => file)).toEqual(files.slice(0, stored.size));
+    expect(json.untried).toEqual(files.slice(stored.size));
+    expect(json.untried).not.toEqual([]);
+  });
+
+  it("goes on after it has lost its connection to the bus", async () => {
+    serveDefine(async (vm, isNew) => {
+      if (vm !== "vm30" || !isNew) return;
+      await node.killServer();
+      node.startServer();
+    });
+    const { code, json } = await quorate("vm", "define", "--stopped", ...filesOf(100));
+    expect(json).toMatchObject({ refused: [], unknown: [], untried: [] });
+    expect([code, json.machines.length, stored.size]).toEqual([EXIT_CODES.ok, 100, 100]);
+  });
+});
+
+describe("vm stop of several VMs", () => {
+  it("says which it has stopped, which it has not tried, and that one is unknown", async () => {
+    let attempts = 0;
+    bus.serve("failover-actuator", "machine-wish", ({ vm }) => {
+      if (vm !== "b") return {};
+      attempts += 1;
+      throw attempts === 1 ? unconfirmed() : noQuorum();
+    });
+    const { json } = await quorate("vm", "stop", "a", "b", "c");
+    expect(json.error.code).toBe("REQUEST_TIMEOUT");
+    expect(json.error.message.split("\n")).toEqual([
+      mentioning("at b", "NOT_QUORATE"),
+      mentioning("in effect for c"),
+      mentioning("done to a"),
+    ]);
+  });
+});
+
+describe("restore", () => {
+  async function restore(...names: string[]) {
+    const file = join(node.directory, "backup");
+    const saved = names.map((vm) => ({ vm, prio: 0, wasRunning: false, xml: `<name>${vm}</name>` }));
+    await writeBackup(file, {
+      cluster: "c",
+      madeAt: "2026-01-01T00:00:00Z",
+      configuration: WITH_VMS,
+      vms: saved,
+    });
+    return await quorate("restore", file);
+  }
+
+  it("tells a VM that was restored without an answer from one that is unknown, refused or not tried", async () => {
+    bus.serve("failover-actuator", "machine-define", ({ xml }) => {
+      const vm = vmNameIn(xml);
+      if (vm === "clash" || vms.includes(vm)) throw new QuorateError("MACHINE_EXISTS", "It exists.", "");
+      if (vm === "stored") vms.push(vm);
+      throw unconfirmed();
+    });
+    expect((await restore("stored", "clash", "lost", "last")).json).toMatchObject({
+      restored: ["stored"],
+      refused: [{ vm: "clash" }],
+      unknown: [{ vm: "lost" }],
+      untried: ["last"],
+    });
+  });
+
+  it("names what it has added to the configuration if it then fails", async () => {
+    configuration = CLUSTER_CONF;
+    bus.serve("config-distributor", "propose", ({ text }) => {
+      [configuration, hasQuorum] = [text, "no"];
+      return { ref: { term: 1, version: 2, digest: revisionDigest(text) } };
+    });
+    const { json } = await restore("web");
+    expect(json.error).toMatchObject({ code: "NOT_QUORATE", message: mentioning("machines") });
+  });
+});
+
+it("vm forget succeeds if the request without an answer has forgotten the VM", async () => {
+  let isForgotten = false;
+  bus.serve("failover-actuator", "machine-wish", () => {
+    if (isForgotten) throw new QuorateError("MACHINE_UNKNOWN", "Quorate manages no VM a.", "");
+    isForgotten = true;
+    throw unconfirmed();
+  });
+  expect(await quorate("vm", "forget", "a")).toMatchObject({ code: 0, json: { wanted: "undefined" } });
+});
+
+it("vm unprotect does not say that a VM stays protected if its host may have got the request", async () => {
+  bus.serve("failover-actuator", "machine-protection", () => {
+    throw unconfirmed();
+  });
+  const { json } = await quorate("vm", "unprotect", "a");
+  expect(json.error.message).toEqual(mentioning("not known", "node 4"));
+});
+
+describe("a command whose output is closed", () => {
+  async function withoutReader(...args: string[]): Promise<unknown> {
+    await bus.barrier();
+    const main = join(import.meta.dirname, "../../src/main.ts");
+    const child = spawn(process.execPath, [main, ...args, ...node.where], {
+      stdio: ["ignore", "pipe", "ignore"],
+    });
+    child.stdout.destroy();
+    await until("the command's end", () => child.exitCode !== null).finally(() => child.kill("SIGKILL"));
+    return child.exitCode;
+  }
+
+  it("finishes its work, and exits with the true code", async () => {
+    const asked: string[] = [];
+    bus.serve("failover-actuator", "machine-unreplicate", ({ vm }) => {
+      asked.push(vm);
+      if (vm === "c") throw noQuorum();
+      return { node: 4, paths: [], dropped: null, isRepeated: false };
+    });
+    expect(await withoutReader("vm", "unreplicate", "a", "b", "c", "--yes")).toBe(EXIT_CODES.notQuorate);
+    expect(asked.at(-1)).toBe("c");
+  });
+
+  it("ends if it would print forever", async () => {
+    expect(await withoutReader("vm", "list", "--watch")).toBe(EXIT_CODES.ok);
+  });
+});
