@@ -55,7 +55,7 @@ describe("the network of a VM's NFS client", () => {
     gate = createRealVmGate(storage.context, { answerTimeoutMs: 10_000 });
     await gate.load([VM], []);
     shell = new HostShell(storage.context);
-    forwarding = new Forwarding(shell, () => servers);
+    forwarding = new Forwarding(shell, join(root, "forwarding"), () => servers);
     await forwarding.reconcile();
     const { address, cidr, mac } = stationAt(300);
     const link = [storageLinkName(VM.number), address, cidr, mac, BRIDGE, GATEWAY.address, GATEWAY.mac];
@@ -129,6 +129,18 @@ describe("the network of a VM's NFS client", () => {
     await until("the repair", () => seenAs() === HOST);
   });
 
+  it("routes nothing else when a network manager deletes its rules, and restores them", async () => {
+    const rules = inHost("ip rule");
+    const deleteRules = () => inHost("ip rule delete priority 10; ip rule delete priority 11");
+    // An earlier version has left the rules, and no files.
+    rmSync(join(root, "forwarding"), { recursive: true });
+    await forwarding.reconcile();
+    deleteRules();
+    expect([routesForOthers(), seenAs(SERVER, 20)]).toEqual([false, HOST]);
+    await forwarding.reconcile();
+    expect(inHost("ip rule")).toBe(rules);
+  });
+
   it("names a firewall that drops it, with commands that work", async () => {
     expect(await firewallRemedy(storage.context)).toBeNull();
     inHost("iptables -P FORWARD DROP");
@@ -190,6 +202,7 @@ describe("the network of a VM's NFS client", () => {
   it("leaves nothing behind", async () => {
     await release();
     servers = [];
+    inHost("ip rule delete priority 10; ip rule delete priority 11");
     await forwarding.reconcile();
     expect(inHost("ip -oneline link; nft list tables; ip rule")).not.toMatch(
       /quorate.nfs|qv|net0.*blackhole/,

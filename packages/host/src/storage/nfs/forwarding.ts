@@ -14,8 +14,9 @@ const NFT = { timeoutMs: 15_000 };
 
 export class Forwarding {
   readonly #shell: HostShell;
+  readonly #directory: string;
   readonly #servers: () => readonly string[];
-  /** The servers and the listing of the table when this process last wrote it. */
+  /** The servers, the restricted interfaces and the listing of the table when this process last wrote it. */
   #written = "";
   #last: Promise<unknown> = Promise.resolve();
   #next: Promise<void> | null = null;
@@ -23,7 +24,9 @@ export class Forwarding {
   #isClosed = false;
   #lastPassMs = 0;
 
-  constructor(shell: HostShell, servers: () => readonly string[]) {
+  /** `directory` must be on tmpfs, so that it lasts as long as the kernel's settings. */
+  constructor(shell: HostShell, directory: string, servers: () => readonly string[]) {
+    this.#directory = directory;
     this.#shell = shell;
     this.#servers = servers;
   }
@@ -63,14 +66,15 @@ export class Forwarding {
 
   async #reconcileNow(): Promise<void> {
     const servers = [...new Set(this.#servers())].sort();
-    const values = [BRIDGE, GATEWAY.cidr, GATEWAY.mac, SUBNET, TABLE, ...servers];
+    const values = [BRIDGE, GATEWAY.cidr, GATEWAY.mac, SUBNET, TABLE, this.#directory, ...servers];
     const startMs = performance.now();
-    const listing = await this.#shell.run("forward", values);
+    const output = await this.#shell.run("forward", values);
     this.#lastPassMs = performance.now() - startMs;
-    if (servers.length === 0 || this.#written === `${servers.join()}\n${listing}`) return;
+    if (servers.length === 0 || this.#written === `${servers.join()}\n${output}`) return;
+    const [restricted = ""] = output.split("\n");
     const { context } = this.#shell;
-    await runToolOrThrow(context, ["nft", renderTable(servers)], NFT);
-    this.#written = `${servers.join()}\n${await runToolOrThrow(context, ["nft", `list table ${TABLE}`], NFT)}`;
+    await runToolOrThrow(context, ["nft", renderTable(servers, restricted.match(/\S+/g) ?? [])], NFT);
+    this.#written = `${servers.join()}\n${restricted}\n${await runToolOrThrow(context, ["nft", `list table ${TABLE}`], NFT)}`;
   }
 }
 

@@ -37,8 +37,11 @@ export function freeSlot(used: readonly number[], start: number): number | null 
   return null;
 }
 
-/** Returns the script that writes the table. It runs as one transaction, and existing connections keep their translation. */
-export function renderTable(servers: readonly string[]): string {
+/**
+ * Returns the script that writes the table. It runs as one transaction, and existing connections keep their translation.
+ * The `restricted` interfaces forward only to the clients.
+ */
+export function renderTable(servers: readonly string[], restricted: readonly string[]): string {
   const toServer = `iifname "${BRIDGE}" ip daddr { ${servers.join(", ")} } meta l4proto tcp`;
   const chain = (hook: string, type: string, priority: number, rules: readonly string[]) => [
     `chain ${hook} {`,
@@ -62,6 +65,8 @@ export function renderTable(servers: readonly string[]): string {
       `iifname "${BRIDGE}" drop`,
       `oifname "${BRIDGE}" ct direction reply accept`,
       `oifname "${BRIDGE}" drop`,
+      // The routing rules do the same, but a network manager may delete them.
+      ...restricted.map((device) => `iifname "${device}" drop`),
     ]),
     ...chain("postrouting", "nat", 99, [`ip saddr ${SUBNET} ${toServer} masquerade`]),
     "}",

@@ -1,6 +1,7 @@
 /** Gives each instance an NFS client of its own, in a network namespace whose only link is behind the VM's gate. */
 import { randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { storageLinkName, vmUser } from "../../definition/vm-number.ts";
 import type { StorageProbe, StorageReachability } from "../../storage-probe/storage-probe.ts";
@@ -59,7 +60,7 @@ class NfsDriver implements StorageDriver {
     this.#shell = new HostShell(host);
     this.#probe = probe;
     this.#attachments = new Attachments(stateDirectory);
-    this.#forwarding = new Forwarding(this.#shell, () =>
+    this.#forwarding = new Forwarding(this.#shell, join(stateDirectory, "forwarding"), () =>
       this.#attachments.all().flatMap(({ servers }) => servers),
     );
   }

@@ -1,9 +1,10 @@
 # shellcheck shell=sh
-# Makes this host route between the bridge of the VMs' NFS clients and these servers, and prints its NAT table. Without
-# servers it removes all of that. It changes only what differs, and can be interrupted at any line.
-# Usage: forward BRIDGE GATEWAY_CIDR GATEWAY_MAC SUBNET TABLE [SERVER...]
-bridge=$1 gateway=$2 mac=$3 subnet=$4 table=$5
-shift 5
+# Makes this host route between the bridge of the VMs' NFS clients and these servers. Without servers it removes all
+# of that. It changes only what differs, and can be interrupted at any line.
+# Prints a line with the interfaces on which it has switched forwarding on, and then the NAT table.
+# Usage: forward BRIDGE GATEWAY_CIDR GATEWAY_MAC SUBNET TABLE DIRECTORY [SERVER...]
+bridge=$1 gateway=$2 mac=$3 subnet=$4 table=$5 directory=$6
+shift 6
 settings=/proc/sys/net/ipv4/conf
 # The routing rules carry this protocol number, by which they are found again.
 owner=113
@@ -16,7 +17,7 @@ for server; do
   uplinks="$uplinks ${route%% *}"
 done
 
-restricted=$(ip -4 rule show protocol $owner | sed -n 's/.* iif \([^ ]*\) .*/\1/p' | sort -u | tr '\n' ' ')
+rules=$(ip -4 rule show protocol $owner)
 
 # dash reads byte by byte, for which the kernel returns only the first one.
 is_forwarding() {
@@ -28,24 +29,39 @@ is_among() {
   case " $2 " in *" $1 "*) return 0 ;; *) return 1 ;; esac
 }
 
-# Replies need forwarding on the interface that leads to the server. If it was off, routing rules discard everything else
-# that arrives there. Unlike nftables rules, they survive a firewall's reload.
-for uplink in $uplinks; do
-  if is_forwarding "$uplink"; then continue; fi
-  while ip -4 rule delete iif "$uplink" protocol $owner 2>/dev/null; do :; done
-  ip -4 rule add priority 10 iif "$uplink" to "$subnet" lookup main protocol $owner
-  ip -4 rule add priority 11 iif "$uplink" blackhole protocol $owner
-  echo 1 >"$settings/$uplink/forwarding"
-done
+# DIRECTORY has a file for each interface on which forwarding was off. The rules alone cannot tell that, because
+# systemd-networkd deletes them when it restarts.
+remember() {
+  [ -e "$directory/$1" ] || { mkdir -p "$directory" && : >"$directory/$1"; }
+}
 
-# Once Docker or libvirt has made the host a router, the rules would discard their traffic.
-for uplink in $restricted; do
-  if ! is_forwarding all; then
-    if is_among "$uplink" "$uplinks"; then continue; fi
-    [ ! -e "$settings/$uplink" ] || echo 0 >"$settings/$uplink/forwarding"
+has_rule() {
+  case $rules in *" $1 "*) return 0 ;; *) return 1 ;; esac
+}
+
+# An earlier version has left only the rules.
+for uplink in $(echo "$rules" | sed -n 's/.* iif \([^ ]*\) .*/\1/p'); do remember "$uplink"; done
+for uplink in $uplinks; do is_forwarding "$uplink" || remember "$uplink"; done
+
+restricted=
+for file in "$directory"/*; do
+  [ -e "$file" ] || continue
+  uplink=${file##*/}
+  # Once Docker or libvirt has made the host a router, the rules would discard their traffic.
+  if is_among "$uplink" "$uplinks" && ! { is_forwarding all && is_forwarding "$uplink"; }; then
+    # Replies need forwarding on the interface that leads to the server. Routing rules discard everything else that
+    # arrives there. Unlike the table's rule for that, they survive a firewall's reload.
+    has_rule "iif $uplink lookup" || ip -4 rule add priority 10 iif "$uplink" to "$subnet" lookup main protocol $owner
+    has_rule "iif $uplink blackhole" || ip -4 rule add priority 11 iif "$uplink" blackhole protocol $owner
+    is_forwarding "$uplink" || echo 1 >"$settings/$uplink/forwarding"
+    restricted="$restricted $uplink"
+  else
+    is_forwarding all || [ ! -e "$settings/$uplink" ] || echo 0 >"$settings/$uplink/forwarding"
+    while ip -4 rule delete iif "$uplink" protocol $owner 2>/dev/null; do :; done
+    rm "$file"
   fi
-  while ip -4 rule delete iif "$uplink" protocol $owner 2>/dev/null; do :; done
 done
+echo "$restricted"
 
 if [ $# = 0 ]; then
   [ ! -e "$settings/$bridge" ] || ip link delete "$bridge"
