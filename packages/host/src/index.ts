@@ -28,6 +28,7 @@ export type { StorageEndpoint, StorageNetwork } from "./storage/endpoints.ts";
 export { createRealHypervisor } from "./hypervisor/real-hypervisor.ts";
 export type { GatedVm, VmGate, VmGateInspection } from "./vm-gate/vm-gate.ts";
 export { checkVms } from "./vm-gate/vm-ruleset.ts";
+export { libvirtAccount } from "./hypervisor/libvirt-account.ts";
 export { createRealVmGate } from "./vm-gate/real-vm-gate.ts";
 export { type BridgeFilter, type BridgeDrop, createBridgeFilter } from "./bridge-filter/bridge-filter.ts";
 export type { StorageProbe } from "./storage-probe/storage-probe.ts";

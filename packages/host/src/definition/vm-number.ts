@@ -11,8 +11,8 @@ export const VM_USER_FIRST = 0x4000_0000;
 export const VM_USER_LAST = 0x4fff_ffff;
 /** The user of the storage probe, just above the range of VM users. */
 export const STORAGE_PROBE_USER = 0x5000_0000;
-/** Debian's `libvirt-qemu`, the default user of every VM that is started outside Quorate. */
-export const LIBVIRT_USER = 64_055;
+/** Debian's `libvirt-qemu`, the default user of a VM that is started outside Quorate. `libvirtAccount` has this host's. */
+export const DEBIAN_LIBVIRT_USER = 64_055;
 /**
  * The prefix of the taps of managed VMs. It is reserved: the gate also blocks any unknown interface with this prefix.
  */

@@ -47,6 +47,7 @@ class FakeVmFilter implements VmFilter {
     this.#gated = gated;
     const isUnchanged = this.#kernel.storage?.join() === storageKeys(gated.storage).join();
     this.#kernel.setGated(gated.storage, gated.networks, confinedUsersOf(gated.gatedVms));
+    this.#kernel.refusedUser = gated.libvirtUser;
     this.#kernel.lease(leasedUsersOf(gated.gatedVms));
     this.#kernel.allowUnmanaged(gated.unmanagedUsers);
     this.found = isUnchanged ? this.#openings().open : null;

@@ -1,5 +1,5 @@
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
-import { LIBVIRT_USER, VM_USER_FIRST, VM_USER_LAST, TAP_PREFIX } from "../definition/vm-number.ts";
+import { DEBIAN_LIBVIRT_USER, VM_USER_FIRST, VM_USER_LAST, TAP_PREFIX } from "../definition/vm-number.ts";
 import { isWithin } from "../tools/subnets.ts";
 import type { LeasedUsers } from "./lease-ruleset.ts";
 import type { UserPeer } from "./vm-sockets.ts";
@@ -29,6 +29,8 @@ export class FakeVmKernel {
   readonly #open = new Map<string, number>();
   #connections: FakeConnection[] = [];
   #allowUnmanaged: readonly number[] = [];
+  /** The user that the networks refuse besides Debian's user of libvirt. */
+  refusedUser: number | null = null;
   /** The users of VMs that were started outside Quorate. */
   readonly libvirtUsers = new Set<number>();
   /** Taps to which no netdev chain can be attached. */
@@ -52,7 +54,10 @@ export class FakeVmKernel {
     const isStorage = this.#storage.includes(storageKeys([endpoint])[0] ?? "");
     if (user === null) return false;
     if (this.#allowUnmanaged.includes(user)) return true;
-    const isVm = (user >= VM_USER_FIRST && user <= VM_USER_LAST) || user === LIBVIRT_USER;
+    const isVm =
+      (user >= VM_USER_FIRST && user <= VM_USER_LAST) ||
+      user === DEBIAN_LIBVIRT_USER ||
+      user === this.refusedUser;
     return this.remainingUs(String(user)) > 0 || (!isStorage && !isVm);
   }
 

@@ -2,9 +2,10 @@ import { QuorateError } from "@quorate/contracts";
 import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
 import { LeaseRule, type LeaseGateOptions, type LeaseRequest } from "../gate/lease-gate.ts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
-import { vmUser } from "../definition/vm-number.ts";
+import { DEBIAN_LIBVIRT_USER, vmUser } from "../definition/vm-number.ts";
 import { coalesced } from "../tools/coalesced.ts";
 import type { HostContext } from "../tools/host-context.ts";
+import { libvirtUserToRefuse } from "./network-ruleset.ts";
 import {
   type GatedResources,
   hookedTapsOf,
@@ -42,13 +43,14 @@ export class LeaseVmGate implements VmGate {
     gatedVms: readonly GatedVm[],
     storage: readonly StorageEndpoint[],
     networks: readonly StorageNetwork[] = [],
+    libvirtUser = DEBIAN_LIBVIRT_USER,
   ): Promise<VmGateInspection["open"] | null> {
     const wanted = { gatedVms: [...gatedVms], storage: [...storage], networks: [...networks] };
     checkVms(wanted);
     const generation = this.#generation;
     const unmanagedUsers = await this.#sockets.unmanagedUsers(wanted);
     if (generation !== this.#generation) return null;
-    const gated = { ...wanted, unmanagedUsers };
+    const gated = { ...wanted, unmanagedUsers, libvirtUser: libvirtUserToRefuse(networks, libvirtUser) };
     this.#gated = gated;
     // Adding one VM must not cancel the renewal of the others.
     await this.#rule.loadAfterRenewal(gated, (before) =>

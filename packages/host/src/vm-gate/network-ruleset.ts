@@ -1,5 +1,10 @@
 import { isInNetwork } from "@quorate/contracts/addresses";
-import { LIBVIRT_USER, VM_USER_FIRST, VM_USER_LAST, STORAGE_PROBE_USER } from "../definition/vm-number.ts";
+import {
+  DEBIAN_LIBVIRT_USER,
+  VM_USER_FIRST,
+  VM_USER_LAST,
+  STORAGE_PROBE_USER,
+} from "../definition/vm-number.ts";
 import type { StorageNetwork } from "../storage/endpoints.ts";
 import { portRanges } from "../tools/subnets.ts";
 
@@ -33,25 +38,63 @@ const BARE_FINS = [
 
 export const BARE_FIN_RULES = BARE_FINS.map((bare) => `tcp flags fin / fin,syn,rst ${bare} accept`);
 
-export const NETWORK_CHAIN: readonly string[] = [
-  "chain network {",
-  "meta skuid @user accept",
-  "tcp flags rst / fin,syn,rst accept",
-  `meta skuid ${STORAGE_PROBE_USER} tcp flags syn / fin,syn,rst,ack accept`,
-  `meta skuid ${STORAGE_PROBE_USER} drop`,
-  `meta l4proto tcp meta skuid ${VM_USER_FIRST}-${VM_USER_LAST} reject with tcp reset`,
-  // A managed VM that is started by hand must not reach its disk, because it may be running on another host.
-  `meta l4proto tcp meta skuid ${LIBVIRT_USER} reject with tcp reset`,
-  // This matches any socket that has an owner. Kernel sockets and orphans have none.
-  "meta skuid 0-4294967295 accept",
-  ...BARE_FIN_RULES,
-  "meta l4proto tcp reject with tcp reset",
-  "}",
-];
+/** The rules that refuse Debian's user of libvirt and then this host's, in any form that nft prints them. */
+const LIBVIRT_USER_RULES = new RegExp(
+  `^(.*skuid ${DEBIAN_LIBVIRT_USER} reject .*)\\n.*skuid (\\d+) reject .*$`,
+  "m",
+);
+
+/** Without `libvirtUser` this is the chain that released versions write and recognise. */
+export function networkChain(libvirtUser: number | null = null): readonly string[] {
+  return [
+    "chain network {",
+    "meta skuid @user accept",
+    "tcp flags rst / fin,syn,rst accept",
+    `meta skuid ${STORAGE_PROBE_USER} tcp flags syn / fin,syn,rst,ack accept`,
+    `meta skuid ${STORAGE_PROBE_USER} drop`,
+    `meta l4proto tcp meta skuid ${VM_USER_FIRST}-${VM_USER_LAST} reject with tcp reset`,
+    // A managed VM that is started by hand must not reach its disk, because it may be running on another host.
+    ...[DEBIAN_LIBVIRT_USER, ...(libvirtUser === null ? [] : [libvirtUser])].map(
+      (user) => `meta l4proto tcp meta skuid ${user} reject with tcp reset`,
+    ),
+    // This matches any socket that has an owner. Kernel sockets and orphans have none.
+    "meta skuid 0-4294967295 accept",
+    ...BARE_FIN_RULES,
+    "meta l4proto tcp reject with tcp reset",
+    "}",
+  ];
+}
+
+/** The user that needs a rule of its own, if any. Root gets none, because Ceph's tools and libvirt's pools run as root. */
+export function libvirtUserToRefuse(networks: readonly StorageNetwork[], libvirtUser: number): number | null {
+  return networks.length === 0 || libvirtUser === 0 || libvirtUser === DEBIAN_LIBVIRT_USER
+    ? null
+    : libvirtUser;
+}
+
+/** Splits a table's listing into the user that has a rule of its own, and the rest. */
+export function splitLibvirtUser(skeleton: string): { libvirtUser: number | null; skeleton: string } {
+  const user = LIBVIRT_USER_RULES.exec(skeleton)?.[2];
+  return {
+    libvirtUser: user === undefined ? null : Number(user),
+    skeleton: skeleton.replace(LIBVIRT_USER_RULES, "$1"),
+  };
+}
+
+/** Returns the commands that replace that rule. In one transaction they close and open nothing else. */
+export function renderLibvirtUserChange(before: number | null, after: number | null): readonly string[] {
+  if (before === after) return [];
+  return [
+    "flush chain inet quorate_machines network",
+    "table inet quorate_machines {",
+    ...networkChain(after),
+    "}",
+  ];
+}
 
 /** Returns a script that adds the network rules to a basic table, without closing anything. */
 export function renderNetworkAddition(): string {
-  const body = [...NETWORK_SETS, ...NETWORK_CHAIN, "chain output {", ...NETWORK_OUTPUT, "}"];
+  const body = [...NETWORK_SETS, ...networkChain(), "chain output {", ...NETWORK_OUTPUT, "}"];
   return ["table inet quorate_machines {", ...body, "}"].join("\n");
 }
 

@@ -34,8 +34,10 @@ import {
   needsNetworks,
   type NetworkElements,
   networkElements,
+  renderLibvirtUserChange,
   renderNetworkAddition,
   renderNetworkChange,
+  splitLibvirtUser,
 } from "./network-ruleset.ts";
 import { PortHooks } from "./port-hooks.ts";
 
@@ -47,7 +49,9 @@ const UNMANAGED_TIMEOUT = "365d";
 const REVOKE_PERMITS = "flush set bridge quorate_machines permit";
 
 interface Listing {
+  /** The table without its elements, and without the rule for `libvirtUser`. */
   readonly skeleton: string;
+  readonly libvirtUser: number | null;
   readonly sets: ReadonlyMap<string, readonly ListedElement[]>;
 }
 
@@ -110,9 +114,8 @@ export class NftVmFilter implements VmFilter {
     if (this.#isDamaged) {
       // Both tables are replaced together, so that a VM never stays open in one of them from an older renewal.
       const tables = renderVmTables(gated.storage, networks, version);
-      await this.#nft.run(
-        `${[tables, ...renderLeaseChange([], leased), ...this.#allowUnmanaged()].join("\n")}\n`,
-      );
+      const changes = [...renderLeaseChange([], leased), ...renderLibvirtUserChange(null, gated.libvirtUser)];
+      await this.#nft.run(`${[tables, ...changes, ...this.#allowUnmanaged()].join("\n")}\n`);
       this.#isDamaged = false;
       return;
     }
@@ -124,6 +127,7 @@ export class NftVmFilter implements VmFilter {
     lines.push(
       ...renderNetworkChange(networksIn(inet), networks),
       ...renderLeaseChange(leasedIn(inet), leased),
+      ...renderLibvirtUserChange(inet?.libvirtUser ?? null, gated.libvirtUser),
     );
     // Quorate never adds an element without a timeout, so another program added this one.
     if ([...elements(bridge, "tap"), ...elements(inet, "user")].some(isEndless))
@@ -215,6 +219,8 @@ export class NftVmFilter implements VmFilter {
     ) {
       differences.push("table inet quorate_machines does not list exactly the VMs that need a lease");
     }
+    if (inet !== undefined && inet.libvirtUser !== this.#gated.libvirtUser)
+      differences.push("table inet quorate_machines does not refuse exactly libvirt's user");
     const { isEndless: endless, ...openings } = this.#openings(bridge, inet, ports.open);
     if (endless) differences.push("the gate of a VM is open without an end");
     return { differences, ...openings };
@@ -262,7 +268,9 @@ export class NftVmFilter implements VmFilter {
       table === "inet"
         ? await this.#nft.listWithout(name, FLOW_SETS)
         : await this.#nft.list(name).then((text) => (text === undefined ? undefined : splitListing(text)));
-    return content === undefined ? undefined : { skeleton: content.lines.join("\n"), sets: content.sets };
+    return content === undefined
+      ? undefined
+      : { ...splitLibvirtUser(content.lines.join("\n")), sets: content.sets };
   }
 }
 

@@ -13,9 +13,17 @@ export interface GatedResources {
    * The users of unmanaged VMs that were connected to this storage before it was gated. Their traffic is let through.
    */
   readonly unmanagedUsers: readonly number[];
+  /** The user of VMs that are started by hand, if the networks need a rule for it. */
+  readonly libvirtUser: number | null;
 }
 
-export const NOTHING_GATED: GatedResources = { gatedVms: [], storage: [], networks: [], unmanagedUsers: [] };
+export const NOTHING_GATED: GatedResources = {
+  gatedVms: [],
+  storage: [],
+  networks: [],
+  unmanagedUsers: [],
+  libvirtUser: null,
+};
 
 /** What to open for one VM. */
 export interface SelectedOpening {

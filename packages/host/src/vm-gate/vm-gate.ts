@@ -61,7 +61,7 @@ export interface VmGate {
   /**
    * Creates the tables, or changes what they gate without touching what is open. Intact tables are adopted with
    * whatever a previous process left open, which will expire. Returns what was open, or null if the tables had to be
-   * changed.
+   * changed. `libvirtUser` is refused in the networks, as is Debian's user of libvirt.
    * Throws CONFIG_INVALID, NOT_ROOT, TOOL_MISSING, TOOL_FAILED. After a failure, the VMs that were loaded before can
    * still be renewed, unless the tables were found damaged.
    */
@@ -69,6 +69,7 @@ export interface VmGate {
     gatedVms: readonly GatedVm[],
     storage: readonly StorageEndpoint[],
     networks?: readonly StorageNetwork[],
+    libvirtUser?: number,
   ): Promise<VmGateInspection["open"] | null>;
   /**
    * Gates those Open vSwitch ports of these VMs whose taps exist, and returns the VMs for which that failed. Renewals

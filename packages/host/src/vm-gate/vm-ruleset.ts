@@ -7,9 +7,9 @@ import { isStorageNetwork } from "../tools/subnets.ts";
 import { LEASE_CHAINS, LEASE_OUTPUT, LEASE_SETS } from "./lease-ruleset.ts";
 import type { GatedResources } from "./vm-filter.ts";
 import {
-  NETWORK_CHAIN,
   NETWORK_OUTPUT,
   NETWORK_SETS,
+  networkChain,
   type NetworkElements,
   networkElements,
   renderNetworkChange,
@@ -69,7 +69,7 @@ const BODIES: Readonly<Record<VmTable, (version: TableVersion) => readonly strin
     `meta skuid ${STORAGE_PROBE_USER} drop`,
     "meta l4proto tcp reject with tcp reset",
     "}",
-    ...(version >= TableVersion.networks ? NETWORK_CHAIN : []),
+    ...(version >= TableVersion.networks ? networkChain() : []),
     ...(version >= TableVersion.leases ? LEASE_CHAINS : []),
   ],
 };
@@ -130,7 +130,11 @@ function elementLines(verb: "add" | "delete", keys: readonly string[]): readonly
 const MAX_NICS = 64;
 
 /** Validates the values that are inserted into nft scripts. A VM's name is never inserted, and needs no check. */
-export function checkVms({ gatedVms, storage, networks }: Omit<GatedResources, "unmanagedUsers">): void {
+export function checkVms({
+  gatedVms,
+  storage,
+  networks,
+}: Omit<GatedResources, "unmanagedUsers" | "libvirtUser">): void {
   const numbers = new Map<number, string>();
   for (const { vm, number, nicCount } of gatedVms) {
     const inRange = Number.isInteger(number) && number >= 0 && number <= VM_USER_LAST - VM_USER_FIRST;

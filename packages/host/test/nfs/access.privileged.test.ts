@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, write
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
-import { LIBVIRT_USER, vmUser } from "../../src/definition/vm-number.ts";
+import { DEBIAN_LIBVIRT_USER, vmUser } from "../../src/definition/vm-number.ts";
 import { HostShell } from "../../src/storage/nfs/host-shell.ts";
 import { Access } from "../../src/storage/nfs/images.ts";
 import { monotonicNowUs } from "../../src/tools/host-context.ts";
@@ -22,8 +22,13 @@ it("refuses to let a VM write through a symbolic link that leaves its own mount"
   symlinkSync("disk", join(own, "current"));
   const shell = new HostShell({ nowUs: monotonicNowUs });
   const exitCodeOf = async (file: string, access: string) =>
-    (await shell.attempt("access", ["start", join(own, file), access, user, "3", LIBVIRT_USER, own], 20_000))
-      .exitCode;
+    (
+      await shell.attempt(
+        "access",
+        ["start", join(own, file), access, user, "3", DEBIAN_LIBVIRT_USER, own],
+        20_000,
+      )
+    ).exitCode;
 
   expect(await exitCodeOf("backup/disk", "rw")).toBe(Access.leavesMount);
   expect(statSync(join(other, "disk")).uid).toBe(0);

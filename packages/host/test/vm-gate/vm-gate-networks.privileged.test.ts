@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { StorageNetwork } from "../../src/storage/endpoints.ts";
-import { LIBVIRT_USER, vmUser } from "../../src/definition/vm-number.ts";
+import { DEBIAN_LIBVIRT_USER, vmUser } from "../../src/definition/vm-number.ts";
 import type { VmGate } from "../../src/vm-gate/vm-gate.ts";
 import { createRealVmGate } from "../../src/vm-gate/real-vm-gate.ts";
 import { ALPHA, BETA, fakeVmWorld, type VmWorld, RealVmWorld, STORAGE } from "./vm-gate-world.ts";
@@ -44,7 +44,7 @@ describe.each([
     const found = { within: "", elsewhere: "" };
     for (const [name, user] of Object.entries({
       ...{ alpha: ALPHA_USER, beta: BETA_USER },
-      ...{ libvirts: LIBVIRT_USER, other: OTHER },
+      ...{ libvirts: DEBIAN_LIBVIRT_USER, other: OTHER },
     })) {
       if (await world.connects(user, WITHIN)) found.within += `${name} `;
       if (await world.connects(user, ELSEWHERE)) found.elsewhere += `${name} `;
@@ -81,6 +81,25 @@ describe.each([
       expect(await gate.inspect()).toMatchObject({ intact: true, open: [{ vm: "alpha" }, { vm: "beta" }] });
       expect((await connecting()).within).toBe(within);
     }
+  });
+
+  test("follows a change of libvirt's user without closing any VM's gate, and never refuses root", async () => {
+    await withStorageListening();
+    await open();
+    for (const [libvirtUser, within] of [
+      [OTHER, "alpha beta "],
+      [107, "alpha beta other "],
+      [OTHER, "alpha beta "],
+      [0, "alpha beta other "],
+    ] as const) {
+      await gate.load(VMS, [], NETWORKS, libvirtUser);
+      expect(await gate.inspect()).toMatchObject({ intact: true, open: [{ vm: "alpha" }, { vm: "beta" }] });
+      expect((await connecting()).within).toBe(within);
+    }
+    expect(await world.connects(0, WITHIN)).toBe(true);
+    await gate.unload();
+    await gate.load(VMS, [], NETWORKS, OTHER);
+    expect([(await connecting()).within, (await gate.inspect()).intact]).toEqual(["", true]);
   });
 
   test.each([
@@ -130,7 +149,7 @@ describe("the gate on this kernel, where storage is a whole network", () => {
   test("lets an unmanaged VM keep its storage until it stops", async () => {
     const directory = temporaryDirectory();
     await world.server();
-    const guest = await world.clientOf(LIBVIRT_USER, WITHIN);
+    const guest = await world.clientOf(DEBIAN_LIBVIRT_USER, WITHIN);
     writeFileSync(join(directory, "web1.pid"), `${guest.pid}\n`);
     const gate = createRealVmGate(world.cable.context, {
       answerTimeoutMs: 2_000,
@@ -138,11 +157,11 @@ describe("the gate on this kernel, where storage is a whole network", () => {
     });
     try {
       await gate.load(VMS, [], NETWORKS);
-      expect(await world.connects(LIBVIRT_USER, WITHIN)).toBe(true);
+      expect(await world.connects(DEBIAN_LIBVIRT_USER, WITHIN)).toBe(true);
       expect(await world.connects(BETA_USER, WITHIN)).toBe(false);
       await guest.kill();
       await gate.load(VMS, [], NETWORKS);
-      expect(await world.connects(LIBVIRT_USER, WITHIN)).toBe(false);
+      expect(await world.connects(DEBIAN_LIBVIRT_USER, WITHIN)).toBe(false);
     } finally {
       await gate.close();
       rmSync(directory, { recursive: true });

@@ -2,7 +2,8 @@
 import { posix } from "node:path";
 import { QuorateError, quotedForShell } from "@quorate/contracts";
 import { z } from "zod";
-import { LIBVIRT_USER, vmUser } from "../../definition/vm-number.ts";
+import { vmUser } from "../../definition/vm-number.ts";
+import { libvirtAccount } from "../../hypervisor/libvirt-account.ts";
 import { runTool } from "../../tools/run-tool.ts";
 import type { Arrival, BackingImages, HostImage, StorageVm } from "../storage-kind.ts";
 import {
@@ -90,7 +91,7 @@ export function accessValues(
     isWritten ? "rw" : "r",
     vmUser(number),
     version,
-    LIBVIRT_USER,
+    libvirtAccount().group,
     mountsDirectoryOf(number),
   ];
 }

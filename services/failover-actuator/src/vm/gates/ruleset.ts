@@ -4,6 +4,7 @@ import {
   type GatedVm,
   hasUnnamedServers,
   isWithin,
+  libvirtAccount,
   type VmDefinition,
   type VmGate,
   type VmGateInspection,
@@ -237,10 +238,11 @@ export class GateRuleset {
       .filter((endpoint) => !isWithin(endpoint, networks))
       // The rule would cut the kernel off from its LUNs. The lease still covers every connection of a VM (ADR 47).
       .filter((endpoint) => !this.#isKernelPortal(endpoint));
-    const wanted = JSON.stringify([vms, endpoints, networks]);
+    const libvirtUser = networks.length === 0 ? undefined : libvirtAccount().user;
+    const wanted = JSON.stringify([vms, endpoints, networks, libvirtUser]);
     if (wanted === this.#loaded) return;
     const atMs = performance.now();
-    const open = await this.#gate.load(vms, endpoints, networks);
+    const open = await this.#gate.load(vms, endpoints, networks, libvirtUser);
     this.#found = open === null ? null : { open, atMs };
     this.#loaded = wanted;
     // The load may have found the ports' table changed, and only hooking them again repairs it.

@@ -2,8 +2,8 @@
 # Lets a VM's user open an image on NFS. The action "check" changes nothing, and predicts whether "start" would succeed.
 # Exits with 3 if the file cannot be found, 4 if access cannot be granted, 5 if that needs a tool that is missing, and
 # 6 if the VM would write outside DIRECTORY, which holds its own mounts.
-# Usage: access start|migration|check FILE r|rw USER NFS_VERSION LIBVIRT_USER DIRECTORY
-action=$1 file=$2 access=$3 user=$4 version=$5 libvirt_user=$6 directory=$7
+# Usage: access start|migration|check FILE r|rw USER NFS_VERSION LIBVIRT_GROUP DIRECTORY
+action=$1 file=$2 access=$3 user=$4 version=$5 libvirt_group=$6 directory=$7
 
 as() {
   id=$1
@@ -62,7 +62,7 @@ else
   # The source of a live migration is still writing, and the server checks each write. A VM that libvirt started with its
   # own user keeps its access through the file's group.
   if by_acl; then exit; fi
-  if [ "${owners#*:}" = "$libvirt_user" ] && chmod g+rw "$file" 2>/dev/null && by_owner; then exit; fi
+  if [ "${owners#*:}" = "$libvirt_group" ] && chmod g+rw "$file" 2>/dev/null && by_owner; then exit; fi
 fi
 
 # A VM that uses KVM is in this group.
