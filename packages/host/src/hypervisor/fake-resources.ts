@@ -9,6 +9,9 @@ export class FakeResources implements HostResources {
   /** The names of the requirements that the host lacks, and of those that it cannot check. It meets all others. */
   readonly missing = new Set<string>();
   readonly unknown = new Set<string>();
+  full: string | null = null;
+  /** Why the host refuses to start an empty domain. */
+  refusal: string | null = null;
 
   async network(name: string): Promise<string | null> {
     return this.networks.get(name) ?? null;
@@ -32,6 +35,14 @@ export class FakeResources implements HostResources {
           : { has: true },
       ]),
     );
+  }
+
+  async fullDirectory(): Promise<string | null> {
+    return this.full;
+  }
+
+  async testStart(): Promise<string | null> {
+    return this.refusal;
   }
 
   async changeStamp(): Promise<string> {

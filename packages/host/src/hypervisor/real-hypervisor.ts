@@ -1,6 +1,5 @@
-import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { readdir } from "node:fs/promises";
+import { dirname } from "node:path";
 import { type MigrationProgress, QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { completeDefinition } from "../definition/complete-definition.ts";
@@ -34,6 +33,7 @@ import { mayHaveMarks } from "../storage/marks.ts";
 import { withMigratedDisks } from "../storage/migrated-disks.ts";
 import { StartPreparation } from "./start-preparation.ts";
 import { queryStates } from "./state-query.ts";
+import { withFile } from "./with-file.ts";
 import { VirshSession } from "./virsh-session.ts";
 import {
   type DomainCommand,
@@ -426,17 +426,5 @@ class RealHypervisor implements Hypervisor {
   /** Runs a command on an active or inactive domain. Returns null if libvirt knows no such domain. */
   #runOnKnown(name: string, command: DomainCommand): Promise<string | null> {
     return virshOfDomain(this.#context, this.#options(), { name, active: false }, command);
-  }
-}
-
-/** virsh opens its input by path and cannot open our pipe, so the text goes through a temporary file. */
-async function withFile<Result>(text: string, act: (path: string) => Promise<Result>): Promise<Result> {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-machine-"));
-  try {
-    const path = join(directory, "definition.xml");
-    await writeFile(path, text, { mode: 0o600 });
-    return await act(path);
-  } finally {
-    await rm(directory, { recursive: true, force: true });
   }
 }

@@ -1,5 +1,7 @@
 import { stat } from "node:fs/promises";
 import { QuorateError } from "@quorate/contracts";
+import { readBlockDrivers } from "../offers/block-drivers.ts";
+import { findFullDirectory, testStart } from "../offers/start-checks.ts";
 import { readEmulatorFacts, readLibvirtFacts } from "../offers/libvirt-facts.ts";
 import type { Requirement } from "../offers/types.ts";
 import { FileProbe, readKernelFacts, readLinkFacts } from "../offers/system-facts.ts";
@@ -52,6 +54,8 @@ export function createRealResources(context: HostContext, options: VirshOptions)
         );
       return (await Promise.all(OBJECT_DIRECTORIES.map(changed))).join();
     },
+    fullDirectory: () => findFullDirectory(context),
+    testStart: () => testStart(context, options),
     network: (name) => find("net-dumpxml", "--network", name),
     pool: (name) => find("pool-dumpxml", "--pool", name),
     volumePath: async (pool, volume) =>
@@ -73,13 +77,14 @@ async function readFacts(
   // A container does not see the files of its host.
   const isContainer = isInContainer();
   const paths = requirements.flatMap(({ kind, name }) => (kind === "file" && !isContainer ? name : []));
-  return {
+  const facts = {
     links: await readIf(["bridge", "interface", "address", "network"], () => readLinkFacts(context)),
-    kernel: await readIf(["address", "secret", "hugepages", "pinned CPU", "TPM"], () =>
+    kernel: await readIf(["address", "secret", "hugepages", "NUMA node", "pinned CPU", "TPM"], () =>
       readKernelFacts(context),
     ),
     libvirt: await readLibvirtFacts(run, requirements).catch(() => null),
     emulators: await readEmulatorFacts(run, requirements).catch(() => null),
     files: await files.check(paths),
   };
+  return { ...facts, blockDrivers: await readBlockDrivers(context, requirements, facts.emulators) };
 }

@@ -106,15 +106,16 @@ function capabilitiesOf(xml: string): Capabilities | null {
     TPM: /<tpm supported='yes'>[^]*?<enum name='backendModel'(?:\/>|>([^]*?)<\/enum>)/,
     "CPU model": /<mode name='custom' supported='yes'>([^]*?)<\/mode>/,
   };
-  return Object.fromEntries(
+  const listed = Object.fromEntries(
     Object.entries(lists).flatMap(([kind, pattern]) => {
       const found = pattern.exec(xml);
       const values = [...(found?.[1] ?? "").matchAll(/>([^<>]+)<\/(?:value|model)>/g)].map(
         ([, value = ""]) => value,
       );
-      return found === null ? [] : [[kind, values]];
+      return found === null ? [] : [[kind, values] as const];
     }),
   );
+  return { ...listed, path: /<path>([^<]*)<\/path>/.exec(xml)?.[1] ?? "" };
 }
 
 async function incompatibleCpus(run: RunVirsh, requirements: readonly Requirement[]): Promise<Set<string>> {

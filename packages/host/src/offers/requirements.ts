@@ -9,12 +9,14 @@ import { networkOfNic } from "../definition/libvirt-networks.ts";
 import { volumeOf } from "../definition/libvirt-volumes.ts";
 import { attribute, descendant, devicesOf, textAt } from "../definition/xml-elements.ts";
 import { storageOf } from "../storage/kinds.ts";
+import { hugepages, numaNodes } from "./memory-requirements.ts";
 import type { Requirement } from "./types.ts";
 
 /** Addresses that every host can listen on. */
 const ON_EVERY_HOST = /^(127\.|0\.0\.0\.0$|::1?$)/;
 const CHARACTER_DEVICES = ["serial", "parallel", "console", "channel", "redirdev"];
-const KIB_OF_UNIT: Readonly<Record<string, number>> = { k: 1, m: 1024, g: 1024 ** 2, t: 1024 ** 3 };
+/** The protocols whose drivers are modules of QEMU. NBD is built in. */
+const MODULE_PROTOCOLS = ["iscsi", "rbd", "nfs", "gluster", "ssh", "http", "https", "ftp", "ftps"];
 
 /** Names a requirement in messages between hosts. A host that does not know a key has not checked it. */
 export function requirementKey(requirement: Requirement): string {
@@ -24,8 +26,8 @@ export function requirementKey(requirement: Requirement): string {
 /** Returns the distinct requirements of a stored definition, by key. Throws QuorateError DEFINITION_BROKEN. */
 export function requirementsOf(xml: string): Map<string, Requirement> {
   const domain = parseDomain(xml, "the definition");
-  const all = [platform, nics, disks, secrets, files, hugepages, pinnedCpus, listeners].flatMap((of) =>
-    of(domain),
+  const all = [platform, nics, disks, secrets, files, hugepages, numaNodes, pinnedCpus, listeners].flatMap(
+    (of) => of(domain),
   );
   return new Map(all.filter(({ name }) => name !== "").map((each) => [requirementKey(each), each]));
 }
@@ -52,6 +54,11 @@ function platform(domain: Element): Requirement[] {
     found.push({ kind: "display", name: "spice", platform: whole });
   if (devicesOf(domain, "tpm").some((each) => attribute(child(each, "backend"), "type") === "emulator"))
     found.push({ kind: "TPM", name: "emulator", platform: whole });
+  for (const { type, source } of devicesOf(domain, "disk").flatMap(layersOf)) {
+    const name = attribute(source, "protocol");
+    if (type === "network" && MODULE_PROTOCOLS.includes(name))
+      found.push({ kind: "block driver", name, platform: binary });
+  }
   const cpu = child(domain, "cpu");
   if (cpu !== null && ["", "custom"].includes(attribute(cpu, "mode")))
     found.push({
@@ -140,29 +147,6 @@ function files(domain: Element): Requirement[] {
 
 function file(role: string, path: string, pool = ""): Requirement[] {
   return path.startsWith("/") ? [{ kind: "file", name: path, role, pool }] : [];
-}
-
-function hugepages(domain: Element): Requirement[] {
-  const element = descendant(domain, "memoryBacking", "hugepages");
-  if (element === null) return [];
-  const memory = child(domain, "memory");
-  const memoryKib = kibOf(textAt(memory), attribute(memory, "unit")) ?? 1;
-  const pages = children(element, "page");
-  if (pages.length === 0) return [{ kind: "hugepages", name: "default", sizeKib: null, totalKib: memoryKib }];
-  return pages.flatMap((page): Requirement[] => {
-    const sizeKib = kibOf(attribute(page, "size"), attribute(page, "unit"));
-    // Ordinary page sizes may be listed too. If memory is split among NUMA nodes, only one page of each size is known
-    // to be needed.
-    if (sizeKib === null || sizeKib <= 64) return [];
-    const isAll = pages.length === 1 && attribute(page, "nodeset") === "";
-    return [{ kind: "hugepages", name: String(sizeKib), sizeKib, totalKib: isAll ? memoryKib : sizeKib }];
-  });
-}
-
-/** Returns null unless the unit is KiB, MiB, GiB or TiB. */
-function kibOf(amount: string, unit: string): number | null {
-  const factor = KIB_OF_UNIT[/^([kmgt])(ib)?$/i.exec(unit || "k")?.[1]?.toLowerCase() ?? ""];
-  return factor === undefined || !/^\d+$/.test(amount) ? null : Number(amount) * factor;
 }
 
 function pinnedCpus(domain: Element): Requirement[] {

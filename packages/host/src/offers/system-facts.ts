@@ -46,9 +46,16 @@ export async function readKernelFacts(context: HostContext): Promise<KernelFacts
   const withValue = new Set(secretFiles.flatMap(([uuid, ending]) => (ending === "xml" ? [] : uuid)));
   return {
     freeHugepages: new Map(
-      all(/hugepages-(\d+)kB\/free_hugepages:(\d+)/g).map(([size, free]) => [Number(size), Number(free)]),
+      all(/mm\/hugepages\/hugepages-(\d+)kB\/free_hugepages:(\d+)/g).map(([size, free]) => [
+        Number(size),
+        Number(free),
+      ]),
     ),
     defaultHugepageKib: Number(/^Hugepagesize:\s*(\d+)/m.exec(text)?.[1] ?? 2048),
+    freeHugepagesOfNodes: [
+      ...text.matchAll(/node(\d+)\/hugepages\/hugepages-(\d+)kB\/free_hugepages:(\d+)/g),
+    ].map(([, node, size, free]) => ({ node: Number(node), sizeKib: Number(size), free: Number(free) })),
+    numaNodes: /\/node\/online:(.+)/.exec(text)?.[1] ?? null,
     onlineCpus,
     possibleCpus,
     nonlocalBind: all(/ipv(\d)\/ip_nonlocal_bind:1/g).map(([family]) => Number(family)),

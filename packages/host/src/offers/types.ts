@@ -8,14 +8,21 @@ export interface Platform {
 
 export type Requirement = { readonly name: string } & (
   | { readonly kind: "bridge"; readonly isOpenVswitch: boolean }
-  | { readonly kind: "interface" | "address" | "pool" | "nwfilter" | "pinned CPU" }
+  | { readonly kind: "interface" | "address" | "pool" | "nwfilter" | "pinned CPU" | "NUMA node" }
   /** `resolvedAs`: the kind of network that the VM's gate was set up for. */
   | { readonly kind: "network"; readonly resolvedAs: string | null; readonly portgroup: string }
   | { readonly kind: "secret"; readonly by: "uuid" | "usage" }
   /** `role`: what the file is to the VM, such as `kernel`. `pool`: the storage pool that provides it, or empty. */
   | { readonly kind: "file"; readonly role: string; readonly pool: string }
-  /** `sizeKib` null: the host's default size. */
-  | { readonly kind: "hugepages"; readonly sizeKib: number | null; readonly totalKib: number }
+  /** `sizeKib` null: the host's default size. `hostNodes`: the NUMA nodes that must provide them, if not any may. */
+  | {
+      readonly kind: "hugepages";
+      readonly sizeKib: number | null;
+      readonly totalKib: number;
+      readonly hostNodes?: string;
+    }
+  /** `name` is a protocol of network disks. */
+  | { readonly kind: "block driver"; readonly platform: Platform }
   | { readonly kind: "emulator" | "KVM" | "machine type"; readonly platform: Platform }
   /** `name` is one of the values that libvirt lists for that kind. */
   | { readonly kind: "firmware" | "display" | "TPM"; readonly platform: Platform }

@@ -5,10 +5,16 @@ import { isIPv6, SocketAddress } from "node:net";
 import { assertNever, printable, quotedForShell } from "@quorate/contracts";
 import { hasBridge, type NetworkKind } from "../definition/libvirt-networks.ts";
 import { isGatedAlike } from "../definition/resolve-definition.ts";
+import { numbersOf } from "./number-lists.ts";
 import type { Platform, Requirement, Verdict } from "./types.ts";
 
 /** What libvirt's `domcapabilities` lists for a platform. A list that this libvirt does not print is missing. */
-export type Capabilities = Partial<Record<"firmware" | "display" | "TPM" | "CPU model", readonly string[]>>;
+export type Capabilities = Partial<
+  Record<"firmware" | "display" | "TPM" | "CPU model", readonly string[]>
+> & {
+  /** The emulator's program. */
+  readonly path: string;
+};
 
 export interface LibvirtFacts {
   /** A value is null if libvirt has no such network. */
@@ -37,6 +43,10 @@ export interface KernelFacts {
   /** Free pages, by their size in KiB. */
   readonly freeHugepages: ReadonlyMap<number, number>;
   readonly defaultHugepageKib: number;
+  /** The same for each NUMA node. */
+  readonly freeHugepagesOfNodes: readonly { node: number; sizeKib: number; free: number }[];
+  /** Null if the kernel does not list them. */
+  readonly numaNodes: string | null;
   readonly onlineCpus: string;
   readonly possibleCpus: string;
   /** The families, 4 or 6, in which any address can be bound. */
@@ -55,11 +65,11 @@ export interface HostFacts {
   readonly kernel: KernelFacts | null;
   /** Whether each path exists. One on a mount that does not answer is not listed. */
   readonly files: ReadonlyMap<string, boolean>;
+  /** Whether QEMU can load each driver, by `driverKey`. One that could not be tried is not listed. */
+  readonly blockDrivers: ReadonlyMap<string, boolean>;
 }
 
 const HAS: Verdict = { has: true };
-/** libvirt's own limit for a set of CPUs. */
-const MAX_CPUS = 16_384;
 
 export function platformKey({ emulator, arch, virtType, machine }: Platform): string {
   return JSON.stringify([emulator, arch, virtType, machine]);
@@ -67,6 +77,10 @@ export function platformKey({ emulator, arch, virtType, machine }: Platform): st
 
 export function cpuKey({ platform, compared }: Requirement & { kind: "CPU model" }): string {
   return `${platformKey(platform)} ${compared}`;
+}
+
+export function driverKey({ platform, name }: Requirement & { kind: "block driver" }): string {
+  return `${platformKey(platform)} ${name}`;
 }
 
 function lacks(what: string, remedy: string): Verdict {
@@ -117,6 +131,10 @@ export function verdictOn(requirement: Requirement, facts: HostFacts): Verdict |
       return kernel && onHugepages(requirement, kernel);
     case "pinned CPU":
       return kernel && onCpus(name, kernel);
+    case "NUMA node":
+      return kernel && onNumaNodes(name, kernel);
+    case "block driver":
+      return onBlockDriver(name, facts.blockDrivers.get(driverKey(requirement)));
     case "emulator":
     case "KVM":
     case "machine type":
@@ -217,11 +235,20 @@ function onFile(
 }
 
 function onHugepages(
-  { sizeKib, totalKib }: Requirement & { kind: "hugepages" },
+  { sizeKib, totalKib, hostNodes }: Requirement & { kind: "hugepages" },
   kernel: KernelFacts,
 ): Verdict {
   const size = sizeKib ?? kernel.defaultHugepageKib;
   const pages = Math.ceil(totalKib / size);
+  if (hostNodes !== undefined && kernel.numaNodes !== null) {
+    const nodes = numbersOf(hostNodes);
+    const pools = kernel.freeHugepagesOfNodes.filter((each) => each.sizeKib === size && nodes.has(each.node));
+    if (pools.reduce((sum, { free }) => sum + free, 0) >= pages) return HAS;
+    return lacks(
+      `${pages} free hugepages of ${size} KiB on NUMA node ${hostNodes}`,
+      `Reserve more in /sys/devices/system/node/node${[...nodes][0] ?? 0}/hugepages/hugepages-${size}kB/nr_hugepages, and at boot.`,
+    );
+  }
   if ((kernel.freeHugepages.get(size) ?? 0) >= pages) return HAS;
   return lacks(
     `${pages} free hugepages of ${size} KiB`,
@@ -229,27 +256,28 @@ function onHugepages(
   );
 }
 
+function onNumaNodes(name: string, { numaNodes }: KernelFacts): Verdict | null {
+  if (numaNodes === null) return null;
+  if (numbersOf(name).isSubsetOf(numbersOf(numaNodes))) return HAS;
+  return lacks(
+    `the NUMA node ${name}`,
+    "Bind the VM's memory (numatune) to nodes that every host has, or not at all, and define it again.",
+  );
+}
+
+function onBlockDriver(name: string, isLoadable: boolean | undefined): Verdict | null {
+  if (isLoadable !== false) return isLoadable === undefined ? null : HAS;
+  return lacks(`QEMU's block driver ${name}`, "Install it (on Debian: apt-get install qemu-block-extra).");
+}
+
 /** The kernel refuses a set that has no online CPU, or one that the host can never have. */
 function onCpus(name: string, { onlineCpus, possibleCpus }: KernelFacts): Verdict {
-  const wanted = cpusOf(name);
-  if (wanted.isSubsetOf(cpusOf(possibleCpus)) && !wanted.isDisjointFrom(cpusOf(onlineCpus))) return HAS;
+  const wanted = numbersOf(name);
+  if (wanted.isSubsetOf(numbersOf(possibleCpus)) && !wanted.isDisjointFrom(numbersOf(onlineCpus))) return HAS;
   return lacks(
     `the pinned CPUs ${name}`,
     "Pin the VM to CPUs that every host has, or not at all, and define it again.",
   );
-}
-
-/** Parses a CPU list such as `0-3,^2,8`. */
-function cpusOf(list: string): Set<number> {
-  const cpus = new Set<number>();
-  for (const [, excluded, first, last] of list.matchAll(/(\^?)(\d+)(?:\s*-\s*(\d+))?/g)) {
-    const end = Math.min(Number(last ?? first), MAX_CPUS);
-    for (let cpu = Math.min(Number(first), MAX_CPUS); cpu <= end; cpu += 1) {
-      if (excluded === "") cpus.add(cpu);
-      else cpus.delete(cpu);
-    }
-  }
-  return cpus;
 }
 
 const PLATFORM_LACKS = {
@@ -291,7 +319,7 @@ function onTpm(emulator: Verdict | null, { lacksTpmGroup }: KernelFacts): Verdic
 }
 
 function onPlatform(
-  requirement: Extract<Requirement, { platform: Platform }>,
+  requirement: Exclude<Extract<Requirement, { platform: Platform }>, { kind: "block driver" }>,
   { platforms, incompatibleCpus }: EmulatorFacts,
 ): Verdict | null {
   const { kind, name, platform } = requirement;

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { until } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import {
   createRealHypervisor,
@@ -13,6 +14,7 @@ import {
   readDefinition,
   tapName,
 } from "../../src/index.ts";
+import { libvirtAccount, OWNED_DIRECTORIES } from "../../src/hypervisor/libvirt-account.ts";
 import { requirementsOf, resolveDefinition } from "../../src/resources.ts";
 import { runTool, runToolOrThrow } from "../../src/tools/run-tool.ts";
 import { definitionOf } from "./hypervisor-suite.ts";
@@ -21,6 +23,8 @@ import { connect, type OwnLibvirtd, startLibvirtd } from "./isolated-libvirtd.ts
 const TARGET = "iqn.2026-01.test:disks";
 const SECRET = "11111111-1111-4111-8111-111111111111";
 const CHAP = { user: "guest", password: "twelve-letters" };
+const WEB_MEDIUM = `<disk type='network' device='cdrom'><source protocol='http' name='/a.iso'><host name='10.77.0.1'/></source>
+  <target dev='hda'/></disk>`;
 
 describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
   const work = mkdtempSync(join(tmpdir(), "libvirt-objects-"));
@@ -126,6 +130,7 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
       "net-define",
       "<network><name>it's off</name><forward mode='bridge'/><bridge name='br7'/></network>",
     );
+    await shell(1, "mount --bind /dev/null /usr/lib/*/qemu/block-curl.so");
     const plain = definitionOf("a", 1);
     const device = (xml: string) => definitionOf("a", 1, xml);
     const setting = (xml: string) => plain.replace("<devices>", `${xml}<devices>`);
@@ -159,6 +164,9 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
       [/^the kernel \/srv\/vmlinuz$/, plain.replace("</os>", "<kernel>/srv/vmlinuz</kernel></os>")],
       [/^the firmware \/srv\/code.fd$/, plain.replace("</os>", "<loader>/srv/code.fd</loader></os>")],
       [/free hugepages/, setting("<memoryBacking><hugepages/></memoryBacking>").replace(">32<", ">4000000<")],
+      [/^the NUMA node 77$/, setting("<numatune><memory mode='preferred' nodeset='77'/></numatune>")],
+      [null, setting("<numatune><memory mode='strict' nodeset='0'/></numatune>")],
+      [/^QEMU's block driver http$/, device(WEB_MEDIUM)],
       [/^the pinned CPUs 9000$/, setting("<cputune><vcpupin vcpu='0' cpuset='9000'/></cputune>")],
       [/^the listen address 10.77.0.1$/, device("<graphics type='vnc' autoport='yes' listen='10.77.0.1'/>")],
     ];
@@ -180,6 +188,35 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
       const lacks = lack === null ? [] : [expect.stringMatching(lack)];
       expect.soft({ xml, starts, lacks: lacksOf(xml) }).toEqual({ xml, starts: lack === null, lacks });
     }
+  });
+
+  it("tell why no VM can start, and leave no domain behind", async () => {
+    const { resources } = host(1).hypervisor;
+    const findings = async () => [await resources.fullDirectory(), await resources.testStart()];
+    expect(await findings()).toEqual([null, null]);
+    await until("the domain is gone", async () => (await shell(1, "virsh -q list --all")).trim() === "");
+    await shell(
+      1,
+      "mount -t tmpfs -o size=64k,mode=751 tmpfs /var/lib/libvirt/qemu; ! cat /dev/zero > /var/lib/libvirt/qemu/fill",
+    );
+    expect(await findings()).toEqual(["/var/lib/libvirt/qemu", expect.stringMatching(/^[^@]+\.$/)]);
+    await shell(1, "umount /var/lib/libvirt/qemu");
+    expect(await findings()).toEqual([null, null]);
+  });
+
+  it("belong to the account that qemu.conf names, which is found without asking libvirt", async () => {
+    await shell(
+      1,
+      `printf 'user = "nobody"\ngroup = "daemon"\n' >> /etc/libvirt/qemu.conf
+      old=$(cat /run/libvirtd.pid); kill $old; while kill -0 $old 2>/dev/null; do sleep 0.1; done
+      libvirtd --daemon`,
+    );
+    expect(await shell(1, "virsh capabilities")).toContain("<baselabel type='qemu'>+65534:+1</baselabel>");
+    for (const directory of OWNED_DIRECTORIES)
+      expect(libvirtAccount(["/none", `/proc/${host(1).pid}/root${directory}`])).toEqual({
+        user: 65_534,
+        group: 1,
+      });
   });
 
   it("are unknown, not missing, while libvirtd is dead", async () => {

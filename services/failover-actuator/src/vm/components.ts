@@ -183,7 +183,11 @@ export function createComponents(
   const { inventory: stored, lost } = store.readRecords(logger);
   const shell = new VmLoopShell(nodeId, {
     suspendedUs: () => options.kernelPauseUs?.() ?? boottime.check(),
-    executeStep: (step) => executeVmStep(step, deps),
+    executeStep: async (step) => {
+      const outcome = await executeVmStep(step, deps);
+      if (step.kind === "start-copy") offers.starts.onStart(outcome.kind !== "failed");
+      return outcome;
+    },
     publishReport: (whole) => {
       const report = reportForAllHosts(whole, vmLoop.relocator, inventory);
       // `sequence` must stay the last key, so that receivers can recognise a repeated report and parse it only once.

@@ -102,6 +102,7 @@ describe("the bridge of a libvirt network", () => {
     const none = async () => null;
     const resources: HostResources = {
       ...{ network: none, pool: none, volumePath: none, changeStamp: async () => "" },
+      ...{ fullDirectory: none, testStart: none },
       check: async () => new Map([["key", verdict]]),
     };
     const own = new OwnOffer(resources);

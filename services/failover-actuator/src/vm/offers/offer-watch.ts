@@ -21,6 +21,7 @@ import {
   type VmNeeds,
 } from "./offer-summary.ts";
 import { OwnOffer } from "./own-offer.ts";
+import { StartWatch } from "./start-watch.ts";
 
 export interface OfferWatchOptions {
   readonly vmLoop: Pick<VmsLoop, "host" | "relocator" | "toMaster">;
@@ -57,6 +58,7 @@ const ASKED_FOR_MS = 120_000;
  */
 export class OfferWatch {
   readonly own: OwnOffer;
+  readonly starts: StartWatch;
   /** The firmware files of the managed definitions that have some, by digest. */
   readonly firmware = new Map<string, VmFirmware>();
   readonly #options: OfferWatchOptions;
@@ -81,6 +83,7 @@ export class OfferWatch {
   constructor(options: OfferWatchOptions) {
     this.#options = options;
     this.own = new OwnOffer(options.resources);
+    this.starts = new StartWatch(options.resources);
   }
 
   start(): void {
@@ -227,7 +230,10 @@ export class OfferWatch {
     for (const [key, untilMs] of this.#asked)
       if (performance.now() > untilMs && this.#asked.delete(key)) isChanged = true;
     if (isChanged) this.own.keepOnly(new Set([...this.#asked.keys(), ...[...this.#keys.values()].flat()]));
-    if (this.#takesVms) await this.own.refresh();
+    if (!this.#takesVms) return;
+    await this.own.refresh();
+    if (managed.length > 0) await this.starts.refresh();
+    this.own.setRefusals("starts", this.starts.refusals);
   }
 
   async #read(digest: string, recordHolder: NodeId): Promise<void> {
