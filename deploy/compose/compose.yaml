@@ -41,6 +41,8 @@ services:
       - /var/lib/libvirt/qemu:/var/lib/libvirt/qemu
       # The state of the VMs' TPMs. It is replicated to the other hosts, like the UEFI variables in the directory above.
       - /var/lib/libvirt/swtpm:/var/lib/libvirt/swtpm
+      # The start guard is a hook of libvirt. It is installed when the first VM is managed.
+      - /etc/libvirt/hooks:/etc/libvirt/hooks
       # Quorate reads the users of unmanaged VMs here, so that they keep access to their storage. This mount does not
       # allow sending signals.
       - /proc:/host/proc:ro

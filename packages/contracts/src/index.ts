@@ -30,6 +30,7 @@ export * from "./vm/features.ts";
 export * from "./vm/fence-test.ts";
 export * from "./vm/firmware.ts";
 export * from "./vm/health.ts";
+export * from "./vm/leftovers.ts";
 export * from "./vm/offers.ts";
 export * from "./vm/rules.ts";
 export * from "./vm/rule-values.ts";

@@ -10,3 +10,9 @@ export { FirmwareDisk, firmwareFileError } from "./firmware/firmware-disk.ts";
 export { firmwareOf, type VmFirmware, withoutSharedFiles } from "./firmware/firmware-files.ts";
 export { requirementsOf } from "./offers/requirements.ts";
 export type { Requirement, Verdict } from "./offers/types.ts";
+
+// The guard against a second start.
+export { copyKeysOf, type DiskKeys, diskKeysOf, type GuardedVm } from "./start-guard/guard-list.ts";
+export { type GuardGap, StartGuard } from "./start-guard/start-guard.ts";
+export type { ListedDomain } from "./hypervisor/domain-list.ts";
+export { restoreBootFiles } from "./hypervisor/boot-files.ts";

@@ -8,3 +8,5 @@ export const LINK_HELPER_SOURCE = read("announcer/link-helper.pl");
 export const STORAGE_PROBE_SOURCE = read("storage-probe/storage-probe.pl");
 export const START_SERVICE_SCRIPT = read("managed-service/start-service.sh");
 export const KERNEL_FACTS_SCRIPT = read("offers/kernel-facts.sh");
+export const START_GUARD_HOOK = read("start-guard/hook.sh");
+export const START_GUARD_CHECK = read("start-guard/check.pl");

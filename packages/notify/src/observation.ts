@@ -44,6 +44,7 @@ const OF_CLUSTER = codes(
   "network-parted",
   "storage_gone",
   "host_lacks",
+  "leftover_definition",
   "machine_waits",
   "machine_keeps_ending",
   "guest_failed",

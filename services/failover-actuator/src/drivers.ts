@@ -25,13 +25,14 @@ import type {
   StorageProbe,
   Watchdog,
 } from "@quorate/host";
-import type { FirmwareDisk } from "@quorate/host/resources";
+import type { FirmwareDisk, StartGuard } from "@quorate/host/resources";
 
 /** Factories for the VM drivers, which are created only on hosts with VM management. */
 export interface VmDrivers {
   hypervisor(config: VmsConfig): Hypervisor;
   gate(): VmGate;
   firmwareDisk(): FirmwareDisk;
+  startGuard(): StartGuard;
   powerDevice(config: PowerDeviceConfig): PowerDevice;
   storageProbe(): StorageProbe;
   /** By the name of the kind of storage. The caller adds the driver for replicated disks, which needs the cluster. */

@@ -25,7 +25,7 @@ import {
   type VmGate,
   type ManagedService,
 } from "@quorate/host";
-import { FirmwareDisk } from "@quorate/host/resources";
+import { FirmwareDisk, StartGuard } from "@quorate/host/resources";
 import { monotonicUs } from "@quorate/runtime";
 import type { Drivers } from "./drivers.ts";
 
@@ -60,6 +60,7 @@ export function createRealDrivers(options: RealDriversOptions, vmGate?: VmGate):
       },
       powerDevice: (config) => createFenceAgent(context, config),
       firmwareDisk: () => new FirmwareDisk(context),
+      startGuard: () => new StartGuard(context, options),
       storageProbe: () => createRealStorageProbe(context),
       storage: (cluster) => createStorageDrivers({ host: context, ...cluster }),
       drbd: (stateDirectory, onChange) => createRealDrbd(context, stateDirectory, onChange),

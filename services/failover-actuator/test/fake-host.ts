@@ -25,9 +25,9 @@ import {
   FakeWatchdogDevice,
   FakeTables,
 } from "@quorate/host/fakes";
-import { FirmwareDisk } from "@quorate/host/resources";
+import { FirmwareDisk, StartGuard } from "@quorate/host/resources";
 import { createLogger, monotonicUs } from "@quorate/runtime";
-import { until } from "@quorate/testing";
+import { temporaryDirectory, until } from "@quorate/testing";
 import { Actuator } from "../src/actuator.ts";
 import type { Drivers } from "../src/drivers.ts";
 
@@ -67,6 +67,7 @@ export class FakeHost {
   closed: GrantName | null = null;
   diskIsFull = false;
   actuator: Actuator;
+  readonly #root = temporaryDirectory();
   #granting: NodeJS.Timeout | undefined;
 
   constructor() {
@@ -90,6 +91,7 @@ export class FakeHost {
         powerDevice: (config) => createFenceAgent(context, config),
         watchdog: () => createFakeWatchdog(new FakeWatchdogDevice()),
         firmwareDisk: () => new FirmwareDisk({ nowUs: monotonicUs }, "/nonexistent"),
+        startGuard: () => new StartGuard(context, { stateDir: "/state", runDir: "/run", root: this.#root }),
         storage: () => new Map(),
         drbd: (stateDirectory, onChange) => createRealDrbd(context, stateDirectory, onChange),
         storageProbe: () => createFakeStorageProbe(new FakeStorages()),

@@ -4,6 +4,7 @@
  * docs/adr/0013-store-placements-on-the-owner.md.
  */
 import { z } from "zod";
+import { LeftoverSchema } from "../vm/leftovers.ts";
 import { ReceivedCodeSchema } from "./reason.ts";
 import { TermSchema } from "./voter-state.ts";
 import { NodeIdSchema, WatchdogConfigSchema } from "../cluster-config.ts";
@@ -188,6 +189,8 @@ export const VmIncarnationFileSchema = z.object({
   incarnation: z.int().min(0),
   /** The host's newest placement under a version that did not save firmware state. Such a version drops this field. */
   firmwareUnsavedUntil: PlacementNameSchema.optional(),
+  /** The start guard's hook looks for this field. A version that does not know the guard drops it, which lifts the guard. */
+  permitsStarts: z.boolean().optional(),
 });
 /** The file that names the watchdog that this host has armed and not yet disarmed. */
 export const ArmedWatchdogFileSchema = z.object({ watchdog: WatchdogConfigSchema.nullable() });
@@ -329,6 +332,8 @@ export const VmReportSchema = z.object({
   portals: z.array(UnnamedPortalSchema).optional(),
   /** What the target of a live migration must know about each instance's storage, by the name of the kind. */
   storageHandovers: z.array(z.object({ vm: VmIdSchema, kinds: z.record(z.string(), z.string()) })).optional(),
+  /** The definitions of managed VMs that this host's libvirt keeps. */
+  leftovers: z.array(LeftoverSchema).optional(),
   /** This host's copies of replicated disks. */
   diskCopies: z.array(CopyReportSchema).optional(),
   /** This host hears one of an earlier version, or did until a moment ago. */

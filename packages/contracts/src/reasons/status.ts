@@ -77,6 +77,11 @@ export const STATUS_FINDINGS = {
     rule: "A host lacks something that a VM which should run needs, such as a bridge, a secret or an emulator.",
     otherwise: "It ends when the host has it, or no such VM needs it any more.",
   },
+  leftover_definition: {
+    weight: "notable",
+    rule: "A host's libvirt has a definition of a managed VM with autostart, a saved state, or other memory, CPUs, disks or NICs. Quorate does not use it.",
+    otherwise: "It ends when that definition is removed.",
+  },
   group_broken: {
     weight: "notable",
     rule: "Members of an `apart` group run on different hosts, and those of a `together` group on one. A manual move or a new rule can break that.",

@@ -52,3 +52,17 @@ export async function copyBootFiles(context: HostContext, name: string, xml: str
 export async function removeBootFiles(context: HostContext, name: string): Promise<void> {
   await runTool(context, ["rm", "-rf", "--", directoryOf(name)], { isLowPriority: true }).catch(() => null);
 }
+
+/**
+ * A definition that was taken from libvirt names the copies, which are removed when the VM ends. Returns it with the paths
+ * that the VM's `stored` definition has.
+ */
+export function restoreBootFiles(xml: string, stored: string): string {
+  if (!xml.includes(COPIES_DIRECTORY)) return xml;
+  const domain = parseDomain(xml, "the definition");
+  const originals = new Map(bootFilesOf(parseDomain(stored, "the definition")));
+  for (const [role, element] of bootFilesOf(domain))
+    if (element.textContent?.startsWith(COPIES_DIRECTORY) === true)
+      element.textContent = originals.get(role)?.textContent ?? element.textContent;
+  return new XMLSerializer().serializeToString(domain);
+}

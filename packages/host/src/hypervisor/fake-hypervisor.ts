@@ -2,6 +2,7 @@ import { type MigrationProgress, QuorateError } from "@quorate/contracts";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
 import { readDefinition } from "../definition/read-definition.ts";
+import type { ListedDomain } from "./domain-list.ts";
 import { FakeResources } from "./fake-resources.ts";
 import { vmNumber } from "../definition/vm-number.ts";
 import type {
@@ -33,7 +34,10 @@ interface Guest {
  */
 export class FakeVms {
   readonly guests = new Map<string, Guest>();
-  readonly persistentDomains = new Map<string, { xml: string; autostart: boolean }>();
+  readonly persistentDomains = new Map<
+    string,
+    { xml: string; autostart: boolean; hasSavedState?: boolean }
+  >();
   readonly resources = new FakeResources();
   readonly listeners = new Set<() => void>();
   /** Libvirtd does not answer. */
@@ -117,7 +121,26 @@ class FakeHypervisor implements Hypervisor {
     return [
       ...[...persistentDomains].map(([name, each]) => ({ name, ...each, persistent: true })),
       ...transient.map(({ name, xml }) => ({ name, xml, autostart: false, persistent: false })),
-    ];
+    ].map((each) => ({
+      hasSavedState: false,
+      uuid: /<uuid>(.*?)<\/uuid>/.exec(each.xml)?.[1] ?? "",
+      ...each,
+    }));
+  }
+
+  async domains(): Promise<ListedDomain[]> {
+    return (await this.definitions()).map(({ xml: _xml, ...domain }) => domain);
+  }
+
+  async persistentXml(uuids: readonly string[]): Promise<Map<string, string>> {
+    const all = await this.definitions();
+    return new Map(all.flatMap(({ uuid, xml }) => (uuids.includes(uuid) ? [[uuid, xml]] : [])));
+  }
+
+  async undefine(uuid: string): Promise<void> {
+    for (const domain of await this.domains())
+      if (domain.uuid === uuid) this.#vms.persistentDomains.delete(domain.name);
+    this.#vms.changed();
   }
 
   async snapshots(name: string): Promise<string[]> {

@@ -1,3 +1,4 @@
+import type { ListedDomain } from "./domain-list.ts";
 import type { HostResources } from "./host-resources.ts";
 import type { MigrationProgress } from "@quorate/contracts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
@@ -65,13 +66,9 @@ export interface VmDefinition {
 
 export type VmState = "running" | "paused" | "incoming" | "incoming-complete" | "migrating" | "moved-out";
 
-export interface KnownDomain {
-  readonly name: string;
+export interface KnownDomain extends ListedDomain {
   /** The XML with which the domain would next be started. */
   readonly xml: string;
-  readonly autostart: boolean;
-  /** False for a transient domain, which libvirt forgets when it stops. */
-  readonly persistent: boolean;
 }
 
 export interface ObservedVm {
@@ -137,6 +134,12 @@ export interface Hypervisor {
    * manage.
    */
   definitions(): Promise<KnownDomain[]>;
+  /** Like `definitions`, without the cost of their XML. */
+  domains(): Promise<ListedDomain[]>;
+  /** Returns the XML with which these domains would next be started, by UUID. Unknown ones are omitted. */
+  persistentXml(uuids: readonly string[]): Promise<Map<string, string>>;
+  /** Removes a persistent definition, and keeps the UEFI variables and the TPM state. A running domain runs on. */
+  undefine(uuid: string): Promise<void>;
   /**
    * Lists the snapshots of a running VM for which libvirt has metadata. Libvirt refuses to migrate a VM that has any.
    */

@@ -1,9 +1,10 @@
 import { readdir } from "node:fs/promises";
 import { dirname } from "node:path";
-import { type MigrationProgress, QuorateError } from "@quorate/contracts";
+import { KEEP_FIRMWARE_STATE, type MigrationProgress, QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { completeDefinition } from "../definition/complete-definition.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
+import { DOMAIN_LIST_COMMAND, type ListedDomain, parseDomainList } from "./domain-list.ts";
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
 import type { HostResources } from "./host-resources.ts";
@@ -67,7 +68,6 @@ const WARM_UP_TIMEOUT_MS = 120_000;
 const MIGRATE_TIMEOUT_MS = 2 ** 31 - 1;
 /** A guest that is still booting ignores the power button, so the request is repeated. */
 const PRESS_AGAIN_MS = 5000;
-const UUID_LENGTH = 36;
 
 /**
  * Drives libvirt through virsh: one process per command (20 to 35 ms), plus one long-lived process for events and one
@@ -137,21 +137,25 @@ class RealHypervisor implements Hypervisor {
   }
 
   async definitions(): Promise<KnownDomain[]> {
-    const list = async (...options: string[]) => linesOf(await this.#virsh(["list", "--all", ...options]));
-    const [all, persistent, starting] = await Promise.all([
-      list("--uuid", "--name"),
-      list("--persistent", "--uuid"),
-      list("--autostart", "--uuid"),
-    ]);
-    const names = new Map(all.map((line) => [line.slice(0, UUID_LENGTH), line.slice(UUID_LENGTH).trim()]));
-    const flags = "--inactive --security-info";
-    const found = await domainXml(this.#session, [...names.keys()], flags);
-    return found.flatMap((xml) => {
-      const uuid = uuidOf(xml) ?? "";
-      const name = names.get(uuid);
-      if (name === undefined) return [];
-      return [{ name, xml, autostart: starting.includes(uuid), persistent: persistent.includes(uuid) }];
+    const domains = await this.domains();
+    const texts = await this.persistentXml(domains.map(({ uuid }) => uuid));
+    return domains.flatMap((domain) => {
+      const xml = texts.get(domain.uuid);
+      return xml === undefined ? [] : { ...domain, xml };
     });
+  }
+
+  async domains(): Promise<ListedDomain[]> {
+    return parseDomainList(await this.#virsh([DOMAIN_LIST_COMMAND]));
+  }
+
+  async persistentXml(uuids: readonly string[]): Promise<Map<string, string>> {
+    const found = await domainXml(this.#session, uuids, "--inactive --security-info");
+    return new Map(found.map((xml) => [uuidOf(xml) ?? "", xml]));
+  }
+
+  async undefine(uuid: string): Promise<void> {
+    await this.#virsh(["undefine", uuid, ...KEEP_FIRMWARE_STATE]);
   }
 
   async snapshots(name: string): Promise<string[]> {

@@ -219,6 +219,22 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     }
   });
 
+  it("removes a persistent definition", async () => {
+    const { hypervisor, definePersistent } = world();
+    await definePersistent("removed", definitionOf("removed", 6));
+    const listed = {
+      name: "removed",
+      uuid: uuidOf(6),
+      persistent: true,
+      autostart: true,
+      hasSavedState: false,
+    };
+    expect(await hypervisor.domains()).toContainEqual(listed);
+    expect([...(await hypervisor.persistentXml([uuidOf(6), uuidOf(5)])).keys()]).toEqual([uuidOf(6)]);
+    await hypervisor.undefine(uuidOf(6));
+    expect(await hypervisor.domains()).not.toContainEqual(listed);
+  });
+
   it("lists transient domains too", async () => {
     const { hypervisor } = world();
     await hypervisor.start("fleeting", prepared("fleeting", 8));

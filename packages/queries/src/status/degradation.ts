@@ -12,7 +12,14 @@ import { hostRuleProblems } from "./rule-problems.ts";
 import { groupProblems } from "./group-problems.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { Status } from "./schema.ts";
-import { degradedReplications, hostsThatLack, waitingVms, vmProblems, unhealthyVms } from "./vms.ts";
+import {
+  degradedReplications,
+  hostsThatLack,
+  leftoverDefinitions,
+  waitingVms,
+  vmProblems,
+  unhealthyVms,
+} from "./vms.ts";
 import { partitionText } from "./networks.ts";
 import { lostStorageText } from "./storages.ts";
 
@@ -106,6 +113,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
   found.push(...waitingVms(snapshot.machines, status.machines));
   found.push(...degradedReplications(snapshot.machines));
   found.push(...unhealthyVms(snapshot.machines), ...hostsThatLack(snapshot.machines));
+  found.push(...leftoverDefinitions(snapshot.machines));
   for (const { message, facts } of groupProblems(snapshot.machines?.value ?? null))
     add("group_broken", message, facts);
   found.push(...hostRuleProblems(snapshot.machines?.value ?? null));

@@ -137,6 +137,7 @@ const ROWS = [
     codes: ["replication_degraded"],
     remedy: "Run `quorate vm show NAME`, which gives the remedy for the state of its copies.",
   },
+  { codes: ["leftover_definition"], remedy: "Remove libvirt's definition there, as `quorate vm list` says." },
   { codes: ["host_lacks"], remedy: "Add what is missing there." },
   {
     codes: ["storage_gone", "STORAGE_GONE"],

@@ -9,6 +9,7 @@ import { VmStates } from "../vm/state.ts";
 const NEW_CODES: ReadonlySet<string> = new Set([
   "group_broken",
   "host_lacks",
+  "leftover_definition",
   "machine_keeps_ending",
   "guest_failed",
   "BRIDGE_FILTERED",

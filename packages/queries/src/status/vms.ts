@@ -3,6 +3,7 @@ import { isOff } from "../vm/broken-groups.ts";
 import { copyProblemOf, lacksCopyElsewhere } from "../vm/copy-problems.ts";
 import { NO_COPY_ELSEWHERE, notListedAsDegraded } from "../vm/copy-texts.ts";
 import { healthProblems } from "../vm/health.ts";
+import { leftoverProblems } from "../vm/leftovers.ts";
 import { replicateCommand } from "../vm/replicate-hint.ts";
 import type { VmLine } from "../vm/schema.ts";
 import { aboutVm, forgottenNote, type KnownVms, vmLines, proofNeeded, unprotectedOf } from "../vm/lines.ts";
@@ -190,6 +191,13 @@ export function hostsThatLack(reply: ServiceReply<VmKnowledge> | null): Problem[
   return lackProblems(vmLines(knowledge.own, knowledge.master));
 }
 
+export function leftoverDefinitions(reply: ServiceReply<VmKnowledge> | null): Problem[] {
+  if (reply?.value == null) return [];
+  const { own, master } = reply.value;
+  const states = new VmStates(own, master);
+  return leftoverProblems((master ?? own).reports.filter((report) => states.isCurrent(report)));
+}
+
 /** Returns the problems with the hypervisor and the gates that this host's failover-actuator reports. */
 export function vmProblems(reply: ServiceReply<VmKnowledge> | null): readonly ReceivedReason[] {
   return reply?.value?.own.problems ?? [];
@@ -207,7 +215,17 @@ export function vmGuarantees(reply: ServiceReply<VmKnowledge> | null): Guarantee
   return [
     { name: "machines' gates", inForce: why === undefined, detail: why ?? held },
     ungatedFencingGuarantee(own),
+    ...startGuardGuarantee(own?.startGuardGap),
   ];
+}
+
+function startGuardGuarantee(gap: KnownVms["startGuardGap"]): Guarantee[] {
+  if (gap === undefined) return [];
+  const detail =
+    gap === null
+      ? "libvirt refuses to start a managed VM, or another one on its disks, unless Quorate orders it."
+      : `libvirt may start a managed VM a second time here, because ${gap.why}. ${gap.remedy}`;
+  return [{ name: "start guard", inForce: gap === null, detail }];
 }
 
 const NOT_GATED = "Local disks, macvtap, host devices and the kernel's own storage clients are not covered";

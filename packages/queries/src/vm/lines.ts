@@ -14,6 +14,7 @@ import type { VmLine } from "./schema.ts";
 import { healthFields, healthNotes, healthText } from "./health.ts";
 import { isUnconfirmed, lackedEverywhere, offerNotes, offersByVm } from "./offers.ts";
 import { copyProblemOf, lacksCopyElsewhere } from "./copy-problems.ts";
+import { leftoverNotes } from "./leftovers.ts";
 import { replicateNotes } from "./replicate-hint.ts";
 import { replicationsByVm } from "./replication.ts";
 import { stateText, VmStates } from "./state.ts";
@@ -35,6 +36,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
   const reasons = byName(master?.blocked);
   const instances = new Map(reports.map((report) => [report.node, byName(report.copies)]));
   const fencingNotes = Map.groupBy(own.fencingNotes ?? [], ({ vm }) => vm);
+  const leftovers = leftoverNotes(current);
   const offersOf = offersByVm(master?.offers ?? own.offers);
   const noOtherHost = new Map(master?.noOtherHost?.flatMap(({ why, vms }) => vms.map((vm) => [vm, why])));
   const sources = [own, master].map((known) => ({
@@ -111,6 +113,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
           ...foreignStartNotes(foreignNodes, record),
           ...(fencingNotes.get(vm) ?? []).map(({ message, remedy }) => `${message} ${remedy}`),
           ...healthNotes(health, isExplained),
+          ...(leftovers.get(vm) ?? []),
           ...problemsOf(current, node, record, instance),
         ],
         blocked: blocked?.message ?? null,

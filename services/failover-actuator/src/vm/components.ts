@@ -32,6 +32,8 @@ import { commandReason } from "./inventory/command-reason.ts";
 import { DesiredStateReconciler } from "./inventory/desired-state-reconciler.ts";
 import { FirmwareSync } from "./firmware/firmware-sync.ts";
 import { GateRuleset } from "./gates/ruleset.ts";
+import { GuardWatch } from "./outside/guard-watch.ts";
+import { LeftoverWatch } from "./outside/leftover-watch.ts";
 import { Inventory } from "./inventory/inventory.ts";
 import { VmLoopShell } from "./loop-shell.ts";
 import { MigrationTunnels } from "./migration/tunnel.ts";
@@ -163,6 +165,7 @@ export function createComponents(
     pauses: new OwnPauses(context.runDir),
     migrations,
     firmware: () => firmware,
+    guard: () => guard,
     diskSwitchOf: (vm) => replicated.switchOf(vm),
     likelyHolders: otherNodes,
     recordOf: (vm) => inventory.recordOf(vm),
@@ -195,6 +198,7 @@ export function createComponents(
         ...migrations.reported(report),
         ...(lost ? { recordsLost: true } : {}),
         ...portals.reported,
+        ...leftovers.reported,
         ...storage.reported(report),
         ...replicated.reported(),
         ...upgrade.reported(vmLoop.relocator),
@@ -234,6 +238,7 @@ export function createComponents(
       for (const each of news) if (each.node === nodeId) logReason(commandReason(each));
       desiredReconciler.review();
       replicated.copies.followRecords();
+      guard.review();
     },
   });
   const replicated: ReplicatedDisks = new ReplicatedDisks({
@@ -251,16 +256,27 @@ export function createComponents(
     definitions: () => offers.firmware,
     logFailure: (error) => logFailure(error, "UEFI variables or TPM state could not be saved"),
   });
+  const definition = async (digest: string, recordHolder: NodeId): Promise<string | null> =>
+    definitions.peek(digest)?.xml ??
+    (await store.readDefinition(digest)) ??
+    (await records.definition(digest)) ??
+    (await replicas.definition(digest, null)) ??
+    (await replicas.definition(digest, recordHolder));
+  const guard: GuardWatch = new GuardWatch({
+    ...{ guard: drivers.startGuard(), vmLoop, inventory, records, definitions, definition, config },
+    logFailure: (error) => logFailure(error, "the start guard is not up to date"),
+  });
   const offers: OfferWatch = new OfferWatch({
     ...{ vmLoop, inventory, definitions, firmware, resources: hypervisor.resources },
-    definition: async (digest, recordHolder) =>
-      definitions.peek(digest)?.xml ??
-      (await store.readDefinition(digest)) ??
-      (await records.definition(digest)) ??
-      (await replicas.definition(digest, null)) ??
-      (await replicas.definition(digest, recordHolder)),
+    definition,
     ask: (node, xml) => askOffer(bus, node, xml),
     logFailure: (error) => logFailure(error, "the hosts' offers are not known"),
+  });
+  const leftovers: LeftoverWatch = new LeftoverWatch({
+    ...{ hypervisor, inventory, definitions, definition },
+    vms: () => guard.vms,
+    refused: (refusals) => offers.own.setRefusals("leftovers", refusals),
+    logFailure: (error) => logFailure(error, "libvirt's own definitions are not known"),
   });
   const networks = new Networks({
     bridgeOf: (network, node) => offers.bridgeOf(network, node),
@@ -339,6 +355,8 @@ export function createComponents(
     },
     ...{
       offers,
+      guard,
+      leftovers,
       firmware,
       running,
       served,

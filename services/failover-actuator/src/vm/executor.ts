@@ -13,6 +13,7 @@ import { type Definitions, addRecordToRuleset } from "./inventory/definitions.ts
 import type { ConfiguredWatchdog } from "./fencing/configured-watchdog.ts";
 import type { FirmwareSync } from "./firmware/firmware-sync.ts";
 import type { GateRuleset } from "./gates/ruleset.ts";
+import type { GuardWatch } from "./outside/guard-watch.ts";
 import type { OwnPauses } from "./pause-markers.ts";
 import type { Migrations } from "./migration/migrations.ts";
 import type { RecordStore } from "./inventory/record-store.ts";
@@ -32,6 +33,7 @@ export interface VmDeps {
   readonly storage: VmStorage;
   readonly migrations: Pick<Migrations, "send" | "checkArrival" | "cancel">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
+  guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
   /** The switch to replicated disks that is in progress. */
   diskSwitchOf(vm: string): Promise<unknown> | null;
   /** The nodes that may have a record's definition, the most likely first. */
@@ -242,6 +244,7 @@ async function start(
     if (runs !== undefined) await deps.firmware().expectArrival(runs.xml);
     await deps.storage.prepareArrival(step.record, step.from);
     await deps.hypervisor.receive();
+    deps.guard().expectArrival(step.vm);
     if (runs !== undefined) await deps.hypervisor.copyBootFiles(step.vm, runs.xml);
     return DONE;
   }
@@ -258,7 +261,7 @@ async function start(
   const paused = hasGatedPorts(parsed) || storage.needsConfining(defined);
   if (paused) deps.pauses.add(step.vm);
   else deps.pauses.delete(step.vm);
-  await deps.hypervisor.start(step.vm, own, { paused });
+  await deps.guard().whileStarting(step.vm, () => deps.hypervisor.start(step.vm, own, { paused }));
   if (!paused) return DONE;
   await deps.ruleset.hookPorts(step.vm);
   await storage.confine(defined);

@@ -137,12 +137,22 @@ export class VmSubsystemController {
       this.#disabling = null;
       if (wanted && this.#subsystem !== null) this.#subsystem.configure(this.#config);
       else if (wanted) await this.#open();
+      else if (!this.#closed) await this.#liftStartGuard();
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       this.#options.logger.error({ code: error.code, hint: error.hint }, error.message);
       this.#retry = setTimeout(() => void this.configure(this.#config), RETRY_MS);
     }
     this.#options.reportChanged();
+  }
+
+  /** The section may also have been removed while this host was down. */
+  async #liftStartGuard(): Promise<void> {
+    const { drivers, logger } = this.#options;
+    await drivers
+      .startGuard()
+      .write([])
+      .catch((error: unknown) => logger.warn(`The start guard could not be lifted: ${String(error)}`));
   }
 
   async #open(): Promise<void> {

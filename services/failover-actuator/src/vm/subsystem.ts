@@ -94,6 +94,8 @@ export class VmSubsystem {
     const { vmLoop, storages, running, devices, hypervisor, logFailure } = this.components;
     storages.start();
     this.components.offers.start();
+    this.components.guard.start();
+    this.components.leftovers.start();
     this.components.firmware.start();
     running.start();
     this.components.storage.start();
@@ -145,6 +147,7 @@ export class VmSubsystem {
     this.#stopping.abort();
     settingsWatch.close();
     this.components.offers.close();
+    this.components.leftovers.close();
     this.components.firmware.close();
     for (const each of this.#subscriptions.splice(0)) each.unsubscribe();
     devices.close();
@@ -154,7 +157,7 @@ export class VmSubsystem {
     this.components.desiredReconciler.close();
     await this.#stopVms();
     tunnels.close();
-    await Promise.all([storages.close(), running.close()]);
+    await Promise.all([this.components.guard.close(), storages.close(), running.close()]);
     watchdog.close();
     await Promise.allSettled([hypervisor.close(), gate.close(), this.components.storage.close()]);
   }

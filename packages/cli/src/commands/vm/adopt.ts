@@ -20,6 +20,7 @@ import type { NamingOutput } from "../../naming-output.ts";
 import type { Output, CommandResult } from "../../output.ts";
 import { terminalPrompt } from "../../prompt.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
+import { failedEntry, type LeftVm, summaryOf } from "./adopt-outcome.ts";
 import { notesText } from "./definition-notes.ts";
 import { unmetNeeds } from "./unmet-needs.ts";
 import { retryTransient } from "../../retry.ts";
@@ -88,8 +89,10 @@ export async function adoptVms(
     const adopted: { vm: string; node: NodeId; tookMs: number }[] = [];
     for (const step of open) {
       const began = performance.now();
+      let isDefined = false;
       try {
         const notes = await defineDomain(bus, nodeId, step);
+        isDefined = true;
         // The notes are printed now, because the migration may fail and a second attempt does not define the VM again.
         if (notes !== "") print(`${step.vm}:\n${notes}`);
         const node = await migrateAway(bus, nodeId, step, { paths, print });
@@ -100,12 +103,12 @@ export async function adoptVms(
       } catch (error) {
         // One VM's failure does not stop the adoption of the others.
         if (!(error instanceof QuorateError)) throw error;
-        const hint = `${error.hint} The VM runs on as before. To try again: quorate vm adopt ${quotedForShell(step.vm)}`;
-        left.push({ vm: step.vm, why: error.message, hint });
-        print(`${error.message}\n  what to do: ${hint}\n`);
+        const entry = failedEntry(step.vm, error, isDefined);
+        left.push(entry);
+        print(`${entry.why}\n  what to do: ${entry.hint}\n`);
       }
     }
-    const text = `${adopted.length} of ${steps.length} VMs are managed by Quorate now.\n`;
+    const text = summaryOf(adopted.length, left);
     return {
       json: { node: nodeId, adopted, left },
       text,
@@ -120,8 +123,8 @@ async function confirm(output: Output): Promise<void> {
     throw new QuorateError("USAGE", "Nothing was done.", "Answer y, or add --yes.");
 }
 
-function skippedEntry({ vm, why, hint }: Step & { kind: "stay" }) {
-  return { vm, why, hint };
+function skippedEntry({ vm, why, hint, domain }: Step & { kind: "stay" }): LeftVm {
+  return { vm, why, hint, managed: domain === null };
 }
 
 function lineOf(step: Step): string {
@@ -322,7 +325,8 @@ async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: Step): P
   if (domain === null) return "";
   const isRunning = kind === "move";
   const wanted = isRunning ? null : ("stopped" as const);
-  const running = isRunning ? { running: true } : {};
+  // The migration removes the definition of a running VM, which keeps it if that fails.
+  const running = isRunning ? { running: true } : { undefine: true };
   const body = { xml: domain.xml, prio: null, wanted, ...running, by: issuer() };
   const answer = await bus.request("failover-actuator", "machine-define", nodeId, body, DEFINE_LIMIT_MS);
   // A running VM needs no "pending" note, because its migration waits for the confirmation.

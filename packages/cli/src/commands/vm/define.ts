@@ -102,7 +102,9 @@ export async function defineVms(
     const { xml, note = "" } =
       read === null ? await definitionOfDomain(bus, node, domain ?? "") : { xml: read };
     if (options.dryRun === true) return await checkDefinitions(bus, node, [{ name: source, xml }], options);
-    const defined = await define(bus, node, source, xml, options, options.anywhere);
+    // The definition of a VM that was managed already may hold an edit, so it stays.
+    const undefine = domain !== undefined && note === "";
+    const defined = await define(bus, node, source, xml, { ...options, undefine }, options.anywhere);
     const start = (await startsOf(bus, [defined], options))(defined);
     return {
       json: withStart(defined, start),
@@ -206,7 +208,7 @@ async function define(
   node: NodeId,
   name: string,
   xml: string,
-  { prio, stopped, onName, onRepeat }: Sending,
+  { prio, stopped, onName, onRepeat, undefine }: Sending & { undefine?: boolean },
   anywhere = false,
 ): Promise<DefinedVm> {
   onName?.(vmNameIn(xml));
@@ -214,7 +216,7 @@ async function define(
   const body = { xml, prio: prio ?? null, wanted, anywhere, by: issuer() };
   const via = await nodeToAsk(bus, bus.nodeId, node);
   const findLostParts = await watchReplacement(bus, via, xml);
-  const targetNode = via === node ? {} : { node };
+  const targetNode = via === node ? { undefine } : { node };
   const asked = repeatIfUnanswered(async (isRepeated) => {
     if (isRepeated) onRepeat?.();
     const request = { ...body, ...targetNode };

@@ -163,7 +163,7 @@ export async function discoverVms(
 ): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const node = wanted === undefined ? nodeId : await nodeNamed(bus, nodeId, wanted);
-    const { domains } = await bus.request(
+    const { domains, clashes = [] } = await bus.request(
       "failover-actuator",
       "machine-discover",
       node,
@@ -171,8 +171,14 @@ export async function discoverVms(
       DISCOVER_LIMIT_MS,
     );
     output.keep(domains.map(({ name }) => name));
-    const json = { node, domains: domains.map(({ xml: _xml, ...domain }) => domain) };
-    return { json, text: printable(domainTable(node, domains, output.hosts)) };
+    const json = {
+      node,
+      domains: domains.map(({ xml: _xml, ...domain }) => domain),
+      ...(clashes.length === 0 ? {} : { clashes }),
+    };
+    const table = domains.length === 0 && clashes.length > 0 ? "" : domainTable(node, domains, output.hosts);
+    const lacks = clashes.map(({ what, remedy }) => `Node ${node} lacks ${what}. ${remedy}\n`);
+    return { json, text: printable(table + lacks.join("")) };
   });
 }
 

@@ -38,6 +38,8 @@ export const VM_COMMANDS = {
       wanted: DesiredStateSchema.nullable(),
       /** libvirt already runs the VM on this host, and Quorate adopts it without a restart. */
       running: z.boolean().optional(),
+      /** The XML is that of a domain of this host's libvirt, whose own definition is removed. */
+      undefine: z.boolean().optional(),
       /** The master chooses the host for a new VM's first start. */
       anywhere: z.boolean().optional(),
       /**

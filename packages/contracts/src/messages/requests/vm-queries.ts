@@ -103,6 +103,8 @@ const vmsShape = () => ({
   /** Storage that a VM anywhere in the cluster uses, or may use, although the configuration does not name it. */
   fencingNotes: z.array(FencingNoteSchema).optional(),
   featuresInUse: z.array(FeatureInUseSchema).optional(),
+  /** Why this host's start guard is not in force, or null if it is. It is missing if there is nothing to guard. */
+  startGuardGap: z.object({ why: z.string(), remedy: z.string() }).nullable().optional(),
   /** The VMs of all hosts that have replicated disks. */
   replicated: z.array(ReplicatedVmSchema).optional(),
 });
@@ -146,6 +148,8 @@ export const VM_QUERIES = {
         }),
       ),
       processor: z.string().optional(),
+      /** What the host lacks because other domains have a managed VM's name or UUID. */
+      clashes: z.array(z.object({ what: z.string(), remedy: z.string() })).optional(),
     }),
   })),
   /** Reports which hosts could start a VM that was defined with this XML on this node. It changes nothing. */

@@ -45,6 +45,8 @@ export function findHost(
     const what = "would start libvirt before the packet filter for VMs is loaded after a reboot";
     note("STATE_MISSING", host, what, "systemctl enable quorate-gates");
   }
+  if (facts.status?.startGuardGap !== undefined)
+    note("STATE_MISSING", host, "has no start guard in force", facts.status.startGuardGap);
   for (const [directory, needed] of Object.entries(MINIMUM_FREE_KB)) {
     const availableKb = facts.freeKb[directory] ?? Number.POSITIVE_INFINITY;
     if (availableKb >= needed) continue;

@@ -52,6 +52,8 @@ export interface ClusterStatus {
   featuresInUse?: FeatureInUse[];
   /** Gaps in the fencing of VMs. During an upgrade they are not listed as degraded, which would stop it. */
   fencingNotes?: FencingNote[];
+  /** Why the start guard is not in force, with the remedy. */
+  startGuardGap?: string | undefined;
 }
 
 export interface HostFacts {

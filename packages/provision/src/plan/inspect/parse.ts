@@ -36,6 +36,7 @@ const StatusSchema = z.object({
       fencingNotes: z.array(FencingNoteSchema).optional(),
     })
     .nullish(),
+  guarantees: z.array(z.object({ name: z.string(), inForce: z.boolean(), detail: z.string() })).optional(),
   degraded: z.array(
     z.object({
       code: z.string(),
@@ -167,6 +168,7 @@ function readStatus(text: string): ClusterStatus | null {
       ...(status.clusterIp.routes === undefined ? [] : [ROUTES_IN_USE]),
     ],
     fencingNotes: status.machines?.fencingNotes ?? [],
+    startGuardGap: status.guarantees?.find(({ name, inForce }) => name === "start guard" && !inForce)?.detail,
     degraded: status.degraded.map(({ code, message, facts }) => {
       const about = typeof facts?.node === "number" ? { node: facts.node } : {};
       return { code, message, remedy: facts?.remedy ?? null, ...about };

@@ -18,7 +18,7 @@ import {
   type VmDefinition,
   ownUserWarnings,
 } from "@quorate/host";
-import { resolveDefinition } from "@quorate/host/resources";
+import { resolveDefinition, restoreBootFiles } from "@quorate/host/resources";
 import { decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
 import {
   type KnownDefinition,
@@ -208,7 +208,8 @@ export class Definer {
       const { name } = definitions.read(complete, "the definition");
       const current = await currentDefinition(this.#components, name);
       // The new definition's file may predate the VM's snapshot overlays.
-      const followed = (current === null ? null : keepSnapshots(complete, current)) ?? complete;
+      const layered = (current === null ? null : keepSnapshots(complete, current)) ?? complete;
+      const followed = current === null ? layered : restoreBootFiles(layered, current);
       const recognised = await this.#components.storage.recognise(followed, { before: current ?? "" });
       const whole = definitions.withConfig(recognised.xml);
       const definition = definitions.read(whole, "the definition");

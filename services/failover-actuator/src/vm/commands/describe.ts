@@ -69,6 +69,7 @@ export function describe(components: VmComponents) {
     watchdog: watchdogOf(components),
     replicated: replicatedVms(components),
     fencingNotes: components.portals.notes,
+    startGuardGap: components.guard.gap,
     featuresInUse: [
       ...namesWithSpacesInUse(components.inventory),
       ...recordsInUse(components),

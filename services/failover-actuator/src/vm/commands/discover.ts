@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { QuorateError } from "@quorate/contracts";
+import { QuorateError, quotedForShell } from "@quorate/contracts";
 import {
   completeDefinition,
   hostProcessor,
@@ -9,6 +9,7 @@ import {
 } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import { storagesOf } from "../inventory/definitions.ts";
+import { matchDomains } from "../outside/leftovers.ts";
 import type { VmComponents } from "../components.ts";
 
 /** How long the next domain waits for one whose storage is slow to examine. */
@@ -50,9 +51,19 @@ export async function discover(components: VmComponents) {
       ...domain,
       state: seen.find(({ name }) => name === domain.name)?.state ?? "off",
       ...summaryOf(components, domain.name, resolved.get(domain.name) ?? domain),
+      ...(domain.hasSavedState ? { problem: savedStateProblem(domain.name) } : {}),
       ...(leaving.has(domain.name) ? { leaving: leaving.get(domain.name) } : {}),
     }));
-  return { domains, processor: (await hostProcessor()).name };
+  const { refusals } = matchDomains(known, components.guard.vms.values());
+  return {
+    ...{ domains, processor: (await hostProcessor()).name },
+    ...(refusals.length === 0 ? {} : { clashes: refusals.map(({ what, remedy }) => ({ what, remedy })) }),
+  };
+}
+
+function savedStateProblem(name: string): string {
+  const domain = quotedForShell(name);
+  return `libvirt has saved its memory, which Quorate would not restore. Resume it first (virsh start ${domain}), or discard that state: virsh managedsave-remove ${domain}`;
 }
 
 /** The waits for a hung file server overlap, so that its domains cost one timeout together. */

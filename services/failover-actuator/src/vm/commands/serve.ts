@@ -11,6 +11,7 @@ import { serveFirmware } from "../firmware/commands.ts";
 import type { VmComponents } from "../components.ts";
 import { serveFenceTest } from "../storage/serve-fence-test.ts";
 import { serveOffers } from "../offers/serve-offers.ts";
+import { removeDefinition } from "../outside/remove-definition.ts";
 import { serveReplication } from "../replication/serve-replication.ts";
 import { storageCatalog } from "../storage/describe-storages.ts";
 import { answerPlanMoves } from "./plan-moves.ts";
@@ -36,7 +37,11 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     ...serveReplication(bus, components),
     ...serveFirmware(bus, components.firmware),
     bus.serve(service, "machine-discover", () => discover(components)),
-    bus.serve(service, "machine-define", (request) => definer.define(request)),
+    bus.serve(service, "machine-define", async (request) => {
+      const answer = await definer.define(request);
+      const kept = request.undefine === true ? await removeDefinition(components.hypervisor, answer.vm) : [];
+      return kept.length === 0 ? answer : { ...answer, warnings: [...(answer.warnings ?? []), ...kept] };
+    }),
     bus.serve(service, "machine-define-check", (request) => definer.check(request)),
     bus.serve(service, "machine-wish", ({ vm, ...changes }) => changeDesiredState(components, vm, changes)),
     bus.serve(service, "machine-protection", (request) => protect(components, request)),

@@ -62,7 +62,10 @@ export class RecordStore {
         .at(-1) ??
       FIRST_PLACEMENT;
     const incarnationState = { incarnation, firmwareUnsavedUntil };
-    return { ...incarnationState, written: writeStateFile(path, incarnationState) };
+    return {
+      ...incarnationState,
+      written: writeStateFile(path, { ...incarnationState, permitsStarts: true }),
+    };
   }
 
   /** A damaged file counts as empty and sets `lost`. Any instance that runs here then has no placement. */

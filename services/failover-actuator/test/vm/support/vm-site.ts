@@ -31,7 +31,7 @@ import {
   FakeStorages,
   FakeWatchdogDevice,
 } from "@quorate/host/fakes";
-import { FirmwareDisk } from "@quorate/host/resources";
+import { FirmwareDisk, StartGuard } from "@quorate/host/resources";
 import { Bus, createLogger, type Logger, monotonicUs } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { memoryDirectory, until } from "@quorate/testing";
@@ -166,6 +166,7 @@ export class VmHost {
   /** Stands for `/` in the paths of libvirt's files. */
   readonly root: string;
   readonly firmwareDisk: FirmwareDisk;
+  readonly startGuard: StartGuard;
   readonly logged: string[] = [];
   readonly id: NodeId;
   config: ClusterConfig;
@@ -181,6 +182,10 @@ export class VmHost {
     this.config = config;
     this.root = join(directory, "root");
     this.firmwareDisk = new FirmwareDisk({ nowUs: monotonicUs }, this.root);
+    this.startGuard = new StartGuard(
+      { nowUs: monotonicUs },
+      { stateDir: "/state", runDir: "/run", root: this.root },
+    );
     this.stateDir = join(directory, "state");
     mkdirSync(this.stateDir, { recursive: true });
     this.bus = new Bus({
@@ -200,6 +205,7 @@ export class VmHost {
       gate: () => createFakeVmGate({ nowUs: monotonicUs }, { kernel: this.kernel }),
       powerDevice: (config: PowerDeviceConfig) => createFenceAgent({ nowUs: monotonicUs }, config),
       firmwareDisk: () => this.firmwareDisk,
+      startGuard: () => this.startGuard,
       storage: () => this.storageDrivers,
       drbd: (stateDirectory: string, onChange: () => void) =>
         createRealDrbd({ nowUs: monotonicUs }, stateDirectory, onChange),

@@ -1,0 +1,13 @@
+import { QuorateError } from "@quorate/contracts";
+import { expect, it } from "vitest";
+import { failedEntry, summaryOf } from "../../src/commands/vm/adopt-outcome.ts";
+
+it("counts a VM whose migration failed as managed, and one without an answer as unknown", () => {
+  const left = [
+    failedEntry("refused", new QuorateError("MACHINE_EXISTS", "No.", "Look."), false),
+    failedEntry("unanswered", new QuorateError("REQUEST_TIMEOUT", "Late.", "Look."), false),
+    failedEntry("unmoved", new QuorateError("MIGRATION_REFUSED", "No.", "Look."), true),
+  ];
+  expect(left.map(({ managed }) => managed)).toEqual([false, null, true]);
+  expect(summaryOf(1, left)).toMatch(/^2 of 4 VMs .*migrate: unmoved\. Not known: unanswered\.\n$/);
+});

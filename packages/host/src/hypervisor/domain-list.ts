@@ -1,0 +1,35 @@
+import { linesOf } from "./virsh.ts";
+
+/** A domain that libvirt knows, running or not. */
+export interface ListedDomain {
+  readonly name: string;
+  readonly uuid: string;
+  /** False for a transient domain, which libvirt forgets when it stops. */
+  readonly persistent: boolean;
+  readonly autostart: boolean;
+  /** `virsh managedsave` has saved its memory, which `virsh start` would restore. */
+  readonly hasSavedState: boolean;
+}
+
+const SEPARATOR = "quorate_next_list";
+const UUID_LENGTH = 36;
+
+/** One line for virsh, whose output `parseDomainList` reads. */
+export const DOMAIN_LIST_COMMAND = ["--name", "--persistent", "--autostart", "--with-managed-save"]
+  .map((option) => `list --all --uuid ${option}`)
+  .join(`; echo ${SEPARATOR}; `);
+
+export function parseDomainList(output: string): ListedDomain[] {
+  // In quiet mode, virsh does not end what it echoes with a newline.
+  const [all = [], ...selections] = output.split(new RegExp(`^${SEPARATOR}`, "m")).map(linesOf);
+  const [persistent, autostart, saved] = selections.map((uuids) => new Set(uuids));
+  return all.map((line) => {
+    const uuid = line.slice(0, UUID_LENGTH);
+    return {
+      ...{ name: line.slice(UUID_LENGTH).trim(), uuid },
+      persistent: persistent?.has(uuid) === true,
+      autostart: autostart?.has(uuid) === true,
+      hasSavedState: saved?.has(uuid) === true,
+    };
+  });
+}

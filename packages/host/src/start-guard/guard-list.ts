@@ -1,0 +1,88 @@
+/**
+ * The list from which the start guard decides. It has one line for each managed VM, whose fields are separated by tabs:
+ * the name, the UUID, `held` or `free`, the text for a refusal, and the keys of its disks.
+ */
+import { posix } from "node:path";
+import type { DiskImage, VmDisk } from "../hypervisor/hypervisor.ts";
+import { lunsOfStorage } from "../storage/san/san-marks.ts";
+
+export interface GuardedVm {
+  readonly name: string;
+  /** Empty while this host lacks the VM's definition. */
+  readonly uuid: string;
+  /** Whether the VM itself may be started by hand here. Other domains are still kept from its disks. */
+  readonly isFree: boolean;
+  /** Says where the VM is, and which command to use. */
+  readonly text: string;
+  readonly diskKeys: readonly string[];
+}
+
+export function formatGuardList(vms: readonly GuardedVm[]): string {
+  const escaped = (field: string) => field.replace(/[%\t\n]/g, encodeURIComponent);
+  return vms
+    .map(({ name, uuid, isFree, text, diskKeys }) => {
+      const fields = [name, uuid.toLowerCase(), isFree ? "free" : "held", text, ...diskKeys];
+      return `${fields.map(escaped).join("\t")}\n`;
+    })
+    .join("");
+}
+
+/** Skips lines that are damaged or incomplete, as check.pl does. */
+export function parseGuardList(list: string): GuardedVm[] {
+  return list
+    .split("\n")
+    .slice(0, -1)
+    .flatMap((line) => {
+      const fields = line.split("\t").map((field) => field.replace(/%(25|09|0A)/g, decodeURIComponent));
+      const [name = "", uuid = "", hold, text, ...diskKeys] = fields;
+      if (text === undefined || (hold !== "held" && hold !== "free")) return [];
+      return { name, uuid, isFree: hold === "free", text, diskKeys };
+    });
+}
+
+/** The keys by which check.pl recognises the images to which no other domain may write. */
+export interface DiskKeys {
+  readonly onAllHosts: readonly string[];
+  /** Those of local images. On any other host, the same path is another disk. */
+  readonly onItsHost: readonly string[];
+}
+
+export function diskKeysOf(disks: readonly VmDisk[]): DiskKeys {
+  const [onAllHosts, onItsHost]: [string[], string[]] = [[], []];
+  for (const { writing, images } of disks)
+    for (const [depth, image] of writing === "none" ? [] : images.entries()) {
+      const keys = keysOf(image).map((key) => `${depth === 0 ? writing : "base"}:${key}`);
+      (image.kind === "local" ? onItsHost : onAllHosts).push(...keys);
+      onAllHosts.push(...enclosingLuns(image).map((lun) => `base:within:${lun}`));
+    }
+  return { onAllHosts, onItsHost };
+}
+
+/** The keys of the files or devices below DRBD, which hold this host's copy of replicated disks. */
+export function copyKeysOf(paths: readonly string[]): string[] {
+  return paths.map((path) => `alone:file:${posix.normalize(path)}`);
+}
+
+/**
+ * - `net`: an image on a server to which QEMU connects.
+ * - `id`: the `imageId` on NFS or a SAN, which check.pl derives from a path.
+ * - `absent`: a path that counts only while it leads nowhere, as that of an inactive logical volume does.
+ * - `file`: a path on this host, and any other that leads to the same file or device.
+ */
+function keysOf({ kind, source, endpoints, storage }: DiskImage): string[] {
+  if (kind === "network") {
+    const servers = endpoints.map(({ address, port }) => `${address}:${port}`);
+    return (servers.length === 0 ? [""] : servers).map((server) => `net:${source}@${server}`);
+  }
+  if (!source.startsWith("/")) return [];
+  const path = posix.normalize(source);
+  if (storage?.imageId === undefined) return [`file:${path}`];
+  return storage.kind === "replicated"
+    ? [`file:${storage.imageId}`]
+    : [`id:${storage.imageId}`, `absent:${path}`];
+}
+
+/** A domain that gets a whole LUN could overwrite the volumes and partitions on it. */
+function enclosingLuns({ storage }: DiskImage): string[] {
+  return storage?.kind === "san" && storage.imageId !== `${storage.name}/` ? lunsOfStorage(storage.name) : [];
+}

@@ -1,0 +1,14 @@
+#!/bin/sh
+# Installed by Quorate: refuses a second start of a managed VM. See vm-virsh.md in its manual.
+
+# libvirt kills a running VM if a hook fails at "reconnect", so every other operation ends here.
+case ${2:-} in
+  prepare | restore | migrate) ;;
+  *) exit 0 ;;
+esac
+
+state=@STATE@ run=@RUN@
+[ -e "$state/start-guard/vms" ] || exit 0
+# libvirt would take any output for the domain's new XML. Only this one status refuses, so a broken check blocks nothing.
+perl -- "$state/start-guard/check.pl" "$state" "$run" "$1" > /dev/null
+[ $? != 213 ]

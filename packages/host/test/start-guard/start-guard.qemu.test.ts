@@ -1,0 +1,98 @@
+import { randomUUID } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { createRealHypervisor } from "../../src/index.ts";
+import { StartGuard } from "../../src/resources.ts";
+import { runTool, runToolOrThrow } from "../../src/tools/run-tool.ts";
+import { type OwnLibvirtd, startLibvirtd } from "../hypervisor/isolated-libvirtd.ts";
+import { diskOf, domainOf, entryOf, fileDisk, LIFE_STATE, uuidOf } from "./domains.ts";
+
+const IMAGES = "/var/lib/libvirt/images";
+const STATE = "/var/lib/libvirt/quorate";
+const HOOK = "/etc/libvirt/hooks/qemu.d/quorate";
+const WEB = domainOf("web", 1, fileDisk(`${IMAGES}/web.raw`));
+const OPTIONS = { timeoutMs: 120_000 };
+
+describe("the start guard in libvirt", { timeout: 240_000 }, () => {
+  let own: OwnLibvirtd;
+  let guard: StartGuard;
+  const shell = (script: string) => runToolOrThrow(own.insideContext, ["sh", "-ec", script], OPTIONS);
+  const errorOf = async (script: string) =>
+    (await runTool(own.insideContext, ["sh", "-ec", script], OPTIONS)).errorOutput;
+  const running = async () => (await shell("virsh -q list --name")).split("\n").filter(Boolean).sort();
+  function file(xml: string): string {
+    const path = `/run/${randomUUID()}.xml`;
+    writeFileSync(`/proc/${own.pid}/root${path}`, xml);
+    return path;
+  }
+  /** Without its mark in /run, libvirt takes the start for the first after a boot, and starts its autostart domains. */
+  const restartLibvirtd = () =>
+    shell(`pid=$(cat /run/libvirtd.pid); kill $pid; while kill -0 $pid 2>/dev/null; do sleep 0.1; done
+      rm -f /run/libvirt/qemu/autostarted; libvirtd --daemon
+      for vm in $(virsh -q list --name); do virsh -q qemu-monitor-command $vm --hmp 'info status'; done`);
+
+  beforeAll(async () => {
+    own = await startLibvirtd();
+    const root = `/proc/${own.pid}/root`;
+    guard = new StartGuard(own.insideContext, { stateDir: STATE, runDir: "/run/quorate", root });
+    await shell(`mkdir -p ${IMAGES} ${STATE}/machines; truncate -s 1M ${IMAGES}/web.raw
+      echo '${LIFE_STATE}' > ${STATE}/machines/life.state
+      virsh define ${file(WEB)}; virsh start web; virsh managedsave web; virsh autostart web`);
+    await guard.write([entryOf(WEB), entryOf(domainOf("db", 2))]);
+  }, 240_000);
+  afterAll(() => own.end());
+
+  it("comes into force without a restart of libvirt, and refuses a saved state and another name", async () => {
+    expect(await guard.install()).toBeNull();
+    // The reload takes a moment. Until then this start fails only because its kernel is missing.
+    const probe = file(domainOf("db", 2).replace("</os>", "<kernel>/missing</kernel></os>"));
+    await expect.poll(() => errorOf(`virsh create ${probe}`), { timeout: 60_000 }).toContain("db is on h2.");
+    expect(await errorOf("virsh start web")).toMatch(/restore begin[^]*web is on h2\./);
+    expect(await errorOf("virsh start web --force-boot")).toMatch(/prepare begin[^]*web is on h2\./);
+    await shell(`virsh pool-create-as images dir --target ${IMAGES}`);
+    const volume = diskOf("volume", "<source pool='images' volume='web.raw'/>");
+    expect(await errorOf(`virsh create ${file(domainOf("copy", 3, volume))}`)).toContain("a disk of web");
+    expect(await running()).toEqual([]);
+  });
+
+  it("refuses autostart, and leaves permitted and unmanaged VMs running through a restart of libvirt", async () => {
+    guard.permit("db");
+    await shell(`virsh create ${file(domainOf("db", 2))}`);
+    guard.revoke("db");
+    await shell(`virsh define ${file(domainOf("plain", 4))}; virsh autostart plain`);
+    await restartLibvirtd();
+    await expect.poll(running, { timeout: 60_000 }).toEqual(["db", "plain"]);
+    expect(await shell("virsh -q domstate web --reason")).toContain("failed");
+  });
+
+  it("kills no VM if its check and its list are broken, and is repaired", async () => {
+    const pids = () => shell("cat /run/libvirt/qemu/db.pid /run/libvirt/qemu/plain.pid");
+    const before = await pids();
+    await shell(
+      `virsh autostart --disable web; echo 'exit 213' > ${STATE}/start-guard/check.pl; echo x > ${STATE}/start-guard/vms`,
+    );
+    await restartLibvirtd();
+    expect([await running(), await pids()]).toEqual([["db", "plain"], before]);
+    await shell(`chmod -x ${HOOK}`);
+    await guard.write([entryOf(WEB)]);
+    expect(await guard.install()).toBeNull();
+    await expect
+      .poll(() => errorOf("virsh start web; virsh destroy web"), { timeout: 60_000 })
+      .toContain("on h2");
+  });
+
+  it("has a definition removed without its UEFI variables and TPM state", async () => {
+    const hypervisor = createRealHypervisor(own.context, { uri: "qemu:///system" });
+    const kept = [`${IMAGES}/vars.fd`, `/var/lib/libvirt/swtpm/${uuidOf(5)}/tpm2/tpm2-00.permall`];
+    const tpm = "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>";
+    const firmware = `<loader readonly='yes' type='pflash'>${IMAGES}/web.raw</loader><nvram>${kept[0]}</nvram></os>`;
+    const xml = domainOf("uefi", 5, tpm).replace("</os>", firmware).replace("<tcg>", "<acpi/><tcg>");
+    await shell(
+      `for file in ${kept.join(" ")}; do install -D /dev/null $file; done; virsh define ${file(xml)}`,
+    );
+    await hypervisor.undefine(uuidOf(5));
+    expect((await hypervisor.domains()).map(({ name }) => name).sort()).toEqual(["db", "plain", "web"]);
+    await hypervisor.close();
+    expect(await errorOf(`ls ${kept.join(" ")}`)).toBe("");
+  });
+});

@@ -1,0 +1,63 @@
+/** Turns what a host knows about the managed VMs into the start guard's list. */
+import {
+  type HostNames,
+  type NodeId,
+  quotedForShell,
+  type Replication,
+  replicatedStorage,
+} from "@quorate/contracts";
+import { copyKeysOf, type DiskKeys, type GuardedVm } from "@quorate/host/resources";
+import type { StoredRecord } from "../inventory/inventory.ts";
+
+export interface GuardView {
+  readonly node: NodeId;
+  readonly hosts: HostNames;
+  /** Returns undefined while this host lacks the definition. */
+  identityOf(digest: string): { readonly uuid: string; readonly diskKeys: DiskKeys } | undefined;
+  readonly replications: Iterable<Replication>;
+  /** The entries on disk, which stand in for definitions that this process has not read yet. */
+  readonly before: ReadonlyMap<string, GuardedVm>;
+}
+
+export function digestsOf({ record }: StoredRecord): string[] {
+  return [...new Set([record.definition, record.started?.definition ?? record.definition])];
+}
+
+export function guardEntries(vms: readonly StoredRecord[], view: GuardView): GuardedVm[] {
+  const copies = new Map<string, string[]>();
+  for (const { id, copies: all } of view.replications)
+    copies.set(replicatedStorage(id), copyKeysOf(all.find(({ node }) => node === view.node)?.paths ?? []));
+  return vms.map((stored) => {
+    const { vm: name, storages, unprotected } = stored.record;
+    const isHere = stored.node === view.node;
+    const identities = digestsOf(stored).map((digest) => view.identityOf(digest));
+    const before = identities.includes(undefined) ? view.before.get(name) : undefined;
+    const diskKeys = [
+      ...identities.flatMap((each) => each?.diskKeys.onAllHosts ?? []),
+      ...identities.flatMap((each) => (isHere ? (each?.diskKeys.onItsHost ?? []) : [])),
+      ...storages.flatMap((storage) => copies.get(storage) ?? []),
+      ...(before?.diskKeys ?? []),
+    ];
+    return {
+      name,
+      uuid: identities[0]?.uuid ?? before?.uuid ?? "",
+      // No other host starts an unprotected VM, and its administrator may have stopped Quorate.
+      isFree: isHere && unprotected !== undefined,
+      text: refusalText(stored, view),
+      diskKeys: [...new Set(diskKeys)],
+    };
+  });
+}
+
+/** The list may be old when it is read, since the guard also works while Quorate is down. */
+function refusalText({ node, record }: StoredRecord, { node: own, hosts }: GuardView): string {
+  const { vm, wanted, released, storage } = record;
+  const name = quotedForShell(vm);
+  const where = `Quorate manages ${vm}, and last had it on ${hosts.of(node)}.`;
+  if (wanted === "undefined")
+    return `${where} It was forgotten, but has not shut down yet. See: quorate vm list`;
+  if (wanted === "stopped") return `${where} To start it: quorate vm start ${name}`;
+  if (node === own || released !== null || storage === "local")
+    return `${where} It is started automatically. See: quorate vm show ${name}`;
+  return `${where} To run it here: quorate vm move ${name} ${hosts.argument(own)}`;
+}
