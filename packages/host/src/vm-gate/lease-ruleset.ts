@@ -32,7 +32,7 @@ export const LEASE_OUTPUT: readonly string[] = [
 
 const NOTE_FLOW = ["update @flow4 { ip daddr . tcp sport }", "update @flow6 { ip6 daddr . tcp sport }"];
 
-export const LEASE_CHAINS: readonly string[] = [
+export const LEASED_CHAIN: readonly string[] = [
   "chain leased {",
   "tcp flags rst / fin,syn,rst accept",
   // A connection attempt has no data, and needs no entry.
@@ -44,20 +44,51 @@ export const LEASE_CHAINS: readonly string[] = [
   "meta l4proto tcp reject with tcp reset",
   "drop",
   "}",
-  "chain orphan {",
-  // Another process may use the same port later.
-  "meta skuid 0-4294967295 accept",
-  "tcp flags rst / fin,syn,rst accept",
-  ...BARE_FIN_RULES,
-  ...NOTE_FLOW,
-  "meta l4proto tcp reject with tcp reset",
+];
+
+function orphanChain(...exceptions: string[]): readonly string[] {
+  return [
+    "chain orphan {",
+    // Another process may use the same port later.
+    "meta skuid 0-4294967295 accept",
+    "tcp flags rst / fin,syn,rst accept",
+    ...BARE_FIN_RULES,
+    ...NOTE_FLOW,
+    ...exceptions,
+    "meta l4proto tcp reject with tcp reset",
+    "}",
+  ];
+}
+
+/** The chain as released versions wrote it. */
+export const FIRST_ORPHAN_CHAIN = orphanChain();
+
+/** The possible lengths of a TCP header, in words of four bytes. */
+const HEADER_WORDS = [5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15];
+
+/**
+ * A connection has no user until its server has accepted it, and the kernel acknowledges the client's first bytes before
+ * that. Live migrations reuse their port, so such an acknowledgement matches the entry of an earlier one. It passes, since it
+ * has no data. It renews the entry first, because an orphan whose peer has stopped reading sends nothing else.
+ */
+export const ORPHAN_CHAINS: readonly string[] = [
+  ...orphanChain("tcp flags ack / fin,syn,rst,ack jump bare_ack"),
+  "chain bare_ack {",
+  ...HEADER_WORDS.map((words) => `ip length ${20 + 4 * words} tcp doff ${words} accept`),
+  ...HEADER_WORDS.map((words) => `ip6 length ${4 * words} tcp doff ${words} accept`),
   "}",
 ];
 
 /** Returns a script that adds these rules to a table that has the network rules, without closing anything. */
 export function renderLeaseAddition(): string {
-  const body = [...LEASE_SETS, ...LEASE_CHAINS, "chain output {", ...LEASE_OUTPUT, "}"];
+  const body = [...LEASE_SETS, ...LEASED_CHAIN, ...ORPHAN_CHAINS, "chain output {", ...LEASE_OUTPUT, "}"];
   return ["table inet quorate_machines {", ...body, "}"].join("\n");
+}
+
+/** Returns a script that replaces `FIRST_ORPHAN_CHAIN`. It must run as one transaction. */
+export function renderOrphanChange(): string {
+  const table = ["table inet quorate_machines {", ...ORPHAN_CHAINS, "}"];
+  return ["flush chain inet quorate_machines orphan", ...table].join("\n");
 }
 
 /** Users that must be in the set `leased`, and users that must not. */

@@ -5,7 +5,13 @@ import { type ListedElement, splitListing } from "../gate/nft-listing.ts";
 import { NftTool } from "../gate/nft-tool.ts";
 import { TableVerifier } from "../gate/table-verifier.ts";
 import type { HostContext } from "../tools/host-context.ts";
-import { FLOW_SETS, type LeasedUsers, renderLeaseAddition, renderLeaseChange } from "./lease-ruleset.ts";
+import {
+  FLOW_SETS,
+  type LeasedUsers,
+  renderLeaseAddition,
+  renderLeaseChange,
+  renderOrphanChange,
+} from "./lease-ruleset.ts";
 import {
   confinedUsersOf,
   ENDLESS_DAYS,
@@ -73,6 +79,7 @@ export class NftVmFilter implements VmFilter {
       verifierFor(TableVersion.basic),
       verifierFor(TableVersion.networks),
       verifierFor(TableVersion.leases),
+      verifierFor(TableVersion.bareAcks),
     ];
   }
 
@@ -124,6 +131,7 @@ export class NftVmFilter implements VmFilter {
     if (found < TableVersion.networks && version >= TableVersion.networks)
       lines.push(renderNetworkAddition());
     if (found < TableVersion.leases && version >= TableVersion.leases) lines.push(renderLeaseAddition());
+    if (found === TableVersion.leases) lines.push(renderOrphanChange());
     lines.push(
       ...renderNetworkChange(networksIn(inet), networks),
       ...renderLeaseChange(leasedIn(inet), leased),
@@ -301,12 +309,13 @@ function storageIn(inet: Listing | undefined): readonly string[] {
 
 /** A table never goes back to an earlier version; its sets are emptied instead. */
 function versionOf(listing: Listing | undefined): TableVersion {
+  if (listing?.skeleton.includes("chain bare_ack {") === true) return TableVersion.bareAcks;
   if (listing?.skeleton.includes("set leased {") === true) return TableVersion.leases;
   return listing?.skeleton.includes("set confined {") === true ? TableVersion.networks : TableVersion.basic;
 }
 
 function versionFor(networks: NetworkElements, { leased }: LeasedUsers): TableVersion {
-  if (leased.length > 0) return TableVersion.leases;
+  if (leased.length > 0) return TableVersion.bareAcks;
   return needsNetworks(networks) ? TableVersion.networks : TableVersion.basic;
 }
 

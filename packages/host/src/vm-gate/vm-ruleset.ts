@@ -4,7 +4,13 @@ import type { StorageEndpoint } from "../storage/endpoints.ts";
 import { VM_USER_FIRST, VM_USER_LAST, STORAGE_PROBE_USER, TAP_PREFIX } from "../definition/vm-number.ts";
 import { normaliseAddress } from "@quorate/contracts/addresses";
 import { isStorageNetwork } from "../tools/subnets.ts";
-import { LEASE_CHAINS, LEASE_OUTPUT, LEASE_SETS } from "./lease-ruleset.ts";
+import {
+  FIRST_ORPHAN_CHAIN,
+  LEASED_CHAIN,
+  ORPHAN_CHAINS,
+  LEASE_OUTPUT,
+  LEASE_SETS,
+} from "./lease-ruleset.ts";
 import type { GatedResources } from "./vm-filter.ts";
 import {
   NETWORK_OUTPUT,
@@ -34,10 +40,10 @@ const FROM_TAP = `iifname "${TAP_PREFIX}*" iifname != @tap drop`;
 const TO_TAP = `oifname "${TAP_PREFIX}*" oifname != @tap drop`;
 
 /**
- * Each version of the inet table contains the previous one. Released versions of Quorate wrote the first two, so an
+ * Each version of the inet table contains the previous one. Released versions of Quorate wrote the first three, so an
  * upgrade recognises them and adds the rest without closing any gate.
  */
-export const TableVersion = { basic: 0, networks: 1, leases: 2 } as const;
+export const TableVersion = { basic: 0, networks: 1, leases: 2, bareAcks: 3 } as const;
 export type TableVersion = (typeof TableVersion)[keyof typeof TableVersion];
 
 const BODIES: Readonly<Record<VmTable, (version: TableVersion) => readonly string[]>> = {
@@ -70,7 +76,9 @@ const BODIES: Readonly<Record<VmTable, (version: TableVersion) => readonly strin
     "meta l4proto tcp reject with tcp reset",
     "}",
     ...(version >= TableVersion.networks ? networkChain() : []),
-    ...(version >= TableVersion.leases ? LEASE_CHAINS : []),
+    ...(version >= TableVersion.leases ? LEASED_CHAIN : []),
+    ...(version === TableVersion.leases ? FIRST_ORPHAN_CHAIN : []),
+    ...(version >= TableVersion.bareAcks ? ORPHAN_CHAINS : []),
   ],
 };
 

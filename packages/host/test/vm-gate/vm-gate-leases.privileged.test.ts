@@ -4,7 +4,9 @@ import { temporaryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { vmUser, tapName } from "../../src/definition/vm-number.ts";
 import type { VmGate } from "../../src/vm-gate/vm-gate.ts";
+import { networkElements } from "../../src/vm-gate/network-ruleset.ts";
 import { createRealVmGate } from "../../src/vm-gate/real-vm-gate.ts";
+import { renderVmTables, TableVersion } from "../../src/vm-gate/vm-ruleset.ts";
 import { ALPHA, BETA, fakeVmWorld, type VmWorld, RealVmWorld, STORAGE } from "./vm-gate-world.ts";
 
 const LEASED = { ...ALPHA, leased: true as const };
@@ -239,6 +241,50 @@ describe("the gate on this kernel", () => {
       .startProcess([...inPeer(), "bash", "--norc", "-c", `${viewer} && exec cat`])
       .waitForLine("hello");
     expect([...(await gate.ungatedPeers())]).toEqual([]);
+  });
+
+  test.each(["10.9.0.1", "fd00:9::1"])(
+    "keeps a connection to %s that a VM accepts late, on the port of an earlier live migration",
+    async (address) => {
+      await open(world, gate);
+      const target = world.startProcess([
+        ...world.asUser(ALPHA_USER),
+        ...node(`require("net").createServer((socket) => {
+          let bytes = 0;
+          socket.on("data", (data) => (bytes += data.length)).on("error", () => {});
+          socket.on("close", () => console.log("received " + (globalThis.count = (globalThis.count ?? 0) + 1), bytes));
+        }).listen(49152, () => console.log("listening"))`),
+      ]);
+      await target.waitForLine("listening");
+      const source = `exec 3<>/dev/tcp/${address}/49152; echo -n first >&3; echo sent; read; echo -n second >&3`;
+      const unacknowledged = () => world.cable.inPeer("ss", "-Htn", "state", "established").split(/\s+/)[1];
+      for (const count of [1, 2]) {
+        // The kernel acknowledges the first bytes by itself, from a socket that has no user yet.
+        process.kill(target.pid, "SIGSTOP");
+        const sender = world.startProcess([...inPeer(), "bash", "--norc", "-c", source]);
+        await sender.waitForLine("sent");
+        await vi.waitFor(() => expect(unacknowledged()).toBe("0"), WAIT);
+        process.kill(target.pid, "SIGCONT");
+        sender.sendCommand("");
+        expect(await target.waitForLine(`received ${count}`)).toBe(`received ${count} 11`);
+      }
+    },
+    30_000,
+  );
+
+  test("adds the rules for acknowledgements to a table without them, and closes nothing", async () => {
+    const released = renderVmTables([], networkElements([], []), TableVersion.leases);
+    const script = scratchFile();
+    writeFileSync(script, released);
+    world.cable.inHost("nft", "-f", script);
+    world.cable.inHost("nft", `add element inet quorate_machines user { ${ALPHA_USER} timeout 60s }`);
+    world.cable.inHost("nft", "add element inet quorate_machines flow4 { 10.77.0.1 . 1 }");
+    const next = world.gate();
+    await next.load([LEASED], []);
+    expect((await next.inspect()).intact).toBe(true);
+    const table = world.cable.inHost("nft", "list table inet quorate_machines");
+    for (const part of ["jump bare_ack", `${ALPHA_USER} timeout`, "10.77.0.1 . 1"])
+      expect(table).toContain(part);
   });
 
   test("notices a changed set or chain, and repairs it", async () => {
