@@ -29,6 +29,7 @@ export {
 } from "./desired.ts";
 export { forgottenVms, shadowedRecords, waitingSuccessors } from "./forgotten.ts";
 export { type VmsDeps, VmsLoop, type VmsSettings } from "./loop.ts";
+export { failbackWaits } from "./master/balance/failback-waits.ts";
 export { planMoves } from "./master/balance/plan-moves.ts";
 export { vmsNotRunning } from "./master/not-running.ts";
 export { isOffWanted } from "./master/power-device.ts";

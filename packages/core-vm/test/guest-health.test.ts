@@ -11,6 +11,7 @@ const PROBED = {
   probeTimeoutMs: 3000,
   onFailure: "restart",
 } satisfies VmRules;
+const NEXT = { term: 1, number: 11 };
 const DOWN = { failure: "no answer" };
 
 function configure(bench: HostBench, change: Partial<VmHostConfig>): HostBench {
@@ -63,12 +64,65 @@ describe("a guest with a probe", () => {
     expect(timesOf(bench, "VM_PROBE_FAILED")).toBe(1);
   });
 
-  it("is exempt from a restart if that probe has never passed here", () => {
+  it("is exempt from a restart if that probe has never passed", () => {
     const bench = ready();
     configure(bench, { rules: [{ ...PROBED, probe: { kind: "tcp", host: "typo", port: 1 } }] });
     bench.probes = { a: DOWN };
     bench.run(20 * SECOND_US);
     expect(healthOf(bench)).toMatchObject({ state: "failed", exemption: expect.any(String) });
+  });
+
+  it("is not exempt on another host, or after a restart of Quorate, once the probe has passed", () => {
+    const [record = recordAt(OURS)] = ready().reports.at(-1)?.records ?? [];
+    const other = starting({ rules: [PROBED] }, [
+      { kind: "run", vm: "a", placement: NEXT, record, waitUs: 0 },
+    ]);
+    const restarted = configure(new HostBench([record], 2), { rules: [PROBED] });
+    Object.assign(restarted, { copies: [{ vm: "a", state: "running" }], probes: { a: DOWN } });
+    restarted.run(1_200_000);
+    restarted.assign([run()]);
+    for (const bench of [other, restarted]) {
+      bench.run(10 * SECOND_US);
+      expect(healthOf(bench)).toEqual({ state: "failed", why: "no answer" });
+    }
+  });
+
+  it.each([
+    [true, expect.stringContaining("route")],
+    [false, undefined],
+  ])(
+    "that a host has never reached is exempt after one restart there, if unreachable is %s",
+    (isUnreachable, exemption) => {
+      const record = { ...recordAt(OURS), passedProbe: "agent" };
+      const bench = starting({ rules: [PROBED] }, [
+        { kind: "run", vm: "a", placement: OURS, record, waitUs: 0 },
+      ]);
+      bench.probes = { a: { ...DOWN, isUnreachable } };
+      bench.run(12 * SECOND_US);
+      expect([healthOf(bench)?.state, healthOf(bench)?.exemption]).toEqual(["failed", undefined]);
+      for (let times = 0; times < 3; times += 1) {
+        bench.assign([{ kind: "run", vm: "a", placement: NEXT, record, waitUs: 0 }]);
+        bench.run(4 * SECOND_US);
+      }
+      expect([healthOf(bench)?.state, healthOf(bench)?.exemption]).toEqual(["failed", exemption]);
+    },
+  );
+
+  it("is exempt while it is suspended, which its host reports", () => {
+    const bench = ready();
+    Object.assign(bench, {
+      copies: [{ vm: "a", state: "running", condition: "suspended" }],
+      probes: { a: DOWN },
+    });
+    bench.input({ kind: "changed" });
+    bench.run(6 * SECOND_US);
+    expect(bench.reports.at(-1)?.copies).toMatchObject([
+      {
+        state: "running",
+        condition: "suspended",
+        health: { state: "failed", exemption: expect.any(String) },
+      },
+    ]);
   });
 
   it("is exempt during a backup, and for a probe_timeout after it", () => {
@@ -201,6 +255,26 @@ describe("a guest without a probe", () => {
     bench.input({ kind: "changed" });
     bench.run(2 * SECOND_US);
     expect(bench.reports.at(-1)?.records).toMatchObject([{ wanted, released: { to: null } }]);
+  });
+
+  it.each([
+    ["stay-off", 1],
+    ["restart", 0],
+  ] as const)("with on_shutdown %s is made to reboot in place %i times", (onShutdown, times) => {
+    const bench = configure(running(), { rules: [{ vm: "a", onShutdown }] });
+    bench.run(6 * SECOND_US);
+    expect(bench.kinds().filter((kind) => kind === "reboot-in-place")).toHaveLength(times);
+  });
+
+  it("does not stay off while its end may have been a reboot", () => {
+    const bench = running();
+    bench.failing.add("reboot-in-place");
+    configure(bench, { rules: [{ vm: "a", onShutdown: "stay-off" }] });
+    Object.assign(bench, { copies: [], ends: { a: "shut-down" } });
+    bench.input({ kind: "changed" });
+    bench.run(2 * SECOND_US);
+    expect(bench.reports.at(-1)?.records).toMatchObject([{ wanted: "running", released: { to: null } }]);
+    expect(bench.state.failedSteps).toEqual({});
   });
 
   it("does not stay off if the master had ordered the shutdown", () => {

@@ -142,3 +142,4 @@ export { type VersionLine, VersionLineSchema } from "./config-history-schema.ts"
 export { migrationText } from "./vm/migration-text.ts";
 export { brokenGroups, groupWarnings } from "./vm/broken-groups.ts";
 export { healthText } from "./vm/health.ts";
+export { failbackText } from "./vm/failback-text.ts";

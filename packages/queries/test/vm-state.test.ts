@@ -37,6 +37,16 @@ describe("the state of a VM that was last reported running", () => {
     ["unknown", "its host is only silent", answer({ silent: [2] })],
     ["unknown", "its host's libvirt is silent", answer({}, {}, { hypervisorSilent: true })],
     ["crashed", "its guest has panicked", answer({}, { state: "paused", held: true, pausedBy: "panic" })],
+    ["suspended", "its guest sleeps", answer({}, { condition: "suspended" })],
+    ["shutting down", "its guest has ended", answer({}, { condition: "shutting-down" })],
+    ["stalled", "a post-copy migration has failed", answer({}, { condition: "stalled" })],
+    ["unknown", "libvirt's state is unknown", answer({}, { condition: "unknown" })],
+    ["unknown", "a later version names a condition", answer({}, { condition: "constructor" })],
+    [
+      "paused",
+      "libvirt's reason is unknown",
+      answer({}, { state: "paused", held: true, condition: "unknown" }),
+    ],
     ["paused", "its fenced host reports again", answer({ down: ["web"] }, { state: "paused" })],
   ])("is %s when %s", (state, _when, own) => {
     expect(displayed(own)).toEqual(waits(state));

@@ -99,6 +99,8 @@ export const VmRecordSchema = z.object({
   firstNode: NodeIdSchema.optional(),
   /** The VM's last move. Older versions drop it. */
   moved: MoveMarkSchema.optional(),
+  /** The last probe that the VM has passed on any host, as text. Older versions drop it. */
+  passedProbe: z.string().optional(),
   /** Overrides `machines.relocate_after` for this VM. Null or missing: the cluster's value applies. */
   relocateAfterMs: z.int().min(0).nullable().optional(),
   /**
@@ -237,6 +239,10 @@ export const InstanceReportSchema = z.object({
   held: z.boolean().optional(),
   /** With `held`: the guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
   pausedBy: z.enum(["panic", "watchdog"]).optional(),
+  /** An `InstanceCondition`. It is a string, because a later version may know more of them. */
+  condition: z.string().optional(),
+  /** What shows that the VM is being backed up. It is looked for only when a move is ordered, which then waits. */
+  backup: z.string().optional(),
   health: GuestHealthSchema.optional(),
   /** How often libvirt has reset the guest after a panic or a hang within the last hour. */
   resets: z.int().min(1).optional(),

@@ -39,7 +39,7 @@ export const GUEST_DECISIONS = {
   },
   VM_RESTART_HELD: {
     weight: "important",
-    rule: "A probe alone restarts no guest that is being backed up or migrated, whose storage, network or `after` is not ready, that fails together with others, or that has never passed that probe on its host.",
+    rule: "A probe alone restarts no guest that is being backed up or migrated, that is suspended, whose storage, network or `after` is not ready, that fails together with others, or that has never passed that probe.",
     otherwise: "It is restarted if it still fails a `probe_timeout` after that has ended.",
   },
   VM_CRASH_LOOP: {
@@ -52,6 +52,22 @@ export const GUEST_DECISIONS = {
     weight: "important",
     rule: "With `on_shutdown: stay-off`, a guest that shuts down counts as stopped by an operator.",
     otherwise: "After a crash, or when its host shuts down, it would have been started again.",
+  },
+  VM_CLOCK_SET: {
+    weight: "detail",
+    rule: "A guest's clock stands still while it is paused. After Quorate has resumed it from a long pause, its guest agent is asked to set the clock.",
+    otherwise: "Without an agent, the clock would have stayed behind until the guest's time daemon steps it.",
+  },
+  VM_CLOCK_BEHIND: {
+    weight: "notable",
+    rule: "A guest's clock stands still while it is paused. Only the QEMU guest agent lets Quorate set it afterwards.",
+    otherwise:
+      "With the agent in the guest, and its channel in the definition, the clock would have been set.",
+  },
+  VM_WAITS_FOR_BACKUP: {
+    weight: "notable",
+    rule: "A drain does not move a VM while libvirt runs a job or a block copy for it, or its file systems are frozen. A live migration would fail, and a restart would end the backup.",
+    otherwise: "The VM would have been moved at once.",
   },
   VM_WAITS_FOR_ORDER: {
     weight: "notable",

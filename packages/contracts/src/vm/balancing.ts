@@ -32,6 +32,14 @@ export const MovePurposeSchema = z.object({
 });
 export type MovePurpose = z.infer<typeof MovePurposeSchema>;
 
+/** Why a VM with `failback` is not on a host that it prefers. */
+export const FailbackWaitSchema = z.object({
+  to: NodeIdSchema,
+  why: z.string(),
+  inMs: z.int().min(0).optional().describe("When that ends by itself; missing: that is not known."),
+});
+export type FailbackWait = z.infer<typeof FailbackWaitSchema>;
+
 /** The most live migrations in one plan of `quorate rebalance`. */
 export const REBALANCE_MOVES_MAXIMUM = 100;
 
@@ -52,6 +60,10 @@ export const MovePlanSchema = z.object({
   stays: z
     .array(z.object({ vm: z.string(), why: z.string() }))
     .describe("The VMs that should move and cannot."),
+  failbacks: z
+    .array(FailbackWaitSchema.extend({ vm: z.string() }))
+    .optional()
+    .describe("Why the VMs of `moves` that have `failback` have not made that move by themselves."),
   hosts: z
     .array(LoadChangeSchema.extend({ node: NodeIdSchema }))
     .describe("The load of each host that takes VMs, in percent of its limit."),

@@ -17,3 +17,14 @@ export const GuestHealthSchema = z.object({
   exemption: z.string().optional(),
 });
 export type GuestHealth = z.infer<typeof GuestHealthSchema>;
+
+/**
+ * What libvirt says about an instance beyond `running` or `paused`, to which older versions are limited. Its process exists
+ * and may write in each of them.
+ * - `suspended`: the guest has put itself to sleep.
+ * - `shutting-down`: the guest has ended, and libvirt is removing its process.
+ * - `post-copy`: paused for good as the source of a post-copy migration, which Quorate never begins.
+ * - `stalled`: the target of such a migration has lost its source, and waits for the rest of its memory.
+ * - `unknown`: libvirt has no state for it, or a state or reason that this version does not know.
+ */
+export type InstanceCondition = "suspended" | "shutting-down" | "post-copy" | "stalled" | "unknown";

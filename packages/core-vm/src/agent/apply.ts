@@ -1,8 +1,10 @@
 import { assertNever, type VmId } from "@quorate/contracts";
 import { clearFailure, completeOperation, noteFailure, type StepError } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
+import { takeBackup } from "./backups.ts";
 import { killKey, takeKilled } from "./blocked.ts";
 import { applyClose, applyGatesSeen, applyRenewed } from "./gate-outcomes.ts";
+import { notePauseEnd, takeClock } from "./guest-clock.ts";
 import { noteBoot, takeProbe } from "./guest-health.ts";
 import { cancellationOf } from "./migration.ts";
 import { applyInstancesSeen, setInstance } from "./observe.ts";
@@ -18,6 +20,9 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
   if (completed === null) return;
   const { key, operation } = completed;
   if (key === JOIN_KEY) return takeJoined(context, operation, outcome);
+  // A failed look is no problem of its own: the move that follows shows whether libvirt works.
+  if (operation.step.kind === "check-backup")
+    return takeBackup(context, operation.step.vm, outcome.kind === "backup-seen" ? outcome.sign : undefined);
   if (outcome.kind === "failed") {
     // A migration that this host cancelled does not count as a failed step.
     const cancellation = cancellationOf(state, operation);
@@ -40,7 +45,10 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
     case "renewed":
       return applyRenewed(context, operation, outcome.leaseEndUs);
     case "joined":
+    case "backup-seen":
       return;
+    case "clock-set":
+      return "vm" in operation.step ? takeClock(context, operation.step.vm, outcome.failure) : undefined;
     case "probed":
       return takeProbe(context, operation, outcome);
     case "armed":
@@ -66,8 +74,14 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "arm-watchdog":
     case "join-storage":
     case "probe-guest":
+    case "check-backup":
       // A plain "done" changes nothing for these steps. The end of a migration comes with the outcome of
       // `migrate-copy`.
+      return;
+    case "set-clock":
+      return takeClock(context, step.vm, null);
+    case "reboot-in-place":
+      factsFor(context.state, step.vm).rebootsInPlace = step.placement;
       return;
     case "fence-storage":
       return takeFenced(context, operation);
@@ -104,6 +118,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
       return setInstance(context, step.vm, "running");
     }
     case "resume-copy":
+      notePauseEnd(context, factsFor(context.state, step.vm));
       factsFor(context.state, step.vm).unannounced = true;
       setSuspended(factsFor(context.state, step.vm), false);
       // A disk error may have paused the VM again already, and inspections ignored it while the resume was in flight.
@@ -180,6 +195,9 @@ function applyFailed(context: VmContext, operation: VmOperation, error: StepErro
     case "save-records":
     case "join-storage":
     case "probe-guest":
+    case "check-backup":
+    case "set-clock":
+    case "reboot-in-place":
     case "adopt-watchdog":
     case "arm-watchdog":
     case "disarm-watchdog":

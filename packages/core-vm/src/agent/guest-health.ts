@@ -120,7 +120,7 @@ export function takeProbe(context: VmContext, operation: VmOperation, result: Pr
   // The result is of an earlier boot, or of a time in which the guest could not answer.
   if (startedAtUs < health.sinceUs || !isObservable(context, facts)) return;
   if (result.failure === null) {
-    facts.passedProbe = health.probe;
+    notePass(facts, health.probe);
     return becomeReady(context, facts, health, `${health.probe} answers`);
   }
   const sinceUs = health.state === "ready" ? nowUs : health.sinceUs;
@@ -128,7 +128,11 @@ export function takeProbe(context: VmContext, operation: VmOperation, result: Pr
   const isFailed = health.state === "failed" || nowUs >= sinceUs + limitUs;
   // A probe that did not look for a backup justifies no restart, even if the rules have asked for one since.
   const unchecked = step.checksBackup ? undefined : "its host has not checked whether it is being backed up";
-  const text = exemptionOf(context, facts) ?? result.exemption ?? (isFailed ? unchecked : undefined);
+  const text =
+    exemptionOf(context, facts) ??
+    routeDoubt(facts, result, isFailed) ??
+    result.exemption ??
+    (isFailed ? unchecked : undefined);
   const earlier = nowUs < (health.exemption?.untilUs ?? 0) ? health.exemption : undefined;
   const untilUs = text === unchecked ? nowUs : nowUs + timeoutUs(rules);
   facts.health = {
@@ -147,9 +151,39 @@ export function takeProbe(context: VmContext, operation: VmOperation, result: Pr
   context.recordReason("VM_PROBE_FAILED", message, { vm });
 }
 
-function exemptionOf({ state }: VmContext, { vm, record, health, passedProbe }: VmFacts): string | undefined {
-  // A mistyped probe, or a host without a route to the guest, must not restart a healthy VM.
-  if (passedProbe !== health?.probe) return "this probe has never passed on its host";
+/** The record goes with the VM to every later host and master. */
+function notePass(facts: VmFacts, probe: string): void {
+  const { record, instance } = facts;
+  facts.passedProbe = probe;
+  facts.unansweredUnder = undefined;
+  if (
+    record === null ||
+    record.passedProbe === probe ||
+    !samePlacement(instance?.placement, record.placement)
+  )
+    return;
+  facts.record = { ...record, passedProbe: probe, revision: record.revision + 1 };
+}
+
+/**
+ * A host that has never reached the guest cannot tell a dead one from a missing route. If one restart here has changed
+ * nothing, there is no second one.
+ */
+function routeDoubt(facts: VmFacts, { isUnreachable }: ProbeResult, isFailed: boolean): string | undefined {
+  const placement = facts.instance?.placement ?? null;
+  if (placement === null || isUnreachable !== true || facts.passedProbe === facts.health?.probe)
+    return undefined;
+  if (isFailed) facts.unansweredUnder ??= placement;
+  const isFirst = facts.unansweredUnder === undefined || samePlacement(facts.unansweredUnder, placement);
+  return isFirst
+    ? undefined
+    : "its host has never reached it, not even after a restart, and may lack a route to it";
+}
+
+function exemptionOf({ state }: VmContext, { vm, record, instance, health }: VmFacts): string | undefined {
+  // A mistyped probe must not restart a healthy VM.
+  if (record?.passedProbe !== health?.probe) return "this probe has never passed";
+  if (instance?.condition === "suspended") return "its guest is suspended";
   if ((record?.snapshot ?? null) !== null) return "it writes to a snapshot, as during a backup";
   if (record?.storages.some((storage) => state.storageGone.includes(storage)) === true)
     return "its storage does not answer its host";

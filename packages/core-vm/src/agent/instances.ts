@@ -1,11 +1,4 @@
-import {
-  assertNever,
-  isOptionalMove,
-  type PlacementName,
-  type VmId,
-  type VmOrder,
-  type VmRecord,
-} from "@quorate/contracts";
+import { assertNever, type PlacementName, type VmId, type VmOrder, type VmRecord } from "@quorate/contracts";
 import { orderStep, sortedValues, wakeAt } from "@quorate/core-step";
 import {
   comparePlacements,
@@ -17,7 +10,9 @@ import {
   shorterGuarantee,
   startedFrom,
 } from "../placement.ts";
+import { waitsForBackup, watchBackup } from "./backups.ts";
 import { isClaimed } from "./gates.ts";
+import { planClock } from "./guest-clock.ts";
 import { graceUs, noteReturns, orderWhileLeaving } from "./host-stop.ts";
 import { beginMigration, cancelKey, cancelMigration, giveUpStalled, planAnnouncement } from "./migration.ts";
 import { ageMark, noteMark } from "./move-mark.ts";
@@ -26,6 +21,7 @@ import { discardLeftovers, dropUnmanaged, releaseWhatIsOver, resetStorage, retir
 import { vmsThatMayStart, waitsInQueue } from "./start-queue.ts";
 import { instanceKey } from "./operations.ts";
 import { type HeldOrder, isUnmanaged, needsReset, type VmContext, type VmFacts } from "./state.ts";
+import { planRebootAction } from "./stay-off.ts";
 import { isJoined, planFence, planJoin } from "./storage-fence.ts";
 import { resume, suspendToRegister, suspendUnconfirmed } from "./suspend.ts";
 import { guardOf, isGuarded, isWatchdogLost } from "./watchdog.ts";
@@ -38,6 +34,7 @@ export function planInstances(context: VmContext): void {
   const mayStart = vmsThatMayStart(context);
   for (const facts of all) {
     if (facts.isQueued === true) facts.isQueued = false;
+    watchBackup(context, facts);
     const held = state.orders[facts.vm];
     if (held !== undefined) planVm(context, facts, held, mayStart);
   }
@@ -46,6 +43,8 @@ export function planInstances(context: VmContext): void {
     giveUpStalled(context, facts);
     ageMark(context, facts);
     planAnnouncement(context, facts);
+    planRebootAction(context, facts);
+    planClock(context, facts);
     suspendUnconfirmed(context, facts);
     suspendToRegister(context, facts);
     endUnguarded(context, facts);
@@ -86,7 +85,7 @@ function planVm(
     case "incoming":
       return planIncoming(context, facts, order);
     case "stop":
-      return planStop(context, facts);
+      return planStop(context, facts, order);
     case "migrate":
       return planMigrate(context, facts, order);
     default:
@@ -226,7 +225,7 @@ function endUnguarded(context: VmContext, facts: VmFacts): void {
   retire(context, facts);
 }
 
-function planStop(context: VmContext, facts: VmFacts): void {
+function planStop(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "stop" }): void {
   const { vm } = facts;
   const state = facts.instance?.state;
   if (state === "migrating") cancelMigration(context, facts);
@@ -234,14 +233,14 @@ function planStop(context: VmContext, facts: VmFacts): void {
   if (facts.instance?.pausedBy !== undefined) return retire(context, facts);
   if (state === "paused") resume(context, facts);
   if (state === "incoming" || state === "incoming-complete") retire(context, facts);
-  if (state !== "running") return;
+  if (state !== "running" || waitsForBackup(context, facts, order)) return;
   const step = { kind: "shutdown-copy" as const, vm, graceUs: graceUs(context) };
   if (!orderStep(context, instanceKey(facts.vm), step)) return;
   const seconds = Math.round(step.graceUs / 1_000_000);
-  context.recordReason("VM_SHUTTING_DOWN", `${vm} was asked to shut down, and has ${seconds} s for it.`, {
-    vm,
-    seconds,
-  });
+  const sign = facts.backup?.sign ?? null;
+  const backup = sign === null ? "" : ` That ends its backup: ${sign}.`;
+  const message = `${vm} was asked to shut down, and has ${seconds} s for it.${backup}`;
+  context.recordReason("VM_SHUTTING_DOWN", message, { vm, seconds });
 }
 
 function planIncoming(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "incoming" }): void {
@@ -271,18 +270,10 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
   if (facts.record?.unprotected !== undefined) return;
   // The cancellation of the last migration would abort this one.
   if (context.state.operations[cancelKey(facts.vm)] !== undefined) return;
+  if (waitsForBackup(context, facts, order)) return;
   const { to, bandwidthMibPerS } = order;
   const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
-  const optional = isOptionalMove(order.mark) ? { isOptional: true } : {};
-  if (
-    !orderStep(context, instanceKey(facts.vm), {
-      kind: "migrate-copy",
-      vm: facts.vm,
-      to,
-      ...limit,
-      ...optional,
-    })
-  )
+  if (!orderStep(context, instanceKey(facts.vm), { kind: "migrate-copy", vm: facts.vm, to, ...limit }))
     return;
   beginMigration(context, facts, order);
   facts.migrationTried = order.target;

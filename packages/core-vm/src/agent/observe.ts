@@ -1,6 +1,5 @@
 /** Applies an inspection of the instances: which have ended, appeared or been paused, and why. */
 import { type InstanceState, quotedForShell, rulesOf } from "@quorate/contracts";
-import { samePlacement } from "../placement.ts";
 import {
   instanceKey,
   type InstanceEnd,
@@ -16,6 +15,8 @@ import {
   type VmContext,
   type VmFacts,
 } from "./state.ts";
+import { UNKNOWN_LAG_US } from "./guest-clock.ts";
+import { staysOff } from "./stay-off.ts";
 
 /** Caps the delay before a resume at 400 ms, so that the guest runs soon after QEMU has reconnected. */
 const EXPECTED_RELAPSES_MAX = 3;
@@ -63,6 +64,8 @@ const END_TEXTS = {
   died: "ended unexpectedly: its QEMU process crashed or was killed",
   panicked: "crashed: its guest panicked",
   hung: "hung, and was ended by its guest's <watchdog>",
+  migrated: "was migrated away outside Quorate",
+  reverted: "was ended for a revert to a snapshot",
   "host-shutdown": "was shut down with its host",
 } as const;
 
@@ -87,23 +90,12 @@ function noteEnd(context: VmContext, facts: VmFacts, how: InstanceEnd): void {
   setInstance(context, vm, "ended");
 }
 
-/** Applies `on_shutdown: stay-off` like a `vm stop`, unless Quorate may have asked for the shutdown. */
-function staysOff(context: VmContext, facts: VmFacts): boolean {
-  const { config, orders, leaving } = context.state;
-  const { vm, record, instance } = facts;
-  if (rulesOf(config.rules, vm)?.onShutdown !== "stay-off" || record?.wanted !== "running") return false;
-  const kind = orders[vm]?.order.kind;
-  if (leaving !== null || (kind !== "run" && kind !== "migrate")) return false;
-  if (!samePlacement(instance?.placement, record.placement)) return false;
-  facts.record = { ...record, wanted: "stopped", revision: record.revision + 1 };
-  const message = `${vm} ${END_TEXTS["shut-down"]}, and stays off (on_shutdown). To start it: quorate vm start ${quotedForShell(vm)}`;
-  context.recordReason("VM_STAYS_OFF", message, { vm });
-  return true;
-}
-
 function takeSeen(context: VmContext, facts: VmFacts, observed: SeenInstance): void {
   takeState(context, facts, observed);
   takeGuestFault(context, facts, observed);
+  const { instance } = facts;
+  if (instance !== null && instance.condition !== observed.condition)
+    facts.instance = { ...instance, condition: observed.condition };
 }
 
 /**
@@ -129,7 +121,7 @@ function takeGuestFault(context: VmContext, facts: VmFacts, { pausedBy }: SeenIn
 function takeState(
   context: VmContext,
   facts: VmFacts,
-  { state: seen, held: isHeld, pausedBy }: SeenInstance,
+  { state: seen, held: isHeld, pausedBy, condition }: SeenInstance,
 ): void {
   const { nowUs } = context;
   const { vm, instance, record } = facts;
@@ -137,11 +129,12 @@ function takeState(
     const ours = record !== null && record.released === null;
     // A pause by an earlier incarnation is not held, so this one resumes it. The same goes for the record of an older
     // version, which lacks `suspended` and treated every pause as its own.
-    const held = ours && isHeld === true && record.suspended === false;
+    const held = ours && isHeld === true && (record.suspended === false || condition !== undefined);
     facts.instance = { state: seen, placement: ours ? record.placement : null, sinceUs: nowUs, held };
     facts.destroyed = false;
     // The instance's history before this incarnation is unknown. Finding its gate still open clears this flag.
     facts.wasOut = true;
+    if (ours && seen === "paused" && !held) facts.clockLagUs = UNKNOWN_LAG_US;
     if (!ours) context.recordReason("VM_FOREIGN", `${vm} runs here, but Quorate did not start it.`, { vm });
     return;
   }

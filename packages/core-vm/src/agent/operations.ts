@@ -1,7 +1,9 @@
 /** The operations that the core orders from its shell, and their outcomes. */
 import type {
+  InstanceCondition,
   InstanceReport,
   NodeId,
+  PlacementName,
   Probe,
   StorageFence,
   ViewName,
@@ -74,13 +76,17 @@ export type VmStep =
       vm: VmId;
       to: NodeId;
       bandwidthMibPerS?: number | undefined;
-      isOptional?: boolean;
     }
   | { kind: "cancel-migration"; vm: VmId }
   /** Sends a frame from each of the VM's MAC addresses, so that the switches learn its port. */
   | { kind: "announce-copy"; vm: VmId }
-  /** Probes the guest once. If that fails and `checksBackup` is set, it also looks for a backup in progress. */
+  /** Probes the guest once. If that fails and `checksBackup` is set, it also looks for a stalled storage and a backup. */
   | { kind: "probe-guest"; vm: VmId; probe: Probe; checksBackup: boolean }
+  | { kind: "check-backup"; vm: VmId }
+  /** Sets the guest's clock through its agent. */
+  | { kind: "set-clock"; vm: VmId }
+  /** Has the instance go on when its guest reboots, even if its definition would end it. */
+  | { kind: "reboot-in-place"; vm: VmId; placement: PlacementName }
   /**
    * Takes over and feeds a watchdog that an earlier incarnation left armed. The outcome is `done` if there was none.
    */
@@ -104,6 +110,10 @@ export type VmOutcome =
    */
   | { kind: "joined"; blocked: VmId[]; failures: { vm: VmId; error: StepError }[] }
   | ({ kind: "probed" } & ProbeResult)
+  /** `sign` is what shows that the VM is being backed up. */
+  | { kind: "backup-seen"; sign: string | null }
+  /** `failure` is why the guest does not let its clock be set. */
+  | { kind: "clock-set"; failure: string | null }
   | { kind: "armed"; timeoutUs: number };
 
 export type InstanceEnd =
@@ -113,7 +123,9 @@ export type InstanceEnd =
   | "saved"
   | "died"
   | "panicked"
-  | "hung";
+  | "hung"
+  | "migrated"
+  | "reverted";
 
 export interface SeenInstance {
   vm: VmId;
@@ -122,6 +134,7 @@ export interface SeenInstance {
   held?: true;
   /** The guest has panicked, or its watchdog has paused it. */
   pausedBy?: GuestFault;
+  condition?: InstanceCondition;
 }
 
 export type GuestFault = NonNullable<InstanceReport["pausedBy"]>;

@@ -94,6 +94,8 @@ function instanceReportOf(context: VmContext, facts: VmFacts): InstanceReport | 
   if (isUnguarded(context, facts)) report.unguarded = true;
   if (instance.held === true) report.held = true;
   if (instance.pausedBy !== undefined) report.pausedBy = instance.pausedBy;
+  if (instance.condition !== undefined) report.condition = instance.condition;
+  if (typeof facts.backup?.sign === "string") report.backup = facts.backup.sign;
   if (cutOff.length > 0) report.cutOff = [...cutOff];
   const cutOffAs = cutOff.length > 0 ? state.network.cutOffAs?.[vm] : undefined;
   if (cutOffAs !== undefined) report.cutOffAs = cutOffAs;

@@ -54,6 +54,8 @@ export function retire(context: VmContext, facts: VmFacts): void {
   // Nothing repeats these steps now, so their failures are no longer a problem.
   for (const kind of ["pause-copy", "resume-copy"] as const)
     clearFailure(context.state, instanceKey(facts.vm), kind);
+  clearFailure(context.state, instanceKey(facts.vm), "migrate-copy");
+  clearFailure(context.state, `reboot:${facts.vm}`, "reboot-in-place");
 }
 
 /**

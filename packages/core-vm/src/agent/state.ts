@@ -1,4 +1,5 @@
 import type {
+  InstanceCondition,
   InstanceFailure,
   InstanceReport,
   InstanceState,
@@ -88,6 +89,7 @@ export interface VmFacts {
     sinceUs: number;
     held?: boolean;
     pausedBy?: GuestFault;
+    condition?: InstanceCondition | undefined;
   } | null;
   /** The placement that a master confirmed during the current lease. It becomes null as soon as the lease lapses. */
   confirmed: PlacementName | null;
@@ -167,6 +169,14 @@ export interface VmFacts {
   health?: HealthFacts | undefined;
   /** The last probe that any instance of the VM has passed in this incarnation. */
   passedProbe?: string | null;
+  /** The first placement whose guest has failed here without any answer, while its probe had never passed on this host. */
+  unansweredUnder?: PlacementName | undefined;
+  /** The last look for a backup, while a move waits for one or has just been ordered. */
+  backup?: { sign: string | null; atUs: number } | undefined;
+  /** The placement whose instance is known not to end when its guest reboots. */
+  rebootsInPlace?: PlacementName;
+  /** How long the instance has been paused since its guest's clock was last set. */
+  clockLagUs?: number | undefined;
   /** When libvirt reset the guest after a panic or a hang. */
   resetsAtUs?: readonly number[];
 }

@@ -10,6 +10,7 @@ import {
 } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
 import { isOutsideHosts } from "../planner/capacity.ts";
+import { backupOf, drainWaitsForBackup } from "./backup-waits.ts";
 import { whyNotOptional } from "./balance/optional-moves.ts";
 import { hasFailedCopy, lacksCopy } from "./disk-copies.ts";
 import { endDrainPause, isDrainPaused } from "./migration-cancel.ts";
@@ -56,21 +57,28 @@ export function beginMoves(context: RelocatorContext): void {
     endDrainPause(context, entry);
     const hasNoDisk = hasFailedCopy(context, entry.state.owner, newest.record);
     const isUrgent = asked !== undefined || (leaves && !isLeftAlone) || lost !== null || hasNoDisk;
-    const wanted = isUrgent || (blocked.includes(entry.state.owner) && !isDrainPaused(context, entry));
+    const isDrained = () =>
+      blocked.includes(entry.state.owner) &&
+      !drainWaitsForBackup(context, entry) &&
+      !isDrainPaused(context, entry);
+    const wanted = isUrgent || isDrained();
     if (!wanted || context.nowUs < entry.retryAtUs || !isMovable(context, entry, newest.record)) continue;
     const isLive = goesLive(entry, newest.record) && !restartsForProcessor(context, entry, newest, asked?.to);
     if (isLive && waitsForSlot(context, entry, entry.state.owner)) continue;
     const target = asked?.to ?? targetOf(context, entry, newest, isLive);
     if (target === null || target === entry.state.owner) continue;
     if (!canReceive(context, entry, newest.record, target)) continue;
+    // A marked move waits for a backup, which a VM that has lost its network or its disk must not.
+    const isForced = asked === undefined && (lost !== null || hasNoDisk) && backupOf(context, entry) !== null;
+    const mark = isForced ? undefined : markOf(context, entry, target, asked);
     if (!isLive) {
-      restartThere(context, entry, target, asked?.by, markOf(context, entry, target, asked));
+      restartThere(context, entry, target, asked?.by, mark);
       continue;
     }
     if (waitsForSlot(context, entry, target)) continue;
     const ofDisk = hasNoDisk ? "because its disk there has failed" : undefined;
     const why = lost === null ? ofDisk : `because it cannot be reached there on ${lost}`;
-    beginMigration(context, entry, { ...asked, to: target }, markOf(context, entry, target, asked), why);
+    beginMigration(context, entry, { ...asked, to: target }, mark, why);
   }
 }
 
@@ -189,6 +197,8 @@ function whyNotMoved(
   if (record.unprotected !== undefined)
     return `it is unprotected (quorate vm protect ${quotedForShell(entry.vm)})`;
   if (!isMovable(context, entry, record)) return "it is not running, or Quorate did not start it";
+  const backup = backupOf(context, entry);
+  if (backup !== null) return backup;
   const diskless = [entry.state.owner, to].find((node) => lacksDisk(context, node));
   if (diskless !== undefined) return `the disk of node ${diskless} is not writable`;
   if (context.nowUs < entry.retryAtUs) return "its last move has just failed";

@@ -23,6 +23,7 @@ function isReady(context: RelocatorContext, vm: VmId): boolean {
   if (entry?.state.name !== "placed" && entry?.state.name !== "migrating") return false;
   const instance = currentInstance(context, entry);
   if (instance?.state !== "running" && instance?.state !== "migrating") return false;
+  if (instance.condition !== undefined) return false;
   if (instance.health !== undefined) return instance.health.state === "ready";
   // A host reports no health before its first probe. An older version never does.
   const isProbed = rulesOf(context.state.config.policy.rules, vm)?.probe !== undefined;

@@ -90,6 +90,8 @@ export interface VmEntry {
   mark?: MoveMark | undefined;
   /** A drain does not migrate the VM before this time. */
   drainPausedUntilUs: number;
+  /** The backup for which a drain waits. It ensures that the wait is recorded only once. */
+  backupWait?: string | undefined;
   givenAtUs: number;
   /** The owner must not start the VM before this time, on the master's clock. */
   notBeforeUs: number;

@@ -1,4 +1,5 @@
 import type {
+  InstanceCondition,
   PlacementName,
   ReceivedReason,
   VmOrder,
@@ -38,6 +39,7 @@ export class HostBench {
     state: "running" | "paused" | "incoming-complete";
     held?: true;
     pausedBy?: "panic" | "watchdog";
+    condition?: InstanceCondition;
   }[] = [];
   ends: Record<string, InstanceEnd> = {};
   open: { vm: string; network: boolean; storage: boolean; remainingUs: number }[] = [];
@@ -50,7 +52,9 @@ export class HostBench {
   /** Whether the storage lacks this host's key, which a join gives it only while no VM may write. */
   isUnregistered = false;
   /** The result of each VM's probes. A VM that is not named here passes. */
-  probes: Record<string, { failure: string; exemption?: string }> = {};
+  probes: Record<string, { failure: string; exemption?: string; isUnreachable?: boolean }> = {};
+  /** What shows that a VM is being backed up. */
+  backup: string | null = null;
   number = 0;
   term = 1;
 
@@ -157,6 +161,10 @@ export class HostBench {
         return this.armedUs === null ? { kind: "done" } : { kind: "armed", timeoutUs: this.armedUs };
       case "probe-guest":
         return { kind: "probed", failure: null, ...this.probes[step.vm] };
+      case "check-backup":
+        return { kind: "backup-seen", sign: this.backup };
+      case "set-clock":
+        return { kind: "clock-set", failure: null };
       case "arm-watchdog":
         return { kind: "armed", timeoutUs: step.timeoutUs };
       case "start-copy":

@@ -162,7 +162,11 @@ export function execute(
       return { kind: "joined", blocked: [], failures: [] };
     case "fence-storage":
     case "announce-copy":
+    case "set-clock":
+    case "reboot-in-place":
       return { kind: "done" };
+    case "check-backup":
+      return { kind: "backup-seen", sign: null };
     case "probe-guest":
       return { kind: "probed", failure: null };
     case "migrate-copy":

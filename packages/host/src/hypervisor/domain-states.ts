@@ -1,19 +1,4 @@
-/** Libvirt's virDomainState and virDomainPausedReason, as `domstats` prints them. */
-const STATE = {
-  running: 1,
-  blocked: 2,
-  paused: 3,
-  shutdown: 4,
-  shutoff: 5,
-  crashed: 6,
-  suspended: 7,
-} as const;
-const PAUSED = { unknown: 0, migration: 2, watchdog: 6, crashed: 10, startingUp: 11 } as const;
-/**
- * The reasons for a deliberate pause: `virsh suspend` (also when Quorate runs it), `virsh save`, `dump`, a snapshot
- * with memory, or the guest's watchdog. The other reasons are failures, such as a disk error or an error in libvirt.
- */
-const DELIBERATE_PAUSE_REASONS: ReadonlySet<number> = new Set([1, 3, 4, 6, 7, 9]);
+import type { InstanceCondition } from "@quorate/contracts";
 
 /**
  * The state of a domain's process, which libvirt reports without waiting for QEMU. Observed with libvirt 9.0 during a
@@ -26,9 +11,70 @@ export interface DomainProcess {
   /** Set if the domain was paused deliberately. */
   readonly held?: true;
   readonly pausedBy?: "panic" | "watchdog";
+  readonly condition?: InstanceCondition;
   /** Set if the domain is paused and libvirt gives no reason. */
   readonly isUnexplained?: true;
 }
+
+/** Null means that the domain has no process. */
+type Meaning = Omit<DomainProcess, "name"> | null;
+
+const RUNS: Meaning = { process: "running" };
+/** Quorate resumes such a domain once its storage is available. */
+const FAILED: Meaning = { process: "paused" };
+/** Whoever has paused such a domain resumes it. That may be Quorate, since it runs `virsh suspend` too. */
+const HELD: Meaning = { process: "paused", held: true };
+const PANICKED: Meaning = { process: "paused", pausedBy: "panic" };
+/** A process counts as running, and so as writing, unless libvirt says that it is paused. */
+const UNKNOWN: Meaning = { process: "running", condition: "unknown" };
+const SHUTTING_DOWN: Meaning = { process: "running", condition: "shutting-down" };
+
+/** virDomainRunningReason, as of libvirt 11.3. */
+const RUNNING_REASONS: readonly Meaning[] = [
+  RUNS, // UNKNOWN
+  RUNS, // BOOTED
+  RUNS, // MIGRATED
+  RUNS, // RESTORED
+  RUNS, // FROM_SNAPSHOT
+  RUNS, // UNPAUSED
+  RUNS, // MIGRATION_CANCELED
+  RUNS, // SAVE_CANCELED
+  RUNS, // WAKEUP
+  RUNS, // CRASHED: it was reset after a panic.
+  RUNS, // POSTCOPY
+  { process: "running", condition: "stalled" }, // POSTCOPY_FAILED
+];
+
+/** virDomainPausedReason, as of libvirt 11.3. */
+const PAUSED_REASONS: readonly Meaning[] = [
+  { ...FAILED, isUnexplained: true }, // UNKNOWN
+  HELD, // USER
+  { process: "between" }, // MIGRATION
+  HELD, // SAVE
+  HELD, // DUMP
+  FAILED, // IOERROR
+  { ...HELD, pausedBy: "watchdog" }, // WATCHDOG
+  HELD, // FROM_SNAPSHOT
+  SHUTTING_DOWN, // SHUTTING_DOWN: it cannot be resumed.
+  HELD, // SNAPSHOT
+  PANICKED, // CRASHED
+  { process: "starting" }, // STARTING_UP
+  { ...HELD, condition: "post-copy" }, // POSTCOPY
+  { ...HELD, condition: "post-copy" }, // POSTCOPY_FAILED
+  FAILED, // API_ERROR: libvirt has failed to resume it after a migration or a snapshot.
+];
+
+/** virDomainState. The reasons of the other states make no difference. */
+const STATES: readonly ((reason: number) => Meaning)[] = [
+  () => UNKNOWN, // NOSTATE
+  (reason) => RUNNING_REASONS[reason] ?? UNKNOWN, // RUNNING
+  () => RUNS, // BLOCKED: its CPUs are idle. QEMU's driver never reports this.
+  (reason) => PAUSED_REASONS[reason] ?? { ...HELD, condition: "unknown" }, // PAUSED
+  () => SHUTTING_DOWN, // SHUTDOWN
+  () => null, // SHUTOFF: the domain's events tell why.
+  () => PANICKED, // CRASHED: libvirt keeps the process if the definition asks for that.
+  () => ({ process: "running", condition: "suspended" }), // PMSUSPENDED: it may wake up at any time.
+];
 
 /**
  * Parses `virsh domstats --state`: blocks of `Domain: 'name'`, `state.state=` and `state.reason=`. Skips domains
@@ -38,43 +84,11 @@ export function parseDomainStates(text: string): DomainProcess[] {
   const seen: DomainProcess[] = [];
   for (const block of text.split(/^Domain: /m).slice(1)) {
     const name = /^'(.*)'$/m.exec(block)?.[1];
-    const state = Number(/state\.state=(\d+)/.exec(block)?.[1]);
-    const reason = Number(/state\.reason=(\d+)/.exec(block)?.[1]);
-    const process = processOf(state, reason);
-    const held =
-      process === "paused" && state === STATE.paused && DELIBERATE_PAUSE_REASONS.has(reason)
-        ? { held: true as const }
-        : {};
-    if (name !== undefined && process !== null)
-      seen.push({ name, process, ...held, ...guestFaultOf(state, reason) });
+    const meaningOf = STATES[Number(/state\.state=(\d+)/.exec(block)?.[1])] ?? (() => UNKNOWN);
+    const meaning = meaningOf(Number(/state\.reason=(\d+)/.exec(block)?.[1]));
+    if (name !== undefined && meaning !== null) seen.push({ name, ...meaning });
   }
   return seen.sort((left, right) => (left.name < right.name ? -1 : 1));
-}
-
-function guestFaultOf(state: number, reason: number): Pick<DomainProcess, "pausedBy" | "isUnexplained"> {
-  if (state === STATE.paused && reason === PAUSED.unknown) return { isUnexplained: true };
-  if (state === STATE.crashed || (state === STATE.paused && reason === PAUSED.crashed))
-    return { pausedBy: "panic" };
-  return state === STATE.paused && reason === PAUSED.watchdog ? { pausedBy: "watchdog" } : {};
-}
-
-function processOf(state: number, reason: number): DomainProcess["process"] | null {
-  switch (state) {
-    case STATE.running:
-    case STATE.blocked:
-    // The guest is shutting down or suspended, but its process exists and may write.
-    case STATE.shutdown:
-    case STATE.suspended:
-      return "running";
-    case STATE.paused:
-      if (reason === PAUSED.startingUp) return "starting";
-      return reason === PAUSED.migration ? "between" : "paused";
-    case STATE.shutoff:
-      return null;
-    // Libvirt keeps the process of a crashed domain if the definition asks for that.
-    default:
-      return "paused";
-  }
 }
 
 /** What one domain's jobs reveal about live migration. */

@@ -187,6 +187,16 @@ class FakeHypervisor implements Hypervisor {
     return null;
   }
 
+  async setClock(): Promise<string | null> {
+    this.#assertAvailable();
+    return "it has no guest agent";
+  }
+
+  async rebootInPlace(name: string): Promise<void> {
+    const guest = this.#guest(name);
+    guest.xml = guest.xml.replace("<on_reboot>destroy<", "<on_reboot>restart<");
+  }
+
   async isHostStopping(): Promise<boolean> {
     return false;
   }

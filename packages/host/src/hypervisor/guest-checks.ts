@@ -1,4 +1,4 @@
-/** What libvirt can tell about a running guest's health. */
+/** What libvirt and the guest agent can tell about a running guest, and the guest's clock. */
 import { QuorateError } from "@quorate/contracts";
 import type { DomainCommand } from "./virsh.ts";
 
@@ -9,13 +9,15 @@ type Run = (command: DomainCommand) => Promise<string | null>;
 const FROZEN = /frozen state/;
 const REFUSED_BY_AGENT = /has been disabled/;
 
+const AGENT_CONNECTED = /name='org\.qemu\.guest_agent\.0' state='connected'/;
+
 /**
- * Asks the agent for the guest's time, and returns the error if there is one. `qemu-agent-command` could send a plain
+ * Asks the agent for the guest's time, or with `flags` to set it, and returns the error if there is one. `qemu-agent-command` could send a plain
  * ping, but would mark the domain as tainted.
  */
-async function askAgent(run: Run): Promise<string | null> {
+async function askAgent(run: Run, ...flags: string[]): Promise<string | null> {
   try {
-    return (await run((domain) => ["domtime", domain])) === null ? "it is not running" : null;
+    return (await run((domain) => ["domtime", domain, ...flags])) === null ? "it is not running" : null;
   } catch (error) {
     if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
     return error.message.replace(/^.*?domtime"?: /, "").replace(/\.$/, "");
@@ -27,13 +29,30 @@ export async function pingAgent(run: Run): Promise<string | null> {
   return failure !== null && REFUSED_BY_AGENT.test(failure) ? null : failure;
 }
 
-export async function signOfBackup(run: Run): Promise<string | null> {
+/** Returns the operation of the domain's job in virsh's words, such as `Backup`, or null if it has none. */
+export async function currentJob(run: Run): Promise<string | null> {
   const job = (await run((domain) => ["domjobinfo", domain])) ?? "";
-  if (/^Job type:\s+(?!None)\S/m.test(job))
-    return `libvirt runs a job for it (${/^Operation:\s+(.*\S)/m.exec(job)?.[1] ?? "unnamed"})`;
+  if (!/^Job type:\s+(?!None)\S/m.test(job)) return null;
+  return /^Operation:\s+(.*\S)/m.exec(job)?.[1] ?? "unnamed";
+}
+
+export async function signOfBackup(run: Run): Promise<string | null> {
+  const job = await currentJob(run);
+  if (job !== null) return `libvirt runs a job for it (${job})`;
   const xml = (await run((domain) => ["dumpxml", domain])) ?? "";
   if (xml.includes("<mirror ")) return "libvirt is copying or merging one of its disks";
-  const hasAgent = /name='org\.qemu\.guest_agent\.0' state='connected'/.test(xml);
-  const isFrozen = hasAgent && FROZEN.test((await askAgent(run)) ?? "");
+  const isFrozen = AGENT_CONNECTED.test(xml) && FROZEN.test((await askAgent(run)) ?? "");
   return isFrozen ? "its file systems are frozen, as for a backup" : null;
+}
+
+/**
+ * `--sync` has the guest read its hardware clock, which runs on during a pause. Windows cannot do that, and Linux needs
+ * `hwclock` for it. Such a guest gets the host's time instead, unless its definition gives it a time of its own.
+ */
+export async function setClock(run: Run): Promise<string | null> {
+  const xml = (await run((domain) => ["dumpxml", domain])) ?? "";
+  if (!AGENT_CONNECTED.test(xml)) return "it has no guest agent";
+  const failure = await askAgent(run, "--sync");
+  const hasOwnTime = /<clock offset='(variable|absolute)'/.test(xml);
+  return failure === null || hasOwnTime ? failure : askAgent(run, "--now");
 }

@@ -5,6 +5,8 @@ const ENDS: Readonly<Record<string, VmEnd>> = {
   Shutdown: "shut-down",
   Destroyed: "destroyed",
   Saved: "saved",
+  Migrated: "migrated",
+  Snapshot: "reverted",
   // A guest panic is reported as "Crashed Panicked", then "Stopped Crashed". A QEMU that dies is reported as "Stopped
   // Failed".
   Crashed: "panicked",

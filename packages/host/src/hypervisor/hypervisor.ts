@@ -1,6 +1,6 @@
 import type { ListedDomain } from "./domain-list.ts";
 import type { HostResources } from "./host-resources.ts";
-import type { MigrationProgress } from "@quorate/contracts";
+import type { InstanceCondition, MigrationProgress } from "@quorate/contracts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import type { ImageStorage } from "../storage/storage-kind.ts";
 
@@ -78,6 +78,7 @@ export interface ObservedVm {
   readonly held?: true;
   /** The guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
   readonly pausedBy?: "panic" | "watchdog";
+  readonly condition?: InstanceCondition;
 }
 
 /**
@@ -88,8 +89,18 @@ export interface ObservedVm {
  * - `died`: its process died.
  * - `panicked`: the guest panicked.
  * - `hung`: the guest's watchdog ended it.
+ * - `migrated`: it was migrated to another host.
+ * - `reverted`: it was ended for a revert to a snapshot.
  */
-export type VmEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked" | "hung";
+export type VmEnd =
+  | "shut-down"
+  | "destroyed"
+  | "saved"
+  | "died"
+  | "panicked"
+  | "hung"
+  | "migrated"
+  | "reverted";
 
 /** Something that has happened to a guest whose process goes on. */
 export interface GuestEvent {
@@ -187,6 +198,7 @@ export interface Hypervisor {
    * complete and the local one has stopped for good. After MIGRATION_REFUSED, the local instance keeps running.
    */
   migrate(name: string, target: MigrationTarget): Promise<void>;
+  /** Leaves any other job of the VM alone, such as a backup for which the migration waits. */
   cancelMigration(name: string): Promise<void>;
   /** Returns null if the VM's memory is not being sent. */
   migrationProgress(name: string): Promise<MigrationProgress | null>;
@@ -202,6 +214,13 @@ export interface Hypervisor {
   pingAgent(name: string): Promise<string | null>;
   /** Returns what shows that the VM is being backed up, or null if nothing does. */
   signOfBackup(name: string): Promise<string | null>;
+  /** Sets the guest's clock through its agent. Returns why that is not possible, or null. */
+  setClock(name: string): Promise<string | null>;
+  /**
+   * Has a running VM go on in its process when its guest reboots, whatever `on_reboot` says, until it stops. libvirt reports
+   * the end after a reboot exactly like a power-off.
+   */
+  rebootInPlace(name: string): Promise<void>;
   /** Whether the host is shutting down, and its guests with it. Never throws. */
   isHostStopping(): Promise<boolean>;
   /**

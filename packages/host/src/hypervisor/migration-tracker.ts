@@ -50,11 +50,12 @@ export class MigrationTracker {
     }
     return seen.map((each) => {
       const state = this.#stateOf(each, jobs.get(each.name));
-      const { name, held, pausedBy } = each;
+      const { name, held, pausedBy, condition } = each;
       return {
         name,
         state,
         ...(state === "paused" ? { ...(held && { held }), ...(pausedBy && { pausedBy }) } : {}),
+        ...(condition && { condition }),
       };
     });
   }

@@ -8,7 +8,7 @@ import { DOMAIN_LIST_COMMAND, type ListedDomain, parseDomainList } from "./domai
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
 import type { HostResources } from "./host-resources.ts";
-import { pingAgent, signOfBackup } from "./guest-checks.ts";
+import { currentJob, pingAgent, setClock, signOfBackup } from "./guest-checks.ts";
 import type {
   GuestEvent,
   HostCapacity,
@@ -68,6 +68,7 @@ const WARM_UP_TIMEOUT_MS = 120_000;
 const MIGRATE_TIMEOUT_MS = 2 ** 31 - 1;
 /** A guest that is still booting ignores the power button, so the request is repeated. */
 const PRESS_AGAIN_MS = 5000;
+const OUTGOING_MIGRATION = "Outgoing migration";
 
 /**
  * Drives libvirt through virsh: one process per command (20 to 35 ms), plus one long-lived process for events and one
@@ -262,6 +263,10 @@ class RealHypervisor implements Hypervisor {
   }
 
   async shutDown(name: string, graceMs: number, whileDestroying?: () => Promise<void>): Promise<boolean> {
+    // libvirt refuses to press the power button of a guest that sleeps.
+    const sleeps = (each: DomainProcess) => each.name === name && each.condition === "suspended";
+    if ((await queryStates(this.#session)).some(sleeps))
+      await this.#runOnActive(name, (domain) => ["dompmwakeup", domain]);
     const press = () => this.#runOnActive(name, (domain) => ["shutdown", domain]);
     if ((await press()) === null) return true;
     // The first request was accepted, so the failure of a later one does not matter.
@@ -320,12 +325,13 @@ class RealHypervisor implements Hypervisor {
   }
 
   async cancelMigration(name: string): Promise<void> {
+    const job = () => currentJob((command) => this.#runOnActive(name, command, JOBS_TIMEOUT_MS));
+    // `domjobabort` ends whichever job runs. A migration that hangs may block the query too, and must still be aborted.
+    if ((await job().catch(() => OUTGOING_MIGRATION)) !== OUTGOING_MIGRATION) return;
     try {
       await this.#runOnActive(name, (domain) => ["domjobabort", domain]);
     } catch (error) {
-      const job = await this.#runOnActive(name, (domain) => ["domjobinfo", domain]);
-      const isIdle = job === null || /^Job type:\s+None/m.test(job);
-      if (!isIdle) throw error;
+      if ((await job()) !== null) throw error;
     }
   }
 
@@ -348,6 +354,17 @@ class RealHypervisor implements Hypervisor {
 
   signOfBackup(name: string): Promise<string | null> {
     return signOfBackup((command) => this.#runOnActive(name, command));
+  }
+
+  setClock(name: string): Promise<string | null> {
+    return setClock((command) => this.#runOnActive(name, command));
+  }
+
+  async rebootInPlace(name: string): Promise<void> {
+    const [live] = await this.live([name]);
+    if (live?.xml.includes("<on_reboot>destroy<") === false) return;
+    const command = (domain: string) => ["set-lifecycle-action", domain, "reboot", "restart", "--live"];
+    this.#assertExists(name, await this.#runOnActive(name, command));
   }
 
   isHostStopping(): Promise<boolean> {

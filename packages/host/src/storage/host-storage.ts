@@ -172,6 +172,11 @@ export class HostStorage {
     return (await [...this.#drivers.values()].find((each) => each.canProbe(name))?.served?.(name)) ?? [];
   }
 
+  async isStalled(vm: DefinedVm): Promise<boolean> {
+    for (const { driver, used } of this.#usedBy(vm)) if (await driver.isStalled?.(used)) return true;
+    return false;
+  }
+
   async review(): Promise<QuorateError[]> {
     const problems = [];
     for (const driver of this.#drivers.values()) problems.push(...((await driver.review?.()) ?? []));

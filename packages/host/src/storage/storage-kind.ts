@@ -203,6 +203,8 @@ export interface StorageDriver {
    * connections work, or the kernel queues their requests and `abort` cannot fail those, so that they could not exit.
    */
   served?(name: string): Promise<readonly number[]>;
+  /** Whether a storage that passes its probe keeps this running VM's requests waiting. It takes a few seconds at most. */
+  isStalled?(vm: StorageVm): Promise<boolean>;
   /** Called about twice a minute, and never at once after the start. Removes litter, and returns what is wrong on this host. */
   review?(): Promise<readonly QuorateError[]>;
   close(): Promise<void>;

@@ -19,6 +19,8 @@ describe("the events of virsh", () => {
     ["destroyed", ["lifecycle: Stopped Destroyed"]],
     ["destroyed", ["lifecycle: Shutdown Finished after host request", "lifecycle: Stopped Shutdown"]],
     ["saved", ["lifecycle: Stopped Saved"]],
+    ["migrated", ["lifecycle: Stopped Migrated"]],
+    ["reverted", ["lifecycle: Stopped Snapshot"]],
     ["died", ["lifecycle: Stopped Failed"]],
     ["panicked", ["lifecycle: Crashed Panicked"]],
     ["panicked", ["lifecycle: Crashed Panicked", "lifecycle: Stopped Crashed"]],

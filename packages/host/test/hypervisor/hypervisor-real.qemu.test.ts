@@ -151,6 +151,51 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     expect(await world.there().inspect()).toEqual([{ name, state: "incoming-complete" }]);
   });
 
+  it("keep a guest that reboots from ending like one that switches itself off", async () => {
+    const hypervisor = driver();
+    await new Promise((resolve) => hypervisor.onChange(resolve));
+    const xml = prepared("a", 1).replace("<devices>", "<on_reboot>destroy</on_reboot><devices>");
+    const reset = () => shell("virsh -q qemu-monitor-command a --hmp 'o /b 0xcf9 6'");
+    await hypervisor.start("a", xml);
+    await reset();
+    await expect.poll(() => hypervisor.endOf("a"), { timeout: 20_000 }).toBe("shut-down");
+    await expect(hypervisor.rebootInPlace("a")).rejects.toMatchObject({ code: "MACHINE_UNKNOWN" });
+
+    await hypervisor.start("a", xml);
+    await hypervisor.rebootInPlace("a");
+    hypervisor.takeGuestEvents();
+    await reset();
+    await expect
+      .poll(() => hypervisor.takeGuestEvents(), { timeout: 20_000 })
+      .toContainEqual({ vm: "a", what: "reboot" });
+    expect(await hypervisor.inspect()).toEqual([{ name: "a", state: "running" }]);
+  });
+
+  it("tell that a guest sleeps, and can shut it down all the same", async () => {
+    const { hypervisor } = world;
+    await hypervisor.start("a", prepared("a", 1));
+    // The ACPI register exists only once the firmware has set it up.
+    const sleep = () => shell("virsh -q qemu-monitor-command a --hmp 'o /h 0x604 0x2400'");
+    await expect
+      .poll(() => sleep().then(() => hypervisor.inspect()), { timeout: 60_000, interval: 300 })
+      .toEqual([{ name: "a", state: "running", condition: "suspended" }]);
+    expect(await hypervisor.shutDown("a", 300)).toBe(false);
+    expect(await hypervisor.inspect()).toEqual([]);
+  });
+
+  it("leave a backup alone when a migration is cancelled", async () => {
+    const { hypervisor } = world;
+    await shell("mkdir -m 777 /run/backed; truncate -s 1M /run/backed/disk; chmod 666 /run/backed/disk");
+    const disk = "<disk type='file'><source file='/run/backed/disk'/><target dev='vda'/></disk>";
+    await hypervisor.start("a", prepared("a", 1, disk));
+    const backup = `<domainbackup mode='pull'><server transport='unix' socket='/run/backed/socket'/>
+      <disks><disk name='vda' type='file'><scratch file='/run/backed/scratch'/></disk></disks></domainbackup>`;
+    await shell(`echo "${backup}" > /run/backed/xml; virsh backup-begin a /run/backed/xml`);
+    await hypervisor.cancelMigration("a");
+    expect(await hypervisor.signOfBackup("a")).toContain("Backup");
+    expect(await hypervisor.setClock("a")).toContain("no guest agent");
+  });
+
   it("run each VM as its own user, and leave no process behind a destroyed one", async () => {
     const number = vmNumber(UUID);
     await world.hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number }));

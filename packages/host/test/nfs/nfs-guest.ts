@@ -210,6 +210,36 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     await destroy(vm);
   },
 
+  /** The server's grace period lasts, because a client that is cut off does not reclaim its locks. */
+  async stalls() {
+    const [path, otherPath] = [await image(), await image()];
+    const [vm, other] = [await define(disk(path)), await define(disk(otherPath))];
+    const isServed = async () => !(await first.storage.isStalled(vm));
+    await start(vm);
+    await until("the server to answer", isServed);
+    await second.attach(other);
+    const closeOther = await holdOpen(second, other, otherPath);
+    await second.closeGate(other);
+    await sh(`${WORLD} stop-server; ${WORLD} start-server`);
+    await guestIo(vm, "aio_write -P 2 0 256k");
+    const storage = "10.0.9.1:/export/open";
+    await until("a healthy connection", async () =>
+      (await first.storage.served(storage)).includes(vm.number),
+    );
+    for (let times = 0; times < 3; times += 1) ok(!(await isServed()));
+    ok(await holds(path, 1));
+    await sh(`nsenter --target ${pidOf("server")} --net --mount sh -c 'echo Y > /proc/fs/nfsd/v4_end_grace'`);
+    await timed("after the grace period", () => until("the server to answer again", isServed));
+    await until("the write", () => holds(path, 2));
+    // A request that still waits must not keep the client from being released.
+    await sh(HOLD_NFS);
+    ok(!(await isServed()));
+    await destroy(vm);
+    await sh("nft delete table slow");
+    equal(await leftovers(vm), "");
+    await Promise.allSettled([closeOther(), second.storage.abort(other.number)]);
+  },
+
   async squashed() {
     const ofRoot = await define(disk(await image("squashed")));
     const [, command = ""] = /: (chown .*)$/.exec(ofRoot.warnings.join()) ?? [];

@@ -34,6 +34,9 @@ describe.each(["3", "4.2"])("a VM on NFS %s", (version) => {
 describe("on NFS 4.2", () => {
   it("a VM goes on after the server has forgotten its locks", () => expectToPass("expiry", "4.2"));
 
+  it("a VM counts as stalled during the server's grace period, although its connection works", () =>
+    expectToPass("stalls", "4.2"));
+
   it("a VM starts although its gate reopens during the mount", () => expectToPass("reopening", "4.2"));
 
   it("a mount that waits for the closed gate is aborted, and nothing is left", () =>

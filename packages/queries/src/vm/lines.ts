@@ -13,6 +13,7 @@ import { withGroupNotes } from "./broken-groups.ts";
 import type { VmLine } from "./schema.ts";
 import { healthFields, healthNotes, healthText } from "./health.ts";
 import { isUnconfirmed, lackedEverywhere, offerNotes, offersByVm } from "./offers.ts";
+import { conditionNote } from "./conditions.ts";
 import { copyProblemOf, lacksCopyElsewhere } from "./copy-problems.ts";
 import { leftoverNotes } from "./leftovers.ts";
 import { replicateNotes } from "./replicate-hint.ts";
@@ -107,6 +108,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(fencingNotes.get(vm)?.some((note) => note.isUnconfined) === true ? { unconfined: true } : {}),
         ...(rules.has(vm) ? { rules: rules.get(vm) } : {}),
         ...health,
+        ...(entry?.failback === undefined ? {} : { failback: entry.failback }),
         movingTo: entry?.movingTo ?? null,
         ...(migration === undefined ? {} : { migration }),
         troubles: [
@@ -197,7 +199,9 @@ function problemsOf(
     ({ replication, state }) =>
       state === "switching" && record.storages.includes(replicatedStorage(replication)),
   );
-  const held = instance?.held === true && isSwitching !== true ? [pauseText(instance)] : [];
+  const pause = instance?.held === true && isSwitching !== true ? [pauseText(instance)] : [];
+  const condition = instance === undefined ? null : conditionNote(instance);
+  const held = condition === null ? pause : [condition];
   const times = instance?.relapses;
   const relapses =
     times === undefined

@@ -1,5 +1,6 @@
 /** The schemas of `quorate vm list --json` and `quorate plan --json`. Only generators need them at run time. */
 import {
+  FailbackWaitSchema,
   GuestHealthSchema,
   VmRulesSchema,
   UnmetRequirementSchema,
@@ -23,7 +24,7 @@ const VmLineSchema = z
     state: z
       .string()
       .describe(
-        "As its host reports it. `down`: its host is fenced. `unknown`: its host or that host's libvirt is silent. `crashed`: its guest has panicked.",
+        "As its host reports it. `down`: its host is fenced. `unknown`: its host or that host's libvirt is silent, or reports a state that Quorate does not know. `crashed`: its guest has panicked. `suspended`: its guest sleeps. `shutting down`: its guest has ended. `stalled`: a post-copy migration has failed.",
       ),
     wanted,
     prio: z.int(),
@@ -91,6 +92,7 @@ const VmLineSchema = z
     health: GuestHealthSchema.optional().describe(
       "Whether its running guest is ready; missing: it has neither a probe nor a `ready_after`, or does not run.",
     ),
+    failback: FailbackWaitSchema.optional().describe("Why it has not failed back to a host that it prefers."),
     movingTo: NodeIdSchema.nullable(),
     migration: MigrationProgressSchema.optional().describe(
       "The progress of its live migration, while memory is being sent.",

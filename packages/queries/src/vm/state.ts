@@ -1,6 +1,7 @@
 /** The state that is shown for a VM. A report counts only while its host still sends them. */
 import type { InstanceReport, NodeId, VmReport } from "@quorate/contracts";
 import type { Answer } from "@quorate/runtime";
+import { conditionState } from "./conditions.ts";
 
 type Known = Extract<Answer<"failover-actuator", "machines">, { ok: true }>;
 
@@ -49,6 +50,8 @@ export class VmStates {
     if (instance === undefined) return "stopped";
     if (this.#hypervisorSilent.has(node)) return "unknown";
     if (instance.pausedBy === "panic") return "crashed";
+    const condition = conditionState(instance);
+    if (condition !== null) return condition;
     const isCutOff = instance.state === "running" && !instance.confirmed && instance.unprotected !== true;
     return isCutOff ? "running, cut off" : instance.state;
   }

@@ -2,6 +2,7 @@
 import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import type { Status } from "../status/schema.ts";
+import { failbackText } from "../vm/failback-text.ts";
 import { copyProblemOf } from "../vm/copy-problems.ts";
 import type { VmLine } from "../vm/schema.ts";
 import { stateText } from "../vm/state.ts";
@@ -110,5 +111,6 @@ export function vmNowText(line: VmLine): string {
   if (state === "unknown") return `The state of ${vm} is unknown. See \`quorate vm list\`.`;
   const where = node === null ? "" : ` on node ${node}`;
   const now = `${vm} is ${stateText(state)}${where}${troubles.map((trouble) => `; ${trouble}`).join("")}.`;
-  return sentences(now, copyProblemOf(line)?.message ?? "");
+  const failback = line.failback === undefined ? "" : `It ${failbackText(line.failback)}.`;
+  return sentences(now, copyProblemOf(line)?.message ?? "", failback);
 }

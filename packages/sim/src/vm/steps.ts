@@ -116,6 +116,10 @@ export function executeVmStep(
     case "probe-guest":
       // Guests that hang are simulated in core-vm's own test world.
       return command(() => ({ kind: "probed", failure: null }));
+    case "check-backup":
+      return command(() => ({ kind: "backup-seen", sign: null }));
+    case "set-clock":
+    case "reboot-in-place":
     case "adopt-watchdog":
       return command(() => DONE);
     case "arm-watchdog":

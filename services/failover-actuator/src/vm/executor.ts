@@ -20,7 +20,7 @@ import type { RecordStore } from "./inventory/record-store.ts";
 import type { VmStorage } from "./storage/vm-storage.ts";
 import { hasGatedPorts, refuseBypassedPorts } from "./gates/open-vswitch.ts";
 import { probeGuest } from "./guest-probe.ts";
-import { stepFailure } from "./step-failure.ts";
+import { moveFailure, stepFailure } from "./step-failure.ts";
 
 export interface VmDeps {
   readonly hypervisor: Hypervisor;
@@ -61,7 +61,9 @@ export async function executeVmStep(step: VmStep, deps: VmDeps): Promise<VmOutco
     return await perform(step, deps);
   } catch (error) {
     if (!(error instanceof QuorateError)) deps.unexpected(step, error);
-    return stepFailure(error);
+    return step.kind === "migrate-copy" || step.kind === "receive-copy"
+      ? moveFailure(error)
+      : stepFailure(error);
   }
 }
 
@@ -79,9 +81,15 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       );
       const gone = step.vms.filter((vm) => !seen.some(({ name }) => name === vm));
       const ends = await endsOf(gone, hypervisor);
-      const copies = seen.map(({ name, state, held, pausedBy }) => {
+      const copies = seen.map(({ name, state, held, pausedBy, condition }) => {
         const byOthers = held === true && !deps.pauses.has(name);
-        return { vm: name, state, ...(byOthers ? { held } : {}), ...(pausedBy && { pausedBy }) };
+        return {
+          vm: name,
+          state,
+          ...(byOthers ? { held } : {}),
+          ...(pausedBy && { pausedBy }),
+          ...(condition && { condition }),
+        };
       });
       return { kind: "copies-seen", copies, ends };
     }
@@ -168,7 +176,14 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await hypervisor.announce(step.vm);
       return DONE;
     case "probe-guest":
-      return await probeGuest(step, hypervisor);
+      return await probeGuest(step, hypervisor, deps.storage);
+    case "check-backup":
+      return { kind: "backup-seen", sign: await hypervisor.signOfBackup(step.vm) };
+    case "set-clock":
+      return { kind: "clock-set", failure: await hypervisor.setClock(step.vm) };
+    case "reboot-in-place":
+      await hypervisor.rebootInPlace(step.vm);
+      return DONE;
     case "adopt-watchdog": {
       const timeoutMs = await deps.watchdog.adopt();
       return timeoutMs === null ? DONE : { kind: "armed", timeoutUs: timeoutMs * 1000 };

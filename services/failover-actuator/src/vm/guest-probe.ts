@@ -3,10 +3,12 @@ import { connect } from "node:net";
 import { type Probe, QuorateError } from "@quorate/contracts";
 import type { VmOutcome, VmStep } from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
+import type { VmStorage } from "./storage/vm-storage.ts";
 
 type ProbeResult = Omit<VmOutcome & { kind: "probed" }, "kind">;
 
 const PROBE_TIMEOUT_MS = 5000;
+const STALLED = "its storage keeps its requests waiting";
 
 const SOCKET_ERRORS: Readonly<Record<string, string>> = {
   ABORT_ERR: `no answer within ${PROBE_TIMEOUT_MS / 1000} s`,
@@ -27,16 +29,26 @@ const HOST_ERRORS: Readonly<Record<string, string>> = {
 export async function probeGuest(
   { vm, probe, checksBackup }: VmStep & { kind: "probe-guest" },
   hypervisor: Pick<Hypervisor, "pingAgent" | "signOfBackup">,
+  storage: Pick<VmStorage, "isStalled">,
 ): Promise<VmOutcome> {
   const result: ProbeResult =
     probe.kind === "agent" ? { failure: await hypervisor.pingAgent(vm) } : await probeNetwork(probe);
   if (result.failure === null || result.exemption !== undefined || !checksBackup)
     return { kind: "probed", ...result };
-  const backup = await hypervisor.signOfBackup(vm).catch((error: unknown) => {
+  const stall = storage.isStalled(vm).then((isStalled) => (isStalled ? STALLED : null));
+  const exemption =
+    (await stall.catch(unanswered("its host cannot tell whether its storage answers it"))) ??
+    (await hypervisor
+      .signOfBackup(vm)
+      .catch(unanswered("libvirt does not tell whether it is being backed up")));
+  return { kind: "probed", ...result, exemption: exemption ?? undefined };
+}
+
+function unanswered(exemption: string): (error: unknown) => string {
+  return (error) => {
     if (!(error instanceof QuorateError)) throw error;
-    return "libvirt does not tell whether it is being backed up";
-  });
-  return { kind: "probed", ...result, exemption: backup ?? undefined };
+    return exemption;
+  };
 }
 
 export async function probeNetwork(

@@ -12,3 +12,17 @@ export function stepFailure(error: unknown) {
         );
   return { kind: "failed", error: { code, message, hint } } as const;
 }
+
+/** The errors of libvirt and of the drivers say this, because most steps are repeated until they succeed. */
+const PROMISED_RETRY =
+  /\b(It is tried again|Another host is tried|Its state is checked again) automatically\./;
+
+/** Like `stepFailure`, for either end of a live migration. Such a step is not repeated. */
+export function moveFailure(error: unknown) {
+  const failure = stepFailure(error);
+  const hint = failure.error.hint.replace(
+    PROMISED_RETRY,
+    "A drain tries again automatically, but quorate vm move does not.",
+  );
+  return { ...failure, error: { ...failure.error, hint } };
+}

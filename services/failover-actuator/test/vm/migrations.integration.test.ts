@@ -71,12 +71,3 @@ describe("a host compares processors itself, whatever the master has ordered", (
     }
   });
 });
-
-it("a backup holds back an optional migration, and no other", async () => {
-  for (const isOptional of [true, false]) {
-    const { migrations, hypervisor } = await hostWith(PLAIN, "silent");
-    hypervisor.signOfBackup = async () => "libvirt runs a job for it (Backup)";
-    const step = { kind: "migrate-copy" as const, vm: "vm1", to: 8, isOptional };
-    expect(await isAccepted(migrations.send(step))).toBe(!isOptional);
-  }
-});

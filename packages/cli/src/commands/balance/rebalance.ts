@@ -1,5 +1,5 @@
 import { type MovePlan, QuorateError } from "@quorate/contracts";
-import type { NodeDirs } from "@quorate/queries";
+import { failbackText, type NodeDirs } from "@quorate/queries";
 import type { CommandResult, Output } from "../../output.ts";
 import { terminalPrompt } from "../../prompt.ts";
 import { linesText } from "../replication/dialogue.ts";
@@ -55,7 +55,7 @@ function routesOf({ moves }: MovePlan): string {
   return JSON.stringify(moves.map(({ vm, from, to }) => [vm, from, to]));
 }
 
-function planText({ moves, stays, hosts, end }: MovePlan): string {
+function planText({ moves, stays, failbacks = [], hosts, end }: MovePlan): string {
   const range = (when: "before" | "after") => {
     const loads = hosts.map((host) => host[when]);
     const [least, most] = [Math.min(...loads), Math.max(...loads)];
@@ -69,6 +69,7 @@ function planText({ moves, stays, hosts, end }: MovePlan): string {
     hosts.length === 0 ? "No host accepts VMs at present. See: quorate status" : `${loads} ${ENDS[end]}`;
   return linesText([
     ...(moves.length === 0 ? ["There is nothing to move."] : moveLines(moves)),
+    ...failbacks.map((wait) => `Without this command, ${wait.vm} ${failbackText(wait)}.`),
     ...stayLines(stays),
     summary,
   ]);

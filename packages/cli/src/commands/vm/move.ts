@@ -65,7 +65,7 @@ export async function moveVm(
       const line = lineOf(vmLines(own, master), vm);
       const entry = master?.table.find((each) => each.vm === vm);
       const nowMs = performance.now();
-      if (line.node === to && line.movingTo === null && line.state === "running") {
+      if (line.node === to && line.movingTo === null && ["running", "suspended"].includes(line.state)) {
         const tookMs = Math.round(nowMs - began);
         return {
           json: { vm, node: to, tookMs, ...(warnings.length === 0 ? {} : { warnings }) },

@@ -3,6 +3,7 @@ import {
   downNode,
   findNode,
   forgottenNote,
+  failbackText,
   fetchDevices,
   fetchVmKnowledge,
   healthText,
@@ -116,6 +117,9 @@ export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames):
         ? []
         : [["progress", migrationText(line.migration)] as [string, string]]),
       ...(line.blocked === null ? [] : [["waits", line.blocked] as [string, string]]),
+      ...(line.failback === undefined
+        ? []
+        : [["failback", `it ${failbackText(line.failback)}`] as [string, string]]),
       ...[...offerNotes(line), ...noOtherHostNotes(line)].map((note): [string, string] => ["hosts", note]),
       ...deviceRows(line, devices),
       ...diskRows(line),

@@ -10,7 +10,7 @@ import {
   VmRecordSchema,
   VmReportSchema,
 } from "../vm.ts";
-import { MovePlanSchema, REBALANCE_MOVES_MAXIMUM } from "../../vm/balancing.ts";
+import { FailbackWaitSchema, MovePlanSchema, REBALANCE_MOVES_MAXIMUM } from "../../vm/balancing.ts";
 import { VmDevicesSchema } from "../../vm/devices.ts";
 import { FeatureInUseSchema } from "../../vm/features.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
@@ -64,6 +64,7 @@ const vmsShape = () => ({
       restarts: z.int().min(1).optional(),
       /** Why its failed guest is not restarted, although its rules ask for that. */
       restartHold: ReasonSchema.optional(),
+      failback: FailbackWaitSchema.optional(),
     }),
   ),
   /** Set on the master: why each VM that should run does not. */

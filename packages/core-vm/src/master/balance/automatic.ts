@@ -1,21 +1,15 @@
 /** Failback and automatic rebalancing: one live migration at a time, while nothing else happens (ADR 59). */
 import { isOptionalMove, type NodeId, rulesOf, type VmId } from "@quorate/contracts";
 import { waitsUntil, wakeAt } from "@quorate/core-step";
-import { samePlacement } from "../../placement.ts";
 import { type Candidate, Rebalancer } from "../../planner/rebalancer.ts";
 import { beginMigration } from "../begin-moves.ts";
 import { markOf } from "../move-marks.ts";
 import { canReceive } from "../move-targets.ts";
 import { newestRecord } from "../queries.ts";
 import { type Balancing, isOwned, type RelocatorContext } from "../state.ts";
+import { failbackDelay, failedAttempts, isPlacedByOperator, retryAtUs } from "./delays.ts";
 import { healthyHosts, layoutOf, unsettledVm, whyNoPlan } from "./optional-moves.ts";
 
-/** How long a host must be healthy before a VM fails back to it. Each failback within a day multiplies it by BACK_OFF. */
-const FAILBACK_AFTER_US = 60_000_000;
-/** How long a VM stays after an automatic move has failed. Each further failure multiplies it by BACK_OFF. */
-const RETRY_AFTER_US = 900_000_000;
-const RETRY_MOST_US = 86_400_000_000;
-const BACK_OFF = 4;
 /** Planning takes longer than a step, so it waits this long after it has found nothing. */
 const PLAN_EVERY_US = 10_000_000;
 /** It waits this much longer after a search that has used up its limit. */
@@ -93,23 +87,9 @@ function moveOne(context: RelocatorContext, balancing: Balancing, thresholdPerce
   beginMigration(context, entry, { to, purpose }, markOf(context, entry, to, { purpose }));
 }
 
-/** A migration that succeeds gives the VM a new placement. */
-function failedAttempts({ masterState }: RelocatorContext, { attempts }: Balancing, vm: VmId) {
-  const known = Object.hasOwn(attempts, vm) ? attempts[vm] : undefined;
-  return samePlacement(known?.from, masterState.table[vm]?.placement) ? known : undefined;
-}
-
 /** Whether an operator has put the VM where it is, or its last automatic move has failed. */
 function isHeld(context: RelocatorContext, balancing: Balancing, vm: VmId): boolean {
-  const moved = newestRecord(context, vm)?.record.moved;
-  const entry = context.masterState.table[vm];
-  if (moved?.cause === "operator" && moved.to === entry?.state.owner) return true;
-  const failed = failedAttempts(context, balancing, vm);
-  if (failed === undefined) return false;
-  const failedAtUs = Math.max(failed.atUs, entry?.moveFailure?.atUs ?? 0);
-  return (
-    context.nowUs < failedAtUs + Math.min(RETRY_MOST_US, RETRY_AFTER_US * BACK_OFF ** (failed.count - 1))
-  );
+  return isPlacedByOperator(context, vm) || context.nowUs < retryAtUs(context, balancing, vm);
 }
 
 /** It does not matter where the VM is now: a host that sends its VMs away again must not get the same ones for ever. */
@@ -123,10 +103,6 @@ function failsBack({ state }: RelocatorContext, vm: VmId): boolean {
 }
 
 /** Whether the VM fails back, and both it and the host have been left alone for long enough. */
-function isDue(context: RelocatorContext, { steady }: Balancing, vm: VmId, to: NodeId): boolean {
-  const { masterState, nowUs } = context;
-  if (!failsBack(context, vm)) return false;
-  const failbacks = newestRecord(context, vm)?.record.moved?.failbacks ?? 0;
-  const sinceUs = Math.max(steady[to]?.sinceUs ?? nowUs, masterState.table[vm]?.givenAtUs ?? nowUs);
-  return nowUs >= sinceUs + FAILBACK_AFTER_US * BACK_OFF ** failbacks;
+function isDue(context: RelocatorContext, balancing: Balancing, vm: VmId, to: NodeId): boolean {
+  return failsBack(context, vm) && context.nowUs >= failbackDelay(context, balancing, vm, to).atUs;
 }

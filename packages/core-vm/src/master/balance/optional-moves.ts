@@ -1,6 +1,7 @@
 /** The conditions for a live migration that a VM can do without: rebalancing, failback and the return after a drain. */
 import { hostsWithout, type MovePurpose, type NodeId, type VmRecord } from "@quorate/contracts";
 import { Layout, type Resident } from "../../planner/layout.ts";
+import { backupOf } from "../backup-waits.ts";
 import { forLiveMigration, unlikeHosts, whyUnlike } from "../migration-cpu.ts";
 import { isMovable } from "../move-targets.ts";
 import { candidateNodes, fixedVms, lacksStorage, planFor, planVmOf } from "../place.ts";
@@ -58,7 +59,7 @@ export function healthyHosts(context: RelocatorContext): NodeId[] {
 }
 
 /** Returns why the VM stays where it is, whichever host is offered, or null. */
-function whyStays(context: RelocatorContext, entry: OwnedEntry, record: VmRecord): string | null {
+export function whyStays(context: RelocatorContext, entry: OwnedEntry, record: VmRecord): string | null {
   const { name, owner } = entry.state;
   if (name !== "placed") return "it is being moved";
   if ((record.snapshot ?? null) !== null) return "it writes to a snapshot";
@@ -68,6 +69,8 @@ function whyStays(context: RelocatorContext, entry: OwnedEntry, record: VmRecord
   const instance = instanceAt(context, owner, entry.vm);
   if (instance?.state === "paused") return "it is paused";
   if (!isMovable(context, entry, record)) return "it is not running, or Quorate did not start it";
+  if (instance?.condition !== undefined) return "it is not running";
+  if (instance?.backup !== undefined) return backupOf(context, entry);
   if ((instance?.health?.state ?? "ready") !== "ready") return "its guest is not ready";
   if (lacksStorage(context, owner, record)) return "its host does not reach its storage";
   return entry.moveBroken || context.nowUs < entry.retryAtUs ? "its last move has just failed" : null;

@@ -6,6 +6,7 @@ import { Rebalancer } from "../../planner/rebalancer.ts";
 import { forecastContext, managedVms } from "../queries.ts";
 import type { RelocatorContext, RelocatorState } from "../state.ts";
 import { destinationOf } from "../vm-state.ts";
+import { failbackWaits } from "./failback-waits.ts";
 import { healthyHosts, layoutOf, unsettledVm, type Wait, whyNoPlan } from "./optional-moves.ts";
 
 /** The command leaves hosts alone whose loads differ by no more percentage points than this. */
@@ -32,7 +33,13 @@ export function* planMoves(
     goal.cause === "undrain"
       ? returnTo(context, layout, goal.node)
       : yield* rebalance(layout, targets, goal.limit);
-  return { ...plan, hosts: before.map((host) => ({ ...host, after: layout.shownPercent(host.node) })) };
+  const hosts = before.map((host) => ({ ...host, after: layout.shownPercent(host.node) }));
+  const waits = failbackWaits(state, nowUs);
+  const failbacks = plan.moves.flatMap(({ vm }) => {
+    const failback = waits.get(vm);
+    return failback === undefined ? [] : { vm, ...failback };
+  });
+  return { ...plan, ...(failbacks.length === 0 ? {} : { failbacks }), hosts };
 }
 
 function whyNotNow(context: RelocatorContext, goal: Goal, targets: readonly NodeId[]): Wait | null {

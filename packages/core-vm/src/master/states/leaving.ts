@@ -1,4 +1,5 @@
-import type { EntryIn, RelocatorContext } from "../state.ts";
+import { withdrawForBackup } from "../backup-waits.ts";
+import { type EntryIn, isIn, type RelocatorContext } from "../state.ts";
 import { dropOwner } from "../vm-state.ts";
 import { watchPlacement } from "./placement-end.ts";
 
@@ -10,5 +11,6 @@ export function reviewLeaving(
   context: RelocatorContext,
   entry: EntryIn<"restarting" | "stopping-with-host" | "stranded">,
 ): void {
+  if (isIn(entry, "restarting") && withdrawForBackup(context, entry)) return;
   if (watchPlacement(context, entry) !== null) dropOwner(context, entry);
 }

@@ -3,6 +3,7 @@ import { waitsUntil, wakeAt } from "@quorate/core-step";
 import { MOVE_STALLED } from "../../agent/migration.ts";
 import { inspectEveryUs } from "../../agent/state.ts";
 import { samePlacement } from "../../placement.ts";
+import { withdrawForBackup } from "../backup-waits.ts";
 import { DRAIN_PAUSE_US } from "../migration-cancel.ts";
 import { isFreeBut } from "../place.ts";
 import {
@@ -41,6 +42,7 @@ const OFFER_AGAIN_US = 1_000_000;
  * then reviewed like a placed one, because it can also end on its owner.
  */
 export function reviewMigrating(context: RelocatorContext, entry: OwnedEntry): void {
+  if (isIn(entry, "migrating")) withdrawForBackup(context, entry);
   if (isIn(entry, "migrating")) followMove(context, entry);
   if (isIn(entry, "migrating")) reviewMove(context, entry);
   if (!isHandedOver(context, entry)) reviewPlaced(context, entry);

@@ -27,6 +27,7 @@ import { grantImage, grantImages } from "./images.ts";
 import { mountExports } from "./mount-exports.ts";
 import { BRIDGE, freeSlot, GATEWAY, stationAt } from "./network.ts";
 import { recognise } from "./recognise.ts";
+import { Stalls } from "./stalls.ts";
 
 /** A container shares this directory with its host, and with the container that replaces it. */
 const STATE_DIRECTORY = "/run/quorate/nfs";
@@ -50,6 +51,7 @@ class NfsDriver implements StorageDriver {
   readonly #probe: StorageProbe;
   readonly #attachments: Attachments;
   readonly #forwarding: Forwarding;
+  readonly #stalls: Stalls;
   /** Has an entry for each client that this process has prepared, or begun to. */
   readonly #prepared = new Map<number, BackingImages>();
   readonly #preparing = new Map<number, { readonly abort: AbortController; readonly done: Promise<void> }>();
@@ -59,6 +61,7 @@ class NfsDriver implements StorageDriver {
     this.#host = host;
     this.#shell = new HostShell(host);
     this.#probe = probe;
+    this.#stalls = new Stalls(this.#shell);
     this.#attachments = new Attachments(stateDirectory);
     this.#forwarding = new Forwarding(this.#shell, join(stateDirectory, "forwarding"), () =>
       this.#attachments.all().flatMap(({ servers }) => servers),
@@ -181,6 +184,10 @@ class NfsDriver implements StorageDriver {
   async served(name: string): Promise<number[]> {
     const server = serverOf(name);
     return server === null ? [] : servedBy(await this.#connections(), server);
+  }
+
+  isStalled(vm: StorageVm): Promise<boolean> {
+    return this.#stalls.isStalled(vm);
   }
 
   async review(): Promise<QuorateError[]> {

@@ -15,5 +15,6 @@ export const NFS_SCRIPTS = {
   processes: read("processes"),
   reconnect: read("reconnect"),
   release: read("release"),
+  serves: read("serves"),
   survey: read("survey"),
 };

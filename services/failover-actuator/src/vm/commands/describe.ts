@@ -1,6 +1,7 @@
 import type { Reason, ReceivedReason } from "@quorate/contracts";
 import {
   destinationOf,
+  failbackWaits,
   forgottenVms,
   silentHosts,
   vmsDownWithHost,
@@ -148,7 +149,7 @@ function problemsOf(components: VmComponents): ReceivedReason[] {
 
 /** Returns the name of the VM in an operation's key as a message prefix, or an empty string. */
 function vmOf(subject: string): string {
-  const vm = /^(?:copy|storage|cancel|probe):([^/]+)\//.exec(subject)?.[1];
+  const vm = /^(?:copy|storage|cancel|probe|reboot|clock):([^/]+)\//.exec(subject)?.[1];
   return vm === undefined ? "" : `${vm}: `;
 }
 
@@ -162,8 +163,9 @@ function deviceProblems(components: VmComponents): Reason[] {
   });
 }
 
-function describeTable({ masterState }: RelocatorState) {
-  return Object.values(masterState?.table ?? {}).map((entry) => {
+function describeTable(relocator: RelocatorState) {
+  const failbacks = failbackWaits(relocator, monotonicUs());
+  return Object.values(relocator.masterState?.table ?? {}).map((entry) => {
     const { vm, state, placement, moveFailure, ends, restartHold } = entry;
     const restarts = entry.restarts?.atUs.length ?? 0;
     const to = destinationOf(state);
@@ -174,6 +176,7 @@ function describeTable({ masterState }: RelocatorState) {
       ...(ends === undefined ? {} : { ends }),
       ...(restarts === 0 ? {} : { restarts }),
       ...(restartHold === undefined ? {} : { restartHold }),
+      ...(failbacks.has(vm) ? { failback: failbacks.get(vm) } : {}),
       // A VM that is shut down with its host has no target yet, because it goes to any host with capacity.
       movingTo: state.name !== "migrating" && to === state.owner ? null : to,
       ...(moveFailure === null ? {} : { moveFailure: { ...moveFailure, agoMs: agoMs(moveFailure.atUs) } }),

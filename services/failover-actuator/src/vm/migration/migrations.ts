@@ -64,15 +64,11 @@ export class Migrations {
   }
 
   /** Migrates a VM away. It compares the processors too, based on the live XML, because an older master does not. */
-  async send({ vm, to, bandwidthMibPerS, isOptional }: VmStep & { kind: "migrate-copy" }): Promise<void> {
+  async send({ vm, to, bandwidthMibPerS }: VmStep & { kind: "migrate-copy" }): Promise<void> {
     const { hypervisor, tunnels } = this.#options;
     const target = this.#options.targetOf(to);
     if (target === null)
       throw new QuorateError("NODE_UNKNOWN", `Node ${to} is not in the node list.`, "Name another node.");
-    // Only this host can see a backup, and its tool would lose the VM.
-    const backup = isOptional === true ? await hypervisor.signOfBackup(vm) : null;
-    if (backup !== null)
-      throw new QuorateError("MIGRATION_REFUSED", `${backup}.`, "Try again when that has ended.");
     const [live] = await hypervisor.live([vm]);
     if (live !== undefined && needsSameProcessor(live.xml))
       refuseUnlike(vm, to, await this.#processor, await this.#processorOf(vm, to));

@@ -177,6 +177,11 @@ export class VmStorage {
     for (const vm of vms) if (this.#disconnected.delete(vm)) void this.#reconnect(vm);
   }
 
+  async isStalled(vm: VmId): Promise<boolean> {
+    const record = this.#options.loop().host.vms[vm]?.record ?? null;
+    return record !== null && (await this.host.isStalled(await this.#definedBy(record)));
+  }
+
   /** Follows a completed live migration. A failure is only logged, because the VM belongs to the target by now. */
   leave(vm: VmId): Promise<void> {
     return this.#attempt("leave", vm, `${vm} may wait for its storage on its new host`);

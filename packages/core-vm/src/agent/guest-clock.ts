@@ -1,0 +1,43 @@
+/** A guest's clock stands still during a pause, and a time daemon that only slews would take days to catch up. */
+import type { VmId } from "@quorate/contracts";
+import { orderStep, waitsUntil } from "@quorate/core-step";
+import { hasStep } from "./blocked.ts";
+import type { VmContext, VmFacts } from "./state.ts";
+
+/** A step of the clock disturbs some programs, so a short pause is left to the guest's time daemon. */
+const LONG_PAUSE_US = 10_000_000;
+/** The lag of an instance that an earlier incarnation has paused. It counts as long. */
+export const UNKNOWN_LAG_US = -1;
+/** A guest that was paused for a disk error may be paused again at once. */
+const SETTLE_US = 1_000_000;
+
+/** Counts the pause that Quorate has just ended. Pauses that follow each other at once add up. */
+export function notePauseEnd({ nowUs }: VmContext, facts: VmFacts): void {
+  if (facts.instance === null || facts.instance.state === "running") return;
+  if (facts.clockLagUs === UNKNOWN_LAG_US) return;
+  facts.clockLagUs = (facts.clockLagUs ?? 0) + nowUs - facts.instance.sinceUs;
+}
+
+export function planClock(context: VmContext, facts: VmFacts): void {
+  const { vm, instance, clockLagUs } = facts;
+  if (clockLagUs === undefined) return;
+  if (instance === null) facts.clockLagUs = undefined;
+  if (instance?.state !== "running" || hasStep(context.state, facts)) return;
+  if (waitsUntil(context, instance.sinceUs + SETTLE_US)) return;
+  if (clockLagUs !== UNKNOWN_LAG_US && clockLagUs < LONG_PAUSE_US) facts.clockLagUs = undefined;
+  else orderStep(context, `clock:${vm}`, { kind: "set-clock", vm });
+}
+
+export function takeClock(context: VmContext, vm: VmId, failure: string | null): void {
+  const facts = context.state.vms[vm];
+  if (facts?.clockLagUs === undefined) return;
+  const length =
+    facts.clockLagUs === UNKNOWN_LAG_US ? "unknown length" : `${Math.round(facts.clockLagUs / 1e6)} s`;
+  facts.clockLagUs = undefined;
+  if (failure === null)
+    return context.recordReason("VM_CLOCK_SET", `The clock of ${vm} was set after a pause of ${length}.`, {
+      vm,
+    });
+  const message = `The clock of ${vm} may be behind after a pause of ${length}, and could not be set: ${failure}.`;
+  context.recordReason("VM_CLOCK_BEHIND", message, { vm });
+}

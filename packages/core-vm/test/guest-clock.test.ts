@@ -1,0 +1,41 @@
+import { describe, expect, it } from "vitest";
+import { HostBench, OURS, recordAt, run, running } from "./support/host-bench.ts";
+
+const SECOND_US = 1_000_000;
+
+/** Lets the host have its lease and its order again, and returns how often it then sets the clock. */
+function settingsAfterReturn(bench: HostBench): number {
+  bench.run(1_200_000);
+  bench.assign([run()]);
+  bench.run(5 * SECOND_US);
+  expect(bench.reports.at(-1)?.copies).toMatchObject([{ state: "running" }]);
+  return bench.kinds().filter((kind) => kind === "set-clock").length;
+}
+
+describe("a guest's clock", () => {
+  it.each([
+    [4, 0],
+    [20, 1],
+  ])("after %i s without a lease is set %i times", (seconds, times) => {
+    const bench = running();
+    bench.run(seconds * SECOND_US, "none");
+    expect(settingsAfterReturn(bench)).toBe(times);
+    expect(bench.reasons.filter((code) => code === "VM_CLOCK_SET")).toHaveLength(times);
+  });
+
+  it("is set after a pause by an earlier process", () => {
+    const bench = new HostBench([{ ...recordAt(OURS), suspended: true }], 2);
+    bench.copies = [{ vm: "a", state: "paused", held: true }];
+    expect(settingsAfterReturn(bench)).toBe(1);
+  });
+
+  it("is left to whoever has paused the VM outside Quorate", () => {
+    const bench = running();
+    for (const instance of [{ state: "paused", held: true }, { state: "running" }] as const) {
+      bench.copies = [{ vm: "a", ...instance }];
+      bench.input({ kind: "changed" });
+      bench.run(12 * SECOND_US);
+    }
+    expect(settingsAfterReturn(bench)).toBe(0);
+  });
+});

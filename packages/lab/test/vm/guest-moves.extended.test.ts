@@ -1,0 +1,140 @@
+/** What happens to real guests that reboot, hang, are backed up or are paused while the cluster moves them. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { z } from "zod";
+import { DEFINITION_DIRECTORY, guestOf } from "../../src/guest/guests.ts";
+import { guestImageDirectory } from "../../src/host.ts";
+import { DecisionLog } from "../../src/watch/decision-log.ts";
+import { ProductLab } from "../product-lab.ts";
+import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
+import { guestWithAgent } from "./guest-agent.ts";
+
+const POLL = { timeout: 90_000, interval: 1000 };
+const FILES = "/var/lib/quorate-guests";
+const URL = `http://${guestOf(1).address}/`;
+const READY = { state: "running", movingTo: null, health: { state: "ready" } };
+const BACKUP = `<domainbackup mode='pull'><server transport='unix' socket='/tmp/backup.sock'/>
+  <disks><disk name='vda' type='file'><scratch file='/tmp/scratch.qcow2'/></disk></disks></domainbackup>`;
+
+const LineSchema = z.looseObject({ node: z.int().nullable(), blocked: z.string().nullable() });
+
+let product: ProductLab;
+let log: DecisionLog;
+/** The decisions during the present test, such as `VM_STARTED vm1`. */
+let decisions: string[] = [];
+
+// The guests' kernel is Debian's for x86-64.
+describe.runIf(process.arch === "x64")("a guest", { timeout: 240_000 }, () => {
+  beforeAll(async () => {
+    product = await ProductLab.up("guest-moves", { ...SIDE_BY_SIDE, guests: 2 });
+    const images = guestImageDirectory(product.lab.record());
+    writeFileSync(join(images, "vm2.xml"), await guestWithAgent(images, guestOf(2)));
+    log = new DecisionLog(product.lab);
+    log.listen(({ code, facts }) => decisions.push(`${code} ${String(facts["vm"])}`));
+    await product.converged();
+    await product.shell(
+      2,
+      `quorate config show | sed 's/^machines {/&\\nshutdown_grace: 3000/' > /tmp/new.conf && quorate config apply /tmp/new.conf &&
+      quorate vm define ${DEFINITION_DIRECTORY}/vm1.xml --node 2 && quorate vm policy vm1 --probe ${URL} --on-shutdown stay-off`,
+    );
+  }, 240_000);
+
+  afterAll(async () => {
+    log?.stop();
+    await product?.down();
+  });
+
+  beforeEach(({ onTestFailed }) => {
+    decisions = [];
+    onTestFailed(async () => {
+      process.stderr.write(`${decisions.join("\n")}\n${(await product.quorate(2, "vm", "list")).stdout}`);
+    });
+  });
+
+  it("with stay-off and on_reboot destroy comes back from a reset", async () => {
+    await expect.poll(() => lineOf("vm1"), POLL).toMatchObject(READY);
+    await expect.poll(() => onHostOf("vm1", "virsh dumpxml vm1"), POLL).toContain("<on_reboot>restart");
+    decisions = [];
+    await onHostOf("vm1", "virsh qemu-monitor-command vm1 --hmp 'o /b 0xcf9 6'");
+    await expect.poll(() => decided("STAYS_OFF|ENDED|READY"), POLL).toEqual(["VM_READY vm1"]);
+  });
+
+  it("holds up a drain while it is backed up, and keeps its backup and its memory", async () => {
+    await product.shell(2, `echo "${BACKUP}" > /tmp/backup.xml && virsh backup-begin vm1 /tmp/backup.xml`);
+    await product.shell(4, "quorate vm policy vm1 --move live-or-restart");
+    expect((await product.quorate(4, "vm", "move", "vm1", "8")).stderr).toContain("backed up");
+    const drain = product.lab.quorate(4, ["node", "drain", "2", "--for", "1h"], 200_000);
+    await expect.poll(async () => (await lineOf("vm1")).blocked, POLL).toContain("Backup");
+    await product.converged();
+    expect(await product.shell(2, "virsh domjobinfo vm1 && virsh domjobabort vm1")).toContain("Backup");
+    expect(await drain).toMatchObject({ code: 0, stdout: expect.stringContaining("backed up") });
+    expect(decided("SHUTTING_DOWN|MOVED")).toEqual(["VM_MOVED vm1"]);
+    await product.shell(4, "quorate node undrain 2 && quorate vm policy vm1 --move live");
+  });
+
+  it("says when it will fail back", async () => {
+    await product.shell(4, "quorate vm policy vm1 --prefer 2 --failback yes");
+    for (const command of ["vm show vm1", "why vm:vm1", "rebalance --dry-run"])
+      expect(await product.shell(4, `quorate ${command}`)).toMatch(
+        /fails back to .* in \d+ s at the earliest/,
+      );
+    await product.shell(4, "quorate vm policy vm1 --prefer default --failback default");
+  });
+
+  it("is not said to be moved again after libvirtd has restarted during its move", async () => {
+    const from = (await lineOf("vm1")).node ?? 0;
+    const moving = product.lab.quorate(4, ["vm", "move", "vm1", "2", "--bandwidth", "1"], 200_000);
+    await expect.poll(() => lineOf("vm1"), POLL).toHaveProperty("migration");
+    await product.shell(from, 'kill -KILL "$(cat /run/libvirtd.pid)"');
+    const { stderr } = await moving;
+    expect(stderr).toContain("quorate vm move does not");
+    await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ ...READY, node: from, copies: [{}] });
+  });
+
+  it("that hangs is restarted on a host where its probe has never passed, under another master", async () => {
+    const from = (await lineOf("vm1")).node;
+    const [to = 0] = product.ids.filter((id) => id !== 2 && id !== from);
+    await product.shell(2, `curl -s -m 5 ${URL}hang; quorate vm move vm1 ${to}`);
+    const { master } = await product.converged();
+    await product.shell(2, `quorate master move ${master === 2 ? to : 2}`);
+    await product.shell(2, "quorate vm policy vm1 --on-failure restart --probe-timeout 6s --probe-grace 10s");
+    await expect.poll(() => decided("GUEST_RESTARTED"), POLL).not.toEqual([]);
+    await product.shell(2, "quorate vm policy vm1 --probe-grace default");
+    await expect.poll(() => lineOf("vm1"), POLL).toMatchObject(READY);
+  });
+
+  it("with stay-off still stays off after its own shutdown", async () => {
+    await onHostOf("vm1", "virsh shutdown vm1");
+    await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ state: "stopped", wanted: "stopped" });
+  });
+
+  it("has its clock set by its agent after a long pause", async () => {
+    await product.shell(
+      2,
+      `quorate vm define ${FILES}/vm2.xml --node 2 && quorate vm policy vm2 --probe agent`,
+    );
+    await product.shell(2, "quorate vm policy vm2 --relocate-after 10m");
+    await expect.poll(() => lineOf("vm2"), POLL).toMatchObject(READY);
+    await product.lab.partition([2]);
+    await expect.poll(() => product.shell(2, "virsh domstate vm2"), POLL).toContain("paused");
+    const pausedAtMs = Date.now();
+    await expect.poll(() => Date.now() - pausedAtMs, POLL).toBeGreaterThan(20_000);
+    await product.lab.heal();
+    await expect.poll(() => decided("CLOCK_\\w+"), POLL).toEqual(["VM_CLOCK_SET vm2"]);
+    const beforeS = Date.now() / 1000;
+    expect(Number(/\d+/.exec(await product.shell(2, "virsh domtime vm2")))).toBeGreaterThan(beforeS - 10);
+  });
+});
+
+function decided(codes: string): string[] {
+  return decisions.filter((each) => new RegExp(`^VM_(${codes}) `).test(each));
+}
+
+async function lineOf(vm: string) {
+  return LineSchema.parse(JSON.parse(await product.shell(4, `quorate vm show ${vm} --json`)));
+}
+
+async function onHostOf(vm: string, script: string): Promise<string> {
+  return product.shell((await lineOf(vm)).node ?? 0, script);
+}

@@ -1,0 +1,13 @@
+import { QuorateError } from "@quorate/contracts";
+import { expect, it } from "vitest";
+import { moveFailure } from "../../src/vm/step-failure.ts";
+
+it.each([
+  new QuorateError("HYPERVISOR_DOWN", "Libvirt is gone.", "Check libvirtd. It is tried again automatically."),
+  new QuorateError("NO_MEMORY", "No memory.", "Free some. Another host is tried automatically."),
+  new Error("unexpected"),
+])("a move that fails with %s is not said to be repeated", (error) => {
+  const { hint } = moveFailure(error).error;
+  expect(hint).not.toMatch(/is tried/);
+  expect(hint).toContain("quorate vm move does not");
+});
