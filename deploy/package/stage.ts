@@ -94,7 +94,7 @@ Architecture: ${architecture}
 Maintainer: ${MAINTAINER}
 Installed-Size: ${kilobytes}
 Depends: iproute2, libatomic1, libc6 (>= 2.36), libgcc-s1, libstdc++6, nats-server, nftables (>= 1.0.6)
-Suggests: acl, drbd-utils, fence-agents, iputils-arping, libvirt-daemon-system, lvm2, nfs-common, nfs4-acl-tools, sg3-utils
+Suggests: acl, dmsetup, drbd-utils, fence-agents, iputils-arping, libvirt-daemon-system, lvm2, nfs-common, nfs4-acl-tools, sg3-utils
 Section: admin
 Priority: optional
 Description: high availability for virtual-machine hosts

@@ -118,12 +118,24 @@ describe("DRBD's state of a resource with two volumes", () => {
         peer: { isPrimary: true, disk: "up-to-date" },
         isPeerOutdated: false,
         resync: "target",
+        hasFailedFlush: false,
+        hasDifferences: true,
         percent: 75,
+        missingBytes: 512_000,
+        targetVolumes: 1,
       },
     });
     expect(stateOf("no", "Connected", WHOLE, ["UpToDate", "Established", "Diskless"])?.peer?.disk).toBe(
       "diskless",
     );
+  });
+
+  it("shows a flush that has failed, although the disk stays up to date", () => {
+    const failed = (ordering: string, disk: string) =>
+      stateOf(`no write-ordering:${ordering}`, "Connected", [disk, "Established", "UpToDate"])
+        ?.hasFailedFlush;
+    expect([failed("flush", "UpToDate"), failed("drain", "UpToDate")]).toEqual([false, true]);
+    expect(failed("drain", "Diskless")).toBe(false);
   });
 
   it("is not connected before every volume is", () => {

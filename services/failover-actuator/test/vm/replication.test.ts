@@ -37,6 +37,8 @@ it("the resyncs that a host receives share its bandwidth, and a limit is set onl
   expect(await follow({ a: "target", b: "target", c: "source" })).toEqual(["a 1024", "b 1024"]);
   expect(await follow({ a: "target", b: "target" })).toEqual([]);
   expect(await follow({ a: null, b: "target" })).toEqual(["b 2048"]);
+  limits.follow([{ replication: "b", resync: "target", targetVolumes: 4 }], 2);
+  expect(given).toEqual(["b 512"]);
 });
 
 it("a copy that the record has left behind is out of date, although its host still reports it as current", () => {

@@ -22,13 +22,21 @@ const WATCH_AGAIN_MS = 1000;
 
 const DOWN: ResourceState = {
   ...{ isPrimary: false, isSuspended: false, disk: "diskless" },
-  ...{ connection: "standalone", peer: null, isPeerOutdated: false, resync: null },
+  ...{ connection: "standalone", peer: null, isPeerOutdated: false, resync: null, hasFailedFlush: false, hasDifferences: false },
 };
 
 export type LinkSettings = Pick<ResourceSettings, "tokenMs" | "resyncMibPerS" | "ownAddress" | "peerAddress">;
 
 /** The steps that need nothing but the replication's id. */
-type PlainStep = "set-stamp" | "clear-stamp" | "disconnect" | "resume" | "promote" | "down";
+type PlainStep =
+  | "set-stamp"
+  | "clear-stamp"
+  | "mark-suspect"
+  | "invalidate" | "invalidate-peer"
+  | "disconnect"
+  | "resume"
+  | "promote"
+  | "down";
 
 export class DrbdHost {
   readonly #host: HostContext;
@@ -61,9 +69,15 @@ export class DrbdHost {
     const copies = (await Promise.all(ids.map((id) => this.#readCopy(id)))).filter((copy) => copy !== null);
     const volumes = new Map(copies.map((copy) => [copy.replication, copy.volumes]));
     const states = parseResourceStates(text, (id) => volumes.get(id) ?? 0);
-    return copies.map(({ volumes: _count, ...copy }) => {
+    return copies.map(({ volumes: _count, isResuming, ...copy }) => {
       const state = states.get(copy.replication);
-      return { ...copy, ...(state ?? DOWN), isUp: state !== undefined };
+      const { isSuspended, hasFailedFlush } = state ?? DOWN;
+      return {
+        ...{ ...copy, ...(state ?? DOWN), isUp: state !== undefined },
+        // The step is repeated until it has reached every volume.
+        isSuspended: isSuspended || (isResuming && state !== undefined),
+        isSuspect: copy.isSuspect || hasFailedFlush,
+      };
     });
   }
 
@@ -99,6 +113,7 @@ export class DrbdHost {
     return this.#step("remove", id, [deletesData ? "data" : "metadata"]);
   }
 
+  /** The limit holds for each volume. */
   limitResync(id: string, kibPerS: number): Promise<void> {
     return this.#step("limit-resync", id, [kibPerS]);
   }
@@ -143,6 +158,8 @@ export class DrbdHost {
       ...{ replication, copy, vmNumber: Number(vmNumber), epoch: Number(epoch) },
       stamp: stamp?.trim() ?? null,
       isAlone: names.includes("alone"),
+      isSuspect: names.some((name) => name.endsWith(".suspect")),
+      isResuming: existsSync(join(run, "resuming")),
       allowsTwoPrimaries: existsSync(join(run, "two-primaries")),
       volumes: names.filter((name) => name.endsWith(".meta")).length,
     };

@@ -7,11 +7,28 @@ shift 6
 run=$runs/$id state=$states/$id resource=quorate-$id
 umask 077
 
+# Usage: find_mapping ID VOLUME. Sets `mapping` to the name of the volume's metadata in the device mapper, and `mapped`
+# to its device. It fails if there is none.
+find_mapping() {
+  mapping=quorate-metadata-$1-$2
+  for entry in /sys/block/dm-*; do
+    { read -r name <"$entry/dm/name"; } 2>/dev/null || continue
+    [ "$name" != "$mapping" ] || { mapped=/dev/${entry##*/}; return 0; }
+  done
+  return 1
+}
+
 # A step of a process that has crashed must not take effect after its successor has inspected the resources.
 exec 9>>"$runs/lock"
 if [ "$step" = take-over ]; then
   flock --exclusive 9
   echo "$owner" >"$runs/owner"
+  # An older Quorate may have attached a volume since this version last did.
+  for mark in "$states"/*/*.ordered; do
+    file=${mark#"$states"/}
+    id=${file%/*} volume=${file#*/} volume=${volume%.*}
+    if [ -L "$runs/$id/$volume.meta" ] && ! find_mapping "$id" "$volume"; then rm "$mark"; sync "$states/$id"; fi
+  done
   exit
 fi
 flock --shared 9
@@ -21,11 +38,21 @@ read -r current <"$runs/owner"
 # drbdadm notes which file a resource came from, and reads the handlers from it when the kernel calls one.
 adm() { drbdadm --config-file "$run/drbd.conf" "$@"; }
 configure() { mkdir -p "$run"; cat >"$run/drbd.conf.new"; mv "$run/drbd.conf.new" "$run/drbd.conf"; }
-status() { drbdsetup events2 --now "$resource"; }
+status() { drbdsetup events2 --now "$@" "$resource"; }
 is_up() { status 2>/dev/null | grep -q '^exists resource'; }
 # Prints "VOLUME MINOR DISK_STATE" for each volume.
 volumes() { status | sed -n 's/^exists device .* volume:\([0-9]*\) minor:\([0-9]*\) disk:\([A-Za-z]*\).*/\1 \2 \3/p'; }
-resume() { volumes | while read -r _ minor _; do drbdsetup resume-io "$minor"; done; }
+# The first volume ends the suspension of all, but each starts its new generation only by its own command.
+resume() {
+  : >"$run/resuming"
+  volumes | while read -r _ minor _; do drbdsetup resume-io "$minor"; done
+  rm "$run/resuming"
+}
+# Usage: mark_suspect VOLUME…. These may lack writes that no bitmap records.
+mark_suspect() {
+  for each; do touch "$state/$each.suspect"; done
+  [ $# = 0 ] || sync "$state"
+}
 clear_mark() { [ ! -e "$state/alone" ] || { rm "$state/alone"; sync "$state"; }; }
 store_epoch() {
   echo "$1" >"$state/epoch.new"
@@ -34,21 +61,22 @@ store_epoch() {
   sync "$state"
 }
 # The value "no-data" begins like "no".
-is_suspended() { ! status | grep -qE '^exists resource .* suspended:no( |$)'; }
+is_suspended() { [ -e "$run/resuming" ] || ! status | grep -qE '^exists resource .* suspended:no( |$)'; }
 is_primary() { status | grep -q '^exists resource .* role:Primary'; }
+is_standalone() { ! status | grep '^exists connection' | grep -qv connection:StandAlone; }
 
 # A polite disconnect would let a primary peer go on without a commit.
 disconnect() {
-  status | grep '^exists connection' | grep -qv connection:StandAlone || return 0
-  adm disconnect --force "$resource" || ! status | grep '^exists connection' | grep -qv connection:StandAlone
+  is_standalone || adm disconnect --force "$resource" || is_standalone
 }
 
 # Otherwise udev would activate a guest's volume group or RAID on the host, from the loop device below DRBD.
 hide_from_udev() {
-  rules=/run/udev/rules.d/59-quorate.rules
+  rules=/run/udev/rules.d/59-quorate-drbd.rules
   [ ! -e "$rules" ] && [ -d /run/udev ] || return 0
   mkdir -p /run/udev/rules.d
-  echo 'KERNEL=="loop[234]?????", ENV{UDEV_DISABLE_PERSISTENT_STORAGE_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_OTHER_RULES_FLAG}="1", OPTIONS+="nowatch"' >"$rules"
+  ignore='ENV{UDEV_DISABLE_PERSISTENT_STORAGE_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_DISK_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_OTHER_RULES_FLAG}="1", OPTIONS+="nowatch"'
+  printf '%s\n' "KERNEL==\"loop[2345]?????\", $ignore" "ENV{DM_NAME}==\"quorate-metadata-*\", $ignore" >"$rules"
   udevadm control --reload
 }
 
@@ -60,10 +88,91 @@ link_device() {
     [ -e "$1" ] || { echo "$1 does not exist" >&2; exit 1; }
     device=/dev/loop$3
     losetup --associated "$1" | grep -q "^$device:" || losetup "$device" "$1"
-    # Some file systems have no direct I/O. Flushes reach the disk without it too.
-    losetup --direct-io=on "$device" 2>/dev/null || true
+    # Some file systems have no direct I/O. Flushes reach the disk without it too. btrfs would take its checksum from a
+    # page that the guest may still change, and could then not read the block.
+    [ "$(stat --file-system -c %T "$1")" = btrfs ] || losetup --direct-io=on "$device" 2>/dev/null || true
   fi
   ln -sfn "$device" "$2"
+}
+
+# DRBD forgets a write once it has flushed its metadata, as if that had flushed the data too. This table makes it so.
+# All reads and writes go to the metadata, but each flush also goes to a second loop device on the data, because DRBD
+# claims the first for itself. Only the target "delay" has a separate device for flushes; it delays nothing here.
+# Usage: metadata_table VOLUME MINOR
+metadata_table() {
+  meta=loop$(($2 + 200000))
+  read -r sectors <"/sys/block/$meta/size"
+  echo "0 8 delay /dev/$meta 0 0 /dev/$meta 0 0 /dev/loop$(($2 + 400000)) 0 0"
+  echo "8 $((sectors - 8)) linear /dev/$meta 8"
+}
+
+# Without this option, dmsetup would wait for udev, whose answer does not reach a container.
+mapper() { dmsetup --noudevsync "$@"; }
+
+# Removes what an interrupted `attach_volume` has left. Usage: unmap VOLUME MINOR
+unmap() {
+  ! find_mapping "$id" "$1" || mapper remove --retry "$mapping" || ! find_mapping "$id" "$1"
+  [ ! -e "/sys/block/loop$(($2 + 400000))/loop" ] || losetup --detach "/dev/loop$(($2 + 400000))"
+}
+
+# Usage: attach_volume VOLUME MINOR. The two added devices disappear when DRBD closes them, so an older Quorate, which
+# does not know them, can still attach and remove the volume.
+attach_volume() {
+  flusher=/dev/loop$(($2 + 400000))
+  losetup --sizelimit 4096 "$flusher" "$run/$1.image"
+  metadata_table "$1" "$2" | mapper create "quorate-metadata-$id-$1"
+  losetup --detach "$flusher"
+  find_mapping "$id" "$1"
+  ln -sfn "$mapped" "$run/$1.mapped"
+  result=0
+  adm attach "$resource/$1" || result=$?
+  rm "$run/$1.mapped"
+  mapper remove --deferred "$mapping"
+  [ "$result" = 0 ] || exit "$result"
+  [ -e "$state/$1.ordered" ] || { : >"$state/$1.ordered"; sync "$state"; }
+  # A resync then discards blocks of zeros instead of sending them. A block device may not read as zeros afterwards, and
+  # a new copy would lose the space that was reserved for it.
+  [ -b "$run/$1.image" ] || [ "$is_consistent" = 0 ] || drbdsetup disk-options "$2" --rs-discard-granularity=262144
+}
+
+# Whether the VM runs on the other copy's volume, which therefore is the good one. Usage: is_served_by_peer VOLUME
+is_served_by_peer() {
+  now=$(status)
+  echo "$now" | grep -q "^exists peer-device .* volume:$1 .* peer-disk:UpToDate" && echo "$now" | grep -q ' role:Primary'
+}
+
+# Makes up for the writes that a detached volume may have lost, and sets `is_consistent`. Usage: review_metadata VOLUME MINOR
+review_metadata() {
+  generation=$(drbdmeta "$2" v08 "$run/$1.meta" flex-external get-gi)
+  IFS=: read -r _ _ _ _ is_consistent _ was_primary _ _ _ has_crashed _ <<END
+$generation
+END
+  # A resync clears its bits on both hosts before the data is flushed, so one that was interrupted starts again.
+  if [ "$is_consistent" = 0 ] || { [ -e "$state/$1.suspect" ] && is_served_by_peer "$1"; }; then
+    drbdmeta --force "$2" v08 "$run/$1.meta" flex-external invalidate
+    rm -f "$state/$1.suspect"
+  elif [ "$was_primary" = 1 ] || [ "$has_crashed" = 1 ]; then
+    # Without the table above, the activity log does not cover what a primary has lost.
+    [ -e "$state/$1.ordered" ] || mark_suspect "$1"
+    # Nor does it after a power cut in the attach, which moves the log into the bitmap without a flush in between.
+    rm -f "$state/$1.ordered"
+    sync "$state"
+  fi
+}
+
+has_differences() { status --statistics | grep -q "^exists peer-device .* volume:$1 .* out-of-sync:[1-9]"; }
+replication_is() { status | grep -qE "^exists peer-device .* volume:$1 replication:($2)"; }
+
+# Makes the copies of a volume equal. While connected, DRBD itself refuses to overwrite the only good one.
+# Usage: resync_fully invalidate|invalidate-remote VOLUME MINOR
+resync_fully() {
+  replication_is "$2" 'Established peer-disk:UpToDate' || { echo "the other copy is not up to date" >&2; exit 1; }
+  drbdsetup "$1" "$3"
+  # Until the target is inconsistent, a lost connection would cancel the resync.
+  while replication_is "$2" 'StartingSync|WF'; do sleep 0.1; done
+  replication_is "$2" 'Sync|PausedSync|Established' || { echo "the resync has not begun" >&2; exit 1; }
+  rm -f "$state/$2.suspect"
+  sync "$state"
 }
 
 # QEMU and qemu-img refuse to write an image on whose byte 201 someone has a lock. That lock belongs to an open file, and
@@ -176,33 +285,74 @@ case $step in
     require_host_processes
     configure
     rm -f "$run/stamp"
-    for module in drbd loop; do [ -d "/sys/module/$module" ] || modprobe "$module"; done
+    for module in drbd loop dm_delay; do [ -d "/sys/module/$module" ] || modprobe "$module"; done
     hide_from_udev
-    volume=0
     is_up || adm new-resource "$resource"
-    for path; do
-      volumes | grep -q "^$volume " || adm new-minor "$resource/$volume"
-      minor=$(volumes | sed -n "s/^$volume \(.*\) Diskless$/\1/p")
-      if [ -n "$minor" ]; then
-        ln -sfn "$path" "$run/$volume.image"
-        link_device "$path" "$run/$volume.data" $((minor + 100000))
-        link_device "$state/$volume.meta" "$run/$volume.meta" $((minor + 200000))
-        adm attach "$resource/$volume"
-      fi
+    volume=$(volumes | wc -l)
+    while [ "$volume" -lt $# ]; do
+      adm new-minor "$resource/$volume"
       volume=$((volume + 1))
+    done
+    volumes | sort -n | while read -r volume minor disk; do
+      path=$1
+      shift
+      [ "$disk" = Diskless ] || continue
+      unmap "$volume" "$minor"
+      ln -sfn "$path" "$run/$volume.image"
+      link_device "$path" "$run/$volume.data" $((minor + 100000))
+      link_device "$state/$volume.meta" "$run/$volume.meta" $((minor + 200000))
+      review_metadata "$volume" "$minor"
+      attach_volume "$volume" "$minor"
     done
     [ ! -e "$state/connected" ] || lock_images
     ;;
 
   set-stamp)
+    # The kernel reports a failed write only once.
+    for link in "$run"/*.data; do
+      sync "$link" || { mark_suspect "$(basename "$link" .data)"; exit 1; }
+    done
     cat /proc/sys/kernel/random/uuid >"$run/stamp.new"
     mv "$run/stamp.new" "$run/stamp"
     ;;
 
-  clear-stamp) rm -f "$run/stamp" ;;
+  # A disk that has failed may have lost its cache.
+  clear-stamp)
+    trap 'rm -f "$run/stamp"' EXIT
+    # shellcheck disable=SC2046 # The list is split into arguments on purpose.
+    mark_suspect $(volumes | sed -n 's/ .* \(Diskless\|Failed\|Detaching\)$//p')
+    ;;
+
+  # After a failed flush DRBD sends no more, until the option changes. It does not say which volume failed.
+  mark-suspect)
+    rm -f "$run/stamp"
+    # shellcheck disable=SC2046 # The list is split into arguments on purpose.
+    mark_suspect $(volumes | cut -d ' ' -f 1)
+    volumes | while read -r _ minor disk; do
+      [ "$disk" != Diskless ] || continue
+      drbdsetup disk-options "$minor" --disk-flushes=no
+      drbdsetup disk-options "$minor" --disk-flushes=yes
+    done
+    ;;
+
+  invalidate)
+    rm -f "$run/stamp"
+    volumes | while read -r volume minor _; do
+      [ ! -e "$state/$volume.suspect" ] || resync_fully invalidate "$volume" "$minor"
+    done
+    ;;
+
+  invalidate-peer)
+    volumes | while read -r volume minor _; do
+      if [ -e "$state/$volume.suspect" ] || has_differences "$volume"; then
+        resync_fully invalidate-remote "$volume" "$minor"
+      fi
+    done
+    ;;
 
   # Values: EPOCH, then options for drbdadm connect.
   connect)
+    is_standalone || { echo "the copy has been connected by hand" >&2; exit 1; }
     configure
     check_direct_use
     lock_images
@@ -235,6 +385,10 @@ case $step in
   resume) resume ;;
 
   promote)
+    if status --statistics | grep -qE ' (disk:(Diskless|Failed)|write-ordering:(drain|none))'; then
+      echo "the disk has failed" >&2
+      exit 1
+    fi
     check_direct_use
     (umask 022 && mkdir -p "$devices")
     volumes | while read -r volume minor _; do ln -sfn "/dev/drbd$minor" "$devices/$id-$volume"; done
@@ -263,18 +417,18 @@ case $step in
   # Value: yes or no. The file exists whenever two primaries may be allowed.
   two-primaries)
     [ "$1" = no ] || : >"$run/two-primaries"
-    if status | grep '^exists connection' | grep -qv connection:StandAlone; then
-      adm net-options --allow-two-primaries="$1" "$resource"
-    fi
+    is_standalone || adm net-options --allow-two-primaries="$1" "$resource"
     [ "$1" = yes ] || rm -f "$run/two-primaries"
     ;;
 
-  # Value: KiB/s for the whole resource. On a primary whose I/O is suspended, a change of options could hang.
+  # Value: KiB/s for each volume. On a primary whose I/O is suspended, a change of options could hang.
   limit-resync)
     ! is_primary || exit 0
-    # DRBD accepts no limit below 250 KiB/s.
-    rate=$(($1 / $(volumes | wc -l) + 250))
-    volumes | while read -r _ minor _; do drbdsetup disk-options "$minor" --c-max-rate="$rate" --c-min-rate=$((rate / 5)); done
+    # DRBD accepts no limit below 250 KiB/s. resource-file.ts explains the options.
+    rate=$(($1 + 250))
+    volumes | while read -r _ minor _; do
+      drbdsetup disk-options "$minor" --resync-rate=$rate --c-max-rate=$rate --c-min-rate=0 --c-fill-target=$((rate / 20 + 512))k
+    done
     ;;
 
   # Values: VOLUME BYTES. The administrator extends a block device.
@@ -284,6 +438,10 @@ case $step in
     sync "$run/$1.image" "$state/$1.meta"
     [ "$(readlink "$run/$1.data")" = "$(readlink "$run/$1.image")" ] || losetup --set-capacity "$run/$1.data"
     losetup --set-capacity "$run/$1.meta"
+    if find_mapping "$id" "$1"; then
+      metadata_table "$1" "$(volumes | sed -n "s/^$1 \([0-9]*\) .*/\1/p")" | mapper reload "$mapping"
+      mapper resume --nolockfs "$mapping"
+    fi
     ;;
 
   # Values: VOLUME BYTES, then options for drbdsetup resize. The device grows once the peer has confirmed its own size.
@@ -306,6 +464,10 @@ case $step in
 
   # Value: "data" to delete the files that Quorate has created.
   remove)
+    for link in "$run"/*.meta; do
+      device=$(readlink "$link") || continue
+      unmap "$(basename "$link" .meta)" $((${device#/dev/loop} - 200000))
+    done
     for link in "$run"/*.data "$run"/*.meta "$run"/*.lock; do
       device=$(readlink "$link") || continue
       case $device in /dev/loop[234]?????) [ ! -e "/sys/block/${device#/dev/}/loop" ] || losetup --detach "$device" ;; esac

@@ -10,6 +10,8 @@ export const DISKS_MAXIMUM = 32;
 const FIRST_MINOR = 100_000;
 /** A peer that answers but does not write is dropped after 35 times 0.9 s. The timeout must be below the intervals. */
 const WRITE_TIMEOUT = "timeout 9; ko-count 35;";
+/** As many extents of 4 MiB as the metadata has room for. A write to another one first waits for two flushes. */
+const ACTIVITY_LOG = "al-extents 6433;";
 
 export interface ResourceSettings {
   readonly hostname: string;
@@ -33,7 +35,7 @@ export function resourceFile(record: Replication, settings: ResourceSettings): s
   const { hostname, tokenMs, resyncMibPerS, ownAddress, peerAddress, run, state } = settings;
   const volumes = record.disks.map(
     (_, volume) =>
-      `  volume ${volume} { device minor ${firstMinorOf(record) + volume}; disk "${run}/${volume}.data"; meta-disk "${run}/${volume}.meta"; }`,
+      `  volume ${volume} { device minor ${firstMinorOf(record) + volume}; disk "${run}/${volume}.data"; meta-disk "${run}/${volume}.mapped"; }`,
   );
   // A silent peer is pinged after a second, DRBD's shortest interval, and then has a token to answer.
   const pingTenths = clamp(Math.round(tokenMs / 100), 5, 300);
@@ -47,8 +49,13 @@ resource ${name} {
     cram-hmac-alg sha256; shared-secret "${secretOfPair(record)}";
     ping-int 1; connect-int 1; ping-timeout ${pingTenths};
     ${WRITE_TIMEOUT}
+    max-buffers ${buffersFor(resyncMibPerS)};
   }
-  disk { fencing resource-and-stonith; on-io-error detach; c-max-rate ${resyncMibPerS}M; c-fill-target 512k; }
+  disk {
+    fencing resource-and-stonith; on-io-error detach;
+    ${ACTIVITY_LOG}
+    ${resyncRate(resyncMibPerS * 1024)}
+  }
   options { on-no-data-accessible suspend-io; }
   handlers {
     fence-peer "test -e '${state}/alone' && exit 7; exit 1";
@@ -60,6 +67,20 @@ ${volumes.join("\n")}
   on ${RESOURCE_PREFIX}peer { address ${endpoint(peerAddress ?? (isIPv6(ownAddress) ? "::1" : "127.0.0.1"), record.port)}; }
 }
 `;
+}
+
+/**
+ * A resync begins at the limit, and slows down only when the link or the disks queue more than 50 ms of its data. With a
+ * `c-min-rate`, the source would also pause for 100 ms whenever the guest has used its disk.
+ */
+function resyncRate(kibPerS: number): string {
+  const queuedKib = Math.floor(kibPerS / 20) + 512;
+  return `resync-rate ${kibPerS}k; c-max-rate ${kibPerS}k; c-min-rate 0; c-fill-target ${queuedKib}k;`;
+}
+
+/** A resync requests at most half of these pages of 4 KiB every 100 ms. The result allows twice the bandwidth. */
+function buffersFor(mibPerS: number): number {
+  return clamp(Math.ceil((mibPerS * 256 * 4) / 10), 2048, 131_072);
 }
 
 /** A copy that was replaced cannot connect any more, even if its host has not learnt that yet. */

@@ -11,7 +11,13 @@ export interface ResourceState {
   peer: { isPrimary: boolean; disk: DiskState } | null;
   isPeerOutdated: boolean;
   resync: "source" | "target" | null;
+  hasFailedFlush: boolean;
+  hasDifferences: boolean;
   percent?: number;
+  /** What a resync to this copy has still to send. */
+  missingBytes?: number;
+  /** How many volumes receive a resync. */
+  targetVolumes?: number;
 }
 
 const DISK_STATE_OF: Readonly<Record<string, DiskState>> = {
@@ -57,6 +63,8 @@ function stateOf(objects: readonly Fields[], volumes: number): ResourceState {
   const resync = has(TARGET) ? "target" : has(SOURCE) ? "source" : null;
   const [sizeKib, missingKib] = [sum(devices, "size"), sum(peers, "out-of-sync")];
   const percent = Math.max(0, Math.floor(100 - (100 * missingKib) / sizeKib));
+  const targetVolumes = replications.filter((each) => TARGET.test(each)).length;
+  const isAttached = devices.some(({ disk = "" }) => disk in DISK_STATE_OF);
   return {
     isPrimary: resource?.["role"] === "Primary",
     isSuspended: resource?.["suspended"] !== "no",
@@ -67,7 +75,11 @@ function stateOf(objects: readonly Fields[], volumes: number): ResourceState {
       : null,
     isPeerOutdated: peers.some((each) => each["peer-disk"] === "Outdated"),
     resync,
-    ...(resync === "target" && sizeKib > 0 ? { percent } : {}),
+    hasDifferences: missingKib > 0,
+    hasFailedFlush: isAttached && (resource?.["write-ordering"] ?? "flush") !== "flush",
+    ...(resync === "target" && sizeKib > 0
+      ? { percent, missingBytes: missingKib * 1024, targetVolumes }
+      : {}),
   };
 }
 

@@ -1,9 +1,15 @@
 import type { Drbd } from "@quorate/host";
 
-/** Divides a host's bandwidth among the resyncs that it receives. DRBD itself limits only each volume. */
+interface Copy {
+  readonly replication: string;
+  readonly resync: string | null;
+  readonly targetVolumes?: number;
+}
+
+/** Divides a host's bandwidth among the volumes that receive a resync. DRBD itself limits only each volume. */
 export class ResyncLimits {
   readonly #resources: Pick<Drbd["resources"], "limitResync">;
-  /** The KiB/s that each running resync has been given. */
+  /** The KiB/s that the volumes of each running resync have been given. */
   readonly #given = new Map<string, number>();
   #isBusy = false;
 
@@ -12,10 +18,12 @@ export class ResyncLimits {
   }
 
   /** Called after each inspection, and those repeat while a resync runs. */
-  follow(copies: readonly { replication: string; resync: string | null }[], mibPerS: number): void {
-    const ids = copies.flatMap(({ replication, resync }) => (resync === "target" ? replication : []));
+  follow(copies: readonly Copy[], mibPerS: number): void {
+    const targets = copies.filter(({ resync }) => resync === "target");
+    const ids = targets.map(({ replication }) => replication);
+    const volumes = targets.reduce((sum, { targetVolumes = 1 }) => sum + targetVolumes, 0);
     for (const id of this.#given.keys()) if (!ids.includes(id)) this.#given.delete(id);
-    if (!this.#isBusy) void this.#give(ids, Math.floor((mibPerS * 1024) / ids.length));
+    if (!this.#isBusy) void this.#give(ids, Math.floor((mibPerS * 1024) / volumes));
   }
 
   async #give(ids: readonly string[], kibPerS: number): Promise<void> {
