@@ -34,12 +34,12 @@ export const REPLICATION_DECISIONS = {
   },
   COPY_RESYNCING: {
     weight: "notable",
-    rule: "When two copies connect, the older one receives the blocks that have changed. A new copy receives all of them.",
+    rule: "When two copies connect, the older one receives the blocks that have changed. A new copy receives all of them, and so does one whose disk may have lost its cache.",
     otherwise: "If the copies had been equal, nothing would have been transferred.",
   },
   COPY_FAILED: {
     weight: "important",
-    rule: "After an I/O error a copy is detached, and its VM goes on through the other copy. The disk is tried again every minute.",
+    rule: "After an I/O error a copy is detached, and its VM goes on through the other copy. The disk is tried again every minute. After a failed flush the copy is resynced in full.",
     otherwise: "If the disk had taken every read and write, the copy would have stayed current.",
   },
   COPY_REBUILT: {

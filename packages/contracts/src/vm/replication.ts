@@ -105,6 +105,8 @@ export const CopyReportSchema = z.object({
   isReceiving: z.boolean().optional(),
   /** It lets the other copy be primary too. */
   allowsTwoPrimaries: z.boolean().optional(),
+  /** DRBD calls both copies up to date, but this one's bitmap lists blocks in which they may differ. */
+  hasDifferences: z.boolean().optional(),
   /** While it is resyncing: how much of it is up to date. */
   percent: z.number().min(0).max(100).optional(),
   /** Why the last operation on it failed. */

@@ -32,6 +32,11 @@ export function hasWholeData({ disk }: SeenCopy): boolean {
   return disk === "up-to-date" || disk === "consistent";
 }
 
+/** What DRBD says. It does not know of writes that a disk's cache has lost. */
+export function isInSync({ disk, peer, resync }: SeenCopy): boolean {
+  return disk === "up-to-date" && peer?.disk === "up-to-date" && resync === null;
+}
+
 /**
  * The record alone is not enough. Without any commit, a primary goes on when its peer loses its disk, disconnects
  * politely or is resyncing. So the copy must also show that none of this has happened since the commit.
@@ -39,6 +44,8 @@ export function hasWholeData({ disk }: SeenCopy): boolean {
 export function isKnownCurrent({ record, own, seen }: OwnCopy): boolean {
   if (!own.isCurrent || !hasWholeData(seen)) return false;
   if (seen.isAlone) return true;
+  // A primary and the only current copy have the best data that there is.
+  if (seen.isSuspect && !seen.isPrimary && !isOnlyCurrent(record, own)) return false;
   const isUnchanged = seen.stamp !== null && seen.stamp === own.stamp;
   if (seen.disk === "consistent") return isUnchanged && isOnlyCurrent(record, own);
   // Every acknowledged write went through a primary, or the record would no longer list it.

@@ -4,6 +4,7 @@ import type { DiskCopy, Replication } from "@quorate/contracts";
 import {
   hasWholeData,
   isAlone,
+  isInSync,
   isKnownCurrent,
   isSettled,
   type OwnCopy,
@@ -11,6 +12,7 @@ import {
   recordOf,
 } from "./current.ts";
 import { copyOn, nextEpoch, withCopy, withOnlyCurrent, withReplacement } from "./records.ts";
+import { fullResync, mayPeerLackWrites } from "./lost-cache.ts";
 import { type CopyFacts, type CopyStep, keyOf, type ReplicationContext, type SeenCopy } from "./state.ts";
 
 /** A disk that has failed is tried again after this long. */
@@ -54,7 +56,7 @@ function nextStep(context: ReplicationContext, facts: CopyFacts): CopyStep | nul
   const step = upkeep(context, copy);
   if (step !== null || own.stage !== "created") return step;
   if (needsToBeAlone(context, copy)) return stepToBeAlone(copy);
-  return roleChange(copy) ?? confirmation(copy) ?? connection(context, copy);
+  return roleChange(copy) ?? fullResync(copy) ?? confirmation(copy) ?? connection(context, copy);
 }
 
 /**
@@ -82,6 +84,8 @@ function upkeep(context: ReplicationContext, { facts, record, own, seen }: OwnCo
   const { id } = facts;
   // An administrator has connected it.
   if (seen.isAlone && seen.connection !== "standalone") return { kind: "disconnect", id };
+  // The step could hang while I/O is suspended.
+  if (seen.hasFailedFlush && !seen.isSuspended) return { kind: "mark-suspect", id };
   if (seen.stamp !== null && !hasWholeData(seen)) return { kind: "clear-stamp", id };
   if (seen.disk === "diskless") {
     // A peer that meets a copy without a disk takes itself for up to date.
@@ -159,9 +163,9 @@ function confirmation(copy: OwnCopy): CopyStep | null {
   if (isCurrent && seen.stamp !== own.stamp)
     return { kind: "commit", id, before: record, record: withCopy(record, { ...own, stamp: seen.stamp }) };
   // Only the other host makes a copy current. The copy's own host may still see a connection that the other has dropped.
-  const isInSync = seen.disk === "up-to-date" && seen.peer?.disk === "up-to-date" && seen.resync === null;
   const stamp = peer?.stamp ?? null;
-  if (!isInSync || other === undefined || stamp === null || stamp === other.stamp) return null;
+  if (!isInSync(seen) || other === undefined || stamp === null || stamp === other.stamp) return null;
+  if (mayPeerLackWrites(copy)) return null;
   return {
     kind: "commit",
     id,

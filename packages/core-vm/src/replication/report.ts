@@ -1,9 +1,12 @@
 /** Describes this host's copies for the master, the other copies' hosts and people. */
 import type { CopyReport, CopyState, DiskCopy } from "@quorate/contracts";
 import { sortedValues } from "@quorate/core-step";
-import { isKnownCurrent, type OwnCopy, ownCopyOf, recordOf } from "./current.ts";
+import { isInSync, isKnownCurrent, type OwnCopy, ownCopyOf, recordOf } from "./current.ts";
 import { copyOn } from "./records.ts";
-import { type CopyFacts, keyOf, type ReplicationState } from "./state.ts";
+import { type CopyFacts, keyOf, type ReplicationState, type SeenCopy } from "./state.ts";
+
+const IN_DOUBT =
+  "Its disk may have lost writes from its cache. It is copied anew from the other copy once that is current.";
 
 export function copyReports(state: ReplicationState): CopyReport[] {
   return sortedValues(state.copies).flatMap((facts) => copyReportOf(state, facts) ?? []);
@@ -17,18 +20,29 @@ export function copyReportOf(state: ReplicationState, facts: CopyFacts): CopyRep
   const copy = ownCopyOf(state, facts);
   const copyState = stateOf(facts, own, copy);
   const seen = copy?.seen;
-  const failure = Object.entries(state.failedSteps).find(([name]) => name.startsWith(`${keyOf(facts.id)}/`));
+  const failed = Object.entries(state.failedSteps).find(([name]) => name.startsWith(`${keyOf(facts.id)}/`));
+  const isInDoubt = seen?.isSuspect === true && copyState === "unverified";
+  const failure = failed?.[1].error.message ?? (isInDoubt ? IN_DOUBT : undefined);
   return {
     ...{ replication: facts.id, copy: own.id, state: copyState },
     isUsable: own.stage === "source" || (copy !== null && own.stage === "created" && isKnownCurrent(copy)),
-    stamp: seen?.stamp ?? null,
+    stamp: seen === undefined ? null : confirmableStamp(seen),
     isPrimary: seen?.isPrimary ?? false,
     connection: seen?.connection ?? "standalone",
     ...(facts.use === "incoming" ? { isReceiving: true } : {}),
     ...(seen?.allowsTwoPrimaries === true ? { allowsTwoPrimaries: true } : {}),
+    ...(seen?.hasDifferences === true && isInSync(seen) ? { hasDifferences: true } : {}),
     ...(copyState === "resyncing" && seen?.percent !== undefined ? { percent: seen.percent } : {}),
-    ...(failure === undefined ? {} : { failure: failure[1].error.message }),
+    ...(failure === undefined ? {} : { failure }),
   };
+}
+
+/**
+ * The other host confirms the stamp that is reported. After a quick reboot it may still see the old connection, so a
+ * disk that DRBD has not yet compared reports none.
+ */
+function confirmableStamp({ stamp, disk, isSuspect }: SeenCopy): string | null {
+  return isSuspect || disk === "consistent" ? null : stamp;
 }
 
 function stateOf({ use, freshness }: CopyFacts, own: DiskCopy, copy: OwnCopy | null): CopyState {

@@ -19,7 +19,7 @@ export interface SeenCopy {
   /** Whether DRBD has the resource. It has none after a reboot. */
   isUp: boolean;
   isPrimary: boolean;
-  /** DRBD holds back all I/O. */
+  /** DRBD holds back all I/O, or `resume` has not yet reached every disk. */
   isSuspended: boolean;
   disk: DiskState;
   connection: CopyReport["connection"];
@@ -34,6 +34,12 @@ export interface SeenCopy {
   /** The copy was committed as the only current one, and has not connected since. It is on disk. */
   isAlone: boolean;
   allowsTwoPrimaries: boolean;
+  /** DRBD has ignored a failed flush, and sends no more. A reboot ends this. */
+  hasFailedFlush: boolean;
+  /** The copy may lack writes that no bitmap records. It follows from `hasFailedFlush`, or from a mark on disk. */
+  isSuspect: boolean;
+  /** DRBD's bitmap lists blocks in which the copies may differ. Equal generation ids keep it from resyncing them. */
+  hasDifferences: boolean;
 }
 
 /**
@@ -49,9 +55,21 @@ export type ReplicationStep =
   | { kind: "commit"; id: string; before: Replication; record: Replication }
   /** Creates the metadata, atomically. A source becomes up to date and alone, any other copy inconsistent. */
   | { kind: "create"; id: string; record: Replication; copy: DiskCopy }
-  /** Removes the stamp, brings the resource up if it is down, and attaches the disks. It does not connect. */
+  /**
+   * Removes the stamp, brings the resource up if it is down, and attaches the disks. It does not connect. A disk gets a
+   * resync of every block if its last resync was interrupted, or if it is suspect while the VM runs on the peer's.
+   */
   | { kind: "attach"; id: string; record: Replication; copy: DiskCopy }
-  | { kind: "set-stamp" | "clear-stamp"; id: string }
+  | { kind: "set-stamp"; id: string }
+  /** It also stores `isSuspect` if a disk has failed, because that may have lost its cache. */
+  | { kind: "clear-stamp"; id: string }
+  /** Stores `isSuspect`, removes the stamp, and makes DRBD flush again. */
+  | { kind: "mark-suspect"; id: string }
+  /**
+   * Starts a resync of every block, to this copy's suspect disks or from those that are suspect or have differences. Then
+   * it clears `isSuspect`. It fails unless the copies are in sync.
+   */
+  | { kind: "invalidate" | "invalidate-peer"; id: string }
   /**
    * Stores the record's epoch, clears `isAlone` and `allowsTwoPrimaries`, then connects. With `discards`, this copy
    * loses a split brain. It fails on a primary whose disk is not up to date, because the handler may already have run.
@@ -67,6 +85,7 @@ export type ReplicationStep =
   | { kind: "mark-alone"; id: string; epoch: number }
   /** Lets suspended I/O continue, which acknowledges the writes that were held back. */
   | { kind: "resume"; id: string }
+  /** It fails if a disk or a flush has failed since the inspection. */
   | { kind: "promote"; id: string }
   /** Keeps new processes from opening the disks. If I/O is suspended, it kills the VM's processes and then resumes. */
   | { kind: "demote"; id: string; vmNumber: number }

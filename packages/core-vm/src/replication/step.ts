@@ -17,7 +17,7 @@ import {
   waitsUntil,
 } from "@quorate/core-step";
 import { planCopies } from "./plan.ts";
-import { explainCommit, explainInspection } from "./reasons.ts";
+import { explainCommit, explainFullResync, explainInspection } from "./reasons.ts";
 import { copyOn, isOnlyCurrent } from "./records.ts";
 import {
   type CopyStep,
@@ -138,6 +138,8 @@ function takeOutcome(context: ReplicationContext, id: number, outcome: Replicati
     return takeInspection(context, outcome.kind === "seen" ? outcome.copies : null);
   factsOf(state, step.id).freshness = "stale";
   if (step.kind === "commit") takeCommit(context, step, outcome);
+  if (outcome.kind === "done" && (step.kind === "invalidate" || step.kind === "invalidate-peer"))
+    explainFullResync(context, step);
 }
 
 function takeCommit(

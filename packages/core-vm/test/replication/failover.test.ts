@@ -91,12 +91,33 @@ it("when only the owner's process dies, the peer cuts off its guest and takes ov
 });
 
 it("when the owner's disk fails, the VM writes through the peer, and the failure is recorded", () => {
-  const { owner, wait, isWriting } = replicated();
-  owner.drbd.failDisk();
+  const { world, owner, wait, isWriting } = replicated();
+  world.failDisk(owner);
   wait(1);
   expect(isWriting()).toBe(true);
   expect(owner.report).toMatchObject({ state: "failed", isUsable: false });
   expect(codesOf(owner).filter((code) => code === "COPY_FAILED")).toHaveLength(1);
+});
+
+it("when a flush fails on the peer, its copy is refused, says why, and is resynced in full", () => {
+  const { world, peer, wait } = replicated();
+  peer.drbd.failingFlush = peer.drbd.volumes[0] ?? null;
+  peer.crash();
+  wait(20);
+  expect(peer.drbd.flushesForBarriers).toBe(false);
+  peer.start();
+  const reports = [];
+  for (let round = 0; round < 1000; round += 1) {
+    reports.push(peer.report);
+    wait(0.01);
+  }
+  expect(reports.find((report) => report !== undefined)).toMatchObject({
+    isUsable: false,
+    failure: expect.stringContaining("lost writes"),
+  });
+  expect(codesOf(peer)).toContain("COPY_FAILED");
+  expect(peer.drbd.files.filter((file) => !world.data.isComplete(file))).toEqual([]);
+  expect(world.isHealthy()).toBe(true);
 });
 
 describe("after a blackout", () => {
@@ -129,8 +150,9 @@ describe("after a blackout", () => {
     owner.powerOff();
     wait(10);
     peer.powerOff();
-    const { path } = peer.drbd;
-    const newer = world.data.of(path);
+    const paths = world.copyOf(peer)?.paths ?? [];
+    const contents = () => world.data.filesOf(paths).map(({ content }) => content);
+    const newer = contents();
     world.powerOn(owner);
     wait(10);
     expect(world.vm.owner).toBeNull();
@@ -144,6 +166,6 @@ describe("after a blackout", () => {
     world.replace(world.copyOf(owner) ?? chosen, world.hosts[2]);
     wait(15);
     expect(world.isHealthy()).toBe(true);
-    expect(world.data.of(path)).toBe(newer);
+    expect(contents()).toEqual(newer);
   });
 });

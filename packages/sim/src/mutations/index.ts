@@ -8,6 +8,7 @@ import { PROMISES } from "./promises.ts";
 import { REACH } from "./reachability.ts";
 import { CONFIG_STORE_GUARDS } from "./config-store.ts";
 import { STAYING } from "./relocation.ts";
+import { LOST_CACHE_GUARDS } from "./lost-cache.ts";
 import { REPLICATION_GUARDS } from "./replication.ts";
 import { SLOW_STEP_GUARDS } from "./slow-steps.ts";
 import { STORAGE_GUARDS } from "./storage.ts";
@@ -32,4 +33,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...SLOW_STEP_GUARDS,
   ...OLDER_HOST_GUARDS,
   ...REPLICATION_GUARDS,
+  ...LOST_CACHE_GUARDS,
 ];

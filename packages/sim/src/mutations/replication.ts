@@ -6,6 +6,15 @@ const PLAN = `${CORE}/plan.ts`;
 const RECORDS = `${CORE}/records.ts`;
 const STEP = `${CORE}/step.ts`;
 
+/** The cases feed the core by hand, one for each seed. */
+export const CASES = [seedsOf("replicated-disks-cases", 8)];
+const ANY_CONSISTENT_COPY = edit(
+  CURRENT,
+  "return isUnchanged && isOnlyCurrent(record, own);",
+  "return isUnchanged;",
+);
+const ANY_INSPECTION = edit(STEP, "facts !== undefined && stamp !== before?.[replication]?.stamp", "false");
+
 /** The guards of the core that manages replicated disks (ADR 57). */
 export const REPLICATION_GUARDS = guards({
   "copy-is-listed": {
@@ -42,10 +51,8 @@ export const REPLICATION_GUARDS = guards({
   },
   "consistent-copy-is-the-only-one": {
     rule: "A disk that DRBD calls only consistent is current only if no other copy is.",
-    edits: edit(CURRENT, "return isUnchanged && isOnlyCurrent(record, own);", "return isUnchanged;"),
-    attempts: [seedsOf("replicated-disks", 3000)],
-    settled:
-      "A disk is only consistent after an attach, which ends its stamp. No run confirms the new stamp before DRBD makes the disk up to date.",
+    edits: ANY_CONSISTENT_COPY,
+    attempts: CASES,
   },
   "record-not-older-than-the-copy": {
     rule: "A host ignores a record that is older than one on which it has acted.",
@@ -96,9 +103,7 @@ export const REPLICATION_GUARDS = guards({
   "connect-voids-the-commit": {
     rule: "A commit no longer allows the mark once the copy has connected.",
     edits: edit(PLAN, "    facts.aloneIn = null;\n", ""),
-    attempts: [seedsOf("replicated-disks", 3000)],
-    settled:
-      "It matters only if a commit that makes the peer current is stored late, in the epoch of the earlier commit. No run is known to reach that.",
+    attempts: CASES,
   },
   "only-a-current-copy-goes-alone": {
     rule: "Only a copy that is known to be current commits that it is the only one.",
@@ -143,15 +148,19 @@ export const REPLICATION_GUARDS = guards({
   },
   "confirmed-only-in-sync": {
     rule: "A copy is committed as current only while both disks are connected and up to date.",
-    edits: edit(PLAN, "if (!isInSync || other === undefined", "if (other === undefined"),
+    edits: edit(PLAN, "if (!isInSync(seen) || other === undefined", "if (other === undefined"),
     attempts: [seedsOf("replicated-disks", 3000)],
   },
   "inspection-after-the-stamp": {
     rule: "A stamp is confirmed only by an inspection that began after it was reported.",
-    edits: edit(STEP, "facts !== undefined && stamp !== before?.[replication]?.stamp", "false"),
-    attempts: [seedsOf("replicated-disks", 3000)],
-    settled:
-      "The host would have to miss every notification between an inspection and the peer's new stamp. No run is known to reach that.",
+    edits: ANY_INSPECTION,
+    attempts: CASES,
+  },
+  "reattached-copy-is-compared": {
+    rule: "A copy that was attached again is not used before a later inspection has seen it in sync.",
+    edits: [...ANY_INSPECTION, ...ANY_CONSISTENT_COPY],
+    attempts: CASES,
+    note: "It removes `inspection-after-the-stamp` and `consistent-copy-is-the-only-one`, which back each other up.",
   },
   "inspection-after-the-record": {
     rule: "A step rests on an inspection that began after the record changed.",
@@ -206,9 +215,7 @@ export const REPLICATION_GUARDS = guards({
   "replaced-data-waits": {
     rule: "The data of a replaced copy stays until its successor is current.",
     edits: edit(PLAN, "isRedundant || end !== undefined || hasSuccessorHere", "true"),
-    attempts: [seedsOf("replicated-disks", 3000)],
-    settled:
-      "The kept copy has every write. The guard protects against the loss of that copy's data, and a simulated disk that fails keeps its data.",
+    attempts: CASES,
   },
   "superseded-primary-is-demoted": {
     rule: "A primary that the record no longer lists is demoted.",

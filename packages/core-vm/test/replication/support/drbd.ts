@@ -1,57 +1,47 @@
-/** One host's side of a DRBD 8.4 resource with protocol C and `fencing resource-and-stonith`. */
-import type { DiskState, NodeId } from "@quorate/contracts";
+/**
+ * One host's side of a resource of Linux 6.1's DRBD, with protocol C and `fencing resource-and-stonith`. The volumes
+ * share the connection and the suspension of I/O. In the model they also change their role together.
+ */
+import { DISK_STATES, type DiskState, type NodeId } from "@quorate/contracts";
 import type { SeenCopy } from "../../../src/replication/state.ts";
-import type { Data, Guest, Write } from "./data.ts";
+import type { DataFile, Guest } from "./data.ts";
 import type { Link } from "./link.ts";
-import type { Simulation } from "./simulation.ts";
+import { Requests } from "./requests.ts";
+import { type Resource, type Surroundings, Volume, type VolumeMetadata } from "./volume.ts";
 
 /** What survives a reboot: DRBD's metadata, and the shell's. */
 export interface Metadata {
   readonly copy: string;
-  readonly path: string;
   readonly hasOwnFiles: boolean;
+  readonly volumes: readonly VolumeMetadata[];
   epoch: number;
   isAlone: boolean;
-  disk: DiskState;
-  isPeerOutdated: boolean;
-  wasPrimary: boolean;
-  /** The history of generation ids. The last is the current one. */
-  generations: readonly number[];
-  /** It tracks the blocks that the peer lacks. It starts no further generation until a resync has ended. */
-  hasBitmap: boolean;
+  hasConnected: boolean;
 }
 
-export interface Surroundings {
-  readonly sim: Simulation;
-  readonly data: Data;
-  /** The kernel suspends when it loses a diskless peer. The core must not depend on that, so both are simulated. */
-  readonly suspendsForDisklessPeer: boolean;
-}
-
-export class Drbd {
+export class Drbd implements Resource {
   meta: Metadata | null = null;
   stamp: string | null = null;
+  /** The shell has not yet resumed every volume. */
+  isResuming = false;
+  /** No failed disk of this host can be attached. */
   isDiskBroken = false;
+  /** The next flush of this volume that has something to write fails, and loses the cache. */
+  failingFlush: Volume | null = null;
+  /** The write ordering is `flush`. A failed flush for a barrier ends that until the next attach. */
+  flushesForBarriers = true;
   isUp = false;
   isPrimary = false;
-  isCrashedPrimary = false;
   isSuspended = false;
-  /** A new generation is due when I/O continues without the peer. */
-  needsGeneration = false;
-  /** The generation of the data that a primary last served. */
-  exposed: number | undefined;
-  disk: DiskState = "diskless";
   connection: SeenCopy["connection"] = "standalone";
   link: Link<Drbd> | null = null;
   peerNode: NodeId | null = null;
-  peerDisk: DiskState | "unknown" = "unknown";
   isPeerPrimary = false;
-  resync: SeenCopy["resync"] = null;
   discards = false;
   allowsTwoPrimaries = false;
-  /** The writes that are not complete. */
-  writes: Write[] = [];
   opener: Guest | null = null;
+  volumes: readonly Volume[];
+  requests = new Requests(this);
   readonly node: NodeId;
   readonly world: Surroundings;
   readonly #notify: () => void;
@@ -60,33 +50,39 @@ export class Drbd {
     this.world = world;
     this.node = node;
     this.#notify = notify;
+    this.volumes = this.#newVolumes();
   }
 
-  get path(): string {
-    return this.meta?.path ?? "";
+  get files(): DataFile[] {
+    return this.meta?.volumes.map(({ file }) => file) ?? [];
   }
 
-  get hasData(): boolean {
-    return this.disk === "up-to-date" || this.peerDisk === "up-to-date";
+  /** A failed flush has lost writes, and no resync has brought them back. */
+  get hasDroppedData(): boolean {
+    return this.files.some(({ dropped }) => dropped !== 0n);
   }
 
-  get isPeerBehind(): boolean {
-    return this.peerDisk === "inconsistent" || this.peerDisk === "outdated";
+  get isSuspect(): boolean {
+    return this.meta?.volumes.some(({ isSuspect }) => isSuspect) === true;
+  }
+
+  /** The weakest of the volumes. */
+  get disk(): DiskState {
+    return DISK_STATES.find((state) => this.volumes.some(({ disk }) => disk === state)) ?? "diskless";
+  }
+
+  get peerDisk(): DiskState | "unknown" {
+    if (this.volumes.some(({ peerDisk }) => peerDisk === "unknown")) return "unknown";
+    return DISK_STATES.find((state) => this.volumes.some(({ peerDisk }) => peerDisk === state)) ?? "unknown";
   }
 
   /** Must follow every change of state. It updates the metadata, as the kernel does. */
   changed(cause: string): void {
-    const { meta, world } = this;
-    if (meta !== null && this.disk !== "diskless") {
-      meta.disk = this.disk === "up-to-date" ? "consistent" : this.disk;
-      meta.isPeerOutdated = this.isPeerBehind;
-      meta.wasPrimary =
-        this.isPrimary || this.isCrashedPrimary || (this.isPeerPrimary && this.peerDisk === "diskless");
-      this.exposed = meta.generations.at(-1);
-    }
-    world.sim.log?.push(`${world.sim.time} drbd ${this.node} ${cause}: ${this.describe()}`);
+    const { sim } = this.world;
+    for (const volume of this.volumes) volume.storeFlags();
+    sim.log?.push(`${sim.time} drbd ${this.node} ${cause}: ${this.describe()}`);
     this.#notify();
-    if (!this.isPrimary || this.hasData) return;
+    if (!this.isPrimary || this.volumes.every(({ hasData }) => hasData)) return;
     // The pri-on-incon-degr handler.
     if (this.opener !== null) this.opener.isAlive = false;
     if (this.connection !== "standalone") this.dropLink("standalone");
@@ -94,64 +90,42 @@ export class Drbd {
 
   describe(): string {
     const flags = (["isPrimary", "isPeerPrimary", "isSuspended", "discards"] as const).filter((f) => this[f]);
-    const mark = this.meta?.isAlone === true ? "isAlone" : "";
-    const generations = `${this.meta?.generations.join(">")}${this.meta?.hasBitmap === true ? "+" : ""}`;
-    return `${this.disk}/${this.peerDisk} ${this.connection} ${this.resync ?? ""} ${flags.join(" ")} ${mark} stamp ${this.stamp} generations ${generations}`;
+    const marks = [this.meta?.isAlone === true && "isAlone", !this.flushesForBarriers && "drains"];
+    const volumes = this.volumes.map((volume) => volume.describe());
+    return [...volumes, this.connection, ...flags, ...marks.filter(Boolean), `stamp ${this.stamp}`].join(" ");
   }
 
-  startGeneration(): void {
-    const { meta } = this;
-    this.needsGeneration = false;
-    if (meta === null || meta.hasBitmap || this.disk !== "up-to-date") return;
-    const id = this.world.sim.nextNumber();
-    meta.generations = [...meta.generations, id];
-    meta.hasBitmap = true;
-    this.link?.send(this, (peer) => {
-      if (peer.disk === "diskless") peer.exposed = id;
-    });
-  }
-
-  /** The file that a read is served from, or null if it fails or waits. */
-  readablePath(): string | null {
-    if (!this.isPrimary || this.isSuspended) return null;
-    if (this.disk === "up-to-date") return this.path;
-    const peer = this.link?.isIntact === true ? this.link.peerOf(this) : null;
-    return this.peerDisk === "up-to-date" && peer?.disk === "up-to-date" ? peer.path : null;
-  }
-
-  write(write: Write): void {
-    this.writes.push(write);
-    if (!this.isSuspended) this.#submit(write);
-  }
-
-  #submit(write: Write): void {
-    const { link, world } = this;
-    if (write.stage === "queued") {
-      if (!this.hasData) return this.#complete(write, false);
-      write.stage = this.disk === "diskless" ? "remote" : "stored";
-      if (write.stage === "stored") world.data.store(this.path, write.bit);
+  /** Returns whether the flush succeeded. */
+  flushData(volume: Volume): boolean {
+    const { file } = volume.meta;
+    const fails = this.failingFlush === volume && file.content !== file.stable && this.#isRedundant();
+    if (!fails) {
+      file.flush();
+      return true;
     }
-    if (link === null || this.peerDisk === "diskless") return this.#complete(write, false);
-    link.send(this, (peer) => {
-      if (peer.disk !== "diskless") world.data.store(peer.path, write.bit);
-      const isStored = peer.disk === "up-to-date";
-      link.send(peer, () => this.#complete(write, isStored));
-    });
+    this.failingFlush = null;
+    const before = file.content;
+    file.loseCache(this.world.sim);
+    file.dropped |= before & ~file.content;
+    this.world.sim.log?.push(`${this.world.sim.time} a flush of ${file.path} failed`);
+    return false;
   }
 
-  #complete(write: Write, isStoredOnPeer: boolean): void {
-    if (!this.writes.includes(write)) return;
-    this.writes = this.writes.filter((other) => other !== write);
-    if (isStoredOnPeer || (write.stage === "stored" && this.disk === "up-to-date"))
-      this.world.data.acknowledge(write);
+  /** Nothing can make up for two disks that both drop data, so a flush fails only while the peer's disk is sound. */
+  #isRedundant(): boolean {
+    const peer = this.link?.isIntact === true ? this.link.peerOf(this) : null;
+    // No event tells of a failed flush, so a live migration may complete before an inspection. The model leaves that out.
+    return peer?.disk === "up-to-date" && !peer.hasDroppedData && !this.allowsTwoPrimaries;
   }
 
-  /** Sends the held writes again if there is a connection, and completes them without the peer otherwise. */
-  continueIo(): void {
-    if (this.needsGeneration && this.link === null) this.startGeneration();
-    this.needsGeneration = false;
+  /** Lets I/O continue. Without a peer, only the volumes in `renewed` start the generation that is due. */
+  continueIo(renewed: readonly Volume[] = this.volumes): void {
+    for (const volume of renewed) {
+      if (volume.needsGeneration && this.link === null) volume.startGeneration();
+      volume.needsGeneration = false;
+    }
     this.isSuspended = false;
-    for (const write of this.writes) this.#submit(write);
+    this.requests.restart();
   }
 
   /** This side gives up the connection. The peer notices later. */
@@ -160,19 +134,24 @@ export class Drbd {
     this.connection = next;
     if (link === null) return this.changed(next);
     link.peerOf(this).noticeBreak(link);
-    const isExempt = this.isPeerBehind || (this.peerDisk === "diskless" && !world.suspendsForDisklessPeer);
-    if (!this.isPeerBehind) this.peerDisk = "unknown";
-    Object.assign(this, { link: null, isPeerPrimary: false, resync: null });
-    if (this.isPrimary) {
-      this.needsGeneration = true;
-      // The fencing policy is an option of the disk, so a diskless primary has none.
-      if (isExempt || this.disk === "diskless") this.continueIo();
-      else this.#suspend();
+    // The fencing policy is an option of the disk, so a diskless volume has none.
+    const suspends = this.volumes.some(
+      ({ isAttached, isPeerBehind, peerDisk }) =>
+        isAttached && !isPeerBehind && (peerDisk !== "diskless" || world.suspendsForDisklessPeer),
+    );
+    for (const volume of this.volumes) {
+      if (!volume.isPeerBehind) volume.peerDisk = "unknown";
+      volume.resync = null;
+      volume.needsGeneration = this.isPrimary;
     }
+    Object.assign(this, { link: null, isPeerPrimary: false });
+    if (this.isPrimary && suspends) this.#suspend();
+    else this.continueIo();
+    for (const volume of this.volumes) volume.storeBitmap();
     this.changed("lost the connection");
   }
 
-  noticeBreak(link: Link<Drbd>): void {
+  noticeBreak(link: unknown): void {
     const { sim } = this.world;
     sim.after(sim.fault(0.5) ? sim.betweenUs(500, 6000) : sim.betweenUs(1, 500), () => {
       if (this.link === link) this.dropLink("connecting");
@@ -190,7 +169,7 @@ export class Drbd {
 
   #fencePeer(): boolean {
     if (this.meta?.isAlone !== true) return false;
-    this.peerDisk = "outdated";
+    for (const volume of this.volumes) volume.peerDisk = "outdated";
     return true;
   }
 
@@ -204,43 +183,55 @@ export class Drbd {
 
   promote(): boolean {
     if (this.isPrimary) return true;
+    const { volumes } = this;
     const peer = this.reachPeer();
     if (peer === null) {
-      if (this.disk !== "up-to-date" && this.disk !== "consistent") return false;
-      if ((this.disk === "consistent" || !this.isPeerBehind) && !this.#fencePeer()) return false;
-      this.disk = "up-to-date";
+      if (!volumes.every(({ isWhole }) => isWhole)) return false;
+      const needsFence = volumes.some(({ disk, isPeerBehind }) => disk === "consistent" || !isPeerBehind);
+      if (needsFence && !this.#fencePeer()) return false;
+      for (const volume of volumes) volume.disk = "up-to-date";
     } else {
-      if (!this.hasData || (peer.isPrimary && !(this.allowsTwoPrimaries && peer.allowsTwoPrimaries)))
-        return false;
+      if (!volumes.every(({ hasData }) => hasData)) return false;
+      if (peer.isPrimary && !(this.allowsTwoPrimaries && peer.allowsTwoPrimaries)) return false;
       peer.isPeerPrimary = true;
-      if (this.disk === "diskless") peer.startGeneration();
+      for (const volume of volumes) if (!volume.isAttached) volume.on(peer).startGeneration();
       peer.changed("the peer was promoted");
     }
     Object.assign(this, { isPrimary: true, discards: false });
-    if (peer === null || this.peerDisk === "diskless") this.startGeneration();
+    for (const volume of volumes)
+      if (peer === null || volume.peerDisk === "diskless") volume.startGeneration();
     this.changed("promoted");
     return true;
   }
 
-  /** Fails while a process has the device open. */
+  /** Fails while a process has the device open. It flushes no data, and waits for no barrier. */
   demote(): boolean {
-    if (this.opener?.isAlive === true || this.writes.length > 0) return false;
+    if (this.opener?.isAlive === true || this.requests.pending.length > 0) return false;
     this.isPrimary = false;
+    for (const volume of this.volumes) volume.storeBitmap();
     this.link?.send(this, (peer) => {
       peer.isPeerPrimary = false;
+      for (const volume of peer.volumes) if (volume.peerDisk === "diskless") volume.storeBitmap();
       peer.changed("the peer was demoted");
     });
     this.changed("demoted");
     return true;
   }
 
-  failDisk(): void {
+  /** The disk may lose its cache too. The metadata keeps its flags. */
+  failDisk(volume: Volume): void {
+    const { sim, data } = this.world;
     this.isDiskBroken = true;
-    if (this.disk === "diskless") return;
-    Object.assign(this, { disk: "diskless", resync: null });
+    if (this.meta !== null) data.noteFailedDisk(volume.meta.file);
+    if (!volume.isAttached) return;
+    // Quorate misses a failure in the moment between the end of a resync and the stamp. The model leaves that out.
+    const isWatched = this.stamp !== null || volume.disk === "inconsistent";
+    if (sim.chance(0.5) && isWatched && this.meta?.hasConnected === true) volume.meta.file.loseCache(sim);
+    volume.storeBitmap();
+    Object.assign(volume, { disk: "diskless", resync: null });
     this.link?.send(this, (peer) => {
-      Object.assign(peer, { peerDisk: "diskless", resync: null });
-      if (peer.isPrimary || peer.isPeerPrimary) peer.startGeneration();
+      Object.assign(volume.on(peer), { peerDisk: "diskless", resync: null });
+      if (peer.isPrimary || peer.isPeerPrimary) volume.on(peer).startGeneration();
       peer.changed("the peer's disk failed");
     });
     this.changed("the disk failed");
@@ -253,25 +244,36 @@ export class Drbd {
     const [primary, secondary] = this.isPrimary ? [this, peer] : [peer, this];
     if (primary.isPrimary) {
       if (secondary.isPrimary || primary.disk !== "up-to-date" || secondary.disk === "diskless") return;
-      if (secondary.disk !== "inconsistent") secondary.disk = "outdated";
-      primary.peerDisk = secondary.disk;
+      for (const volume of secondary.volumes) {
+        if (volume.disk !== "inconsistent") volume.disk = "outdated";
+        volume.on(primary).peerDisk = volume.disk;
+      }
     }
     this.dropLink("standalone");
     peer.dropLink("connecting");
   }
 
+  /**
+   * DRBD stores nothing about a failed disk or flush, so a power cut before the next inspection hides it. Quorate cannot
+   * detect that, and the model leaves it out by storing the mark in time.
+   */
+  noteFailuresBeforePowerCut(): void {
+    for (const volume of this.meta === null ? [] : this.volumes)
+      if ((!volume.isAttached && this.isUp && this.stamp !== null) || !this.flushesForBarriers)
+        volume.meta.isSuspect = true;
+  }
+
   /** The kernel forgets the resource, without updating the metadata. */
   forget(): void {
     this.link?.peerOf(this).noticeBreak(this.link);
-    Object.assign(this, { isUp: false, isPrimary: false, isCrashedPrimary: false, isSuspended: false });
-    Object.assign(this, { disk: "diskless", peerDisk: "unknown", isPeerPrimary: false, resync: null });
-    Object.assign(this, { connection: "standalone", link: null, peerNode: null, writes: [] });
-    Object.assign(this, {
-      exposed: undefined,
-      needsGeneration: false,
-      discards: false,
-      allowsTwoPrimaries: false,
-    });
+    Object.assign(this, { isUp: false, isPrimary: false, isSuspended: false, isPeerPrimary: false });
+    Object.assign(this, { connection: "standalone", link: null, peerNode: null });
+    Object.assign(this, { discards: false, allowsTwoPrimaries: false, flushesForBarriers: true });
+    Object.assign(this, { volumes: this.#newVolumes(), requests: new Requests(this) });
     this.changed("down");
+  }
+
+  #newVolumes(): Volume[] {
+    return Array.from({ length: this.world.volumeCount }, (_, number) => new Volume(this, number));
   }
 }

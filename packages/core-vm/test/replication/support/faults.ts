@@ -1,6 +1,5 @@
 /** The faults and the operators' commands of a random run. Each fault ends by itself. */
 import { withEnd } from "../../../src/replication/records.ts";
-import { cut } from "./handshake.ts";
 import type { Host } from "./host.ts";
 import type { World } from "./world.ts";
 
@@ -14,7 +13,7 @@ const reboot: Fault = (world, host) => {
 
 const unlink: Fault = (world, host) => {
   world.unlinked.add(host);
-  cut(host.drbd);
+  host.drbd.link?.cut();
   return () => world.unlinked.delete(host);
 };
 
@@ -37,7 +36,7 @@ export const FAULTS: Record<string, Fault> = {
       for (const end of ends) end?.();
     };
   },
-  resetConnection: (_world, host) => cut(host.drbd),
+  resetConnection: (_world, host) => host.drbd.link?.cut(),
   crash(_world, host) {
     host.crash();
     return () => host.start();
@@ -63,10 +62,16 @@ export const FAULTS: Record<string, Fault> = {
       store.outages -= 1;
     };
   },
-  failDisk(_world, { drbd }) {
-    drbd.failDisk();
+  failDisk(world, host) {
+    world.failDisk(host);
     return () => {
-      drbd.isDiskBroken = false;
+      host.drbd.isDiskBroken = false;
+    };
+  },
+  failFlush({ sim }, { drbd }) {
+    drbd.failingFlush = sim.pick(drbd.volumes) ?? null;
+    return () => {
+      Object.assign(drbd, { failingFlush: null, isDiskBroken: false });
     };
   },
   loseMetadata(world, host) {

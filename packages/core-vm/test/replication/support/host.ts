@@ -9,12 +9,13 @@ import {
   type ReplicationStep,
 } from "../../../src/replication/state.ts";
 import { type ReplicationInput, stepReplication } from "../../../src/replication/step.ts";
-import { Drbd, type Surroundings } from "./drbd.ts";
+import { Drbd } from "./drbd.ts";
 import { inspect, perform, REPLICATION } from "./shell.ts";
 import type { Store } from "./store.ts";
+import type { Surroundings } from "./volume.ts";
 
 const TOKEN_US = 1_000_000;
-const FAILED: ReplicationOutcome = {
+export const FAILED: ReplicationOutcome = {
   kind: "failed",
   error: { code: "TOOL_FAILED", message: "The step failed.", hint: "" },
 };
@@ -88,7 +89,9 @@ export class Host {
     this.#boot += 1;
     this.crash();
     if (this.drbd.opener !== null) this.drbd.opener.isAlive = false;
-    this.drbd.stamp = null;
+    this.drbd.noteFailuresBeforePowerCut();
+    Object.assign(this.drbd, { stamp: null, isResuming: false });
+    for (const file of this.#world.data.filesOn(this.node)) file.loseCache(this.#world.sim);
     this.drbd.forget();
   }
 

@@ -1,5 +1,4 @@
 /** Sequences of faults that a random run rarely produces. Each begins with the VM on `a`, and both copies current. */
-import { cut } from "./handshake.ts";
 import type { Host } from "./host.ts";
 import type { World } from "./world.ts";
 
@@ -9,8 +8,8 @@ function wait({ sim }: World, seconds: number): void {
   sim.runFor(seconds * 1_000_000);
 }
 
-function waitUntil(world: World, isReached: () => boolean): void {
-  for (let round = 0; round < 4000 && !isReached(); round += 1) wait(world, 0.005);
+function waitUntil(world: World, isReached: () => boolean, everySeconds = 0.005): void {
+  for (let round = 0; round < 4000 && !isReached(); round += 1) wait(world, everySeconds);
 }
 
 function stopVm(world: World): void {
@@ -62,7 +61,7 @@ export const SCENARIOS: Record<string, Scenario> = {
     wait(world, 1);
     a.isIsolated = false;
     a.crash();
-    a.drbd.failDisk();
+    world.failDisk(a);
     startOnOutdated(world, b);
   },
   diskFailsWhileConnecting(world, a, b) {
@@ -71,14 +70,14 @@ export const SCENARIOS: Record<string, Scenario> = {
     world.store.withheld = null;
     waitUntil(world, () => a.drbd.connection === "connecting");
     a.crash();
-    a.drbd.failDisk();
+    world.failDisk(a);
     world.unlinked.clear();
     startOnOutdated(world, b);
   },
   rebootWithFailedDisk(world, a, b) {
     world.unlinked.add(a);
     outdate(world, b, a);
-    a.drbd.failDisk();
+    world.failDisk(a);
     a.powerOff();
     world.unlinked.clear();
     world.powerOn(a);
@@ -97,7 +96,7 @@ export const SCENARIOS: Record<string, Scenario> = {
     restartOften(world, third);
   },
   oldRecordAfterLostMetadata(world, a) {
-    a.drbd.failDisk();
+    world.failDisk(a);
     wait(world, 2);
     for (const host of world.hosts) host.powerOff();
     Object.assign(a.drbd, { meta: null, isDiskBroken: false });
@@ -107,7 +106,7 @@ export const SCENARIOS: Record<string, Scenario> = {
   markedCopyConnectedByHand(world, a, b) {
     world.unlinked.add(a);
     b.crash();
-    cut(a.drbd);
+    a.drbd.link?.cut();
     wait(world, 3);
     stopVm(world);
     a.drbd.connection = "connecting";
@@ -121,7 +120,7 @@ export const SCENARIOS: Record<string, Scenario> = {
     a.crash();
     world.vm.isWanted = false;
     world.unlinked.add(a);
-    cut(a.drbd);
+    a.drbd.link?.cut();
     wait(world, 3);
     world.vm.isWanted = true;
     wait(world, 5);
@@ -135,11 +134,42 @@ export const SCENARIOS: Record<string, Scenario> = {
     a.crash();
     world.vm.isWanted = true;
     waitUntil(world, () => world.vm.owner === b);
-    a.drbd.failDisk();
+    world.failDisk(a);
     wait(world, 2);
     b.powerOff();
     a.powerOff();
     for (const commit of commits) commit();
+  },
+  resumeIsInterrupted(world, a) {
+    world.unlinked.add(a);
+    a.drbd.link?.cut();
+    waitUntil(world, () => a.drbd.meta?.isAlone === true);
+    world.sim.hasFaults = true;
+    wait(world, 5);
+  },
+  barrierIsLostAtTheEnd(world, a, b) {
+    waitUntil(world, () => a.drbd.requests.unconfirmed.length > 0, 0.0005);
+    for (const volume of a.drbd.volumes) a.drbd.requests.flush(volume);
+    if (a.drbd.opener !== null) a.drbd.opener.isAlive = false;
+    b.powerOff();
+    a.drbd.demote();
+    stopVm(world);
+    if (world.sim.chance(0.5)) a.powerOff();
+    for (const host of [a, b]) world.powerOn(host);
+    wait(world, 10);
+  },
+  suspendedPrimaryMeetsRebootedPeer(world, a, b) {
+    // Without its lease, the primary stays `connecting` instead of going on alone.
+    a.isIsolated = true;
+    a.updateUse();
+    world.vm.isWanted = false;
+    b.powerOff();
+    wait(world, 3);
+    world.powerOn(b);
+    wait(world, 3);
+    a.isIsolated = false;
+    a.rejoin();
+    wait(world, 3);
   },
   targetNoticesTheBreakLate(world, a, b) {
     world.vm.migrate();

@@ -1,4 +1,5 @@
 /** One seeded run: random faults, then a period without any in which everything must recover. */
+import { CASES, Violation } from "./cases.ts";
 import { FAULTS } from "./faults.ts";
 import { hasSplitBrain } from "./handshake.ts";
 import { SCENARIOS } from "./scenarios.ts";
@@ -18,6 +19,7 @@ const THEMES = [
   ["replace", "storeOutage", "restart", "reboot", "stopVm", "disconnectPolitely"],
   ["migrate", "migrateWithFault", "resetConnection", "freeze"],
   ["isolate", "partition", "freeze", "resetConnection", "restart"],
+  ["reboot", "blackout", "unlink", "stopVm", "failFlush"],
 ];
 
 export function runReplicationSchedule(seed: number, hasLog = false): World {
@@ -42,6 +44,18 @@ export function runReplicationScenario(seed: number, hasLog = false): World {
     world.powerOn(host);
   }
   return finish(world);
+}
+
+/** The seed chooses the case. */
+export function runReplicationCase(seed: number): Pick<World, "violations" | "nowUs"> {
+  const cases = Object.values(CASES);
+  try {
+    cases[(seed - 1) % cases.length]?.();
+    return { violations: [], nowUs: 0 };
+  } catch (error) {
+    if (error instanceof Violation) return { violations: [error.message], nowUs: 0 };
+    throw error;
+  }
 }
 
 function finish(world: World): World {
@@ -95,7 +109,7 @@ function recover(world: World): string | null {
   for (let second = 0; !world.isHealthy() && world.violations.length === 0; second += 1) {
     if (second === RECOVERY_SECONDS) return "it does not recover";
     // An instance that has not been switched must end, and so must one whose replication has ended.
-    if (vm.placed?.directPath !== undefined || store.latest.end === "ended") vm.stop();
+    if (vm.placed?.directFiles !== undefined || store.latest.end === "ended") vm.stop();
     // A replacement waits while the VM runs on the copy that is to be replaced.
     const { replacement } = store.latest;
     if (replacement !== undefined && vm.owner?.drbd.meta?.copy !== replacement.keep) vm.migrate();
@@ -108,7 +122,15 @@ function recover(world: World): string | null {
   if (!world.isHealthy()) return "it does not stay healthy";
   if (store.latest.end === "ended") return null;
   if (data.lastAcknowledgedUs < sim.nowUs - QUIET_US) return "no write is acknowledged";
-  return data.areEqual(store.latest.copies.flatMap(({ paths }) => paths)) ? null : "the copies differ";
+  const contents = store.latest.copies.map(({ paths }) =>
+    data
+      .filesOf(paths)
+      .map((file) => file.content)
+      .join(),
+  );
+  if (new Set(contents).size > 1)
+    sim.violations.push(`INV-8: two current copies differ: ${world.describe()}`);
+  return null;
 }
 
 /**
@@ -123,7 +145,7 @@ function isUndecided(world: World): boolean {
 /**
  * The only situations in which an operator acts:
  * - one copy is usable, and the other is lost or was dropped: the operator asks for a new second copy;
- * - no copy is usable, and one is lost or the two are undecided: the operator chooses one.
+ * - no copy is usable, and one is lost, both disks have failed or the two are undecided: the operator chooses one.
  */
 function repair(world: World): void {
   const { hosts, store, data, counts } = world;
@@ -131,15 +153,17 @@ function repair(world: World): void {
   const lost = copies.filter(
     ({ id, stage }) => stage === "created" && hosts.every(({ drbd }) => drbd.meta?.copy !== id),
   );
+  const areBothSuspect = hosts.filter((host) => world.copyOf(host) && host.drbd.isSuspect).length === 2;
   const usable = hosts.find(({ report }) => report?.isUsable === true);
   const keep = usable === undefined ? undefined : world.copyOf(usable);
   if (keep !== undefined) {
     if ((copies.length === 2 && lost.length === 0) || replacement?.keep === keep.id) return;
     counts.rebuilds += 1;
     world.replace(keep, world.sim.pick(hosts.filter((host) => host !== usable)) ?? null);
-  } else if (lost.length > 0 || isUndecided(world)) {
-    const chosen = copies.find(({ paths }) => data.isComplete(paths.join())) ?? copies[0];
-    counts[lost.length > 0 ? "choices" : "splitBrains"] += 1;
+  } else if (lost.length > 0 || isUndecided(world) || areBothSuspect) {
+    const chosen =
+      copies.find(({ paths }) => data.filesOf(paths).every((file) => data.isComplete(file))) ?? copies[0];
+    counts[lost.length > 0 ? "choices" : areBothSuspect ? "doubleFailures" : "splitBrains"] += 1;
     world.vm.stop();
     if (chosen !== undefined) world.choose(chosen);
   }

@@ -1,15 +1,20 @@
 /** Carries out the steps of the core on the model of DRBD, as the comments on `ReplicationStep` specify. */
 import type { CopyStep, SeenCopy } from "../../../src/replication/state.ts";
+import { ALL_BLOCKS } from "./data.ts";
 import type { Drbd } from "./drbd.ts";
 import { attach } from "./handshake.ts";
+import { invalidate } from "./resync.ts";
+import type { Volume, VolumeMetadata } from "./volume.ts";
 
 export const REPLICATION = "0000abcd";
 export const VM_NUMBER = 7;
 
 export function inspect(drbd: Drbd): SeenCopy[] {
-  const { meta, isUp, isPrimary, isSuspended, disk, connection, resync, stamp, peerDisk } = drbd;
+  const { meta, isUp, isPrimary, disk, connection, stamp, peerDisk, volumes } = drbd;
   if (meta === null) return [];
   const isConnected = connection === "connected" && peerDisk !== "unknown";
+  const resync = (["target", "source"] as const).find((role) => volumes.some((each) => each.resync === role));
+  const hasFailedFlush = !drbd.flushesForBarriers && volumes.some(({ isAttached }) => isAttached);
   const seen: SeenCopy = {
     replication: REPLICATION,
     copy: meta.copy,
@@ -17,15 +22,18 @@ export function inspect(drbd: Drbd): SeenCopy[] {
     epoch: meta.epoch,
     isUp,
     isPrimary,
-    isSuspended,
+    isSuspended: drbd.isSuspended || drbd.isResuming,
     disk,
     connection,
     peer: isConnected ? { isPrimary: drbd.isPeerPrimary, disk: peerDisk } : null,
-    isPeerOutdated: peerDisk === "outdated",
-    resync,
+    isPeerOutdated: volumes.some((each) => each.peerDisk === "outdated"),
+    resync: resync ?? null,
     stamp,
     isAlone: meta.isAlone,
     allowsTwoPrimaries: drbd.allowsTwoPrimaries,
+    hasFailedFlush,
+    hasDifferences: volumes.some(({ isAttached, outOfSync }) => isAttached && outOfSync !== 0n),
+    isSuspect: drbd.isSuspect || hasFailedFlush,
   };
   return [seen];
 }
@@ -39,15 +47,39 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
   switch (step.kind) {
     case "attach":
       drbd.stamp = null;
-      return attach(drbd);
+      drbd.isUp = true;
+      return forEachVolume(drbd, (volume) => volume.isAttached || reviewAndAttach(volume));
     case "set-stamp":
-    case "clear-stamp":
-      drbd.stamp = step.kind === "set-stamp" ? `s${sim.nextNumber()}` : null;
+      for (const volume of drbd.volumes) {
+        if (drbd.flushData(volume)) continue;
+        volume.meta.isSuspect = true;
+        return false;
+      }
+      drbd.stamp = `s${sim.nextNumber()}`;
       return true;
+    case "clear-stamp":
+      for (const volume of drbd.isUp ? drbd.volumes : [])
+        if (!volume.isAttached) volume.meta.isSuspect = true;
+      drbd.stamp = null;
+      return true;
+    case "mark-suspect":
+      for (const volume of meta.volumes) volume.isSuspect = true;
+      Object.assign(drbd, { stamp: null, flushesForBarriers: true });
+      return true;
+    case "invalidate":
+      drbd.stamp = null;
+      return forEachVolume(drbd, (volume) => !volume.meta.isSuspect || resyncFully(volume, "own"));
+    case "invalidate-peer":
+      return forEachVolume(
+        drbd,
+        (volume) => (!volume.meta.isSuspect && volume.outOfSync === 0n) || resyncFully(volume, "peer"),
+      );
     case "connect":
-      Object.assign(meta, { epoch: step.record.epoch, isAlone: false });
+      if (!drbd.isUp || drbd.connection !== "standalone") return false;
+      endDirectUse(drbd);
+      Object.assign(meta, { epoch: step.record.epoch, isAlone: false, hasConnected: true });
       drbd.allowsTwoPrimaries = false;
-      if (!drbd.isUp || drbd.connection !== "standalone" || sim.fault(0.02)) return false;
+      if (sim.fault(0.02)) return false;
       if (drbd.isPrimary && drbd.disk !== "up-to-date") return false;
       drbd.peerNode = step.record.copies.find(({ node }) => node !== drbd.node)?.node ?? null;
       Object.assign(drbd, { connection: "connecting", discards: step.discards });
@@ -57,22 +89,19 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
       meta.isAlone = false;
       return true;
     case "mark-alone":
-      if (!drbd.isPrimary && drbd.peerDisk === "inconsistent" && drbd.disk === "up-to-date") {
-        meta.hasBitmap = false;
-        drbd.startGeneration();
-      }
+      if (!drbd.isPrimary && drbd.volumes.some(({ peerDisk }) => peerDisk === "inconsistent"))
+        if (!forEachVolume(drbd, newCurrentUuid)) return false;
       Object.assign(meta, { epoch: step.epoch, isAlone: true });
       return true;
     case "resume":
-      if (drbd.isSuspended) drbd.continueIo();
-      drbd.changed("resumed");
-      return true;
+      return resume(drbd);
     case "promote":
-      return drbd.promote();
+      endDirectUse(drbd);
+      return drbd.disk !== "diskless" && drbd.flushesForBarriers && drbd.promote();
     case "demote":
-      if (drbd.isSuspended) {
+      if (drbd.isSuspended || drbd.isResuming) {
         if (drbd.opener !== null) drbd.opener.isAlive = false;
-        drbd.continueIo();
+        if (!resume(drbd)) return false;
       }
       return drbd.demote();
     case "two-primaries":
@@ -82,30 +111,86 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
       return true;
     case "down":
       if (drbd.isPrimary) return false;
+      for (const volume of drbd.volumes) volume.storeBitmap();
       drbd.forget();
       return true;
     case "remove":
       if (drbd.isUp) return false;
-      if (step.deletesData && meta.hasOwnFiles) data.destroy(meta.path, "a removal");
+      if (step.deletesData && meta.hasOwnFiles) for (const file of drbd.files) data.remove(file);
       Object.assign(drbd, { meta: null, stamp: null });
       return true;
   }
 }
 
+/** A step runs one command for each volume. It may fail or be killed between two of them. */
+function forEachVolume({ volumes, world }: Drbd, command: (volume: Volume) => boolean): boolean {
+  return volumes.every((volume) => (volume.number === 0 || !world.sim.fault(0.1)) && command(volume));
+}
+
+function reviewAndAttach(volume: Volume): boolean {
+  const { meta, drbd } = volume;
+  if (drbd.isDiskBroken) return false;
+  const isServedByPeer = volume.peerDisk === "up-to-date" && (drbd.isPrimary || drbd.isPeerPrimary);
+  // A resync clears its bits on both hosts before the data is flushed, so one that was interrupted starts again.
+  if (meta.disk === "inconsistent" || (meta.isSuspect && isServedByPeer))
+    Object.assign(meta, { disk: "inconsistent", outOfSync: ALL_BLOCKS, isSuspect: false });
+  // An older Quorate may have attached the primary that has crashed.
+  else if (meta.wasPrimary && !drbd.isPrimary && drbd.world.sim.fault(0.2)) meta.isSuspect = true;
+  return attach(volume);
+}
+
+function resyncFully(volume: Volume, which: "own" | "peer"): boolean {
+  if (!invalidate(volume, which)) return false;
+  volume.meta.isSuspect = false;
+  return true;
+}
+
+function resume(drbd: Drbd): boolean {
+  drbd.isResuming = true;
+  if (!forEachVolume(drbd, (volume) => resumeIo(drbd, volume))) return false;
+  drbd.isResuming = false;
+  return true;
+}
+
+/** It ends the suspension of all volumes, but starts a generation only for this one. */
+function resumeIo(drbd: Drbd, volume: Volume): boolean {
+  if (drbd.isSuspended) drbd.continueIo([volume]);
+  else if (volume.needsGeneration) volume.startGeneration();
+  drbd.changed("resumed");
+  return true;
+}
+
+function newCurrentUuid(volume: Volume): boolean {
+  if (volume.disk !== "up-to-date") return volume.isAttached;
+  volume.meta.hasBitmap = false;
+  volume.startGeneration();
+  return true;
+}
+
+function endDirectUse({ meta, files }: Drbd): void {
+  if (meta?.hasConnected === false) for (const file of files) file.flush();
+}
+
 function create(drbd: Drbd, { record, copy }: CopyStep & { kind: "create" }): boolean {
   if (drbd.isDiskBroken) return false;
+  const { sim, data } = drbd.world;
   const isSource = copy.stage === "source";
-  drbd.meta = {
-    copy: copy.id,
-    path: copy.paths.join(),
-    hasOwnFiles: copy.hasOwnFiles,
-    epoch: record.epoch,
-    isAlone: isSource,
-    disk: isSource ? "consistent" : "inconsistent",
-    isPeerOutdated: isSource,
-    wasPrimary: false,
-    generations: isSource ? [drbd.world.sim.nextNumber()] : [],
-    hasBitmap: isSource,
-  };
+  const volumes = data.filesOf(copy.paths).map((file): VolumeMetadata => {
+    file.flush();
+    return {
+      ...{ file, disk: isSource ? "consistent" : "inconsistent", isPeerOutdated: isSource },
+      ...{ generations: isSource ? [sim.nextNumber()] : [], hasBitmap: isSource },
+      ...{
+        wasPrimary: false,
+        wasConnected: false,
+        isCrashedPrimary: false,
+        isSuspect: false,
+        outOfSync: 0n,
+        log: [],
+      },
+    };
+  });
+  const { id, hasOwnFiles } = copy;
+  drbd.meta = { copy: id, hasOwnFiles, volumes, epoch: record.epoch, isAlone: isSource, hasConnected: false };
   return true;
 }

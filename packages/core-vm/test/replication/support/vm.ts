@@ -1,7 +1,7 @@
 /** A correct VM core and master, reduced to what decides `DiskUse`. */
 import { accessTo, isReleased, maySwitch } from "../../../src/replication/current.ts";
 import type { DiskUse } from "../../../src/replication/state.ts";
-import type { Guest } from "./data.ts";
+import type { DataFile, Guest } from "./data.ts";
 import type { Cluster, Host } from "./host.ts";
 import { REPLICATION, VM_NUMBER } from "./shell.ts";
 
@@ -18,9 +18,9 @@ export interface Instance {
   isPaused: boolean;
   /** Its source has begun to cancel the live migration, which may complete nevertheless. */
   isCancelled?: boolean;
-  /** The file that it has opened, if it bypasses DRBD. */
-  directPath?: string | undefined;
-  /** It can be switched from that file to the DRBD device while it runs. */
+  /** The files that it has opened, if it bypasses DRBD. */
+  directFiles?: readonly DataFile[] | undefined;
+  /** It can be switched from those files to the DRBD devices while it runs. */
   canSwitch?: boolean;
   /** The source of its live migration, until that is complete. */
   source?: Instance | undefined;
@@ -36,10 +36,13 @@ export class Vm {
   readonly instances = new Map<Host, Instance>();
   readonly counts = { starts: 0, takeOvers: 0, refusals: 0, migrations: 0, switches: 0 };
   readonly #world: Cluster;
+  /** The share of its writes after which the guest flushes. */
+  readonly #flushShare: number;
   #heardAtUs = 0;
 
   constructor(world: Cluster) {
     this.#world = world;
+    this.#flushShare = world.sim.pick([0, 0.05, 0.5]) ?? 0;
   }
 
   /** The host on which the VM runs. */
@@ -49,7 +52,7 @@ export class Vm {
 
   useOn(host: Host): DiskUse {
     const instance = this.instances.get(host);
-    if (instance?.directPath !== undefined && instance.guest?.isAlive === true)
+    if (instance?.directFiles !== undefined && instance.guest?.isAlive === true)
       return instance.canSwitch === true && this.#world.store.latest.end !== "ended" ? "switching" : "direct";
     if (instance === undefined || instance.phase === "ending") return "none";
     if (instance.phase === "incoming") return "incoming";
@@ -62,11 +65,11 @@ export class Vm {
     return instance === this.placed || instance === this.placed?.source;
   }
 
-  startDirectly(host: Host, directPath: string): void {
+  startDirectly(host: Host, directFiles: readonly DataFile[]): void {
     const guest = { number: this.#world.sim.nextNumber(), node: host.node, isAlive: true };
     this.placed = Object.assign(this.#add(host, "running"), {
       guest,
-      directPath,
+      directFiles,
       canSwitch: this.#world.sim.chance(0.7),
     });
     host.drbd.opener = guest;
@@ -100,7 +103,7 @@ export class Vm {
     const { owner, placed } = this;
     const host = this.#world.hosts.find((each) => this.#isFree(each) && each.report?.isUsable === true);
     if (owner?.isInView !== true || placed === null || host === undefined) return;
-    if (placed.directPath !== undefined || this.instances.size > 1) return;
+    if (placed.directFiles !== undefined || this.instances.size > 1) return;
     placed.target = Object.assign(this.#add(host, "incoming"), { source: placed });
     owner.updateUse();
     host.updateUse();
@@ -128,7 +131,7 @@ export class Vm {
     host.updateUse();
     // A switch waits while a backup runs, so it may come much later.
     if (maySwitch(host.state, REPLICATION) && host.drbd.isPrimary && sim.chance(0.02)) {
-      instance.directPath = undefined;
+      instance.directFiles = undefined;
       this.counts.switches += 1;
       host.updateUse();
     }
@@ -178,7 +181,7 @@ export class Vm {
     if (source !== undefined) return this.#transfer(instance, guest, source);
     instance.phase = "running";
     this.counts.starts += 1;
-    data.noteStart(guest, host.drbd.path);
+    data.noteStart(guest, host.drbd.files);
     this.#write(instance, guest);
   }
 
@@ -189,7 +192,8 @@ export class Vm {
       source.isPaused = true;
       sim.after(sim.betweenUs(50, 300), () => {
         source.isPaused = false;
-        const isDrained = source.host.drbd.writes.length === 0;
+        if (source.guest?.isAlive === true) this.#flush(source);
+        const isDrained = !source.host.drbd.isSuspended && source.host.drbd.requests.pending.length === 0;
         const isWanted = this.placed === source && source.phase === "running" && target.phase === "incoming";
         if (!isDrained || !isWanted || source.guest?.isAlive !== true || !guest.isAlive || sim.fault(0.15))
           return this.#end(target);
@@ -197,7 +201,7 @@ export class Vm {
         source.guest.isAlive = false;
         this.placed = target;
         this.counts.migrations += 1;
-        data.noteStart(guest, target.host.drbd.path);
+        data.noteStart(guest, target.host.drbd.files);
         this.#write(target, guest);
         sim.after(sim.delayUs(), () => {
           target.source = undefined;
@@ -211,15 +215,27 @@ export class Vm {
   /** A guest reads and writes until it is killed, whether or not its host still has the lease. */
   #write(instance: Instance, guest: Guest): void {
     const { sim, data } = this.#world;
-    const { directPath, host } = instance;
+    const { directFiles, host } = instance;
     if (!guest.isAlive) return;
     sim.after(sim.betweenUs(10, 800), () => this.#write(instance, guest));
-    const path = directPath ?? host.drbd.readablePath();
-    if (path !== null) data.checkRead(guest, path);
-    if (instance.isPaused || !this.isWriting || host.drbd.writes.length > 2) return;
+    const { requests, volumes } = host.drbd;
+    for (const file of directFiles ?? volumes.map((volume) => requests.readFrom(volume)))
+      if (file !== null) data.checkRead(guest, file);
+    if (instance.isPaused || !this.isWriting || requests.pending.length > 2) return;
+    if (sim.chance(this.#flushShare)) this.#flush(instance);
+    if (!guest.isAlive) return;
     const write = data.issue(guest);
-    if (directPath === undefined) return host.drbd.write(write);
-    data.store(directPath, write.bit);
+    const file = directFiles?.[write.volume];
+    if (file === undefined) return requests.write(write);
+    data.store(file, write);
     data.acknowledge(write);
+  }
+
+  #flush({ directFiles, host: { drbd } }: Instance): void {
+    if (directFiles === undefined) for (const volume of drbd.volumes) drbd.requests.flush(volume);
+    for (const file of directFiles ?? []) {
+      file.flush();
+      this.#world.data.noteFlush(file);
+    }
   }
 }

@@ -1,4 +1,4 @@
-/** Three hosts, one VM with a replicated disk, and what an operator can do to it. */
+/** Three hosts, one VM with replicated disks, and what an operator can do to it. */
 import type { DiskCopy, NodeId, Replication } from "@quorate/contracts";
 import { copyOn, nextEpoch, withChosenCopy } from "../../../src/replication/records.ts";
 import { Data } from "./data.ts";
@@ -17,28 +17,32 @@ export class World implements Cluster {
   readonly store: Store;
   readonly vm: Vm;
   readonly hosts: readonly [Host, Host, Host];
+  readonly volumeCount: number;
+  readonly logExtents: number;
   readonly suspendsForDisklessPeer: boolean;
   /** The hosts whose replication link is down. */
   readonly unlinked = new Set<Host>();
-  readonly counts = { rebuilds: 0, choices: 0, splitBrains: 0 };
+  readonly counts = { rebuilds: 0, choices: 0, splitBrains: 0, doubleFailures: 0 };
 
-  /** The disk is on the first host, and is about to be replicated to the second. */
+  /** The disks are on the first host, and are about to be replicated to the second. */
   constructor(seed: number, options: { hasLog?: boolean; isDirect?: boolean } = {}) {
     this.sim = new Simulation(seed, options.hasLog ?? false);
-    this.data = new Data(this.sim);
+    this.volumeCount = this.sim.pick([1, 2, 2, 3]) ?? 1;
+    this.logExtents = this.sim.chance(0.5) ? 2 : 8;
+    this.data = new Data(this.sim, this.volumeCount);
     this.suspendsForDisklessPeer = this.sim.chance(0.5);
     this.vm = new Vm(this);
     this.hosts = [new Host(this, 1), new Host(this, 2), new Host(this, 3)];
     const source: DiskCopy = { ...this.#blankCopy(1), stage: "source", hasOwnFiles: false };
     const record: Replication = {
       ...{ id: REPLICATION, epoch: 1, vmNumber: VM_NUMBER, port: 17_400, secret: "secret", spared: [] },
-      disks: [{ target: "vda", path: source.paths.join(), sizeBytes: 1 }],
+      disks: source.paths.map((path, volume) => ({ target: `vd${volume}`, path, sizeBytes: 1 })),
       copies: [source, this.#blankCopy(2)],
     };
     this.store = new Store(this.sim, record, () => {
       for (const host of this.hosts) host.fetchRecord();
     });
-    if (options.isDirect === true) this.vm.startDirectly(this.hosts[0], source.paths.join());
+    if (options.isDirect === true) this.vm.startDirectly(this.hosts[0], this.data.filesOf(source.paths));
     for (const host of this.hosts) host.start();
     this.#tick();
   }
@@ -60,6 +64,13 @@ export class World implements Cluster {
     host.start();
   }
 
+  /** One volume's disk fails, or that of all. Nothing can make up for it while the other host's disk drops data too. */
+  failDisk({ drbd }: Host): void {
+    if (this.hosts.some((other) => other.drbd !== drbd && other.drbd.hasDroppedData)) return;
+    const one = this.sim.chance(0.5) ? this.sim.pick(drbd.volumes) : undefined;
+    for (const volume of one === undefined ? drbd.volumes : [one]) drbd.failDisk(volume);
+  }
+
   /** Asks `keep` to replace the other copy by a new one on `host`, or to drop it. */
   replace(keep: DiskCopy, host: Host | null): void {
     const copy = host === null ? null : this.#blankCopy(host.node);
@@ -67,7 +78,7 @@ export class World implements Cluster {
   }
 
   choose(copy: DiskCopy): void {
-    this.data.acceptLoss(copy.paths.join());
+    for (const file of this.data.filesOf(copy.paths)) this.data.acceptLoss(file);
     this.change((record) => withChosenCopy(record, copy, this.#newId()));
   }
 
@@ -105,7 +116,7 @@ export class World implements Cluster {
 
   #blankCopy(node: NodeId): DiskCopy {
     const id = this.#newId();
-    const paths = [`node${node}/${id}`];
+    const paths = Array.from({ length: this.volumeCount }, (_, volume) => `node${node}/${id}-${volume}`);
     return { id, node, paths, hasOwnFiles: true, stage: "blank", isCurrent: false, stamp: null };
   }
 

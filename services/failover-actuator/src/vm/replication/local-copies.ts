@@ -185,6 +185,9 @@ export class LocalCopies {
         return DONE;
       case "set-stamp":
       case "clear-stamp":
+      case "mark-suspect":
+      case "invalidate":
+      case "invalidate-peer":
       case "disconnect":
       case "resume":
       case "promote":

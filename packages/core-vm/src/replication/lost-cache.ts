@@ -1,0 +1,25 @@
+/** Finds and repairs the cases in which DRBD calls two copies up to date although a disk's cache has lost writes. */
+import { isInSync, isKnownCurrent, type OwnCopy } from "./current.ts";
+import type { CopyStep } from "./state.ts";
+
+/**
+ * DRBD resyncs only a volume whose generation ids differ. It starts no generation if the peer loses its cache just after
+ * a demotion, or for the further volumes of a suspended primary that meets a rebooted peer. Only the bitmap then tells.
+ * Differences on both sides are those of a comparison, and say nothing about which copy is better.
+ */
+export function mayPeerLackWrites(copy: OwnCopy): boolean {
+  const { seen, peer } = copy;
+  if (isKnownCurrent(copy)) return seen.hasDifferences || seen.isSuspect;
+  return seen.hasDifferences && !seen.isSuspect && peer?.hasDifferences !== true;
+}
+
+/** Copies every block from a copy that is known to be current to one that is in doubt. */
+export function fullResync(copy: OwnCopy): CopyStep | null {
+  const { facts, seen, other, peer } = copy;
+  if (!isInSync(seen) || other === undefined || peer === undefined) return null;
+  if (other.isCurrent && peer.isUsable) return seen.isSuspect ? { kind: "invalidate", id: facts.id } : null;
+  const isConfirmable = peer.stamp !== null && peer.stamp !== other.stamp;
+  return isConfirmable && isKnownCurrent(copy) && mayPeerLackWrites(copy)
+    ? { kind: "invalidate-peer", id: facts.id }
+    : null;
+}
