@@ -25,6 +25,7 @@ import { ensurePromtool } from "./steps/promtool.mjs";
 import { stdoutOf, withLock } from "./steps/process.mjs";
 import { explainStop, SetupStop, log } from "./steps/report.mjs";
 import { ensureToolchain, toolchainNode } from "./steps/toolchain.mjs";
+import { ensureUserModeLinux } from "./steps/user-mode-linux.mjs";
 import { ensureBuild, ensureDependencies, ensurePackage, linkCommands } from "./steps/workspace.mjs";
 
 /** The root of the checkout. */
@@ -77,6 +78,7 @@ export async function setup({
     await ensureToolchain(root);
     if (alerts) await ensurePromtool(root);
     if (vms) await ensureGuestKernel(root);
+    if (emulated) await ensureUserModeLinux(root);
     // These run concurrently, because each spends time waiting for a mirror or a disk.
     const ends = await Promise.allSettled([
       ensureWorkspace({ hosts }),

@@ -15,6 +15,9 @@ interface View {
   readonly peer: CopyReport[];
   /** The answer to the last commit. A failure means that there is no quorum. */
   readonly commit?: "stored" | "conflict" | "failed";
+  readonly resyncMibPerS?: number;
+  /** Extends this host's first volume to its recorded size. With `resize`, DRBD then uses the new space. */
+  readonly grow?: "extend" | "resize";
 }
 
 const [node, peerNode, tokenMs] = process.argv.slice(2, 5).map(Number) as [number, number, number];
@@ -42,7 +45,7 @@ const copies: LocalCopies = new LocalCopies({
     },
   },
   tokenUs: () => tokenMs * 1000,
-  resyncMibPerS: () => 50,
+  resyncMibPerS: () => view?.resyncMibPerS ?? 50,
   addressOf: (wanted) => (wanted === node ? ownAddress : peerAddress),
   useOf: () => view?.use ?? null,
   peers: () => [[peerNode, view?.peer]],
@@ -60,10 +63,21 @@ void copies.until(
   2 ** 31 - 1,
 );
 
+async function grow({ record: { id, disks }, grow: step }: View): Promise<void> {
+  const sizeBytes = disks[0]?.sizeBytes ?? 0;
+  await drbd.resources.extend(id, 0, sizeBytes);
+  if (step === "resize") await drbd.resources.resize(id, 0, sizeBytes, false);
+}
+
 for await (const line of createInterface({ input: process.stdin })) {
   view = JSON.parse(line) as View;
   replications.set(view.record.id, view.record);
   copies.followRecords();
   if (view.commit !== undefined) answer?.(view.commit);
+  if (view.grow !== undefined)
+    void grow(view).then(
+      () => send({ grown: "done" }),
+      (error: unknown) => send({ grown: String(error) }),
+    );
 }
 copies.close();

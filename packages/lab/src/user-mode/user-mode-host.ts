@@ -1,0 +1,257 @@
+/**
+ * A host under User-Mode Linux, for tests of storage drivers. It boots in seconds, has Debian's DRBD and device mapper,
+ * and its disks lose unflushed writes at a power cut. It runs no systemd and no udev.
+ *
+ * The root is the image of the emulated hosts, read-only. The system disk is at /var/lib, a sparse data disk of more than
+ * 1 TiB at /srv, and the checkout at /root/quorate.
+ */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { join, relative } from "node:path";
+import { createInterface } from "node:readline";
+import { type Duplex, PassThrough, Writable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { invariant, QuorateError } from "@quorate/contracts";
+import { command, type CommandOptions, type CommandResult, DIE_WITH_PARENT } from "../command.ts";
+import type { DebianBedResources } from "../debian/debian-host.ts";
+import { holdSwitchAndDisks } from "../debian/debian-hosts.ts";
+import { requireRoot } from "../lab.ts";
+import { signalProcess } from "../processes.ts";
+import { ipBatch } from "../switch.ts";
+import { ShellHost } from "../test-bed.ts";
+
+/** The timeout only catches hangs. */
+const LIMIT_MS = 300_000;
+const CONSOLE_TAIL_CHARS = 100_000;
+const CHECKOUT = "/root/quorate";
+const BRIDGE = "br0";
+
+export interface UserModePlan {
+  readonly dataSectorBytes: 512 | 4096;
+}
+
+interface Job {
+  readonly stdout: PassThrough;
+  readonly stderr: PassThrough;
+  exit(code: number): void;
+}
+
+export class UserModeHost extends ShellHost {
+  readonly id: number;
+  readonly name: string;
+  readonly address: string;
+  /** The path of the project's Node on this host. */
+  readonly node: string;
+  readonly #root: string;
+  readonly #plan: UserModePlan;
+  readonly #resources: DebianBedResources;
+  readonly #jobs = new Map<number, Job>();
+  #lastJob = 0;
+  #kernel: ChildProcess | null = null;
+  #console = "";
+
+  constructor(id: number, root: string, plan: UserModePlan, resources: DebianBedResources) {
+    super();
+    [this.id, this.name, this.address] = [id, `node-${id}`, `172.31.223.${id}`];
+    [this.#root, this.#plan, this.#resources] = [root, plan, resources];
+    this.node = join(CHECKOUT, relative(root, realpathSync(join(root, ".toolchain/node_modules/.bin/node"))));
+  }
+
+  /** The most recent output of the kernel, across boots. */
+  get console(): string {
+    return this.#console;
+  }
+
+  async createHardware(): Promise<void> {
+    for (const [disk, size] of Object.entries({ system: "1G", data: "1100G" })) {
+      const options = [
+        "-q",
+        "-b",
+        "4096",
+        "-N",
+        "1024",
+        "-J",
+        "size=16",
+        "-O",
+        "sparse_super2,^resize_inode",
+      ];
+      await command(this.#inBed(["mkfs.ext4", ...options, this.#file(disk), size]));
+    }
+    const lines = [`tuntap add ${this.name} mode tap`, `link set ${this.name} master ${BRIDGE} up`];
+    await ipBatch(this.#resources.holder.pid, lines);
+  }
+
+  /** With `keepsSystemWrites`, the system disk has no cache until the next boot, so it gets ahead of the data disk. */
+  async boot({ keepsSystemWrites = false } = {}): Promise<void> {
+    invariant(this.#kernel === null, "a host that runs is not switched on");
+    const [file = "", ...rest] = [...DIE_WITH_PARENT, ...this.#inBed(this.#kernelCommand(keepsSystemWrites))];
+    const kernel = spawn(file, rest, { stdio: ["ignore", "pipe", "pipe", "pipe", "pipe"], detached: true });
+    this.#kernel = kernel;
+    for (const stream of [kernel.stdout, kernel.stderr])
+      stream?.setEncoding("utf8").on("data", (output: string) => {
+        this.#console = (this.#console + output).slice(-CONSOLE_TAIL_CHARS);
+      });
+    // The host may lose its power at any time.
+    for (const stream of kernel.stdio) stream?.on("error", () => {});
+    const lines = createInterface({ input: kernel.stdio[4] as Duplex }).on("line", (line) =>
+      this.#take(line),
+    );
+    const isUp = await Promise.race([once(lines, "line").then(() => true), once(kernel, "exit")]);
+    if (isUp !== true)
+      throw new QuorateError(
+        "TOOL_FAILED",
+        `${this.name} did not boot: ${this.#console}`,
+        "See its console.",
+      );
+  }
+
+  /** The host loses its memory, and its disks lose what was not flushed. Running scripts end with 255. */
+  async cutPower(): Promise<void> {
+    const kernel = this.#kernel;
+    this.#kernel = null;
+    if (kernel?.exitCode === null && kernel.signalCode === null) {
+      kernel.kill("SIGKILL");
+      await once(kernel, "close");
+    }
+    for (const job of this.#jobs.values()) job.exit(255);
+  }
+
+  /** The shell is dash. */
+  async try(
+    script: string,
+    { input = "", timeoutMs = LIMIT_MS }: CommandOptions = {},
+  ): Promise<CommandResult> {
+    const { stdin, job, exited } = this.#start(script);
+    stdin.end(input);
+    using _ = setTimeout(() => job.exit(124), timeoutMs);
+    const [stdout, stderr, code] = await Promise.all([text(job.stdout), text(job.stderr), exited]);
+    return { code, stdout, stderr };
+  }
+
+  /** Runs a script until it ends or the host loses power, and passes each line of its output to `onLine`. Returns its input. */
+  follow(script: string, onLine: (line: string) => void): Writable {
+    const { stdin, job } = this.#start(script);
+    job.stderr.resume();
+    let rest = "";
+    job.stdout.setEncoding("utf8").on("data", (output: string) => {
+      const lines = (rest + output).split("\n");
+      // A line that a power cut has interrupted is never passed on.
+      rest = lines.pop() ?? "";
+      for (const line of lines) onLine(line);
+    });
+    return stdin;
+  }
+
+  #start(script: string) {
+    const orders = this.#kernel?.stdio[3] as Duplex | undefined;
+    if (orders === undefined) throw new QuorateError("USAGE", `${this.name} has no power`, "Boot it first.");
+    const number = ++this.#lastJob;
+    const order = (verb: string, data: Buffer) => orders.write(`${number} ${verb} ${data.toString("hex")}\n`);
+    const { promise: exited, resolve } = Promise.withResolvers<number>();
+    const job: Job = {
+      ...{ stdout: new PassThrough(), stderr: new PassThrough() },
+      exit: (code) => {
+        this.#jobs.delete(number);
+        for (const stream of [job.stdout, job.stderr]) stream.end();
+        resolve(code);
+      },
+    };
+    this.#jobs.set(number, job);
+    order("run", Buffer.from(script));
+    const stdin = new Writable({
+      write(data: Buffer, _, done) {
+        order("input", data);
+        done();
+      },
+      final(done) {
+        order("end", Buffer.alloc(0));
+        done();
+      },
+    });
+    return { stdin, job, exited };
+  }
+
+  #take(line: string): void {
+    const [number, verb, hex = ""] = line.split(" ");
+    const [job, data] = [this.#jobs.get(Number(number)), Buffer.from(hex, "hex")];
+    if (verb === "exit") job?.exit(Number(data.toString()));
+    else if (verb === "stdout" || verb === "stderr") job?.[verb].write(data);
+  }
+
+  #kernelCommand(keepsSystemWrites: boolean): string[] {
+    const tool = (path: string) => {
+      const file = join(this.#root, ".toolchain", path);
+      if (existsSync(file)) return realpathSync(file);
+      throw new QuorateError(
+        "TOOL_MISSING",
+        `${file} is not there`,
+        "Run as root: npm run setup -- --emulated",
+      );
+    };
+    const settings = [this.name, this.address, this.#plan.dataSectorBytes, keepsSystemWrites ? "on" : "off"];
+    const init = `${CHECKOUT}/packages/lab/assets/user-mode-init.sh ${settings.join(" ")}`;
+    return [
+      // The kernel consists of many processes that take turns, which is twice as fast on one CPU.
+      ...["taskset", "--cpu-list", String(cpuFor(this.id)), "chrt", "--batch", "0"],
+      // They all end with their pid namespace.
+      ...[
+        "setarch",
+        "--addr-no-randomize",
+        "unshare",
+        "--pid",
+        "--kill-child",
+        "env",
+        "TMPDIR=/dev/shm",
+        tool("user-mode-linux/linux"),
+      ],
+      ...["mem=768M", `uml_dir=${this.#resources.directory}`, `umid=${this.name}`, `hostfs=${this.#root}`],
+      ...[`ubdarc=${tool("host-image-bookworm/root.img")}`, "root=/dev/ubda", "rootfstype=ext4", "ro"],
+      ...["rootflags=noload", `ubdbc=${this.#file("system")}`, `ubdcc=${this.#file("data")}`],
+      `vec0:transport=tap,ifname=${this.name},mac=02:00:00:00:00:0${this.id},depth=128,gro=1`,
+      ...["con=null", "ssl=null", "con0=null,fd:1", "con1=fd:3,fd:4", "raid=noautodetect"],
+      // These measure the CPU or test ciphers, for seconds.
+      ...["initcall_blacklist=raid6_select_algo,calibrate_xor_blocks,init_btrfs_fs", "cryptomgr.notests"],
+      ...["init=/bin/sh", "--", "-c", `"mount -t hostfs -o ro none ${CHECKOUT}; exec sh ${init}"`],
+    ];
+  }
+
+  #file(disk: string): string {
+    return join(this.#resources.directory, `${this.name}.${disk}`);
+  }
+
+  #inBed(argv: readonly string[]): string[] {
+    return ["nsenter", "--target", String(this.#resources.holder.pid), "--net", "--mount", "--", ...argv];
+  }
+}
+
+/** Spreads the hosts over the CPUs that this process may use. */
+function cpuFor(id: number): number {
+  const list = /^Cpus_allowed_list:\s*(.*)$/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0";
+  const cpus = list.split(/[,-]/).map(Number);
+  return cpus[id % cpus.length] ?? 0;
+}
+
+export interface UserModeBed extends AsyncDisposable {
+  readonly hosts: readonly UserModeHost[];
+}
+
+/** Boots one host for each plan, on a network of their own. Their ids are 1, 2, … */
+export async function startUserModeHosts(root: string, plans: readonly UserModePlan[]): Promise<UserModeBed> {
+  requireRoot();
+  const resources = await holdSwitchAndDisks();
+  const hosts = plans.map((plan, index) => new UserModeHost(index + 1, root, plan, resources));
+  const stop = async () => {
+    await Promise.all(hosts.map((host) => host.cutPower()));
+    signalProcess(resources.holder, "SIGKILL");
+  };
+  try {
+    await ipBatch(resources.holder.pid, [`link add ${BRIDGE} up type bridge`]);
+    await Promise.all(hosts.map((host) => host.createHardware()));
+    await Promise.all(hosts.map((host) => host.boot()));
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  return { hosts, [Symbol.asyncDispose]: stop };
+}

@@ -1,0 +1,174 @@
+/** Power cuts and failures that 5d979295 did not survive. Each throws if a current copy lacks a write. */
+import type { Member, Version } from "./cores.ts";
+import { MIB, MINOR, RUN, PowerCutPair } from "./pair.ts";
+
+export const SMALL_DISKS = { sizesMib: [16], strideBytes: 64 * 1024 };
+/** Each block is in another extent of the activity log. */
+export const LARGE_DISK = { sizesMib: [1024 ** 2], strideBytes: 4096 * MIB, isEmpty: true } as const;
+
+/** With DRBD's smallest activity log, a hundred writes turn it over. It lasts until the next attach. */
+export function shrinkActivityLog({ host }: Member): Promise<string> {
+  return host.run(`drbdsetup disk-options ${MINOR} --al-extents=67`);
+}
+
+export async function cutAfterResync(version: Version): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: [version, version] });
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.cut([pair.second]);
+  await pair.checkCopies();
+}
+
+export async function cutDuringResync(version: Version): Promise<void> {
+  await using pair = await PowerCutPair.boot({
+    ...SMALL_DISKS,
+    sizesMib: [48],
+    versions: [version, version],
+  });
+  const { cores, second } = pair;
+  cores.resyncMibPerS = 4;
+  await pair.launch();
+  // DRBD writes its bitmap after each 16 MiB, and the system disk may store that at any time.
+  await cores.until("a part was resynced", () => (second.reports[0]?.percent ?? 0) >= 40 || pair.isWhole);
+  await second.host.run(`sync ${RUN}/0.meta`);
+  cores.resyncMibPerS = 50;
+  await pair.cut([second]);
+  await pair.checkCopies();
+}
+
+export async function cutAfterScatteredWrites(version: Version): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...LARGE_DISK, versions: [version, version] });
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(pair.first);
+  await shrinkActivityLog(pair.first);
+  pair.write();
+  await pair.untilWritten(200);
+  await pair.cut([pair.first]);
+  await pair.checkCopies();
+}
+
+/** The second copy is a block device with sectors of 4 KiB, so a failed write shows only in the next flush. */
+export async function failFlushes(version: Version): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: [version, version] });
+  const { cores, first, second } = pair;
+  const [device, works, fails] = [
+    "/dev/dm-0",
+    "linear /dev/loop1 0",
+    "flakey /dev/loop1 0 0 1 1 error_writes",
+  ];
+  const load = (target: string) =>
+    second.host.run(
+      `dmsetup reload disk --table '0 32768 ${target}'; dmsetup --noudevsync resume --nolockfs disk`,
+    );
+  await second.host.run(
+    `umount /srv; modprobe dm-flakey; dmsetup --noudevsync create disk --table '0 32768 ${works}'`,
+  );
+  const copies = cores.record.copies.map((copy) =>
+    copy.stage === "blank" ? { ...copy, paths: [device], hasOwnFiles: false } : copy,
+  );
+  cores.change({ copies });
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(first);
+  // The core would otherwise begin its repair while the disk still fails.
+  await cores.stop(second);
+  await load(fails);
+  pair.write({ pauseMs: 10 });
+  await pair.untilWritten(20);
+  await pair.stopWriting();
+  await second.host.run("until grep -q wo:d /proc/drbd; do sleep 0.1; done");
+  await load(works);
+  await second.host.run(`blockdev --flushbufs ${device}`);
+  cores.launch(second);
+  await pair.checkCopies();
+}
+
+/** The link fails, and so does the first attempt to resume the second volume. */
+export async function interruptResume(version: Version): Promise<void> {
+  await using pair = await PowerCutPair.boot({
+    ...SMALL_DISKS,
+    sizesMib: [4, 4],
+    versions: [version, version],
+  });
+  const { cores, first, second } = pair;
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(first);
+  const failsOnce = `#!/bin/sh
+[ "$*" != "resume-io ${MINOR + 1}" ] || ! mkdir /run/failed 2>/dev/null || exit 1
+exec /usr/sbin/drbdsetup "$@"`;
+  await first.host.run("cat >/run/bin/drbdsetup; chmod +x /run/bin/drbdsetup", { input: failsOnce });
+  await cores.stop(second);
+  await second.host.run("ip link set vec0 down");
+  pair.write({ pauseMs: 10 });
+  await pair.untilWritten(50);
+  await pair.stopWriting();
+  await first.host.run("until [ -d /run/failed ]; do sleep 0.1; done");
+  await second.host.run("ip link set vec0 up");
+  cores.launch(second);
+  await pair.checkCopies();
+}
+
+/** The primary's disk fails and comes back without what its cache had, while the guest runs. */
+export async function loseCacheOfPrimary(version: Version): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: [version, version] });
+  const { cores, first } = pair;
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(first);
+  const stamp = first.reports[0]?.stamp;
+  await first.host.run(
+    `dd if=/dev/zero of=${RUN}/0.data bs=1M count=1 oflag=direct; drbdsetup detach ${MINOR}`,
+  );
+  await cores.until("the disk was attached again", () => ![stamp, null].includes(first.reports[0]?.stamp));
+  await pair.checkCopies();
+}
+
+/** A resync, a failover and a reconnect in each direction. Then each host changes its version while DRBD runs. */
+export async function mixVersions(): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: ["5d979295", "checkout"] });
+  const { cores, first, second } = pair;
+  const write = async () => {
+    pair.write({ flushShare: 0.1 });
+    await pair.untilWritten(30);
+  };
+  const failOver = async (from: Member) => {
+    await write();
+    await pair.cut([from], { meanwhile: write });
+    await pair.checkCopies();
+  };
+  const reconnect = async ({ host }: Member) => {
+    await host.run("ip link set vec0 down");
+    await write();
+    await host.run("ip link set vec0 up");
+    await pair.checkCopies();
+  };
+  const install = async (member: Member, version: Version) => {
+    await cores.stop(member);
+    member.version = version;
+    cores.launch(member);
+    await pair.untilWhole();
+  };
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(first);
+  await failOver(first);
+  await reconnect(first);
+  await failOver(second);
+  await reconnect(second);
+
+  await install(first, "checkout");
+  await install(second, "5d979295");
+  await pair.grow(4);
+  // The old version removes a copy that the new one has attached, and attaches its successor.
+  pair.orderRebuild();
+  await pair.checkCopies();
+  await second.host.run("! ls -d /sys/block/dm-* /sys/block/loop5?????/loop 2>/dev/null | grep .");
+  // The activity log of this primary, which the old version has attached, does not cover what it loses.
+  await write();
+  await pair.cut([first]);
+  await pair.checkCopies();
+  if (first.host.console.match(/Began resync as SyncTarget \(will sync 20480 KB/g) === null)
+    throw cores.failure("the crashed primary got no full resync");
+}
