@@ -1,7 +1,7 @@
 import { type InstanceFailure, receivedCode } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
-import { HostBench, OURS, recordAt, running } from "./support/host-bench.ts";
+import { HostBench, OURS, recordAt, run, running } from "./support/host-bench.ts";
 import { instance, type MasterBench, record, withRunningVm, TOKEN_US } from "./support/master-bench.ts";
 
 /** Has the host report that its last placement of the VM ended with this code. */
@@ -90,6 +90,30 @@ describe("the end of a VM", () => {
     bench.run(50_000);
     expect(bench.recorded).toContainEqual(expect.objectContaining({ message: mentioning(text) }));
     expect(bench.reports.at(-1)?.failures).toMatchObject([{ vm: "a", placement: OURS, code }]);
+  });
+
+  it("whose process libvirt replaces, as for a snapshot's revert, is named", () => {
+    const bench = running();
+    bench.copies = [{ vm: "a", state: "incoming" }];
+    bench.input({ kind: "changed" });
+    bench.run(100_000);
+    bench.assign([run()]);
+    bench.run(3_000_000);
+    expect(bench.kinds()).toContain("destroy-copy");
+    const ends = bench.recorded.filter(({ code }) => code === "VM_ENDED");
+    expect(ends).toMatchObject([{ message: mentioning("snapshot-revert") }]);
+    expect(bench.reports.at(-1)?.failures).toMatchObject([{ vm: "a", placement: OURS, code: "VM_ENDED" }]);
+  });
+
+  it("ends the problem of its failed migration, which says that it keeps running", () => {
+    const bench = running();
+    bench.failing.add("migrate-copy");
+    bench.assign([{ kind: "migrate", vm: "a", placement: OURS, to: 2, target: { term: 1, number: 11 } }]);
+    bench.run(100_000);
+    expect(Object.keys(bench.state.failedSteps)).toEqual([expect.stringContaining("migrate-copy")]);
+    bench.assign([{ kind: "stop", vm: "a", placement: OURS }]);
+    bench.run(3_000_000);
+    expect(bench.state.failedSteps).toEqual({});
   });
 });
 

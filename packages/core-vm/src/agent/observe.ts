@@ -144,6 +144,8 @@ function takeState(
     return;
   }
   if (instance.state === seen) return;
+  if (seen === "incoming" && (instance.state === "running" || instance.state === "paused"))
+    noteReplaced(context, facts);
   const stopped = instance.state === "running" && seen === "paused";
   // libvirt may carry out this host's own pause long after the request was given up.
   const held = stopped && isHeld === true && record?.suspended !== true;
@@ -151,6 +153,18 @@ function takeState(
   if (pausedBy === undefined && (held || instance.held === true)) notePause(context, facts, held);
   facts.instance = { ...instance, state: seen, sinceUs: nowUs, held };
   markStorageDirty(facts);
+}
+
+/**
+ * Names the end of an instance that libvirt has replaced by a new process before an inspection missed it. That process
+ * is then destroyed like the target of an aborted migration.
+ */
+function noteReplaced(context: VmContext, facts: VmFacts): void {
+  const { vm, instance } = facts;
+  if (instance?.placement == null || isUnmanaged(context.state, facts)) return;
+  const what = "was ended outside Quorate, and libvirt began to start it anew, as for virsh snapshot-revert";
+  context.recordReason("VM_ENDED", `${vm} ${what}. It boots from its disk instead.`, { vm, how: "replaced" });
+  facts.failure = { vm, placement: instance.placement, code: "VM_ENDED", message: `It ${what}.` };
 }
 
 /** Records a pause or resume from outside Quorate. The record notes on disk that this host did not pause the VM. */
