@@ -21,7 +21,7 @@ import { NotifierLoader } from "./notifier-loader.ts";
 import { JournalSocket } from "./store/socket.ts";
 import { Intake } from "./store/intake.ts";
 import { ClockWatch, FreeSpaceWatch, SupervisorWatch } from "./host-monitors.ts";
-import { previousEnd } from "./store/unclean-shutdown.ts";
+import { AliveStamp, previousEnd } from "./store/unclean-shutdown.ts";
 
 /**
  * The interval of the periodic checks, which take some tens of microseconds. A clock step that is undone within it may
@@ -70,7 +70,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
   mkdirSync(join(stateDir, "log"), { recursive: true });
   await lockDirectory(join(stateDir, "log"));
   const store = firstOpen();
-  const end = store === null ? null : previousEnd(store, bootId);
+  const end = store === null ? null : previousEnd(store, { bootId, stateDir, nowMs: Date.now() });
   if (end !== null) record(end);
   store?.prune(Date.now());
   intake = new Intake(store, {
@@ -123,6 +123,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
   const supervisor = new SupervisorWatch();
   const pidFile = pidFilePath(runDir, "supervisor");
   const freeSpace = new FreeSpaceWatch(stateDir);
+  const stamp = new AliveStamp(stateDir, bootId);
   const runChecks = () => {
     const all = [
       clock.check(Date.now(), performance.now()),
@@ -133,6 +134,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
       if (finding !== null) record(finding);
     }
     activeIntake.maintain();
+    void stamp.renew(performance.now(), Date.now());
   };
   runChecks();
   const metrics = new Metrics("journal", nodeId);
