@@ -19,6 +19,7 @@ export const machines = signal<VmList | null>(null);
 /** The VMs by host, with null for those that have none. An unchanged list stays the same object. */
 export const linesByHost = signal<ReadonlyMap<number | null, readonly VmLine[]>>(new Map());
 export const decisions = signal<readonly JournalRow[]>([]);
+export const witness = computed(() => lastStatus.value?.witness?.id ?? null);
 
 /** When the last status arrived, by the browser's monotonic clock. */
 const heardMs = signal(0);

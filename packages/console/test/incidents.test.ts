@@ -1,9 +1,11 @@
 import { HostNames } from "@quorate/contracts/host-names";
 import type { JournalRow } from "@quorate/journal-file";
 import { decisionOf } from "@quorate/journal-file/test/decision";
+import { listedIncidents } from "@quorate/queries";
+import { MOMENTS, recordedUntil } from "@quorate/queries/test/recorded-history";
 import { describe, expect, it } from "vitest";
 import { isWanted, type TimelineFilter } from "../src/timeline/filter.ts";
-import { type Incident, incidentsOf, incidentsOfVm } from "../src/timeline/incidents.ts";
+import { type Incident, incidentsOf, incidentsOfVm } from "@quorate/queries/incidents";
 import { outcomesOf } from "../src/timeline/outcomes.ts";
 import { stepsOf } from "../src/timeline/steps.ts";
 import { summaryOf } from "../src/timeline/summary.ts";
@@ -189,6 +191,44 @@ describe("other incidents", () => {
       ...ready(63_000, 99_000, "db", PROBE),
     ]);
     expect(incidents.map(stagesOf)).toEqual([["vm", "db ready"]]);
+  });
+});
+
+describe("a recorded history", () => {
+  const journals = recordedUntil(MOMENTS.end);
+  const rows = journals.flatMap((journal) => journal.rows).filter(({ weight }) => weight !== "detail");
+
+  it("has the incidents of quorate incident, and its words for a blackout", () => {
+    const [own, ...others] = journals;
+    const listed = own === undefined ? [] : listedIncidents(own, others, 20);
+    // The timeline also has the cluster's first start, and the commands that set it up.
+    const shown = incidentsOf(rows).slice(0, listed.length).toReversed();
+    expect(listed).toMatchObject(
+      shown.map(({ hosts, vms, beganMs, endedMs }) => ({
+        hosts,
+        vms,
+        beganAtMs: beganMs,
+        endedAtMs: endedMs,
+      })),
+    );
+    for (const [index, incident] of shown.slice(0, 2).entries()) {
+      const { title, effect } = summaryOf(incident, HOSTS);
+      expect(title).toContain("Blackout");
+      expect(effect).toContain(HOSTS.inText(listed[index]?.summary.cause.replace("Blackout: a", "A") ?? "?"));
+      expect(stagesOf(incident)).toEqual([
+        "blackout",
+        ...incident.vms.map(() => expect.stringContaining("ready")),
+      ]);
+    }
+  });
+
+  it("shows both blackouts on a VM's page", () => {
+    expect(incidentsOfVm(rows, "vm2").map(({ kind }) => kind)).toEqual([
+      "loss",
+      "blackout",
+      "blackout",
+      "vm",
+    ]);
   });
 });
 

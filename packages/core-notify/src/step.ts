@@ -124,9 +124,9 @@ function trackIncidents(context: Context): void {
   const { state, nowMs, wallMs } = context;
   const { observation, sender, questions: asked } = state;
   if (observation === null || state.channels.size === 0) return;
-  const { isMember, isolation, isComplete, nodes, vmStates } = observation;
+  const { isMember, isolation, isComplete, nodes, unready, vmStates } = observation;
   const questions = new Map<string, { askedAtMs: number; cause?: string | null }>();
-  const common: Omit<Situation, "findings" | "isComplete" | "away"> = {
+  const common: Omit<Situation, "findings" | "isComplete" | "away" | "unready"> = {
     nowMs,
     wallMs,
     vmStates,
@@ -146,13 +146,14 @@ function trackIncidents(context: Context): void {
     findings: isolation === null ? [] : [isolation],
     isComplete: isKnown,
     away: [],
+    unready: new Map(),
   });
   if (sender?.isCaughtUp === true) {
     const heard = memberPeers(state);
     const announced = heard.flatMap(({ findings }) => findings);
     const away = nodes.filter((node) => node !== state.node && !heard.some((peer) => peer.node === node));
     const findings = [...observation.cluster, ...observation.local, ...announced];
-    trackScope(context, "cluster", { ...common, findings, isComplete, away });
+    trackScope(context, "cluster", { ...common, findings, isComplete, away, unready });
   } else state.timers = { ...state.timers, cluster: NO_TIMERS };
   state.questions = questions;
 }

@@ -1,5 +1,5 @@
-/** Turns findings into incidents: what belongs together, when it is told, and when it is over. */
-import type { NodeId } from "@quorate/contracts";
+/** Decides which findings one pair of messages tells of, and when each of the two is due. */
+import type { NodeId, ReasonCode } from "@quorate/contracts";
 import { union } from "./delivery.ts";
 import { closingText, openingText } from "./messages.ts";
 import {
@@ -13,7 +13,9 @@ import {
   HISTORY_MS,
   holdMs,
 } from "./timing.ts";
-import type { Clock, Finding, Incident, Item } from "./types.ts";
+import type { Clock, Finding, Incident, Item, Observation } from "./types.ts";
+
+export const BLACKOUT_CODE = "BLACKOUT" satisfies ReasonCode;
 
 /** A host offers one event per key, so this is enough for a VM that crashes on one host after another. */
 const EVENTS_KEPT = 16;
@@ -24,7 +26,7 @@ export interface Timers {
   readonly seenSince: ReadonlyMap<string, number>;
   /** Since when each item has not been seen, by incident and key. */
   readonly goneSince: ReadonlyMap<string, number>;
-  /** The findings that will open the next incident, even if they end before that. */
+  /** The findings that will open the next incident. The urgent ones do so even if they end before that. */
   readonly draft: { readonly sinceMs: number; readonly beganAtMs: number; readonly findings: Draft } | null;
 }
 type Draft = ReadonlyMap<string, Finding>;
@@ -37,6 +39,7 @@ export interface Situation extends Clock {
   readonly isComplete: boolean;
   /** The hosts whose own findings are unknown. */
   readonly away: readonly NodeId[];
+  readonly unready: Observation["unready"];
   readonly vmStates: ReadonlyMap<string, string>;
   readonly receivers: readonly string[];
   newId(): string;
@@ -59,7 +62,9 @@ export function track(
   const byKey = Map.groupBy(fresh, ({ key }) => key);
   const goneSince = new Map<string, number>();
   const covered = new Set<Finding>();
+  const blackout = situation.findings.find(({ code }) => code === BLACKOUT_CODE);
   const followed = incidents
+    .map((incident) => (blackout === undefined ? incident : withVmsOf(incident, blackout)))
     .map((incident) => follow(incident, { byKey, covered, before: timers.goneSince, goneSince }, situation))
     .map((incident) => withEffects(incident, fresh, covered))
     .map((incident) => closedIfOver(incident, situation));
@@ -73,6 +78,15 @@ export function track(
   return { incidents: isSame ? incidents : followed, timers: { seenSince, goneSince, draft } };
 }
 
+/** The master may learn of some VMs only after the opening message. */
+function withVmsOf(incident: Incident, finding: Finding): Incident {
+  if (incident.closing !== null || !isListed([incident], finding)) return incident;
+  const vms = vmsOf([incident, finding]);
+  return vms.length === incident.vms.length
+    ? incident
+    : { ...incident, revision: incident.revision + 1, vms };
+}
+
 interface Following {
   readonly byKey: ReadonlyMap<string, readonly Finding[]>;
   /** The findings that an incident accounts for are added to it. */
@@ -82,14 +96,24 @@ interface Following {
 }
 
 function follow(incident: Incident, following: Following, situation: Situation): Incident {
+  const { unready } = situation;
+  // An incident lasts until its VMs are back. A guest that never gets ready holds only an incident of its own.
+  const isStarting = incident.vms.some((vm) => unready.get(vm) === "starting");
+  const isHeld = ({ key, isCause }: Item) =>
+    isCause && (isStarting || unready.has(/^(?:vm|guest):(.*)/s.exec(key)?.[1] ?? ""));
   const items = incident.items.map((item) =>
-    followItem(item, `${incident.id} ${item.key}`, following, situation),
+    followItem(item, { timer: `${incident.id} ${item.key}`, isHeld: isHeld(item) }, following, situation),
   );
   const isSame = items.every((item, index) => item === incident.items[index]);
   return isSame ? incident : { ...incident, revision: incident.revision + 1, items };
 }
 
-function followItem(item: Item, timer: string, following: Following, situation: Situation): Item {
+function followItem(
+  item: Item,
+  { timer, isHeld }: { timer: string; isHeld: boolean },
+  following: Following,
+  situation: Situation,
+): Item {
   const { nowMs, wallMs } = situation;
   const { endedAtMs } = item;
   const found = (following.byKey.get(item.key) ?? []).filter(({ event, isLate }) => {
@@ -107,7 +131,7 @@ function followItem(item: Item, timer: string, following: Following, situation: 
     return { ...item, returns, events: [...item.events, ...events].slice(-EVENTS_KEPT) };
   }
   const isUnknown = !situation.isComplete || situation.away.some((node) => node === item.seenBy);
-  if (endedAtMs !== null || isUnknown) return item;
+  if (endedAtMs !== null || isUnknown || isHeld) return item;
   const sinceMs = following.before.get(timer) ?? nowMs;
   if (nowMs - sinceMs >= item.holdMs) return { ...item, endedAtMs: wallMs - (nowMs - sinceMs) };
   following.goneSince.set(timer, sinceMs);
@@ -159,12 +183,16 @@ function drafted(
   uncovered: readonly Finding[],
   seenSince: Timers["seenSince"],
   covered: ReadonlySet<string>,
-  { nowMs, wallMs }: Clock,
+  { nowMs, wallMs, isComplete }: Situation,
 ): Timers["draft"] {
   const ageMs = ({ key }: Finding) => nowMs - (seenSince.get(key) ?? nowMs);
   const due = uncovered.filter((finding) => ageMs(finding) >= (finding.graceMs ?? 0));
   // Another host's incident may have arrived meanwhile, and cover a part of the draft.
-  const kept = [...(draft?.findings ?? [])].filter(([name]) => !covered.has(name));
+  const kept = [...(draft?.findings ?? [])].filter(([name, { graceMs, key }]) => {
+    // A problem that is not urgent needs nobody once it is over, and its text would no longer be true.
+    const isOver = isComplete && (graceMs ?? 0) >= GRACE_MS && !seenSince.has(key);
+    return !covered.has(name) && !isOver;
+  });
   const findings = new Map([...kept, ...due.map((finding) => [identity(finding), finding] as const)]);
   if (findings.size === 0) return null;
   const beganAtMs = due.reduce(
@@ -202,8 +230,9 @@ function openIfDue(
   const vms = vmsOf(findings);
   // An event that says only what a current finding says is left out of the text.
   const lasting = new Set(causes.flatMap(({ key, event }) => (event === undefined ? key : [])));
+  const isBlackout = causes[0]?.code === BLACKOUT_CODE;
   const told = findings.filter(
-    ({ key, event }) => event === undefined || !key.startsWith("host:") || !lasting.has(key),
+    ({ key, event }) => event === undefined || !key.startsWith("host:") || !(isBlackout || lasting.has(key)),
   );
   const earlier = Map.groupBy(
     incidents
@@ -227,7 +256,8 @@ function openIfDue(
 }
 
 /** The finding that explains most leads the message: a host before a storage or a service, and those before a VM. */
-function rankOf({ key, cause, isCritical }: Finding): number {
+function rankOf({ key, code, cause, isCritical }: Finding): number {
+  if (code === BLACKOUT_CODE) return -1;
   if (key.startsWith("host:")) return 0;
   if (cause !== undefined) return 4;
   if (!isCritical) return 3;

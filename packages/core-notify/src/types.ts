@@ -38,6 +38,8 @@ export interface Observation {
   readonly cluster: readonly Finding[];
   /** False if `cluster` may lack something, because a service did not answer. */
   readonly isComplete: boolean;
+  /** The VMs that should be ready and are not: they wait or boot, or their probe fails. */
+  readonly unready: ReadonlyMap<string, "starting" | "failing">;
   /** A sentence about each VM's current state. */
   readonly vmStates: ReadonlyMap<string, string>;
 }

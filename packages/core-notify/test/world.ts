@@ -152,6 +152,7 @@ export class World {
       local: this.local.get(node) ?? [],
       cluster: isComplete ? [...this.findings, ...hosts] : [],
       isComplete,
+      unready: new Map(),
       vmStates: new Map(),
     };
   }

@@ -1,5 +1,5 @@
 import { printable } from "@quorate/contracts";
-import type { Incident, Phase, Scope } from "@quorate/core-notify";
+import { BLACKOUT_CODE, type Incident, type Phase, type Scope } from "@quorate/core-notify";
 import { dayAndTime, duration } from "@quorate/queries";
 
 /** One message. A webhook gets it as its body, and a command on its standard input. */
@@ -33,7 +33,14 @@ export function notificationOf(incident: Incident, phase: Phase, scope: Scope, o
   const { title, lines } = incident[phase] ?? incident.opening;
   // An opening message that was delayed stays as it was written, because its closing message follows.
   const endedAtMs = phase === "closing" ? incident.endedAtMs : null;
-  const lasted = endedAtMs === null ? "" : `, and lasted ${duration(Math.max(1000, endedAtMs - beganAtMs))}`;
+  // A blackout is noticed only when the hosts are back, so the time since then is not how long it lasted.
+  const isBlackout = items.some(({ code }) => code === BLACKOUT_CODE);
+  const lasted =
+    endedAtMs === null
+      ? ""
+      : isBlackout
+        ? `, and was over at ${withZone(endedAtMs)}`
+        : `, and lasted ${duration(Math.max(1000, endedAtMs - beganAtMs))}`;
   const footer = `Incident ${id} was noticed at ${withZone(beganAtMs)}${lasted}. Sent by ${origin.host}.`;
   return {
     id,

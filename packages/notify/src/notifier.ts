@@ -28,10 +28,11 @@ import {
   type ServiceContext,
   writeStateFileSync,
 } from "@quorate/runtime";
+import { BlackoutWatch } from "./blackout-watch.ts";
 import { notificationOf } from "./notification.ts";
 import { type Receiver, readNotifyFile } from "./notify-file.ts";
 import { observationOf } from "./observation.ts";
-import { causeOf, viewOf, type Where } from "./observe.ts";
+import { blackoutSources, causeOf, viewOf, type Where } from "./observe.ts";
 import { problemsOf } from "./problems.ts";
 import { receiversById } from "./receiver-ids.ts";
 import { AnnouncementSchema, StoredSchema } from "./schemas.ts";
@@ -50,6 +51,7 @@ export class Notifier {
   readonly #bus: Bus;
   readonly #storedPath: string;
   readonly #sinceMs: number;
+  readonly #blackouts: BlackoutWatch;
   readonly #timer: NodeJS.Timeout;
   #state: NotifyState;
   #file: { stamp: string; receivers: ReadonlyMap<string, Receiver>; refusal: QuorateError | null } | null =
@@ -69,6 +71,7 @@ export class Notifier {
     this.#context = context;
     this.#record = record;
     this.#where = locateNode(context);
+    this.#blackouts = new BlackoutWatch(blackoutSources(this.#where));
     this.#hostName = `node ${nodeId}`;
     this.#storedPath = join(stateDir, "notify.state");
     const stored = loadStateFile(this.#storedPath, StoredSchema).state;
@@ -151,13 +154,24 @@ export class Notifier {
     this.#isObserving = true;
     this.#isStirred = false;
     const eventsFromMs = Math.max(this.#sinceMs, Date.now() - EVENT_MS);
-    const view = await viewOf(this.#bus, this.#where, {
-      eventsFromMs,
-      isSender: this.#state.sender !== null,
-    });
-    const observation = observationOf({ ...view, wasMember: this.#wasMember });
+    const isSender = this.#state.sender !== null;
+    const view = await viewOf(this.#bus, this.#where, { eventsFromMs, isSender });
+    const { view: members, leader, witness } = view.status;
+    const others = (members?.members ?? []).filter(
+      (node) => node !== this.#where.nodeId && node !== witness?.id,
+    );
+    // A host that has not looked yet may be the sender by the next tick.
+    const blackout = isSender
+      ? await this.#blackouts.look(
+          { others, master: leader, witness: witness?.id ?? null },
+          eventsFromMs,
+          Date.now(),
+        )
+      : "pending";
+    const observation = observationOf({ ...view, blackout, wasMember: this.#wasMember });
     this.#wasMember ||= observation.isMember;
     // Without a quorum, or with a service that does not answer, the next change may come without a decision.
+    this.#isStirred ||= isSender && blackout === "pending";
     this.#isStirred ||= !observation.isMember || observation.local.some(({ event }) => event === undefined);
     this.#hostName = view.hosts.of(this.#where.nodeId);
     this.#take({ kind: "observed", observation });

@@ -1,11 +1,13 @@
 /**
- * Reads the problems of `quorate status`, and a few decisions of the journal, as findings. A problem that is not named
- * here is an incident once it has lasted for a minute.
+ * Reads the problems of `quorate status` as findings, and adds those of the journal. A problem that is not named here is
+ * told once it has lasted for a minute.
  */
-import type { HostNames, NodeId, ReasonCode, ReceivedReason } from "@quorate/contracts";
+import type { NodeId, ReasonCode, ReceivedReason } from "@quorate/contracts";
 import { type Finding, GRACE_MS, type Observation } from "@quorate/core-notify";
 import type { JournalRow } from "@quorate/journal-file";
 import { groupByCause, type Status, type VmLine, vmNowText } from "@quorate/queries";
+import type { BlackoutAnswer } from "./blackout-watch.ts";
+import { blackoutFindings, type EventView, eventFindings, hostFinding } from "./events.ts";
 
 /** For what planned work causes and takes its time to undo, such as a VM that waits for a host's reboot. */
 const LONG_GRACE_MS = 15 * 60_000;
@@ -66,17 +68,16 @@ const ORDERLY_WAITS = codes("VM_WAITS_FOR_ORDER", "VM_START_QUEUED", "VM_MOVE_WA
 /** The facts that tell two problems with one code apart. The others change while it lasts. */
 const IDENTIFYING_FACTS = ["vm", "storage", "service", "subject", "path"];
 
-export interface HostView {
+export interface HostView extends EventView {
   readonly status: Status;
-  readonly hosts: HostNames;
   readonly tokenMs: number;
   readonly vms: readonly VmLine[];
-  /** The managed VMs that each host ran when it last reported. */
-  readonly lastVms: ReadonlyMap<NodeId, readonly string[]>;
   /** The hosts that this one has not heard since its start. */
   readonly neverHeard: readonly NodeId[];
   /** The recent decisions of this host, oldest first. */
   readonly rows: readonly JournalRow[];
+  /** The blackout from which the hosts have just returned. Only the sender looks for it. */
+  readonly blackout: BlackoutAnswer;
   /** Whether this host has belonged to a quorum since its start. */
   readonly wasMember: boolean;
 }
@@ -90,24 +91,32 @@ export function observationOf(view: HostView): Observation {
   const isStopping = status.degraded.some(({ code }) => code === "NODE_STOPPING");
   const problems = isMember ? problemFindings(view) : [];
   const isBlind = status.degraded.some(({ code }) => code === "machines_unknown");
+  const isExpected = (node: NodeId) => isPlanned(view, node) || view.neverHeard.includes(node);
+  const ofBlackout =
+    view.blackout === null || view.blackout === "pending" ? [] : blackoutFindings(view, view.blackout);
   return {
     isMember,
     isolation: isMember || isStopping ? null : isolationOf(view),
     master: status.leader,
     members,
     nodes: status.nodes.map(({ id }) => id),
-    local: [...problems.filter(({ seenBy }) => seenBy === self), ...eventFindings(view)],
+    local: [
+      ...problems.filter(({ seenBy }) => seenBy === self),
+      ...eventFindings(view, view.rows, isExpected),
+    ],
     cluster: [
-      ...hostFindings(view, members),
+      ...ofBlackout,
+      ...hostFindings(view, members, ofBlackout[0]?.key),
       ...problems.filter(({ seenBy }) => seenBy === undefined),
-      ...unrecoveredGuests(view, problems),
     ],
     isComplete:
       !isBlind &&
+      view.blackout !== "pending" &&
       status.leader !== null &&
       status.ages.peers !== null &&
       status.ages.report !== null &&
       status.machines?.masterKnown !== false,
+    unready: unreadyVms(view, problems),
     vmStates: new Map(view.vms.map((line) => [line.vm, hosts.inText(vmNowText(line))])),
   };
 }
@@ -139,19 +148,6 @@ function remedyIn(problem: ReceivedReason | undefined): string | null {
   return typeof remedy === "string" ? remedy : null;
 }
 
-function hostFinding({ hosts, lastVms }: HostView, node: NodeId, text: string): Finding {
-  return {
-    key: `host:${node}`,
-    code: "peer_away",
-    text: hosts.inText(text),
-    remedy: null,
-    graceMs: 0,
-    isCritical: true,
-    vms: lastVms.get(node) ?? [],
-    why: `node:${node}`,
-  };
-}
-
 /** Whether the host was taken out of service on purpose. A drained host counts once it has no VMs. */
 function isPlanned({ status, lastVms }: HostView, node: unknown): boolean {
   const line = status.nodes.find(({ id }) => id === node);
@@ -159,7 +155,7 @@ function isPlanned({ status, lastVms }: HostView, node: unknown): boolean {
   return line.state === "left" || (line.drainedUntil !== null && (lastVms.get(line.id) ?? []).length === 0);
 }
 
-function hostFindings(view: HostView, members: readonly NodeId[]): Finding[] {
+function hostFindings(view: HostView, members: readonly NodeId[], blackout: string | undefined): Finding[] {
   const { status, neverHeard } = view;
   return status.nodes.flatMap(({ id, state, isLocal }) => {
     if (isLocal || state === "unknown" || (state === "joined" && members.includes(id))) return [];
@@ -171,6 +167,7 @@ function hostFindings(view: HostView, members: readonly NodeId[]): Finding[] {
       ...hostFinding(view, id, `Node ${id} ${what}.`),
       remedy: remedyIn(problem) ?? "Run `quorate status` there.",
       graceMs: isPlanned(view, id) ? null : graceMs,
+      cause: neverHeard.includes(id) ? blackout : undefined,
     };
   });
 }
@@ -190,21 +187,15 @@ function problemFindings(view: HostView): Finding[] {
   });
 }
 
-/** These keep a guest's incident open while it is shut down, does not run, or boots. `status` shows no failed probe then. */
-function unrecoveredGuests({ vms }: HostView, problems: readonly Finding[]): Finding[] {
-  const waiting = problems.flatMap((problem) => (problem.code === "machine_waits" ? problem.vms : []));
-  const unready = vms.flatMap(({ vm, health }) =>
-    health?.state === "failing" || health?.state === "booting" ? vm : [],
-  );
-  return [...new Set([...waiting, ...unready])].map((vm) => ({
-    key: `guest:${vm}`,
-    code: "guest_failed",
-    text: `${vm} is not ready.`,
-    remedy: null,
-    graceMs: null,
-    isCritical: false,
-    vms: [vm],
-  }));
+/** `status` has no problem for a guest that boots, or whose probe has only begun to fail. */
+function unreadyVms({ vms }: HostView, problems: readonly Finding[]): Observation["unready"] {
+  const unready = new Map<string, "starting" | "failing">();
+  for (const { vm, health } of vms)
+    if (health !== undefined && health.state !== "ready")
+      unready.set(vm, health.state === "booting" ? "starting" : "failing");
+  for (const vm of problems.flatMap((problem) => (problem.code === "machine_waits" ? problem.vms : [])))
+    unready.set(vm, "starting");
+  return unready;
 }
 
 /** A guest's failure has a key of its own, so that its incident does not hide that the VM has ended or cannot start. */
@@ -248,50 +239,4 @@ function graceOf(view: HostView, { code, facts = {} }: ReceivedReason): number |
     return isResyncing ? null : LONG_GRACE_MS;
   }
   return isPlanned(view, facts["node"]) || ORDERLY_WAITS.has(facts["why"]) ? LONG_GRACE_MS : GRACE_MS;
-}
-
-/** Returns the newest event of each kind and VM or host. They may be over before any status shows them. */
-function eventFindings(view: HostView): Finding[] {
-  const newest = new Map<string, Finding>();
-  for (const row of view.rows) {
-    const finding = eventFinding(view, row);
-    if (finding !== null) newest.set(finding.key, { ...finding, event: `${row.run}/${row.seq}` });
-  }
-  return [...newest.values()];
-}
-
-const VM_EVENTS = codes("VM_ENDED", "VM_STRANDED");
-const GUEST_EVENTS = codes("VM_GUEST_RESET", "VM_GUEST_FAILED", "VM_GUEST_RESTARTED");
-
-function eventFinding(view: HostView, { code, event, facts, message, node }: JournalRow): Finding | null {
-  const { vm, how, node: peer } = facts;
-  if (code === "HOST_WENT_DOWN")
-    return {
-      ...hostFinding(
-        view,
-        node,
-        `Node ${node} went down without a clean shutdown (power loss, crash or reset).`,
-      ),
-      code,
-      isLate: true,
-    };
-  if (event === "quorum.node_removed" && code === "NODE_SILENT" && typeof peer === "number") {
-    if (isPlanned(view, peer) || view.neverHeard.includes(peer)) return null;
-    return {
-      ...hostFinding(view, peer, `Node ${peer} stopped responding, and was declared failed.`),
-      isLate: true,
-    };
-  }
-  const kind = GUEST_EVENTS.has(code) ? "guest" : VM_EVENTS.has(code) ? "vm" : null;
-  // A guest that shuts down does so because somebody told it to.
-  if (kind === null || typeof vm !== "string" || how === "shut-down" || how === "saved") return null;
-  return {
-    key: `${kind}:${vm}`,
-    code,
-    text: view.hosts.inText(message),
-    remedy: null,
-    graceMs: 0,
-    isCritical: true,
-    vms: [vm],
-  };
 }

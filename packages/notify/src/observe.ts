@@ -3,6 +3,7 @@ import { type NodeId, QuorateError } from "@quorate/contracts";
 import {
   hostNamesOf,
   type locateNode,
+  peerLogs,
   queryJournal,
   snapshotOver,
   statusOf,
@@ -10,12 +11,15 @@ import {
   whyOf,
 } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
+import type { BlackoutSources } from "./blackout-watch.ts";
 import type { HostView } from "./observation.ts";
 
 export type Where = ReturnType<typeof locateNode>;
 
 /** This bounds the memory of the journal's process. A failover of 500 VMs stays below it. */
 const ROWS_LIMIT = 5000;
+/** A master that has started 2,000 VMs since its boot stays below this. */
+const BOOT_ROWS_LIMIT = 10_000;
 /** A fault is noticed at most this long after the decision that explains it. */
 const NOTICED_LATE_MS = 60_000;
 
@@ -24,7 +28,7 @@ export async function viewOf(
   bus: Bus,
   where: Where,
   { eventsFromMs, isSender }: { eventsFromMs: number; isSender: boolean },
-): Promise<Omit<HostView, "wasMember">> {
+): Promise<Omit<HostView, "wasMember" | "blackout">> {
   const snapshot = await snapshotOver(bus.connected ? bus : null, where, { asksMaster: isSender });
   const query = { fromMs: eventsFromMs, limit: ROWS_LIMIT, notableOnly: true };
   const journal = await queryJournal(where, query).catch(nullIfExpected);
@@ -44,6 +48,14 @@ export async function viewOf(
     lastVms: new Map(lastVms),
     neverHeard: peers.flatMap(({ node, lastHeardUs }) => (lastHeardUs === null ? node : [])),
     rows: journal?.rows ?? [],
+  };
+}
+
+export function blackoutSources(where: Where): BlackoutSources {
+  const query = { limit: BOOT_ROWS_LIMIT, notableOnly: true };
+  return {
+    ownRows: async () => (await queryJournal(where, query).catch(nullIfExpected))?.rows ?? [],
+    ask: (nodes, span) => peerLogs(where, nodes, span),
   };
 }
 

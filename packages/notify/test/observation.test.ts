@@ -49,6 +49,7 @@ function observe(
     lastVms: new Map(),
     neverHeard: [],
     rows: [],
+    blackout: null,
     wasMember: true,
     ...more,
   });
@@ -62,7 +63,6 @@ it("a failed host counts at once, with its VMs, and explains those that wait for
   ).toMatchObject([
     { key: "host:3", graceMs: 0, vms: ["db", "web"], text: expect.stringContaining("h3") },
     { key: "vm:db", cause: "host:3" },
-    { key: "guest:db", graceMs: null },
   ]);
 });
 
@@ -112,10 +112,10 @@ it("a guest that is being shut down or boots keeps its incident open", () => {
         health: { state },
       }) as unknown as VmLine,
   );
-  expect(observe([], {}, { vms }).cluster).toMatchObject([
-    { key: "guest:failing", graceMs: null },
-    { key: "guest:booting", graceMs: null },
-  ]);
+  expect(Object.fromEntries(observe([], {}, { vms }).unready)).toEqual({
+    failing: "failing",
+    booting: "starting",
+  });
 });
 
 it("a host without a quorum says so, unless it is being stopped", () => {
@@ -133,6 +133,13 @@ describe("the messages about a VM", () => {
   const ENDED = row("VM_ENDED", { vm: "db", how: "died" });
   const RESTARTED = row("VM_GUEST_RESTARTED", { vm: "db", node: 2, cause: "probe" });
 
+  /** These stand for the state of db's probe, which is no problem of the status. */
+  const [BOOTING, UNREADY, READY] = [
+    problem("health:booting"),
+    problem("health:failed"),
+    problem("health:ready"),
+  ];
+
   /** Each period has its seconds, its problems and the decisions so far. Returns the titles that are sent in each. */
   function toldIn(...periods: [number, ReceivedReason[], ...JournalRow[]][]): string[][] {
     let state = initialState(1);
@@ -148,7 +155,18 @@ describe("the messages about a VM", () => {
     };
     take({ kind: "receivers", receivers: [{ id: "mail:a", name: "mail" }] });
     return periods.map(([seconds, problems, ...rows]) => {
-      const observation: Observation = { ...observe(problems, {}, { rows }), members: [1] };
+      const health = problems.find(({ code }) => code.startsWith("health:"))?.code.slice("health:".length);
+      const line = {
+        vm: "db",
+        state: "running",
+        node: 1,
+        blocked: null,
+        troubles: [],
+        health: { state: health },
+      };
+      const vms = health === undefined ? [] : [line as unknown as VmLine];
+      const shown = problems.filter(({ code }) => !code.startsWith("health:"));
+      const observation: Observation = { ...observe(shown, {}, { rows, vms }), members: [1] };
       take({ kind: "observed", observation });
       return Array.from({ length: seconds }).flatMap(() => {
         nowMs += 1000;
@@ -163,6 +181,29 @@ describe("the messages about a VM", () => {
       ["guest_failed"],
       ["Resolved: guest_failed"],
     ]);
+  });
+
+  it("resolve a crash only when the guest is ready", () => {
+    expect(toldIn([300, [BOOTING], ENDED], [300, [UNREADY], ENDED], [20, [READY], ENDED])).toEqual([
+      ["VM_ENDED"],
+      [],
+      ["Resolved: VM_ENDED"],
+    ]);
+  });
+
+  it("resolve a storage's failure when its guests have booted, whether or not their probes pass", () => {
+    const lost = problem("storage_gone", { vm: "db" });
+    expect(toldIn([60, [lost]], [300, [BOOTING]], [20, [UNREADY]])).toEqual([
+      ["storage_gone; affected: db"],
+      [],
+      ["Resolved: storage_gone; affected: db"],
+    ]);
+  });
+
+  it("do not tell of a failed migration that a restart has ended before the message is due", () => {
+    const refused = problem("MIGRATION_REFUSED", { subject: "db", remedy: "The VM keeps running." });
+    expect(toldIn([63, [refused]], [60, []]).flat()).toEqual([]);
+    expect(toldIn([70, [refused]]).flat()).toHaveLength(1);
   });
 
   it("tell of a crash loop at once, although the first crash is still open", () => {

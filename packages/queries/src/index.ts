@@ -91,28 +91,18 @@ export { hostNamesOf, readHostNames } from "./host-names.ts";
 export { localTime } from "./local-time.ts";
 export { type Tolerance, toleranceOf, ToleranceSchema } from "./vm/tolerance.ts";
 export { type Loss, type NodeLine, type Status, StatusSchema } from "./status/schema.ts";
-export {
-  accountOf,
-  accountText,
-  advise,
-  beganMs,
-  hostsInvolved,
-  withoutGuesses,
-} from "./why/accounts.ts";
-export { asJournal, peerLogs, peerLog } from "./why/peer-logs.ts";
-export { outagesIn, outageText } from "./why/outages.ts";
-export { chooseHeadline } from "./why/choose.ts";
+export { accountOf, accountText } from "./why/accounts.ts";
+export { asJournal, type PeerLog, peerLogs, peerLog, type TimeSpan } from "./why/peer-logs.ts";
+export { logsSinceDowntime, withDowntimes } from "./why/spans.ts";
+export { outageText } from "./why/outages.ts";
 export { explain, type Explanation } from "./why/explain.ts";
-export { INCIDENT_FROM } from "./why/headlines.ts";
 export { ago, clock, day, dayAndTime, duration, list, nodesText, withoutMillis } from "./why/phrases.ts";
 export { inLocalTime } from "./why/phrases.ts";
 export { type Readable, readableFor } from "./why/readable.ts";
-export { summaryOf, vmNowText } from "./why/summary.ts";
-export { withGuestOutcome } from "./why/vm-incident.ts";
-export { failedGuestOf, peerOf } from "./why/rows.ts";
+export { vmNowText } from "./why/summary.ts";
 export { parseTarget, type WhyTarget } from "./why/target.ts";
-export type { IncidentView, Journal } from "./why/journal.ts";
-export { chooseIncidentView, incidentViews } from "./why/incident-views.ts";
+export type { Journal } from "./why/journal.ts";
+export { type ListedIncident, listedIncidents } from "./why/incident-list.ts";
 export { nextMasterOf } from "./status/losses.ts";
 export {
   downNode,

@@ -1,4 +1,6 @@
-import { chooseHeadline, explain, type Explanation, type WhyTarget } from "../src/index.ts";
+import { explain, type Explanation, type Journal, type WhyTarget } from "../src/index.ts";
+import { choose } from "../src/why/choose.ts";
+import { historyOf, type IncidentView } from "../src/why/journal.ts";
 import type { Decision } from "@quorate/contracts";
 import { asRows, inOrder, type JournalRow } from "@quorate/journal-file";
 import { decisionOf } from "@quorate/journal-file/test/decision";
@@ -89,6 +91,20 @@ export const WON: JournalEntry[] = [
   [61_021, Q, "MASTER", "Master of term 2.", role("slave", "master", 2)],
   [61_022, Q, "MASTER_KNOWN", "Node 4 is master of term 2.", master(null, 4, 2)],
 ];
+
+/** Returns the newest event that matches, whether or not `why` would lead with it. */
+export function chooseIncidentView(
+  own: Journal,
+  others: readonly Journal[],
+  target: WhyTarget,
+): IncidentView | null {
+  const choice = choose(historyOf([own, ...others]), target);
+  return choice === null ? null : (choice.later ?? choice.view);
+}
+
+export function chooseHeadline(rows: readonly JournalRow[], target: WhyTarget): JournalRow | null {
+  return chooseIncidentView({ node: 4, rows }, [], target)?.headline ?? null;
+}
 
 export function why(
   entries: readonly JournalEntry[],

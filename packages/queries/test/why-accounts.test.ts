@@ -1,4 +1,11 @@
-import { accountOf, accountText, advise, beganMs, hostsInvolved, withoutGuesses } from "../src/index.ts";
+import {
+  accountOf,
+  accountText,
+  advise,
+  beganMs,
+  hostsInvolved,
+  withoutGuesses,
+} from "../src/why/accounts.ts";
 import { describe, expect, it } from "vitest";
 import {
   A,

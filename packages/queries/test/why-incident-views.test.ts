@@ -1,7 +1,10 @@
-import { chooseIncidentView, type Journal, incidentViews } from "../src/index.ts";
+import type { Journal } from "../src/index.ts";
+import { Views } from "../src/why/incident-views.ts";
+import { historyOf } from "../src/why/journal.ts";
 import { describe, expect, it } from "vitest";
 import {
   A,
+  chooseIncidentView,
   decisions,
   LOST,
   M,
@@ -77,7 +80,7 @@ describe("the journal that explains an incident", () => {
   it("lists what several hosts saw once, and each later incident separately", () => {
     const own = journal(4, [...SLAVE, SILENT, ...WON]);
     const other = journal(8, [...SLAVE, SILENT, FLUSHED, [99_000, A, "TABLES_LOST", "Again."]]);
-    const codes = incidentViews(own, [other], 55).map(({ headline }) => headline.code);
+    const codes = new Views(historyOf([own, other])).all(55).map(({ headline }) => headline.code);
     expect(codes).toEqual(["MASTER_KNOWN", "MASTER", "TABLES_LOST", "TABLES_LOST"]);
   });
 

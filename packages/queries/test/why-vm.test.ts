@@ -1,6 +1,6 @@
-import { chooseIncidentView, explain, type Journal } from "../src/index.ts";
+import { explain, type Journal } from "../src/index.ts";
 import { describe, expect, it } from "vitest";
-import { A, decisions, M, peer, rowsOf, type JournalEntry } from "./journal-fixture.ts";
+import { A, chooseIncidentView, decisions, M, peer, rowsOf, type JournalEntry } from "./journal-fixture.ts";
 
 const journal = (node: number, entries: readonly JournalEntry[]): Journal => ({
   node,

@@ -1,4 +1,4 @@
-import { chooseHeadline, explain, parseConfiguration, parseMoment, parseTarget } from "../src/index.ts";
+import { explain, parseConfiguration, parseMoment, parseTarget } from "../src/index.ts";
 import { describe, expect, it } from "vitest";
 import { CLUSTER_CONF } from "@quorate/testing";
 import {
@@ -11,6 +11,7 @@ import {
   SLAVE,
   WALL_MS,
   WON,
+  chooseHeadline,
   decisions,
   master,
   peer,

@@ -1,6 +1,5 @@
-import { readableFor } from "@quorate/queries";
+import { readableFor, listedIncidents } from "@quorate/queries";
 import { describe, expect, it } from "vitest";
-import { incidentsOf } from "../../src/incident/incidents.ts";
 import { type IncidentPage, renderPage } from "../../src/incident/page.ts";
 import { A, decisions, M, peer, rowsOf, S, SLAVE, WALL_MS, WON } from "@quorate/queries/test/journal-fixture";
 
@@ -22,12 +21,12 @@ describe("quorate incident", () => {
       ]),
     );
     const own = { node: 4, rows };
-    const incidents = incidentsOf(own, [], 10);
+    const incidents = listedIncidents(own, [], 10);
     expect(incidents.map(({ cause, away }) => [cause, away])).toEqual([
       ["peer-silent", [{ what: "address", name: null, ms: 1120 }]],
       ["ruleset-flushed", []],
     ]);
-    expect(incidentsOf(own, [], 1)).toEqual([incidents[1]]);
+    expect(listedIncidents(own, [], 1)).toEqual([incidents[1]]);
   });
 
   const page: IncidentPage = {

@@ -1,4 +1,4 @@
-import { accountOf, type Journal, whyFrom } from "@quorate/queries";
+import { accountOf, type Journal, whyFrom, listedIncidents } from "@quorate/queries";
 import {
   A,
   decisions,
@@ -12,7 +12,6 @@ import {
   WON,
 } from "@quorate/queries/test/journal-fixture";
 import { expect, it } from "vitest";
-import { incidentsOf } from "../../src/incident/incidents.ts";
 
 const journal = (node: number, entries: readonly JournalEntry[]): Journal => ({
   node,
@@ -58,7 +57,7 @@ it.for([
       const { explanation, summary, subject } = await why(own, [other]);
       expect([explanation.decision.code, subject.vm]).toEqual(["VM_GUEST_RESTARTED", "web"]);
       expect(summary.effect).toMatch(/restarted on node 8 at 10:13:30.* 4\.0 s later/);
-      expect(incidentsOf(own, [other], 10)).toMatchObject([
+      expect(listedIncidents(own, [other], 10)).toMatchObject([
         { cause: "peer-silent" },
         { cause: "VM_GUEST_RESTARTED", summary: { effect: summary.effect } },
       ]);
@@ -87,14 +86,14 @@ it("guests that fail during a failover, or together, neither hide nor split anot
   const early = journal(6, [
     [61_005, Q, "NODE_SILENT", "Not heard.", { event: "quorum.node_removed", facts: { peer: 2 } }],
   ]);
-  const causes = incidentsOf(journal(4, FAILOVER), [host, early], 10).map(({ cause }) => cause);
+  const causes = listedIncidents(journal(4, FAILOVER), [host, early], 10).map(({ cause }) => cause);
   expect(causes).toEqual(["peer-silent", "VM_GUEST_RESET", "VM_GUEST_RESET"]);
 });
 
 it("a guest that keeps failing after a failover is one entry, and comes second in why", async () => {
   const resets = Array.from({ length: 12 }, (_, index) => row(70_000 + 40_000 * index, "VM_GUEST_RESET"));
   const [own, host] = [journal(4, FAILOVER), journal(8, resets)];
-  const incidents = incidentsOf(own, [host], 5);
+  const incidents = listedIncidents(own, [host], 5);
   expect(incidents.map(({ cause }) => cause)).toEqual(["peer-silent", "VM_GUEST_RESET"]);
   expect(incidents[1]?.summary.cause).toContain("12 times");
   const { explanation, later } = await why(own, [host]);
@@ -104,7 +103,7 @@ it("a guest that keeps failing after a failover is one entry, and comes second i
 
 it("a later failover is not the effect of a guest's reset", () => {
   const later = [row(700_000, "VM_WAITS_FOR_HOST"), row(709_000, "VM_PLACED"), ...back(710_000)];
-  const [incident] = incidentsOf(journal(8, [row(100_000, "VM_GUEST_RESET"), ...later]), [], 5);
+  const [incident] = listedIncidents(journal(8, [row(100_000, "VM_GUEST_RESET"), ...later]), [], 5);
   expect(incident?.cause).toBe("VM_GUEST_RESET");
   expect(incident?.summary.effect).not.toContain("started");
 });

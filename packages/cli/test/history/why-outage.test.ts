@@ -1,9 +1,8 @@
-import { outageText, parseConfiguration, whyFrom } from "@quorate/queries";
+import { outageText, parseConfiguration, whyFrom, listedIncidents } from "@quorate/queries";
 import { CLUSTER_CONF } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { explanationText } from "../../src/commands/history/why-text.ts";
 import { colorsFor } from "../../src/output.ts";
-import { incidentsOf } from "../../src/incident/incidents.ts";
 import {
   A,
   decisions,
@@ -72,7 +71,7 @@ const { config } = parseConfiguration(
   "test.conf",
 );
 
-function askedOnEach(journals: Parameters<typeof incidentsOf>[1], about: string | undefined) {
+function askedOnEach(journals: Parameters<typeof listedIncidents>[1], about: string | undefined) {
   return Promise.all(
     journals.map(({ node, rows }) => {
       const others = journals.filter((other) => other.node !== node);
@@ -198,14 +197,16 @@ describe("a VM whose second host is lost too, with its journal", () => {
   });
 
   it("has no downtime for the first loss", () => {
-    const [first] = incidentsOf(survivor, [], 10).filter(({ cause }) => cause === "peer-silent");
+    const [first] = listedIncidents(survivor, [], 10).filter(({ cause }) => cause === "peer-silent");
     expect(first?.away).toEqual([ADDRESS]);
   });
 });
 
 describe("quorate incident", () => {
-  const lossOf = ([own, ...others]: Parameters<typeof incidentsOf>[1]) =>
-    own === undefined ? undefined : incidentsOf(own, others, 10).find(({ cause }) => cause === "peer-silent");
+  const lossOf = ([own, ...others]: Parameters<typeof listedIncidents>[1]) =>
+    own === undefined
+      ? undefined
+      : listedIncidents(own, others, 10).find(({ cause }) => cause === "peer-silent");
 
   it("gives the definite cause once the lost host can be queried", () => {
     expect(lossOf([death[0]])?.summary.cause).not.toContain("power loss");
@@ -220,4 +221,24 @@ describe("quorate incident", () => {
     const later: JournalEntry = [110_000, A, "VM_STARTED", "web is being started here.", VM];
     expect(lossOf([newMaster([later]), blip[1]])?.away.at(-1)).toMatchObject({ ms: 4000, resumed: true });
   });
+});
+
+it("a handover and the one back are two incidents, each with its own new master", () => {
+  const gaveUp = (atMs: number): JournalEntry => [
+    atMs,
+    Q,
+    "MOVE_ORDERED",
+    "Ordered.",
+    role("master", "slave", 1),
+  ];
+  const won = (atMs: number): JournalEntry => [atMs, Q, "MASTER", "Master.", role("slave", "master", 2)];
+  const four = { node: 4, rows: rowsOf(decisions([gaveUp(60_000), won(60_550)])) };
+  const two = {
+    node: 2,
+    rows: rowsOf(decisions([won(60_050), gaveUp(60_500)]).map((row) => ({ ...row, node: 2 }))),
+  };
+  expect(listedIncidents(two, [four], 10).map(({ summary }) => summary.effect)).toEqual([
+    "Node 2 became master.",
+    "Node 2 gave up the master role, and node 4 became master.",
+  ]);
 });

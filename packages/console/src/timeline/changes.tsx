@@ -5,7 +5,7 @@ import { moment } from "../format.ts";
 import { hostNames } from "../hosts.ts";
 import { Mark } from "../mark.tsx";
 import { memo } from "../memo.ts";
-import { type Incident, isElection } from "./incidents.ts";
+import { type Incident, isElection } from "@quorate/queries/incidents";
 import { outcomesOf } from "./outcomes.ts";
 import { StartedNote, StepBars } from "./step-bars.tsx";
 import { beganMs, type Step, stepsOf } from "./steps.ts";

@@ -1,7 +1,7 @@
 /** Filters the incidents that the timeline shows. */
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { JournalRow } from "@quorate/journal-file";
-import { type Incident, peerOf, vmOf } from "./incidents.ts";
+import { type Incident, peerOf, vmOf } from "@quorate/queries/incidents";
 import { isRoutine, summaryOf } from "./summary.ts";
 
 export interface TimelineFilter {

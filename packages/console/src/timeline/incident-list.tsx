@@ -6,7 +6,7 @@ import { hostNames } from "../hosts.ts";
 import { Mark } from "../mark.tsx";
 import { memo } from "../memo.ts";
 import { linkTo, vmLink } from "../route.ts";
-import type { Incident } from "./incidents.ts";
+import type { Incident } from "@quorate/queries/incidents";
 import { type Outcome, outcomesOf } from "./outcomes.ts";
 import { StartedNote, StepBars } from "./step-bars.tsx";
 import { beganMs, stepsOf } from "./steps.ts";
@@ -84,7 +84,7 @@ function Details({ incident, hosts }: LineProps) {
   const { kind, first, rows } = incident;
   const outcomes = outcomesOf(rows);
   const steps = stepsOf(incident, outcomes);
-  const fromMs = beganMs(incident) ?? first.wallMs;
+  const fromMs = beganMs(incident) ?? (kind === "blackout" ? null : first.wallMs);
   return (
     <div class="details">
       {steps.length > 0 && <StepBars steps={steps} isChain={true} />}
@@ -114,10 +114,12 @@ function Details({ incident, hosts }: LineProps) {
   );
 }
 
-function outcomeText({ vm, stage, node, row }: Outcome, fromMs: number, hosts: HostNames): string {
+function outcomeText({ vm, stage, node, row }: Outcome, fromMs: number | null, hosts: HostNames): string {
   if (stage === "waiting") return messageOf(row, hosts).replace(`${vm} `, "");
   const where = node === null ? "an unknown host" : hosts.of(node);
-  return `${STAGE_TEXTS[stage]} ${where} after ${seconds(Math.max(0, row.wallMs - fromMs))}`;
+  const when =
+    fromMs === null ? `at ${clock(row.wallMs)}` : `after ${seconds(Math.max(0, row.wallMs - fromMs))}`;
+  return `${STAGE_TEXTS[stage]} ${where} ${when}`;
 }
 
 function whyLink(row: JournalRow): string {

@@ -1,7 +1,6 @@
 /** How far each VM of an incident has come, according to the journals that could be read. */
-import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { peerOf, vmOf } from "./incidents.ts";
+import { isWait, peerOf, vmOf } from "@quorate/queries/incidents";
 
 /**
  * - `assigned`: the master has chosen its host, and that host's journal says no more.
@@ -19,18 +18,6 @@ export interface Outcome {
   placedMs?: number;
   startedMs?: number;
 }
-
-const WAITS: ReadonlySet<string> = new Set<ReasonCode>([
-  "VM_OWNER_NOT_FENCED",
-  "VM_LEASE_LAPSED",
-  "VM_LOCAL_STORAGE",
-  "VM_NEEDS_HUMAN",
-  "VM_NO_ROOM",
-  "VM_NO_CURRENT_COPY",
-  "VM_STORAGE_GONE",
-  "VM_BOOT_GRACE",
-  "VM_FAILED",
-]);
 
 /** `rows` must be in order. VMs that only went through something else, such as a shutdown, are left out. */
 export function outcomesOf(rows: readonly JournalRow[]): Outcome[] {
@@ -66,6 +53,6 @@ function advance(before: Outcome | undefined, row: JournalRow): Omit<Outcome, "v
     case "VM_MOVED":
       return { stage: "migrated", node: typeof facts["to"] === "number" ? facts["to"] : null };
     default:
-      return WAITS.has(code) || code.startsWith("VM_WAITS_") ? { stage: "waiting", node: null } : null;
+      return isWait(row) ? { stage: "waiting", node: null } : null;
   }
 }

@@ -1,6 +1,6 @@
 /** Measures each step of a failover or a handover. */
 import type { JournalRow } from "@quorate/journal-file";
-import { type Incident, isElection, isSilence, peerOf } from "./incidents.ts";
+import { type Incident, isElection, isRemoval, isSilence, peerOf } from "@quorate/queries/incidents";
 import type { Outcome } from "./outcomes.ts";
 
 export interface Step {
@@ -11,7 +11,7 @@ export interface Step {
 
 /** The hosts that the master removed. A host that was cut off itself records the others as silent. */
 export function removalsIn({ rows }: Incident): JournalRow[] {
-  return rows.filter(({ event }) => event === "quorum.node_removed");
+  return rows.filter(isRemoval);
 }
 
 function silenceIn(incident: Incident): JournalRow | undefined {
@@ -24,6 +24,7 @@ function silenceIn(incident: Incident): JournalRow | undefined {
 /** Returns the lost host's last heartbeat, or when the master stepped down. Null: there is nothing to measure. */
 export function beganMs(incident: Incident): number | null {
   if (incident.kind === "start" || incident.kind === "vm") return null;
+  if (incident.kind === "blackout") return incident.beganMs;
   const silence = silenceIn(incident);
   const silentMs = silence?.facts["silentMs"];
   if (silence !== undefined && typeof silentMs === "number") return silence.wallMs - silentMs;
@@ -36,7 +37,8 @@ export function beganMs(incident: Incident): number | null {
 /** Returns the steps in the order in which they were reached. */
 export function stepsOf(incident: Incident, outcomes: readonly Outcome[]): Step[] {
   const fromMs = beganMs(incident);
-  if (fromMs === null) return [];
+  // The steps of a failover say little when the hosts were off for most of the time.
+  if (fromMs === null || incident.kind === "blackout") return [];
   const { rows } = incident;
   const elected = rows.findLast(isElection);
   const opened = rows.find(

@@ -4,7 +4,17 @@ import type { HostNames } from "@quorate/contracts/host-names";
 import type { JournalRow } from "@quorate/journal-file";
 import { hostFirst, messageOf, moment, plural, seconds } from "../format.ts";
 import type { Tone } from "../mark.tsx";
-import { GUEST_FAULTS, type Incident, isElection, isSilence, peerOf, vmOf } from "./incidents.ts";
+import {
+  BLACKOUT_TITLE,
+  blackoutText,
+  type Incident,
+  isAdmission,
+  isElection,
+  isSilence,
+  isVmFault,
+  peerOf,
+  vmOf,
+} from "@quorate/queries/incidents";
 import { type Outcome, outcomesOf, type Stage } from "./outcomes.ts";
 import { beganMs, removalsIn } from "./steps.ts";
 
@@ -56,10 +66,6 @@ function isNews({ weight, code }: JournalRow): boolean {
   return weight === "important" && code !== "CONSOLE_ORDER";
 }
 
-function isAdmission({ event }: JournalRow): boolean {
-  return event === "quorum.node_admitted";
-}
-
 export function summaryOf(incident: Incident, hosts: HostNames): Summary {
   const { kind, first, rows } = incident;
   const outcomes = outcomesOf(rows);
@@ -84,6 +90,12 @@ type Head = Pick<Summary, "tone" | "title"> & { more?: string };
 function headOf(incident: Incident, hosts: HostNames): Head {
   const { kind, first, rows } = incident;
   const about = (nodes: readonly number[], what: string) => `${hostFirst(hostsText(nodes, hosts))} ${what}`;
+  if (incident.blackout !== null)
+    return {
+      tone: "bad",
+      title: BLACKOUT_TITLE,
+      more: hosts.inText(`${blackoutText(incident.blackout).replace(/^a/, "A")}.`),
+    };
   if (kind === "loss") return lossHead(incident, hosts);
   if (kind === "vm") return vmHead(incident, hosts);
   if (kind === "command") return { tone: "off", title: sentenceOf(first, hosts) };
@@ -119,7 +131,7 @@ function lossHead(incident: Incident, hosts: HostNames): Head {
   if (removal !== undefined) {
     const isAlike = removals.every(({ code }) => code === removal.code);
     const what = (isAlike ? REMOVALS[removal.code] : undefined) ?? "dropped out of the cluster";
-    const title = `${hostFirst(hostsText(peersOf(removals), hosts))} ${what}`;
+    const title = `${hostFirst(hostsText(incident.hosts, hosts))} ${what}`;
     return { tone: what === REMOVALS["NODE_LEFT"] ? "off" : "bad", title };
   }
   const own = rows.filter(({ node }) => node === first.node);
@@ -137,7 +149,7 @@ function lossHead(incident: Incident, hosts: HostNames): Head {
 function vmHead({ first, rows }: Incident, hosts: HostNames): Head {
   const others = unique(rows.flatMap((row) => vmOf(row) ?? [])).filter((vm) => vm !== vmOf(first));
   const failure = rows.find(({ code }) => code === "VM_MOVE_FAILED" || code === "VM_FAILED");
-  const isFault = failure !== undefined || GUEST_FAULTS.has(first.code) || HOST_FAULTS.has(first.code);
+  const isFault = failure !== undefined || isVmFault(first) || HOST_FAULTS.has(first.code);
   const { by } = first.facts;
   const isMove = first.code === "VM_MOVING";
   const restart = rows.find(({ code }) => code === "VM_GUEST_RESTARTED");

@@ -1,15 +1,15 @@
 import type { Status } from "@quorate/queries";
 import { computed } from "@preact/signals";
 import { useMemo } from "preact/hooks";
-import { decisions, machines } from "../feed.ts";
+import { decisions, machines, witness } from "../feed.ts";
 import { HostFilter, Search } from "../filters.tsx";
 import { hostNames } from "../hosts.ts";
 import { at, go } from "../route.ts";
 import { isWanted } from "./filter.ts";
 import { IncidentList } from "./incident-list.tsx";
-import { incidentsOf } from "./incidents.ts";
+import { incidentsOf } from "@quorate/queries/incidents";
 
-export const incidents = computed(() => incidentsOf(decisions.value));
+export const incidents = computed(() => incidentsOf(decisions.value, witness.value));
 
 /** Shows one line for each incident, newest first. */
 export function Timeline({ status }: { status: Status }) {

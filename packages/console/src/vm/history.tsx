@@ -1,22 +1,23 @@
 import type { HostNames } from "@quorate/contracts/host-names";
 import type { VmHistory } from "@quorate/queries";
+import { incidentsOfVm } from "@quorate/queries/incidents";
 import { useMemo } from "preact/hooks";
 import { queryOf, useAnswer } from "../api.ts";
-import { decisions } from "../feed.ts";
+import { decisions, witness } from "../feed.ts";
 import { rowName } from "../format.ts";
 import { failureLine } from "../hosts.ts";
 import { linkTo } from "../route.ts";
 import { IncidentList } from "../timeline/incident-list.tsx";
-import { incidentsOfVm } from "../timeline/incidents.ts";
 
 /** Shows the VM's incidents. The journals are read once, and the stream supplies what happens after that. */
 export function History({ vm, hosts }: { vm: string; hosts: HostNames }) {
   const { answer, failure } = useAnswer<VmHistory>(`vm/history?${queryOf({ name: vm })}`);
   const recent = decisions.value;
+  const witnessId = witness.value;
   const incidents = useMemo(() => {
     const rows = new Map([...(answer?.rows ?? []), ...recent].map((row) => [rowName(row), row]));
-    return incidentsOfVm([...rows.values()], vm);
-  }, [answer, recent, vm]);
+    return incidentsOfVm([...rows.values()], vm, witnessId);
+  }, [answer, recent, vm, witnessId]);
   return (
     <section class="card" aria-label="History">
       <header class="title">

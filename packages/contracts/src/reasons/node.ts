@@ -118,6 +118,11 @@ export const JOURNAL_DECISIONS = {
     otherwise:
       "If the clock had been adjusted gradually (chrony, ntpd), the times in the log would be continuous.",
   },
+  BLACKOUT: {
+    weight: "important",
+    rule: "All hosts were down at the same time, and at least one had not been shut down. No host can record that, so only notifications carry this code.",
+    otherwise: "If one host had stayed up, the others would have been reported as failed, each by itself.",
+  },
   HOST_WENT_DOWN: {
     weight: "important",
     headline: 59,

@@ -2,6 +2,7 @@
 import { NodeIdSchema } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { z } from "zod";
+import { isPeerState, isRemoval, isStart } from "../incidents/rows.ts";
 import { queryJournal } from "../journal-source.ts";
 import type { locateNode } from "../status/snapshot.ts";
 import { otherNodes } from "../why/answer.ts";
@@ -16,7 +17,9 @@ const NEAR_MS = 60_000;
 export const VmHistorySchema = z.object({
   rows: z
     .array(RowSchema)
-    .describe("The newest decisions about the VM, and those about hosts that were lost then; oldest first."),
+    .describe(
+      "The newest decisions about the VM, and those about hosts that were lost or started; oldest first.",
+    ),
   silent: z.array(NodeIdSchema).describe("The hosts whose journal could not be read."),
 });
 export type VmHistory = z.infer<typeof VmHistorySchema>;
@@ -41,13 +44,18 @@ function historyOf(all: readonly JournalRow[], vm: string): JournalRow[] {
     .filter((row) => row.weight !== "detail" && vmsOf(row).includes(vm))
     .toSorted(byTime)
     .slice(-VM_ROWS_LIMIT);
-  const losses = all.filter(
-    (row) => isAboutLoss(row) && own.some(({ wallMs }) => Math.abs(wallMs - row.wallMs) < NEAR_MS),
+  const starts = all.filter((row) => isStart(row) || row.event === "node.node_stopped");
+  // Whether all hosts were down shows in their boots, and in whom they heard then.
+  const times = [...own, ...starts.filter(({ code }) => code === "HOST_WENT_DOWN")].map(
+    ({ wallMs }) => wallMs,
   );
-  return [...own, ...losses].toSorted(byTime);
+  const losses = all.filter(
+    (row) => isAboutLoss(row) && times.some((ms) => Math.abs(ms - row.wallMs) < NEAR_MS),
+  );
+  return [...own, ...starts, ...losses].toSorted(byTime);
 }
 
-function isAboutLoss({ event, new: now }: JournalRow): boolean {
-  if (event === "membership.peer_state_changed") return now === "failed";
-  return event === "quorum.node_removed" || event === "quorum.node_fenced";
+function isAboutLoss(row: JournalRow): boolean {
+  if (isPeerState(row)) return row.new === "failed" || row.new === "joined";
+  return isRemoval(row) || row.event === "quorum.node_fenced" || row.event === "quorum.role_changed";
 }

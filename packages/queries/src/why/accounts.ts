@@ -4,14 +4,17 @@
  */
 import type { Decision, NodeId } from "@quorate/contracts";
 import { asRows, inOrder, type JournalRow } from "@quorate/journal-file";
+import { incidentsOf } from "../incidents/incidents.ts";
+import { durationUs, numberFact, peerOf } from "../incidents/rows.ts";
 import { adviceFor } from "./advice.ts";
 import type { Cause } from "./cause.ts";
 import { type Explanation, explain } from "./explain.ts";
 import type { HostExplanation } from "./schema.ts";
-import { headlineOf, INCIDENT_FROM, type Severities, severitiesOf, incidents } from "./headlines.ts";
+import { headlineOf, INCIDENT_FROM, REPORTED_FROM, type Severities, severitiesOf } from "./headlines.ts";
 import { wentDown } from "./local-causes.ts";
 import { nodeNamed } from "./phrases.ts";
-import { durationUs, failedGuestOf, isSameBoot, numberFact, peerOf, uncleanBootOf } from "./rows.ts";
+import type { Journal } from "./journal.ts";
+import { isSameBoot, uncleanBootOf } from "./rows.ts";
 
 /** Causes that this host can only observe from outside. */
 const REMOTE_CAUSES: readonly string[] = [
@@ -53,6 +56,17 @@ export function beganMs({ cause, decision }: Explanation): number {
   return Math.min(decision.wallMs, ...heard) - BEFORE_MS;
 }
 
+/** A host's journal, or why it could not be read. */
+export interface PeerJournal extends Journal {
+  problem: string | null;
+}
+
+export function accountsOf(logs: readonly PeerJournal[], sinceMs: number): HostExplanation[] {
+  return logs.map(({ node, rows, problem }) =>
+    problem === null ? accountOf(node, rows, sinceMs) : { node, sentence: null, cause: null, problem },
+  );
+}
+
 /** Builds a host's account from its decisions, whose times must already be converted to the local clock. */
 export function accountOf(node: NodeId, decisions: readonly Decision[], sinceMs: number): HostExplanation {
   const rows: JournalRow[] = inOrder(asRows(decisions, []));
@@ -78,10 +92,12 @@ function firstHeadlineSince(
   sinceMs: number,
 ): JournalRow | null {
   const untilMs = sinceMs + SAME_INCIDENT_MS;
-  const [first, second] = incidents(rows, severities)
-    .filter((incident) => (incident.at(-1)?.wallMs ?? 0) >= sinceMs)
-    .flatMap((incident) => headlineOf(incident, severities) ?? [])
-    .filter((row) => failedGuestOf(row) === null);
+  const [first, second] = incidentsOf(rows)
+    .toReversed()
+    .filter(({ kind }) => kind !== "vm")
+    .map((incident) => incident.rows.filter((row) => (severities.get(row) ?? 0) >= REPORTED_FROM))
+    .filter((important) => important.some(({ wallMs }) => wallMs >= sinceMs))
+    .flatMap((important) => headlineOf(inOrder(important), severities) ?? []);
   if (first === undefined) return null;
   // A brief stall does not explain a host's silence if the next thing that the host recorded is its boot.
   const isBeforeBoot = second !== undefined && !isSameBoot(first, second);

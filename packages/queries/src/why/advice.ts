@@ -28,6 +28,8 @@ const ADVICE: Readonly<Record<string, string>> = {
     "Correct the route in `cluster_ip`, or remove the host's own route to that network: `ip route`.",
   "host-went-down":
     "The host's last log lines may say why: `journalctl -b -1 -e` there, and the event log of its BMC.",
+  blackout:
+    "Check what all hosts share: the power feed, the UPS and the cooling. The event logs of their BMCs have the exact times.",
   "clock-stepped": "Let chrony or ntpd adjust the clock gradually instead of setting it.",
 };
 

@@ -5,37 +5,26 @@ import { queryJournal } from "../journal-source.ts";
 import { type locateNode, takeSnapshot } from "../status/snapshot.ts";
 import { statusOf } from "../status/status.ts";
 import { vmLines } from "../vm/lines.ts";
-import { advise, beganMs, hostsInvolved, withoutGuesses } from "./accounts.ts";
-import { accountsOf, asJournal, type PeerLog, peerLogs, type TimeSpan } from "./peer-logs.ts";
-import { outagesIn, outagesSinceRemoval } from "./outages.ts";
-import { NEAR_MS } from "./choose.ts";
+import { advise, hostsInvolved } from "./accounts.ts";
+import { asJournal, type PeerLog, peerLogs, type TimeSpan } from "./peer-logs.ts";
+import { choose } from "./choose.ts";
 import { type Explanation, explain } from "./explain.ts";
-import type { HostExplanation, LaterEvent, Outage, Summary, WhyJson } from "./schema.ts";
+import type { HostExplanation, LaterEvent, WhyJson } from "./schema.ts";
 import { ago, dayAndTime, nodesText } from "./phrases.ts";
-import { parseTarget, targetText, type WhyTarget } from "./target.ts";
-import type { IncidentView } from "./journal.ts";
-import { mainIncident, mainIncidentFromMs } from "./main-incident.ts";
+import { parseTarget, targetText } from "./target.ts";
+import { historyOf, type IncidentView } from "./journal.ts";
 import { type Readable, readableFor } from "./readable.ts";
-import { clusterNowText, summaryOf, vmNowText } from "./summary.ts";
+import { type Report, reportOf } from "./report.ts";
+import { logsSinceDowntime, spanOf } from "./spans.ts";
+import { clusterNowText, vmNowText } from "./summary.ts";
 
 /** This covers months of normal operation, or one day with many failures. */
 const ROWS_LIMIT = 20_000;
 
-/**
- * The margins of the time span requested from peers. They may have noticed an incident earlier, and a host that lost
- * power only records that after it has booted.
- */
-const BEFORE_MS = 2 * 60_000;
-const AFTER_MS = 15 * 60_000;
-
-export interface WhyAnswer {
-  summary: Summary;
-  explanation: Explanation;
+export interface WhyAnswer extends Report {
   later: LaterEvent | null;
   /** The VM or the host that the answer is about. */
   subject: { vm: string | null; host: NodeId | null };
-  accounts: HostExplanation[];
-  away: Outage[];
   advice: string | null;
   /** The current problems from this host's status. They are only included when `why` is run without an argument. */
   wrongNow: string[];
@@ -96,42 +85,31 @@ export async function whyOf(
 export async function whyFrom(source: WhySource, about: string | undefined): Promise<WhyAnswer> {
   const { rows, problem, config, nowMs } = source;
   const target = parseTarget(about, config, nowMs);
-  const logs = await source.ask(spanOf(target, mainIncidentFromMs(rows, target), nowMs));
   const own = { node: source.node, rows };
-  const others = logs.map(asJournal);
-  const incident = mainIncident(own, others, target);
-  if (incident === null) throw nothingKnown(targetText(target), rows[0]?.wallMs);
-  const { view } = incident;
-  const sourceExplanation = explain(view.rows, view.headline);
-  const explained = { ...sourceExplanation, since: view.since ?? sourceExplanation.since };
-  const involved = [...hostsInvolved(explained), ...(view.newMaster === null ? [] : [view.newMaster])];
-  const allLogs: PeerLog[] = [{ node: source.node, decisions: [...rows], problem: null }, ...logs];
-  const accounts = accountsOf(
-    [...new Set(involved)].flatMap((node) => allLogs.find((each) => each.node === node) ?? []),
-    beganMs(explained),
-  );
-  const explanation = withoutGuesses(explained, accounts);
-  const journals = [rows, ...others.map((journal) => journal.rows)];
-  const sinceRemoval = outagesSinceRemoval(explanation.decision, journals);
-  const away = sinceRemoval.length > 0 ? sinceRemoval : outagesIn(explanation, journals);
-  const notes = [...incomplete(rows, problem, nowMs), ...unreachableNotes(logs, accounts)];
+  const logs = await logsSinceDowntime(rows, spanOf(own, target, nowMs), (span) => source.ask(span));
+  const journals = [
+    { ...own, problem: null },
+    ...logs.map((log) => ({ ...asJournal(log), problem: log.problem })),
+  ];
+  const choice = choose(historyOf(journals, config?.witness?.id ?? null), target);
+  if (choice === null) throw nothingKnown(targetText(target), rows[0]?.wallMs);
+  const { view, later } = choice;
+  const report = reportOf(view, journals, source.isFromFile === true ? "date" : { nowMs });
+  const { explanation, accounts } = report;
   const tokenMs = config?.tokenMs ?? null;
   const [affected = view.node] = explanation.cause?.kind === "cut-off" ? [] : hostsInvolved(explanation);
   return {
-    summary: summaryOf(
-      { explanation, accounts, away, vm: view.vm, journals },
-      source.isFromFile === true ? "date" : { nowMs },
-    ),
-    explanation,
-    later: incident.later === null ? null : laterEvent(incident.later),
+    ...report,
+    later: later === null ? null : laterEvent(later),
     subject: { vm: view.vm?.name ?? null, host: target.kind === "node" ? target.node : affected },
-    accounts,
-    away,
     advice: advise(explanation, accounts, tokenMs),
     wrongNow: [],
-    notes,
+    notes: [...incomplete(rows, problem, nowMs), ...unreachableNotes(logs, accounts)],
     tokenMs,
-    readable: readableFor(config, journals),
+    readable: readableFor(
+      config,
+      journals.map((journal) => journal.rows),
+    ),
   };
 }
 
@@ -142,18 +120,6 @@ function laterEvent({ rows, headline }: IncidentView): LaterEvent {
 
 function causeJson(cause: Explanation["cause"]): WhyJson["cause"] {
   return cause === null ? null : { kind: cause.kind, phrase: cause.phrase };
-}
-
-/** Returns the time span in which other hosts may know more about the target, or about a newer incident. */
-function spanOf(target: WhyTarget, ownMs: number | null, nowMs: number): TimeSpan {
-  // A VM's incident may have begun long ago.
-  if (target.kind === "vm") return { fromMs: 0, untilMs: nowMs };
-  if (target.kind === "time") {
-    return { fromMs: target.atMs - NEAR_MS - BEFORE_MS, untilMs: target.atMs + NEAR_MS + AFTER_MS };
-  }
-  const atMs = ownMs ?? 0;
-  const isOver = target.kind === "term" && ownMs !== null;
-  return { fromMs: Math.max(0, atMs - BEFORE_MS), untilMs: isOver ? atMs + AFTER_MS : nowMs };
 }
 
 function incomplete(rows: readonly JournalRow[], problem: string | null, nowMs: number): string[] {
@@ -177,12 +143,13 @@ function unreachableNotes(logs: readonly PeerLog[], accounts: readonly HostExpla
 }
 
 export function whyJson(node: number, answer: WhyAnswer): WhyJson {
-  const { summary, explanation, later, accounts, away, advice, wrongNow, notes } = answer;
+  const { summary, explanation, extent, later, accounts, away, advice, wrongNow, notes } = answer;
   const { sentence, decision, cause, rule, otherwise, since, before, after } = explanation;
   return {
     sentence,
     summary,
     later,
+    incident: extent,
     decision,
     rule,
     otherwise,

@@ -1,5 +1,6 @@
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
+import { durationUs, peerOf } from "../incidents/rows.ts";
 import { type Cause, lower, NOTICED_LATE_US } from "./cause.ts";
 import {
   carrier,
@@ -15,23 +16,14 @@ import {
 } from "./local-causes.ts";
 import { allPeersLost, oldMasterCause, lostPeersCause, peerCause } from "./peer-causes.ts";
 import { clock } from "./phrases.ts";
-import {
-  around,
-  durationUs,
-  isFirstOfBoot,
-  isSameBoot,
-  masterBefore,
-  peerOf,
-  roleAfter,
-  INCIDENT_US,
-} from "./rows.ts";
+import { around, isFirstOfBoot, isSameBoot, masterBefore, roleAfter, CAUSE_US } from "./rows.ts";
 
 /** In these the master names the lost host for which a VM waits. */
 export const WAITS_FOR_LOST_HOST: readonly ReasonCode[] = ["VM_OWNER_NOT_FENCED", "VM_WAITS_FOR_HOST"];
 
 /** Finds the cause of the headline in this node's journal. Returns null if nothing there explains it. */
 export function causeOf(rows: readonly JournalRow[], headline: JournalRow): Cause | null {
-  const near = around(rows, headline, INCIDENT_US, NOTICED_LATE_US).filter(
+  const near = around(rows, headline, CAUSE_US, NOTICED_LATE_US).filter(
     (row) => row.event !== "failover.problem_gone" && !beganAfter(row, headline),
   );
   const own = () => localCause(near, headline);
@@ -102,6 +94,8 @@ function rootCause(near: readonly JournalRow[], headline: JournalRow): Cause | n
   switch (headline.code) {
     case "VM_ENDED":
     case "VM_ENDED_HARD":
+    case "VM_FAILED":
+    case "VM_STRANDED":
     case "VM_PAUSED":
     case "VM_GUEST_FAILED":
     case "VM_GUEST_RESET":
@@ -154,7 +148,7 @@ function ownStart(rows: readonly JournalRow[], headline: JournalRow): Cause | nu
   const index = rows.indexOf(headline);
   for (let at = index; at >= 0; at--) {
     const row = rows[at];
-    if (row === undefined || (isSameBoot(row, headline) && headline.monoUs - row.monoUs > 6 * INCIDENT_US))
+    if (row === undefined || (isSameBoot(row, headline) && headline.monoUs - row.monoUs > 6 * CAUSE_US))
       break;
     // The node has been a member since it started, so the start does not explain this suspension.
     if (
@@ -172,7 +166,7 @@ function ownStart(rows: readonly JournalRow[], headline: JournalRow): Cause | nu
         (other) =>
           other.code === "HOST_WENT_DOWN" &&
           isSameBoot(other, row) &&
-          Math.abs(other.monoUs - row.monoUs) < 6 * INCIDENT_US,
+          Math.abs(other.monoUs - row.monoUs) < 6 * CAUSE_US,
       );
       if (earlier !== undefined) return { ...wentDown(earlier), rows: [earlier, row] };
       return row.code === "node_start_after_kill"

@@ -1,8 +1,9 @@
 /** Describes a decision in the past tense. Its own message is in the present tense, and may no longer be true. */
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
+import { peerOf, textFact } from "../incidents/rows.ts";
 import { withoutStop } from "./phrases.ts";
-import { isFirstOfBoot, masterBefore, peerOf, roleAfter, textFact } from "./rows.ts";
+import { isFirstOfBoot, masterBefore, roleAfter } from "./rows.ts";
 
 /** What a VM waited for. Each phrase follows the VM's name, and takes the host that the decision names. */
 const VM_WAITS: Partial<Record<ReasonCode, (host: string) => string>> = {

@@ -2,7 +2,8 @@ import { decisionRule, type ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import type { Cause } from "./cause.ts";
 import { causeOf } from "./causes.ts";
-import { severitiesOf, incidents } from "./headlines.ts";
+import { incidentsOf } from "../incidents/incidents.ts";
+import { REPORTED_FROM, severitiesOf } from "./headlines.ts";
 import { eventText, isSameMaster } from "./event-text.ts";
 import { clock, nodeNamed, withoutStop } from "./phrases.ts";
 import { isSameBoot, vmsOf, masterBefore, roleAfter } from "./rows.ts";
@@ -124,7 +125,10 @@ function sinceThen(rows: readonly JournalRow[], headline: JournalRow): string {
         : "";
     sentences.push(`Node ${role.node} became ${roleAfter(role)}${of} at ${clock(role.wallMs)}.`);
   }
-  const more = incidents(later, severitiesOf(rows)).filter((incident) => !incident.includes(headline)).length;
+  const severities = severitiesOf(rows);
+  const more = incidentsOf(later).filter((incident) =>
+    incident.rows.some((row) => (severities.get(row) ?? 0) >= REPORTED_FROM),
+  ).length;
   if (more > 1) sentences.push("More has happened since: `quorate incident` lists it.");
   return sentences.join(" ");
 }

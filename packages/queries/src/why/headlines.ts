@@ -1,8 +1,9 @@
 import { decisionRule, type NodeId, type ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { durationUs, failedGuestOf, isSameBoot, leaderAfter, roleAfter, INCIDENT_US } from "./rows.ts";
+import { durationUs, vmFailureOf } from "../incidents/rows.ts";
+import { isSameBoot, leaderAfter, roleAfter } from "./rows.ts";
 
-/** Rows below this severity, such as recoveries and routine events, never form an incident of their own. */
+/** Rows below this severity, such as recoveries and routine events, are never explained as an incident. */
 export const REPORTED_FROM = 45;
 
 const BY_EVENT: Readonly<Record<string, number>> = {
@@ -113,68 +114,13 @@ function severityOf(row: JournalRow, isCatchingUp: boolean): number {
     case null:
       if (isShortStall(row)) return SHORT_STALL_SEVERITY;
       // VM_ENDED has no rank of its own, because it also stands for a guest that was shut down.
-      if (failedGuestOf(row) !== null) return Math.max(ofCode, INCIDENT_FROM);
+      if (vmFailureOf(row) !== null) return Math.max(ofCode, INCIDENT_FROM);
       // A link that comes back up is the end of a problem.
       if (row.code === "CARRIER" && row.message.endsWith("up.")) return 30;
       return ofCode;
     default:
       return Math.max(BY_EVENT[row.event] ?? 0, ofCode);
   }
-}
-
-/** External events, which earlier decisions cannot have caused. */
-const EXTERNAL_EVENTS: readonly ReasonCode[] = [
-  "process_exit",
-  "TABLES_LOST",
-  "CLOCK_STEPPED",
-  "DISK_REFUSED",
-  "DISK_NEARLY_FULL",
-  "CARRIER",
-  "MOVE_ORDERED",
-];
-const ELECTION_SEVERITY = 90;
-/** A reaction may be recorded up to this long before the event that triggered it. */
-const NOTICED_LATE_US = 1_000_000;
-
-/**
- * An external event after the election is over starts a new incident, unless it repeats an event of the current one.
- */
-function startsNewIncident(
-  incident: readonly JournalRow[],
-  row: JournalRow,
-  severities: Severities,
-): boolean {
-  if (!EXTERNAL_EVENTS.includes(row.code)) return false;
-  const isKnown = incident.some(
-    ({ code, facts }) => code === row.code && facts["process"] === row.facts["process"],
-  );
-  const elections = incident.filter((earlier) => (severities.get(earlier) ?? 0) >= ELECTION_SEVERITY);
-  return (
-    !isKnown && elections.length > 0 && elections.every(({ monoUs }) => row.monoUs - monoUs > NOTICED_LATE_US)
-  );
-}
-
-/**
- * Groups the important rows into incidents, oldest first. A gap of five seconds ends an incident. Each failed guest has
- * incidents of its own.
- */
-export function incidents(rows: readonly JournalRow[], severities: Severities): JournalRow[][] {
-  const found: JournalRow[][] = [];
-  const newest = new Map<string | null, JournalRow[]>();
-  for (const row of rows) {
-    if ((severities.get(row) ?? 0) < REPORTED_FROM) continue;
-    const guest = failedGuestOf(row);
-    const incident = newest.get(guest) ?? [];
-    const last = incident.at(-1);
-    const goesOn = last !== undefined && isSameBoot(last, row) && row.monoUs - last.monoUs < INCIDENT_US;
-    if (goesOn && !startsNewIncident(incident, row, severities)) incident.push(row);
-    else {
-      const begun = [row];
-      found.push(begun);
-      newest.set(guest, begun);
-    }
-  }
-  return found;
 }
 
 /**

@@ -1,110 +1,108 @@
 /**
- * Selects the journal that best explains an incident. Each host has its own journal, and what happened to one host may
- * have gone unnoticed by all others.
+ * Selects the journal and the decision that best explain an incident. Each host has its own journal, and what happened
+ * to one host may have gone unnoticed by all others.
  */
-import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { chooseHeadline } from "./choose.ts";
-import { headlineOf, INCIDENT_FROM, severitiesOf, incidents, REPORTED_FROM } from "./headlines.ts";
-import { vmIncident } from "./vm-incident.ts";
-import type { Journal, IncidentView } from "./journal.ts";
-import { failedGuestOf, isFirstOfBoot, roleAfter, INCIDENT_US } from "./rows.ts";
-import type { WhyTarget } from "./target.ts";
+import { type Incident, vmFailuresIn } from "../incidents/incidents.ts";
+import { isElection } from "../incidents/rows.ts";
+import { headlineOf, INCIDENT_FROM, REPORTED_FROM, severitiesOf } from "./headlines.ts";
+import type { History, IncidentView, Journal } from "./journal.ts";
+import { isFirstOfBoot, roleAfter } from "./rows.ts";
+import { sequelOf } from "./vm-sequel.ts";
 
-interface View extends Journal {
-  headline: JournalRow;
+export interface RatedView extends IncidentView {
   severity: number;
 }
 
-const INCIDENT_MS = INCIDENT_US / 1000;
-/**
- * From this severity on, an incident concerns mastership or membership, which all hosts notice. Below it, it is local
- * to one host.
- */
-const SHARED_FROM = 70;
+export class Views {
+  readonly #history: History;
+  readonly #severities: ReadonlyMap<JournalRow, number>;
+  readonly #journals: ReadonlyMap<JournalRow, Journal>;
 
-/** Selects the incident that matches the target: the newest one, or the nearest to the requested time. */
-export function chooseIncidentView(
-  own: Journal,
-  others: readonly Journal[],
-  target: WhyTarget,
-): IncidentView | null {
-  if (target.kind === "vm") return vmIncident([own, ...others], target.vm);
-  if (target.kind === "last") return incidentViews(own, others, REPORTED_FROM).at(-1) ?? null;
-  const found = [own, ...others].flatMap((journal) => {
-    const headline = chooseHeadline(journal.rows, target);
-    if (headline === null) return [];
-    // A host's own record of its return explains less than the journals of the hosts that lost it.
-    if (journal !== own && target.kind === "node" && isFirstOfBoot(journal.rows, headline)) return [];
-    return [{ ...journal, headline, severity: severitiesOf(journal.rows).get(headline) ?? 0 }];
-  });
-  const important = found.filter(({ severity }) => severity >= REPORTED_FROM);
-  const views = important.length > 0 ? important : found;
-  const distance = ({ headline }: View) => {
-    if (target.kind === "time") return Math.abs(headline.wallMs - target.atMs);
-    // The earliest row about a term is preferred, because a node that returns later records the same term again.
-    return target.kind === "term" ? headline.wallMs : -headline.wallMs;
-  };
-  const [next] = views.toSorted((left, right) => distance(left) - distance(right));
-  if (next === undefined) return null;
-  return bestView(views.filter((view) => view === next || isSameIncident(view, next)));
-}
-
-/**
- * Returns all incidents, oldest first. This host's journal contributes those with a severity of at least `least`. Other
- * journals contribute only serious incidents, and not their own startup: the hosts that lost them explain that better,
- * and their account is added separately.
- */
-export function incidentViews(own: Journal, others: readonly Journal[], least: number): IncidentView[] {
-  const views = [
-    ...viewsIn(own).filter(({ severity }) => severity >= least),
-    ...others
-      .flatMap(viewsIn)
-      .filter(({ rows, headline, severity }) => severity >= INCIDENT_FROM && !isFirstOfBoot(rows, headline)),
-  ].toSorted((left, right) => left.headline.wallMs - right.headline.wallMs);
-  const groups: View[][] = [];
-  // A guest's failure may lie between two hosts' views of another incident.
-  const newest = new Map<string | null, View[]>();
-  for (const view of views) {
-    const guest = failedGuestOf(view.headline);
-    const last = newest.get(guest);
-    const isSame = last?.every((other) => other.node !== view.node && isSameIncident(other, view));
-    if (last !== undefined && isSame === true) last.push(view);
-    else {
-      const begun = [view];
-      groups.push(begun);
-      newest.set(guest, begun);
-    }
+  constructor(history: History) {
+    const { journals } = history;
+    this.#history = history;
+    this.#severities = new Map(journals.flatMap(({ rows }) => [...severitiesOf(rows)]));
+    this.#journals = new Map(
+      journals.flatMap((journal) => journal.rows.map((row) => [row, journal] as const)),
+    );
   }
-  return groups.flatMap((group) => bestView(group.toSorted(byNearness(own.node))) ?? []);
+
+  /**
+   * Returns all incidents, oldest first, and each failed VM by itself. This host's journal contributes those with a
+   * severity of at least `least`. Other journals contribute only serious incidents, and not their own startup: the
+   * hosts that lost them explain that better, and their account is added separately.
+   */
+  all(least: number): RatedView[] {
+    const [own] = this.#history.journals;
+    const counts = ({ node, rows, headline, severity }: RatedView) =>
+      node === own?.node ? severity >= least : severity >= INCIDENT_FROM && !isFirstOfBoot(rows, headline);
+    return this.#history.incidents
+      .toReversed()
+      .flatMap((incident) => {
+        const ofVms = this.ofFailedVms(incident);
+        return ofVms.length > 0 ? ofVms : (this.of(incident, incident.rows, counts) ?? []);
+      })
+      .sort((left, right) => timeOf(left) - timeOf(right));
+  }
+
+  /** Returns the most severe view that these rows of the incident give and that `counts`. On a tie this host's wins. */
+  of(
+    incident: Incident,
+    rows: readonly JournalRow[],
+    counts: (view: RatedView) => boolean,
+  ): RatedView | null {
+    if (incident.blackout !== null) return this.ofBlackout(incident);
+    const important = rows.filter((row) => this.severityOf(row) >= REPORTED_FROM);
+    const byJournal = Map.groupBy(important, (row) => this.#journals.get(row));
+    return bestOf(
+      this.#history.journals
+        .flatMap((journal) => {
+          const own = byJournal.get(journal)?.toSorted((left, right) => left.monoUs - right.monoUs) ?? [];
+          const headline = headlineOf(own, this.#severities);
+          return headline === null ? [] : this.at(headline);
+        })
+        .filter(counts),
+    );
+  }
+
+  /** Every host gives the same answer about a blackout. It leads with the election that ended it, if there was one. */
+  ofBlackout({ rows, blackout, first }: Incident): RatedView {
+    const election = rows.find((row) => isElection(row) && row.wallMs >= (blackout?.backMs ?? 0));
+    return { ...this.at(election ?? blackout?.report ?? first), severity: Number.POSITIVE_INFINITY };
+  }
+
+  ofFailedVms(incident: Incident): RatedView[] {
+    return [...vmFailuresIn(incident)].flatMap(([name, failures]) => {
+      const headline = headlineOf(failures, this.#severities);
+      if (headline === null) return [];
+      const later = incident.rows
+        .slice(incident.rows.indexOf(headline) + 1)
+        .filter(({ facts }) => facts["vm"] === name);
+      return { ...this.at(headline), severity: INCIDENT_FROM, ...sequelOf(name, headline, later) };
+    });
+  }
+
+  at(headline: JournalRow): RatedView {
+    const { node, rows } = this.#journals.get(headline) ?? { node: headline.node, rows: [headline] };
+    const incident = this.#history.incidentOf(headline);
+    return { node, rows, headline, incident, newMaster: null, severity: this.severityOf(headline) };
+  }
+
+  severityOf(row: JournalRow): number {
+    return this.#severities.get(row) ?? 0;
+  }
 }
 
-function isSameIncident(left: View, right: View): boolean {
-  const guest = failedGuestOf(left.headline);
-  if (guest !== failedGuestOf(right.headline)) return false;
-  // A guest's host records its failure, and the master its restart.
-  const isShared = guest !== null || Math.max(left.severity, right.severity) >= SHARED_FROM;
-  return isShared && Math.abs(left.headline.wallMs - right.headline.wallMs) < INCIDENT_MS;
-}
-
-function viewsIn(journal: Journal): View[] {
-  const severities = severitiesOf(journal.rows);
-  return incidents(journal.rows, severities).flatMap((incident) => {
-    const headline = headlineOf(incident, severities);
-    return headline === null ? [] : [{ ...journal, headline, severity: severities.get(headline) ?? 0 }];
-  });
-}
-
-function byNearness(own: NodeId): (left: View, right: View) => number {
-  return (left, right) => Number(right.node === own) - Number(left.node === own);
+/** The loss of a host comes before what happens to a VM during the election. */
+function timeOf({ incident, headline }: IncidentView): number {
+  return (incident?.kind === "loss" ? incident.first : headline).wallMs;
 }
 
 /** Picks the most severe of several hosts' views of one incident. On a tie the first one wins. */
-function bestView(views: readonly View[]): IncidentView | null {
+export function bestOf(views: readonly RatedView[]): RatedView | null {
   const [best] = views.toSorted((left, right) => right.severity - left.severity);
   if (best === undefined) return null;
-  const newMaster = views.find(
-    ({ node, headline }) => node !== best.node && roleAfter(headline) === "master",
-  );
-  return { node: best.node, rows: best.rows, headline: best.headline, newMaster: newMaster?.node ?? null };
+  const won = views.find(({ node, headline }) => node !== best.node && roleAfter(headline) === "master");
+  return { ...best, newMaster: won?.node ?? null };
 }

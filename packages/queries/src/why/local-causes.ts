@@ -1,8 +1,9 @@
 import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
+import { durationUs, numberFact, textFact } from "../incidents/rows.ts";
 import { type Cause, lower } from "./cause.ts";
 import { clock, duration, list } from "./phrases.ts";
-import { durationUs, numberFact, roleAfter, textFact } from "./rows.ts";
+import { roleAfter } from "./rows.ts";
 
 /** Shorter stalls only count as the cause when nothing better is found, because a busy host has many. */
 const SURE_STALL_MS = 1500;

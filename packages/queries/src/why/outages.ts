@@ -4,21 +4,14 @@
  */
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
+import { durationUs, peerOf, vmOf } from "../incidents/rows.ts";
+import { SKEW_MS } from "../incidents/timing.ts";
 import type { Cause } from "./cause.ts";
 import { causeOf, WAITS_FOR_LOST_HOST } from "./causes.ts";
 import type { Explanation } from "./explain.ts";
 import { duration } from "./phrases.ts";
 import type { Outage } from "./schema.ts";
-import {
-  durationUs,
-  vmsOf,
-  peerOf,
-  removalsIn,
-  removalsWithoutJournal,
-  roleAfter,
-  INCIDENT_US,
-  uncleanBootOf,
-} from "./rows.ts";
+import { CAUSE_US, removalsWithoutJournal, roleAfter, vmsOf } from "./rows.ts";
 
 type Journals = readonly (readonly JournalRow[])[];
 
@@ -27,8 +20,6 @@ type Journals = readonly (readonly JournalRow[])[];
  */
 const TAKEN_WITHIN_MS = 10_000;
 const STARTED_WITHIN_MS = 120_000;
-/** A host may record an action up to this long before another host records the decision behind it. */
-const RECORDING_SKEW_MS = 1000;
 
 const VM_LOST: readonly ReasonCode[] = [
   ...WAITS_FOR_LOST_HOST,
@@ -46,12 +37,6 @@ const VM_OTHER_CAUSE: readonly ReasonCode[] = [
   "VM_MOVING",
   "VM_FAILED",
   "VM_GUEST_RESTARTED",
-];
-const POWER_CODES: readonly ReasonCode[] = [
-  "HOST_OFF_ORDERED",
-  "HOST_OFF_PROVED",
-  "HOST_OFF_CONFIRMED",
-  "HOST_OFF_VOID",
 ];
 
 /** Returns the outages of an incident, or an empty list if there was no downtime. */
@@ -78,28 +63,20 @@ export function outagesIn(
   return [...away, ...vmOutages(rows, journals, atMs, silentMs)];
 }
 
-/**
- * Returns the outages that began with a host's removal from the view, if the decision is about that host's boot or its
- * power device. These may come long after the removal and count as separate incidents. Empty for any other decision.
- */
-export function outagesSinceRemoval(decision: JournalRow, journals: Journals): Outage[] {
-  const removal = removalBehind(decision, journals);
-  if (removal === undefined) return [];
-  return outagesIn({ decision: removal, cause: causeOf(journalOf(journals, removal), removal) }, journals);
-}
-
-/** Returns the removal that a host's unclean boot, or a decision about its power, goes back to. */
-export function removalBehind(decision: JournalRow, journals: Journals): JournalRow | undefined {
-  const before = removalsIn(journals).filter(({ wallMs }) => wallMs < decision.wallMs);
-  if (POWER_CODES.includes(decision.code)) return before.findLast((row) => peerOf(row) === peerOf(decision));
-  const own = journalOf(journals, decision);
-  if (uncleanBootOf(own, decision) === undefined) return undefined;
-  const earlier = own.filter(({ bootId, wallMs }) => bootId !== decision.bootId && wallMs < decision.wallMs);
-  // A host that was cut off first went on writing its journal after its removal.
-  const lastRole = earlier.findLast((row) => roleAfter(row) !== null);
-  const isCutOff = lastRole !== undefined && roleAfter(lastRole) === "suspended";
-  const lastMs = isCutOff ? lastRole.wallMs - RECORDING_SKEW_MS : (earlier.at(-1)?.wallMs ?? 0);
-  return before.findLast((row) => peerOf(row) === decision.node && row.wallMs > lastMs);
+/** Returns the outages of all that was down since `lostMs`, and came back in these rows. */
+export function outagesSince(lostMs: number, rows: readonly JournalRow[]): Outage[] {
+  const of = (what: Outage["what"], event: string): Outage[] => {
+    const row = rows.find((each) => each.event === event);
+    return row === undefined ? [] : [{ what, name: null, ms: row.wallMs - lostMs }];
+  };
+  const vms = [...Map.groupBy(rows, vmOf)].flatMap(([name, own]): Outage[] => {
+    const start = own.findLast(({ code }) => code === "VM_STARTED");
+    if (name === null || start === undefined) return [];
+    const ready = readyAfter(start, own.slice(own.indexOf(start) + 1));
+    const readyMs = ready === undefined ? {} : { readyMs: ready.wallMs - lostMs };
+    return [{ what: "vm", name, ms: start.wallMs - lostMs, ...readyMs }];
+  });
+  return [...of("address", "failover.gate_opened"), ...of("service", "failover.service_ready"), ...vms];
 }
 
 function addressOutage(
@@ -110,14 +87,12 @@ function addressOutage(
 ) {
   const opened = rows.find(
     ({ event, wallMs }) =>
-      event === "failover.gate_opened" &&
-      wallMs >= atMs - RECORDING_SKEW_MS &&
-      wallMs < atMs + TAKEN_WITHIN_MS,
+      event === "failover.gate_opened" && wallMs >= atMs - SKEW_MS && wallMs < atMs + TAKEN_WITHIN_MS,
   );
   if (opened === undefined) return null;
   const journal = journalOf(journals, opened);
   const elected = journal.findLast(
-    (row) => roleAfter(row) === "master" && row.wallMs <= opened.wallMs + RECORDING_SKEW_MS,
+    (row) => roleAfter(row) === "master" && row.wallMs <= opened.wallMs + SKEW_MS,
   );
   const isNew = elected !== undefined && opened.wallMs - elected.wallMs < TAKEN_WITHIN_MS;
   const silenceMs = silentSinceMs(isNew ? causeOf(journal, elected) : fallbackCause);
@@ -132,7 +107,7 @@ function addressOutage(
   );
   const lostMs = silentMs ?? closed?.wallMs;
   // An outage that began after the decision belongs to the next incident.
-  return lostMs === undefined || lostMs > atMs + 2 * RECORDING_SKEW_MS ? null : { opened, lostMs, silentMs };
+  return lostMs === undefined || lostMs > atMs + 2 * SKEW_MS ? null : { opened, lostMs, silentMs };
 }
 
 /**
@@ -154,25 +129,23 @@ function vmOutages(
   const lostMsOf = (wait: JournalRow) =>
     hostLostMs.get(peerOf(wait)) ?? silentSinceMs(causeOf(journalOf(journals, wait), wait)) ?? defaultLostMs;
   const laterLosses = removalsWithoutJournal(journals).filter(
-    ({ wallMs }) => wallMs > atMs + INCIDENT_US / 1000,
+    ({ wallMs }) => wallMs > atMs + CAUSE_US / 1000,
   );
   return [...byVm].flatMap(([name, entries]): Outage[] => {
     const about = entries
       .map(({ row }) => row)
-      .filter(({ wallMs }) => wallMs > (defaultLostMs ?? atMs - RECORDING_SKEW_MS));
+      .filter(({ wallMs }) => wallMs > (defaultLostMs ?? atMs - SKEW_MS));
     const from = about.findIndex(({ code }) => VM_LOST.includes(code) || VM_OTHER_CAUSE.includes(code));
     const first = about[from];
     if (first === undefined || VM_OTHER_CAUSE.includes(first.code)) return [];
-    if (first.wallMs > atMs + INCIDENT_US / 1000) return [];
+    if (first.wallMs > atMs + CAUSE_US / 1000) return [];
     const incident = about.slice(from);
     const end = incident.findIndex(({ code }) => code === "VM_STARTED" || code === "VM_REACHABLE");
     if (end === -1) return [];
     const waits = incident.slice(0, end).filter(({ code }) => WAITS_FOR_LOST_HOST.includes(code));
     // The VM may have run in between, on a host that was lost later and cannot be asked.
     const isOfLaterLoss = (row: JournalRow) =>
-      laterLosses.some(
-        (loss) => peerOf(loss) === peerOf(row) && row.wallMs > loss.wallMs - RECORDING_SKEW_MS,
-      );
+      laterLosses.some((loss) => peerOf(loss) === peerOf(row) && row.wallMs > loss.wallMs - SKEW_MS);
     if (waits.some(isOfLaterLoss)) return [];
     const [wait] = waits;
     const lostMs = wait === undefined ? defaultLostMs : lostMsOf(wait);

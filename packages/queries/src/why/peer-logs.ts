@@ -2,8 +2,6 @@ import { type Decision, type NodeId, QuorateError } from "@quorate/contracts";
 import { asRows, inOrder } from "@quorate/journal-file";
 import type { Bus } from "@quorate/runtime";
 import { ASK_LIMIT_MS, openBus } from "../bus-client.ts";
-import { accountOf } from "./accounts.ts";
-import type { HostExplanation } from "./schema.ts";
 import type { Journal } from "./journal.ts";
 
 /** If a host's clock is off by more than this, the request is repeated with a corrected time span. */
@@ -27,12 +25,6 @@ export interface TimeSpan {
 
 export function asJournal({ node, decisions }: PeerLog): Journal {
   return { node, rows: inOrder(asRows(decisions, [])) };
-}
-
-export function accountsOf(logs: readonly PeerLog[], sinceMs: number): HostExplanation[] {
-  return logs.map(({ node, decisions, problem }) =>
-    problem === null ? accountOf(node, decisions, sinceMs) : { node, sentence: null, cause: null, problem },
-  );
 }
 
 /** Fetches these hosts' journals for the time span. An unreachable host yields a `problem` instead of an error. */

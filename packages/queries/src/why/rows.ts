@@ -1,23 +1,9 @@
 import { type NodeId, type Role, splitVmNames } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
+import { durationUs, isRemoval, peerOf, textFact } from "../incidents/rows.ts";
+import { CAUSE_MS } from "../incidents/timing.ts";
 
-/** Decisions closer together than this belong to one incident. The value assumes a token of one second. */
-export const INCIDENT_US = 5_000_000;
-
-export function numberFact(row: JournalRow, name: string): number | null {
-  const value = row.facts[name];
-  return typeof value === "number" ? value : null;
-}
-
-export function textFact(row: JournalRow, name: string): string | null {
-  const value = row.facts[name];
-  return typeof value === "string" ? value : null;
-}
-
-/** The other node that a decision is about. */
-export function peerOf(row: JournalRow): NodeId | null {
-  return numberFact(row, "peer") ?? numberFact(row, "node");
-}
+export const CAUSE_US = CAUSE_MS * 1000;
 
 /** The VMs that a decision is about. */
 export function vmsOf(row: JournalRow): string[] {
@@ -26,28 +12,9 @@ export function vmsOf(row: JournalRow): string[] {
   return [...(one === null ? [] : [one]), ...(many === null ? [] : splitVmNames(many))];
 }
 
-const GUEST_FAILURES: readonly string[] = [
-  "VM_GUEST_FAILED",
-  "VM_GUEST_RESET",
-  "VM_GUEST_RESTARTED",
-  "VM_CRASH_LOOP",
-];
-
-/** The VM whose guest has hung or panicked, or null for any other decision. Such an incident is not its host's. */
-export function failedGuestOf(row: JournalRow): string | null {
-  const isEnded = row.code === "VM_ENDED" && ["panicked", "hung"].includes(textFact(row, "how") ?? "");
-  return isEnded || GUEST_FAILURES.includes(row.code) ? textFact(row, "vm") : null;
-}
-
 export function roleAfter(row: JournalRow): Role | null {
   if (row.event !== "quorum.role_changed") return null;
   return row.new === "master" || row.new === "slave" || row.new === "suspended" ? row.new : null;
-}
-
-/** Returns how long a stall or silence had lasted when it was recorded. Its cause is that much older than the row. */
-export function durationUs(row: JournalRow): number {
-  const ms = numberFact(row, "lateMs") ?? numberFact(row, "pauseMs") ?? numberFact(row, "silentMs") ?? 0;
-  return ms * 1000;
 }
 
 /** The two rows were made in the same boot, so that their monotonic stamps can be compared. */
@@ -106,17 +73,10 @@ export function uncleanBootOf(rows: readonly JournalRow[], row: JournalRow): Jou
     : rows.find((other) => other.code === "HOST_WENT_DOWN" && isSameBoot(other, row));
 }
 
-/** The removals of hosts from the view, oldest first. */
-export function removalsIn(journals: readonly (readonly JournalRow[])[]): JournalRow[] {
-  return journals
-    .flatMap((rows) => rows.filter(({ event }) => event === "quorum.node_removed"))
-    .toSorted((left, right) => left.wallMs - right.wallMs);
-}
-
 /** The removals of hosts whose own journal is missing. Nobody else has recorded whether a VM ran there before. */
 export function removalsWithoutJournal(journals: readonly (readonly JournalRow[])[]): JournalRow[] {
   const asked = new Set(journals.map((rows) => rows[0]?.node ?? null));
-  return removalsIn(journals).filter((row) => !asked.has(peerOf(row)));
+  return journals.flatMap((rows) => rows.filter((row) => isRemoval(row) && !asked.has(peerOf(row))));
 }
 
 /** Returns the node that this node last regarded as master before the row, which may be itself. */

@@ -41,6 +41,17 @@ const SummarySchema = z.object({
 });
 export type Summary = z.infer<typeof SummarySchema>;
 
+const ExtentSchema = z.object({
+  hosts: z.array(NodeIdSchema).describe("The hosts that went down, were lost or had the fault."),
+  vms: z.array(z.string()).describe("The VMs that failed, waited, or were started or moved."),
+  beganAtMs: z.number().nullable().describe("Null if nobody knows when a blackout began."),
+  endedAtMs: z
+    .number()
+    .nullable()
+    .describe("When those hosts and VMs were all back; null until the journals show that."),
+});
+export type Extent = z.infer<typeof ExtentSchema>;
+
 const LaterSchema = z.object({ atMs: z.number(), sentence: z.string(), cause: CauseSchema.nullable() });
 export type LaterEvent = z.infer<typeof LaterSchema>;
 
@@ -58,6 +69,7 @@ export const WhySchema = z.object({
   later: LaterSchema.nullable().describe(
     "A minor event after the explained one, such as a restarted process; null if there was none.",
   ),
+  incident: ExtentSchema.describe("What the incident affected, and when."),
   decision: RowSchema,
   cause: CauseSchema.nullable(),
   others: z.array(HostExplanationSchema),

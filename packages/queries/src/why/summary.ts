@@ -12,7 +12,7 @@ import type { Explanation } from "./explain.ts";
 import type { IncidentView } from "./journal.ts";
 import { outageText } from "./outages.ts";
 import { ago, capitalised, clock, day, duration, withoutMillis } from "./phrases.ts";
-import { INCIDENT_US, roleAfter } from "./rows.ts";
+import { CAUSE_US, roleAfter } from "./rows.ts";
 import type { HostExplanation, Outage, Summary } from "./schema.ts";
 
 export interface IncidentFacts {
@@ -24,7 +24,7 @@ export interface IncidentFacts {
 }
 
 /** How the incident's time is given: with its age at `nowMs`, with its date, or not at all. */
-type Dating = { nowMs: number } | "date" | "none";
+export type Dating = { nowMs: number } | "date" | "none";
 
 /** Returns the cause and the effect. The caller adds the current state. */
 export function summaryOf(facts: IncidentFacts, dating: Dating): Summary {
@@ -36,7 +36,7 @@ export function summaryOf(facts: IncidentFacts, dating: Dating): Summary {
   return { cause: capitalised(withoutMillis(cause)), effect: capitalised(withoutMillis(effect)), now: null };
 }
 
-function timeText(wallMs: number, dating: Dating): string {
+export function timeText(wallMs: number, dating: Dating): string {
   if (dating === "none") return "";
   if (dating === "date") return `At ${clock(wallMs)} on ${day(wallMs)} `;
   const { nowMs } = dating;
@@ -62,14 +62,14 @@ function effectText(facts: IncidentFacts, at: string): string {
 /** Names the host that took over, if the decision itself does not. */
 function newMasterText({ explanation: { decision }, journals }: IncidentFacts): string {
   if (roleAfter(decision) === "master" || decision.event === "quorum.master_changed") return "";
-  const won = journals
+  const distance = ({ wallMs }: JournalRow) => Math.abs(wallMs - decision.wallMs);
+  // A drill hands the role over and back within a second.
+  const isSuccessor = (row: JournalRow) => roleAfter(decision) === null || row.node !== decision.node;
+  const [won] = journals
     .flat()
-    .findLast(
-      (row) =>
-        roleAfter(row) === "master" &&
-        row.old === "slave" &&
-        Math.abs(row.wallMs - decision.wallMs) < INCIDENT_US / 1000,
-    );
+    .filter((row) => roleAfter(row) === "master" && row.old === "slave" && isSuccessor(row))
+    .filter((row) => distance(row) < CAUSE_US / 1000)
+    .sort((left, right) => distance(left) - distance(right));
   return won === undefined ? "" : `, and node ${won.node} became master`;
 }
 

@@ -7,7 +7,10 @@ import {
   day,
   hostVersions,
   nodesText,
+  type ListedIncident,
+  listedIncidents,
   locateNode,
+  logsSinceDowntime,
   queryJournal,
   openBus,
   otherNodes,
@@ -17,12 +20,12 @@ import {
   runningConfiguration,
   runningText,
   peerLogs,
+  type WhyAnswer,
   whyOf,
 } from "@quorate/queries";
 import { type Decision, type DecisionWeight, decisionWeight, type NodeId } from "@quorate/contracts";
 import { QUORATE_VERSION } from "@quorate/runtime";
 import { writeBundle } from "../../incident/bundle.ts";
-import { type Incident, incidentsOf } from "../../incident/incidents.ts";
 import { type IncidentPage, type PageFormat, renderPage } from "../../incident/page.ts";
 import type { CommandResult } from "../../output.ts";
 
@@ -37,13 +40,13 @@ const BUNDLE_MS = 15 * 60_000;
 export async function listIncidents(paths: NodeDirs, limit: number): Promise<CommandResult> {
   const where = locateNode(paths);
   const { rows } = await queryJournal(where, { limit: ROWS_LIMIT });
-  const peers = await peerLogs(where, otherNodes(where), { fromMs: 0, untilMs: Date.now() });
+  const peers = await logsSinceDowntime(rows, { fromMs: 0, untilMs: Date.now() }, (span) =>
+    peerLogs(where, otherNodes(where), span),
+  );
   const others = peers.map(asJournal);
-  const incidents = incidentsOf({ node: where.nodeId, rows }, others, limit);
-  const readable = readableFor(runningConfiguration(where.stateDir), [
-    rows,
-    ...others.map((each) => each.rows),
-  ]);
+  const config = runningConfiguration(where.stateDir);
+  const incidents = listedIncidents({ node: where.nodeId, rows }, others, limit, config?.witness?.id);
+  const readable = readableFor(config, [rows, ...others.map((each) => each.rows)]);
   const silent = peers.filter(({ problem }) => problem !== null).map(({ node }) => node);
   const text = [
     ...(incidents.length === 0 ? ["No incident is recorded.\n"] : incidents.map(lineOf)),
@@ -52,7 +55,7 @@ export async function listIncidents(paths: NodeDirs, limit: number): Promise<Com
   return { json: { incidents, silent }, text: text.map((line) => readable.text(line)).join("") };
 }
 
-function lineOf({ atMs, summary }: Incident): string {
+function lineOf({ atMs, summary }: ListedIncident): string {
   return `${dayAndTime(atMs)}  ${summary.cause} ${summary.effect}\n`;
 }
 
@@ -63,9 +66,10 @@ export async function showIncident(
   format: PageFormat,
 ): Promise<CommandResult> {
   const where = locateNode(paths);
-  const { explanation, accounts, away, advice, notes, readable } = await whyOf(where, about);
+  const answer = await whyOf(where, about);
+  const { explanation, accounts, away, advice, notes, readable } = answer;
   const atMs = explanation.decision.wallMs;
-  const span = { fromMs: atMs - BEFORE_MS, untilMs: atMs + AFTER_MS };
+  const span = spanAround(answer, BEFORE_MS, AFTER_MS);
   const { rows } = await queryJournal(where, { ...span, limit: ROWS_LIMIT });
   const peers = await peerLogs(where, otherNodes(where), span);
   const decisions = [...rows, ...peers.flatMap((each) => each.decisions)]
@@ -96,9 +100,10 @@ export async function bundleIncident(
 ): Promise<CommandResult> {
   const where = locateNode(paths);
   const others = otherNodes(where);
-  const { explanation, readable } = await whyOf(where, about);
+  const answer = await whyOf(where, about);
+  const { explanation, readable } = answer;
   const atMs = explanation.decision.wallMs;
-  const [fromMs, untilMs] = [atMs - BUNDLE_MS, atMs + BUNDLE_MS];
+  const { fromMs, untilMs } = spanAround(answer, BUNDLE_MS, BUNDLE_MS);
   const { rows } = await queryJournal(where, { fromMs, untilMs, limit: ROWS_LIMIT });
   // Each half is requested separately, because a reply is limited in size and a busy host sends only its newest
   // decisions.
@@ -130,6 +135,13 @@ export async function bundleIncident(
     `To read it, on any computer with Quorate: quorate why --bundle ${quotedForShell(basename(path))}`,
   ];
   return { json: { path, bytes, atMs, missing: silent }, text: `${text.join("\n")}\n` };
+}
+
+/** A blackout may have begun, and may end, long before and after the election that is explained. */
+function spanAround({ explanation, extent }: WhyAnswer, beforeMs: number, afterMs: number) {
+  const atMs = explanation.decision.wallMs;
+  if (explanation.cause?.kind !== "blackout") return { fromMs: atMs - beforeMs, untilMs: atMs + afterMs };
+  return { fromMs: (extent.beganAtMs ?? atMs) - beforeMs, untilMs: (extent.endedAtMs ?? atMs) + afterMs };
 }
 
 /** Returns the Quorate version of each of these nodes, or an empty map if the bus is unreachable. */

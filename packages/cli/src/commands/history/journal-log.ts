@@ -4,12 +4,12 @@ import {
   locateNode,
   queryJournal,
   nodeIdOf,
-  peerOf,
   type NodeDirs,
   type Readable,
   readableFor,
   runningConfiguration,
 } from "@quorate/queries";
+import { peerOf } from "@quorate/queries/incidents";
 import type { DecisionWeight } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { type Output, colorsFor } from "../../output.ts";

@@ -1,0 +1,15 @@
+export { BLACKOUT_TITLE, blackoutText } from "./blackout-text.ts";
+export { type Incident, incidentsOf, incidentsOfVm } from "./incidents.ts";
+export {
+  isAdmission,
+  isElection,
+  isJoining,
+  isRemoval,
+  isSilence,
+  isStart,
+  isVmFault,
+  isWait,
+  peerOf,
+  vmFailureOf,
+  vmOf,
+} from "./rows.ts";

@@ -1,0 +1,218 @@
+/** What a decision means for an incident. These are the only lists of codes that say so. */
+import type { Decision, NodeId, ReasonCode } from "@quorate/contracts";
+import type { JournalRow } from "@quorate/journal-file";
+
+function codes(...listed: ReasonCode[]): ReadonlySet<string> {
+  return new Set(listed);
+}
+
+export function numberFact(row: JournalRow, name: string): number | null {
+  const value = row.facts[name];
+  return typeof value === "number" ? value : null;
+}
+
+export function textFact(row: JournalRow, name: string): string | null {
+  const value = row.facts[name];
+  return typeof value === "string" ? value : null;
+}
+
+/** The other node that a decision is about. */
+export function peerOf(row: JournalRow): NodeId | null {
+  return numberFact(row, "peer") ?? numberFact(row, "node");
+}
+
+/** Every new master waits a moment for each VM, so that wait says nothing about a VM. */
+export function vmOf(row: JournalRow): string | null {
+  return row.code === "VM_WAITS_FOR_ANSWER" ? null : textFact(row, "vm");
+}
+
+/** Returns how long a stall or silence had lasted when it was recorded. Its cause is that much older than the row. */
+export function durationUs(row: JournalRow): number {
+  const ms = numberFact(row, "lateMs") ?? numberFact(row, "pauseMs") ?? numberFact(row, "silentMs") ?? 0;
+  return ms * 1000;
+}
+
+export function isElection({ event, new: now }: JournalRow): boolean {
+  return event === "quorum.role_changed" && now === "master";
+}
+
+/** The host has found a quorum. */
+export function isJoining({ event, new: now }: JournalRow): boolean {
+  return event === "quorum.role_changed" && now !== "suspended";
+}
+
+export function isPeerState({ event }: JournalRow): boolean {
+  return event === "membership.peer_state_changed";
+}
+
+/** A host that has not been heard since this one started is not lost. */
+export function isSilence(row: JournalRow): boolean {
+  return isPeerState(row) && row.new === "failed" && row.code !== "never-heard";
+}
+
+export function isRemoval({ event }: JournalRow): boolean {
+  return event === "quorum.node_removed";
+}
+
+export function isAdmission({ event }: JournalRow): boolean {
+  return event === "quorum.node_admitted";
+}
+
+/** The journal records the end of the previous boot, and the supervisor the start. Either may come first. */
+export function isStart({ event, code }: Pick<Decision, "event" | "code">): boolean {
+  return event === "node.node_started" || code === "HOST_WENT_DOWN";
+}
+
+/** Faults from outside. Nothing that Quorate decided can have caused them. */
+const FAULTS = codes(
+  "process_exit",
+  "CRASHED",
+  "TABLES_LOST",
+  "CHANGED_BY_OTHERS",
+  "CLOCK_STEPPED",
+  "DISK_REFUSED",
+  "DISK_FULL",
+  "DISK_NEARLY_FULL",
+  "CARRIER",
+  "ADDRESS_IN_USE",
+  "ROUTE_FAILED",
+);
+/** Faults that often follow from another one, so they begin an incident only when nothing else is going on. */
+const SYMPTOMS = codes(
+  "PROCESS_FROZEN",
+  "PROCESS_STARVED",
+  "HOST_WAS_SUSPENDED",
+  "SUPERVISOR_GONE",
+  "BUS_AWAY",
+  "DISK_SLOW",
+  "MEMORY_LOW",
+  "CPU_SHORT",
+  "ADDRESS_MISSING",
+  "NOT_REACHED",
+  "network-parted",
+  "link-lossy",
+  "duplicate-node-id",
+  "SERVICE_FAILED",
+  "STORAGE_GONE",
+);
+
+/** What a decision about hosts would begin, unless it is part of the incident under way. */
+export type Beginning = "loss" | "start" | "command" | "handover" | "fault" | "symptom" | "routine";
+
+export function beginningOf(row: JournalRow): Beginning {
+  const { event, code } = row;
+  if (isSilence(row) || isRemoval(row)) return "loss";
+  if (isStart(row)) return "start";
+  // Every host that stores the revision records its reason again, even days later.
+  if (event === "config.config_proposed" && code.startsWith("operator_")) return "command";
+  if (event === "quorum.handover_started" || code === "MOVE_ORDERED" || code === "HOST_LEAVING")
+    return "handover";
+  if (event === "failover.problem_gone" || (code === "CARRIER" && row.message.endsWith("up.")))
+    return "routine";
+  return FAULTS.has(code) ? "fault" : SYMPTOMS.has(code) ? "symptom" : "routine";
+}
+
+const GUEST_FAILURES = codes("VM_GUEST_FAILED", "VM_GUEST_RESET", "VM_GUEST_RESTARTED");
+
+/**
+ * How a VM has failed on a host that works: its process has `ended`, its `guest` has hung or panicked, or it is in a
+ * crash `loop`. Null for any other decision.
+ */
+export function vmFailureOf(row: JournalRow): "ended" | "guest" | "loop" | null {
+  const { code } = row;
+  if (code === "VM_CRASH_LOOP") return "loop";
+  if (GUEST_FAILURES.has(code)) return "guest";
+  // A guest that shuts down or is saved does so because somebody told it to.
+  const isWanted = ["shut-down", "saved"].includes(textFact(row, "how") ?? "");
+  return code === "VM_STRANDED" || (code === "VM_ENDED" && !isWanted) ? "ended" : null;
+}
+
+/** What happens inside a VM is an incident of its own, whatever the hosts do at that time. */
+export function isVmFault(row: JournalRow): boolean {
+  return vmFailureOf(row) !== null || row.code === "VM_ENDED" || row.code === "VM_PROBE_FAILED";
+}
+
+/** Somebody's decision about a VM, which nothing before it has caused. Only a healthy VM is rebalanced or fails back. */
+export function isVmOrder(row: JournalRow): boolean {
+  const { code, facts } = row;
+  if (code === "VM_ORDERED" || code === "VM_STAYS_OFF") return true;
+  return (facts["by"] != null && !isVmStep(row)) || (code === "VM_MOVING" && facts["cause"] != null);
+}
+
+/** These only ever follow from something else, and explain nothing. */
+const CONSEQUENCES = codes(
+  "VM_PLACED",
+  "VM_STORAGE_FENCED",
+  "VM_START_QUEUED",
+  "VM_STARTED",
+  "VM_REACHABLE",
+  "VM_BOOTING",
+  "VM_READY",
+  "VM_RECOGNISED",
+  "VM_MOVED",
+  "VM_MOVE_WAITS",
+  "VM_WAITS_FOR_BACKUP",
+  "VM_MOVE_TAKEN_OVER",
+  "VM_CLOCK_SET",
+  "VM_CLOCK_BEHIND",
+  "VM_ORDER_REFUSED",
+  "STORAGE_BACK",
+  "COPY_RESYNCING",
+  "DISKS_REPLICATED",
+);
+/** These follow from something else too, but explain a delay or a failure. */
+const OBSTACLES = codes(
+  "VM_WAITS_FOR_ORDER",
+  "VM_ORDER_TIMEOUT",
+  "VM_SHUTDOWN_WAITS",
+  "VM_SHUTTING_DOWN",
+  "VM_ENDED_HARD",
+  "VM_RESTART_HELD",
+  "VM_NO_ROOM",
+  "VM_FAILED",
+  "VM_MOVE_FAILED",
+);
+const RECOVERIES = codes("VM_REACHABLE", "VM_READY", "VM_PAUSED", "STORAGE_BACK", "DISKS_REPLICATED");
+
+export function isConsequence({ code, facts }: JournalRow): boolean {
+  return CONSEQUENCES.has(code) || (code === "VM_PAUSED" && facts["held"] === false);
+}
+
+/** A step belongs to what the VM is going through, however long ago that began. */
+export function isVmStep(row: JournalRow): boolean {
+  return isConsequence(row) || OBSTACLES.has(row.code);
+}
+
+export function isRecovery(row: JournalRow): boolean {
+  return isConsequence(row) && RECOVERIES.has(row.code);
+}
+
+/** After these nothing more is to be expected. Without a probe, nothing records that a guest is back after a reset. */
+const LAST_STEPS = codes("VM_MOVED", "VM_MOVE_FAILED", "VM_GUEST_RESET", "VM_CLOCK_SET", "VM_CLOCK_BEHIND");
+
+export function isLastStep(row: JournalRow): boolean {
+  return isRecovery(row) || LAST_STEPS.has(row.code);
+}
+
+const HOST_LOSSES = codes("VM_LEASE_LAPSED", "VM_OWNER_NOT_FENCED", "VM_WAITS_FOR_HOST");
+
+/** The first that is recorded about a VM whose host is lost. */
+export function isHostLoss({ code }: JournalRow): boolean {
+  return HOST_LOSSES.has(code);
+}
+
+const WAITS = codes(
+  "VM_LOCAL_STORAGE",
+  "VM_NEEDS_HUMAN",
+  "VM_NO_ROOM",
+  "VM_NO_CURRENT_COPY",
+  "VM_STORAGE_GONE",
+  "VM_BOOT_GRACE",
+  "VM_FAILED",
+);
+
+/** The VM should run, and does not. */
+export function isWait(row: JournalRow): boolean {
+  if (isConsequence(row)) return false;
+  return isHostLoss(row) || WAITS.has(row.code) || row.code.startsWith("VM_WAITS_");
+}

@@ -1,0 +1,316 @@
+/** Decides for each decision whether it begins an incident, or to which one it belongs. */
+import type { NodeId } from "@quorate/contracts";
+import type { JournalRow } from "@quorate/journal-file";
+import type { Blackout } from "./blackouts.ts";
+import {
+  type Beginning,
+  beginningOf,
+  durationUs,
+  isAdmission,
+  isElection,
+  isHostLoss,
+  isJoining,
+  isLastStep,
+  isRemoval,
+  isSilence,
+  isStart,
+  isVmFault,
+  isVmOrder,
+  isVmStep,
+  isWait,
+  peerOf,
+  textFact,
+  vmOf,
+} from "./rows.ts";
+import { BLACKOUT_RECOVERY_MS, CAUSE_MS, QUIET_MS, SKEW_MS, TOGETHER_MS } from "./timing.ts";
+
+/** `routine`: nothing in it is known to begin an incident. `vm`: it began with a VM, not with a host. */
+export type IncidentKind = Exclude<Beginning, "symptom"> | "blackout" | "vm";
+
+export interface Group {
+  kind: IncidentKind;
+  /** The decision with which it began. */
+  first: JournalRow;
+  /** Oldest first. */
+  rows: JournalRow[];
+  blackout: Blackout | null;
+  /** For a start: the loss from which that host returns. */
+  returnsFrom: Group | null;
+}
+
+/** Services and hosts may record an effect a moment before its cause, so those causes are sorted in earlier. */
+export function timeOf(row: JournalRow): number {
+  if (isSilence(row)) return row.wallMs - durationUs(row) / 2000;
+  if (row.code === "VM_ORDERED") return row.wallMs - SKEW_MS;
+  // A frozen process records its stall only afterwards.
+  return beginningOf(row) === "symptom" ? row.wallMs - durationUs(row) / 1000 : row.wallMs;
+}
+
+/** What a VM is going through. */
+interface Episode {
+  group: Group;
+  last: JournalRow;
+}
+
+/** What has happened so far in the newest incident of the hosts. */
+interface Progress {
+  group: Group;
+  lastMs: number;
+  /** The last row that was not routine, or was a change of role. */
+  activeMs: number;
+  electedMs: number | null;
+  roleChangedMs: number | null;
+  /** When each fault was last recorded. */
+  faults: Map<string, number>;
+  lost: Set<NodeId | null>;
+}
+
+export class Sorter {
+  readonly groups = new Set<Group>();
+  #ofHosts: Progress | undefined;
+  /** The newest incident of VMs by what began it, so that the VMs of one command share a line. */
+  readonly #ofVms = new Map<string, Group>();
+  /** The hosts that are lost. A VM may wait hours for the proof that its host is off. */
+  readonly #losses = new Map<NodeId | null, Group>();
+  readonly #lostStorages = new Map<string, Group>();
+  readonly #episodes = new Map<string, Episode>();
+  readonly #blackouts: readonly Blackout[];
+  readonly #ofBlackouts = new Map<Blackout, Group>();
+  readonly #signs: ReadonlyMap<JournalRow, Blackout>;
+  /** The boots after a blackout whose hosts have not joined the cluster yet. */
+  readonly #returning = new Map<string, Blackout>();
+  #recovery: { group: Group; untilMs: number } | undefined;
+
+  constructor(blackouts: readonly Blackout[]) {
+    this.#blackouts = blackouts;
+    this.#signs = new Map(blackouts.flatMap((each) => each.signs.map((row) => [row, each] as const)));
+    for (const blackout of blackouts)
+      for (const { node, bootId } of blackout.hosts) this.#returning.set(`${node} ${bootId}`, blackout);
+  }
+
+  /** The rows must come in the order of `timeOf`. */
+  add(row: JournalRow): void {
+    const vm = vmOf(row);
+    const group = vm === null ? this.#forHostRow(row) : this.#forVmRow(row, this.#episodes.get(vm));
+    group.rows.push(row);
+    if (vm !== null) this.#episodes.set(vm, { group, last: row });
+    // A busy host never pauses in recording routine, which must not keep an incident open.
+    if (group === this.#ofHosts?.group && (row.weight === "important" || beginningOf(row) !== "routine"))
+      this.#ofHosts.lastMs = Math.max(this.#ofHosts.lastMs, timeOf(row));
+  }
+
+  #begin(kind: IncidentKind, first: JournalRow): Group {
+    const group = { kind, first, rows: [], blackout: null, returnsFrom: null };
+    this.groups.add(group);
+    return group;
+  }
+
+  #openAt(row: JournalRow): Progress | undefined {
+    const open = this.#ofHosts;
+    return open !== undefined && timeOf(row) - open.lastMs < QUIET_MS ? open : undefined;
+  }
+
+  #forHostRow(row: JournalRow): Group {
+    const peer = peerOf(row);
+    const storage = `${row.node} ${textFact(row, "storage")}`;
+    const isFence = row.event === "quorum.node_fenced" || row.code.startsWith("HOST_OFF_");
+    const earlier = isFence
+      ? this.#losses.get(peer)
+      : row.code === "STORAGE_BACK"
+        ? this.#lostStorages.get(storage)
+        : undefined;
+    if (earlier !== undefined) return earlier;
+    const beginning = beginningOf(row);
+    const progress = this.#progressFor(row, beginning);
+    const { group } = progress;
+    this.#ofHosts = progress;
+    note(progress, row, beginning);
+    if (isStart(row) && group.kind === "start") group.returnsFrom ??= this.#losses.get(row.node) ?? null;
+    if (isAdmission(row)) this.#losses.delete(peer);
+    if (isRemoval(row) && peer !== null && (group.kind === "loss" || group.kind === "blackout"))
+      this.#losses.set(peer, group);
+    if (row.code === "STORAGE_GONE") this.#lostStorages.set(storage, group);
+    return group;
+  }
+
+  #progressFor(row: JournalRow, beginning: Beginning): Progress {
+    const open = this.#openAt(row);
+    const blackout = this.#signs.get(row) ?? this.#returnOf(row);
+    if (blackout !== undefined) {
+      const group = this.#groupOf(blackout, row);
+      if (open?.group === group) return open;
+      // What the last hosts noticed before they missed the others is part of it.
+      if (open?.group.kind === "routine") {
+        group.rows.push(...open.group.rows);
+        this.groups.delete(open.group);
+      }
+      return progressOf(group, row);
+    }
+    const kind = beginning === "symptom" ? "fault" : beginning;
+    if (open === undefined || !continues(open, row, beginning))
+      return progressOf(this.#begin(kind, row), row);
+    const { group } = open;
+    const outranks =
+      group.kind === "routine" || (kind === "loss" && ["fault", "handover"].includes(group.kind));
+    if (kind !== "routine" && outranks) Object.assign(group, { kind, first: row });
+    return open;
+  }
+
+  /** All that a host decides between its boot and its first role is part of the blackout, however long it is alone. */
+  #returnOf(row: JournalRow): Blackout | undefined {
+    const boot = `${row.node} ${row.bootId}`;
+    const blackout = this.#returning.get(boot);
+    if (blackout === undefined) return undefined;
+    if (isJoining(row)) this.#returning.delete(boot);
+    const group = this.#groupOf(blackout, row);
+    if (
+      this.#recovery?.group !== group &&
+      blackout === this.#blackouts.findLast(({ backMs }) => backMs <= row.wallMs)
+    ) {
+      // Whatever a VM was going through has ended with its host.
+      this.#episodes.clear();
+      this.#losses.clear();
+      this.#recovery = { group, untilMs: 0 };
+    }
+    if (this.#recovery?.group === group) this.#recovery.untilMs = row.wallMs + BLACKOUT_RECOVERY_MS;
+    return blackout;
+  }
+
+  #groupOf(blackout: Blackout, row: JournalRow): Group {
+    const group =
+      this.#ofBlackouts.get(blackout) ?? Object.assign(this.#begin("blackout", row), { blackout });
+    this.#ofBlackouts.set(blackout, group);
+    return group;
+  }
+
+  #forVmRow(row: JournalRow, episode: Episode | undefined): Group {
+    if (isVmOrder(row)) return this.#beginForVm(row);
+    const isRecent = episode !== undefined && row.wallMs - episode.last.wallMs < QUIET_MS;
+    if (isVmFault(row)) {
+      // The master restarts a guest, or gives up on it, only after its host has reported the fault.
+      const isVerdict = row.code === "VM_GUEST_RESTARTED" || row.code === "VM_CRASH_LOOP";
+      const goesOn =
+        episode !== undefined &&
+        isVmFault(episode.group.first) &&
+        (isVerdict ? isRecent || !isLastStep(episode.last) : isRecent && isVmFault(episode.last));
+      return goesOn ? episode.group : this.#beginForVm(row);
+    }
+    const isStep = isVmStep(row);
+    const recovery = this.#recovery;
+    if (episode === undefined && recovery !== undefined && row.wallMs < recovery.untilMs)
+      if (isWait(row) || row.code === "VM_PLACED" || row.code === "VM_STARTED") return recovery.group;
+    const open = this.#openAt(row)?.group;
+    const hosts = open?.kind === "routine" ? undefined : open;
+    // A VM that has no host waits for every host that is lost, which changes nothing for it.
+    const isWaiting = episode !== undefined && isWait(episode.last) && row.code !== "VM_WAITS_FOR_HOST";
+    const loss = isStep || isWaiting ? undefined : this.#losses.get(peerOf(row));
+    if (loss !== undefined) return loss;
+    if (episode !== undefined && continuesEpisode(episode, row, hosts)) return episode.group;
+    // A guest that boots without having been started has rebooted by itself, and no host pauses a VM for a backup.
+    const isOwn = row.code === "VM_BOOTING" || row.code === "VM_PAUSED";
+    return hosts === undefined || isOwn ? this.#beginForVm(row) : hosts;
+  }
+
+  #beginForVm(row: JournalRow): Group {
+    const { wanted, by, how } = row.facts;
+    const key = JSON.stringify([row.code, wanted, by, how]);
+    const alike = this.#ofVms.get(key);
+    // VMs that fail at different moments have different causes.
+    const isOpen =
+      alike !== undefined &&
+      (isVmFault(row) && row.code !== "VM_PROBE_FAILED"
+        ? row.wallMs - alike.first.wallMs < TOGETHER_MS
+        : row.wallMs - (alike.rows.at(-1)?.wallMs ?? 0) < QUIET_MS);
+    if (isOpen && this.#episodes.get(vmOf(row) ?? "")?.group !== alike) return alike;
+    const group = this.#begin("vm", row);
+    this.#ofVms.set(key, group);
+    return group;
+  }
+}
+
+function progressOf(group: Group, row: JournalRow): Progress {
+  const atMs = timeOf(row);
+  return {
+    group,
+    lastMs: atMs,
+    activeMs: atMs,
+    electedMs: null,
+    roleChangedMs: null,
+    faults: new Map(),
+    lost: new Set(),
+  };
+}
+
+function faultName({ code, node, facts }: JournalRow): string {
+  return `${code} ${node} ${facts["process"]}`;
+}
+
+function note(progress: Progress, row: JournalRow, beginning: Beginning): void {
+  const atMs = timeOf(row);
+  if (beginning !== "routine" || row.event === "quorum.role_changed") progress.activeMs = row.wallMs;
+  if (row.event === "quorum.role_changed" && row.old !== null) progress.roleChangedMs = atMs;
+  if (isAdmission(row)) progress.lost.clear();
+  if (isElection(row)) progress.electedMs = atMs;
+  if (beginning === "fault") progress.faults.set(faultName(row), atMs);
+  if (beginning === "loss") progress.lost.add(peerOf(row));
+}
+
+/** Whether a decision that could begin an incident is part of the one under way. */
+function continues(progress: Progress, row: JournalRow, beginning: Beginning): boolean {
+  const { kind, first } = progress.group;
+  const atMs = timeOf(row);
+  const isActive = atMs - progress.activeMs < CAUSE_MS;
+  const isDecided = progress.electedMs !== null && atMs - progress.electedMs > SKEW_MS;
+  // Another change of master, after the last one has settled, has a cause of its own.
+  const endsMastership =
+    row.event === "quorum.role_changed" && (row.old === "master" || row.new === "master");
+  if (beginning === "routine") return !(endsMastership && isDecided && !isActive);
+  if (kind === "routine") return !isDecided;
+  switch (beginning) {
+    case "loss":
+      // The first master removes the hosts that are slower to start, and a handover may be part of leaving.
+      if (kind === "start" || kind === "blackout") return !isSilence(row);
+      if (kind === "handover") return !isSilence(row) || (isActive && !isDecided);
+      if (kind !== "loss") return kind === "fault" && isActive;
+      return row.wallMs - first.wallMs < TOGETHER_MS || progress.lost.has(peerOf(row));
+    case "handover":
+      // A drain or a fault may cause a handover, but not one that an operator has asked for.
+      if (row.code === "MOVE_ORDERED" && kind !== "handover") return false;
+      return kind !== "start" && kind !== "blackout" && progress.electedMs === null;
+    case "fault": {
+      const isRepeated = atMs - (progress.faults.get(faultName(row)) ?? Number.NEGATIVE_INFINITY) < CAUSE_MS;
+      const isNoticedLate = progress.roleChangedMs !== null && atMs - progress.roleChangedMs <= SKEW_MS;
+      return isRepeated || isNoticedLate || (!isDecided && atMs - first.wallMs < TOGETHER_MS);
+    }
+    case "symptom":
+      return isActive;
+    case "start":
+      // A supervisor that was killed starts again without a boot.
+      return kind === "start" || (kind === "fault" && isActive && row.code === "supervisor_restarted");
+    case "command":
+      return false;
+  }
+}
+
+function continuesEpisode({ group, last }: Episode, row: JournalRow, hosts: Group | undefined): boolean {
+  const isRecent = row.wallMs - last.wallMs < QUIET_MS;
+  // The end of the VM's last episode may be in the journal of the host that has just failed.
+  const isNewLoss =
+    hosts !== undefined && hosts !== group && (hosts.kind === "loss" || hosts.kind === "blackout");
+  if (isHostLoss(row)) return isWait(last) && !(isNewLoss && row.code === "VM_WAITS_FOR_HOST");
+  if (
+    row.code === "VM_PLACED" &&
+    isNewLoss &&
+    !isRecent &&
+    group.kind !== "loss" &&
+    group.kind !== "blackout"
+  )
+    return isWait(last);
+  if (!isVmStep(row)) {
+    const isUnderWay = isWait(last) || last.code === "VM_MOVING" || last.code === "VM_MOVE_STALLED";
+    return !isLastStep(last) && (isRecent || isUnderWay);
+  }
+  if (isRecent || !isLastStep(last)) return true;
+  // The guest, or the second copy of its disks, may take long after the VM runs.
+  return ["VM_READY", "COPY_RESYNCING", "DISKS_REPLICATED"].includes(row.code);
+}
