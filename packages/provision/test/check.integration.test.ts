@@ -143,6 +143,14 @@ describe("the check of a running cluster", () => {
     expect(checkCluster(checked)).toMatchObject([{ host: "a, b", remedy: gap.remedy, isFatal: true }]);
   });
 
+  it("notes a host whose start guard is not in force", () => {
+    const startGuardGap = "Restart libvirt.";
+    const checked = checkedAfter(
+      edited("b", ({ status }) => ({ status: status && { ...status, startGuardGap } })),
+    );
+    expect(checkCluster(checked)).toMatchObject([{ host: "b", remedy: startGuardGap, isFatal: false }]);
+  });
+
   it("counts what could not be checked as a fault", () => {
     const unreached = checkCluster(checkedAfter((hosts) => hosts.delete("c")));
     expect(unreached).toMatchObject([{ code: "HOST_UNREACHABLE", host: "10.0.0.3", isFatal: true }]);

@@ -2,8 +2,6 @@
 # It needs only perl-base. It must not call libvirt, which waits for it.
 use strict;
 use warnings;
-use Cwd qw(realpath);
-use Socket qw(getaddrinfo getnameinfo NI_NUMERICHOST SOCK_STREAM);
 
 my ($state, $run, $name) = @ARGV;
 my $REFUSED = 213;
@@ -43,8 +41,8 @@ sub network_keys {
   return "net:$protocol:$image@" if !@hosts;
   return map {
     my $port = $_->{port} // $DEFAULT_PORTS{$protocol} // '';
-    my (undef, @found) = getaddrinfo($_->{name} // '', '', {socktype => SOCK_STREAM});
-    my @addresses = map { (getnameinfo($_->{addr}, NI_NUMERICHOST))[1] } @found;
+    my (undef, @found) = Socket::getaddrinfo($_->{name} // '', '', {socktype => Socket::SOCK_STREAM()});
+    my @addresses = map { (Socket::getnameinfo($_->{addr}, Socket::NI_NUMERICHOST()))[1] } @found;
     map { "net:$protocol:$image\@$_:$port" } $_->{name} // (), @addresses;
   } @hosts;
 }
@@ -71,7 +69,7 @@ sub nfs_keys {
 sub device_keys {
   my ($number) = @_;
   my ($major, $minor) = (($number >> 8) & 0xfff, ($number & 0xff) | (($number >> 12) & 0xfff00));
-  my $device = realpath("/sys/dev/block/$major:$minor") // return;
+  my $device = Cwd::realpath("/sys/dev/block/$major:$minor") // return;
   my $file = line_of("$device/loop/backing_file");
   return path_keys($file) if $file ne '';
   my $uuid = line_of("$device/dm/uuid");
@@ -94,7 +92,7 @@ sub path_keys {
   # A definition that was saved from a running VM has the paths of that VM's own NFS mounts.
   my $path = normalised($_[0] =~ s{^/run/quorate-storage/\d+/}{/}r);
   my $inode = inode_of($path) // return "file:$path", "absent:$path";
-  return "file:$path", $inode, $inode =~ /^device (\d+)/ ? device_keys($1) : nfs_keys(realpath($path));
+  return "file:$path", $inode, $inode =~ /^device (\d+)/ ? device_keys($1) : nfs_keys(Cwd::realpath($path));
 }
 
 # libvirt resolves a volume only after the hook has run.
@@ -178,6 +176,10 @@ my $permitted_at = (stat "$run/start-guard/start/$name")[9];
 exit 0 if defined $permitted_at && abs(time - $permitted_at) < $PERMIT_S;
 # A version without the guard gives no permits. It drops this field when it starts.
 exit 0 if slurp("$state/machines/life.state") !~ /"permitsStarts":true/;
+
+# These are loaded late, so that a failover does not pay for them.
+require Cwd;
+require Socket;
 
 my $xml = do { local $/; <STDIN> } =~ s{<metadata>.*</metadata>}{}sr;
 my $uuid = lc inner($xml, 'uuid');

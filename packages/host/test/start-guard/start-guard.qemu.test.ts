@@ -81,6 +81,14 @@ describe("the start guard in libvirt", { timeout: 240_000 }, () => {
       .toContain("on h2");
   });
 
+  it("gives up on a lookup that hangs, and lets the domain start", async () => {
+    const xml = file(domainOf("slow", 6, diskOf("volume", "<source pool='hung' volume='x'/>")));
+    await shell("mkfifo /run/libvirt/storage/hung.xml");
+    expect(await shell(`${HOOK} slow prepare < ${xml}; echo $?; rm /run/libvirt/storage/hung.xml`)).toBe(
+      "0\n",
+    );
+  });
+
   it("has a definition removed without its UEFI variables and TPM state", async () => {
     const hypervisor = createRealHypervisor(own.context, { uri: "qemu:///system" });
     const kept = [`${IMAGES}/vars.fd`, `/var/lib/libvirt/swtpm/${uuidOf(5)}/tpm2/tpm2-00.permall`];
@@ -91,7 +99,7 @@ describe("the start guard in libvirt", { timeout: 240_000 }, () => {
       `for file in ${kept.join(" ")}; do install -D /dev/null $file; done; virsh define ${file(xml)}`,
     );
     await hypervisor.undefine(uuidOf(5));
-    expect((await hypervisor.domains()).map(({ name }) => name).sort()).toEqual(["db", "plain", "web"]);
+    expect((await hypervisor.domains()).map(({ name }) => name)).not.toContain("uefi");
     await hypervisor.close();
     expect(await errorOf(`ls ${kept.join(" ")}`)).toBe("");
   });

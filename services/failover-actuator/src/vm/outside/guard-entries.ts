@@ -42,7 +42,7 @@ export function guardEntries(vms: readonly StoredRecord[], view: GuardView): Gua
       name,
       uuid: identities[0]?.uuid ?? before?.uuid ?? "",
       // No other host starts an unprotected VM, and its administrator may have stopped Quorate.
-      isFree: isHere && unprotected !== undefined,
+      isFree: isHere && unprotected?.stage === "open",
       text: refusalText(stored, view),
       diskKeys: [...new Set(diskKeys)],
     };

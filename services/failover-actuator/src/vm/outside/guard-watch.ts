@@ -43,7 +43,7 @@ export class GuardWatch {
   #basis = "";
   #repairAtMs = 0;
   #timer: NodeJS.Timeout | undefined;
-  #polling: Promise<void> | undefined;
+  #isPolling = false;
   #writing: Promise<void> = Promise.resolve();
 
   constructor(options: GuardWatchOptions) {
@@ -92,9 +92,11 @@ export class GuardWatch {
   review(): void {
     if (this.#timer === undefined) return;
     this.#followArrivals();
-    this.#polling ??= this.#poll()
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    void this.#poll()
       .catch((error: unknown) => this.#fail(error))
-      .finally(() => (this.#polling = undefined));
+      .finally(() => (this.#isPolling = false));
   }
 
   #followArrivals(): void {
@@ -198,7 +200,7 @@ export class GuardWatch {
 
 function basisOf(stored: StoredRecord) {
   const { vm, wanted, released, unprotected } = stored.record;
-  return [vm, stored.node, wanted, released === null, unprotected === undefined, digestsOf(stored)];
+  return [vm, stored.node, wanted, released === null, unprotected?.stage, digestsOf(stored)];
 }
 
 function byName(vms: readonly GuardedVm[]): ReadonlyMap<string, GuardedVm> {
