@@ -67,10 +67,11 @@ export {
 export { switchDisks, switchObstacle } from "./storage/replicated/live-switch.ts";
 export type { LinkSettings } from "./storage/replicated/drbd-host.ts";
 export { createRealDrbd, type Drbd } from "./storage/replicated/drbd.ts";
+export { qcow2DevicesOf } from "./storage/replicated/leaked-clusters.ts";
 export { replicationMarks } from "./storage/replicated/replicated.ts";
 export { DISKS_MAXIMUM } from "./storage/replicated/resource-file.ts";
 export { watchKernelPortals } from "./storage/san/kernel-portals.ts";
-export type { DiskUser, StorageConfig, StorageDriver } from "./storage/storage-kind.ts";
+export type { DiskUser, StorageConfig, StorageDriver, StorageVm } from "./storage/storage-kind.ts";
 
 // Fencing: power devices and watchdogs.
 export type { PowerDevice } from "./power-device/power-device.ts";

@@ -53,6 +53,7 @@ function edited(name: string, change: (facts: HostFacts) => Partial<HostFacts>) 
 describe("the check of a running cluster", () => {
   it("finds nothing in a healthy cluster", () => {
     expect(checkCluster(checkedAfter())).toEqual([]);
+    expect(checkCluster(checkedAfter(edited("b", () => ({ drbdModule: "8.4.11" }))))).toEqual([]);
   });
 
   it.each<[string, (hosts: Map<string, HostFacts>) => void]>([
@@ -62,6 +63,7 @@ describe("the check of a running cluster", () => {
         interfaces: interfaces.map((each) => ({ ...each, hasCarrier: false })),
       })),
     ],
+    ["b has the module of DRBD 9.2.8", edited("b", () => ({ drbdModule: "9.2.8" }))],
     ["b has no interface vmbr0", edited("b", () => ({ interfaces: [] }))],
     ["c has 100 MB free in /var/lib", edited("c", () => ({ freeKb: { "/var/lib": 100 * 1024 } }))],
     [

@@ -45,6 +45,7 @@ export function stockHost(number: number): HostFacts {
     featuresBefore: [],
     oldPrograms: [],
     machines: [],
+    drbdModule: null,
     keys: null,
     clusterMark: null,
     hostKeys: [],

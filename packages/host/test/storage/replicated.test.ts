@@ -5,6 +5,7 @@ import {
   imagePathsOf,
   localDisksOf,
   prepareDefinition,
+  qcow2DevicesOf,
   readDefinition,
   restoreDisks,
   withoutReplication,
@@ -12,7 +13,7 @@ import {
 } from "../../src/index.ts";
 import { parseResourceStates } from "../../src/storage/replicated/resource-states.ts";
 import { replicationMarks } from "../../src/storage/replicated/replicated.ts";
-import type { HostImage } from "../../src/storage/storage-kind.ts";
+import type { HostImage, StorageVm } from "../../src/storage/storage-kind.ts";
 
 const FILE = "/var/lib/libvirt/images/web 1.qcow2";
 const VOLUME = "/dev/vms/data";
@@ -45,6 +46,14 @@ describe("the definition of a replicated VM", () => {
     const devices = ["/dev/quorate/0a1b2c3d-0", "/dev/quorate/0a1b2c3d-1"];
     expect(imagePathsOf(started, "web1")).toEqual([...devices, "/srv/install.iso"]);
     expect(started.match(/cache="none"/g)).toHaveLength(2);
+  });
+
+  it("has the device of its qcow2 image checked for leaks, and no raw one", async () => {
+    const checked: string[] = [];
+    const prepare = (vm: StorageVm) => Promise.resolve(void checked.push(...qcow2DevicesOf(vm)));
+    const storage = new HostStorage(new Map([["replicated", { prepare } as never]]));
+    await storage.prepare({ vm: "web1", xml: marked }, null);
+    expect(checked).toEqual(["/dev/quorate/0a1b2c3d-0"]);
   });
 
   it("counts a local overlay as a snapshot", () => {

@@ -2,16 +2,18 @@ import type { HostContext } from "../../tools/host-context.ts";
 import { inHostMounts } from "../../tools/host-mounts.ts";
 import type { LocalDisk } from "./definitions.ts";
 import { DrbdHost } from "./drbd-host.ts";
+import { freeLeakedClusters } from "./leaked-clusters.ts";
 import { RunningDomain } from "./running-domain.ts";
-import { drbdLacks, freeBytesIn, isDirectory, replicatedSizeOf, roomOf } from "./survey.ts";
+import { type CopyFile, drbdLacks, freeBytesIn, isDirectory, replicatedSizeOf, roomOf } from "./survey.ts";
 
 /** What replicated disks need of a host. */
 export interface Drbd {
   readonly resources: Pick<DrbdHost, keyof DrbdHost>;
   lacks(): Promise<string[]>;
   isDirectory(path: string): Promise<boolean>;
-  freeBytesIn(directory: string): Promise<number | null>;
-  roomOf(path: string): ReturnType<typeof roomOf>;
+  freeBytesIn(directory: string, copies: readonly CopyFile[]): Promise<number | null>;
+  roomOf(path: string, copies: readonly CopyFile[]): ReturnType<typeof roomOf>;
+  freeLeakedClusters(device: string): Promise<boolean>;
   sizeOf(disk: LocalDisk, guestBytes?: number): Promise<number>;
   /** A VM that runs under the libvirt at `uri`. */
   domain(uri: string, uuid: string): RunningDomain;
@@ -23,8 +25,9 @@ export function createRealDrbd(context: HostContext, stateDirectory: string, onC
     resources: new DrbdHost(host, stateDirectory, onChange),
     lacks: () => drbdLacks(host),
     isDirectory: (path) => isDirectory(host, path),
-    freeBytesIn: (directory) => freeBytesIn(host, directory),
-    roomOf: (path) => roomOf(host, path),
+    freeBytesIn: (directory, copies) => freeBytesIn(host, directory, copies),
+    roomOf: (path, copies) => roomOf(host, path, copies),
+    freeLeakedClusters: (device) => freeLeakedClusters(host, device),
     sizeOf: (disk, guestBytes) => replicatedSizeOf(host, disk, guestBytes),
     domain: (uri, uuid) => new RunningDomain(context, uri, uuid),
   };

@@ -11,6 +11,8 @@ import { RUN_DIRECTORY } from "./drbd-host.ts";
 
 const MIB = 1024 ** 2;
 const SECTOR_BYTES = 512;
+/** For clusters that crashes leak, in case the check before a start does not end in time (leaked-clusters.ts). */
+const SPARE_SHARE = 0.01;
 const TIMEOUT = { timeoutMs: 30_000, isLowPriority: true } as const;
 
 /** It fails unless the container shares the host's processes and may open the host's loop devices. */
@@ -33,19 +35,24 @@ export async function drbdLacks(host: HostContext): Promise<string[]> {
     return [
       "Its container lacks the rights for block devices. Start it with deploy/compose/compose.replication.yaml.",
     ];
-  const [tools, version] = await Promise.all([
+  const [tools, mapper, delay, loaded, installed] = await Promise.all([
     run("command -v drbdadm"),
-    run("cat /sys/module/drbd/version 2>/dev/null || modinfo --field version drbd"),
+    run("command -v dmsetup"),
+    run("[ -d /sys/module/dm_delay ] || modinfo dm-delay"),
+    run("cat /sys/module/drbd/version"),
+    // The next boot loads this one.
+    run("modinfo --field version drbd"),
   ]);
-  const found = version.output.trim();
+  const versions = [loaded, installed].map(({ output }) => output.trim()).filter((version) => version !== "");
+  const other = versions.find((version) => !version.startsWith("8.4."));
+  const module = versions.length === 0 ? "drbd" : delay.exitCode === 0 ? null : "dm-delay";
   return [
     ...(tools.exitCode === 0 ? [] : ["DRBD's tools are missing: apt-get install drbd-utils"]),
-    ...(found === ""
-      ? ["Its kernel has no module drbd. Debian's has: apt-get install linux-image-amd64"]
-      : []),
-    ...(found === "" || found.startsWith("8.4.")
+    ...(mapper.exitCode === 0 ? [] : ["dmsetup is missing: apt-get install dmsetup"]),
+    ...(module === null
       ? []
-      : [`Its module is DRBD ${found}, and Quorate needs the kernel's own 8.4.`]),
+      : [`Its kernel has no module ${module}. Debian's has: apt-get install linux-image-amd64`]),
+    ...(other === undefined ? [] : [`Its module is DRBD ${other}, and Quorate needs the kernel's own 8.4.`]),
   ];
 }
 
@@ -53,22 +60,58 @@ export async function isDirectory(host: HostContext, path: string): Promise<bool
   return (await runTool(host, ["test", "-d", path], TIMEOUT)).exitCode === 0;
 }
 
-/** The free space in a directory, or in the nearest one above it that exists. Null if that is not on a local disk. */
-export async function freeBytesIn(host: HostContext, directory: string): Promise<number | null> {
+/** A file of a copy on this host, with the size that it has when it is full. */
+export interface CopyFile {
+  readonly path: string;
+  readonly sizeBytes: number;
+  /** False if it has only been ordered. A file that was created and is missing takes no space. */
+  readonly isCreated: boolean;
+}
+
+/** Prints the file system and the free bytes of the first path, and then a line for each other path or its directory. */
+const SPACE_SCRIPT = `nearest() { d=$1; until [ -e "$d" ]; do d=$(dirname "$d"); done; }
+nearest "$1"; shift
+free=$(df --local -x tmpfs -x devtmpfs -x ramfs --block-size=1 --output=avail "$d") || exit
+echo "$(stat -L -c %d "$d")" \${free#*Avail}
+for path; do
+  nearest "$path"; shift
+  set -- "$@" "$d"
+done
+[ $# = 0 ] || stat -L -c '%d %b %B %F' -- "$@"`;
+
+/**
+ * The free space in a directory, or in the nearest one above it that exists. Null if that is not on a local disk. The
+ * copies count with their full size, because a guest's TRIM frees blocks that it may write again.
+ */
+export async function freeBytesIn(
+  host: HostContext,
+  directory: string,
+  copies: readonly CopyFile[],
+): Promise<number | null> {
   // A child process asks, because a stat on a dead network mount never returns.
-  const script = `d=$1; until [ -d "$d" ]; do d=$(dirname "$d"); done
-df --local -x tmpfs -x devtmpfs -x ramfs --block-size=1 --output=avail "$d"`;
-  const { exitCode, output } = await runTool(host, ["sh", "-c", script, "free", directory], TIMEOUT);
-  return exitCode === 0 ? Number(output.trim().split("\n").at(-1)) : null;
+  const command = ["sh", "-c", SPACE_SCRIPT, "free", directory, ...copies.map(({ path }) => path)];
+  const { exitCode, output } = await runTool(host, command, TIMEOUT);
+  if (exitCode !== 0) return null;
+  const [[fileSystem, free] = [], ...files] = output.split("\n").map((line) => line.split(" "));
+  const promised = copies.map(({ sizeBytes, isCreated }, index) => {
+    const [own, blocks, blockBytes, type] = files[index] ?? [];
+    if (own !== fileSystem) return 0;
+    if (type === "regular") return Math.max(0, sizeBytes - Number(blocks) * Number(blockBytes));
+    return isCreated ? 0 : sizeBytes;
+  });
+  return Math.max(
+    0,
+    promised.reduce((left, bytes) => left - bytes, Number(free)),
+  );
 }
 
 /** The size of a file or block device, and the free space beside a file. */
-export async function roomOf(host: HostContext, path: string) {
+export async function roomOf(host: HostContext, path: string, copies: readonly CopyFile[] = []) {
   const tool = (...command: string[]) => runToolOrThrow(host, command, TIMEOUT);
   const [type, size] = (await tool("stat", "--dereference", "--format=%F/%s", "--", path)).trim().split("/");
   if (type === "block special file")
     return { isDevice: true, sizeBytes: Number(await tool("blockdev", "--getsize64", path)), freeBytes: 0 };
-  const freeBytes = (await freeBytesIn(host, posix.dirname(path))) ?? 0;
+  const freeBytes = (await freeBytesIn(host, posix.dirname(path), copies)) ?? 0;
   return { isDevice: false, sizeBytes: Number(size), freeBytes };
 }
 
@@ -92,7 +135,7 @@ export async function replicatedSizeOf(
   if (format === "raw") return roundUp(guestBytes ?? sizeBytes, SECTOR_BYTES);
   // A qcow2 image cannot grow on a block device. So it gets room for every cluster with its metadata, beside its snapshots.
   const cluster = info["cluster-size"] ?? 65_536;
-  const full = (guestBytes ?? info["virtual-size"]) * (1 + 32 / cluster) + 16 * cluster + MIB;
+  const full = (guestBytes ?? info["virtual-size"]) * (1 + 32 / cluster + SPARE_SHARE) + 16 * cluster + MIB;
   // An image that is replicated already has been extended, so its length no longer tells what its snapshots take.
   const usedBytes = guestBytes === undefined ? sizeBytes : (info["actual-size"] ?? 0);
   const snapshots = (info.snapshots?.length ?? 0) > 0 ? usedBytes : 0;

@@ -47,6 +47,10 @@ export function findHost(
   }
   if (facts.status?.startGuardGap !== undefined)
     note("STATE_MISSING", host, "has no start guard in force", facts.status.startGuardGap);
+  if (facts.drbdModule?.startsWith("8.4.") === false) {
+    const what = `has the module of DRBD ${facts.drbdModule} installed: after a boot, its copies of replicated disks do not attach`;
+    fault("TOOL_MISSING", host, what, "Quorate needs the kernel's own DRBD 8.4: apt-get remove drbd-dkms");
+  }
   for (const [directory, needed] of Object.entries(MINIMUM_FREE_KB)) {
     const availableKb = facts.freeKb[directory] ?? Number.POSITIVE_INFINITY;
     if (availableKb >= needed) continue;

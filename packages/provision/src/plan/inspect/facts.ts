@@ -87,6 +87,8 @@ export interface HostFacts {
   oldPrograms: string[];
   /** The names of the VMs that run on this host. */
   machines: string[];
+  /** The version of the DRBD module on disk, which a boot loads. Null unless the host has a copy of a replicated disk. */
+  drbdModule: string | null;
   /** A digest that identifies the set of keys without revealing them. */
   keys: string | null;
   /** A digest that identifies the cluster. It is the same on all its hosts, and survives key rotation. */

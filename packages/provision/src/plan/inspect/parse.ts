@@ -109,6 +109,7 @@ export function readInspection(output: string, mark: string, nowMs: number): Hos
     featuresBefore: part("features-before").match(/\S+/g) ?? [],
     oldPrograms: nonEmptyLines(part("old-programs")),
     machines: nonEmptyLines(part("machines")),
+    drbdModule: part("drbd-module") || null,
     keys: part("keys") || null,
     clusterMark: part("cluster-mark") || null,
     certificates: part("certificates"),

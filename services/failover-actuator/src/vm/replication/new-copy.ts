@@ -20,6 +20,21 @@ export function survey(bus: Bus, node: NodeId, directory: string, disks: readonl
   return bus.request("failover-actuator", "replication-survey", node, request, SURVEY_TIMEOUT_MS);
 }
 
+/** The files of the copies that a host has or is about to get. */
+export function copyFilesOn(records: readonly Replication[], node: NodeId) {
+  return records.flatMap(({ disks, copies, replacement }) =>
+    [...copies, ...(replacement?.copy == null ? [] : [replacement.copy])]
+      .filter((copy) => copy.node === node)
+      .flatMap(({ paths, stage }) =>
+        paths.map((path, volume) => ({
+          path,
+          sizeBytes: disks[volume]?.sizeBytes ?? 0,
+          isCreated: stage !== "blank",
+        })),
+      ),
+  );
+}
+
 interface WantedCopy {
   readonly vm: string;
   readonly disks: Replication["disks"];
@@ -86,7 +101,7 @@ function asObjection(error: unknown): string {
 
 /** Returns words that follow a directory or a host. */
 export function lackOfRoom(freeBytes: number, neededBytes: number): string {
-  return `has ${sizeText(freeBytes)} free, and needs ${sizeText(neededBytes)} plus a reserve of ${sizeText(RESERVE_BYTES)}`;
+  return `has ${sizeText(freeBytes)} free, and needs ${sizeText(neededBytes)} plus a reserve of ${sizeText(RESERVE_BYTES)} (other copies count with their full size)`;
 }
 
 function sizeText(bytes: number): string {

@@ -11,7 +11,14 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import { accessTo, copyOn, type DiskUse, diskUseOf, isReleased, type VmsLoop } from "@quorate/core-vm";
-import { type Drbd, replicationMarks, type StorageDriver, switchDisks } from "@quorate/host";
+import {
+  type Drbd,
+  qcow2DevicesOf,
+  replicationMarks,
+  type StorageDriver,
+  type StorageVm,
+  switchDisks,
+} from "@quorate/host";
 import { monotonicUs } from "@quorate/runtime";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
@@ -135,17 +142,16 @@ export class ReplicatedDisks {
       const marks = replication === undefined ? [] : replicationMarks(replication, images);
       return Promise.resolve({ marks, warnings: [] });
     },
-    prepare: async ({ vm, number, marks }) => {
-      const id = marks[0]?.["replication"] ?? "";
-      const access = await this.copies.until((state) => {
-        const verdict = this.#aborted.has(number) ? "refused" : accessTo(state, id);
-        return verdict === "pending" ? null : verdict;
-      }, ACCESS_TIMEOUT_MS);
-      if (access === "granted") return;
-      const why =
-        access === "refused" ? "is not known to be current" : `did not become writable${this.#failureOf(id)}`;
-      const hint = `See: quorate vm show ${quotedForShell(vm)}`;
-      throw new QuorateError("STORAGE_UNREACHABLE", `This host's copy of the disks of ${vm} ${why}.`, hint);
+    prepare: async (vm, arrival) => {
+      await this.#untilGranted(vm);
+      // The source of a live migration still has the images open.
+      const devices = arrival.by === "start" ? qcow2DevicesOf(vm) : [];
+      if (devices.length === 0) return;
+      // The VM starts even if this fails.
+      const failed = (error: unknown) =>
+        this.#options.logFailure(error, `the leaked clusters of ${vm.vm} were not freed`);
+      await Promise.all(devices.map((device) => this.drbd.freeLeakedClusters(device).catch(failed)));
+      await this.#untilGranted(vm);
     },
     abort: (number) => {
       this.#aborted.add(number);
@@ -169,6 +175,19 @@ export class ReplicatedDisks {
     probe: (name) => Promise.reject(new Error(`${name} cannot be probed`)),
     close: () => Promise.resolve(),
   };
+
+  async #untilGranted({ vm, number, marks }: StorageVm): Promise<void> {
+    const id = marks[0]?.["replication"] ?? "";
+    const access = await this.copies.until((state) => {
+      const verdict = this.#aborted.has(number) ? "refused" : accessTo(state, id);
+      return verdict === "pending" ? null : verdict;
+    }, ACCESS_TIMEOUT_MS);
+    if (access === "granted") return;
+    const why =
+      access === "refused" ? "is not known to be current" : `did not become writable${this.#failureOf(id)}`;
+    const hint = `See: quorate vm show ${quotedForShell(vm)}`;
+    throw new QuorateError("STORAGE_UNREACHABLE", `This host's copy of the disks of ${vm} ${why}.`, hint);
+  }
 
   #logReason(reason: ReceivedReason, replication: string | undefined): void {
     const vm = replication === undefined ? undefined : this.vmOf(replication);

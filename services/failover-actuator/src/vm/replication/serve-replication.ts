@@ -5,6 +5,7 @@ import type { Bus, BusSubscription } from "@quorate/runtime";
 import { masterTerm } from "../commands/confirm-off.ts";
 import type { VmComponents } from "../components.ts";
 import { grow } from "./grow.ts";
+import { copyFilesOn } from "./new-copy.ts";
 import { replicate } from "./replicate.ts";
 import { unreplicate } from "./unreplicate.ts";
 import { useCopy } from "./use-copy.ts";
@@ -13,6 +14,7 @@ export function serveReplication(bus: Bus, components: VmComponents): BusSubscri
   const service = "failover-actuator";
   const { replicated } = components;
   const { drbd } = replicated;
+  const ownFiles = () => copyFilesOn(replicated.active, components.vmLoop.host.config.node);
   return [
     bus.serve(service, "machine-replicate", (request) => replicate(bus, components, request)),
     bus.serve(service, "machine-unreplicate", (request) => unreplicate(components, request)),
@@ -23,7 +25,7 @@ export function serveReplication(bus: Bus, components: VmComponents): BusSubscri
       const [lacks, isDirectory, freeBytes] = await Promise.all([
         drbd.lacks(),
         drbd.isDirectory(directory),
-        drbd.freeBytesIn(directory),
+        drbd.freeBytesIn(directory, ownFiles()),
       ]);
       const sizes = lacks.length > 0 ? [] : await Promise.all(disks.map((disk) => drbd.sizeOf(disk)));
       return { lacks, isDirectory, freeBytes, sizes };
@@ -31,7 +33,7 @@ export function serveReplication(bus: Bus, components: VmComponents): BusSubscri
     bus.serve(service, "replication-switch-obstacle", async ({ vm, uuid, disks }) => ({
       obstacle: replicated.hasStarted(vm) ? await switchObstacle(replicated.domain(uuid), disks) : null,
     })),
-    bus.serve(service, "replication-room", ({ path }) => drbd.roomOf(path)),
+    bus.serve(service, "replication-room", ({ path }) => drbd.roomOf(path, ownFiles())),
     bus.serve(service, "replication-growth", async ({ uuid, target, path, guestBytes }) => {
       const { format, sizeBytes: seenBytes } = await replicated.domain(uuid).disk(target);
       return {

@@ -45,7 +45,7 @@ function lossOf({ isCurrent }: DiskCopy, { state }: CopyReport, other: DiskCopy 
   if (state !== "unverified" && state !== "outdated")
     return "This copy may be a mix of old and new blocks, or damaged. The guest's file systems may be unusable.";
   if (isCurrent && state === "unverified")
-    return "This copy was current when a quorum last stored that. Writes are lost only if it failed before its host did.";
+    return "This copy was current when a quorum last stored that. If its disk or the link failed before its host did, every write since then is lost. If both hosts lost power, it may lack the last writes, even those that the guest had flushed.";
   const where = other === undefined ? "" : ` on node ${other.node}`;
   return `This copy is out of date. Every write that the guest has made${where} since it fell behind is lost.`;
 }
