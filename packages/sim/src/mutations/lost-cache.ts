@@ -8,7 +8,11 @@ const SHELL = `${MODEL}/shell.ts`;
 
 const RUNS = [seedsOf("replicated-disks", 3000)];
 const SCENARIOS = [seedsOf("replicated-disks-scenarios", 1000)];
-const IGNORED_DIFFERENCES = edit(LOST_CACHE, "return seen.hasDifferences || seen.isSuspect;", "return seen.isSuspect;");
+const IGNORED_DIFFERENCES = edit(
+  LOST_CACHE,
+  "return seen.hasDifferences || seen.isSuspect;",
+  "return seen.isSuspect;",
+);
 
 /** The guards against a disk that loses its cache below DRBD. Those of the driver are removed from its model. */
 export const LOST_CACHE_GUARDS = guards({
