@@ -1,5 +1,5 @@
 # Runs scripts for src/user-mode/user-mode-host.ts, several at a time over one console. Each line is "JOB VERB HEX".
-# It reads the verbs run, input and end (of the input), and writes ready, stdout, stderr and exit.
+# It reads the verbs run, input and end (of the input), and writes ready, taken (a count of bytes), stdout, stderr and exit.
 use strict;
 use warnings;
 
@@ -28,7 +28,7 @@ sub start {
 }
 
 sub take_orders {
-  sysread STDIN, $received, 65536, length $received;
+  answer(0, "taken", sysread STDIN, $received, 65536, length $received);
   while ($received =~ s/^(\d+) (\w+) (\w*)\n//) {
     my ($job, $verb, $text) = ($1, $2, pack "H*", $3);
     if ($verb eq "run") { start($job, $text) }

@@ -25,6 +25,8 @@ import { ShellHost } from "../test-bed.ts";
 const LIMIT_MS = 300_000;
 const CONSOLE_TAIL_CHARS = 100_000;
 const CHECKOUT = "/root/quorate";
+/** The kernel never reads its console again once that has had 4 KiB waiting. */
+const CONSOLE_WINDOW_CHARS = 3000;
 const BRIDGE = "br0";
 
 export interface UserModePlan {
@@ -50,6 +52,7 @@ export class UserModeHost extends ShellHost {
   #lastJob = 0;
   #kernel: ChildProcess | null = null;
   #console = "";
+  #orders = { unsent: "", untaken: 0 };
 
   constructor(id: number, root: string, plan: UserModePlan, resources: DebianBedResources) {
     super();
@@ -88,6 +91,7 @@ export class UserModeHost extends ShellHost {
     const [file = "", ...rest] = [...DIE_WITH_PARENT, ...this.#inBed(this.#kernelCommand(keepsSystemWrites))];
     const kernel = spawn(file, rest, { stdio: ["ignore", "pipe", "pipe", "pipe", "pipe"], detached: true });
     this.#kernel = kernel;
+    this.#orders = { unsent: "", untaken: 0 };
     for (const stream of [kernel.stdout, kernel.stderr])
       stream?.setEncoding("utf8").on("data", (output: string) => {
         this.#console = (this.#console + output).slice(-CONSOLE_TAIL_CHARS);
@@ -144,10 +148,14 @@ export class UserModeHost extends ShellHost {
   }
 
   #start(script: string) {
-    const orders = this.#kernel?.stdio[3] as Duplex | undefined;
-    if (orders === undefined) throw new QuorateError("USAGE", `${this.name} has no power`, "Boot it first.");
+    const kernel = this.#kernel;
+    if (kernel === null) throw new QuorateError("USAGE", `${this.name} has no power`, "Boot it first.");
     const number = ++this.#lastJob;
-    const order = (verb: string, data: Buffer) => orders.write(`${number} ${verb} ${data.toString("hex")}\n`);
+    const order = (verb: string, data: Buffer) => {
+      if (this.#kernel !== kernel) return;
+      this.#orders.unsent += `${number} ${verb} ${data.toString("hex")}\n`;
+      this.#send(0);
+    };
     const { promise: exited, resolve } = Promise.withResolvers<number>();
     const job: Job = {
       ...{ stdout: new PassThrough(), stderr: new PassThrough() },
@@ -172,10 +180,18 @@ export class UserModeHost extends ShellHost {
     return { stdin, job, exited };
   }
 
+  #send(takenChars: number): void {
+    const untaken = this.#orders.untaken - takenChars;
+    const part = this.#orders.unsent.slice(0, CONSOLE_WINDOW_CHARS - untaken);
+    this.#orders = { unsent: this.#orders.unsent.slice(part.length), untaken: untaken + part.length };
+    if (part !== "") (this.#kernel?.stdio[3] as Duplex | undefined)?.write(part);
+  }
+
   #take(line: string): void {
     const [number, verb, hex = ""] = line.split(" ");
     const [job, data] = [this.#jobs.get(Number(number)), Buffer.from(hex, "hex")];
-    if (verb === "exit") job?.exit(Number(data.toString()));
+    if (verb === "taken") this.#send(Number(data.toString()));
+    else if (verb === "exit") job?.exit(Number(data.toString()));
     else if (verb === "stdout" || verb === "stderr") job?.[verb].write(data);
   }
 
@@ -211,7 +227,7 @@ export class UserModeHost extends ShellHost {
       `vec0:transport=tap,ifname=${this.name},mac=02:00:00:00:00:0${this.id},depth=128,gro=1`,
       ...["con=null", "ssl=null", "con0=null,fd:1", "con1=fd:3,fd:4", "raid=noautodetect"],
       // These measure the CPU or test ciphers, for seconds.
-      ...["initcall_blacklist=raid6_select_algo,calibrate_xor_blocks,init_btrfs_fs", "cryptomgr.notests"],
+      ...["initcall_blacklist=raid6_select_algo,calibrate_xor_blocks", "cryptomgr.notests"],
       ...["init=/bin/sh", "--", "-c", `"mount -t hostfs -o ro none ${CHECKOUT}; exec sh ${init}"`],
     ];
   }

@@ -286,6 +286,14 @@ case $step in
     configure
     rm -f "$run/stamp"
     for module in drbd loop dm_delay; do [ -d "/sys/module/$module" ] || modprobe "$module"; done
+    read -r version </sys/module/drbd/version
+    case $version in
+      8.4.*) ;;
+      *)
+        echo "the loaded module is DRBD $version, and Quorate needs the kernel's own 8.4. Remove the other (apt-get remove drbd-dkms), and reboot" >&2
+        exit 1
+        ;;
+    esac
     hide_from_udev
     is_up || adm new-resource "$resource"
     volume=$(volumes | wc -l)
@@ -362,6 +370,9 @@ case $step in
     if is_primary && volumes | grep -qv ' UpToDate$'; then echo "the disk has failed" >&2; exit 1; fi
     clear_mark
     rm -f "$run/two-primaries"
+    # A volume that an older Quorate has attached would slow down the resync whenever the guest is busy.
+    find_mapping "$id" 0 || is_suspended ||
+      volumes | while read -r _ minor _; do drbdsetup disk-options "$minor" --c-min-rate=0 || true; done
     adm connect "$@" "$resource"
     ;;
 
