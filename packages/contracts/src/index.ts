@@ -26,6 +26,7 @@ export * from "./timing.ts";
 export * from "./vm/balancing.ts";
 export * from "./vm/copy-notes.ts";
 export * from "./vm/devices.ts";
+export * from "./vm/disks.ts";
 export * from "./vm/features.ts";
 export * from "./vm/fence-test.ts";
 export * from "./vm/firmware.ts";

@@ -31,6 +31,8 @@ export { forgottenVms, shadowedRecords, waitingSuccessors } from "./forgotten.ts
 export { type VmsDeps, VmsLoop, type VmsSettings } from "./loop.ts";
 export { failbackWaits } from "./master/balance/failback-waits.ts";
 export { planMoves } from "./master/balance/plan-moves.ts";
+export { diskConflicts } from "./master/disk-conflicts.ts";
+export { runningDigests } from "./master/open-disks.ts";
 export { vmsNotRunning } from "./master/not-running.ts";
 export { isOffWanted } from "./master/power-device.ts";
 export { whyNotOff } from "./master/power-off-proofs.ts";

@@ -28,6 +28,7 @@ import {
   type RelocatorState,
 } from "./master/state.ts";
 import { straysOf } from "./master/queries.ts";
+import { withUnmanagedElsewhere } from "./master/unmanaged-disks.ts";
 
 /** The settings that derive from the cluster's configuration. */
 export interface VmsSettings {
@@ -206,7 +207,7 @@ export class VmsLoop {
       if (effect.kind === "step") {
         const { id } = effect;
         this.#deps.begin(effect.step, (outcome) => this.toHost({ kind: "done", id, outcome }));
-      } else this.#deps.publishReport(effect.report);
+      } else this.#deps.publishReport(withUnmanagedElsewhere(effect.report, this.#relocator, nowUs));
     }
     if (result.reasons.length > 0) this.#deps.notify(result.reasons);
     this.#deps.wakeAfter("host", Math.min(result.wakeAtUs - nowUs, WAKE_LIMIT_US), this.#tickHost);

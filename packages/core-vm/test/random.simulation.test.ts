@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import {
   blockedReasons,
   hasConverged,
+  runAttachmentSchedule,
   runProofSchedule,
   runSchedule,
   runSnapshotSchedule,
@@ -72,6 +73,18 @@ describe("VMs under random faults", () => {
     }
     expect(total.departures).toBeGreaterThan(3 * seeds);
     expect(total.moves).toBeGreaterThan(seeds);
+  });
+
+  it("are never started or resumed with a disk that was attached to another VM, and all run in the end", () => {
+    const seeds = seriesLength({ short: 10, long: 100 });
+    let waits = 0;
+    for (let seed = 1; seed <= seeds; seed += 1) {
+      const world = runAttachmentSchedule(seed);
+      expect(world.violations, `seed ${seed}\n${world.log.slice(-40).join("\n")}`).toEqual([]);
+      expect(hasConverged(world), `seed ${seed}: ${blockedReasons(world)}`).toBe(true);
+      waits += world.log.filter((line) => line.includes("VM_DISK_IN_USE")).length;
+    }
+    expect(waits).toBeGreaterThan(2 * seeds);
   });
 
   it("never lose the writes since a snapshot that was made outside Quorate, and all run in the end", () => {

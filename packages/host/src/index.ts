@@ -43,6 +43,8 @@ export { imagePathsOf, isHostLocalDisk } from "./definition/read-disks.ts";
 export { completeDefinition, needsConfinement } from "./definition/complete-definition.ts";
 export { couldBePortal, hasUnnamedServers, usesIscsi } from "./storage/iscsi/portals.ts";
 export { ownUserWarnings } from "./definition/own-user-warnings.ts";
+export { diskUsesOf, imageUsesOf } from "./definition/disk-identity.ts";
+export { removedDevices } from "./definition/removed-devices.ts";
 export { hotpluggedDevices } from "./definition/hotplugged-devices.ts";
 export { liveObstacles, needsSameProcessor } from "./definition/migration-obstacles.ts";
 export { isVmLink, vmNumber, vmUser, tapName } from "./definition/vm-number.ts";

@@ -47,6 +47,7 @@ const OF_CLUSTER = codes(
   "storage_gone",
   "host_lacks",
   "leftover_definition",
+  "disk_conflict",
   "machine_waits",
   "machine_keeps_ending",
   "guest_failed",

@@ -9,6 +9,7 @@ import { ReceivedCodeSchema } from "./reason.ts";
 import { TermSchema } from "./voter-state.ts";
 import { NodeIdSchema, WatchdogConfigSchema } from "../cluster-config.ts";
 import { MoveMarkSchema } from "../vm/balancing.ts";
+import { UnmanagedDisksSchema } from "../vm/disks.ts";
 import { GuestHealthSchema } from "../vm/health.ts";
 import { UnnamedPortalSchema } from "../vm/portals.ts";
 import { CopyReportSchema } from "../vm/replication.ts";
@@ -128,6 +129,10 @@ export const VmRecordSchema = z.object({
        * restart.
        */
       given: z.array(z.string()).optional(),
+      /** A note on each detached disk and changed medium, which a restart brings back. */
+      removed: z.array(z.string()).optional(),
+      /** The source's `released.ranWith`, until this host has compared the instance that has migrated here. */
+      arrivedWith: z.string().optional(),
       /** The instance's memory and CPUs, if it has more than its next start will give it. */
       size: z.object({ memoryMib: z.int().min(0), vcpus: z.int().min(0) }).optional(),
     })
@@ -158,9 +163,10 @@ export const VmRecordSchema = z.object({
   unprotected: z.object({ revision: z.int().min(0), stage: z.enum(["asked", "open", "ending"]) }).optional(),
   /**
    * The placement has ended on the writer's host: no instance is left and none will be started under it. This is
-   * written to disk before it is reported. `to` is the placement of the target of a live migration.
+   * written to disk before it is reported. `to` is the placement of the target of a live migration, and `ranWith`
+   * the definition of the instance that went there, if that is not the record's.
    */
-  released: z.object({ to: PlacementNameSchema.nullable() }).nullable(),
+  released: z.object({ to: PlacementNameSchema.nullable(), ranWith: z.string().optional() }).nullable(),
 });
 export type VmRecord = z.infer<typeof VmRecordSchema>;
 
@@ -340,6 +346,12 @@ export const VmReportSchema = z.object({
   storageHandovers: z.array(z.object({ vm: VmIdSchema, kinds: z.record(z.string(), z.string()) })).optional(),
   /** The definitions of managed VMs that this host's libvirt keeps. */
   leftovers: z.array(LeftoverSchema).optional(),
+  /** The running domains that Quorate did not start and that have writable disks, sorted by name. */
+  unmanaged: z.array(UnmanagedDisksSchema).optional(),
+  /** The last `unmanaged` of each host that has fallen silent. */
+  unmanagedElsewhere: z
+    .array(z.object({ node: NodeIdSchema, domains: z.array(UnmanagedDisksSchema) }))
+    .optional(),
   /** This host's copies of replicated disks. */
   diskCopies: z.array(CopyReportSchema).optional(),
   /** This host hears one of an earlier version, or did until a moment ago. */

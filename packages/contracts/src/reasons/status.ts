@@ -72,6 +72,11 @@ export const STATUS_FINDINGS = {
     rule: "A VM with replicated disks has fewer than two copies that are known to be current.",
     otherwise: "It ends when both copies are current, or when `quorate vm unreplicate` has completed.",
   },
+  disk_conflict: {
+    weight: "important",
+    rule: "Another VM has a writable disk open that a managed VM uses or has in its definition.",
+    otherwise: "It ends when one of the two no longer has the disk.",
+  },
   host_lacks: {
     weight: "notable",
     rule: "A host lacks something that a VM which should run needs, such as a bridge, a secret or an emulator.",

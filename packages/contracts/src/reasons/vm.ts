@@ -109,6 +109,12 @@ export const VM_DECISIONS = {
     otherwise:
       "If the other VM's host had been fenced for it, or had confirmed its end, this VM would have been started.",
   },
+  VM_DISK_IN_USE: {
+    weight: "important",
+    rule: "A VM is not started while another VM, managed or not, has one of its writable disks open, unless the disk is shareable in both.",
+    otherwise:
+      "It starts when the other VM has detached the disk or has ended, or when it is defined without that disk.",
+  },
   VM_BOOT_GRACE: {
     weight: "notable",
     rule: "After all hosts were off, a node that has not appeared yet gets some time (`boot_grace`) before its VMs are started elsewhere.",

@@ -21,6 +21,8 @@ export const VM_FEATURES = [
   "replicated-disks",
   /** The settings that `vmRuleSettings` lists. */
   "vm-rules",
+  /** The host notices detached disks, and reports those of unmanaged domains. */
+  "open-disks",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 

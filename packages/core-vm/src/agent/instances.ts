@@ -180,7 +180,9 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   // An instance that already exists, for example after a live migration, runs with the definition that its source
   // started.
   const fresh = startedFrom(record);
-  const started = facts.instance === null ? fresh : (ordered.started ?? fresh);
+  const arrivedWith = ordered.released?.ranWith;
+  const arrived = ordered.started ?? (arrivedWith === undefined ? fresh : { ...fresh, arrivedWith });
+  const started = facts.instance === null ? fresh : arrived;
   const guarantee = shorterGuarantee(own?.watchdogUs, ordered.watchdogUs);
   const isSame = own?.definition === record.definition && own.snapshot !== undefined;
   const snapshot = isSame ? { snapshot: own.snapshot } : {};

@@ -1,4 +1,4 @@
-import type { VmId, VmRecord } from "@quorate/contracts";
+import { isSameJson, type VmId, type VmRecord } from "@quorate/contracts";
 import type { VmContext } from "./state.ts";
 import { samePlacement } from "../placement.ts";
 
@@ -24,8 +24,30 @@ export function followRunning(context: VmContext, { vm, seen, next, started }: R
   if (record.definition !== seen.definition || (record.started?.definition ?? null) !== seen.started) return;
   if (!samePlacement(facts.instance?.placement, record.placement)) return;
   facts.record = { ...record, ...next, started, revision: record.revision + 1 };
-  const message = `${vm} was changed while running here: ${consequence(record, facts.record)}`;
+  if (isOnlyArrival(record, facts.record)) return;
+  const message = messageOf(record, facts.record);
   context.recordReason("VM_CHANGED", message, { vm, snapshot: next.snapshot ?? null });
+}
+
+function isOnlyArrival(before: VmRecord, after: VmRecord): boolean {
+  if (before.started?.arrivedWith === undefined) return false;
+  const { arrivedWith: _compared, ...started } = before.started;
+  return before.definition === after.definition && isSameJson(started, after.started);
+}
+
+/** A drive is empty too if its medium was missing at the start, so that is not called a change. */
+function messageOf(before: VmRecord, after: VmRecord): string {
+  const changed = `${after.vm} was changed while running here: ${consequence(before, after)}`;
+  const [known, removed] = [before.started?.removed ?? [], after.started?.removed ?? []];
+  if (isSameJson(known, removed)) return changed;
+  const text =
+    removed.length === 0
+      ? `${after.vm} has the disks and media of its definition again.`
+      : `${after.vm} differs from its definition: ${removed.join("; ")}.`;
+  const isAlone =
+    before.definition === after.definition &&
+    isSameJson(before.started?.given ?? [], after.started?.given ?? []);
+  return isAlone ? text : `${changed} ${text}`;
 }
 
 function consequence(before: VmRecord, after: VmRecord): string {

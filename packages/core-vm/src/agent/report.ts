@@ -58,6 +58,7 @@ function bodyOf(context: VmContext): Omit<VmReport, "sequence"> {
     storageGone: state.storageGone,
     ...(state.network.gone.length === 0 ? {} : { networkGone: [...state.network.gone] }),
     ...(state.network.used.length === 0 ? {} : { bridges: [...state.network.used] }),
+    ...(state.unmanaged?.length ? { unmanaged: [...state.unmanaged] } : {}),
     watchdogUs: state.config.watchdogUs,
     ...(isHypervisorSilent(context) ? { hypervisorSilent: true } : {}),
     ...(state.leaving === null ? {} : { leaving: true }),

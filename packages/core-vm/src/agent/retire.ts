@@ -84,7 +84,11 @@ export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
   // If the instance was found gone at start-up, it may have sent something just before this process or the host
   // restarted.
   if (!isQuiet(context, facts)) return;
-  facts.record = { ...record, ...releasedMark(facts), started: null, released: { to: facts.movedTo } };
+  // The instance takes the disks that were attached to it along.
+  const ranWith = record.started?.arrivedWith ?? record.started?.definition ?? record.definition;
+  const isChanged = facts.movedTo !== null && ranWith !== record.definition;
+  const released = { to: facts.movedTo, ...(isChanged ? { ranWith } : {}) };
+  facts.record = { ...record, ...releasedMark(facts), started: null, released };
   facts.movedTo = null;
   facts.confirmed = null;
 }

@@ -6,6 +6,7 @@ import type {
   NodeId,
   PlacementName,
   StorageFence,
+  UnmanagedDisks,
   UnprotectedMark,
   ViewName,
   VmId,
@@ -230,6 +231,8 @@ export interface VmHostState extends StepLedger<VmStep> {
     cutOffAs?: Readonly<Record<VmId, InstanceReport["cutOffAs"]>> | undefined;
     used: readonly string[];
   };
+  /** The disks of the domains that run here without Quorate. */
+  unmanaged?: readonly UnmanagedDisks[];
   /** When the next periodic `join-storage` is due. */
   joinDueUs: number;
   /** Whether the last `join-storage` concerned any storage. If so another follows, by which the driver forgets unused ones. */

@@ -4,6 +4,7 @@ import {
   type Issuer,
   type MigrationProgress,
   type StepResult,
+  type UnmanagedDisks,
   type VmId,
   type VmRecord,
   type VmAssignment,
@@ -72,6 +73,7 @@ export type VmHostInput =
   | ({ kind: "protection" } & ProtectionRequest)
   /** A running VM was found to differ from its record. */
   | { kind: "runs"; running: RunningVm }
+  | { kind: "unmanaged"; domains: readonly UnmanagedDisks[] }
   /** A sample of libvirt's statistics for an outgoing live migration. */
   | { kind: "migration"; vm: VmId; progress: MigrationProgress }
   | { kind: "storage"; gone: readonly string[] }
@@ -149,6 +151,9 @@ function take(context: VmContext, input: VmHostInput): void {
       return takeProtectionRequest(context, input);
     case "runs":
       return followRunning(context, input.running);
+    case "unmanaged":
+      state.unmanaged = input.domains;
+      return;
     case "migration":
       return takeProgress(context, input.vm, input.progress);
     case "storage":

@@ -13,6 +13,7 @@ import { isOutsideHosts } from "../planner/capacity.ts";
 import { backupOf, drainWaitsForBackup } from "./backup-waits.ts";
 import { whyNotOptional } from "./balance/optional-moves.ts";
 import { hasFailedCopy, lacksCopy } from "./disk-copies.ts";
+import { disksInUse } from "./disk-holds.ts";
 import { endDrainPause, isDrainPaused } from "./migration-cancel.ts";
 import { restartHint, unlikeHosts, whyUnlike } from "./migration-cpu.ts";
 import { markOf } from "./move-marks.ts";
@@ -42,7 +43,7 @@ export function beginMoves(context: RelocatorContext): void {
     const { vm } = entry;
     const asked = masterState.moves[vm];
     if (asked?.isRestart === true) {
-      restartInPlace(context, entry, newest.record, asked);
+      restartInPlace(context, entry, newest, asked);
       continue;
     }
     if (asked?.to === entry.state.owner) delete masterState.moves[vm];
@@ -248,12 +249,14 @@ function restartThere(
 function restartInPlace(
   context: RelocatorContext,
   entry: OwnedEntry,
-  record: VmRecord,
+  newest: StoredRecord,
   { to, askedAtUs, by }: MasterState["moves"][VmId],
 ): void {
   const { masterState, state } = context;
   const { owner } = entry.state;
-  if (waitsUntil(context, askedAtUs + MOVE_REQUEST_TOKENS * state.config.tokenUs)) {
+  const { record } = newest;
+  const [inUse] = disksInUse(context, newest);
+  if (inUse === undefined && waitsUntil(context, askedAtUs + MOVE_REQUEST_TOKENS * state.config.tokenUs)) {
     const isReady =
       to === owner && isMovable(context, entry, record) && !lacksStorage(context, owner, record);
     return isReady ? restartThere(context, entry, owner, by) : undefined;
@@ -261,6 +264,9 @@ function restartInPlace(
   delete masterState.moves[entry.vm];
   masterState.refusals[entry.vm] = {
     to,
-    why: "it is not running there, or could not be started there again",
+    why:
+      inUse === undefined
+        ? "it is not running there, or could not be started there again"
+        : `its next start needs ${inUse.what}`,
   };
 }

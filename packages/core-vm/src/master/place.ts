@@ -1,6 +1,13 @@
 import { CLOCK_RATE_ERROR, type NodeId, type ReasonCode, type VmId, type VmRecord } from "@quorate/contracts";
 import { waitsForDesired } from "./desired-holds.ts";
 import { lacksCopy, whyNoCopy } from "./disk-copies.ts";
+import {
+  disksInUse,
+  disksSettledAtUs,
+  waitsForDisk,
+  waitsForReading,
+  waitsForUnreadDisks,
+} from "./disk-holds.ts";
 import { lacksOf, planWithFallback, withoutLacks } from "./requirements.ts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "../planner/planner.ts";
 import { waitForHost } from "./relocate-after.ts";
@@ -46,8 +53,17 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
       else delete state.blocked[vm];
       continue;
     }
-    if (mayBePlaced(context, entry, newest)) waiting.push(planVmOf(context, entry, newest));
+    if (!mayBePlaced(context, entry, newest) || waitsForDisk(context, vm, isForecast)) continue;
+    waiting.push(planVmOf(context, entry, newest));
   }
+  if (
+    !isForecast &&
+    waitsForReading(
+      context,
+      waiting.map(({ vm }) => vm),
+    )
+  )
+    return;
   if (waiting.length === 0) return;
   if (quorumStatus.disarmed) {
     for (const { vm } of waiting) block(context, vm, "DISARMED", `${vm} waits: automatic failover is off.`);
@@ -75,8 +91,11 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
     const reason = left.get(vm.vm);
     if (entry === undefined) continue;
     if (node !== undefined && isHeld(entry)) entry.plannedOn = node;
-    else if (node !== undefined) assignOwner(context, entry, node);
-    else if (reason !== undefined) {
+    else if (node !== undefined) {
+      // A VM that was placed earlier in this pass may have the same disk.
+      if (!waitsForDisk(context, vm.vm, isForecast) && !waitsForUnreadDisks(context, vm.vm))
+        assignOwner(context, entry, node);
+    } else if (reason !== undefined) {
       endOrderWait(entry);
       block(context, vm.vm, ...explainNoHost(context, vm.vm, reason.message));
     }
@@ -190,8 +209,10 @@ export function planVmOf(
     !entry.moveBroken;
   const size = (isLive ? record.started?.size : undefined) ?? record;
   const restart = restartOf(entry.state);
+  // `placeAll` checks the disks of a VM that is down itself.
+  const isDown = !isRestart && needsPlace(context, entry, record);
   const vm: PlanVm = {
-    lacks: lacksOf(context, entry.vm, isLive),
+    lacks: [...(isLive || isDown ? [] : disksInUse(context, newest)), ...lacksOf(context, entry.vm, isLive)],
     vm: entry.vm,
     memoryMib: size.memoryMib,
     vcpus: size.vcpus,
@@ -283,7 +304,11 @@ function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): v
   const isFencedByStorage = newestRecord(context, entry.vm)?.record.fencedByStorage === true;
   entry.fence = isFencedByStorage ? fenceFor(context, entry.vm) : undefined;
   // The host measures the wait on its own clock, which may run faster.
-  const waitUs = Math.max(0, settledAtUs(context, entry.vm) - nowUs);
+  const waitUs = Math.max(
+    0,
+    settledAtUs(context, entry.vm) - nowUs,
+    disksSettledAtUs(context, entry.vm) - nowUs,
+  );
   entry.notBeforeUs = nowUs + Math.ceil(waitUs * (1 + 2 * CLOCK_RATE_ERROR));
   delete state.blocked[entry.vm];
   const message = `${entry.vm} will be started on node ${node}: it is confirmed not to run on any other host.`;

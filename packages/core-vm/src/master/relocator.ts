@@ -10,6 +10,7 @@ import {
 } from "@quorate/contracts";
 import { clearStoppingHosts } from "./stopping-hosts.ts";
 import { disownReplaced } from "./desired-holds.ts";
+import { isReading, withdrawQueuedStarts } from "./disk-holds.ts";
 import { leaveStorages } from "./stranded.ts";
 import { recognise } from "./recognise.ts";
 import { WAITS_FOR_HOST } from "./relocate-after.ts";
@@ -57,6 +58,7 @@ export type RelocatorInput =
   | ({ kind: "move"; vm: VmId } & Omit<MasterState["moves"][VmId], "askedAtUs">)
   | { kind: "cancel-move"; vm: VmId; by?: Issuer | undefined }
   | { kind: "lacks"; lacks: NonNullable<RelocatorState["lacks"]> }
+  | { kind: "images"; added: NonNullable<RelocatorState["images"]>; removed: readonly string[] }
   | { kind: "config"; config: RelocatorConfig };
 
 /**
@@ -115,6 +117,7 @@ export function stepRelocator(
   reviewAll(context);
   if (input.kind === "move") askToMove(masterState, input, nowUs);
   reviewGuests(context);
+  withdrawQueuedStarts(context);
   placeAll(context);
   beginMoves(context);
   balance(context);
@@ -171,6 +174,12 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
     case "lacks":
       state.lacks = input.lacks;
       return;
+    case "images": {
+      const images = { ...state.images, ...input.added };
+      for (const digest of input.removed) delete images[digest];
+      state.images = images;
+      return;
+    }
     case "heard":
       for (const { node, atUs } of input.hosts) hear(state, node, atUs);
       return;
@@ -270,7 +279,7 @@ function newMasterState(term: number, isFirstOfTerm: boolean, nowUs: number): Ma
 /** Emits `relocated` once every host has answered or is fenced and every known VM has been considered. */
 function markRelocated(context: RelocatorContext): void {
   const { masterState, state, effects } = context;
-  if (masterState.relocated || masterState.replica === "asked") return;
+  if (masterState.relocated || masterState.replica === "asked" || isReading(context)) return;
   // A VM that waits for its host to return counts as considered too.
   const known = knownVms(context).every((vm) => {
     const code = state.blocked[vm]?.code;

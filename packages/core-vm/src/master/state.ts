@@ -1,4 +1,5 @@
 import type {
+  ImageUse,
   InstanceReport,
   Issuer,
   MoveMark,
@@ -224,6 +225,8 @@ export interface MasterState {
   replica: "asked" | "here" | "none";
   /** When `placeAll` last made a plan. */
   plannedAtUs?: number;
+  /** Since when starts have waited for disks to be read. */
+  readingSinceUs?: number;
   /** The first placement pass of this mastership is complete. */
   relocated: boolean;
 }
@@ -268,6 +271,8 @@ export interface RelocatorState {
   heardAtUs: Record<NodeId, number>;
   /** What hosts lack for each VM. A host that has made no offer counts as lacking nothing. */
   lacks?: Readonly<Record<VmId, readonly VmLack[]>>;
+  /** The images of each definition that has been read, by its digest. Absent if the shell does not supply them. */
+  images?: Readonly<Record<string, readonly ImageUse[]>>;
   masterState: MasterState | null;
   /** The newest term in which this host may have placed VMs. Null until the first quorum status. */
   usedTerm: number | null;

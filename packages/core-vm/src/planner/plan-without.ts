@@ -48,6 +48,11 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
   const context = forecastContext({ ...state, masterState, quorumStatus: supposed }, nowUs);
   const fenceWaitsMs = longestFenceWaitsMs(context);
   placeAll(context, true);
+  // A VM that loses its host gives up the disks that were attached to it, and other VMs may be waiting for them.
+  for (let before = Infinity, held = heldByDisks(context); held > 0 && held < before; ) {
+    placeAll(context, true);
+    [before, held] = [held, heldByDisks(context)];
+  }
   let orderedWithinMs = fencedWithinMs;
   const placed: PlanWithout["placed"] = [];
   for (const entry of sortedValues(context.masterState.table)) {
@@ -80,6 +85,10 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
     (state.reports[node]?.storageGone ?? []).map((storage) => ({ node, storage })),
   );
   return { placed, left, unreachable, orderedWithinMs };
+}
+
+function heldByDisks({ state }: RelocatorContext): number {
+  return Object.values(state.blocked).filter(({ code }) => code === "VM_DISK_IN_USE").length;
 }
 
 /** A storage refuses a host only after the longest `relocate_after` of its VMs that are fenced by their storage. */

@@ -1,6 +1,7 @@
 /** The hosts of `VmWorld`: their initial state, and the part of a report that a released version understands. */
 import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
 import { createRelocatorState, createVmHostState, type PlanPolicy } from "../../src/index.ts";
+import { withUnmanagedElsewhere } from "../../src/master/unmanaged-disks.ts";
 import { type Host, hostConfig, relocatorConfig } from "./model.ts";
 
 export function newHost(
@@ -34,7 +35,12 @@ export function newHost(
   };
 }
 
-export function asReleased(report: VmReport): VmReport {
+/** The report as another host gets it. `isOld` means that one of the two is of a released version. */
+export function reportOf({ relocator }: Host, report: VmReport, nowUs: number, isOld: boolean): VmReport {
+  return isOld ? asReleased(report) : withUnmanagedElsewhere(report, relocator, nowUs);
+}
+
+function asReleased(report: VmReport): VmReport {
   return { ...report, copies: report.copies.map(({ migration: _unknown, ...instance }) => instance) };
 }
 

@@ -1,5 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import { seededRandom } from "@quorate/testing";
+import { Attachments, DISK_OWNER } from "./attachments.ts";
 import { runningAt } from "./invariants.ts";
 import { recordOf } from "./model.ts";
 import { Snapshots } from "./snapshots.ts";
@@ -164,6 +165,51 @@ export function runSnapshotSchedule(seed: number): VmWorld {
     for (const node of [1, 2, 3]) world.powerOn(node);
     for (let wait = 0; wait < 60 && world.violations.length === 0 && !hasConverged(world); wait += 1)
       world.run(500_000);
+  }
+  return world;
+}
+
+/**
+ * A data disk is moved from its VM to another one, managed or not, which all hosts learn of. Then its own VM ends, and faults
+ * and live migrations follow. In every second world one VM cannot fail over, and so is resumed when its host returns.
+ */
+export function runAttachmentSchedule(seed: number): VmWorld {
+  const world = new VmWorld(seed);
+  const random = seededRandom(seed ^ 0x1f83d9ab);
+  const pick = (): NodeId => 1 + Math.floor(random() * 3);
+  const attachments = new Attachments(world);
+  world.attachments = attachments;
+  world.run(1_000_000);
+  VMS.forEach((vm, index) =>
+    world.define(1 + index, recordOf(vm, vm === "c" && seed % 2 === 0 ? { storage: "local" } : {})),
+  );
+  world.run(3_000_000);
+  for (let round = 0; round < 4 && world.violations.length === 0; round += 1) {
+    const borrower = ["b", "c", pick()][pick() - 1] ?? "b";
+    attachments.lend(borrower);
+    world.run(KNOWN_US);
+    world.endInstance(whereIs(world, DISK_OWNER) ?? 1, DISK_OWNER);
+    if (random() < 0.4) {
+      world.cut([typeof borrower === "string" ? (whereIs(world, borrower) ?? 1) : borrower]);
+      world.run(random() * 6_000_000);
+    }
+    for (let each = 1 + random() * 5; each > 0 && world.violations.length === 0; each -= 1) {
+      if (typeof borrower === "string" && random() < 0.3) world.move(borrower, pick());
+      else fault(world, random, pick);
+      world.run(random() * 4_000_000);
+    }
+    world.cut([]);
+    for (const node of [1, 2, 3]) {
+      world.powerOn(node);
+      world.setStorage(node, false);
+    }
+    world.run(5_000_000);
+    attachments.giveBack();
+    world.run(KNOWN_US);
+    for (let wait = 0; wait < 200 && world.violations.length === 0 && !hasConverged(world); wait += 1)
+      world.run(500_000);
+    // Every move that was requested has ended by then.
+    world.run(3_000_000);
   }
   return world;
 }

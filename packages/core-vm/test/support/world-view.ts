@@ -20,3 +20,13 @@ export interface WorldView {
   /** Tells the host's process what a VM really runs with. */
   reportRunning(node: NodeId, running: RunningVm): void;
 }
+
+export function newCounts() {
+  return {
+    ...{ starts: 0, resumes: 0, moves: 0, assigned: 0, suspends: 0, resets: 0, takeOvers: 0, snapshots: 0 },
+    /**
+     * `departures` counts orderly host stops, and `cutShort` the guests that were still running when their host went.
+     */
+    ...{ departures: 0, cutShort: 0 },
+  };
+}

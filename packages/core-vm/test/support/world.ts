@@ -12,6 +12,7 @@ import {
   type VmOutcome,
   type VmStep,
 } from "../../src/index.ts";
+import type { Attachments } from "./attachments.ts";
 import { EventQueue } from "./event-queue.ts";
 import {
   type Instance,
@@ -26,10 +27,11 @@ import {
   relocatorConfig,
 } from "./model.ts";
 import type { Guests } from "./guests.ts";
-import { asReleased, newHost, setPolicy } from "./hosts.ts";
+import { newHost, reportOf, setPolicy } from "./hosts.ts";
 import { checkGates, evaluateOrder } from "./invariants.ts";
 import { Oracle, TOKEN_US } from "./oracle.ts";
 import type { Snapshots } from "./snapshots.ts";
+import { newCounts } from "./world-view.ts";
 import { writeAll } from "./writes.ts";
 
 const WRITE_EVERY_US = 30_000;
@@ -43,13 +45,7 @@ export class VmWorld {
   readonly violations: string[] = [];
   /** For each VM, the execution that its disk currently belongs to. */
   readonly disks = new Map<string, number>();
-  readonly counts = {
-    ...{ starts: 0, resumes: 0, moves: 0, assigned: 0, suspends: 0, resets: 0, takeOvers: 0, snapshots: 0 },
-    /**
-     * `departures` counts orderly host stops, and `cutShort` the guests that were still running when their host went.
-     */
-    ...{ departures: 0, cutShort: 0 },
-  };
+  readonly counts = newCounts();
   /**
    * The VMs that bypass all gates. If there are any, the world also passes on the heard and fence times that proofs
    * need.
@@ -62,6 +58,7 @@ export class VmWorld {
   /** The host whose feeds are delayed until its watchdog has almost expired. */
   lateFeeder: NodeId | null = null;
   snapshots: Snapshots | null = null;
+  attachments: Attachments | null = null;
   guests: Guests | null = null;
   /** Since when each host has had a lease and a running process without a break. */
   readonly #fitSinceUs = new Map<NodeId, number>();
@@ -258,14 +255,13 @@ export class VmWorld {
 
   #startProcess(host: Host): void {
     host.incarnation += 1;
-    host.alive = true;
-    host.inbox = [];
-    host.clean = null;
+    Object.assign(host, { alive: true, inbox: [], clean: null });
     const config = hostConfig(host.node, this.watchdogUs(host.node));
     host.vms = createVmHostState(config, { records: host.disk }, host.incarnation, this.#clock(host));
     host.relocator = createRelocatorState(relocatorConfig(host.node, this.#clock(host) - 500_000_000));
     setPolicy(host, this.policy);
     this.guests?.configure(host);
+    this.attachments?.configure(host);
     this.#notifyStorage(host);
     this.#vm(host, { kind: "tick" });
   }
@@ -295,7 +291,7 @@ export class VmWorld {
         if (effect.kind === "report") {
           for (const other of this.hosts) {
             const isOld = this.released.has(host.node) || this.released.has(other.node);
-            const report = isOld ? asReleased(effect.report) : effect.report;
+            const report = reportOf(host, effect.report, this.#clock(host), isOld);
             this.#send(host.node, other.node, () => this.#relocate(other, { kind: "report", report }));
           }
         } else this.#perform(host, effect.id, effect.step);
@@ -444,6 +440,7 @@ export class VmWorld {
     evaluateOrder(this, host, step);
     this.snapshots?.checkStart(host, step);
     this.guests?.checkOrder(host, step);
+    this.attachments?.checkOrder(host, step);
     const touchesInstance = "vm" in step && step.kind !== "reset-storage";
     if (touchesInstance) host.pendingInstanceSteps += 1;
     const answer = (outcome: VmOutcome) => {

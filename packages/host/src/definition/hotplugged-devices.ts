@@ -5,7 +5,8 @@ import { isStartedOutside } from "./prepare-definition.ts";
 import { readUuid } from "./read-definition.ts";
 import { child, children, layersOf, nameOfLayer } from "./disk-layers.ts";
 import { vmMac, vmNumber, TAP_PREFIX } from "./vm-number.ts";
-import { disksOf } from "./running-disks.ts";
+import { applyResolvedVolumes } from "./libvirt-volumes.ts";
+import { disksOf, isReplacedByAnother } from "./running-disks.ts";
 import { addedResources, largerSize, type VmSize } from "./running-size.ts";
 import { isGatedPort } from "./open-vswitch.ts";
 
@@ -20,15 +21,24 @@ export interface HotpluggedDevices {
 
 /**
  * Finds what was hot-plugged into a running VM and is missing from its definition. `ran` is the definition with which
- * the VM was started.
+ * the VM was started, and `vacated` lists the targets from which the defined disk was detached.
  */
-export function hotpluggedDevices(live: string, definition: string, ran = definition): HotpluggedDevices {
+export function hotpluggedDevices(
+  live: string,
+  definition: string,
+  ran = definition,
+  vacated: readonly string[] = [],
+): HotpluggedDevices {
   const running = parseDomain(live, "the running VM");
   const defined = parseDomain(definition, "the definition");
   const known = disksOf(defined);
-  const disks = [...disksOf(running)].filter(([target]) => !known.has(target));
   const isOutside = isStartedOutside(running);
   const started = ran === definition ? defined : parseDomain(ran, "the definition");
+  applyResolvedVolumes(running, defined);
+  const disks = [...disksOf(running)].filter(([target, disk]) => {
+    const named = known.get(target);
+    return named === undefined || (vacated.includes(target) && isReplacedByAnother(named, disk));
+  });
   const unresolved = macsOnUnresolvedNetworks(started);
   const nics = tagged(running, "interface").filter(
     (nic) => !isOutside && !tapOf(nic).startsWith(TAP_PREFIX) && !unresolved.includes(macOf(nic)),

@@ -23,8 +23,21 @@ import type { HostImage } from "../storage/storage-kind.ts";
 import { devicesOf } from "./xml-elements.ts";
 import { definitionError, parseDomain, positionOf, textOf } from "./parse-domain.ts";
 
-/** Returns an empty list for a drive without a medium. */
-export function readDisk(disk: Element, fileName: string, sharedMounts: readonly string[]): VmDisk[] {
+/** Reads the disks of a domain that need not be manageable: a server may be given by name or by socket. */
+export function readAnyDisks(domain: Element, sharedMounts: readonly string[]): VmDisk[] {
+  return [
+    ...devicesOf(domain, "disk").flatMap((disk) => [
+      ...readDisk(disk, null, sharedMounts),
+      ...readDataStores(disk, null, sharedMounts),
+    ]),
+    ...devicesOf(domain, "memory").flatMap((memory, index) =>
+      readPersistentMemory(memory, index, sharedMounts),
+    ),
+  ];
+}
+
+/** Returns an empty list for a drive without a medium. Without a `fileName` to report, no server is refused. */
+export function readDisk(disk: Element, fileName: string | null, sharedMounts: readonly string[]): VmDisk[] {
   const layers = layersOf(disk);
   if (layers.every(({ source }) => isOnWebServer(source))) return [];
   const images = layers.map((layer) => readImage(layer, fileName, sharedMounts));
@@ -52,7 +65,11 @@ export function readDisk(disk: Element, fileName: string, sharedMounts: readonly
 }
 
 /** A data store is written like the disk itself, so each one counts as a disk with the same target. */
-export function readDataStores(disk: Element, fileName: string, sharedMounts: readonly string[]): VmDisk[] {
+export function readDataStores(
+  disk: Element,
+  fileName: string | null,
+  sharedMounts: readonly string[],
+): VmDisk[] {
   const top = child(disk, "source");
   return dataStoresOf(disk).flatMap((store) => {
     const image = readImage(store, fileName, sharedMounts);
@@ -81,7 +98,7 @@ export function readPersistentMemory(
   return [{ ...image, target: `${model}${index}`, writing: "alone", images: [image] }];
 }
 
-function readImage(layer: DiskLayer, fileName: string, sharedMounts: readonly string[]): DiskImage {
+function readImage(layer: DiskLayer, fileName: string | null, sharedMounts: readonly string[]): DiskImage {
   const { type, source } = layer;
   const found = storageOf(layer);
   const storage = found === null ? {} : { storage: found };
@@ -91,7 +108,7 @@ function readImage(layer: DiskLayer, fileName: string, sharedMounts: readonly st
   }
   const protocol = source.getAttribute("protocol") ?? "?";
   const endpoints = (isOnWebServer(source) ? [] : hostsOf(source)).map((host) =>
-    readEndpoint(host, protocol, fileName),
+    fileName === null ? anyEndpoint(host, protocol) : readEndpoint(host, protocol, fileName),
   );
   const networks = networksOf(source);
   return {
@@ -138,9 +155,13 @@ function writingOf(disk: Element): VmDisk["writing"] {
   return child(disk, "shareable") === null ? "alone" : "shareable";
 }
 
+function anyEndpoint(host: Element, protocol: string): StorageEndpoint {
+  const address = host.getAttribute("name") ?? host.getAttribute("socket") ?? "";
+  return { address, port: Number(host.getAttribute("port") ?? DEFAULT_PORTS[protocol] ?? 0) };
+}
+
 function readEndpoint(host: Element, protocol: string, fileName: string): StorageEndpoint {
-  const address = host.getAttribute("name") ?? "";
-  const port = Number(host.getAttribute("port") ?? DEFAULT_PORTS[protocol] ?? Number.NaN);
+  const { address, port } = anyEndpoint(host, protocol);
   if (
     host.getAttribute("transport") !== "unix" &&
     isIP(address) !== 0 &&

@@ -2,6 +2,7 @@ import { type Document, type Element, XMLSerializer } from "@xmldom/xmldom";
 import { child, children, dataStoresOf, keyOfLayer, layersOf, networksOf, targetOf } from "./disk-layers.ts";
 import { parseDomain } from "./parse-domain.ts";
 import { applyResolvedVolumes } from "./libvirt-volumes.ts";
+import { storageOf } from "../storage/kinds.ts";
 import { cephSourcesOf, setNetworkHosts } from "../storage/ceph/network-hosts.ts";
 
 /**
@@ -33,18 +34,20 @@ export function keepSnapshots(xml: string, before: string): string | null {
 }
 
 /**
- * Updates the definition with which the VM was started to its current disks, including hot-plugged ones. Returns null
- * if unchanged.
+ * Updates the definition with which the VM was started to its current disks, with the hot-plugged ones and without
+ * the detached ones. Returns null if unchanged.
  */
 export function runningDisks(ran: string, live: string): string | null {
   const replaced = followDisks(ran, live, ran);
   const domain = parseDomain(replaced ?? ran, "the definition");
   const known = disksOf(domain);
-  const hotplugged = [...disksOf(parseDomain(live, "the running VM"))].filter(
-    ([target]) => !known.has(target),
-  );
+  const running = parseDomain(live, "the running VM");
+  const hotplugged = [...disksOf(running)].filter(([target]) => !known.has(target));
+  const targets = new Set(disksOf(running).keys());
+  const detached = [...known].filter(([target, disk]) => !targets.has(target) && !isReplicated(disk));
   const devices = child(domain, "devices");
-  if (hotplugged.length === 0 || devices === null) return replaced;
+  if (hotplugged.length + detached.length === 0 || devices === null) return replaced;
+  for (const [, disk] of detached) devices.removeChild(disk);
   for (const [, disk] of hotplugged) {
     const copy = (domain.ownerDocument as Document).importNode(disk, true);
     for (const tag of ["mirror", "alias", "address"])
@@ -53,6 +56,16 @@ export function runningDisks(ran: string, live: string): string | null {
     devices.appendChild(copy);
   }
   return new XMLSerializer().serializeToString(domain);
+}
+
+/** Its device stays primary for as long as the VM runs, attached or not. */
+function isReplicated(disk: Element): boolean {
+  return layersOf(disk).some((layer) => storageOf(layer)?.kind === "replicated");
+}
+
+/** Whether the running disk `now` has no image in common with the defined one at its target. */
+export function isReplacedByAnother(disk: Element, now: Element): boolean {
+  return !sharesLayer(disk, now);
 }
 
 function replaceDisks(

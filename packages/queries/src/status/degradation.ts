@@ -14,6 +14,7 @@ import type { Snapshot } from "./snapshot.ts";
 import type { Status } from "./schema.ts";
 import {
   degradedReplications,
+  diskConflicts,
   hostsThatLack,
   leftoverDefinitions,
   waitingVms,
@@ -111,6 +112,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
   for (const lost of status.machines?.lostStorages ?? [])
     add("storage_gone", lostStorageText(lost), { storage: lost.storage });
   found.push(...waitingVms(snapshot.machines, status.machines));
+  found.push(...diskConflicts(snapshot.machines));
   found.push(...degradedReplications(snapshot.machines));
   found.push(...unhealthyVms(snapshot.machines), ...hostsThatLack(snapshot.machines));
   found.push(...leftoverDefinitions(snapshot.machines));

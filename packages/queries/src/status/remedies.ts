@@ -138,6 +138,10 @@ const ROWS = [
     remedy: "Run `quorate vm show NAME`, which gives the remedy for the state of its copies.",
   },
   { codes: ["leftover_definition"], remedy: "Remove libvirt's definition there, as `quorate vm list` says." },
+  {
+    codes: ["disk_conflict"],
+    remedy: "Detach the disk from one of the two VMs, or define this one without it.",
+  },
   { codes: ["host_lacks"], remedy: "Add what is missing there." },
   {
     codes: ["storage_gone", "STORAGE_GONE"],
@@ -181,6 +185,7 @@ const ROWS = [
     codes: ["VM_NO_ROOM"],
     remedy: "Make room, undrain a host, or change limits, groups or the VM's `hosts`.",
   },
+  { codes: ["VM_DISK_IN_USE"], remedy: "Detach the disk from the other VM, or define this one without it." },
   { codes: ["VM_STORAGE_GONE"], remedy: "Repair the storage." },
   { codes: ["VM_MOVE_WAITS"], remedy: "Wait, or move it with `quorate vm move`." },
   {

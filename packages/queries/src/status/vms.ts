@@ -110,6 +110,8 @@ function relocationObstacleOf(line: VmLine): { vm: string; why: string }[] {
     const hint = command === null ? "" : `. To keep a copy on a second host: ${command}`;
     return [{ vm, why: `it stays down: ${why}${hint}` }];
   }
+  if (line.diskInUse === true && line.wanted === "running" && line.blocked === null)
+    return [{ vm, why: "it stays down for as long as another VM has one of its disks open" }];
   if (lacksCopyElsewhere(line) && line.wanted === "running" && line.blocked === null)
     return [{ vm, why: NO_COPY_ELSEWHERE }];
   const lacks = lackedEverywhere(line);
@@ -129,18 +131,21 @@ export function waitingVms(reply: ServiceReply<VmKnowledge> | null, vms: VmsStat
   if (knowledge === null || vms === null || vms.waiting.length === 0) return [];
   const reasons = new Map(knowledge.master?.blocked.map(({ vm, reason }) => [vm, reason]));
   const lines = new Map(vmLines(knowledge.own, knowledge.master).map((line) => [line.vm, line]));
+  const conflicts = new Map(knowledge.master?.diskConflicts?.map((each) => [each.vm, each]));
   return vms.waiting.map(({ vm, why }) => {
     const reason = reasons.get(vm);
     const line = lines.get(vm);
     const node = reason === undefined ? line?.node : reason.facts?.["node"];
-    const remedy = line === undefined ? undefined : diskRemedy(line, reason);
+    const conflict = reason?.code === "VM_DISK_IN_USE" ? conflicts.get(vm) : undefined;
+    const remedy = conflict?.remedy ?? (line === undefined ? undefined : diskRemedy(line, reason));
     const facts = {
       vm,
       ...(reason === undefined ? {} : { why: reason.code }),
       ...(node == null ? {} : { node }),
       ...(remedy === undefined ? {} : { remedy }),
     };
-    return { code: "machine_waits", message: why, facts };
+    const message = conflict === undefined ? why : why.replace(` ${conflict.remedy}`, "");
+    return { code: "machine_waits", message, facts };
   });
 }
 
@@ -168,6 +173,17 @@ export function degradedReplications(reply: ServiceReply<VmKnowledge> | null): P
     const { message, ...facts } = problem;
     return { code: "replication_degraded", message, facts: { vm: line.vm, ...facts } };
   });
+}
+
+/** Reports the VMs of which another VM has a disk open, except those that are listed as waiting for it. */
+export function diskConflicts(reply: ServiceReply<VmKnowledge> | null): Problem[] {
+  const master = reply?.value?.master;
+  const waiting = new Set(
+    master?.blocked.flatMap(({ vm, reason }) => (reason.code === "VM_DISK_IN_USE" ? vm : [])),
+  );
+  return (master?.diskConflicts ?? []).flatMap(({ message, ...facts }) =>
+    waiting.has(facts.vm) ? [] : { code: "disk_conflict", message, facts },
+  );
 }
 
 /** Reports VMs in a crash loop, and guests that have failed their probe. */

@@ -44,6 +44,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     obstacles: byName(known?.obstacles),
     elsewhere: byName(known?.elsewhere),
   }));
+  const conflicts = byName(master?.diskConflicts);
   const rules = new Map(own.rules?.map(({ vm, ...rest }) => [vm, rest]));
   const unprotectedWriters = unprotectedOnSan(newest);
   const replications = replicationsByVm(master?.replicated ?? own.replicated ?? [], (host) =>
@@ -72,6 +73,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
       blocked?.code,
     );
     const isExplained = [blocked?.code, entry?.restartHold?.code].includes("VM_CRASH_LOOP");
+    const conflict = conflicts.get(vm);
     const offers = offersOf(vm, node ?? stored.node);
     const replication = replications.get(vm);
     const neighbour =
@@ -95,6 +97,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         elsewhere: [...new Set(notes)],
         ...(offers === undefined ? {} : { offers }),
         ...(isChecked ? { noOtherHost: noOtherHost.get(vm) ?? null } : {}),
+        ...(conflict === undefined ? {} : { diskInUse: true }),
         hasDevice: !isHeldBack && own.powerDevices?.includes(node ?? stored.node) === true,
         // A watchdog that no longer guards the instance guarantees nothing.
         watchdogS:
@@ -113,6 +116,9 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(migration === undefined ? {} : { migration }),
         troubles: [
           ...foreignStartNotes(foreignNodes, record),
+          ...(conflict === undefined || blocked?.code === "VM_DISK_IN_USE"
+            ? []
+            : [`${conflict.message} ${conflict.remedy}`]),
           ...(fencingNotes.get(vm) ?? []).map(({ message, remedy }) => `${message} ${remedy}`),
           ...healthNotes(health, isExplained),
           ...(leftovers.get(vm) ?? []),
@@ -220,7 +226,16 @@ function problemsOf(
   );
   const queued =
     instance?.queued === true ? ["it waits for other guests there to boot (starts_per_node)"] : [];
-  return [...silent, ...queued, ...networks, ...storages, ...relapses, ...held, ...given];
+  return [
+    ...silent,
+    ...queued,
+    ...networks,
+    ...storages,
+    ...relapses,
+    ...held,
+    ...given,
+    ...(record.started?.removed ?? []),
+  ];
 }
 
 function pauseText({ vm, pausedBy }: InstanceReport): string {
@@ -263,6 +278,7 @@ const COLUMNS: readonly { title: string; of: (line: VmLine, hosts: HostNames) =>
 export function relocatable(line: VmLine): string {
   const { storage, snapshot, obstacles, hasDevice, watchdogS } = line;
   if (line.unprotected) return "no: unprotected";
+  if (line.diskInUse === true) return "no: disk in use";
   if (snapshot !== null) return "no: snapshot";
   if (storage === "local") return "no: local disk";
   if (typeof line.noOtherHost === "string" && lacksCopyElsewhere(line)) return "no: no second copy";
@@ -301,7 +317,11 @@ export function forgottenNote({ vm, node }: { vm: string; node: NodeId }): strin
 
 /** Empty if the notes on its copies or on what hosts lack already explain it, or if the VM is blocked and shows that reason. */
 export function noOtherHostNotes(line: VmLine): string[] {
-  const isExplained = line.blocked !== null || lackedEverywhere(line).length > 0 || lacksCopyElsewhere(line);
+  const isExplained =
+    line.blocked !== null ||
+    line.diskInUse === true ||
+    lackedEverywhere(line).length > 0 ||
+    lacksCopyElsewhere(line);
   return typeof line.noOtherHost !== "string" || isExplained
     ? []
     : [`no other host could start it now (${line.noOtherHost})`];
@@ -309,7 +329,9 @@ export function noOtherHostNotes(line: VmLine): string[] {
 
 /** Puts the VM's name before a note, unless the VM is already the subject of the note. */
 export function aboutVm(vm: string, note: string): string {
-  const isSubject = ["waits", "is", "has", "may", "fits"].some((verb) => note.startsWith(`${vm} ${verb}`));
+  const isSubject = ["waits", "is", "has", "may", "fits", "cannot", "runs,"].some((verb) =>
+    note.startsWith(`${vm} ${verb}`),
+  );
   return isSubject ? note : `${vm}: ${note}`;
 }
 

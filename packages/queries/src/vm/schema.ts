@@ -59,6 +59,12 @@ const VmLineSchema = z
       .describe(
         "Why no host but its own could start it now. Null: one could. Missing: no master of this version has checked it.",
       ),
+    diskInUse: z
+      .boolean()
+      .optional()
+      .describe(
+        "Another VM has one of its disks open, so it would not be started. `troubles` or `blocked` says which.",
+      ),
     hasDevice: z.boolean().describe("Its host has a power device, which fences what a lease does not."),
     watchdogS: z
       .number()

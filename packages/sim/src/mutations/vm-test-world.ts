@@ -10,6 +10,7 @@ const RUNS = {
   "machines-proofs": "runProofSchedule",
   "machines-watchdogs": "runWatchdogSchedule",
   "machines-snapshots": "runSnapshotSchedule",
+  "machines-attachments": "runAttachmentSchedule",
 } as const;
 type Name = keyof typeof RUNS;
 type Schedules = Record<(typeof RUNS)[Name], (seed: number) => VmTestWorld> & {
@@ -28,7 +29,8 @@ export function isVmWorld(name: string): name is Name {
  * so the module is imported by path.
  *
  * `machines-proofs` adds a VM without a gate and operators who confirm that hosts are off. `machines-watchdogs` has
- * watchdogs instead of operators. `machines-snapshots` adds backups that take snapshots of running VMs.
+ * watchdogs instead of operators. `machines-snapshots` adds backups that take snapshots of running VMs,
+ * and `machines-attachments` a disk that is moved from one VM to another.
  */
 export async function runVms(
   seed: number,

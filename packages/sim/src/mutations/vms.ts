@@ -11,6 +11,7 @@ const REPORT = "packages/core-vm/src/agent/report.ts";
 const MIGRATING = "packages/core-vm/src/master/states/migrating.ts";
 const POWER_OFF = "packages/core-vm/src/master/power-off-proofs.ts";
 const RUNNING = "packages/core-vm/src/agent/live-changes.ts";
+const OPEN_DISKS = "packages/core-vm/src/master/open-disks.ts";
 const WATCHDOG = "packages/core-vm/src/agent/watchdog.ts";
 const RECOGNISE = "packages/core-vm/src/master/recognise.ts";
 
@@ -37,6 +38,9 @@ const OWN_WORLD_WITH_WATCHDOGS = [seedsOf("machines-watchdogs", 200)] as const;
 
 /** The same world with backups that take snapshots without Quorate's knowledge. */
 const OWN_WORLD_WITH_SNAPSHOTS = [seedsOf("machines-snapshots", 60)] as const;
+
+/** The same world with a disk that is detached from its VM and attached to another one. */
+const OWN_WORLD_WITH_ATTACHMENTS = [seedsOf("machines-attachments", 60)] as const;
 
 export const STRAYS_COME_BACK = {
   file: SURVEY,
@@ -389,5 +393,37 @@ export const VM_GUARDS = guards({
       },
     ],
     attempts: OWN_WORLD_WITH_SNAPSHOTS,
+  },
+  "no-start-with-an-open-disk": {
+    rule: "A VM is not started while another VM has one of its writable disks open.",
+    edits: [
+      {
+        file: "packages/core-vm/src/master/disk-holds.ts",
+        find: "if (holder === undefined) return false;",
+        replace: "if (holder !== null) return false;",
+      },
+    ],
+    attempts: OWN_WORLD_WITH_ATTACHMENTS,
+  },
+  "fence-frees-no-disk-of-an-unmanaged-vm": {
+    rule: "An unmanaged VM keeps its disks when its host is fenced.",
+    edits: [
+      {
+        file: OPEN_DISKS,
+        find: "isOff(node) || isRemoved(context, node)",
+        replace: "isFenced(context, node)",
+      },
+    ],
+    attempts: OWN_WORLD_WITH_ATTACHMENTS,
+  },
+  "fence-frees-no-disk-of-a-vm-that-may-resume": {
+    rule: "A managed VM on a fenced host keeps its disks until it can no longer be resumed there.",
+    edits: [{ file: OPEN_DISKS, find: "    !isOff(host) &&", replace: "    !isFenced(context, host) &&" }],
+    attempts: OWN_WORLD_WITH_ATTACHMENTS,
+  },
+  "attached-disks-follow-a-live-migration": {
+    rule: "A VM keeps its attached disks from the end of a live migration until its new host has compared it.",
+    edits: [{ file: RETIRE, find: "...(isChanged ? { ranWith } : {})", replace: "...(isChanged ? {} : {})" }],
+    attempts: OWN_WORLD_WITH_ATTACHMENTS,
   },
 });

@@ -48,6 +48,8 @@ import { isActive, RecordReconciler } from "./inventory/record-reconciler.ts";
 import { Replicas } from "./inventory/replicas.ts";
 import { ReplicatedDisks } from "./replication/replicated-disks.ts";
 import { RunningWatch } from "./watchers/running-watch.ts";
+import { DefinitionImages } from "./watchers/definition-images.ts";
+import { UnmanagedWatch } from "./watchers/unmanaged-watch.ts";
 import { ServedWatch } from "./watchers/served-watch.ts";
 import { SettingsWatch } from "./settings.ts";
 import { StorageWatcher } from "./watchers/storage-watcher.ts";
@@ -169,6 +171,7 @@ export function createComponents(
     diskSwitchOf: (vm) => replicated.switchOf(vm),
     likelyHolders: otherNodes,
     recordOf: (vm) => inventory.recordOf(vm),
+    inspected: (names) => unmanaged.onInspected(names),
     mayHaveVms: () =>
       lost ||
       Object.values(vmLoop.host.vms).some(
@@ -297,6 +300,14 @@ export function createComponents(
     found: (found) => vmLoop.toHost({ kind: "runs", running: found }),
     logFailure: (error) => logFailure(error, "what runs here could not be compared with its records"),
   });
+  const unmanaged: UnmanagedWatch = new UnmanagedWatch({
+    ...{ vmLoop, hypervisor, definitions, storage },
+    logFailure: (error) => logFailure(error, "the disks of an unmanaged VM are not known"),
+  });
+  const images = new DefinitionImages({
+    ...{ vmLoop, inventory, definitions },
+    logFailure: (error) => logFailure(error, "the disks of the VMs' definitions are not known"),
+  });
   const portals: PortalWatch = new PortalWatch({
     ...{ vmLoop, inventory, definitions, gate },
     refreshRuleset: () =>
@@ -359,6 +370,8 @@ export function createComponents(
       leftovers,
       firmware,
       running,
+      unmanaged,
+      images,
       served,
       portals,
       storages,

@@ -40,6 +40,8 @@ export interface VmDeps {
   likelyHolders(): readonly NodeId[];
   /** A VM's record, from any source that this host knows. */
   recordOf(vm: string): VmRecord | null;
+  /** Takes the names of all running domains. */
+  inspected(names: readonly string[]): void;
   /** Whether a VM may be running on this host, according to the observed instances or the stored records. */
   mayHaveVms(): boolean;
   /**
@@ -75,10 +77,10 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       // reports no instances. A host that may have a VM waits for libvirt itself, because a container may merely lack
       // libvirt's directory.
       const hasNone = !deps.mayHaveVms() && (await hypervisor.isAbsent());
+      const domains = hasNone ? [] : await hypervisor.inspect();
+      deps.inspected(domains.map(({ name }) => name));
       // A domain whose name no managed VM can have would make this host's whole report invalid.
-      const seen = (hasNone ? [] : await hypervisor.inspect()).filter(
-        ({ name }) => VmIdSchema.safeParse(name).success,
-      );
+      const seen = domains.filter(({ name }) => VmIdSchema.safeParse(name).success);
       const gone = step.vms.filter((vm) => !seen.some(({ name }) => name === vm));
       const ends = await endsOf(gone, hypervisor);
       const copies = seen.map(({ name, state, held, pausedBy, condition }) => {

@@ -11,6 +11,8 @@ export function subscribeComponents(
     hypervisor,
     ruleset,
     running,
+    unmanaged,
+    images,
     networks,
     portals,
     offers,
@@ -29,6 +31,7 @@ export function subscribeComponents(
       firmware.poll();
     }
     running.poll();
+    unmanaged.poll();
   });
   return [
     ...records.start(),
@@ -45,6 +48,7 @@ export function subscribeComponents(
       desiredReconciler.onReport(report);
       portals.onReport(report);
       offers.onReport(report);
+      images.onReport(report);
       firmware.onReport(report);
       replicated.copies.follow();
     }),

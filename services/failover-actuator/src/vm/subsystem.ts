@@ -63,6 +63,7 @@ export class VmSubsystem {
   ): Promise<void> {
     const { vmLoop, settingsWatch } = this.components;
     this.components.records.requireBeforePlacing();
+    this.components.images.requireBeforePlacing();
     vmLoop.start();
     await gatesLoaded;
     settingsWatch.follow(this.#config);
@@ -96,6 +97,7 @@ export class VmSubsystem {
     this.components.offers.start();
     this.components.guard.start();
     this.components.leftovers.start();
+    this.components.images.start();
     this.components.firmware.start();
     running.start();
     this.components.storage.start();
@@ -148,6 +150,8 @@ export class VmSubsystem {
     settingsWatch.close();
     this.components.offers.close();
     this.components.leftovers.close();
+    this.components.images.close();
+    this.components.unmanaged.close();
     this.components.firmware.close();
     for (const each of this.#subscriptions.splice(0)) each.unsubscribe();
     devices.close();

@@ -33,7 +33,8 @@ async function reportAfter(host: VmHost, features: string[]) {
   await until("node 8 is heard", () => reports()[8]?.sequence === sequence);
   const last = host.components.vmLoop.host.sequence;
   await until("node 4 reports again", () => (reports()[4]?.sequence ?? 0) > last);
-  return JSON.stringify(reports()[4]);
+  // An older version does not read `unmanaged`.
+  return JSON.stringify({ ...reports()[4], unmanaged: undefined });
 }
 
 it("an unmanaged domain with blanks in its name is reported only while all hosts accept that", async () => {

@@ -12,6 +12,7 @@ import {
 } from "../vm.ts";
 import { FailbackWaitSchema, MovePlanSchema, REBALANCE_MOVES_MAXIMUM } from "../../vm/balancing.ts";
 import { VmDevicesSchema } from "../../vm/devices.ts";
+import { DiskConflictSchema } from "../../vm/disks.ts";
 import { FeatureInUseSchema } from "../../vm/features.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { OfferSummarySchema } from "../../vm/offers.ts";
@@ -42,6 +43,8 @@ const vmsShape = () => ({
   down: z.array(VmIdSchema).optional(),
   /** Set on the master: VMs that only their current host could start, grouped by the obstacle. */
   noOtherHost: z.array(z.object({ why: z.string(), vms: z.array(VmIdSchema) })).optional(),
+  /** Set on the master: the VMs of which another VM has a disk open. */
+  diskConflicts: z.array(DiskConflictSchema).optional(),
   /** VMs that were forgotten and may still run, because their host has not confirmed the command. */
   forgotten: z.array(z.object({ vm: VmIdSchema, node: NodeIdSchema })).optional(),
   /** Set on the master, once it has established them: the owner and placement of each VM. */

@@ -2,6 +2,7 @@ import type { Reason, ReceivedReason } from "@quorate/contracts";
 import {
   destinationOf,
   failbackWaits,
+  diskConflicts,
   forgottenVms,
   silentHosts,
   vmsDownWithHost,
@@ -34,6 +35,7 @@ export function describe(components: VmComponents) {
     down: vmsDownWithHost(relocator, nowUs),
     // A VM whose newest firmware state is on a host of an older version is still started, and is shown as unknown.
     noOtherHost: vmsWithoutOtherHost(relocator, nowUs, ({ what }) => what !== NEWEST_FIRMWARE_STATE),
+    diskConflicts: diskConflicts(relocator, nowUs),
     forgotten: forgottenVms(
       components.records.desired,
       components.inventory.ofHosts("saved"),

@@ -6,6 +6,7 @@ import {
   hotpluggedDevices,
   type Hypervisor,
   isBeingSwitched,
+  removedDevices,
   runningDisks,
   withSwitchedDisks,
 } from "@quorate/host";
@@ -217,8 +218,11 @@ export class RunningWatch {
     const switched = withSwitchedDisks(ran.xml, live);
     const runs = runningDisks(switched ?? ran.xml, live) ?? switched;
     const starts = followDisks(next.xml, live, before);
-    const given = hotpluggedDevices(live, next.xml, ran.xml);
+    const removed = removedDevices(live, starts ?? next.xml, ran.xml, record.started?.removed);
+    const given = hotpluggedDevices(live, next.xml, ran.xml, removed.vacated);
     const isGiven =
+      record.started?.arrivedWith === undefined &&
+      removed.notes.join() === (record.started?.removed ?? []).join() &&
       given.names.join() === (record.started?.given ?? []).join() &&
       JSON.stringify(given.size) === JSON.stringify(record.started?.size);
     const isBound = record.started?.gated === false;
@@ -260,6 +264,7 @@ export class RunningWatch {
           ? { fencedByStorage: true }
           : {}),
         ...(given.names.length === 0 ? {} : { given: [...given.names] }),
+        ...(removed.notes.length === 0 ? {} : { removed: removed.notes }),
         ...(given.size === undefined ? {} : { size: given.size }),
       },
     });
