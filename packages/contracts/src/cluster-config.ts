@@ -124,6 +124,8 @@ export const VmsConfigSchema = z.object({
   resyncMibPerS: z.int().min(1).optional(),
   /** How long a host may be away before its copies of replicated disks are rebuilt on others. */
   rebuildAfterMs: z.int().min(1).optional(),
+  /** The days between two comparisons of a replicated VM's copies. Zero means never. */
+  verifyDays: z.int().min(0).optional(),
   /** Network endpoints of shared storage, in addition to those that the VMs' disks name. */
   storage: z.array(z.object({ address: z.string(), port: z.int().min(1).max(65_535) })),
   /** The networks of Ceph's monitors and OSDs, such as `10.0.9.0/24`, with ports such as `3300,6800-7568`. */

@@ -39,6 +39,7 @@ export * from "./vm/rules-in-use.ts";
 export * from "./vm/portals.ts";
 export * from "./vm/replication.ts";
 export * from "./vm/storages.ts";
+export * from "./vm/verification.ts";
 export * from "./voters.ts";
 export * from "./vm/migration.ts";
 export * from "./vm/names.ts";

@@ -64,4 +64,22 @@ export {
   type ReplicationStep,
 } from "./replication/state.ts";
 export { type ReplicationInput, stepReplication } from "./replication/step.ts";
+export { remainingMsOf, type Sample, withSample } from "./replication/time-left.ts";
+export {
+  BLOCK_BYTES,
+  type CompareAnswer,
+  compareCopies,
+  type Comparison,
+  type DifferingBlock,
+} from "./verification/compare.ts";
+export {
+  comparingHost,
+  isAbout,
+  isComparisonDue,
+  type ReportedCopy,
+  verificationOf,
+  whyNotComparable,
+} from "./verification/pair.ts";
+export { batchesOf, unchangedSpans, whyNotOverwritable } from "./verification/repair.ts";
+export { bytesOf, joined, unitsOf } from "./verification/spans.ts";
 export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./planner/planner.ts";

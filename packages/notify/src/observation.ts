@@ -52,6 +52,8 @@ const OF_CLUSTER = codes(
   "machine_keeps_ending",
   "guest_failed",
   "replication_degraded",
+  "copies_differ",
+  "copies_not_compared",
 );
 const CRITICAL = codes(
   "no_master",

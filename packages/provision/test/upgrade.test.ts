@@ -178,5 +178,6 @@ describe("an upgrade of all hosts", () => {
         return { status: { ...status, degraded: [{ code, message: "Something is wrong.", remedy: null }] } };
       });
     expect(worseWith("link_down")).toEqual({ host: "b", what: mentioning("Something is wrong") });
+    expect(worseWith("copies_differ")).toBeNull();
   });
 });

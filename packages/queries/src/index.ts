@@ -60,6 +60,13 @@ export { fetchVmHistory, type VmHistory, VmHistorySchema } from "./vm/history.ts
 export { type DevicesAnswer, fetchDevices } from "./vm/devices.ts";
 export { DIFFER_AT_NEXT_START, diskProtection, nicAttachment, nicProtection } from "./vm/device-texts.ts";
 export { copyProblemOf } from "./vm/copy-problems.ts";
+export {
+  differenceRemedy,
+  exactSizeText,
+  progressText,
+  verificationProblemOf,
+  verificationText,
+} from "./vm/verification-texts.ts";
 export { replicateNotes } from "./vm/replicate-hint.ts";
 export { lackText, lackWithRemedy, offerNotes } from "./vm/offers.ts";
 export { parseDuration, parseMoment } from "./parse-time.ts";

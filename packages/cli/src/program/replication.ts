@@ -5,6 +5,7 @@ import { withDialogue } from "../commands/replication/dialogue.ts";
 import { growDisk } from "../commands/replication/grow.ts";
 import { unreplicateVms } from "../commands/replication/unreplicate.ts";
 import { useCopy } from "../commands/replication/use-copy.ts";
+import { cancelVerification, repairCopies, verifyCopies } from "../commands/replication/verify.ts";
 import type { Output } from "../output.ts";
 import { type SetAction, withNodeOptions } from "./registration.ts";
 
@@ -54,6 +55,37 @@ export function addReplication(vm: Command, output: Output, setAction: SetAction
   setAction(choosing, (options) =>
     withDialogue(options, output, (dialogue) =>
       useCopy(dialogue, choosing.args[0] ?? "", choosing.args[1] ?? ""),
+    ),
+  );
+  addVerification(vm, output, setAction);
+}
+
+function addVerification(vm: Command, output: Output, setAction: SetAction): void {
+  const verifying = withNodeOptions(vm.command("verify"), "act")
+    .summary("compare the two copies of replicated disks")
+    .description(
+      "compare the two copies of a VM's replicated disks, also while it runs; it changes nothing, and exits with 1 if they differ; a few differences in swap space or deleted files are normal",
+    )
+    .argument("<name>")
+    .option("--no-wait", "do not wait for the result")
+    .option("--cancel", "end the comparison or repair that is under way");
+  setAction(verifying, (options) => {
+    const [name = "", flags] = [verifying.args[0], verifying.opts<{ wait: boolean; cancel?: boolean }>()];
+    return withDialogue(options, output, (dialogue) =>
+      flags.cancel === true ? cancelVerification(dialogue, name) : verifyCopies(dialogue, name, flags),
+    );
+  });
+  const repairing = withNodeOptions(vm.command("repair"), "act")
+    .summary("make differing copies equal")
+    .description(
+      "overwrite the blocks in which `vm verify` found the copies different with those of one copy; the old content is saved first",
+    )
+    .argument("<name>")
+    .requiredOption("--keep <node>", "the host of the copy to keep: id, name or address")
+    .option("--yes", "do not ask for confirmation");
+  setAction(repairing, (options) =>
+    withDialogue(options, output, (dialogue) =>
+      repairCopies(dialogue, repairing.args[0] ?? "", repairing.opts<{ keep: string }>().keep),
     ),
   );
 }

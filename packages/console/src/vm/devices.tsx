@@ -9,6 +9,7 @@ import {
   nicProtection,
   type Protection,
 } from "@quorate/queries/device-texts";
+import { verificationText } from "@quorate/queries/vm-texts";
 import { Fact, Facts } from "../facts.tsx";
 import { sentence } from "../format.ts";
 import { Marked, type Tone } from "../mark.tsx";
@@ -71,6 +72,9 @@ function Copies({ replication, hosts }: { replication: ReplicationLine; hosts: H
           <p class="faint">{copy.paths.join(", ")}</p>
         </Fact>
       ))}
+      {replication.verification !== undefined && (
+        <Fact name="Verification">{sentence(verificationText(replication.verification))}</Fact>
+      )}
     </>
   );
 }

@@ -9,6 +9,7 @@ import {
   pendingNote,
   relocatable,
   stateText,
+  verificationProblemOf,
 } from "@quorate/queries/vm-texts";
 import type { Tone } from "../mark.tsx";
 
@@ -59,6 +60,7 @@ export function notesOf(line: VmLine): string[] {
     line.blocked ?? [],
     line.troubles,
     copyProblemOf(line)?.message ?? [],
+    verificationProblemOf(line)?.message ?? [],
     line.migration === undefined ? [] : `it has been migrating for ${migrationText(line.migration)}`,
     line.pending === true ? pendingNote(line) : [],
   ].flat();

@@ -199,6 +199,8 @@ export const VmIncarnationFileSchema = z.object({
   firmwareUnsavedUntil: PlacementNameSchema.optional(),
   /** The start guard's hook looks for this field. A version that does not know the guard drops it, which lifts the guard. */
   permitsStarts: z.boolean().optional(),
+  /** The first incarnation after the last one of a version that could leave holes in a copy. Such a version drops this field. */
+  verifyingSince: z.int().optional(),
 });
 /** The file that names the watchdog that this host has armed and not yet disarmed. */
 export const ArmedWatchdogFileSchema = z.object({ watchdog: WatchdogConfigSchema.nullable() });

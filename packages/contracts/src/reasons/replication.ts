@@ -53,6 +53,21 @@ export const REPLICATION_DECISIONS = {
     rule: "An operator may choose a copy that is not known to be current. Its data is then the VM's, and the other copy is given up.",
     otherwise: "Without that command the VM would have waited for the host of the other copy.",
   },
+  COPIES_EQUAL: {
+    weight: "notable",
+    rule: "The two copies of a replicated VM are compared every `machines.verify_days`, by `quorate vm verify`, and once after an upgrade from a version that could leave holes in a copy.",
+    otherwise: "A block that differs although no write to it is under way would have been reported.",
+  },
+  COPIES_DIFFERENT: {
+    weight: "important",
+    rule: "A comparison reports a block that differs between the copies and stays the same on both while the guest's writes complete. It changes nothing.",
+    otherwise: "A block that differs only while the guest writes it would not have been reported.",
+  },
+  COPY_REPAIRED: {
+    weight: "important",
+    rule: "`quorate vm repair` saves the differing blocks of one copy, and overwrites them with those of the copy that the operator keeps.",
+    otherwise: "If the VM had run on the copy to overwrite, the command would have been refused.",
+  },
   VM_NO_CURRENT_COPY: {
     weight: "important",
     rule: "A VM with replicated disks is started only on a copy that is known to have every acknowledged write.",

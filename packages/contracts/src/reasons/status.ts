@@ -77,6 +77,17 @@ export const STATUS_FINDINGS = {
     rule: "Another VM has a writable disk open that a managed VM uses or has in its definition.",
     otherwise: "It ends when one of the two no longer has the disk.",
   },
+  copies_differ: {
+    weight: "notable",
+    rule: "The last comparison of a replicated VM's two copies has found lasting differences.",
+    otherwise:
+      "It ends with `quorate vm repair`, with a comparison that finds none, or when a copy is replaced.",
+  },
+  copies_not_compared: {
+    weight: "notable",
+    rule: "The last comparison of a replicated VM's two copies has failed, for example because a block could not be read.",
+    otherwise: "It ends when the next one begins, which is after 6 hours or with `quorate vm verify`.",
+  },
   host_lacks: {
     weight: "notable",
     rule: "A host lacks something that a VM which should run needs, such as a bridge, a secret or an emulator.",

@@ -1,6 +1,7 @@
 /** Local disks that DRBD replicates to a second host. See docs/adr/0057-replicate-local-disks-with-drbd.md. */
 import { z } from "zod";
 import { NodeIdSchema } from "../cluster-config.ts";
+import { CopyVerificationSchema, VerificationSchema } from "./verification.ts";
 
 /** Each replicated VM gets one TCP port of this range, on both of its hosts. */
 export const REPLICATION_PORTS = { first: 17_400, last: 18_399 } as const;
@@ -109,8 +110,11 @@ export const CopyReportSchema = z.object({
   hasDifferences: z.boolean().optional(),
   /** While it is resyncing: how much of it is up to date. */
   percent: z.number().min(0).max(100).optional(),
+  /** While it is resyncing: how long that still takes at the recent rate, once that is known. */
+  remainingMs: z.number().optional(),
   /** Why the last operation on it failed. */
   failure: z.string().optional(),
+  verification: CopyVerificationSchema.optional(),
 });
 export type CopyReport = z.infer<typeof CopyReportSchema>;
 
@@ -130,9 +134,12 @@ export const ReplicatedVmSchema = z.object({
       /** A key of `COPY_STATES`, or null while its host does not report. */
       state: z.string().nullable(),
       percent: z.number().optional(),
+      remainingMs: z.number().optional(),
       failure: z.string().optional(),
     }),
   ),
+  /** It is missing while neither host reports its copy. */
+  verification: VerificationSchema.optional(),
   /** The second copy is about to be replaced by one on this host. */
   movingTo: NodeIdSchema.optional(),
   /** `quorate vm unreplicate` has begun, and not completed. */

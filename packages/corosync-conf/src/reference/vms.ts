@@ -1,4 +1,9 @@
-import { RELOCATE_AFTER_MAXIMUM_MS, WWID, REPLICATION_DEFAULTS } from "@quorate/contracts";
+import {
+  RELOCATE_AFTER_MAXIMUM_MS,
+  WWID,
+  DEFAULT_VERIFY_DAYS,
+  REPLICATION_DEFAULTS,
+} from "@quorate/contracts";
 import type { ReferenceKey } from "./types.ts";
 import { PORT, TEXT } from "./types.ts";
 
@@ -131,7 +136,7 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: String(REPLICATION_DEFAULTS.resyncMibPerS),
     description:
-      "How many MiB per second a host may receive to bring its copies of replicated disks up to date, for all VMs together.",
+      "How many MiB per second a host may receive to bring its copies of replicated disks up to date, for all VMs together. It also limits what a host reads to compare copies.",
     tradeOff:
       "The default leaves half of a gigabit link for heartbeats and the guests' writes. With more, a VM can fail over again sooner.",
   },
@@ -145,6 +150,17 @@ export const VM_KEYS: readonly ReferenceKey[] = [
       "How many milliseconds a host may be away before its copies of replicated disks are built anew on other hosts.",
     tradeOff:
       "A rebuild copies everything, whereas a host that returns receives only the changes. Until either is complete, the VM cannot fail over.",
+  },
+  {
+    section: "machines",
+    key: "verify_days",
+    type: { kind: "integer", minimum: 0, maximum: 3650 },
+    use: "honoured",
+    defaultDescription: String(DEFAULT_VERIFY_DAYS),
+    description:
+      "After how many days the two copies of a replicated VM are compared again, as by `quorate vm verify`. 0 means never.",
+    tradeOff:
+      "A comparison reads the whole disks on both hosts, at up to `resync_bandwidth`. Without it, a damaged copy shows only after a failover.",
   },
   {
     section: "machines.storage",

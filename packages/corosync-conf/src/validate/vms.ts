@@ -31,6 +31,7 @@ export function readVms(
   const bandwidth = typed.integer("migration_bandwidth")?.value;
   const resyncMibPerS = typed.integer("resync_bandwidth")?.value;
   const rebuildAfterMs = typed.integer("rebuild_after")?.value;
+  const verifyDays = typed.integer("verify_days")?.value;
   const luns = [...new Set(sections.flatMap((section) => readLuns(section, findings)))];
   return {
     hypervisor: typed.stringOrDefault("hypervisor").value,
@@ -47,6 +48,7 @@ export function readVms(
     ...(bandwidth === undefined ? {} : { migrationBandwidthMibPerS: bandwidth }),
     ...(resyncMibPerS === undefined ? {} : { resyncMibPerS }),
     ...(rebuildAfterMs === undefined ? {} : { rebuildAfterMs }),
+    ...(verifyDays === undefined ? {} : { verifyDays }),
     storage: sections.flatMap((section) => readStorage(section, findings)),
     storageNetworks: sections.flatMap((section) => readStorageNetwork(section, findings)),
     sharedMounts: sections.flatMap((section) => readSharedMount(section, findings)),

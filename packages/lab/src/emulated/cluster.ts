@@ -49,8 +49,7 @@ export async function startCluster(
       print(`${computer.name} has booted.`);
       // Installing its package would have started it. For the first 50 s it grants no lock, so no VM could start.
       if (computer === bed.server) await computer.run("systemctl start nfs-server");
-      // apt-get is slow under emulation, and would only add the dependencies, which the image has.
-      await computer.run(`dpkg --force-unsafe-io --install ${PACKAGE}`);
+      await installPackage(computer);
     }),
   );
   print("Quorate is installed.");
@@ -59,6 +58,11 @@ export async function startCluster(
   if (server === "host") return;
   await addWitness(bed);
   print("The witness votes.");
+}
+
+/** apt-get is slow under emulation, and would only add the dependencies, which the image has. */
+export async function installPackage(computer: EmulatedHost): Promise<void> {
+  await computer.run(`dpkg --force-unsafe-io --install ${PACKAGE}`);
 }
 
 export async function formCluster(bed: StorageBed, further: readonly EmulatedHost[] = []): Promise<void> {

@@ -218,7 +218,10 @@ export function findRegression(
     const { host, facts } = upgradeHost;
     const what = healthProblemOf(upgradeHost, upgradeHosts);
     if (what !== null && (facts.version === version || !before.ill.has(host))) return { host, what };
-    const fresh = facts.status?.degraded.find(({ code }) => before.degraded.get(host)?.has(code) !== true);
+    // Upgraded hosts compare their copies of replicated disks, and what they find is older than the upgrade.
+    const fresh = facts.status?.degraded.find(
+      ({ code }) => code !== "copies_differ" && before.degraded.get(host)?.has(code) !== true,
+    );
     if (fresh !== undefined) return { host, what: reportedText(fresh) };
   }
   if (before.holdsAddress && !holdsAddress(upgradeHosts)) {

@@ -142,6 +142,11 @@ const ROWS = [
     codes: ["disk_conflict"],
     remedy: "Detach the disk from one of the two VMs, or define this one without it.",
   },
+  { codes: ["copies_differ"], remedy: "Choose the copy to keep: `quorate vm repair NAME --keep HOST`." },
+  {
+    codes: ["copies_not_compared"],
+    remedy: "Check the disks of both hosts, then run `quorate vm verify NAME`.",
+  },
   { codes: ["host_lacks"], remedy: "Add what is missing there." },
   {
     codes: ["storage_gone", "STORAGE_GONE"],

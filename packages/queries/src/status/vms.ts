@@ -1,6 +1,7 @@
 import { type Problem, type ReceivedReason } from "@quorate/contracts";
 import { isOff } from "../vm/broken-groups.ts";
 import { copyProblemOf, lacksCopyElsewhere } from "../vm/copy-problems.ts";
+import { verificationProblemOf } from "../vm/verification-texts.ts";
 import { NO_COPY_ELSEWHERE, notListedAsDegraded } from "../vm/copy-texts.ts";
 import { healthProblems } from "../vm/health.ts";
 import { leftoverProblems } from "../vm/leftovers.ts";
@@ -158,7 +159,7 @@ function diskRemedy(line: VmLine, reason: ReceivedReason | undefined): string | 
     : `Bring that host back. After that, to keep a copy on a second host: ${command}`;
 }
 
-/** Reports the replicated VMs that lack two current copies, except those that are listed as waiting for one. */
+/** Reports the replicated VMs that lack two current copies, except those that are listed as waiting for one, and those whose copies differ. */
 export function degradedReplications(reply: ServiceReply<VmKnowledge> | null): Problem[] {
   const knowledge = reply?.value ?? null;
   if (knowledge === null) return [];
@@ -168,10 +169,14 @@ export function degradedReplications(reply: ServiceReply<VmKnowledge> | null): P
     master?.blocked.flatMap(({ vm, reason }) => (reason.code === "VM_NO_CURRENT_COPY" ? vm : [])),
   );
   return vmLines(own, master).flatMap((line) => {
-    const problem = waiting.has(line.vm) ? null : copyProblemOf(line);
-    if (problem === null) return [];
-    const { message, ...facts } = problem;
-    return { code: "replication_degraded", message, facts: { vm: line.vm, ...facts } };
+    const lack = waiting.has(line.vm) ? null : copyProblemOf(line);
+    const problems = [
+      lack && { code: "replication_degraded" as const, ...lack },
+      verificationProblemOf(line),
+    ];
+    return problems
+      .filter((problem) => problem !== null)
+      .map(({ code, message, ...facts }) => ({ code, message, facts: { vm: line.vm, ...facts } }));
   });
 }
 

@@ -4,6 +4,7 @@ import type { VmLine } from "./schema.ts";
 
 export type ReplicationLine = NonNullable<VmLine["replication"]>;
 export type CopyLine = ReplicationLine["copies"][number];
+type CopyProgress = Pick<CopyLine, "state" | "percent" | "remainingMs">;
 
 const STATE_TEXTS: Readonly<Record<string, string | undefined>> = {
   "awaiting-restart": "not in use yet",
@@ -19,11 +20,19 @@ const STATE_TEXTS: Readonly<Record<string, string | undefined>> = {
 } satisfies Record<CopyState, string>;
 
 /** A state of a later version is shown as it is reported. */
-export function copyStateText({ state, percent }: Pick<CopyLine, "state" | "percent">): string {
+export function copyStateText({ state, percent, remainingMs }: CopyProgress): string {
   if (state === null) return "unknown";
   const text = STATE_TEXTS[state] ?? state;
   // Rounding up would show 100 % for a copy that is not complete.
-  return percent === undefined ? text : `${text} (${Math.floor(percent)} %)`;
+  return percent === undefined ? text : `${text} (${Math.floor(percent)} %${timeLeftText(remainingMs)})`;
+}
+
+/** Follows a percentage. It is no more precise than the estimate. */
+export function timeLeftText(remainingMs: number | undefined): string {
+  if (remainingMs === undefined) return "";
+  const [seconds, minutes] = [Math.ceil(remainingMs / 1000), Math.round(remainingMs / 60_000)];
+  if (seconds < 90) return `, about ${seconds} s left`;
+  return `, about ${minutes < 60 ? "" : `${Math.floor(minutes / 60)} h `}${minutes % 60} min left`;
 }
 
 export function currentCopies({ copies }: Pick<ReplicationLine, "copies">): CopyLine[] {
@@ -36,7 +45,7 @@ export function sizeText(bytes: number): string {
 }
 
 /** Returns words that follow "the copy". */
-export function copyPredicate(copy: Pick<CopyLine, "state" | "percent">): string {
+export function copyPredicate(copy: CopyProgress): string {
   return copy.state === "failed" ? "has failed" : `is ${copyStateText(copy)}`;
 }
 

@@ -47,8 +47,10 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
   const conflicts = byName(master?.diskConflicts);
   const rules = new Map(own.rules?.map(({ vm, ...rest }) => [vm, rest]));
   const unprotectedWriters = unprotectedOnSan(newest);
-  const replications = replicationsByVm(master?.replicated ?? own.replicated ?? [], (host) =>
-    states.isCurrent(host),
+  const replications = replicationsByVm(
+    master?.replicated ?? own.replicated ?? [],
+    (host) => states.isCurrent(host),
+    own.replicated,
   );
   const lines = [...newest.keys()].sort().flatMap((vm): VmLine[] => {
     const stored = newest.get(vm);

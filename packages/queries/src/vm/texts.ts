@@ -6,3 +6,4 @@ export { migrationText } from "./migration-text.ts";
 export { offerNotes } from "./offers.ts";
 export { replicateNotes } from "./replicate-hint.ts";
 export { stateText } from "./state.ts";
+export { verificationProblemOf, verificationText } from "./verification-texts.ts";

@@ -54,6 +54,7 @@ import { ServedWatch } from "./watchers/served-watch.ts";
 import { SettingsWatch } from "./settings.ts";
 import { StorageWatcher } from "./watchers/storage-watcher.ts";
 import { storageKindsInUse, VmStorage } from "./storage/vm-storage.ts";
+import { StoredResults } from "./verification/stored-results.ts";
 import { UpgradeWatch } from "./compat/upgrade-watch.ts";
 import { Migrations } from "./migration/migrations.ts";
 
@@ -75,6 +76,7 @@ interface VmStart {
   readonly store: RecordStore;
   readonly incarnation: number;
   readonly firmwareUnsavedUntil: PlacementName;
+  readonly verifyingSince: number;
 }
 
 /** The components that manage VMs on one node. */
@@ -84,7 +86,7 @@ export type VmComponents = ReturnType<typeof createComponents>;
 export function createComponents(
   options: VmSubsystemOptions,
   config: () => ClusterConfig,
-  { settings, gate, store, incarnation, firmwareUnsavedUntil }: VmStart,
+  { settings, gate, store, incarnation, firmwareUnsavedUntil, verifyingSince }: VmStart,
 ) {
   const { context, bus, drivers, logger } = options;
   const { nodeId } = context;
@@ -247,6 +249,7 @@ export function createComponents(
   const replicated: ReplicatedDisks = new ReplicatedDisks({
     ...{ node: nodeId, vmLoop, records, definitions, ruleset, config, logReason, logFailure },
     hypervisor: settings.machines.hypervisor,
+    results: new StoredResults(context.stateDir, verifyingSince),
     drbd: (onChange) => drivers.drbd(context.stateDir, onChange),
   });
   storageDrivers.set("replicated", replicated.driver);

@@ -138,6 +138,7 @@ export class VmSubsystem {
     this.vmLoop.stop();
     // A start may be waiting for its copy, and would delay the stop.
     this.#replicationUpkeep?.close();
+    this.components.replicated.jobs.close();
     this.components.replicated.copies.close();
     await this.components.shell.end();
   }

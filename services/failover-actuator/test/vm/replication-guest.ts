@@ -8,6 +8,7 @@ import { accessTo, type DiskUse } from "@quorate/core-vm";
 import { createRealDrbd } from "@quorate/host";
 import { monotonicUs } from "@quorate/runtime";
 import { LocalCopies } from "../../src/vm/replication/local-copies.ts";
+import { serveVerification } from "./verification-guest.ts";
 
 interface View {
   readonly record: Replication;
@@ -51,6 +52,8 @@ const copies: LocalCopies = new LocalCopies({
   peers: () => [[peerNode, view?.peer]],
   onReason: ({ message }) => send({ log: message }),
 });
+
+serveVerification({ drbd, copies, peerAddress, peer: () => view?.peer[0] });
 
 let sent = "";
 void copies.until(

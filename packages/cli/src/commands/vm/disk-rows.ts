@@ -1,13 +1,20 @@
 import { printable } from "@quorate/contracts";
-import { copyProblemOf, copyStateText, sizeText, type VmLine } from "@quorate/queries";
+import {
+  copyProblemOf,
+  copyStateText,
+  sizeText,
+  verificationProblemOf,
+  verificationText,
+  type VmLine,
+} from "@quorate/queries";
 
 type Row = [string, string];
 
 /** The rows of `vm show` for replicated disks. */
 export function diskRows(line: VmLine): Row[] {
   if (line.replication === undefined) return [];
-  const { disks, copies, port, movingTo } = line.replication;
-  const problem = copyProblemOf(line);
+  const { disks, copies, port, movingTo, verification } = line.replication;
+  const problems = [copyProblemOf(line), verificationProblemOf(line)].filter((problem) => problem !== null);
   const rows = [
     ...disks.map(
       ({ target, sizeBytes }): Row => [
@@ -26,12 +33,11 @@ export function diskRows(line: VmLine): Row[] {
     ...(movingTo === undefined
       ? []
       : [["disk copy", `a new one is about to be built on node ${movingTo}`] as Row]),
-    ...(problem === null
-      ? []
-      : ([
-          ["degraded", problem.message],
-          ["what to do", problem.remedy],
-        ] as Row[])),
+    ...(verification === undefined ? [] : [["verification", verificationText(verification)] as Row]),
+    ...problems.flatMap(({ message, remedy }): Row[] => [
+      ["degraded", message],
+      ["what to do", remedy],
+    ]),
   ];
   return rows.map(([name, text]) => [name, printable(text)]);
 }

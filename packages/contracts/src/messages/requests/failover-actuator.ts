@@ -5,6 +5,7 @@ import { VM_QUERIES } from "./vm-queries.ts";
 import { VM_COMMANDS } from "./vm-commands.ts";
 import { VM_PEER_REQUESTS } from "./vm-peers.ts";
 import { VM_REPLICATION_REQUESTS } from "./vm-replication.ts";
+import { VM_VERIFICATION_REQUESTS } from "./vm-verification.ts";
 
 export const ACTUATOR_REQUESTS = {
   recording,
@@ -25,4 +26,5 @@ export const ACTUATOR_REQUESTS = {
   ...VM_COMMANDS,
   ...VM_PEER_REQUESTS,
   ...VM_REPLICATION_REQUESTS,
+  ...VM_VERIFICATION_REQUESTS,
 } as const;

@@ -1,5 +1,6 @@
 import type { HostContext } from "../../tools/host-context.ts";
 import { inHostMounts } from "../../tools/host-mounts.ts";
+import { CopyData } from "./copy-data.ts";
 import type { LocalDisk } from "./definitions.ts";
 import { DrbdHost } from "./drbd-host.ts";
 import { freeLeakedClusters } from "./leaked-clusters.ts";
@@ -9,6 +10,7 @@ import { type CopyFile, drbdLacks, freeBytesIn, isDirectory, replicatedSizeOf, r
 /** What replicated disks need of a host. */
 export interface Drbd {
   readonly resources: Pick<DrbdHost, keyof DrbdHost>;
+  readonly data: Pick<CopyData, keyof CopyData>;
   lacks(): Promise<string[]>;
   isDirectory(path: string): Promise<boolean>;
   freeBytesIn(directory: string, copies: readonly CopyFile[]): Promise<number | null>;
@@ -23,6 +25,7 @@ export function createRealDrbd(context: HostContext, stateDirectory: string, onC
   const host = inHostMounts(context);
   return {
     resources: new DrbdHost(host, stateDirectory, onChange),
+    data: new CopyData(host),
     lacks: () => drbdLacks(host),
     isDirectory: (path) => isDirectory(host, path),
     freeBytesIn: (directory, copies) => freeBytesIn(host, directory, copies),

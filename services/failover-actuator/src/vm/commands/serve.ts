@@ -13,6 +13,7 @@ import { serveFenceTest } from "../storage/serve-fence-test.ts";
 import { serveOffers } from "../offers/serve-offers.ts";
 import { removeDefinition } from "../outside/remove-definition.ts";
 import { serveReplication } from "../replication/serve-replication.ts";
+import { serveVerification } from "../verification/serve-verification.ts";
 import { storageCatalog } from "../storage/describe-storages.ts";
 import { answerPlanMoves } from "./plan-moves.ts";
 import { renameVm } from "./rename.ts";
@@ -35,6 +36,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     ...serveOffers(bus, components),
     ...serveFenceTest(bus, components),
     ...serveReplication(bus, components),
+    ...serveVerification(bus, components),
     ...serveFirmware(bus, components.firmware),
     bus.serve(service, "machine-discover", () => discover(components)),
     bus.serve(service, "machine-define", async (request) => {

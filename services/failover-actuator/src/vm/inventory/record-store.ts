@@ -48,6 +48,7 @@ export class RecordStore {
   beginIncarnation(logger: Logger): {
     readonly incarnation: number;
     readonly firmwareUnsavedUntil: PlacementName;
+    readonly verifyingSince: number;
     readonly written: Promise<void>;
   } {
     const path = join(this.#directory, "life.state");
@@ -61,7 +62,8 @@ export class RecordStore {
         .sort(comparePlacements)
         .at(-1) ??
       FIRST_PLACEMENT;
-    const incarnationState = { incarnation, firmwareUnsavedUntil };
+    const verifyingSince = state?.verifyingSince ?? incarnation;
+    const incarnationState = { incarnation, firmwareUnsavedUntil, verifyingSince };
     return {
       ...incarnationState,
       written: writeStateFile(path, { ...incarnationState, permitsStarts: true }),

@@ -5,6 +5,7 @@ import {
   type Replication,
   replicatedStorage,
 } from "@quorate/contracts";
+import { type ReportedCopy, verificationOf } from "@quorate/core-vm";
 import type { VmComponents } from "../components.ts";
 
 /** What the copy's host reports, if that host is in the view. */
@@ -21,6 +22,13 @@ export function reportOfCopy(
     : report;
 }
 
+export function reportedCopies(
+  components: Pick<VmComponents, "vmLoop">,
+  { copies }: Replication,
+): ReportedCopy[] {
+  return copies.map((copy) => ({ id: copy.id, node: copy.node, report: reportOfCopy(components, copy) }));
+}
+
 export function replicatedVms(components: VmComponents): ReplicatedVm[] {
   const { replicated } = components;
   return replicated.active.flatMap((record) => {
@@ -32,11 +40,20 @@ export function replicatedVms(components: VmComponents): ReplicatedVm[] {
 function describe(components: VmComponents, vm: string, record: Replication): ReplicatedVm {
   const { id, port, disks, replacement, end } = record;
   const copies = record.copies.map((copy) => {
-    const { state = null, percent, failure } = reportOfCopy(components, copy) ?? {};
-    return { node: copy.node, paths: copy.paths, isRecordedCurrent: copy.isCurrent, state, percent, failure };
+    const { state = null, percent, remainingMs, failure } = reportOfCopy(components, copy) ?? {};
+    return {
+      node: copy.node,
+      paths: copy.paths,
+      isRecordedCurrent: copy.isCurrent,
+      state,
+      percent,
+      remainingMs,
+      failure,
+    };
   });
   return {
     ...{ vm, storage: replicatedStorage(id), port, disks, copies },
+    verification: verificationOf(reportedCopies(components, record)),
     movingTo: replacement?.copy?.node,
     isEnding: end === "ending" || undefined,
   };

@@ -23,6 +23,7 @@ import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { recorderFor } from "../recorder.ts";
 import { stepFailure } from "../step-failure.ts";
 import { ResyncLimits } from "./resync-limits.ts";
+import { ResyncTimes } from "./resync-times.ts";
 
 export interface LocalCopiesOptions {
   readonly node: NodeId;
@@ -35,6 +36,7 @@ export interface LocalCopiesOptions {
   useOf(replication: string, vmNumber: number): DiskUse | null;
   /** The copies of each other host. A host that is out of the view has none. */
   peers(): Iterable<readonly [NodeId, readonly CopyReport[] | undefined]>;
+  onCreated?(replication: string, copy: string): Promise<void>;
   onReason(reason: ReceivedReason, replication: string | undefined): void;
 }
 
@@ -49,6 +51,9 @@ export class LocalCopies {
   readonly #peers = new Map<NodeId, readonly CopyReport[] | undefined>();
   readonly #waiters = new Set<() => void>();
   readonly #resyncLimits: ResyncLimits;
+  readonly #resyncTimes = new ResyncTimes();
+  /** The end of the last work that was queued for each replication. */
+  readonly #queues = new Map<string, Promise<unknown>>();
   #state: ReplicationState;
   #isClosed = false;
 
@@ -64,7 +69,10 @@ export class LocalCopies {
   }
 
   get reports(): CopyReport[] {
-    return copyReports(this.#state);
+    return copyReports(this.#state).map((report) => {
+      const remainingMs = this.#resyncTimes.remainingMs(report.replication);
+      return report.state === "resyncing" && remainingMs !== undefined ? { ...report, remainingMs } : report;
+    });
   }
 
   /** Passes on all records. Recordings are sent to other people, so the core never gets a secret. */
@@ -122,6 +130,16 @@ export class LocalCopies {
     });
   }
 
+  /** Runs `work` between two of the core's steps on a copy. To the core, the next step is merely slow. */
+  exclusively<Result>(replication: string, work: () => Promise<Result>): Promise<Result> {
+    const result = this.#queues.get(replication)?.then(work) ?? work();
+    const end: Promise<unknown> = result
+      .catch(() => null)
+      .then(() => this.#queues.get(replication) === end && this.#queues.delete(replication));
+    this.#queues.set(replication, end);
+    return result;
+  }
+
   /** DRBD goes on replicating. */
   close(): void {
     this.#isClosed = true;
@@ -140,7 +158,9 @@ export class LocalCopies {
     this.#state = state;
     this.#clock.wakeAfter(Math.min(wakeAtUs - nowUs, WAKE_LIMIT_US), () => this.input({ kind: "tick" }));
     for (const { id, step } of effects)
-      void this.#perform(step)
+      void (
+        step.kind === "inspect" ? this.#perform(step) : this.exclusively(step.id, () => this.#perform(step))
+      )
         .catch(stepFailure)
         .then((outcome) => this.input({ kind: "done", id, outcome }));
     for (const reason of reasons) {
@@ -156,6 +176,7 @@ export class LocalCopies {
       case "inspect": {
         const copies = await resources.inspect();
         this.#resyncLimits.follow(copies, this.#options.resyncMibPerS());
+        this.#resyncTimes.follow(copies, monotonicUs() / 1000);
         return { kind: "seen", copies };
       }
       case "commit":
@@ -164,6 +185,7 @@ export class LocalCopies {
         return { kind: "conflict" };
       case "create":
         await resources.create(step.record, step.copy);
+        await this.#options.onCreated?.(step.id, step.copy.id);
         return DONE;
       case "attach":
         await resources.attach(this.#withSecret(step.record), step.copy, this.#linkOf(step.record));

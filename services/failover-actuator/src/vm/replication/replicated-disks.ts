@@ -1,5 +1,7 @@
 import {
   type ClusterConfig,
+  type CopyReport,
+  type CopyVerification,
   type NodeId,
   QuorateError,
   quotedForShell,
@@ -23,6 +25,8 @@ import { monotonicUs } from "@quorate/runtime";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { type Definitions, storagesOf } from "../inventory/definitions.ts";
+import { VerificationJobs } from "../verification/jobs.ts";
+import type { StoredResults } from "../verification/stored-results.ts";
 import { DiskSwitches } from "./disk-switches.ts";
 import { LocalCopies } from "./local-copies.ts";
 
@@ -32,6 +36,7 @@ export interface ReplicatedDisksOptions {
   readonly records: ClusterRecords;
   readonly definitions: Pick<Definitions, "peek">;
   readonly ruleset: Pick<GateRuleset, "numberOf">;
+  readonly results: StoredResults;
   drbd(onChange: () => void): Drbd;
   config(): ClusterConfig;
   /** The URI of libvirt. */
@@ -47,6 +52,8 @@ const ACCESS_TIMEOUT_MS = 60_000;
 export class ReplicatedDisks {
   readonly drbd: Drbd;
   readonly copies: LocalCopies;
+  readonly results: StoredResults;
+  readonly jobs: VerificationJobs;
   readonly #options: ReplicatedDisksOptions;
   readonly #switches: DiskSwitches;
   /** The numbers of the VMs whose instances are being destroyed. */
@@ -56,6 +63,8 @@ export class ReplicatedDisks {
   constructor(options: ReplicatedDisksOptions) {
     const { node, records, vmLoop, config } = options;
     this.#options = options;
+    this.results = options.results;
+    this.jobs = new VerificationJobs(options.logFailure);
     this.drbd = options.drbd(() => this.copies.input({ kind: "changed" }));
     this.copies = new LocalCopies({
       ...{ node, records, resources: this.drbd.resources },
@@ -72,6 +81,7 @@ export class ReplicatedDisks {
         );
       },
       resyncMibPerS: () => this.settings.resyncMibPerS,
+      onCreated: (replication, copy) => this.results.created({ replication, copy }),
       onReason: (reason, replication) => this.#logReason(reason, replication),
     });
     this.#switches = new DiskSwitches({
@@ -132,6 +142,7 @@ export class ReplicatedDisks {
     const diskCopies = this.copies.reports.map((each) => ({
       ...each,
       ...this.#switches.reported(each.replication),
+      verification: this.#verificationOf(each),
     }));
     return diskCopies.length === 0 ? {} : { diskCopies };
   }
@@ -197,6 +208,17 @@ export class ReplicatedDisks {
       facts: { ...reason.facts, vm: vm ?? null },
     };
     this.#options.logReason(vm === undefined ? reason : named);
+  }
+
+  #verificationOf({ replication, copy }: CopyReport): CopyVerification {
+    if (this.copies.state.copies[replication]?.seen?.copy !== copy) return { isUnverified: false };
+    const { isUnverified, result } = this.results.of({ replication, copy });
+    const last = result && {
+      copies: result.copies,
+      atMs: result.atMs,
+      differingBytes: result.differingBytes,
+    };
+    return { isUnverified, last, ...this.jobs.reported(replication) };
   }
 
   #uuidOf({ id }: Replication): string {

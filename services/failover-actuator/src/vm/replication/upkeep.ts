@@ -3,6 +3,7 @@ import { copyOn, isGivenUp, nextEpoch, type RebuildView, whyRebuild, withEnd } f
 import { type Bus, monotonicUs } from "@quorate/runtime";
 import { basisOf } from "../commands/record-command.ts";
 import type { VmComponents } from "../components.ts";
+import { followSchedule } from "../verification/verify.ts";
 import { replicatedVms, reportOfCopy } from "./describe-replications.ts";
 import { newCopy } from "./new-copy.ts";
 import { RedundancyEvents } from "./redundancy-events.ts";
@@ -10,7 +11,7 @@ import { RedundancyEvents } from "./redundancy-events.ts";
 const REVIEW_MS = 5000;
 const REBUILD_RETRY_US = 60_000_000;
 
-/** Rebuilds the second copies of this host's disks, and ends the replications that no VM has any more. */
+/** Rebuilds the second copies of this host's disks, has the copies compared when that is due, and ends the replications that no VM has any more. */
 export class ReplicationUpkeep {
   readonly #bus: Bus;
   readonly #components: VmComponents;
@@ -41,6 +42,7 @@ export class ReplicationUpkeep {
     const { config, quorumStatus } = vmLoop.relocator;
     if ((vmLoop.host.grant?.nodeLeaseEndUs ?? 0) <= monotonicUs()) return this.#awaySinceUs.clear();
     this.#events.follow(config.node, replicatedVms(this.#components));
+    followSchedule(this.#bus, this.#components);
     for (const node of config.nodes) {
       if (quorumStatus?.members.includes(node) === true) this.#awaySinceUs.delete(node);
       else if (!this.#awaySinceUs.has(node)) this.#awaySinceUs.set(node, monotonicUs());

@@ -37,6 +37,7 @@ import { freePort } from "@quorate/runtime/test/free-port";
 import { memoryDirectory, until } from "@quorate/testing";
 import type { VmComponents } from "../../../src/vm/components.ts";
 import { VmSubsystemController } from "../../../src/vm/subsystem-controller.ts";
+import type { MemoryDrbd } from "./memory-drbd.ts";
 
 export const TOKEN_MS = 400;
 /** Ends a test whose request is never answered. It is no bound on speed, because these tests run in parallel. */
@@ -135,8 +136,9 @@ export class VmSite {
     await until("nats-server is ready", () => log.includes("Server is ready"));
   }
 
-  async host(id: NodeId, config: ClusterConfig): Promise<VmHost> {
+  async host(id: NodeId, config: ClusterConfig, drbd?: MemoryDrbd): Promise<VmHost> {
     const host = new VmHost(id, config, join(this.directory, String(id)), this.#url);
+    host.drbd = drbd;
     this.#hosts.push(host);
     await host.open();
     return host;
@@ -172,6 +174,8 @@ export class VmHost {
   config: ClusterConfig;
   /** A kernel pause to report. It is reported once, as the real detector does. */
   pausedUs = 0;
+  /** Without it, the host has the real driver and no copies. */
+  drbd: MemoryDrbd | undefined;
   controller!: VmSubsystemController;
   #quorumState: QuorumState | null = null;
   #fencedAtUs = 0;
@@ -208,6 +212,7 @@ export class VmHost {
       startGuard: () => this.startGuard,
       storage: () => this.storageDrivers,
       drbd: (stateDirectory: string, onChange: () => void) =>
+        this.drbd?.driver(stateDirectory, onChange) ??
         createRealDrbd({ nowUs: monotonicUs }, stateDirectory, onChange),
       storageProbe: () => createFakeStorageProbe(this.storages),
       watchdog: () => createFakeWatchdog(this.watchdog),

@@ -1,0 +1,122 @@
+import { join } from "node:path";
+import { type RecordEntry, VmIncarnationFileSchema } from "@quorate/contracts";
+import { readStateFile, writeStateFile } from "@quorate/runtime";
+import { mentioning, until } from "@quorate/testing";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { definitionDigest } from "../../src/vm/inventory/record-store.ts";
+import { MemoryDrbd } from "./support/memory-drbd.ts";
+import { configFor, localDefinitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
+
+const SERVICE = "failover-actuator";
+const LIMIT_MS = 20_000;
+
+let site: VmSite;
+let first: VmHost;
+let second: VmHost;
+let disks: [MemoryDrbd, MemoryDrbd];
+
+/** The master's store, without a quorum. */
+function serveRecords(master: VmHost): void {
+  const entries = new Map<string, RecordEntry>();
+  const documents = new Map<string, string>();
+  master.bus.serve("config-distributor", "records-documents", ({ digests }) => ({
+    texts: digests.flatMap((digest) => documents.get(digest) ?? []),
+  }));
+  const ref = { term: 1, version: 1, writer: "master" };
+  master.bus.serve("config-distributor", "records-read", () => ({
+    term: 1,
+    delta: { ref, origin: null, since: null, entries: [...entries.values()] },
+  }));
+  master.bus.serve("config-distributor", "records-commit", ({ writes, texts }) => {
+    for (const text of texts) documents.set(definitionDigest(text), text);
+    const isConflict = writes.some(({ key, expected }) => (entries.get(key)?.version ?? 0) !== expected);
+    if (isConflict) return { isConflict };
+    ref.version += 1;
+    for (const { key, value } of writes)
+      entries.set(key, { key, value, documents: [], version: ref.version });
+    for (const host of [first, second]) void host.components.records.prepare().catch(() => null);
+    return { isConflict };
+  });
+}
+
+const described = async (host: VmHost) => (await host.ask()).replicated?.[0];
+const details = () => [...first.logged.slice(-15), ...second.logged.slice(-15)].join("\n");
+
+async function untilState(state: string): Promise<void> {
+  for (const host of [first, second]) {
+    const isReached = async () => {
+      const { verification, copies = [] } = (await described(host)) ?? {};
+      const areCurrent = copies.length === 2 && copies.every((copy) => copy.state === "current");
+      return areCurrent && verification?.state === state && verification.progress === undefined;
+    };
+    await until(`the copies are ${state}`, isReached, { intervalMs: 20, details });
+  }
+}
+
+const verify = () => second.bus.request(SERVICE, "machine-verify", 4, { vm: "vm1" }, LIMIT_MS);
+const repair = (keep: number, isDryRun = false) =>
+  first.bus.request(SERVICE, "machine-repair", 2, { vm: "vm1", keep, isDryRun }, LIMIT_MS);
+
+/** Stores the host's incarnation as an earlier version does, and starts this one again. */
+async function goBackAndUpgrade(host: VmHost): Promise<void> {
+  await host.controller.close();
+  const path = join(host.stateDir, "machines", "life.state");
+  await writeStateFile(path, { incarnation: readStateFile(path, VmIncarnationFileSchema)?.incarnation });
+  await host.open();
+}
+
+beforeEach(async () => {
+  site = new VmSite();
+  await site.start();
+  disks = [new MemoryDrbd(), new MemoryDrbd()];
+  [disks[0].peer, disks[1].peer] = [disks[1], disks[0]];
+  const config = configFor([2, 4]);
+  [first, second] = [await site.host(2, config, disks[0]), await site.host(4, config, disks[1])];
+  serveRecords(first);
+  for (const host of [first, second]) host.publishQuorum({ leader: 2, members: [2, 4] });
+  await until("both hosts report", () =>
+    [first, second].every(({ components }) => Object.keys(components.vmLoop.relocator.reports).length === 2),
+  );
+  const xml = localDefinitionOf("vm1", 1);
+  await first.bus.request(SERVICE, "machine-define", 2, { xml, prio: null, wanted: "stopped" }, LIMIT_MS);
+  await first.bus.request(SERVICE, "machine-replicate", 2, { vm: "vm1", isDryRun: false }, LIMIT_MS);
+  await untilState("new");
+});
+afterEach(() => site.remove());
+
+describe("the copies of a replicated VM", () => {
+  it("stay as they are when a difference is found, until the operator names the one to keep", async () => {
+    await expect(repair(2)).rejects.toMatchObject({ hint: mentioning("quorate vm verify vm1") });
+    disks[0].disk.write("kept", 8192);
+    await verify();
+    await untilState("different");
+    await second.restart();
+    await untilState("different");
+    await expect(repair(8)).rejects.toMatchObject({ code: "USAGE" });
+    expect(await repair(2, true)).toMatchObject({ node: 4, found: { differingBytes: 4096 } });
+    expect(disks[1].disk.includes("kept")).toBe(false);
+    const { savedIn } = await repair(2);
+    await untilState("equal");
+    expect(disks.map(({ disk }) => disk.indexOf("kept"))).toEqual([8192, 8192]);
+    expect([...disks[1].saved]).toEqual([[`${savedIn}/vda-8192`, Buffer.alloc(4096)]]);
+  });
+
+  it("are compared unasked once an earlier version has run on a host, but not after a mere restart", async () => {
+    disks[1].disk.write("damaged", 0);
+    await second.restart();
+    await untilState("new");
+    await goBackAndUpgrade(second);
+    await untilState("different");
+    expect(first.logged).toContainEqual(mentioning("COPIES_DIFFERENT", "vm1"));
+  });
+
+  it("are not called equal while a block cannot be read, and their comparison can be cancelled", async () => {
+    disks[1].isUnreadable = true;
+    const { replication, node } = await verify();
+    const ask = (cancels: boolean) =>
+      first.bus.request(SERVICE, "replication-verification", node, { replication, cancels }, LIMIT_MS);
+    expect((await ask(false)).progress).toMatchObject({ percent: 0 });
+    expect(await ask(true)).toEqual({ ok: true });
+    await untilState("new");
+  });
+});
