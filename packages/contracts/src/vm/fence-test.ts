@@ -14,6 +14,23 @@ export const SanPlaceSchema = z.object({
 });
 export type SanPlace = z.infer<typeof SanPlaceSchema>;
 
+/** What one host has read from the array and from multipath about a LUN. */
+const LunBehaviourSchema = z.object({
+  /** The paths that are up, by the ALUA state of their port. */
+  activePaths: z.array(z.string()),
+  standbyPaths: z.array(z.string()),
+  unavailablePaths: z.array(z.string()),
+  /** multipath's `no_path_retry` in force, or null if multipathd did not say. */
+  noPathRetry: z.union([z.number(), z.enum(["queue", "fail", "no-multipath"])]).nullable(),
+  /** Whether multipath's configuration sets `reservation_key` anywhere. */
+  hasReservationKey: z.boolean(),
+  /** The bit TAS: whether the array answers the commands that another host's reset aborts. Null if it did not say. */
+  answersAborted: z.boolean().nullable(),
+  /** How long the kernel waits for an answer to a command. */
+  timeoutS: z.number(),
+});
+export type LunBehaviour = z.infer<typeof LunBehaviourSchema>;
+
 /** One host's view of the LUNs that the test concerns. */
 export const SanSurveySchema = z.object({
   /** Only those that the host is connected to. */
@@ -25,6 +42,8 @@ export const SanSurveySchema = z.object({
       downPaths: z.array(z.string()),
       /** Why the LUN's keys or reservation are not Quorate's to change, or null. */
       foreign: z.string().nullable(),
+      /** A host of an older version sends none. */
+      behaviour: LunBehaviourSchema.optional(),
     }),
   ),
   users: z.array(
@@ -52,6 +71,10 @@ export const FenceTestResultSchema = z.object({
   /** Of `write`: the devices through which the array took the write, and those through which it refused it. */
   written: z.array(z.string()).optional(),
   refused: z.array(z.string()).optional(),
+  /** Of `write`: the paths to ports on standby that have the host's key, and so could write once they are active. */
+  standbyWithKey: z.array(z.string()).optional(),
+  /** Of `register`: the array lists fewer keys than the host has paths. */
+  sharesKey: z.boolean().optional(),
   /** Of `read`: a hash of the scratch area. */
   digest: z.string().optional(),
 });

@@ -19,6 +19,7 @@ const PACKAGE_OF_TOOL: Readonly<Record<string, string>> = {
   pvs: "lvm2",
   "qemu-img": "qemu-utils",
   setpriv: "util-linux",
+  sg_modes: "sg3-utils",
   sg_persist: "sg3-utils",
   sg_reset: "sg3-utils",
   sh: "dash",

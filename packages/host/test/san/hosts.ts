@@ -91,6 +91,13 @@ export class Host {
     this.#findDisks();
   }
 
+  /** Lists the LUN's first path a second time. The two then share a registration, as the ports of some arrays do. */
+  addTwin(lun: number): void {
+    const name = `sdzz${this.name}`;
+    shell(`cp -a ${this.path(lun)} /dev/${name}`);
+    symlinkSync(this.#paths(lun)[0]?.location ?? "", join(this.#directory, "disks", name));
+  }
+
   /** Makes a map that alternates between the paths. udev would fail them all if its UUID were not the LUN's. */
   multipath(lun: number, name = `${this.name}${lun}`): string {
     const paths = this.paths(lun);

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { memoryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { deviceAt } from "../../src/storage/san/block-devices.ts";
+import { parseNoPathRetry } from "../../src/storage/san/behaviour.ts";
+import { canCarryIo, deviceAt } from "../../src/storage/san/block-devices.ts";
 import { isMapQueueing, UsedDevices } from "../../src/storage/san/held-requests.ts";
 import { LunPaths } from "../../src/storage/san/lun-paths.ts";
 import { createSanDriver } from "../../src/storage/san/san-driver.ts";
@@ -105,4 +106,32 @@ it.each([
   const table = `0 131072 multipath ${features} 0 1 1 round-robin 0 2 1 8:16 1 8:32 1`;
   const status = `0 131072 multipath 2 0 0 0 1 1 A 0 2 0 8:16 F 1 8:32 ${state} 1`;
   expect(isMapQueueing(table, status)).toBe(queues);
+});
+
+it.each([
+  ["active/non-optimized", 0x10, true],
+  ["transitioning", 0x10, true],
+  ["standby", 0x10, false],
+  ["standby", 0x30, true],
+  ["unavailable", 0x30, false],
+])(
+  "a LUN whose only port is %s, with %d in the field for ALUA, is reachable: %s",
+  (state, tpgs, isReachable) => {
+    const location = setDisk("sdb");
+    writeFileSync(join(location, "device/access_state"), `${state}\n`);
+    writeFileSync(join(location, "device/inquiry"), Buffer.from([0, 0, 6, 2, 31, tpgs | 0x88]));
+    expect(new LunPaths(join(root, "block")).all().map(canCarryIo)).toEqual([isReachable]);
+  },
+);
+
+it.each([
+  ["dm-1|12 chk|1 queue_if_no_path", 12],
+  ["dm-1|on|1 queue_if_no_path", "queue"],
+  ["dm-1|off|0", "fail"],
+  ["dm-1|-|3 queue_if_no_path pg_init_retries 50", "queue"],
+  ["dm-1|-|0", "fail"],
+  ["dm-1|40 sec|1 queue_if_no_path", null],
+  ["timeout", null],
+])("multipathd's line %s means the no_path_retry %s", (line, value) => {
+  expect(parseNoPathRetry(`dm-10|3 chk|0\n${line}\n`, "dm-1")).toBe(value);
 });

@@ -5,34 +5,13 @@ import { existsSync } from "node:fs";
 import { until } from "@quorate/testing";
 import { readBlockDevice } from "../../src/storage/san/block-devices.ts";
 import { watchKernelPortals } from "../../src/storage/san/kernel-portals.ts";
-import { keyOf } from "../../src/storage/san/reservation-keys.ts";
-import { CLUSTER, codeOf, Host, shell, write } from "./hosts.ts";
+import { ARRAY_SCENARIOS } from "./array-scenarios.ts";
+import { codeOf, shell, write } from "./hosts.ts";
+import { a, b, c, clearLun, joinAll, key, setDelay, writes } from "./shared-lun.ts";
 
 /** It must outlast the few commands of a fence, also on a busy computer. */
 const DELAY_MS = 20_000;
 const START = { by: "start" } as const;
-
-const [a, b, c] = [new Host("a", 1), new Host("b", 2), new Host("c", 3)];
-const writes = (host: Host) => host.paths(0).map(write);
-const key = (host: Host, number: number) => keyOf(CLUSTER, host.node, { term: 1, number });
-
-/** Removes what an earlier scenario has left. */
-function clearLun(): void {
-  shell(
-    `sg_turs -n 5 ${a.path(0)} || true; sg_persist -n -o -I -S 1 ${a.path(0)}; sg_persist -n -o -C -K 1 ${a.path(0)}`,
-  );
-}
-
-/** a holds the reservation, because it is the first to see that all have registered. */
-async function joinAll(): Promise<void> {
-  clearLun();
-  for (const host of [b, c, a, a]) await host.join(1);
-}
-
-function setDelay(ms: number): void {
-  const loop = shell("losetup --noheadings --output NAME --associated /root/lun0.img");
-  shell(`dmsetup reload lun0 --table '0 131072 delay ${loop} 0 0 ${loop} 0 ${ms}'; dmsetup resume lun0`);
-}
 
 /** Has c write a block that the array holds back, and tells whether it lands after `stop` has returned. */
 async function landsLate(stop: () => Promise<unknown>) {
@@ -53,6 +32,8 @@ async function landsLate(stop: () => Promise<unknown>) {
 }
 
 const SCENARIOS: Record<string, () => Promise<unknown>> = {
+  ...ARRAY_SCENARIOS,
+
   async recognition() {
     const marksOf = async (path: string) => (await a.vm(path)).marks.map(({ luns }) => luns);
     shell("modprobe scsi_debug; udevadm settle");

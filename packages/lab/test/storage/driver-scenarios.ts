@@ -1,11 +1,12 @@
 /** Runs the storage drivers' scenarios, which are in packages/host/test, on one host with Debian's kernel. */
 import { join } from "node:path";
+import { quotedForShell } from "@quorate/contracts";
 import { command } from "../../src/command.ts";
 import type { EmulatedHost } from "../../src/emulated/emulated-host.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
 const PACKAGE = "packages/host";
-const IN_GUEST = `/root/quorate/${PACKAGE}`;
+export const IN_GUEST = `/root/quorate/${PACKAGE}`;
 
 /** These scripts create each kind's server, and the hosts that use it, as namespaces and initiators of one kernel. */
 const SET_UP = { nfs: `${IN_GUEST}/test/nfs/world.sh create`, san: `bash ${IN_GUEST}/test/san/array.sh` };
@@ -26,7 +27,13 @@ export async function runNfsScenario(host: EmulatedHost, name: string, version: 
 }
 
 /** Returns what the scenario has seen. */
-export async function runSanScenario(host: EmulatedHost, name: string): Promise<Record<string, unknown>> {
-  const printed = await host.run(`/root/node ${IN_GUEST}/dist/san-guest.mjs ${name}`);
+export async function runSanScenario(
+  host: EmulatedHost,
+  name: string,
+  argument = "",
+): Promise<Record<string, unknown>> {
+  const printed = await host.run(
+    `/root/node ${IN_GUEST}/dist/san-guest.mjs ${name} ${quotedForShell(argument)}`,
+  );
   return JSON.parse(printed) as Record<string, unknown>;
 }

@@ -1,5 +1,6 @@
 /** Decides from the hosts' surveys whether `quorate storage test` may run, and which host it preempts. */
 import { type NodeId, QuorateError, type SanPlace, type SanSurvey } from "@quorate/contracts";
+import { type Finding, findingsOf } from "./test-findings.ts";
 
 export interface SurveyedHost extends SanSurvey {
   readonly node: NodeId;
@@ -24,6 +25,7 @@ export interface TestPlan extends TestRequest {
   readonly others: readonly (SanSurvey["users"][number] & { readonly node: NodeId })[];
   /** The managed VMs on the LUNs that reservations will not fence, because their disks count as local. */
   readonly localVms: readonly string[];
+  readonly findings: readonly Finding[];
 }
 
 /** Throws QuorateError if the test could harm something, or would prove nothing. */
@@ -40,17 +42,23 @@ export function planTest(request: TestRequest, hosts: readonly SurveyedHost[]): 
     registrants: hosts.filter((host) => scratch.luns.some((lun) => sees(host, lun))).map(({ node }) => node),
     others: users.filter(({ kind }) => kind === "unmanaged-vm" || kind === "mount"),
     localVms: [...new Set(users.flatMap(({ kind, name }) => (kind === "local-vm" ? name : [])))],
+    findings: findingsOf(luns, hosts),
   };
 }
 
 function refuseUnfitLuns({ own, luns, scratch }: TestRequest, hosts: readonly SurveyedHost[]): void {
   for (const { node, luns: seen } of hosts) {
-    for (const { wwid, downPaths, foreign } of seen) {
+    for (const { wwid, downPaths, foreign, behaviour } of seen) {
       if (foreign !== null) throw refusal(foreign, "Then run the test again.");
       if (downPaths.length > 0)
         throw refusal(
           `On node ${node} the path ${downPaths.join(", ")} to ${wwid} is down.`,
           "Repair it first: every path must be tested.",
+        );
+      if (behaviour?.activePaths.length === 0)
+        throw refusal(
+          `On node ${node} all paths to ${wwid} lead to ports that are on standby or unavailable.`,
+          "Connect the host to the array's active controller too. See: multipath -ll",
         );
     }
   }

@@ -9,6 +9,8 @@ export interface Proof {
   /** The victim's devices through which the array refused its writes. */
   readonly refusedPaths: readonly string[];
   readonly fenceMs: number;
+  /** The hosts for which the array lists fewer keys than they have paths. */
+  readonly sharingKeys: readonly NodeId[];
 }
 
 /** How long the scratch area is watched for a late write, after the victim's last write has returned. */
@@ -29,23 +31,29 @@ export async function proveFence(plan: TestPlan, run: RunStep): Promise<Proof> {
 
 async function experiment(plan: TestPlan, run: RunStep): Promise<Proof> {
   const { own, victim, registrants } = plan;
+  const sharingKeys: NodeId[] = [];
   // Every host has its key before the reservation exists, so that no VM on the same LUN sees an error.
-  for (const node of registrants) await run(node, { kind: "register" });
+  for (const node of registrants)
+    if ((await run(node, { kind: "register" })).sharesKey === true) sharingKeys.push(node);
   await run(own, { kind: "reserve" });
   await run(victim, { kind: "attach" });
   await requireWrites(plan, run, own, "while it holds the reservation");
   await requireWrites(plan, run, victim, "although it is registered");
   const { digest, fenceMs } = await fenceWriter(plan, run);
-  const { written = [], refused = [] } = await run(victim, { kind: "write" });
+  const { written = [], refused = [], standbyWithKey = [] } = await run(victim, { kind: "write" });
   if (written.length > 0)
     throw arrayFailed(`node ${victim} still wrote through ${written.join(", ")} after it was preempted`);
+  if (standbyWithKey.length > 0)
+    throw arrayFailed(
+      `node ${victim} kept its key on the standby path ${standbyWithKey.join(", ")} after it was preempted`,
+    );
   await setTimeout(WATCH_MS);
   if ((await run(own, { kind: "read" })).digest !== digest)
     throw arrayFailed(`a write of node ${victim} landed after the preempt and the LUN reset had returned`);
   await requireWrites(plan, run, own, "after it has preempted the other host");
   await run(victim, { kind: "register" });
   await requireWrites(plan, run, victim, "after it has registered again");
-  return { refusedPaths: refused, fenceMs };
+  return { refusedPaths: refused, fenceMs, sharingKeys };
 }
 
 /** Returns the content at the moment when a real failover would go on. */

@@ -5,6 +5,7 @@ import type { Bus } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import type { Prompt } from "../../prompt.ts";
 import { propose, withBus } from "../config/change.ts";
+import { findingLines, sharedKeyFindings } from "./test-findings.ts";
 import { planTest, type SurveyedHost, type TestPlan, userText } from "./test-plan.ts";
 import { proveFence, type RunStep } from "./test-proof.ts";
 
@@ -49,6 +50,8 @@ export async function testStorage(paths: NodeDirs, options: StorageTestOptions):
     return { plan: current, proof: await proveFence(current, run) };
   });
   const { luns, own, victim, others, localVms, scratch } = plan;
+  const { sharingKeys, ...measured } = proof;
+  const shared = sharedKeyFindings(sharingKeys, luns);
   const message = `Reservations fence ${luns.join(" and ")} from now on.`;
   const committed = await propose(paths, { code: "operator_storage_test", message }, ({ document, text }) => {
     const listed = parseConfiguration(text, "running.conf").config.machines?.luns ?? [];
@@ -63,12 +66,16 @@ export async function testStorage(paths: NodeDirs, options: StorageTestOptions):
       luns,
       scratch: scratch.path,
       preempted: victim,
-      ...proof,
+      ...measured,
       others,
       localVms,
+      findings: [...plan.findings, ...shared],
     },
     text: [
       `Passed: node ${own} fenced node ${victim} in ${proof.fenceMs} ms. The array then refused its writes through ${proof.refusedPaths.join(", ")}, and none landed late.\n`,
+      ...findingLines([...plan.findings.filter(({ isWarning }) => isWarning), ...shared], luns).map(
+        (line) => `${line}\n`,
+      ),
       committed.text,
       "Reservations fence a managed VM there from its next start. See which VMs fail over: quorate vm list\n",
       ...localVmLines(localVms).map((line) => `${line}\n`),
@@ -112,10 +119,12 @@ function refuseUnsurveyed(node: NodeId, error: unknown): never {
   );
 }
 
-function planText({ own, victim, scratch, luns, others, localVms }: TestPlan): string {
+function planText({ own, victim, scratch, luns, others, localVms, findings }: TestPlan): string {
   const lines = [
+    "What the array and multipath report, and what it means for a failover:",
+    ...findingLines(findings, luns),
     `The test overwrites the first MiB of ${scratch.path}, and reserves ${scratch.luns.join(" and ")} while it runs.`,
-    `Node ${own} preempts node ${victim} there and resets the LUN, which stalls its I/O for a moment.`,
+    `Node ${own} preempts node ${victim} there and resets the LUN, which stalls its I/O${findings.some(({ setting, isWarning }) => setting === "tas" && isWarning) ? "" : " for a moment"}.`,
     `If the test passes, Quorate keeps ${luns.join(" and ")} reserved:`,
     "  Computers outside the cluster can no longer write to it. Quorate cannot see them; check the array's mapping.",
     others.length === 0

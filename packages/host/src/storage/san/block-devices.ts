@@ -25,6 +25,26 @@ export interface LunPath {
   readonly wwid: string;
   /** False while the kernel knows that the connection is down. */
   readonly isUp: boolean;
+  readonly access: PathAccess;
+}
+
+/** What the array's port allows (ALUA). One on standby takes reservation commands only, and an unavailable one not even those. */
+export type PathAccess = "active" | "standby" | "unavailable";
+
+/** The kernel's other states allow I/O, at least after a transition. It names none for an array without ALUA. */
+const ACCESS_OF_STATE: Readonly<Record<string, PathAccess>> = {
+  standby: "standby",
+  unavailable: "unavailable",
+  offline: "unavailable",
+};
+/** The field TPGS in byte 5 of the array's INQUIRY data, and its value for "implicit ALUA only". */
+const TPGS = { byte: 5, mask: 0x30, implicitOnly: 0x10 };
+
+/** Whether reads and writes can take this path, if need be after multipath has activated its port. */
+export function canCarryIo({ isUp, access, location }: LunPath): boolean {
+  if (!isUp || access !== "standby") return isUp && access === "active";
+  const tpgs = orElse(0, () => readFileSync(join(location, "device/inquiry"))[TPGS.byte] ?? 0);
+  return (tpgs & TPGS.mask) !== TPGS.implicitOnly;
 }
 
 /** Whether a SCSI disk is connected by iSCSI or Fibre Channel. SATA, SAS and USB disks have a WWID too, but are local. */
@@ -38,7 +58,8 @@ export function readLunPaths(disks = "/sys/block", names: readonly string[] = en
     const location = name.startsWith("sd") ? resolved(join(disks, name)) : null;
     if (location === null || !isOnSan(location)) return [];
     const [wwid, state] = [attributeOf(location, "device/wwid"), attributeOf(location, "device/state")];
-    return [{ device: `/dev/${name}`, location, wwid, isUp: state === "running" }];
+    const access = ACCESS_OF_STATE[attributeOf(location, "device/access_state")] ?? "active";
+    return [{ device: `/dev/${name}`, location, wwid, isUp: state === "running", access }];
   });
 }
 

@@ -2,7 +2,7 @@
 import { type FenceTestResult, type FenceTestStep, QuorateError, type SanPlace } from "@quorate/contracts";
 import type { HostContext } from "../../tools/host-context.ts";
 import { toolFailed } from "../../tools/run-tool.ts";
-import { Lun, type LunContext, noPath } from "./lun.ts";
+import { Lun, type LunContext, type LunState, noPath } from "./lun.ts";
 import { keyOf } from "./reservation-keys.ts";
 import { runOnSan, runOnSanOrThrow } from "./san-tool.ts";
 import type { Volumes } from "./volumes.ts";
@@ -19,13 +19,20 @@ export async function runTestStep(
   step: FenceTestStep,
 ): Promise<FenceTestResult> {
   const luns = scratch.luns.map((wwid) => new Lun(wwid, context)).filter(({ paths }) => paths.length > 0);
-  const devices = scratch.volume === "" ? (luns[0]?.paths.map(({ device }) => device) ?? []) : [scratch.path];
+  const active = luns[0]?.paths.flatMap(({ device, access }) => (access === "active" ? device : [])) ?? [];
+  const devices = scratch.volume === "" ? active : [scratch.path];
   const [device] = devices;
   if (device === undefined) throw noPath(scratch.luns.join(" and "));
+  const key = keyOf(context.cluster, context.node, TEST_VIEW);
   switch (step.kind) {
-    case "register":
-      for (const lun of luns) await register(lun);
-      return {};
+    case "register": {
+      let sharesKey = false;
+      for (const lun of luns) {
+        const { keys } = await register(lun);
+        if (keys.filter((each) => each === key).length < lun.paths.length) sharesKey = true;
+      }
+      return { sharesKey };
+    }
     case "reserve":
       for (const lun of luns) await reserve(lun, context);
       return {};
@@ -42,7 +49,7 @@ export async function runTestStep(
       await volumes.detach(TEST_USER.number);
       return {};
     case "write":
-      return await write(host, devices);
+      return { ...(await write(host, devices)), standbyWithKey: await standbyWithKey(luns, context, key) };
     case "erase":
       await runOnSanOrThrow(host, writeCommand("/dev/zero", device), IO_TIMEOUT_MS);
       return {};
@@ -51,15 +58,15 @@ export async function runTestStep(
   }
 }
 
-async function register(lun: Lun): Promise<string> {
+async function register(lun: Lun): Promise<LunState> {
   lun.refuseOthers(await lun.read());
   const { problems, state } = await lun.register(TEST_VIEW, true);
   if (problems[0] !== undefined) throw problems[0];
-  return state.device;
+  return state;
 }
 
 async function reserve(lun: Lun, { scsi }: LunContext): Promise<void> {
-  if (!(await scsi.isPersistent(await register(lun))))
+  if (!(await scsi.isPersistent((await register(lun)).device)))
     throw new QuorateError(
       "UNSAFE",
       `The array would forget the reservations of ${lun.wwid} when it loses power.`,
@@ -71,9 +78,17 @@ async function reserve(lun: Lun, { scsi }: LunContext): Promise<void> {
 /** It registers first, because only a registered path may clear. */
 async function clear(lun: Lun, { scsi, cluster, node }: LunContext): Promise<void> {
   if ((await lun.read()).keys.length === 0) return;
-  const device = await register(lun);
+  const { device } = await register(lun);
   if (!(await scsi.clear(device, keyOf(cluster, node, TEST_VIEW))))
     throw toolFailed("sg_persist", `${device} refused to clear its reservations`);
+}
+
+/** A port on standby takes no write either way. Its key tells whether it would once it is active. */
+async function standbyWithKey(luns: readonly Lun[], { scsi }: LunContext, key: string): Promise<string[]> {
+  const found = [];
+  for (const { device, access } of luns.flatMap(({ paths }) => paths))
+    if (access === "standby" && (await scsi.hasKey(device, key))) found.push(device);
+  return found;
 }
 
 /** Only a reservation conflict counts as a refusal. Any other error proves nothing about the array. */

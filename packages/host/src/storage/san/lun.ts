@@ -1,5 +1,5 @@
 import { type NodeId, QuorateError, type ViewName } from "@quorate/contracts";
-import type { LunPath } from "./block-devices.ts";
+import type { LunPath, PathAccess } from "./block-devices.ts";
 import type { LunPaths } from "./lun-paths.ts";
 import { foreignKeys, keyOf, keysOfNode, keysToPreempt } from "./reservation-keys.ts";
 import type { Reservation, ScsiCommands } from "./scsi-commands.ts";
@@ -44,14 +44,21 @@ export class Lun {
     this.#context = context;
   }
 
+  /** The paths that take reservation commands. Active ones come first, because their controller has the writes to abort. */
   get paths(): LunPath[] {
-    return this.#context.paths.of(this.wwid).filter(({ isUp }) => isUp);
+    return this.#pathsThatAre("active", "standby");
+  }
+
+  #pathsThatAre(...wanted: PathAccess[]): LunPath[] {
+    const paths = this.#context.paths.of(this.wwid).filter(({ isUp }) => isUp);
+    return wanted.flatMap((each) => paths.filter(({ access }) => access === each));
   }
 
   async read(): Promise<LunState> {
     const { scsi } = this.#context;
     let failure: unknown = noPath(this.wwid);
-    for (const { device } of this.paths) {
+    // The kernel learns only from a command that a port is available again.
+    for (const { device } of this.#pathsThatAre("active", "standby", "unavailable")) {
       try {
         const [keys, reservation] = await Promise.all([scsi.readKeys(device), scsi.readReservation(device)]);
         return { device, keys, reservation };
@@ -117,8 +124,11 @@ export class Lun {
   ): Promise<boolean> {
     const { scsi } = this.#context;
     for (const old of known) if (await scsi.replaceKey(device, old, key)) return true;
+    // Some arrays share a registration among their ports, so another path may just have given this one the key.
+    const hasKey = () => scsi.hasKey(device, key);
+    if (known.some((old) => old !== key) && (await hasKey())) return true;
     if (!mayRegister) return false;
-    if (await scsi.register(device, key)) return true;
+    if ((await scsi.register(device, key)) || (await hasKey())) return true;
     throw new QuorateError(
       "UNSAFE",
       `The path ${device} to ${this.wwid} is registered with another program's key.`,

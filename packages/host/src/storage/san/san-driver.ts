@@ -4,7 +4,7 @@ import type { StorageReachability } from "../../storage-probe/storage-probe.ts";
 import type { HostContext } from "../../tools/host-context.ts";
 import { mergeJoinResults } from "../join-results.ts";
 import type { JoinOrder, JoinResult, StorageDriver, StorageVm } from "../storage-kind.ts";
-import { areDevicesHidden, type LunPath, readBlockDevice } from "./block-devices.ts";
+import { areDevicesHidden, canCarryIo, type LunPath, readBlockDevice } from "./block-devices.ts";
 import { runTestStep } from "./fence-test.ts";
 import { mayHoldWrites, type UsedDevice, UsedDevices } from "./held-requests.ts";
 import { LunPaths } from "./lun-paths.ts";
@@ -153,6 +153,11 @@ function reachability(luns: readonly string[], paths: readonly LunPath[]): Stora
     if (own.length === 0) return { kind: "refused", message: `the host is not connected to the LUN ${lun}` };
     if (!own.some(({ isUp }) => isUp))
       return { kind: "silent", message: `all paths to the LUN ${lun} are down` };
+    if (!own.some(canCarryIo))
+      return {
+        kind: "silent",
+        message: `the paths to the LUN ${lun} lead only to ports that are on standby or unavailable`,
+      };
   }
   return { kind: "answers" };
 }

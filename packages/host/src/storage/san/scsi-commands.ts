@@ -33,6 +33,15 @@ export function parseReservation(output: string): Reservation {
   return /type: Write Exclusive, all registrants/.test(output) ? "all-registrants" : "other";
 }
 
+/** `output` is the control mode page, one hexadecimal byte in each line. */
+function parseTas(output: string): boolean | null {
+  const [code = 0, , , , , flags] = output
+    .trim()
+    .split(/\s+/)
+    .map((byte) => Number.parseInt(byte, 16));
+  return (code & 0x3f) !== 0x0a || flags === undefined ? null : (flags & 0x40) !== 0;
+}
+
 /** The methods that change something return false on a reservation conflict. All throw QuorateError. */
 export class ScsiCommands {
   readonly #host: HostContext;
@@ -64,6 +73,13 @@ export class ScsiCommands {
     return /\(PTPL_A\): 1/.test(await this.#read(device, "--report-capabilities"));
   }
 
+  /** Whether the array answers the commands of other hosts that a reset aborts: the bit TAS. Null if it does not say. */
+  async answersAborted(device: string): Promise<boolean | null> {
+    const command = ["sg_modes", "--dbd", "--page=0x0a", "-R", device];
+    const { exitCode, output } = await this.#repeated(command, TIMEOUT_MS, runOnSan);
+    return exitCode === 0 ? parseTas(output) : null;
+  }
+
   /**
    * Registers a path that has no key. Unlike the other commands, this one could undo a fence if it arrived after the guests
    * were resumed. So it is waited for however long it takes, and holds a lock for as long as it lives.
@@ -78,6 +94,10 @@ export class ScsiCommands {
   /** The array does this only if the path still has the key `old`, so it cannot undo a preempt. */
   replaceKey(device: string, old: string, key: string): Promise<boolean> {
     return this.#change(device, ["--register", `--param-rk=${old}`, `--param-sark=${key}`, "--param-aptpl"]);
+  }
+
+  hasKey(device: string, key: string): Promise<boolean> {
+    return this.replaceKey(device, key, key);
   }
 
   unregister(device: string, key: string): Promise<boolean> {
@@ -123,9 +143,12 @@ export class ScsiCommands {
     throw toolFailed("sg_persist", `${device}: ${errorOutput || output}`);
   }
 
-  async #send(device: string, options: readonly string[], timeoutMs: number, run: typeof runOnSan) {
+  #send(device: string, options: readonly string[], timeoutMs: number, run: typeof runOnSan) {
     // Closing a device that was open for writing would make udev probe it.
-    const command = ["sg_persist", "--no-inquiry", "--readonly", ...options, device];
+    return this.#repeated(["sg_persist", "--no-inquiry", "--readonly", ...options, device], timeoutMs, run);
+  }
+
+  async #repeated(command: readonly string[], timeoutMs: number, run: typeof runOnSan) {
     for (let repeats = 0; ; repeats += 1) {
       const result = await run(this.#host, command, timeoutMs);
       if (!EXITS_TO_REPEAT.has(result.exitCode) || repeats === MAX_REPEATS) return result;

@@ -4,6 +4,7 @@ import { QuorateError, quotedForShell, type SanPlace, type SanSurvey } from "@qu
 import type { HostContext } from "../../tools/host-context.ts";
 import { toolFailed } from "../../tools/run-tool.ts";
 import type { DiskUser } from "../storage-kind.ts";
+import { behaviourOf, readMultipath } from "./behaviour.ts";
 import { attributeOf, type LunPath, readBlockDevice } from "./block-devices.ts";
 import { isAt, isShareable, type SanLocation } from "./locate.ts";
 import { Lun, type LunContext } from "./lun.ts";
@@ -40,11 +41,16 @@ export async function survey(
   const seen = wwids.filter((wwid) => paths.some((path) => path.wwid === wwid));
   if (seen.length === 0) return { luns: [], users: [], scratchContent: [] };
   const luns: SanSurvey["luns"] = [];
+  const multipath = await readMultipath(
+    context.host,
+    paths.filter(({ wwid }) => seen.includes(wwid)),
+  );
   for (const wwid of seen) {
     const [lun, own] = [new Lun(wwid, context), paths.filter((path) => path.wwid === wwid)];
     const downPaths = own.flatMap(({ device, isUp }) => (isUp ? [] : device));
-    const foreign = downPaths.length > 0 ? null : await foreignUse(lun);
-    luns.push({ wwid, ports: own.map(portOf), downPaths, foreign });
+    const foreign = downPaths.length > 0 || lun.paths.length === 0 ? null : await foreignUse(lun);
+    const behaviour = await behaviourOf(context.scsi, own, multipath);
+    luns.push({ wwid, ports: own.map(portOf), downPaths, foreign, behaviour });
   }
   return {
     luns,
@@ -111,7 +117,8 @@ async function contentOf(host: HostContext, scratch: SanPlace, paths: readonly L
   const volume = scratch.volume === "" ? null : readBlockDevice(scratch.path);
   const device =
     scratch.volume === ""
-      ? paths.find(({ wwid, isUp }) => isUp && wwid === scratch.luns[0])?.device
+      ? paths.find(({ wwid, isUp, access }) => isUp && access === "active" && wwid === scratch.luns[0])
+          ?.device
       : volume !== null && isAt(volume, scratch)
         ? scratch.path
         : undefined;
