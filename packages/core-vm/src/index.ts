@@ -83,3 +83,4 @@ export {
 export { batchesOf, unchangedSpans, whyNotOverwritable } from "./verification/repair.ts";
 export { bytesOf, joined, unitsOf } from "./verification/spans.ts";
 export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./planner/planner.ts";
+export type { HugepagePools } from "./master/state.ts";

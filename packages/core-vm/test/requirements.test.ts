@@ -1,7 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { planWithout, migrationOf } from "../src/index.ts";
-import { instance, type MasterBench, record, withRunningVm } from "./support/master-bench.ts";
+import { instance, MasterBench, record, withRunningVm } from "./support/master-bench.ts";
 
 const ALL = [1, 2, 3];
 const BRIDGE = "the bridge br20";
@@ -60,6 +60,45 @@ describe("a dead host's VM", () => {
     master.fence(2);
     master.advance([1, 3]);
     expect(master.orderTo(1)).toMatchObject({ kind: "run" });
+  });
+});
+
+describe("two VMs with hugepages, each of which fits alone", () => {
+  function withFree(free: Record<NodeId, number>): MasterBench {
+    const master = new MasterBench();
+    const vms = ["a", "b"];
+    master.hosts.set(2, {
+      copies: vms.map((vm) => instance({ vm })),
+      records: vms.map((vm) => record({ vm })),
+      change: {},
+    });
+    master.replica();
+    master.advance(ALL);
+    const hugepages = {
+      free: Object.fromEntries(Object.entries(free).map(([node, pages]) => [node, { pages }])),
+      needs: Object.fromEntries(vms.map((vm) => [vm, { kib: { pages: 12 }, heldOn: 2 }])),
+    };
+    master.input({ kind: "lacks", lacks: {}, hugepages });
+    return master;
+  }
+
+  it("are both promised a host only if it has enough for both", () => {
+    const planned = (free: number) => {
+      const master = withFree({ 1: free, 3: 0 });
+      return planWithout(master.state, [2], master.nowUs);
+    };
+    expect(planned(24)).toMatchObject({ placed: [{ to: 1 }, { to: 1 }], left: [] });
+    const { placed, left } = planned(23);
+    expect(placed).toMatchObject([{ vm: "a", to: 1 }]);
+    expect(left[0]?.reason.message).toContain("node 1: not enough pages");
+  });
+
+  it("are both tried after a failure, because the figures may be wrong", () => {
+    const master = withFree({ 1: 23, 3: 0 });
+    master.fence(2);
+    master.advance([1, 3]);
+    const owners = ["a", "b"].map((vm) => master.state.masterState?.table[vm]?.state.owner);
+    expect(owners).toEqual([1, 3]);
   });
 });
 

@@ -24,6 +24,10 @@ export const HostOfferSchema = z.object({
   lacks: z.array(z.object({ key: z.string(), ...UNMET_REQUIREMENT_FIELDS })),
   /** The bridge that each libvirt network uses on this host. */
   bridges: z.array(z.object({ network: z.string(), bridge: z.string() })).optional(),
+  /** What each requirement that the host meets would take from its pools of hugepages, so that VMs can be added up. */
+  hugepages: z
+    .array(z.object({ key: z.string(), pool: z.string(), neededKib: z.number(), freeKib: z.number() }))
+    .optional(),
   refusals: z.array(HostRefusalSchema).optional(),
 });
 export type HostOffer = z.infer<typeof HostOfferSchema>;

@@ -8,7 +8,7 @@ import {
   waitsForReading,
   waitsForUnreadDisks,
 } from "./disk-holds.ts";
-import { lacksOf, planWithFallback, withoutLacks } from "./requirements.ts";
+import { hugepagesOf, lacksOf, planWithFallback, withoutLacks } from "./requirements.ts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "../planner/planner.ts";
 import { waitForHost } from "./relocate-after.ts";
 import { block, type VmEntry, type StoredRecord, type RelocatorContext } from "./state.ts";
@@ -146,7 +146,15 @@ export function candidateNodes(context: RelocatorContext): PlanNode[] {
     const report = reportOf(context, node);
     if (report === null || report.hypervisorSilent === true || isFenced(context, node)) return [];
     if (isLeaving(context, node) || lacksDisk(context, node)) return [];
-    return [{ node, memoryMib: report.memoryMib, vcpus: report.vcpus }];
+    const hugepages = context.state.hugepages?.free[node];
+    return [
+      {
+        node,
+        memoryMib: report.memoryMib,
+        vcpus: report.vcpus,
+        ...(hugepages === undefined ? {} : { hugepages }),
+      },
+    ];
   });
 }
 
@@ -213,6 +221,7 @@ export function planVmOf(
   const isDown = !isRestart && needsPlace(context, entry, record);
   const vm: PlanVm = {
     lacks: [...(isLive || isDown ? [] : disksInUse(context, newest)), ...lacksOf(context, entry.vm, isLive)],
+    ...hugepagesOf(context, entry.vm),
     vm: entry.vm,
     memoryMib: size.memoryMib,
     vcpus: size.vcpus,

@@ -57,8 +57,12 @@ export type RelocatorInput =
   | { kind: "power-off"; node: NodeId; attempt: number; failure: string | null }
   | ({ kind: "move"; vm: VmId } & Omit<MasterState["moves"][VmId], "askedAtUs">)
   | { kind: "cancel-move"; vm: VmId; by?: Issuer | undefined }
-  | { kind: "lacks"; lacks: NonNullable<RelocatorState["lacks"]> }
   | { kind: "images"; added: NonNullable<RelocatorState["images"]>; removed: readonly string[] }
+  | {
+      kind: "lacks";
+      lacks: NonNullable<RelocatorState["lacks"]>;
+      hugepages?: NonNullable<RelocatorState["hugepages"]>;
+    }
   | { kind: "config"; config: RelocatorConfig };
 
 /**
@@ -173,6 +177,8 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
       return;
     case "lacks":
       state.lacks = input.lacks;
+      if (input.hugepages === undefined) delete state.hugepages;
+      else state.hugepages = input.hugepages;
       return;
     case "images": {
       const images = { ...state.images, ...input.added };

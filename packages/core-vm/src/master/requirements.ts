@@ -9,6 +9,13 @@ export function lacksOf({ state }: RelocatorContext, vm: VmId, isLive: boolean):
   return Array.isArray(all) ? all.filter(({ only }) => only !== (isLive ? "start" : "live")) : [];
 }
 
+/** The field `hugepages` of this VM for the planner, if it needs any. */
+export function hugepagesOf({ state }: RelocatorContext, vm: VmId): Pick<PlanVm, "hugepages"> {
+  const need = state.hugepages?.needs[vm];
+  // A VM may be called `constructor`.
+  return typeof need === "object" ? { hugepages: need } : {};
+}
+
 /**
  * Places VMs that are down, on hosts that lack nothing where possible, and otherwise on the others too. A host's offer
  * may be wrong or outdated, and a failed start costs less than a VM that stays down for that reason.
@@ -19,9 +26,10 @@ export function planWithFallback(
   planFor: (vms: readonly PlanVm[]) => Plan,
 ): Plan {
   const first = planFor(vms);
-  const needsFallback = ({ vm, lacks = [] }: PlanVm) => {
+  const needsFallback = ({ vm, lacks = [], hugepages }: PlanVm) => {
     const node = first.placed.get(vm);
-    return lacks.length > 0 && (node === undefined || masterState.table[vm]?.tries.includes(node) === true);
+    const isLimited = lacks.length > 0 || hugepages !== undefined;
+    return isLimited && (node === undefined || masterState.table[vm]?.tries.includes(node) === true);
   };
   const again = new Set(vms.filter(needsFallback));
   if (again.size === 0) return first;
@@ -43,5 +51,6 @@ export function planWithFallback(
  * Turns lacks into a preference: such hosts rank after the healthy ones, and before those where the VM has just failed.
  */
 export function withoutLacks({ lacks = [], ...vm }: PlanVm): PlanVm {
+  delete vm.hugepages;
   return { ...vm, unwell: [...(vm.unwell ?? []), ...lacks.flatMap(({ nodes }) => nodes)] };
 }

@@ -22,6 +22,7 @@ import type { DesiredVms } from "../desired.ts";
 import type { PlanPolicy } from "../planner/planner.ts";
 import type { VmState, VmStateName } from "./vm-state.ts";
 import { copyEach, StepContext } from "@quorate/core-step";
+import type { HugepageNeed } from "../planner/inputs.ts";
 
 export interface RelocatorConfig {
   node: NodeId;
@@ -250,6 +251,12 @@ export interface VmLack {
   only?: "start" | "live";
 }
 
+/** The hosts' free hugepages and the VMs' needs, both in KiB by pool. */
+export interface HugepagePools {
+  free: Record<NodeId, Record<string, number>>;
+  needs: Record<VmId, HugepageNeed>;
+}
+
 export interface RelocatorState {
   config: RelocatorConfig;
   quorumStatus: VmQuorumStatus | null;
@@ -273,6 +280,7 @@ export interface RelocatorState {
   lacks?: Readonly<Record<VmId, readonly VmLack[]>>;
   /** The images of each definition that has been read, by its digest. Absent if the shell does not supply them. */
   images?: Readonly<Record<string, readonly ImageUse[]>>;
+  hugepages?: HugepagePools;
   masterState: MasterState | null;
   /** The newest term in which this host may have placed VMs. Null until the first quorum status. */
   usedTerm: number | null;

@@ -7,6 +7,8 @@ interface Load {
   memoryMib: number;
   vcpus: number;
   count: number;
+  /** The KiB of each pool that planned VMs would take. */
+  hugepages: Record<string, number>;
 }
 
 /** Members are counted by host, so that a check takes no longer in a group of thousands. */
@@ -31,6 +33,13 @@ export function compareCosts(left: RuleCost, right: RuleCost): number {
 
 function lackAt({ lacks }: PlanVm, node: NodeId): string | undefined {
   return lacks?.find(({ nodes }) => nodes.includes(node))?.what;
+}
+
+function exhaustedPool({ hugepages: need }: PlanVm, { node, hugepages }: Load): string | undefined {
+  if (need === undefined || need.heldOn === node.node) return undefined;
+  const isShort = ([pool, kib]: [string, number]) =>
+    (hugepages[pool] ?? 0) + kib > (node.hugepages?.[pool] ?? Infinity);
+  return Object.entries(need.kib).find(isShort)?.[0];
 }
 
 export function isOutsideHosts({ rules }: Pick<PlanPolicy, "rules">, vm: VmId, node: NodeId): boolean {
@@ -67,7 +76,7 @@ export class CapacityModel {
     this.policy = policy;
     this.#memberships = membershipsOf(policy);
     for (const node of nodes.toSorted((left, right) => left.node - right.node))
-      this.#loads.set(node.node, { node, memoryMib: 0, vcpus: 0, count: 0 });
+      this.#loads.set(node.node, { node, memoryMib: 0, vcpus: 0, count: 0, hugepages: {} });
     for (const vm of vms) if (vm.at !== null) this.put(vm, vm.at);
   }
 
@@ -103,6 +112,9 @@ export class CapacityModel {
     load.memoryMib += sign * vm.memoryMib;
     load.vcpus += sign * vm.vcpus;
     load.count += sign;
+    if (vm.hugepages === undefined || vm.hugepages.heldOn === node) return;
+    for (const [pool, kib] of Object.entries(vm.hugepages.kib))
+      load.hugepages[pool] = (load.hugepages[pool] ?? 0) + sign * kib;
   }
 
   #living(): Load[] {
@@ -226,6 +238,8 @@ export class CapacityModel {
     if (policy.blocked.includes(node)) return "drained";
     const lack = lackAt(vm, node);
     if (lack !== undefined) return `lacks ${lack}`;
+    const pool = exhaustedPool(vm, load);
+    if (pool !== undefined) return `not enough ${pool}`;
     if (policy.maximumPerNode !== null && load.count >= policy.maximumPerNode)
       return "has its maximum number of VMs";
     if ((load.memoryMib + vm.memoryMib) * 100 > load.node.memoryMib * policy.memoryPercent)

@@ -5,6 +5,15 @@ export interface PlanNode {
   node: NodeId;
   memoryMib: number;
   vcpus: number;
+  /** The free KiB of each pool of hugepages. A pool that is not listed sets no limit. */
+  hugepages?: Readonly<Record<string, number>>;
+}
+
+export interface HugepageNeed {
+  /** By pool. */
+  kib: Readonly<Record<string, number>>;
+  /** The host on which the VM has its pages already, so that they are not among the free ones. */
+  heldOn: NodeId | null;
 }
 
 export interface PlanVm {
@@ -27,6 +36,7 @@ export interface PlanVm {
   ignoresGroupsOn?: NodeId | undefined;
   /** What the VM needs and which hosts lack it. It is not placed on those. */
   lacks?: readonly { what: string; nodes: readonly NodeId[] }[];
+  hugepages?: HugepageNeed;
 }
 
 type Limits = "memoryPercent" | "vcpuPercent" | "maximumPerNode" | "liveMovesPerNode";

@@ -22,12 +22,14 @@ export function hugepages(domain: Element): Requirement[] {
     ({ pageKib }) => pageKib === null || pageKib > LARGEST_ORDINARY_PAGE_KIB,
   );
   const groups = Map.groupBy(parts, ({ pageKib, hostNodes }) => `${pageKib} ${hostNodes}`);
+  const isMemfd = attribute(descendant(domain, "memoryBacking", "source"), "type") === "memfd";
   return [...groups.values()].map((group) => {
     const { pageKib = null, hostNodes = "" } = group[0] ?? {};
     return {
       ...{ kind: "hugepages", name: String(pageKib ?? "default"), sizeKib: pageKib },
       totalKib: group.reduce((sum, { kib }) => sum + kib, 0),
       ...(hostNodes === "" ? {} : { hostNodes }),
+      ...(isMemfd ? { isMemfd } : {}),
     };
   });
 }

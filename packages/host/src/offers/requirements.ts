@@ -26,9 +26,18 @@ export function requirementKey(requirement: Requirement): string {
 /** Returns the distinct requirements of a stored definition, by key. Throws QuorateError DEFINITION_BROKEN. */
 export function requirementsOf(xml: string): Map<string, Requirement> {
   const domain = parseDomain(xml, "the definition");
-  const all = [platform, nics, disks, secrets, files, hugepages, numaNodes, pinnedCpus, listeners].flatMap(
-    (of) => of(domain),
-  );
+  const all = [
+    platform,
+    nics,
+    disks,
+    secrets,
+    files,
+    hostDevices,
+    hugepages,
+    numaNodes,
+    pinnedCpus,
+    listeners,
+  ].flatMap((of) => of(domain));
   return new Map(all.filter(({ name }) => name !== "").map((each) => [requirementKey(each), each]));
 }
 
@@ -143,6 +152,21 @@ function files(domain: Element): Requirement[] {
       file("directory", path),
     ),
   ];
+}
+
+/** PCI and mediated devices. Which device a host has at that address is not compared. */
+function hostDevices(domain: Element): Requirement[] {
+  const cards = devicesOf(domain, "interface").filter((nic) => attribute(nic, "type") === "hostdev");
+  return [...devicesOf(domain, "hostdev"), ...cards].flatMap((device) => {
+    const address = descendant(device, "source", "address");
+    const type = attribute(address, "type") || attribute(device, "type");
+    if (type === "mdev")
+      return file("device", `/sys/bus/mdev/devices/${attribute(address, "uuid").toLowerCase()}`);
+    const hex = (name: string, digits: number) =>
+      Number(attribute(address, name)).toString(16).padStart(digits, "0");
+    const name = `${hex("domain", 4)}:${hex("bus", 2)}:${hex("slot", 2)}.${hex("function", 1)}`;
+    return type === "pci" ? file("device", `/sys/bus/pci/devices/${name}`) : [];
+  });
 }
 
 function file(role: string, path: string, pool = ""): Requirement[] {

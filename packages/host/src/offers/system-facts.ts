@@ -55,6 +55,9 @@ export async function readKernelFacts(context: HostContext): Promise<KernelFacts
     freeHugepagesOfNodes: [
       ...text.matchAll(/node(\d+)\/hugepages\/hugepages-(\d+)kB\/free_hugepages:(\d+)/g),
     ].map(([, node, size, free]) => ({ node: Number(node), sizeKib: Number(size), free: Number(free) })),
+    mountedHugepageKib: all(/ hugetlbfs \S*pagesize=(\d+)([KM])/g).map(
+      ([size, unit]) => Number(size) * (unit === "M" ? 1024 : 1),
+    ),
     numaNodes: /\/node\/online:(.+)/.exec(text)?.[1] ?? null,
     onlineCpus,
     possibleCpus,

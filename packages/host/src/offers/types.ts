@@ -20,6 +20,8 @@ export type Requirement = { readonly name: string } & (
       readonly sizeKib: number | null;
       readonly totalKib: number;
       readonly hostNodes?: string;
+      /** Such memory needs no mount of hugetlbfs. */
+      readonly isMemfd?: true;
     }
   /** `name` is a protocol of network disks. */
   | { readonly kind: "block driver"; readonly platform: Platform }
@@ -30,7 +32,14 @@ export type Requirement = { readonly name: string } & (
   | { readonly kind: "CPU model"; readonly platform: Platform; readonly compared: string }
 );
 
+/** How much of a host's hugepages of one kind a requirement would take, and how much of them is free. */
+export interface HugepageUse {
+  readonly pool: string;
+  readonly neededKib: number;
+  readonly freeKib: number;
+}
+
 /** `bridge`: the one that a libvirt network uses on this host. */
 export type Verdict =
-  | { readonly has: true; readonly bridge?: string }
+  | { readonly has: true; readonly bridge?: string; readonly hugepages?: readonly HugepageUse[] }
   | { readonly has: false; readonly what: string; readonly remedy: string };

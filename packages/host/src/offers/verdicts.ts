@@ -45,6 +45,8 @@ export interface KernelFacts {
   readonly defaultHugepageKib: number;
   /** The same for each NUMA node. */
   readonly freeHugepagesOfNodes: readonly { node: number; sizeKib: number; free: number }[];
+  /** The page sizes for which hugetlbfs is mounted. */
+  readonly mountedHugepageKib: readonly number[];
   /** Null if the kernel does not list them. */
   readonly numaNodes: string | null;
   readonly onlineCpus: string;
@@ -235,25 +237,42 @@ function onFile(
 }
 
 function onHugepages(
-  { sizeKib, totalKib, hostNodes }: Requirement & { kind: "hugepages" },
+  { sizeKib, totalKib, hostNodes, isMemfd }: Requirement & { kind: "hugepages" },
   kernel: KernelFacts,
 ): Verdict {
   const size = sizeKib ?? kernel.defaultHugepageKib;
   const pages = Math.ceil(totalKib / size);
+  const pools = [
+    {
+      pool: `hugepages of ${size} KiB`,
+      free: kernel.freeHugepages.get(size) ?? 0,
+      directory: "/sys/kernel/mm",
+    },
+  ];
   if (hostNodes !== undefined && kernel.numaNodes !== null) {
     const nodes = numbersOf(hostNodes);
-    const pools = kernel.freeHugepagesOfNodes.filter((each) => each.sizeKib === size && nodes.has(each.node));
-    if (pools.reduce((sum, { free }) => sum + free, 0) >= pages) return HAS;
-    return lacks(
-      `${pages} free hugepages of ${size} KiB on NUMA node ${hostNodes}`,
-      `Reserve more in /sys/devices/system/node/node${[...nodes][0] ?? 0}/hugepages/hugepages-${size}kB/nr_hugepages, and at boot.`,
-    );
+    const own = kernel.freeHugepagesOfNodes.filter((each) => each.sizeKib === size && nodes.has(each.node));
+    pools.unshift({
+      pool: `hugepages of ${size} KiB on NUMA node ${hostNodes}`,
+      free: own.reduce((sum, { free }) => sum + free, 0),
+      directory: `/sys/devices/system/node/node${[...nodes][0] ?? 0}`,
+    });
   }
-  if ((kernel.freeHugepages.get(size) ?? 0) >= pages) return HAS;
-  return lacks(
-    `${pages} free hugepages of ${size} KiB`,
-    `Reserve more in /sys/kernel/mm/hugepages/hugepages-${size}kB/nr_hugepages, and at boot.`,
-  );
+  const short = pools.find(({ free }) => free < pages);
+  if (short !== undefined)
+    return lacks(
+      `${pages} free ${short.pool}`,
+      `Reserve more in ${short.directory}/hugepages/hugepages-${size}kB/nr_hugepages, and at boot.`,
+    );
+  if (isMemfd !== true && !kernel.mountedHugepageKib.includes(size))
+    return lacks(
+      `a mount of hugetlbfs for pages of ${size} KiB`,
+      `Mount one, also in /etc/fstab: mount --mkdir -t hugetlbfs -o pagesize=${size}K hugetlbfs /dev/hugepages-${size}K; systemctl restart libvirtd`,
+    );
+  return {
+    has: true,
+    hugepages: pools.map(({ pool, free }) => ({ pool, neededKib: pages * size, freeKib: free * size })),
+  };
 }
 
 function onNumaNodes(name: string, { numaNodes }: KernelFacts): Verdict | null {

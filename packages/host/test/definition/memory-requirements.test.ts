@@ -13,6 +13,7 @@ const FACTS: HostFacts = {
   ...{ libvirt: null, emulators: null, links: null, files: new Map(), blockDrivers: new Map() },
   kernel: {
     freeHugepages: new Map([[2048, 5096]]),
+    mountedHugepageKib: [2048],
     freeHugepagesOfNodes: [1000, 4096].map((free, node) => ({ node, sizeKib: 2048, free })),
     ...{ defaultHugepageKib: 2048, numaNodes: "0-1", onlineCpus: "0", possibleCpus: "0" },
     ...{ nonlocalBind: [], emptySecrets: new Set(), lacksTpmGroup: false },
@@ -61,4 +62,18 @@ it.each([
   );
   const verdicts = [...requirements.values()].map((each) => verdictOn(each, FACTS));
   expect(verdicts.flatMap((verdict) => (verdict?.has === false ? verdict.what : []))).toEqual(lacks);
+});
+
+it("needs a mount for its size of hugepages unless its memory is a memfd, and says how much it would take", () => {
+  const verdicts = (source: string, mountedHugepageKib: number[]) => {
+    const xml = `<domain type='qemu'><name>a</name><memory>4096</memory><memoryBacking><hugepages/>${source}</memoryBacking></domain>`;
+    const kernel = FACTS.kernel && { ...FACTS.kernel, mountedHugepageKib };
+    return [...requirementsOf(xml).values()].flatMap((each) => verdictOn(each, { ...FACTS, kernel }) ?? []);
+  };
+  const has = [{ has: true, hugepages: [{ neededKib: 4096, freeKib: 5096 * 2048 }] }];
+  expect(verdicts("", [2048])).toMatchObject(has);
+  expect(verdicts("", [1_048_576])).toMatchObject([
+    { has: false, what: expect.stringContaining("hugetlbfs") },
+  ]);
+  expect(verdicts("<source type='memfd'/>", [])).toMatchObject(has);
 });

@@ -167,6 +167,12 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
       [/^the NUMA node 77$/, setting("<numatune><memory mode='preferred' nodeset='77'/></numatune>")],
       [null, setting("<numatune><memory mode='strict' nodeset='0'/></numatune>")],
       [/^QEMU's block driver http$/, device(WEB_MEDIUM)],
+      [
+        /^the device \/sys\/bus\/pci\/devices\/7fff:fe:1f.7$/,
+        device(
+          "<hostdev mode='subsystem' type='pci'><source><address domain='0x7fff' bus='254' slot='0x1f' function='7'/></source></hostdev>",
+        ),
+      ],
       [/^the pinned CPUs 9000$/, setting("<cputune><vcpupin vcpu='0' cpuset='9000'/></cputune>")],
       [/^the listen address 10.77.0.1$/, device("<graphics type='vnc' autoport='yes' listen='10.77.0.1'/>")],
     ];

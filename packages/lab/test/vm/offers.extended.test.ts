@@ -115,6 +115,22 @@ describe.runIf(process.arch === "x64")("what hosts offer", { timeout: 240_000 },
     expect(await asked(bare, "vm", "list")).not.toMatch(/attached while it ran|cannot be cut off/);
   });
 
+  it("counts on no host whose disk is full, until it has room", async () => {
+    const directory = "/var/lib/libvirt/qemu";
+    const plan = () => asked(bare, "plan", "--if", `node ${home} down`);
+    await expect.poll(plan, POLL).not.toContain("would not run");
+    await product.shell(
+      other,
+      `mount -t tmpfs -o size=64k,mode=751 tmpfs ${directory}; ! cat /dev/zero > ${directory}/fill`,
+    );
+    const lack = `lacks free space in ${directory}`;
+    await expect.poll(() => asked(bare, "status", "--verbose"), POLL).toContain(`Node ${other} ${lack}`);
+    await expect.poll(plan, POLL).toMatch(new RegExp(`^vm1: would not run.*${lack}`, "m"));
+    expect(await asked(bare, "vm", "list")).not.toMatch(/ yes$/m);
+    await product.shell(other, `umount ${directory}`);
+    await expect.poll(plan, POLL).not.toContain("would not run");
+  });
+
   it("decides where the VMs of a dead host are started, at the first attempt", async () => {
     await expect.poll(async () => (await asked(bare, "vm", "list")).match(/ yes$/gm)?.length, POLL).toBe(4);
     const decisions: string[] = [];

@@ -2,6 +2,7 @@ import { type HostOffer, HostOfferSchema } from "@quorate/contracts";
 import type { HostResources, Verdict } from "@quorate/host/resources";
 import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { hugepagePools } from "../../src/vm/offers/hugepage-pools.ts";
 import { indexOffer, summariseOffers } from "../../src/vm/offers/offer-summary.ts";
 import { OwnOffer } from "../../src/vm/offers/own-offer.ts";
 import {
@@ -70,6 +71,17 @@ describe("three hosts", () => {
     two.components.offers.own.setRefusals("all", []);
     await until("the first is withdrawn", () => lacks()["vm1"] === undefined);
     expect((await four.ask()).offers?.lacking).toMatchObject([{ kind: "b", nodes: [8], vms: ["vm2"] }]);
+  });
+
+  it("report a host on which a start has failed, and an empty domain too", async () => {
+    const [two, four] = hosts;
+    two.libvirt.resources.refusal = "virtlogd is down.";
+    for (const { source } of two.components.definitions.read(definitionOf("vm1", 1), "vm1").disks)
+      two.libvirt.unreachable.add(source);
+    await two.define("vm1", 1);
+    await expect
+      .poll(async () => (await four.ask()).offers?.lacking, { timeout: 20_000 })
+      .toMatchObject([{ nodes: [2], vms: ["vm1"], remedy: mentioning("virtlogd") }]);
   });
 
   it("all report the failover obstacles of a third host's VM, under the current configuration", async () => {
@@ -164,6 +176,40 @@ describe("the summary of offers", () => {
         { nodes: [1, 2], vms: ["y"] },
       ],
     ]);
+  });
+
+  it("adds up what each VM takes from the hosts' pools of hugepages", async () => {
+    const none = async () => null;
+    const offerWith = async (freeKib: number) => {
+      const own = new OwnOffer({
+        ...{ network: none, pool: none, volumePath: none, fullDirectory: none, testStart: none },
+        changeStamp: async () => "",
+        check: async (asked) =>
+          new Map(
+            [...asked.keys()].map((key) => [
+              key,
+              { has: true, hugepages: [{ pool: "p", neededKib: 4, freeKib }] },
+            ]),
+          ),
+      });
+      own.add(
+        new Map(["a", "b"].map((key) => [key, { kind: "hugepages", name: "", sizeKib: 2, totalKib: 4 }])),
+      );
+      await own.refresh();
+      return indexOffer(HostOfferSchema.parse(own.offer));
+    };
+    const offers = new Map([
+      [1, await offerWith(6)],
+      [2, await offerWith(8)],
+      [3, undefined],
+    ]);
+    expect(offers.get(1)?.digest).not.toBe(offers.get(2)?.digest);
+    const other = { ...needs, vm: "y", keys: ["c"] };
+    expect(hugepagePools([{ ...needs, vm: "x", keys: ["a", "b"], runsOn: 1 }, other], offers)).toEqual({
+      free: { 1: { p: 6 }, 2: { p: 8 } },
+      needs: { x: { kib: { p: 8 }, heldOn: 1 } },
+    });
+    expect(hugepagePools([other], offers)).toBeUndefined();
   });
 
   it("leaves out the hugepages that a VM uses itself, and hosts that do not have its disk", () => {

@@ -16,6 +16,7 @@ export interface IndexedOffer {
   /** The bridge of each libvirt network. */
   readonly bridges: ReadonlyMap<string, string>;
   readonly refusals: readonly HostRefusal[];
+  readonly hugepages: NonNullable<HostOffer["hugepages"]>;
 }
 
 export interface VmNeeds {
@@ -33,13 +34,21 @@ export interface VmNeeds {
 /** The offer of each host, or undefined if it has not sent one. */
 export type Offers = ReadonlyMap<NodeId, IndexedOffer | undefined>;
 
-export function indexOffer({ digest, has, lacks, bridges = [], refusals = [] }: HostOffer): IndexedOffer {
+export function indexOffer({
+  digest,
+  has,
+  lacks,
+  bridges = [],
+  refusals = [],
+  hugepages = [],
+}: HostOffer): IndexedOffer {
   return {
     digest,
     has: new Set(has),
     lacks: new Map(lacks.map((lack) => [lack.key, lack])),
     bridges: new Map(bridges.map(({ network, bridge }) => [network, bridge])),
     refusals,
+    hugepages,
   };
 }
 

@@ -20,6 +20,7 @@ import {
   summariseOffers,
   type VmNeeds,
 } from "./offer-summary.ts";
+import { hugepagePools } from "./hugepage-pools.ts";
 import { OwnOffer } from "./own-offer.ts";
 import { StartWatch } from "./start-watch.ts";
 
@@ -77,7 +78,7 @@ export class OfferWatch {
   #isPolling = false;
   /** The data from which the core's input was last computed, and that input. */
   #basis = "";
-  #sent = "{}";
+  #sent = JSON.stringify({ lacks: {} });
   #summary: { basis: string; value: OfferSummary } | undefined;
 
   constructor(options: OfferWatchOptions) {
@@ -271,11 +272,11 @@ export class OfferWatch {
   #informMaster(managed: readonly StoredRecord[]): void {
     if (this.#timer === undefined) return;
     const offers = this.#hostOffers();
-    const isLacking = [...offers.values()].some(
-      (offer) => offer !== undefined && offer.lacks.size + offer.refusals.length > 0,
+    const isLimited = [...offers.values()].some(
+      (offer) => offer !== undefined && offer.lacks.size + offer.refusals.length + offer.hugepages.length > 0,
     );
     const needs: Record<"both" | "start" | "live", VmNeeds[]> = { both: [], start: [], live: [] };
-    for (const stored of isLacking ? managed : []) {
+    for (const stored of isLimited ? managed : []) {
       const { definition, started } = stored.record;
       const runningDigest = started?.definition ?? definition;
       // A VM that was redefined while running migrates with its old definition, and starts with the new one.
@@ -303,11 +304,12 @@ export class OfferWatch {
         for (const vm of vms) lacks.set(vm, [...(lacks.get(vm) ?? []), lack]);
       }
     }
-    const input = Object.fromEntries(lacks);
+    const hugepages = hugepagePools([...needs.both, ...needs.start], offers);
+    const input = { lacks: Object.fromEntries(lacks), ...(hugepages === undefined ? {} : { hugepages }) };
     const text = JSON.stringify(input);
     if (text === this.#sent) return;
     this.#sent = text;
-    this.#options.vmLoop.toMaster({ kind: "lacks", lacks: input });
+    this.#options.vmLoop.toMaster({ kind: "lacks", ...input });
   }
 }
 

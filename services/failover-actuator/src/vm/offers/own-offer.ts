@@ -129,8 +129,11 @@ function offerOf(checked: ReadonlyMap<string, Checked>, refusals: HostRefusal[])
       ? { network: requirement.name, bridge: verdict.bridge }
       : [],
   );
+  const hugepages = all.flatMap(([key, { verdict }]) =>
+    verdict?.has === true ? (verdict.hugepages ?? []).map((use) => ({ key, ...use })) : [],
+  );
   const digest = createHash("sha256")
-    .update(JSON.stringify([has, lacks, bridges, ...refusals]))
+    .update(JSON.stringify([has, lacks, bridges, ...hugepages, ...refusals]))
     .digest("base64url")
     .slice(0, 10);
   return {
@@ -138,6 +141,7 @@ function offerOf(checked: ReadonlyMap<string, Checked>, refusals: HostRefusal[])
     has,
     lacks,
     ...(bridges.length === 0 ? {} : { bridges }),
+    ...(hugepages.length === 0 ? {} : { hugepages }),
     ...(refusals.length === 0 ? {} : { refusals }),
   };
 }
