@@ -17,6 +17,7 @@ import { waitUntil } from "../processes.ts";
 import type { PortRecord } from "../record.ts";
 import { ipBatch } from "../switch.ts";
 import { ShellHost } from "../test-bed.ts";
+import { IMAGE_DISK_SIZE, installImageDisk, type SectorBytes } from "./image-disk.ts";
 import { slowTimeVariables } from "./slow-time.ts";
 
 /** The timeout only catches hangs. */
@@ -58,6 +59,8 @@ export type EmulatedHostPlan = {
   storagePort?: { name: string; mac: string; bridge: string; addresses: readonly string[] };
   /** The size of an empty second disk, /dev/vdb, in qemu-img's syntax. */
   dataDisk?: string;
+  /** The sector size of a further disk for VM images (image-disk.ts). */
+  imageDisk?: SectorBytes;
   /** Whether the host's clocks run slowly (slow-time.ts). */
   hasSlowTime?: boolean;
 };
@@ -159,19 +162,28 @@ export class EmulatedHost extends ShellHost {
   }
 
   async #createHardware(): Promise<void> {
-    const { port, storagePort, dataDisk } = this.#plan;
+    const { port, storagePort } = this.#plan;
     const base = ["-F", "raw", "-b", join(this.#image, "root.img")];
     await command(this.#inBed(["qemu-img", "create", "-f", "qcow2", ...base, this.#file("qcow2")]));
-    if (dataDisk !== undefined)
-      await command(this.#inBed(["qemu-img", "create", this.#file("data"), dataDisk]));
+    for (const { file, size } of this.#furtherDisks())
+      await command(this.#inBed(["qemu-img", "create", file, size]));
     for (const { name, bridge } of storagePort === undefined ? [port] : [port, storagePort]) {
       const lines = [`tuntap add ${name} mode tap`, `link set ${name} master ${bridge} up`];
       await ipBatch(this.#resources.holder.pid, lines);
     }
   }
 
+  /** The disks from /dev/vdb on. */
+  #furtherDisks(): { file: string; size: string }[] {
+    const { dataDisk, imageDisk } = this.#plan;
+    return [
+      ...(dataDisk === undefined ? [] : [{ file: this.#file("data"), size: dataDisk }]),
+      ...(imageDisk === undefined ? [] : [{ file: this.#file("images"), size: IMAGE_DISK_SIZE }]),
+    ];
+  }
+
   #qemuCommand(): string[] {
-    const { name, port, storagePort, dataDisk, root } = this.#plan;
+    const { name, port, storagePort, root } = this.#plan;
     const forward = `hostfwd=tcp:127.0.0.1:${this.#loginPort()}-${LOGIN_ADDRESS}:22`;
     return [
       ...(this.#plan.hasSlowTime === true ? ["env", ...slowTimeVariables()] : []),
@@ -185,9 +197,10 @@ export class EmulatedHost extends ShellHost {
       ...["-netdev", `user,id=login,restrict=on,ipv6=off,net=192.0.2.0/24,${forward}`],
       ...["-device", "virtio-net-pci,netdev=login,romfile="],
       ...(storagePort === undefined ? [] : networkCard(storagePort)),
-      ...(dataDisk === undefined
-        ? []
-        : ["-drive", `file=${this.#file("data")},format=raw,if=virtio,cache=unsafe`]),
+      ...this.#furtherDisks().flatMap(({ file }) => [
+        "-drive",
+        `file=${file},format=raw,if=virtio,cache=unsafe`,
+      ]),
       ...["-virtfs", `local,path=${root},mount_tag=checkout,security_model=none,readonly=on,multidevs=remap`],
     ];
   }
@@ -205,6 +218,11 @@ export class EmulatedHost extends ShellHost {
   /** Sets what an installer asks for, and what must differ between copies of one image. */
   #firstBoot(): string {
     const { name, address } = this;
+    const { dataDisk, imageDisk } = this.#plan;
+    const images =
+      imageDisk === undefined
+        ? ""
+        : installImageDisk(dataDisk === undefined ? "/dev/vdb" : "/dev/vdc", imageDisk);
     const storage = this.#plan.storagePort?.addresses ?? [];
     const node = relative(
       this.#plan.root,
@@ -227,7 +245,7 @@ iface vmbr0 inet static
   bridge_hw ${this.#plan.port.mac}
 ${storage.map((own) => `auto eth2\niface eth2 inet static\n  address ${own}/24\n`).join("")}END
 ifup -a
-sync`;
+${images}sync`;
   }
 
   #ssh(...flags: string[]): string[] {

@@ -3,17 +3,20 @@ import { holdSwitchAndDisks } from "../debian/debian-hosts.ts";
 import { requireRoot } from "../lab.ts";
 import { signalProcess } from "../processes.ts";
 import { ipBatch } from "../switch.ts";
-import { EmulatedHost } from "./emulated-host.ts";
+import { EmulatedHost, type EmulatedHostPlan } from "./emulated-host.ts";
 
 const PORT = { name: "h2", mac: "02:00:00:00:00:02", bridge: "br0", address: "172.31.223.46" };
 
 export type SingleHost = { host: EmulatedHost; stop(): Promise<void> };
 
-export async function startSingleHost(root: string): Promise<SingleHost> {
+export async function startSingleHost(
+  root: string,
+  disks: Pick<EmulatedHostPlan, "imageDisk"> = {},
+): Promise<SingleHost> {
   requireRoot();
   const resources = await holdSwitchAndDisks();
   await ipBatch(resources.holder.pid, ["link set lo up", `link add ${PORT.bridge} up type bridge`]);
-  const host = new EmulatedHost({ id: 2, name: "node-2", port: PORT, root }, resources);
+  const host = new EmulatedHost({ id: 2, name: "node-2", port: PORT, root, ...disks }, resources);
   const stop = async () => {
     await host.cutPower();
     signalProcess(resources.holder, "SIGKILL");

@@ -15,6 +15,7 @@ import { bridgeOf, buildSwitch, ipBatch, STORAGE_PORT } from "../switch.ts";
 import { bedRecord, IDLE_HOLDER, networkOf } from "../test-bed.ts";
 import type { ObservedNetwork } from "../watch/observed-network.ts";
 import { EmulatedHost } from "./emulated-host.ts";
+import type { SectorBytes } from "./image-disk.ts";
 
 /** The server's addresses on the storage network, as in the manual. */
 export const PORTALS = ["10.0.9.1", "10.0.9.2"] as const;
@@ -41,14 +42,15 @@ export class StorageBed {
     );
     invariant(first !== undefined && second !== undefined, "the lab has at least two hosts");
     const common = { root, hasSlowTime };
-    const emulate = (plan: typeof first) => {
+    const emulate = (plan: typeof first, imageDisk: SectorBytes) => {
       const addresses = [plan.port.address.replace(/.*\./, "10.0.9.")];
       return new EmulatedHost(
-        { ...plan, ...common, storagePort: storagePortOf(plan.id, addresses) },
+        { ...plan, ...common, imageDisk, storagePort: storagePortOf(plan.id, addresses) },
         resources,
       );
     };
-    this.hosts = [emulate(first), emulate(second)];
+    // A copy's file gets direct I/O on sectors of 512 bytes, and the page cache on larger ones.
+    this.hosts = [emulate(first, 4096), emulate(second, 512)];
     const port = {
       name: STORAGE_PORT,
       mac: "02:00:00:00:00:63",
@@ -57,7 +59,7 @@ export class StorageBed {
     };
     const storagePort = storagePortOf(99, PORTALS);
     this.server = new EmulatedHost(
-      { id: 99, name: "storage", port, storagePort, ...common, dataDisk: "2G" },
+      { id: 99, name: "storage", port, storagePort, ...common, dataDisk: "2G", imageDisk: 4096 },
       resources,
     );
   }

@@ -8,13 +8,14 @@ import type { CopyReport, DiskCopy, Replication } from "@quorate/contracts";
 import { command } from "../../src/command.ts";
 import { bedError, TOKEN_MS } from "../../src/emulated/cluster.ts";
 import type { EmulatedHost } from "../../src/emulated/emulated-host.ts";
+import { IMAGE_DIRECTORY } from "../../src/emulated/image-disk.ts";
 import { StorageBed } from "../../src/emulated/storage-bed.ts";
 import { waitUntil } from "../../src/processes.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
 const SERVICE = "services/failover-actuator";
 const ID = "0a1b2c3d";
-const IMAGE = "/root/disk.raw";
+const IMAGE = `${IMAGE_DIRECTORY}/disk.raw`;
 const DEVICE = `/dev/quorate/${ID}-0`;
 const SECTORS = 65_536;
 /** The VM number, and the user that belongs to it. */
@@ -239,9 +240,9 @@ export const PAIR_FAULTS = {
   fullDisk: {
     name: "full-disk",
     begin: (_, host) =>
-      host.run(`for size in 1G 64M 1M 4K; do while fallocate -l $size "$(mktemp /root/filler.XXXXXX)"; do :; done; done
+      host.run(`for size in 64G 1G 64M 1M 4K; do while fallocate -l $size "$(mktemp ${IMAGE_DIRECTORY}/filler.XXXXXX)"; do :; done; done
 ${UNTIL_DISKLESS}; sleep 1`),
-    end: (_, host) => host.run("rm /root/filler.*"),
+    end: (_, host) => host.run(`rm ${IMAGE_DIRECTORY}/filler.*`),
   },
   /** The primary then reaches no data at all. It resolves only if DRBD's handler kills the writer. */
   failedDiskAndCut: {

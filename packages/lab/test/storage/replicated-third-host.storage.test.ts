@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { recentLogs, startCluster } from "../../src/emulated/cluster.ts";
 import type { EmulatedHost } from "../../src/emulated/emulated-host.ts";
+import { OTHER_LOOP_DEVICES } from "../../src/emulated/image-disk.ts";
 import { printProgress as print } from "../../src/emulated/progress.ts";
 import { StorageBed } from "../../src/emulated/storage-bed.ts";
 import { REPLICATED } from "../../src/emulated/storage-kinds.ts";
@@ -15,7 +16,7 @@ const untilCurrentOn = ({ id }: EmulatedHost) =>
   onOwner(`until quorate vm show ${vm.name} | grep -q 'on node ${id}: current'; do sleep 2; done`);
 const untilNoCopyOn = (host: EmulatedHost) =>
   host.run(
-    'until [ -z "$(find /var/lib/quorate/replication /var/lib/libvirt/images -mindepth 1; losetup)" ]; do sleep 1; done',
+    `until [ -z "$(find /var/lib/quorate/replication /var/lib/libvirt/images -mindepth 1; ${OTHER_LOOP_DEVICES})" ]; do sleep 1; done`,
   );
 
 async function expectSameInstanceAndData(): Promise<void> {
@@ -82,7 +83,9 @@ quorate config apply /tmp/new.conf`);
   it("stays when its VM is forgotten, and the command says where", async () => {
     const printed = await onOwner(`quorate vm forget ${vm.name}`);
     for (const host of bed.hosts) {
-      await host.run('until [ -z "$(ls /var/lib/quorate/replication; losetup)" ]; do sleep 1; done');
+      await host.run(
+        `until [ -z "$(ls /var/lib/quorate/replication; ${OTHER_LOOP_DEVICES})" ]; do sleep 1; done`,
+      );
       expect(printed).toContain((await host.run(`ls ${REPLICATED.image.path}`)).trim());
     }
   });

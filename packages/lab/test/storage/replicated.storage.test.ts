@@ -6,6 +6,7 @@ import { KILL_ACTUATOR, LOST_QUORUM, MIGRATION, PEER_POWER_CUT } from "../../src
 import type { EmulatedHost } from "../../src/emulated/emulated-host.ts";
 import { failOver, hostOf, startWriters, survive } from "../../src/emulated/failover.ts";
 import { CUT, HANG, POWER_CUT, withQuickReadmission } from "../../src/emulated/faults.ts";
+import { OTHER_LOOP_DEVICES } from "../../src/emulated/image-disk.ts";
 import { printProgress as print } from "../../src/emulated/progress.ts";
 import { StorageBed } from "../../src/emulated/storage-bed.ts";
 import { REPLICATED } from "../../src/emulated/storage-kinds.ts";
@@ -218,6 +219,8 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks", () => {
     expect(await host.run(`virsh domblklist ${vm.name}`)).toContain("/var/lib/libvirt/images/");
     expect(await vm.check(firstRun)).toEqual({ lost: [], late: [] });
     for (const each of bed.hosts)
-      await each.run('until [ -z "$(ls /var/lib/quorate/replication; losetup)" ]; do sleep 1; done');
+      await each.run(
+        `until [ -z "$(ls /var/lib/quorate/replication; ${OTHER_LOOP_DEVICES})" ]; do sleep 1; done`,
+      );
   });
 });
