@@ -8,11 +8,6 @@ const SHELL = `${MODEL}/shell.ts`;
 
 const RUNS = [seedsOf("replicated-disks", 3000)];
 const SCENARIOS = [seedsOf("replicated-disks-scenarios", 1000)];
-const IGNORED_DIFFERENCES = edit(
-  LOST_CACHE,
-  "return seen.hasDifferences || seen.isSuspect;",
-  "return seen.isSuspect;",
-);
 
 /** The guards against a disk that loses its cache below DRBD. Those of the driver are removed from its model. */
 export const LOST_CACHE_GUARDS = guards({
@@ -33,9 +28,8 @@ export const LOST_CACHE_GUARDS = guards({
   },
   "resume-reaches-every-disk": {
     rule: "An interrupted `resume` is repeated.",
-    edits: [...edit(SHELL, "  drbd.isResuming = true;\n", ""), ...IGNORED_DIFFERENCES],
-    attempts: SCENARIOS,
-    note: "`differences-are-resynced` backs it up, and is removed too.",
+    edits: edit(SHELL, "  drbd.isResuming = true;\n", ""),
+    attempts: RUNS,
   },
   "failed-disk-is-suspect": {
     rule: "A disk that has failed is suspect, because it may have lost its cache.",
@@ -66,7 +60,7 @@ export const LOST_CACHE_GUARDS = guards({
   },
   "differences-are-resynced": {
     rule: "A current copy whose bitmap lists differences resyncs its peer before it confirms it.",
-    edits: IGNORED_DIFFERENCES,
+    edits: edit(LOST_CACHE, "return seen.hasDifferences || seen.isSuspect;", "return seen.isSuspect;"),
     attempts: SCENARIOS,
   },
   "differences-delay-the-confirmation": {

@@ -7,7 +7,7 @@ const RECORDS = `${CORE}/records.ts`;
 const STEP = `${CORE}/step.ts`;
 
 /** The cases feed the core by hand, one for each seed. */
-export const CASES = [seedsOf("replicated-disks-cases", 8)];
+export const CASES = [seedsOf("replicated-disks-cases", 9)];
 const ANY_CONSISTENT_COPY = edit(
   CURRENT,
   "return isUnchanged && isOnlyCurrent(record, own);",
@@ -28,7 +28,7 @@ export const REPLICATION_GUARDS = guards({
       ...edit(PLAN, "(own?.id !== seen.copy || !own.isCurrent)", "own?.id !== seen.copy"),
     ],
     breaks: "any",
-    attempts: [seedsOf("replicated-disks", 3000)],
+    attempts: CASES,
   },
   "copy-has-whole-data": {
     rule: "A copy that is outdated, inconsistent or without a disk is not current.",
@@ -242,7 +242,7 @@ export const REPLICATION_GUARDS = guards({
       ),
       ...edit(PLAN, 'use === "outgoing" &&', 'use === "owner" &&'),
     ],
-    attempts: [seedsOf("replicated-disks-scenarios", 400)],
+    attempts: [seedsOf("replicated-disks-scenarios", 3000)],
   },
   "old-primary-is-cut-off": {
     rule: "A new owner disconnects from a peer that is still primary.",

@@ -217,4 +217,11 @@ export const CASES: Record<string, () => void> = {
     first.finds({});
     forbid(first.committing !== undefined, "a copy is confirmed that DRBD has not compared");
   },
+
+  "a primary that the record no longer lists is not used"() {
+    const record = recordWith(6, [copy(1, { isCurrent: false, stamp: null }), copy(2)]);
+    const core = new Core(1, record, "owner", { ...CUT_OFF, isPrimary: true, isSuspended: true });
+    forbid(isUsed(core), "a copy is used although the other one has gone on alone");
+    assert.equal(core.step?.kind, "demote");
+  },
 };
