@@ -26,6 +26,10 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     });
   });
 
+  it("fails over after it has outgrown its metadata", async () => {
+    await expect(scenarios.growMetadata()).resolves.toBeUndefined();
+  });
+
   it("works between 5d979295 and this version, and through an upgrade and its reversal", async () => {
     await expect(scenarios.mixVersions()).resolves.toBeUndefined();
   });

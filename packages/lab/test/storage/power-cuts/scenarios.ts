@@ -125,6 +125,19 @@ export async function loseCacheOfPrimary(version: Version): Promise<void> {
   await pair.checkCopies();
 }
 
+/** The added space needs a larger bitmap, and so a larger device for the metadata. */
+export async function growMetadata(): Promise<void> {
+  await using pair = await PowerCutPair.boot({ sizesMib: [1024], strideBytes: 1024 * MIB, isEmpty: true });
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(pair.first);
+  await pair.grow(100 * 1024);
+  pair.write({ pauseMs: 10 });
+  await pair.untilWritten(30);
+  await pair.cut([pair.first]);
+  await pair.checkCopies();
+}
+
 /** A resync, a failover and a reconnect in each direction. Then each host changes its version while DRBD runs. */
 export async function mixVersions(): Promise<void> {
   await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: ["5d979295", "checkout"] });
