@@ -11,6 +11,7 @@ const RESTART_MAX_MS = 10_000;
  * for that.
  */
 const SUBSCRIBED_MS = 1000;
+const END_WITHIN_MS = 1000;
 
 /**
  * Runs a long-lived `virsh event`. Listeners are called for every lifecycle, reboot and watchdog event, and when the stream connects or is
@@ -26,6 +27,8 @@ export class DomainEvents {
   #subscribed: NodeJS.Timeout | undefined;
   #waitMs = RESTART_FIRST_MS;
   #closed = false;
+  #active = new Set<string>();
+  #awaitedEnds = Promise.resolve();
 
   constructor(context: HostContext, uri: string) {
     this.#context = context;
@@ -37,6 +40,30 @@ export class DomainEvents {
     this.#listeners.add(listener);
     if (this.#child === undefined && this.#timer === undefined) this.#spawn();
     return () => this.#listeners.delete(listener);
+  }
+
+  /**
+   * Takes the names of the domains that have a process. For those that have lost it, it waits briefly for the event that tells
+   * why, which comes through another process and may be later than the state.
+   */
+  awaitEnds(active: readonly string[]): Promise<void> {
+    const before = this.#active;
+    this.#active = new Set(active);
+    const ends = this.#awaitEndsOf([...before.difference(this.#active)]);
+    // Another caller may have noticed an end a moment ago.
+    this.#awaitedEnds = this.#awaitedEnds.then(() => ends);
+    return this.#awaitedEnds;
+  }
+
+  async #awaitEndsOf(ended: readonly string[]): Promise<void> {
+    const areKnown = () => ended.every((name) => this.log.ends.has(name));
+    if (this.#child === undefined || areKnown()) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = setTimeout(resolve, END_WITHIN_MS);
+    const unlisten = this.listen(() => areKnown() && resolve());
+    await promise;
+    clearTimeout(timer);
+    unlisten();
   }
 
   close(): void {

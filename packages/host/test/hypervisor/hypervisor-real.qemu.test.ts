@@ -171,6 +171,19 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     expect(await hypervisor.inspect()).toEqual([{ name: "a", state: "running" }]);
   });
 
+  it("know how a VM has ended as soon as it is gone, even if the event is late", async () => {
+    // This prefix delays the event of an end.
+    const late = `case "$*" in *"event --all"*) exec "$@" > >(while read -r line; do [[ $line == *Stopped* ]] && sleep 0.2; echo "$line"; done) ;; esac; exec "$@"`;
+    const commandPrefix = ["bash", "--norc", "-c", late, "bash", ...(own.context.commandPrefix ?? [])];
+    const hypervisor = createRealHypervisor({ ...own.context, commandPrefix }, { uri: URI });
+    drivers.push(hypervisor);
+    await new Promise((resolve) => hypervisor.onChange(resolve));
+    await hypervisor.start("a", prepared("a", 1));
+    await hypervisor.inspect();
+    await shell("virsh destroy a");
+    expect([await hypervisor.inspect(), hypervisor.endOf("a")]).toEqual([[], "destroyed"]);
+  });
+
   it("tell that a guest sleeps, and can shut it down all the same", async () => {
     const { hypervisor } = world;
     await hypervisor.start("a", prepared("a", 1));
