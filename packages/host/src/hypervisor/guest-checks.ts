@@ -9,6 +9,7 @@ type Run = (command: DomainCommand) => Promise<string | null>;
 const FROZEN = /frozen state/;
 const REFUSED_BY_AGENT = /has been disabled/;
 
+const SAME_TIME_S = 5;
 const AGENT_CONNECTED = /name='org\.qemu\.guest_agent\.0' state='connected'/;
 
 /**
@@ -46,13 +47,21 @@ export async function signOfBackup(run: Run): Promise<string | null> {
 }
 
 /**
- * `--sync` has the guest read its hardware clock, which runs on during a pause. Windows cannot do that, and Linux needs
- * `hwclock` for it. Such a guest gets the host's time instead, unless its definition gives it a time of its own.
+ * `--sync` has the guest read its hardware clock, which runs on during a pause. Windows cannot do that, nor a kernel without
+ * a driver for that clock. Such a guest gets the host's time instead, unless its definition gives it a time of its own.
  */
 export async function setClock(run: Run): Promise<string | null> {
   const xml = (await run((domain) => ["dumpxml", domain])) ?? "";
   if (!AGENT_CONNECTED.test(xml)) return "it has no guest agent";
   const failure = await askAgent(run, "--sync");
   const hasOwnTime = /<clock offset='(variable|absolute)'/.test(xml);
-  return failure === null || hasOwnTime ? failure : askAgent(run, "--now");
+  if (failure === null || hasOwnTime) return failure;
+  const refusal = await askAgent(run, "--now");
+  // The agent also fails if it has set the time, and only cannot write it to the hardware clock.
+  return refusal === null || (await hasHostTime(run)) ? null : refusal;
+}
+
+async function hasHostTime(run: Run): Promise<boolean> {
+  const answer = await run((domain) => ["domtime", domain]).catch(() => null);
+  return Math.abs(Number(/\d+/.exec(answer ?? "")?.[0]) - Date.now() / 1000) < SAME_TIME_S;
 }

@@ -118,7 +118,10 @@ class RealHypervisor implements Hypervisor {
   }
 
   async inspect(): Promise<ObservedVm[]> {
-    return this.#migrations.classify(await queryStates(this.#session), (domains) => this.#jobsOf(domains));
+    const states = await queryStates(this.#session);
+    const seen = await this.#migrations.classify(states, (domains) => this.#jobsOf(domains));
+    await this.#events.awaitEnds(seen.map(({ name }) => name));
+    return seen;
   }
 
   async live(names: readonly string[]): Promise<LiveVm[]> {

@@ -1,4 +1,4 @@
-/** A lab guest that also runs Debian's QEMU guest agent, with a file system that the agent can freeze. */
+/** A lab guest that also runs Debian's QEMU guest agent, with a file system that the agent can freeze, and a clock that it can set. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { domainXml, type Guest } from "../../src/guest/guests.ts";
@@ -10,6 +10,7 @@ const INIT = `#!/bin/busybox sh
 mount -t devtmpfs devtmpfs /dev; mount -t proc proc /proc; mount -t sysfs sysfs /sys
 for module in $(cat /modules/order); do insmod /modules/$module.ko; done
 mkdir /mnt /run; mke2fs /dev/vda 1024; mount -t ext4 /dev/vda /mnt
+mkdir -p /sbin; ln -s /bin/busybox /sbin/hwclock
 exec qemu-ga --path $(ls /dev/vport*) --statedir /run
 `;
 const MODULES = [

@@ -118,6 +118,7 @@ describe.runIf(process.arch === "x64")("a guest", { timeout: 240_000 }, () => {
     await expect.poll(() => lineOf("vm2"), POLL).toMatchObject(READY);
     await product.lab.partition([2]);
     await expect.poll(() => product.shell(2, "virsh domstate vm2"), POLL).toContain("paused");
+    // The length of the pause is the fault that is injected.
     const pausedAtMs = Date.now();
     await expect.poll(() => Date.now() - pausedAtMs, POLL).toBeGreaterThan(20_000);
     await product.lab.heal();
