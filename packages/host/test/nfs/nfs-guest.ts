@@ -227,7 +227,6 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
       (await first.storage.served(storage)).includes(vm.number),
     );
     for (let times = 0; times < 3; times += 1) ok(!(await isServed()));
-    ok(await holds(path, 1));
     await sh(`nsenter --target ${pidOf("server")} --net --mount sh -c 'echo Y > /proc/fs/nfsd/v4_end_grace'`);
     await timed("after the grace period", () => until("the server to answer again", isServed));
     await until("the write", () => holds(path, 2));

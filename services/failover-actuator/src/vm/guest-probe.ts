@@ -8,7 +8,7 @@ import type { VmStorage } from "./storage/vm-storage.ts";
 type ProbeResult = Omit<VmOutcome & { kind: "probed" }, "kind">;
 
 const PROBE_TIMEOUT_MS = 5000;
-const STALLED = "its storage keeps its requests waiting";
+const STALLED = "its storage keeps requests for its disk waiting";
 
 const SOCKET_ERRORS: Readonly<Record<string, string>> = {
   ABORT_ERR: `no answer within ${PROBE_TIMEOUT_MS / 1000} s`,
