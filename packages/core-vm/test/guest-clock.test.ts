@@ -29,7 +29,7 @@ describe("a guest's clock", () => {
     expect(settingsAfterReturn(bench)).toBe(1);
   });
 
-  it("is left to whoever has paused the VM outside Quorate", () => {
+  it("is left to anyone who has paused the VM outside Quorate", () => {
     const bench = running();
     for (const instance of [{ state: "paused", held: true }, { state: "running" }] as const) {
       bench.copies = [{ vm: "a", ...instance }];

@@ -55,12 +55,12 @@ export const GUEST_DECISIONS = {
   },
   VM_CLOCK_SET: {
     weight: "detail",
-    rule: "A guest's clock stands still while it is paused. After Quorate has resumed it from a long pause, its guest agent is asked to set the clock.",
+    rule: "A guest's clock stops while it is paused. After Quorate has resumed it from a long pause, its guest agent is asked to set the clock.",
     otherwise: "Without an agent, the clock would have stayed behind until the guest's time daemon steps it.",
   },
   VM_CLOCK_BEHIND: {
     weight: "notable",
-    rule: "A guest's clock stands still while it is paused. Only the QEMU guest agent lets Quorate set it afterwards.",
+    rule: "A guest's clock stops while it is paused. Only the QEMU guest agent lets Quorate set it afterwards.",
     otherwise:
       "With the agent in the guest, and its channel in the definition, the clock would have been set.",
   },

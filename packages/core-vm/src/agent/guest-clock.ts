@@ -1,4 +1,4 @@
-/** A guest's clock stands still during a pause, and a time daemon that only slews would take days to catch up. */
+/** A guest's clock stops during a pause, and a time daemon that only slews would take days to catch up. */
 import type { VmId } from "@quorate/contracts";
 import { orderStep, waitsUntil } from "@quorate/core-step";
 import { hasStep } from "./blocked.ts";

@@ -22,7 +22,7 @@ type Meaning = Omit<DomainProcess, "name"> | null;
 const RUNS: Meaning = { process: "running" };
 /** Quorate resumes such a domain once its storage is available. */
 const FAILED: Meaning = { process: "paused" };
-/** Whoever has paused such a domain resumes it. That may be Quorate, since it runs `virsh suspend` too. */
+/** Anyone who has paused such a domain resumes it. That may be Quorate, since it runs `virsh suspend` too. */
 const HELD: Meaning = { process: "paused", held: true };
 const PANICKED: Meaning = { process: "paused", pausedBy: "panic" };
 /** A process counts as running, and so as writing, unless libvirt says that it is paused. */
