@@ -17,6 +17,7 @@ import type { Lab } from "./lab.ts";
 import { selectByName, wholeNumber } from "./options.ts";
 import { ROOT } from "./paths.ts";
 import { type Release, RELEASES } from "./releases.ts";
+import { GUEST_COUNT } from "./soak/actions.ts";
 import { type Round, type RoundOptions, runRound } from "./soak/round.ts";
 import { shrink } from "./soak/shrink.ts";
 import { drawKinds, drawSteps, HEAL, pick, type Step, STEP_KINDS, type StepKind } from "./soak/steps.ts";
@@ -104,7 +105,7 @@ async function main(): Promise<number> {
     const found = violations.map(({ check, message }) => `# ${check}: ${message}`);
     const lines = [
       `# FAILED: seed ${seed}; the hosts' logs are in ${logs}`,
-      `npx quorate-lab up --vms --token ${options.token}`,
+      `npx quorate-lab up --vms ${GUEST_COUNT} --token ${options.token}`,
       ...commands,
       ...found,
     ];

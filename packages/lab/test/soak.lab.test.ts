@@ -5,7 +5,7 @@ import { drawSteps, HEAL } from "../src/soak/steps.ts";
 import { testLabName } from "./stand-in-plan.ts";
 
 const LIMIT_MS = 420_000;
-/** The short series has a power cut, and commands while that host is away. */
+/** The short series moves a disk to another VM and ends its own, defines a VM by hand, and has a power cut. */
 const STEPS = seriesLength({ short: 8, long: 22 });
 
 // The guests' kernel is Debian's for x86-64.
@@ -13,7 +13,7 @@ it.runIf(process.arch === "x64")(
   "a short, fixed round of the soak test finds nothing",
   async () => {
     const log: string[] = [];
-    const { commands, violations } = await runRound([...drawSteps(27, STEPS), HEAL], {
+    const { commands, violations } = await runRound([...drawSteps(897_353, STEPS), HEAL], {
       lab: testLabName("soak"),
       release: null,
       tokenMs: 1000,

@@ -6,7 +6,9 @@ import {
   forgetViolations,
   planViolations,
   refusalViolations,
+  remedyViolations,
   stateViolations,
+  writerViolations,
 } from "../src/soak/checks.ts";
 import { shrink } from "../src/soak/shrink.ts";
 import { drawKinds, drawSteps, HEAL, STEP_KINDS } from "../src/soak/steps.ts";
@@ -20,7 +22,7 @@ const VM2: ListedVm = { vm: "vm2", node: 4, state: "running", wanted: "running",
 function viewOf(change: (id: number) => Partial<HostView> = () => ({}), answering = ["vm2"]): View {
   const hosts = MODEL.hosts.map((id): HostView => {
     const domains = id === 4 ? { vm2: "running" } : {};
-    return { id, domains, vms: [VM2], degraded: [], configVersion: 1, ...change(id) };
+    return { id, domains, disks: [], vms: [VM2], degraded: [], configVersion: 1, ...change(id) };
   });
   return { hosts, answering };
 }
@@ -92,6 +94,26 @@ describe("the soak test's checks", () => {
     expect(
       planViolations({ placed: [{ vm: "vm2", to: 8 }], left: [{ vm: "vm2" }] }, MODEL, viewOf()),
     ).toHaveLength(2);
+  });
+
+  it("find two VMs with one disk, but not one VM on two hosts, or a paused instance", () => {
+    const count = (domain: string, state: string) => {
+      const view = viewOf((id) => {
+        const [name, its] = id === 4 ? ["vm2", "running"] : [domain, state];
+        return id === 2 ? {} : { domains: { [name]: its }, disks: [{ domain: name, source: "vm4" }] };
+      });
+      return writerViolations(MODEL, view).length;
+    };
+    expect([count("vm3", "running"), count("vm2", "running"), count("vm3", "paused")]).toEqual([1, 0, 0]);
+  });
+
+  it("type a remedy on the host that it names, and find one that does not help", () => {
+    const facts = { node: 8, remedy: "Run on node 8: virsh undefine vm2" };
+    const view = viewOf(() => ({ degraded: [{ code: "x", message: "It is left over.", facts }] }));
+    const [remedy] = actionsOf(HEAL, { ...MODEL, holds: [{ kind: "definition", undo: "true" }] }, view);
+    expect(remedy).toMatchObject({ host: 8, line: "virsh undefine vm2", clears: "It is left over." });
+    expect(remedyViolations("It is left over.", view)).toHaveLength(1);
+    expect(remedyViolations("It is left over.", viewOf())).toEqual([]);
   });
 
   it("find a bystander that stalled or was restarted", () => {

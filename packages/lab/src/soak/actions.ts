@@ -1,8 +1,10 @@
 /** What a step means in the present state: command lines and faults. Pure. */
 import { DEFINITION_DIRECTORY } from "../guest/guests.ts";
+import { byHandActions, DATA_GUEST, diskActions, diskEdit, remedyActions } from "./by-hand.ts";
 import { hangCommand, ruleCommands } from "./rule-commands.ts";
 import { pick, type Step, type StepKind } from "./steps.ts";
 import {
+  type CommandAction,
   connectedHosts,
   type Fault,
   guestOf,
@@ -14,18 +16,6 @@ import {
   type Wanted,
 } from "./world.ts";
 
-export type CommandAction = {
-  kind: "command";
-  host: number;
-  line: string;
-  /** The guests that it may restart or stall, if it succeeds. */
-  affects?: string[];
-  /** What is wanted of these VMs once it has succeeded; null: no longer managed. */
-  sets?: Record<string, Wanted | null>;
-  begins?: Hold;
-  ends?: Hold;
-};
-
 /** A live migration that is begun just before an action and not waited for, so that the action hits it. */
 type Migration = { host: number; line: string; guest: string };
 
@@ -33,13 +23,14 @@ export type Action = { during?: Migration } & (
   | CommandAction
   | Fault
   | { kind: "blip"; host: number; ms: number }
+  | { kind: "blackout"; hosts: readonly number[] }
   | { kind: "heal"; fault: Fault }
 );
 
 /** No command names it, so nothing but its own host's failure may restart or stall it. */
 export const BYSTANDER = "vm1";
 const GUESTS = ["vm2", "vm3"];
-export const GUEST_COUNT = 1 + GUESTS.length;
+export const GUEST_COUNT = DATA_GUEST.number;
 /** Long enough for the host to be fenced. */
 const BLIP_TOKENS = 1.5;
 
@@ -57,6 +48,7 @@ const NEED_A_VM: readonly StepKind[] = [
   "rules",
   "hang",
   "virsh",
+  "by-hand",
 ];
 
 const MISTAKES = [
@@ -85,7 +77,8 @@ const CRASHES = [
 /** Each host begins with one VM; the bystander is on the last. */
 export function firstActions(hosts: readonly number[]): Action[] {
   return [...GUESTS, BYSTANDER].map((vm, index) => {
-    const line = `quorate vm define ${DEFINITION_DIRECTORY}/${vm}.xml`;
+    const edit = vm === BYSTANDER ? "" : diskEdit(vm);
+    const line = `sed '${edit}' ${DEFINITION_DIRECTORY}/${vm}.xml > /tmp/${vm}.xml && quorate vm define /tmp/${vm}.xml`;
     return { kind: "command", host: pick(hosts, index), line, sets: { [vm]: "running" } };
   });
 }
@@ -107,6 +100,9 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
   // A command for a VM that is not there is refused at once and shows little, so most of them define it instead.
   const isForNoVm = listed === undefined && NEED_A_VM.includes(step.kind) && step.target % 5 !== 0;
   if (isForNoVm) return [defining(step, host, guest, model)];
+  // A leftover definition with the VM's former name or UUID would make its host refuse the VM.
+  const hasLeftover = model.holds.some(({ kind }) => kind === "definition");
+  if (hasLeftover && (step.kind === "forget" || step.kind === "rename")) return [];
   switch (step.kind) {
     case "define":
       return [defining(step, host, guest, model)];
@@ -172,6 +168,12 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
         step.variant,
       );
     }
+    case "disk":
+      return diskActions(step, model, view);
+    case "by-hand":
+      return listed === undefined ? [] : byHandActions(step, model, listed);
+    case "blackout":
+      return model.fault === null ? [{ kind: "blackout", hosts: model.hosts }] : [];
     case "limit": {
       const begins: Hold = { kind: "limit", undo: applying(`/${LIMIT}/d`) };
       return model.holds.length > 0 ? [] : command(applying(`s/^machines {/&\\n\\t${LIMIT}/`), { begins });
@@ -194,8 +196,9 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
     case "heal":
       return [
         ...(model.fault === null ? [] : [{ kind: "heal" as const, fault: model.fault }]),
+        ...(model.holds.length === 0 ? [] : remedyActions(model, view)),
         ...model.holds.flatMap((hold) => {
-          const home = vms.find((each) => each.vm === hold.vm)?.node ?? host;
+          const home = hold.host ?? vms.find((each) => each.vm === hold.vm)?.node ?? host;
           return command(hold.undo, { host: home, ends: hold });
         }),
       ];
@@ -242,8 +245,7 @@ function defining(step: Step, host: number, guest: string, model: Model): Action
   const isStopped = step.target % 4 === 0;
   const original = `${DEFINITION_DIRECTORY}/${guest}.xml`;
   const define = `quorate vm define ${isStopped ? "--stopped " : ""}`;
-  const line =
-    edit === "" ? define + original : `sed '${edit}' ${original} > /tmp/${vm}.xml && ${define}/tmp/${vm}.xml`;
+  const line = `sed '${diskEdit(guest)};${edit}' ${original} > /tmp/${vm}.xml && ${define}/tmp/${vm}.xml`;
   const sets = { [vm]: isStopped ? "stopped" : (model.wanted[vm] ?? "running") } as const;
   return { kind: "command", host, line, affects: isStopped ? [guest] : [], sets };
 }
@@ -262,7 +264,7 @@ function unmanaged(step: Step, host: number, model: Model, view: View): Action {
 
 /** `isDone`: a command ended with 0. */
 export function modelAfter(model: Model, action: Action, isDone: boolean): Model {
-  if (action.kind === "blip") return model;
+  if (action.kind === "blip" || action.kind === "blackout") return model;
   if (action.kind === "heal") return { ...model, fault: null };
   if (action.kind !== "command") return { ...model, fault: { kind: action.kind, host: action.host } };
   const holds = model.holds.filter((hold) => hold !== action.ends);
@@ -288,6 +290,10 @@ export function commandLine({ during, ...action }: Action): string {
       return `${lab} partition ${action.host}`;
     case "blip":
       return `${lab} partition ${action.host}; sleep ${action.ms / 1000}; ${lab} heal`;
+    case "blackout":
+      return ["kill", "start"]
+        .map((verb) => `for n in ${action.hosts.join(" ")}; do ${lab} ${verb} $n; done`)
+        .join("; ");
     case "heal":
       return action.fault.kind === "partition" ? `${lab} heal` : `${lab} start ${action.fault.host}`;
   }

@@ -22,6 +22,7 @@ export type Violation = {
     | "bystander"
     | "hangs"
     | "double-start"
+    | "two-writers"
     | "lost-write";
   message: string;
 };
@@ -104,10 +105,32 @@ function notAsWanted({ vm, state, wanted, blocked }: ListedVm, { holds }: Model)
   if (wanted === "stopped") return state === "stopped" ? [] : [`${vm} is ${state}, and should be stopped`];
   const isPaused = state === "paused" && holds.some((hold) => hold.vm === vm);
   // A VM on a lost host is unknown only until that host is fenced.
-  const hasNoHost = state !== "unknown" && blocked !== null && holds.some(({ kind }) => kind === "limit");
+  const hasNoHost =
+    state !== "unknown" && blocked !== null && holds.some(({ kind }) => kind === "limit" || kind === "disk");
   return state === "running" || isPaused || hasNoHost
     ? []
     : [`${vm} is ${state}, and should run: ${blocked}`];
+}
+
+/** No disk of the lab is shareable. One VM on two hosts is a live migration, and a fenced instance is paused. */
+export function writerViolations(model: Model, { hosts }: View): Violation[] {
+  const open = hosts
+    .filter(({ id }) => id !== model.fault?.host)
+    .flatMap(({ id, domains, disks }) =>
+      disks.flatMap((disk) => (domains[disk.domain] === "running" ? { id, ...disk } : [])),
+    );
+  return [...Map.groupBy(open, ({ source }) => source)].flatMap(([source, users]): Violation[] => {
+    if (new Set(users.map(({ domain }) => domain)).size < 2) return [];
+    const who = users.map(({ domain, id }) => `${domain} on node ${id}`).join(" and ");
+    return [{ check: "two-writers", message: `${who} have the disk ${source} open for writing` }];
+  });
+}
+
+/** A remedy that was typed as printed ends its problem. */
+export function remedyViolations(problem: string | undefined, { hosts }: View): Violation[] {
+  return hosts.some(({ degraded }) => degraded.some(({ message }) => message === problem))
+    ? [{ check: "stays-degraded", message: `the remedy did not help: ${problem}` }]
+    : [];
 }
 
 /** A VM is shut down after `vm forget` has returned, and is in no list meanwhile. */

@@ -21,7 +21,15 @@ const ListSchema = z.object({
 });
 
 const StatusSchema = z.object({
-  degraded: z.array(z.object({ code: z.string(), message: z.string() })),
+  degraded: z.array(
+    z.object({
+      code: z.string(),
+      message: z.string(),
+      facts: z
+        .object({ node: z.int().optional().catch(undefined), remedy: z.string().optional() })
+        .optional(),
+    }),
+  ),
   configuration: z.object({ version: z.int().nullable() }),
 });
 
@@ -31,15 +39,29 @@ export async function observeHosts(lab: Lab): Promise<HostView[]> {
   return views.filter((view) => view !== null);
 }
 
+/** A domain that has ended meanwhile lists nothing. */
+async function disksOf(lab: Lab, id: number, domains: readonly string[]): Promise<HostView["disks"]> {
+  if (domains.length === 0) return [];
+  const script = domains.map((domain) => `echo @${domain}; domblklist ${domain}`).join("; ");
+  const { stdout } = await lab.exec(id, ["virsh", "--quiet", script]);
+  return stdout.split("@").flatMap((part) => {
+    const [domain = ""] = /^\S*/.exec(part) ?? [];
+    const rows = [...part.slice(domain.length).matchAll(/^ *[sv]d[a-z] +(\S+) *$/gm)];
+    return rows.map(([, source = ""]) => ({ domain, source }));
+  });
+}
+
 async function observeHost(lab: Lab, id: number): Promise<HostView | null> {
   const list = await ask(lab, id, question("vms"), ListSchema);
   const status = await ask(lab, id, question("status"), StatusSchema);
   const table = await lab.exec(id, ["virsh", "--quiet", "list"]);
   if (list === null || status === null || table.code !== 0) return null;
   const rows = [...table.stdout.matchAll(/^ *\d+ +(\S+) +(.*?) *$/gm)];
+  const domains = Object.fromEntries(rows.map(([, name = "", state = ""]) => [name, state]));
   return {
     id,
-    domains: Object.fromEntries(rows.map(([, name = "", state = ""]) => [name, state])),
+    domains,
+    disks: await disksOf(lab, id, Object.keys(domains)),
     vms: list.machines,
     degraded: status.degraded,
     configVersion: status.configuration.version,

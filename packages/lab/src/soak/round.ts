@@ -20,8 +20,10 @@ import {
   planViolations,
   type Prediction,
   refusalViolations,
+  remedyViolations,
   stateViolations,
   type Violation,
+  writerViolations,
 } from "./checks.ts";
 import { observeHosts } from "./observe.ts";
 import type { Step } from "./steps.ts";
@@ -144,6 +146,7 @@ class Administrator {
         ? [{ check: "hangs", message: `the command did not end: ${stdout}${stderr}` }]
         : await this.#settle((view) => [
             ...forgetViolations(modelBefore, this.#model, view),
+            ...remedyViolations(action.kind === "command" ? action.clears : undefined, view),
             ...(prediction === null ? [] : planViolations(prediction, this.#model, view)),
           ]);
     if (isPredictable && prediction === null)
@@ -157,7 +160,7 @@ class Administrator {
       const run = runsBefore.get(guest)?.run;
       if (run === undefined || state !== "running" || guest === during?.guest) return [];
       if (action.kind === "command" && code === 0 && action.affects?.includes(guest) === true) return [];
-      if (node === this.#model.fault?.host) return [];
+      if (node === this.#model.fault?.host || action.kind === "blackout") return [];
       return [{ guest, run, mayStall: action.kind === "blip" && node === action.host }];
     });
     violations.push(...bystanderViolations(bystanders, answers.report()));
@@ -182,6 +185,9 @@ class Administrator {
     if (action.kind === "heal") {
       await lab.heal();
       await lab.start(action.fault.host);
+    } else if (action.kind === "blackout") {
+      await Promise.all(action.hosts.map((host) => lab.kill(host)));
+      for (const host of action.hosts) await lab.start(host);
     } else if (action.kind === "power-cut") await lab.kill(action.host);
     else await lab.partition([action.host]);
     if (action.kind === "blip") {
@@ -201,11 +207,16 @@ class Administrator {
   async #settle(more: (view: View) => Violation[]): Promise<Violation[]> {
     let violations: Violation[] = [];
     let lastRight: string | null = null;
+    let hadTwoWriters = false;
     const isSettled = async () => {
       const hosts = await observeHosts(this.#lab);
       const recent = [...this.#lastAnswers].filter(([, { atMs }]) => Date.now() - atMs < ANSWER_IS_RECENT_MS);
       this.#view = { hosts, answering: recent.map(([guest]) => guest) };
-      violations = [...stateViolations(this.#model, this.#view), ...more(this.#view)];
+      const writers = writerViolations(this.#model, this.#view);
+      violations = [...writers, ...stateViolations(this.#model, this.#view), ...more(this.#view)];
+      // Two writers are never right for a while. They must be seen twice only because the hosts are not asked at one instant.
+      if (hadTwoWriters && writers.length > 0) return true;
+      hadTwoWriters = writers.length > 0;
       const before = lastRight;
       lastRight = violations.length === 0 ? factsOf(this.#model, this.#view).join() : null;
       return lastRight !== null && lastRight === before;

@@ -27,6 +27,9 @@ const WEIGHTS = {
   partition: 1,
   blip: 1,
   heal: 4,
+  disk: 6,
+  "by-hand": 4,
+  blackout: 1,
 } as const;
 
 export type StepKind = keyof typeof WEIGHTS;

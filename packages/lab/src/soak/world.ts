@@ -19,8 +19,14 @@ export type HostView = {
   id: number;
   /** The domains that libvirt runs or has paused, with their states. */
   domains: Record<string, string>;
+  /** The disks of those domains, by the name of their NBD export. */
+  disks: { domain: string; source: string }[];
   vms: ListedVm[];
-  degraded: { code: string; message: string }[];
+  degraded: {
+    code: string;
+    message: string;
+    facts?: { node?: number | undefined; remedy?: string | undefined } | undefined;
+  }[];
   configVersion: number | null;
 };
 
@@ -37,7 +43,7 @@ export type Fault = { kind: "power-cut" | "partition"; host: number };
 export type Model = {
   hosts: readonly number[];
   tokenMs: number;
-  /** At most one host fails at a time, so there is always a quorum. */
+  /** At most one host stays failed, so there is always a quorum. */
   fault: Fault | null;
   /** By the commands that reported success. */
   wanted: Readonly<Record<string, Wanted>>;
@@ -45,7 +51,27 @@ export type Model = {
   holds: readonly Hold[];
 };
 
-export type Hold = { kind: "limit" | "drain" | "pause"; undo: string; vm?: string };
+/** `undo` is typed on `host`, or else on the host of `vm`, or else on any. */
+export type Hold = {
+  kind: "limit" | "drain" | "pause" | "disk" | "definition";
+  undo: string;
+  vm?: string;
+  host?: number;
+};
+
+export type CommandAction = {
+  kind: "command";
+  host: number;
+  line: string;
+  /** The guests that it may restart or stall, if it succeeds. */
+  affects?: string[];
+  /** What is wanted of these VMs once it has succeeded; null: no longer managed. */
+  sets?: Record<string, Wanted | null>;
+  begins?: Hold;
+  ends?: Hold;
+  /** The problem in `status` whose remedy this is. */
+  clears?: string;
+};
 
 /** Every guest boots as vmN, also under the name webN. Null: a VM without a guest. */
 export function guestOf(vm: string): string | null {
