@@ -164,9 +164,15 @@ export const VmRecordSchema = z.object({
   /**
    * The placement has ended on the writer's host: no instance is left and none will be started under it. This is
    * written to disk before it is reported. `to` is the placement of the target of a live migration, and `ranWith`
-   * the definition of the instance that went there, if that is not the record's.
+   * the definition of the instance that went there, if that is not the record's. `removed` is that instance's too.
    */
-  released: z.object({ to: PlacementNameSchema.nullable(), ranWith: z.string().optional() }).nullable(),
+  released: z
+    .object({
+      to: PlacementNameSchema.nullable(),
+      ranWith: z.string().optional(),
+      removed: z.array(z.string()).optional(),
+    })
+    .nullable(),
 });
 export type VmRecord = z.infer<typeof VmRecordSchema>;
 

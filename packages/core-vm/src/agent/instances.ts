@@ -180,8 +180,10 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   // An instance that already exists, for example after a live migration, runs with the definition that its source
   // started.
   const fresh = startedFrom(record);
-  const arrivedWith = ordered.released?.ranWith;
-  const arrived = ordered.started ?? (arrivedWith === undefined ? fresh : { ...fresh, arrivedWith });
+  const { ranWith: arrivedWith, removed } = ordered.released ?? {};
+  const arrived =
+    ordered.started ??
+    (arrivedWith === undefined ? fresh : { ...fresh, arrivedWith, ...(removed && { removed }) });
   const started = facts.instance === null ? fresh : arrived;
   const guarantee = shorterGuarantee(own?.watchdogUs, ordered.watchdogUs);
   const isSame = own?.definition === record.definition && own.snapshot !== undefined;

@@ -86,8 +86,9 @@ export function releaseWhatIsOver(context: VmContext, facts: VmFacts): void {
   if (!isQuiet(context, facts)) return;
   // The instance takes the disks that were attached to it along.
   const ranWith = record.started?.arrivedWith ?? record.started?.definition ?? record.definition;
+  const removed = record.started?.removed;
   const isChanged = facts.movedTo !== null && ranWith !== record.definition;
-  const released = { to: facts.movedTo, ...(isChanged ? { ranWith } : {}) };
+  const released = { to: facts.movedTo, ...(isChanged ? { ranWith, ...(removed && { removed }) } : {}) };
   facts.record = { ...record, ...releasedMark(facts), started: null, released };
   facts.movedTo = null;
   facts.confirmed = null;

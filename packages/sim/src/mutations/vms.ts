@@ -423,7 +423,13 @@ export const VM_GUARDS = guards({
   },
   "attached-disks-follow-a-live-migration": {
     rule: "A VM keeps its attached disks from the end of a live migration until its new host has compared it.",
-    edits: [{ file: RETIRE, find: "...(isChanged ? { ranWith } : {})", replace: "...(isChanged ? {} : {})" }],
+    edits: [
+      {
+        file: RETIRE,
+        find: "facts.movedTo !== null && ranWith",
+        replace: "facts.movedTo === undefined && ranWith",
+      },
+    ],
     attempts: OWN_WORLD_WITH_ATTACHMENTS,
   },
 });

@@ -63,3 +63,23 @@ it("does not start a VM with the disk of an unmanaged one, whatever its name, al
   host.libvirt.changed();
   await until("vm1 runs", () => runs("vm1"));
 });
+
+it("keeps a disk that was defined for the next start when the VM arrives by live migration", async () => {
+  const { vmLoop } = host.components;
+  const arrivedWith = startedOf("vm2")?.definition ?? "";
+  await host.define("vm2", 2, definitionOf("vm2", 2).replace("name='vm2'", "name='next'"));
+  const { definition = "", storages = [] } = vmLoop.host.vms["vm2"]?.record ?? {};
+  expect(definition).not.toBe(arrivedWith);
+  // This is the record with which the target of a live migration claims the VM.
+  const next = { definition, storage: "shared" as const, storages, gated: true };
+  const started = { definition, gated: true, arrivedWith };
+  vmLoop.toHost({
+    kind: "runs",
+    running: { vm: "vm2", seen: { definition, started: arrivedWith }, next, started },
+  });
+  const recordOf = () => vmLoop.host.vms["vm2"]?.record;
+  expect(recordOf()?.started).toEqual(started);
+  host.libvirt.changed();
+  await until("it is compared", () => recordOf()?.started?.arrivedWith === undefined);
+  expect(recordOf()?.definition).toBe(definition);
+});

@@ -213,15 +213,19 @@ export class RunningWatch {
     const { definitions, ruleset, storage, likelyHolders, found } = this.#options;
     const ran = await definitions.find(record.started?.definition ?? record.definition, likelyHolders());
     const next = await definitions.find(record.definition, likelyHolders());
+    // The target of a live migration claims the VM with its next definition, which need not be what has arrived.
+    const { arrivedWith } = record.started ?? {};
+    const arrived = arrivedWith === undefined ? null : await definitions.text(arrivedWith, likelyHolders());
+    const known = arrived ?? ran.xml;
     // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
-    const before = next.parsed === null ? next.xml : ran.xml;
+    const before = next.parsed === null ? next.xml : known;
     const switched = withSwitchedDisks(ran.xml, live);
     const runs = runningDisks(switched ?? ran.xml, live) ?? switched;
     const starts = followDisks(next.xml, live, before);
-    const removed = removedDevices(live, starts ?? next.xml, ran.xml, record.started?.removed);
+    const removed = removedDevices(live, starts ?? next.xml, known, record.started?.removed);
     const given = hotpluggedDevices(live, next.xml, ran.xml, removed.vacated);
     const isGiven =
-      record.started?.arrivedWith === undefined &&
+      arrivedWith === undefined &&
       removed.notes.join() === (record.started?.removed ?? []).join() &&
       given.names.join() === (record.started?.given ?? []).join() &&
       JSON.stringify(given.size) === JSON.stringify(record.started?.size);
