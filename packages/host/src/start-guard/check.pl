@@ -137,7 +137,7 @@ sub disk_clash {
         my ($mode, $key) = split /:/, $_, 2;
         $key = ($key =~ /^file:(.*)/s ? inode_of("$1") : undef) // next if $by_inode;
         my ($use) = grep { !$_->{is_shareable} || $mode ne 'shareable' } @{$written{$key} // []} or next;
-        my $what = $mode eq 'base' ? 'holds data of' : 'is a disk of';
+        my $what = $mode eq 'backing' ? 'holds data of' : 'is a disk of';
         return "its disk $use->{target} $what $vm->{name}, and two writers would destroy it. $vm->{text}";
       }
     }

@@ -3,6 +3,8 @@
  * the name, the UUID, `held` or `free`, the text for a refusal, and the keys of its disks.
  */
 import { posix } from "node:path";
+import type { ImageUse } from "@quorate/contracts";
+import { imageUsesOf } from "../definition/disk-identity.ts";
 import type { DiskImage, VmDisk } from "../hypervisor/hypervisor.ts";
 import { lunsOfStorage } from "../storage/san/san-marks.ts";
 
@@ -49,12 +51,12 @@ export interface DiskKeys {
 
 export function diskKeysOf(disks: readonly VmDisk[]): DiskKeys {
   const [onAllHosts, onItsHost]: [string[], string[]] = [[], []];
-  for (const { writing, images } of disks)
-    for (const [depth, image] of writing === "none" ? [] : images.entries()) {
-      const keys = keysOf(image).map((key) => `${depth === 0 ? writing : "base"}:${key}`);
-      (image.kind === "local" ? onItsHost : onAllHosts).push(...keys);
-      onAllHosts.push(...enclosingLuns(image).map((lun) => `base:within:${lun}`));
-    }
+  for (const use of imageUsesOf(disks)) {
+    const isLocal = use.ids.length === 0 && use.isShared !== true;
+    (isLocal ? onItsHost : onAllHosts).push(...keysOf(use).map((key) => `${use.access}:${key}`));
+  }
+  const images = disks.flatMap((disk) => (disk.writing === "none" ? [] : disk.images));
+  onAllHosts.push(...images.flatMap(enclosingLuns).map((lun) => `backing:within:${lun}`));
   return { onAllHosts, onItsHost };
 }
 
@@ -69,17 +71,13 @@ export function copyKeysOf(paths: readonly string[]): string[] {
  * - `absent`: a path that counts only while it leads nowhere, as that of an inactive logical volume does.
  * - `file`: a path on this host, and any other that leads to the same file or device.
  */
-function keysOf({ kind, source, endpoints, storage }: DiskImage): string[] {
-  if (kind === "network") {
-    const servers = endpoints.map(({ address, port }) => `${address}:${port}`);
-    return (servers.length === 0 ? [""] : servers).map((server) => `net:${source}@${server}`);
-  }
-  if (!source.startsWith("/")) return [];
-  const path = posix.normalize(source);
-  if (storage?.imageId === undefined) return [`file:${path}`];
-  return storage.kind === "replicated"
-    ? [`file:${storage.imageId}`]
-    : [`id:${storage.imageId}`, `absent:${path}`];
+function keysOf({ ids, path, isShared }: ImageUse): string[] {
+  if (path === undefined) return ids.map((id) => `net:${id}`);
+  if (ids.length === 0) return path.startsWith("/") ? [`file:${path}`] : [];
+  // The id of a replicated disk is the path of its DRBD device.
+  return isShared === true
+    ? [...ids.map((id) => `id:${id}`), `absent:${path}`]
+    : ids.map((id) => `file:${id}`);
 }
 
 /** A domain that gets a whole LUN could overwrite the volumes and partitions on it. */
