@@ -77,6 +77,7 @@ export {
   isAbout,
   isComparisonDue,
   type ReportedCopy,
+  mayFreeLeaks,
   verificationOf,
   whyNotComparable,
 } from "./verification/pair.ts";

@@ -31,6 +31,17 @@ export function verificationOf(copies: readonly ReportedCopy[]): Verification | 
   };
 }
 
+/**
+ * In a qcow2 image with a hole in its tables, the data behind that hole looks like a leak. Freeing it would destroy it
+ * in the other copy too.
+ */
+export function mayFreeLeaks(own: {
+  isUnverified: boolean;
+  result: { differingBytes: number } | undefined;
+}): boolean {
+  return !own.isUnverified && (own.result?.differingBytes ?? 0) === 0;
+}
+
 export function isAbout(result: { copies: readonly string[] }, copies: readonly { id: string }[]): boolean {
   return copies.length === 2 && copies.every(({ id }) => result.copies.includes(id));
 }

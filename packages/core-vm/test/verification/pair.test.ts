@@ -1,7 +1,12 @@
 import type { CopyReport, CopyVerification } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { remainingMsOf, type Sample, withSample } from "../../src/replication/time-left.ts";
-import { isComparisonDue, type ReportedCopy, verificationOf } from "../../src/verification/pair.ts";
+import {
+  isComparisonDue,
+  mayFreeLeaks,
+  type ReportedCopy,
+  verificationOf,
+} from "../../src/verification/pair.ts";
 import { whyNotOverwritable } from "../../src/verification/repair.ts";
 
 const DAY_MS = 86_400_000;
@@ -106,4 +111,11 @@ describe("the time that is left", () => {
     expect(after([0, 1000], [10, 900], [80, 900])).toBeUndefined();
     expect(after([0, 1000], [10, 900], [20, 2000])).toBeUndefined();
   });
+});
+
+it("frees leaked clusters only in a copy that is not suspected of holes", () => {
+  const mayFree = (isUnverified: boolean, differingBytes?: number) =>
+    mayFreeLeaks({ isUnverified, result: differingBytes === undefined ? undefined : { differingBytes } });
+  expect([mayFree(false), mayFree(false, 0)]).toEqual([true, true]);
+  expect([mayFree(true), mayFree(true, 0), mayFree(false, 4096)]).toEqual([false, false, false]);
 });

@@ -12,7 +12,15 @@ import {
   replicationOfStorage,
   type VmReport,
 } from "@quorate/contracts";
-import { accessTo, copyOn, type DiskUse, diskUseOf, isReleased, type VmsLoop } from "@quorate/core-vm";
+import {
+  accessTo,
+  copyOn,
+  type DiskUse,
+  diskUseOf,
+  isReleased,
+  mayFreeLeaks,
+  type VmsLoop,
+} from "@quorate/core-vm";
 import {
   type Drbd,
   qcow2DevicesOf,
@@ -157,7 +165,7 @@ export class ReplicatedDisks {
       await this.#untilGranted(vm);
       // The source of a live migration still has the images open.
       const devices = arrival.by === "start" ? qcow2DevicesOf(vm) : [];
-      if (devices.length === 0) return;
+      if (devices.length === 0 || !this.#mayFreeLeaks(vm)) return;
       // The VM starts even if this fails.
       const failed = (error: unknown) =>
         this.#options.logFailure(error, `the leaked clusters of ${vm.vm} were not freed`);
@@ -208,6 +216,11 @@ export class ReplicatedDisks {
       facts: { ...reason.facts, vm: vm ?? null },
     };
     this.#options.logReason(vm === undefined ? reason : named);
+  }
+
+  #mayFreeLeaks({ marks }: StorageVm): boolean {
+    const seen = this.copies.state.copies[marks[0]?.["replication"] ?? ""]?.seen;
+    return seen != null && mayFreeLeaks(this.results.of(seen));
   }
 
   #verificationOf({ replication, copy }: CopyReport): CopyVerification {
