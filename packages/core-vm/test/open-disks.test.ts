@@ -70,6 +70,20 @@ describe("a VM whose disk another VM has open", () => {
     expect(started(bench({ mine, theirs: file })).blockedFor()).toBe("VM_DISK_IN_USE");
   });
 
+  it.each([
+    [false, true],
+    [true, false],
+  ])(
+    "on its own host and under the same path, if replicated is %s, is a conflict: %s",
+    (isReplicated, isConflict) => {
+      const file = { ...DATA, ids: [], path: "/dev/vg0/data" };
+      const master = bench({ mine: { ...file, ids: isReplicated ? ["copy"] : [], isReplicated } });
+      const unmanaged = [{ domain: "other", images: [file] }];
+      master.hosts.set(2, { copies: [], records: [STOPPED], change: { ...FEATURES, unmanaged } });
+      expect(started(master).blockedFor() === "VM_DISK_IN_USE").toBe(isConflict);
+    },
+  );
+
   it("is told to stop the other VM if that runs on an older version, which would not notice a detach", () => {
     const master = bench();
     master.hosts.set(3, { copies: [instance({ vm: "b" })], records: [holder()], change: {} });

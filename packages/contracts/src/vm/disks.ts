@@ -15,6 +15,8 @@ export const ImageUseSchema = z.object({
   path: z.string().optional(),
   /** The path names the same image on every host. */
   isShared: z.boolean().optional(),
+  /** The path is that of the first copy. On the VM's present host it may be another VM's file. */
+  isReplicated: z.boolean().optional(),
 });
 export type ImageUse = z.infer<typeof ImageUseSchema>;
 

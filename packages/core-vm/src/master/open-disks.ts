@@ -111,7 +111,9 @@ export function overlapsOf(context: RelocatorContext, stored: StoredRecord, dige
       .filter(({ user, theirs }) => {
         // Only `vm define` finds out whether a path is on shared storage, so any other may be.
         const mayBeShared = mine.isShared === true && !isInDefinition(context, user, theirs);
-        return isSameImage(mine, theirs, user.node === stored.node || mayBeShared);
+        // A lock keeps other VMs from the files below a replicated disk.
+        const isLocked = mine.isReplicated === true || theirs.isReplicated === true;
+        return isSameImage(mine, theirs, !isLocked && (user.node === stored.node || mayBeShared));
       })
       .map((found) => ({ mine, ...found })),
   );

@@ -23,9 +23,18 @@ export function imageUsesOf(disks: readonly VmDisk[]): ImageUse[] {
       }
       if (source === "?") return [];
       // The path of a replicated disk names one copy, and may be another file on a host that has none.
-      const isShared = kind === "shared-mount" && storage?.kind !== "replicated";
+      const isReplicated = storage?.kind === "replicated";
+      const isShared = kind === "shared-mount" && !isReplicated;
       const ids = storage?.imageId === undefined ? [] : [storage.imageId];
-      return [{ ...use, ids, path: posix.normalize(source), ...(isShared ? { isShared } : {}) }];
+      return [
+        {
+          ...use,
+          ids,
+          path: posix.normalize(source),
+          ...(isShared ? { isShared } : {}),
+          ...(isReplicated ? { isReplicated } : {}),
+        },
+      ];
     });
   });
 }
