@@ -87,12 +87,9 @@ describe("a guest with a probe", () => {
     }
   });
 
-  it.each([
-    [true, expect.stringContaining("route")],
-    [false, undefined],
-  ])(
+  it.each([true, false])(
     "that a host has never reached is exempt after one restart there, if unreachable is %s",
-    (isUnreachable, exemption) => {
+    (isUnreachable) => {
       const record = { ...recordAt(OURS), passedProbe: "agent" };
       const bench = starting({ rules: [PROBED] }, [
         { kind: "run", vm: "a", placement: OURS, record, waitUs: 0 },
@@ -104,7 +101,10 @@ describe("a guest with a probe", () => {
         bench.assign([{ kind: "run", vm: "a", placement: NEXT, record, waitUs: 0 }]);
         bench.run(4 * SECOND_US);
       }
-      expect([healthOf(bench)?.state, healthOf(bench)?.exemption]).toEqual(["failed", exemption]);
+      expect([healthOf(bench)?.state, healthOf(bench)?.exemption]).toEqual([
+        "failed",
+        expect.stringContaining("route"),
+      ]);
     },
   );
 

@@ -130,7 +130,7 @@ export function takeProbe(context: VmContext, operation: VmOperation, result: Pr
   const unchecked = step.checksBackup ? undefined : "its host has not checked whether it is being backed up";
   const text =
     exemptionOf(context, facts) ??
-    routeDoubt(facts, result, isFailed) ??
+    routeDoubt(facts, isFailed) ??
     result.exemption ??
     (isFailed ? unchecked : undefined);
   const earlier = nowUs < (health.exemption?.untilUs ?? 0) ? health.exemption : undefined;
@@ -166,18 +166,17 @@ function notePass(facts: VmFacts, probe: string): void {
 }
 
 /**
- * A host that has never reached the guest cannot tell a dead one from a missing route. If one restart here has changed
- * nothing, there is no second one.
+ * A host that has never reached the guest cannot tell a dead one from a missing route, or from a firewall or a server that
+ * refuses this host. If one restart here has changed nothing, there is no second one.
  */
-function routeDoubt(facts: VmFacts, { isUnreachable }: ProbeResult, isFailed: boolean): string | undefined {
+function routeDoubt(facts: VmFacts, isFailed: boolean): string | undefined {
   const placement = facts.instance?.placement ?? null;
-  if (placement === null || isUnreachable !== true || facts.passedProbe === facts.health?.probe)
-    return undefined;
+  if (placement === null || facts.passedProbe === facts.health?.probe) return undefined;
   if (isFailed) facts.unansweredUnder ??= placement;
   const isFirst = facts.unansweredUnder === undefined || samePlacement(facts.unansweredUnder, placement);
   return isFirst
     ? undefined
-    : "its host has never reached it, not even after a restart, and may lack a route to it";
+    : "its probe has never passed on this host, not even after a restart, so a route or a firewall may be in the way";
 }
 
 function exemptionOf({ state }: VmContext, { vm, record, instance, health }: VmFacts): string | undefined {
