@@ -63,6 +63,7 @@ describe("the check of a running cluster", () => {
         interfaces: interfaces.map((each) => ({ ...each, hasCarrier: false })),
       })),
     ],
+    ["b lacks dmsetup", edited("b", () => ({ lacksMapper: true }))],
     ["b has the module of DRBD 9.2.8", edited("b", () => ({ drbdModule: "9.2.8" }))],
     ["b has no interface vmbr0", edited("b", () => ({ interfaces: [] }))],
     ["c has 100 MB free in /var/lib", edited("c", () => ({ freeKb: { "/var/lib": 100 * 1024 } }))],

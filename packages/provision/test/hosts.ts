@@ -46,6 +46,7 @@ export function stockHost(number: number): HostFacts {
     oldPrograms: [],
     machines: [],
     drbdModule: null,
+    lacksMapper: false,
     keys: null,
     clusterMark: null,
     hostKeys: [],

@@ -42,6 +42,7 @@ part machines
 # shellcheck disable=SC2012 # The output has one VM name per line in any case.
 ls /run/libvirt/qemu | sed -n 's/\.xml$//p'
 part drbd-module; [ -z "$(ls -A /var/lib/quorate/replication)" ] || modinfo --field version drbd
+part drbd-mapper; [ -z "$(ls -A /var/lib/quorate/replication)" ] || { command -v dmsetup && modinfo dm-delay; } >/dev/null || echo missing
 part keys; (cd /etc/quorate && [ -e authkey ] && keys_digest)
 part cluster-mark; [ -e /etc/quorate/route-password ] && sha256sum < /etc/quorate/route-password | cut -c1-16
 part certificates; cat /etc/quorate/cluster.crt /etc/quorate/ca.crt

@@ -51,6 +51,11 @@ export function findHost(
     const what = `has the module of DRBD ${facts.drbdModule} installed: after a boot, its copies of replicated disks do not attach`;
     fault("TOOL_MISSING", host, what, "Quorate needs the kernel's own DRBD 8.4: apt-get remove drbd-dkms");
   }
+  if (facts.lacksMapper) {
+    const what =
+      "lacks dmsetup or the module dm-delay: after a boot, its copies of replicated disks do not attach";
+    fault("TOOL_MISSING", host, what, "apt-get install dmsetup linux-image-amd64");
+  }
   for (const [directory, needed] of Object.entries(MINIMUM_FREE_KB)) {
     const availableKb = facts.freeKb[directory] ?? Number.POSITIVE_INFINITY;
     if (availableKb >= needed) continue;

@@ -89,6 +89,8 @@ export interface HostFacts {
   machines: string[];
   /** The version of the DRBD module on disk, which a boot loads. Null unless the host has a copy of a replicated disk. */
   drbdModule: string | null;
+  /** The host has replicated disks, but not dmsetup or the module dm-delay. */
+  lacksMapper: boolean;
   /** A digest that identifies the set of keys without revealing them. */
   keys: string | null;
   /** A digest that identifies the cluster. It is the same on all its hosts, and survives key rotation. */

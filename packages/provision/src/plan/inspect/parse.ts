@@ -110,6 +110,7 @@ export function readInspection(output: string, mark: string, nowMs: number): Hos
     oldPrograms: nonEmptyLines(part("old-programs")),
     machines: nonEmptyLines(part("machines")),
     drbdModule: part("drbd-module") || null,
+    lacksMapper: part("drbd-mapper") === "missing",
     keys: part("keys") || null,
     clusterMark: part("cluster-mark") || null,
     certificates: part("certificates"),
