@@ -51,6 +51,7 @@ export const StatusSchema = z.object({
   clusterIp: z.object({ state: z.string(), gate: z.string() }),
   service: z.object({ state: z.string() }),
   degraded: z.array(z.object({ code: z.string(), message: z.string() })),
+  warnings: z.array(z.object({ code: z.string() })).optional(),
   guarantees: z.array(z.object({ name: z.string(), inForce: z.boolean() })),
   ages: z.object({ quorum: AgeSchema, peers: AgeSchema, report: AgeSchema, configuration: AgeSchema }),
 });

@@ -34,8 +34,12 @@ describe.runIf(process.arch === "x64")("the start guard", { timeout: 5 * LIMIT_M
     product.until(id, ({ guarantees }) =>
       guarantees.some(({ name, inForce }) => name === "start guard" && inForce),
     );
+  // For two minutes after an upgrade, these problems are only warnings.
   const hasProblem = (id: number, code: string, has = true) =>
-    product.until(id, ({ degraded }) => degraded.some((each) => each.code === code) === has);
+    product.until(
+      id,
+      ({ degraded, warnings = [] }) => [...degraded, ...warnings].some((each) => each.code === code) === has,
+    );
 
   async function change(version: Release | "checkout", ...ids: number[]): Promise<void> {
     for (const id of ids) {

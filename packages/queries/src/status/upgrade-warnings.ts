@@ -7,6 +7,9 @@ import type { VmKnowledge } from "./snapshot.ts";
 import { VmStates } from "../vm/state.ts";
 
 const NEW_CODES: ReadonlySet<string> = new Set([
+  "copies_differ",
+  "copies_not_compared",
+  "disk_conflict",
   "group_broken",
   "host_lacks",
   "leftover_definition",

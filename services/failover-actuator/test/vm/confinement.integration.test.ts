@@ -1,4 +1,4 @@
-import { vmSubject, type VmRecord, VmReportSchema } from "@quorate/contracts";
+import { VM_FEATURES, vmSubject, type VmRecord, VmReportSchema } from "@quorate/contracts";
 import { vmNumber, vmUser } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
@@ -108,7 +108,7 @@ describe("beside a host of an older version", () => {
     const host = await running(ON_ISCSI);
     const { relocator } = host.components.vmLoop;
     expect(relocator.reports[4]?.upgrading).toBeUndefined();
-    await hearNode2(host, []);
+    await hearNode2(host, VM_FEATURES.slice(0, -1));
     await until("it is reported", () => host.components.vmLoop.relocator.reports[4]?.upgrading === true);
     const watch = new UpgradeWatch();
     watch.reported(host.components.vmLoop.relocator, 0);

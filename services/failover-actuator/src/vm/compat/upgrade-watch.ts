@@ -1,16 +1,16 @@
-import { hostsWithout, type NodeId } from "@quorate/contracts";
+import { hostsWithout, type NodeId, VM_FEATURES, type VmFeature } from "@quorate/contracts";
 import type { RelocatorState } from "@quorate/core-vm";
 
 /** `quorate upgrade` waits this long for a host to be healthy. */
 const LAST_HOST_MS = 120_000;
 
-/** The members that run a released version from before confinement, group checks and host offers. */
-export function olderMembers({
-  reports,
-  quorumStatus,
-}: Pick<RelocatorState, "reports" | "quorumStatus">): NodeId[] {
+/** The members whose version lacks the feature. */
+export function olderMembers(
+  { reports, quorumStatus }: Pick<RelocatorState, "reports" | "quorumStatus">,
+  feature: VmFeature,
+): NodeId[] {
   const heard = (quorumStatus?.members ?? []).filter((node) => reports[node] !== undefined);
-  return hostsWithout("confinement", heard, reports);
+  return hostsWithout(feature, heard, reports);
 }
 
 /**
@@ -21,7 +21,7 @@ export class UpgradeWatch {
   #olderHeardMs = Number.NEGATIVE_INFINITY;
 
   reported(cluster: Parameters<typeof olderMembers>[0], nowMs = performance.now()): { upgrading?: true } {
-    if (olderMembers(cluster).length > 0) this.#olderHeardMs = nowMs;
+    if (VM_FEATURES.some((feature) => olderMembers(cluster, feature).length > 0)) this.#olderHeardMs = nowMs;
     return nowMs < this.#olderHeardMs + LAST_HOST_MS ? { upgrading: true } : {};
   }
 }

@@ -127,7 +127,7 @@ export class PortalWatch {
 
   async #findUnconfined(): Promise<{ vm: string; node: NodeId }[]> {
     const { vmLoop, inventory, definitions } = this.#options;
-    const older = olderMembers(vmLoop.relocator);
+    const older = olderMembers(vmLoop.relocator, "confinement");
     if (older.length > 0) this.#upgradedSinceMs = performance.now();
     const found = [];
     for (const { node, records } of inventory.reports.filter((report) => older.includes(report.node))) {
