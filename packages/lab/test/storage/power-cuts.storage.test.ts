@@ -26,6 +26,10 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     });
   });
 
+  it("goes on alone when the second host dies during a grow", async () => {
+    await expect(scenarios.cutDuringGrow()).resolves.toBeUndefined();
+  });
+
   it("fails over after it has outgrown its metadata", async () => {
     await expect(scenarios.growMetadata()).resolves.toBeUndefined();
   });

@@ -163,10 +163,26 @@ END
 has_differences() { status --statistics | grep -q "^exists peer-device .* volume:$1 .* out-of-sync:[1-9]"; }
 replication_is() { status | grep -qE "^exists peer-device .* volume:$1 replication:($2)"; }
 
+# A resize or an invalidation waits for the writes in flight, and meanwhile blocks every other DRBD command on this host.
+# If the peer has died unnoticed, those writes end only by such a command. Usage: require_answering_peer VOLUME
+require_answering_peer() {
+  before=0 samples=300
+  while [ $samples -gt 0 ]; do
+    pending=$(status --statistics | sed -n "/ replication:Off/d; s/^exists peer-device .* volume:$1 .* pending:\([0-9]*\).*/\1/p")
+    [ -n "$pending" ] || break
+    [ "$pending" -gt 0 ] && [ "$pending" -ge "$before" ] || return 0
+    before=$pending samples=$((samples - 1))
+    sleep 0.1
+  done
+  echo "the other copy does not answer" >&2
+  exit 1
+}
+
 # Makes the copies of a volume equal. While connected, DRBD itself refuses to overwrite the only good one.
 # Usage: resync_fully invalidate|invalidate-remote VOLUME MINOR
 resync_fully() {
   replication_is "$2" 'Established peer-disk:UpToDate' || { echo "the other copy is not up to date" >&2; exit 1; }
+  require_answering_peer "$2"
   drbdsetup "$1" "$3"
   # Until the target is inconsistent, a lost connection would cancel the resync.
   while replication_is "$2" 'StartingSync|WF'; do sleep 0.1; done
@@ -457,10 +473,10 @@ case $step in
 
   # Values: VOLUME BYTES, then options for drbdsetup resize. The device grows once the peer has confirmed its own size.
   resize)
-    minor=$(volumes | sed -n "s/^$1 \([0-9]*\) .*/\1/p") bytes=$2 tries=300
+    minor=$(volumes | sed -n "s/^$1 \([0-9]*\) .*/\1/p") volume=$1 bytes=$2 tries=300
     shift 2
     has_grown() { [ $(($(cat "/sys/block/drbd$minor/size") * 512)) -ge "$bytes" ]; }
-    has_grown || drbdsetup resize "$minor" "$@"
+    has_grown || { require_answering_peer "$volume"; drbdsetup resize "$minor" "$@"; }
     until has_grown; do
       tries=$((tries - 1))
       [ $tries -gt 0 ] || { echo "the other copy has not confirmed the new size" >&2; exit 1; }

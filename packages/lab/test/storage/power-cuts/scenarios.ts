@@ -125,6 +125,22 @@ export async function loseCacheOfPrimary(version: Version): Promise<void> {
   await pair.checkCopies();
 }
 
+/** The second host dies unnoticed between the two steps of a grow, and a write of the guest waits for it. */
+export async function cutDuringGrow(): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [4] });
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(pair.first);
+  const grown = pair.grow(1);
+  pair.write({ pauseMs: 10 });
+  await pair.cores.until("the second copy was extended", () => pair.second.grown !== undefined);
+  await pair.cut([pair.second], { meanwhile: () => pair.untilWritten(20) });
+  await grown;
+  await pair.checkCopies();
+  await pair.grow();
+  await pair.checkCopies();
+}
+
 /** The added space needs a larger bitmap, and so a larger device for the metadata. */
 export async function growMetadata(): Promise<void> {
   await using pair = await PowerCutPair.boot({ sizesMib: [1024], strideBytes: 1024 * MIB, isEmpty: true });
