@@ -105,7 +105,8 @@ describe.runIf(process.arch === "x64")("the copies that 5d979295 has made", () =
     expect(await run(owner, `quorate vm verify ${vm.name}`)).toMatchObject({ code: 1 });
     const repair = `quorate vm repair ${vm.name} --keep ${second.id} --yes`;
     expect((await run(second, repair)).text).toContain("the VM runs on it");
-    expect((await run(second, `quorate vm stop ${vm.name} && ${repair}`)).code).toBe(0);
+    await owner.run(`quorate vm stop ${vm.name} && until ! grep -q Primary /proc/drbd; do sleep 1; done`);
+    expect((await run(second, repair)).code).toBe(0);
     const sums = await Promise.all(bed.hosts.map((host) => host.run(`cksum < ${REPLICATED.image.path}`)));
     expect(sums[0]).toBe(sums[1]);
   });

@@ -186,6 +186,6 @@ function zeroLines({ zeros }: VerificationResult): string[] {
   return zeros.flatMap(({ node, bytes }) =>
     bytes === 0
       ? []
-      : `  On node ${node}, ${exactSizeText(bytes)} of the differing blocks are all zeros, as after a lost write.`,
+      : `  On node ${node}, ${exactSizeText(bytes)} of the differing blocks are all zeros, as they may be after a lost write.`,
   );
 }

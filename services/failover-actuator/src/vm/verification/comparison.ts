@@ -75,6 +75,11 @@ export class ComparisonRun {
     }
   }
 
+  /** Asks DRBD itself, because the hosts' reports may not show a disconnect yet. */
+  async untilConnected(): Promise<void> {
+    await this.whileComparable(() => this.#askBoth({ kind: "settle" }));
+  }
+
   async untilComparable(): Promise<void> {
     this.#signal.throwIfAborted();
     while (!this.#pair.isComparable()) {

@@ -105,6 +105,7 @@ async function carryOut(
     );
   };
   await run.compare(found.spans, overwrite);
+  await run.untilConnected();
   const after = pair.resultOf(await run.compare(found.spans));
   const result = { ...after, atMs: found.atMs, comparedBytes: found.comparedBytes };
   await pair.store(run, result, false);

@@ -31,7 +31,9 @@ export class MemoryDrbd {
       checksums: async (_id, spans) =>
         spans.map((span) => createHash("md5").update(read(span)).digest("hex")),
       read: async (_id, spans) => spans.map(read),
-      settle: async () => {},
+      settle: async () => {
+        if (!this.#isConnected) throw new QuorateError("TOOL_FAILED", "They are not connected.", "Wait.");
+      },
       owner: async () => "",
       overwrite: async (_id, _owner, directory, spans) => {
         if (this.#state.wantsPeer) throw new Error("a copy is overwritten while it may connect");
