@@ -9,6 +9,7 @@ const FAULTS = {
   "a power cut during a resync": scenarios.cutDuringResync,
   "a power cut after a resync": scenarios.cutAfterResync,
   "a power cut after scattered writes": scenarios.cutAfterScatteredWrites,
+  "a power cut after writes to the end of the disk": scenarios.cutAfterWritesToTheEnd,
   "a failed flush": scenarios.failFlushes,
   "a disk that returns without its cache": scenarios.loseCacheOfPrimary,
   "an interrupted resume": scenarios.interruptResume,

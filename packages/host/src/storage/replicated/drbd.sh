@@ -141,6 +141,17 @@ is_served_by_peer() {
   echo "$now" | grep -q "^exists peer-device .* volume:$1 .* peer-disk:UpToDate" && echo "$now" | grep -q ' role:Primary'
 }
 
+# When Linux's DRBD reads a bitmap that ends with a whole word of 64 bits, it clears that word, and so forgets the last
+# 256 KiB. No command sets single bits, so if that word has any, DRBD is told to set all. Usage: keep_last_bits VOLUME MINOR
+keep_last_bits() {
+  # The metadata begins with the size in sectors, and has its bitmap at 36 KiB.
+  bits=$((($(od -An -N8 -tu8 --endian=big "$run/$1.meta") + 7) / 8))
+  [ $bits -gt 0 ] && [ $((bits % 64)) = 0 ] || return 0
+  drbdmeta "$2" v08 "$run/$1.meta" flex-external apply-al
+  [ "$(od -An -j $((36864 + bits / 8 - 8)) -N8 -tx8 "$run/$1.meta")" = " 0000000000000000" ] ||
+    drbdmeta --force "$2" v08 "$run/$1.meta" flex-external set-gi ::::::::1 >/dev/null
+}
+
 # Makes up for the writes that a detached volume may have lost, and sets `is_consistent`. Usage: review_metadata VOLUME MINOR
 review_metadata() {
   generation=$(drbdmeta "$2" v08 "$run/$1.meta" flex-external get-gi)
@@ -151,13 +162,16 @@ END
   if [ "$is_consistent" = 0 ] || { [ -e "$state/$1.suspect" ] && is_served_by_peer "$1"; }; then
     drbdmeta --force "$2" v08 "$run/$1.meta" flex-external invalidate
     rm -f "$state/$1.suspect"
-  elif [ "$was_primary" = 1 ] || [ "$has_crashed" = 1 ]; then
+    return
+  fi
+  if [ "$was_primary" = 1 ] || [ "$has_crashed" = 1 ]; then
     # Without the table above, the activity log does not cover what a primary has lost.
     [ -e "$state/$1.ordered" ] || mark_suspect "$1"
     # Nor does it after a power cut in the attach, which moves the log into the bitmap without a flush in between.
     rm -f "$state/$1.ordered"
     sync "$state"
   fi
+  keep_last_bits "$1" "$2"
 }
 
 has_differences() { status --statistics | grep -q "^exists peer-device .* volume:$1 .* out-of-sync:[1-9]"; }

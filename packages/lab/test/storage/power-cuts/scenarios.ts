@@ -125,6 +125,20 @@ export async function loseCacheOfPrimary(version: Version): Promise<void> {
   await pair.checkCopies();
 }
 
+/** A quarter of this disk is in the last word of DRBD's bitmap. */
+export async function cutAfterWritesToTheEnd(version: Version): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [1], versions: [version, version] });
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(pair.first);
+  // The first host loses these, because its cache gets no flush after the first write.
+  await pair.first.host.run(`losetup --direct-io=off ${RUN}/0.data`);
+  pair.write();
+  await pair.untilWritten(100);
+  await pair.cut([pair.first]);
+  await pair.checkCopies();
+}
+
 /** The second host dies unnoticed between the two steps of a grow, and a write of the guest waits for it. */
 export async function cutDuringGrow(): Promise<void> {
   await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [4] });
