@@ -82,7 +82,7 @@ function removal(record: Replication, seen: SeenCopy, hasSuccessorHere: boolean)
 /** Attaches the disks, and keeps the stamp and the mark true. */
 function upkeep(context: ReplicationContext, { facts, record, own, seen }: OwnCopy): CopyStep | null {
   const { id } = facts;
-  // An administrator has connected it.
+  // An administrator has connected it without its resource file, or under an older Quorate.
   if (seen.isAlone && seen.connection !== "standalone") return { kind: "disconnect", id };
   // The step could hang while I/O is suspended.
   if (seen.hasFailedFlush && !seen.isSuspended) return { kind: "mark-suspect", id };

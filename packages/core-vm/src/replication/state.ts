@@ -57,7 +57,8 @@ export type ReplicationStep =
   | { kind: "create"; id: string; record: Replication; copy: DiskCopy }
   /**
    * Removes the stamp, brings the resource up if it is down, and attaches the disks. It does not connect. A disk gets a
-   * resync of every block if its last resync was interrupted, or if it is suspect while the VM runs on the peer's.
+   * resync of every block if its last resync was interrupted, or if it is suspect while the VM runs on the peer's. One
+   * that was attached before has failed, and becomes suspect.
    */
   | { kind: "attach"; id: string; record: Replication; copy: DiskCopy }
   | { kind: "set-stamp"; id: string }
@@ -80,7 +81,8 @@ export type ReplicationStep =
   /**
    * Stores `epoch` and `isAlone`. From then on DRBD's fence-peer handler succeeds; otherwise it fails. A secondary that
    * takes the other disk for inconsistent first runs `new-current-uuid`. If it has missed the end of a resync, its
-   * promotion starts no generation, and DRBD could later take the other copy for the newer one.
+   * promotion starts no generation, and DRBD could later take the other copy for the newer one. It fails unless the copy
+   * is standalone and has its disks. While the mark exists, an administrator's `drbdadm connect` is refused.
    */
   | { kind: "mark-alone"; id: string; epoch: number }
   /** Lets suspended I/O continue, which acknowledges the writes that were held back. */

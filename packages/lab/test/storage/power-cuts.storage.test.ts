@@ -12,6 +12,8 @@ const FAULTS = {
   "a power cut after writes to the end of the disk": scenarios.cutAfterWritesToTheEnd,
   "a failed flush": scenarios.failFlushes,
   "a disk that returns without its cache": scenarios.loseCacheOfPrimary,
+  "a disk that fails before its stamp": scenarios.loseCacheWithoutStamp,
+  "a connect by hand": scenarios.connectByHand,
   "an interrupted resume": scenarios.interruptResume,
 };
 

@@ -8,6 +8,7 @@ const SHELL = `${MODEL}/shell.ts`;
 
 const RUNS = [seedsOf("replicated-disks", 3000)];
 const SCENARIOS = [seedsOf("replicated-disks-scenarios", 1000)];
+const UNMARKED_AT_ATTACH = edit(SHELL, "if (volume.wasAttached) meta.isSuspect = true;", "");
 
 /** The guards against a disk that loses its cache below DRBD. Those of the driver are removed from its model. */
 export const LOST_CACHE_GUARDS = guards({
@@ -33,8 +34,16 @@ export const LOST_CACHE_GUARDS = guards({
   },
   "failed-disk-is-suspect": {
     rule: "A disk that has failed is suspect, because it may have lost its cache.",
-    edits: edit(SHELL, "if (!volume.isAttached) volume.meta.isSuspect = true;", ";"),
-    attempts: RUNS,
+    edits: [
+      ...edit(SHELL, "if (!volume.isAttached) volume.meta.isSuspect = true;", ";"),
+      ...UNMARKED_AT_ATTACH,
+    ],
+    attempts: [...RUNS, ...SCENARIOS],
+  },
+  "disk-without-a-stamp-is-suspect": {
+    rule: "A disk that has failed while its copy had no stamp becomes suspect when it is attached again.",
+    edits: UNMARKED_AT_ATTACH,
+    attempts: SCENARIOS,
   },
   "failed-flush-is-noticed": {
     rule: "A copy on which DRBD has ignored a failed flush is suspect.",

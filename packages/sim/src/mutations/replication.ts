@@ -128,6 +128,11 @@ export const REPLICATION_GUARDS = guards({
     edits: edit(PLAN, 'if (seen.isAlone && seen.connection !== "standalone")', "if (false)"),
     attempts: [seedsOf("replicated-disks-scenarios", 400)],
   },
+  "marked-copy-cannot-be-connected": {
+    rule: "`drbdadm connect` is refused on a copy that has the mark.",
+    edits: edit("packages/core-vm/test/replication/support/drbd.ts", " || this.isConnectForbidden", ""),
+    attempts: [seedsOf("replicated-disks-scenarios", 400)],
+  },
   "diskless-copy-does-not-connect": {
     rule: "A copy without a disk does not connect.",
     edits: [

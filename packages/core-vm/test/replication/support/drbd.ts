@@ -24,6 +24,8 @@ export class Drbd implements Resource {
   stamp: string | null = null;
   /** The shell has not yet resumed every volume. */
   isResuming = false;
+  /** The shell has changed the resource's file so that DRBD refuses to connect with it. */
+  isConnectForbidden = false;
   /** No failed disk of this host can be attached. */
   isDiskBroken = false;
   /** The next flush of this volume that has something to write fails, and loses the cache. */
@@ -224,9 +226,7 @@ export class Drbd implements Resource {
     this.isDiskBroken = true;
     if (this.meta !== null) data.noteFailedDisk(volume.meta.file);
     if (!volume.isAttached) return;
-    // Quorate misses a failure in the moment between the end of a resync and the stamp. The model leaves that out.
-    const isWatched = this.stamp !== null || volume.disk === "inconsistent";
-    if (sim.chance(0.5) && isWatched && this.meta?.hasConnected === true) volume.meta.file.loseCache(sim);
+    if (sim.chance(0.5) && this.meta?.hasConnected === true) volume.meta.file.loseCache(sim);
     volume.storeBitmap();
     Object.assign(volume, { disk: "diskless", resync: null });
     this.link?.send(this, (peer) => {
@@ -253,13 +253,21 @@ export class Drbd implements Resource {
     peer.dropLink("connecting");
   }
 
+  /** `drbdadm connect` with the resource's own file. */
+  connectByHand(): void {
+    if (this.meta === null || this.peerNode === null) return;
+    if (this.connection !== "standalone" || this.isConnectForbidden) return;
+    this.connection = "connecting";
+    this.changed("an administrator connects");
+  }
+
   /**
-   * DRBD stores nothing about a failed disk or flush, so a power cut before the next inspection hides it. Quorate cannot
-   * detect that, and the model leaves it out by storing the mark in time.
+   * DRBD stores nothing about a failed disk or flush, so a power cut hides it until the shell has stored its mark.
+   * Quorate cannot detect that, and the model leaves it out by storing the mark in time.
    */
   noteFailuresBeforePowerCut(): void {
     for (const volume of this.meta === null ? [] : this.volumes)
-      if ((!volume.isAttached && this.isUp && this.stamp !== null) || !this.flushesForBarriers)
+      if ((!volume.isAttached && volume.wasAttached) || !this.flushesForBarriers)
         volume.meta.isSuspect = true;
   }
 

@@ -81,12 +81,7 @@ export const FAULTS: Record<string, Fault> = {
     return end;
   },
   disconnectPolitely: (_world, host) => host.drbd.disconnectPolitely(),
-  connectByHand(_world, { drbd }) {
-    if (drbd.meta?.isAlone !== true || drbd.disk === "diskless" || drbd.peerNode === null) return;
-    if (drbd.connection !== "standalone") return;
-    drbd.connection = "connecting";
-    drbd.changed("an administrator connects");
-  },
+  connectByHand: (_world, host) => host.drbd.connectByHand(),
   restartVm: ({ vm }) => vm.stop(),
   stopVm({ vm }) {
     vm.isWanted = false;

@@ -1,5 +1,6 @@
 /** Sequences of faults that a random run rarely produces. Each begins with the VM on `a`, and both copies current. */
 import type { Host } from "./host.ts";
+import { invalidate } from "./resync.ts";
 import type { World } from "./world.ts";
 
 type Scenario = (world: World, a: Host, b: Host) => void;
@@ -110,7 +111,7 @@ export const SCENARIOS: Record<string, Scenario> = {
     wait(world, 3);
     stopVm(world);
     a.drbd.connection = "connecting";
-    a.drbd.changed("an administrator connects");
+    a.drbd.changed("an administrator connects with drbdsetup");
     world.unlinked.clear();
     wait(world, 5);
     b.start();
@@ -124,6 +125,27 @@ export const SCENARIOS: Record<string, Scenario> = {
     wait(world, 3);
     world.vm.isWanted = true;
     wait(world, 5);
+  },
+  markedCopyIsConnectedAndLosesItsDisk(world, a) {
+    world.unlinked.add(a);
+    a.drbd.link?.cut();
+    waitUntil(world, () => a.drbd.meta?.isAlone === true);
+    a.crash();
+    a.drbd.connectByHand();
+    world.unlinked.clear();
+    wait(world, 5);
+    // On a connection, the guest's further writes would reach only the other copy.
+    if (a.drbd.link !== null) world.failDisk(a);
+    wait(world, 2);
+    a.powerOff();
+  },
+  diskFailsBeforeItsStamp(world, a, b) {
+    b.crash();
+    for (const volume of a.drbd.volumes) invalidate(volume, "peer");
+    waitUntil(world, () => a.drbd.peerDisk === "up-to-date");
+    waitUntil(world, () => b.drbd.files.some(({ content, stable }) => content !== stable), 0.0005);
+    world.failDisk(b);
+    wait(world, 2);
   },
   replacementStoredLate(world, a, b) {
     const commits: (() => void)[] = [];

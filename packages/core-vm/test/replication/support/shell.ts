@@ -48,6 +48,7 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
     case "attach":
       drbd.stamp = null;
       drbd.isUp = true;
+      drbd.isConnectForbidden = drbd.connection === "standalone";
       return forEachVolume(drbd, (volume) => volume.isAttached || reviewAndAttach(volume));
     case "set-stamp":
       for (const volume of drbd.volumes) {
@@ -78,7 +79,7 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
       if (!drbd.isUp || drbd.connection !== "standalone") return false;
       endDirectUse(drbd);
       Object.assign(meta, { epoch: step.record.epoch, isAlone: false, hasConnected: true });
-      drbd.allowsTwoPrimaries = false;
+      Object.assign(drbd, { allowsTwoPrimaries: false, isConnectForbidden: false });
       if (sim.fault(0.02)) return false;
       if (drbd.isPrimary && drbd.disk !== "up-to-date") return false;
       drbd.peerNode = step.record.copies.find(({ node }) => node !== drbd.node)?.node ?? null;
@@ -87,8 +88,11 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
     case "disconnect":
       drbd.dropLink("standalone");
       meta.isAlone = false;
+      drbd.isConnectForbidden = true;
       return true;
     case "mark-alone":
+      if (drbd.connection !== "standalone" || drbd.disk === "diskless") return false;
+      drbd.isConnectForbidden = true;
       if (!drbd.isPrimary && drbd.volumes.some(({ peerDisk }) => peerDisk === "inconsistent"))
         if (!forEachVolume(drbd, newCurrentUuid)) return false;
       Object.assign(meta, { epoch: step.epoch, isAlone: true });
@@ -129,6 +133,8 @@ function forEachVolume({ volumes, world }: Drbd, command: (volume: Volume) => bo
 
 function reviewAndAttach(volume: Volume): boolean {
   const { meta, drbd } = volume;
+  if (volume.wasAttached) meta.isSuspect = true;
+  volume.wasAttached = false;
   if (drbd.isDiskBroken) return false;
   const isServedByPeer = volume.peerDisk === "up-to-date" && (drbd.isPrimary || drbd.isPeerPrimary);
   // A resync clears its bits on both hosts before the data is flushed, so one that was interrupted starts again.
@@ -136,7 +142,8 @@ function reviewAndAttach(volume: Volume): boolean {
     Object.assign(meta, { disk: "inconsistent", outOfSync: ALL_BLOCKS, isSuspect: false });
   // An older Quorate may have attached the primary that has crashed.
   else if (meta.wasPrimary && !drbd.isPrimary && drbd.world.sim.fault(0.2)) meta.isSuspect = true;
-  return attach(volume);
+  volume.wasAttached = attach(volume);
+  return volume.wasAttached;
 }
 
 function resyncFully(volume: Volume, which: "own" | "peer"): boolean {

@@ -70,6 +70,8 @@ export class Volume {
   /** The bitmap in memory. */
   outOfSync = 0n;
   isCrashedPrimary = false;
+  /** The shell's note that it has attached the disk since the resource came up. */
+  wasAttached = false;
   /** A new generation is due when I/O continues without the peer. */
   needsGeneration = false;
   /** The generation of the data that a primary last served. */

@@ -6,6 +6,9 @@ runs=$1 states=$2 devices=$3 owner=$4 step=$5 id=$6
 shift 6
 run=$runs/$id state=$states/$id resource=quorate-$id
 umask 077
+# This edit of a resource's file makes the kernel refuse `drbdadm connect`. A copy that goes on alone must not connect
+# before its mark is removed: if its disk then failed, only the peer would get the writes, and the mark would be false.
+no_connect='s/cram-hmac-alg [^;]*;/cram-hmac-alg only-quorate-connects;/'
 
 # Usage: find_mapping ID VOLUME. Sets `mapping` to the name of the volume's metadata in the device mapper, and `mapped`
 # to its device. It fails if there is none.
@@ -28,6 +31,10 @@ if [ "$step" = take-over ]; then
     file=${mark#"$states"/}
     id=${file%/*} volume=${file#*/} volume=${volume%.*}
     if [ -L "$runs/$id/$volume.meta" ] && ! find_mapping "$id" "$volume"; then rm "$mark"; sync "$states/$id"; fi
+  done
+  for file in "$runs"/*/drbd.conf; do
+    id=${file#"$runs"/}
+    [ ! -e "$states/${id%/*}/alone" ] || sed -i "$no_connect" "$file"
   done
   exit
 fi
@@ -64,6 +71,8 @@ store_epoch() {
 is_suspended() { [ -e "$run/resuming" ] || ! status | grep -qE '^exists resource .* suspended:no( |$)'; }
 is_primary() { status | grep -q '^exists resource .* role:Primary'; }
 is_standalone() { ! status | grep '^exists connection' | grep -qv connection:StandAlone; }
+# A change of a connection's options needs the unedited file. Only the step `connect` restores that.
+forbid_connect() { ! is_standalone || sed -i "$no_connect" "$run/drbd.conf"; }
 
 # A polite disconnect would let a primary peer go on without a commit.
 disconnect() {
@@ -125,7 +134,8 @@ attach_volume() {
   find_mapping "$id" "$1"
   ln -sfn "$mapped" "$run/$1.mapped"
   result=0
-  adm attach "$resource/$1" || result=$?
+  : >"$run/$1.attached"
+  adm attach "$resource/$1" || { result=$?; rm "$run/$1.attached"; }
   rm "$run/$1.mapped"
   mapper remove --deferred "$mapping"
   [ "$result" = 0 ] || exit "$result"
@@ -313,7 +323,7 @@ case $step in
   # Values: the path of each volume.
   attach)
     require_host_processes
-    configure
+    if is_up && ! is_standalone; then configure; else sed "$no_connect" | configure; fi
     rm -f "$run/stamp"
     for module in drbd loop dm_delay; do [ -d "/sys/module/$module" ] || modprobe "$module"; done
     read -r version </sys/module/drbd/version
@@ -325,7 +335,7 @@ case $step in
         ;;
     esac
     hide_from_udev
-    is_up || adm new-resource "$resource"
+    is_up || { rm -f "$run"/*.attached; adm new-resource "$resource"; }
     volume=$(volumes | wc -l)
     while [ "$volume" -lt $# ]; do
       adm new-minor "$resource/$volume"
@@ -335,6 +345,8 @@ case $step in
       path=$1
       shift
       [ "$disk" = Diskless ] || continue
+      # The disk has failed. If the copy had no stamp then, `clear-stamp` has not marked it.
+      [ ! -e "$run/$volume.attached" ] || { mark_suspect "$volume"; rm "$run/$volume.attached"; }
       unmap "$volume" "$minor"
       ln -sfn "$path" "$run/$volume.image"
       link_device "$path" "$run/$volume.data" $((minor + 100000))
@@ -391,7 +403,6 @@ case $step in
   # Values: EPOCH, then options for drbdadm connect.
   connect)
     is_standalone || { echo "the copy has been connected by hand" >&2; exit 1; }
-    configure
     check_direct_use
     lock_images
     [ -e "$state/connected" ] || { : >"$state/connected"; sync "$state"; }
@@ -399,6 +410,7 @@ case $step in
     shift
     if is_primary && volumes | grep -qv ' UpToDate$'; then echo "the disk has failed" >&2; exit 1; fi
     clear_mark
+    configure
     rm -f "$run/two-primaries"
     # A volume that an older Quorate has attached would slow down the resync whenever the guest is busy.
     find_mapping "$id" 0 || is_suspended ||
@@ -409,11 +421,15 @@ case $step in
   disconnect)
     clear_mark
     disconnect
+    forbid_connect
     rm -f "$run/two-primaries"
     ;;
 
   # Value: EPOCH.
   mark-alone)
+    forbid_connect
+    is_standalone || { echo "the copy has been connected by hand" >&2; exit 1; }
+    if volumes | grep -qE ' (Diskless|Failed|Detaching)$'; then echo "the disk has failed" >&2; exit 1; fi
     # If this copy has missed the end of a resync, its promotion would not start a new generation.
     if ! is_primary && status | grep -q '^exists peer-device .* peer-disk:Inconsistent'; then
       volumes | while read -r _ minor _; do drbdsetup new-current-uuid "$minor"; done

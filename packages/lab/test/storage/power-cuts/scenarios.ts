@@ -168,6 +168,48 @@ export async function growMetadata(): Promise<void> {
   await pair.checkCopies();
 }
 
+/** The second disk fails and loses its cache before it has a stamp, as between the resyncs of two volumes. */
+export async function loseCacheWithoutStamp(version: Version): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: [version, version] });
+  const { cores, first, second } = pair;
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(first);
+  await cores.stop(second);
+  await second.host.run(
+    `rm ${RUN}/stamp; dd if=/dev/zero of=${RUN}/0.data bs=1M count=1 oflag=direct; drbdsetup detach ${MINOR}`,
+  );
+  cores.launch(second);
+  await pair.checkCopies();
+}
+
+/** While Quorate is down, an administrator connects the copy that is alone. If that works, its disk then fails. */
+export async function connectByHand(version: Version): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: [version, version] });
+  const { cores, first, second } = pair;
+  const write = async () => {
+    pair.write({ flushShare: 1, pauseMs: 10 });
+    await pair.untilWritten(20);
+    await pair.stopWriting();
+  };
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(first);
+  await cores.stop(second);
+  await second.host.run("ip link set vec0 down");
+  await write();
+  await cores.stop(first);
+  await second.host.run("ip link set vec0 up");
+  await first.host.run(`drbdadm --config-file ${RUN}/drbd.conf connect all || exit 0
+until grep -q ds:UpToDate/UpToDate /proc/drbd; do sleep 0.1; done
+drbdsetup detach ${MINOR}`);
+  await write();
+  await pair.cut([first]);
+  await pair.start(first);
+  cores.launch(second);
+  await pair.checkCopies();
+}
+
 /** A resync, a failover and a reconnect in each direction. Then each host changes its version while DRBD runs. */
 export async function mixVersions(): Promise<void> {
   await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: ["5d979295", "checkout"] });
