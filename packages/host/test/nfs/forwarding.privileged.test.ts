@@ -9,7 +9,7 @@ import { storageLinkName, vmUser } from "../../src/definition/vm-number.ts";
 import { readConnections, servedBy } from "../../src/storage/nfs/connections.ts";
 import { firewallRemedy, Forwarding } from "../../src/storage/nfs/forwarding.ts";
 import { HostShell } from "../../src/storage/nfs/host-shell.ts";
-import { BRIDGE, GATEWAY, stationAt } from "../../src/storage/nfs/network.ts";
+import { BRIDGE, GATEWAY, renderTable, stationAt } from "../../src/storage/nfs/network.ts";
 import { monotonicNowUs } from "../../src/tools/host-context.ts";
 import { createRealVmGate } from "../../src/vm-gate/real-vm-gate.ts";
 import type { VmGate } from "../../src/vm-gate/vm-gate.ts";
@@ -209,4 +209,19 @@ describe("the network of a VM's NFS client", () => {
     );
     expect(inHost("cat /proc/sys/net/ipv4/conf/net0/forwarding")).toBe("0\n");
   });
+});
+
+it("lets a bridge that leads to the server carry its own traffic, which br_netfilter shows to the firewall", () => {
+  const [left, right] = [new VethPair(), new VethPair()];
+  onTestFinished(() => {
+    for (const pair of [left, right]) pair.remove();
+  });
+  run("ip", "-n", right.host, "link", "set", "net0", "down", "name", "net1", "netns", left.host);
+  const script = `PATH=$PATH:/usr/sbin; ip link add br0 up type bridge
+    for port in net0 net1; do ip link set $port master br0 up; done
+    nft add table bridge quorate_machines; printf %s "$1" | nft -f -`;
+  left.inHost("sh", "-ec", script, "host", renderTable([SERVER], ["br0"]));
+  left.inPeer("ip", "address", "add", `${SERVER}/24`, "dev", "net0");
+  right.inPeer("ip", "address", "add", `${BYSTANDER}/24`, "dev", "net0");
+  expect(left.inPeer("ping", "-n", "-c", "1", "-w", "10", BYSTANDER)).toContain(" 1 received");
 });

@@ -65,8 +65,9 @@ export function renderTable(servers: readonly string[], restricted: readonly str
       `iifname "${BRIDGE}" drop`,
       `oifname "${BRIDGE}" ct direction reply accept`,
       `oifname "${BRIDGE}" drop`,
-      // The routing rules do the same, but a network manager may delete them.
-      ...restricted.map((device) => `iifname "${device}" drop`),
+      // The routing rules do the same, but a network manager may delete them. With br_netfilter, a bridge's own
+      // traffic passes here too, with the bridge on both sides.
+      ...restricted.map((device) => `iifname "${device}" oifname != "${device}" drop`),
     ]),
     ...chain("postrouting", "nat", 99, [`ip saddr ${SUBNET} ${toServer} masquerade`]),
     "}",
