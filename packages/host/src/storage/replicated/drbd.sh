@@ -44,7 +44,14 @@ read -r current <"$runs/owner"
 
 # drbdadm notes which file a resource came from, and reads the handlers from it when the kernel calls one.
 adm() { drbdadm --config-file "$run/drbd.conf" "$@"; }
-configure() { mkdir -p "$run"; cat >"$run/drbd.conf.new"; mv "$run/drbd.conf.new" "$run/drbd.conf"; }
+# The edited file is prepared now, because a guest waits for `forbid_connect`, and /run may be full by then.
+configure() {
+  mkdir -p "$run"
+  cat >"$run/drbd.conf.new"
+  sed "$no_connect" "$run/drbd.conf.new" >"$run/no-connect.conf.new"
+  mv "$run/no-connect.conf.new" "$run/no-connect.conf"
+  mv "$run/drbd.conf.new" "$run/drbd.conf"
+}
 status() { drbdsetup events2 --now "$@" "$resource"; }
 is_up() { status 2>/dev/null | grep -q '^exists resource'; }
 # Prints "VOLUME MINOR DISK_STATE" for each volume.
@@ -72,7 +79,12 @@ is_suspended() { [ -e "$run/resuming" ] || ! status | grep -qE '^exists resource
 is_primary() { status | grep -q '^exists resource .* role:Primary'; }
 is_standalone() { ! status | grep '^exists connection' | grep -qv connection:StandAlone; }
 # A change of a connection's options needs the unedited file. Only the step `connect` restores that.
-forbid_connect() { ! is_standalone || sed -i "$no_connect" "$run/drbd.conf"; }
+forbid_connect() {
+  is_standalone || return 0
+  [ ! -e "$run/no-connect.conf" ] || mv "$run/no-connect.conf" "$run/drbd.conf"
+  # An older Quorate has prepared none.
+  grep -q only-quorate-connects "$run/drbd.conf" || sed -i "$no_connect" "$run/drbd.conf"
+}
 
 # A polite disconnect would let a primary peer go on without a commit.
 disconnect() {
