@@ -74,6 +74,8 @@ export class Lun {
     const { scsi, cluster, node } = this.#context;
     const key = keyOf(cluster, node, view);
     const [paths, before] = [this.paths, await this.read()];
+    // The read may have succeeded through a port that the kernel still lists as unavailable.
+    if (paths.length === 0) throw noPath(this.wwid);
     const summary = ({ keys }: LunState) => JSON.stringify([key, paths, keysOfNode(keys, cluster, node)]);
     if (summary(before) === this.#verified) return { missing: [], problems: [], state: before };
     this.#verified = "";
