@@ -29,6 +29,7 @@ describe("the VM commands", () => {
   let leader: number | null = 4;
   let own = known();
   let startsOn = 4;
+  let saved: string | null = null;
   let configText = CLUSTER_CONF;
   const requests: object[] = [];
   const moveRequests: string[] = [];
@@ -97,7 +98,9 @@ describe("the VM commands", () => {
       return { term: 1 };
     });
     bus.serve("failover-actuator", "machine-discover", () => ({
-      domains: [...DOMAINS, HUGE_DOMAIN, ...RUNNING_DOMAINS],
+      domains: [...DOMAINS, HUGE_DOMAIN, ...RUNNING_DOMAINS].map((domain) =>
+        domain.name === saved ? { ...domain, hasSavedState: true, problem: "It has a saved state." } : domain,
+      ),
     }));
     buses[1]?.serve("failover-actuator", "machine-discover", () => ({
       ...{ domains: RUNNING_DOMAINS, processor: "x" },
@@ -364,6 +367,12 @@ db: stays there, and cannot be reached. The disk of db is on node 2 only.
     expect((await quorate("vm", "define", "--domain", "none")).errors).toContain("vm discover");
     expect((await quorate("vm", "define", "--domain", "huge")).errors).toContain("of huge has 293 KiB;");
     expect((await quorate("vm", "define")).code).toBe(EXIT_CODES.usage);
+  });
+
+  it("do not boot a libvirt domain afresh whose memory is saved", async () => {
+    saved = "old1";
+    onTestFinished(() => void (saved = null));
+    expect((await quorate("vm", "define", "--domain", "old1")).errors).toContain("saved state");
   });
 
   it("show the adoption plan for each unmanaged VM, and change nothing without confirmation", async () => {

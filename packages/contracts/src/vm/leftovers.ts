@@ -17,6 +17,9 @@ export type Leftover = z.infer<typeof LeftoverSchema>;
 /** By default libvirt would delete the TPM state, and refuse if there are UEFI variables. The managed VM uses both. */
 export const KEEP_FIRMWARE_STATE = ["--keep-nvram", "--keep-tpm"] as const;
 
+/** libvirt refuses to undefine a domain that is off while it has any of these. The images keep their snapshots. */
+const WITH_METADATA = ["--managed-save", "--snapshots-metadata", "--checkpoints-metadata"];
+
 export function undefineCommand(handle: string): string {
-  return ["virsh undefine", quotedForShell(handle), "--managed-save", ...KEEP_FIRMWARE_STATE].join(" ");
+  return ["virsh undefine", quotedForShell(handle), ...WITH_METADATA, ...KEEP_FIRMWARE_STATE].join(" ");
 }

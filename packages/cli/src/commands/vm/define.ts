@@ -276,6 +276,12 @@ async function definitionOfDomain(
 async function unmanagedDefinition(bus: Bus, node: NodeId, name: string): Promise<string> {
   const { domains } = await bus.request("failover-actuator", "machine-discover", node, {}, DISCOVER_LIMIT_MS);
   const domain = domains.find((each) => each.name === name);
+  if (domain?.hasSavedState === true)
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `${name} was not defined: ${domain.problem}`,
+      "Then repeat the command.",
+    );
   if (domain !== undefined) {
     refuseTooLarge(`The definition of ${name}`, Buffer.byteLength(domain.xml));
     return domain.xml;

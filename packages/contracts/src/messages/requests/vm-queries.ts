@@ -125,6 +125,8 @@ export const VM_QUERIES = {
           name: z.string(),
           state: z.string(),
           autostart: z.boolean(),
+          /** libvirt has saved its memory, and `problem` says what to do about that. */
+          hasSavedState: z.boolean().optional(),
           /** False for a transient domain, which libvirt forgets when it ends. */
           persistent: z.boolean(),
           /** The parsed definition. It is null if the XML cannot be parsed, and `problem` then explains why. */

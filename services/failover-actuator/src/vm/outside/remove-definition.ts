@@ -1,4 +1,4 @@
-import { KEEP_FIRMWARE_STATE, printable, QuorateError, quotedForShell } from "@quorate/contracts";
+import { printable, QuorateError, undefineCommand } from "@quorate/contracts";
 import type { Hypervisor } from "@quorate/host";
 
 /** Removes libvirt's definition of a VM that has just become managed. Returns a warning if it stays. */
@@ -9,10 +9,9 @@ export async function removeDefinition(hypervisor: Pick<Hypervisor, "domains" | 
     return [];
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    const command = ["virsh undefine", quotedForShell(vm), "--snapshots-metadata", ...KEEP_FIRMWARE_STATE];
     return [
       printable(
-        `libvirt keeps its own definition, which is not used. ${error.message} To remove it: ${command.join(" ")}`,
+        `libvirt keeps its own definition, which is not used. ${error.message} To remove it: ${undefineCommand(vm)}`,
       ),
     ];
   }
