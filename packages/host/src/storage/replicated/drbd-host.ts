@@ -22,7 +22,14 @@ const WATCH_AGAIN_MS = 1000;
 
 const DOWN: ResourceState = {
   ...{ isPrimary: false, isSuspended: false, disk: "diskless" },
-  ...{ connection: "standalone", peer: null, isPeerOutdated: false, resync: null, hasFailedFlush: false, hasDifferences: false },
+  ...{
+    connection: "standalone",
+    peer: null,
+    isPeerOutdated: false,
+    resync: null,
+    hasFailedFlush: false,
+    hasDifferences: false,
+  },
 };
 
 export type LinkSettings = Pick<ResourceSettings, "tokenMs" | "resyncMibPerS" | "ownAddress" | "peerAddress">;
@@ -32,7 +39,8 @@ type PlainStep =
   | "set-stamp"
   | "clear-stamp"
   | "mark-suspect"
-  | "invalidate" | "invalidate-peer"
+  | "invalidate"
+  | "invalidate-peer"
   | "disconnect"
   | "resume"
   | "promote"
