@@ -146,9 +146,10 @@ describe("a VM whose disk is a file", () => {
     const [entry] = (await host.ask()).obstacles;
     expect(entry?.obstacles).toEqual([mentioning("cut off")]);
     // The record is updated only once. A correct record is left alone, also after a restart.
-    await host.restart();
-    await host.controller.configure({ ...config, machines });
+    await until("that is on the disk", () => host.components.vmLoop.host.vms["vm1"]?.saved?.revision === 2);
+    await host.restart({ ...config, machines });
     await until("it has read its records", () => record() !== undefined);
+    host.components.recordReconciler.review();
     expect(record()).toMatchObject({ revision: 2 });
   });
 });

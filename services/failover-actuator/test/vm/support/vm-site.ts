@@ -255,8 +255,9 @@ export class VmHost {
   }
 
   /** Restarts the subsystem as after SIGKILL, without releasing anything. */
-  async restart(): Promise<void> {
+  async restart(config = this.config): Promise<void> {
     await this.controller.close();
+    this.config = config;
     await this.open();
   }
 
