@@ -36,3 +36,11 @@ it("has no note on a VM that is ready, not managed, or started by the same comma
   expect(textOf("running", ["db"], after("web", "nobody"))).not.toContain("(after)");
   expect(textOf("running", ["db", "old"], after())).not.toContain("(after)");
 });
+
+it("does not promise the start of a VM whose disk another one has open", () => {
+  const conflict = { vm: "old", node: 2, message: "web has its disk.", remedy: "Run: quorate vm stop web" };
+  const cluster = known({ diskConflicts: [conflict] });
+  expect(textOf("running", ["old"], cluster)).toMatch(/^web has its disk\.\n.*quorate vm stop web\n$/);
+  expect(textOf("running", ["old", "db"], cluster)).toMatch(/^Quorate will start db\..*\nweb has its disk/);
+  expect(textOf("stopped", ["old"], cluster)).not.toContain("disk");
+});

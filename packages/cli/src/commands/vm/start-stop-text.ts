@@ -1,5 +1,5 @@
 /** What `vm start` and `vm stop` print. They return once the command is stored, so it says what will happen. */
-import { type NodeId, quotedForShell, VM_RULE_DEFAULTS } from "@quorate/contracts";
+import { type DiskConflict, type NodeId, quotedForShell, VM_RULE_DEFAULTS } from "@quorate/contracts";
 import { durationText } from "@quorate/corosync-conf";
 import { type KnownVms, type VmLine, vmLines } from "@quorate/queries";
 import { linesText } from "../replication/dialogue.ts";
@@ -25,13 +25,18 @@ export function startStopText(
   const wantedHere = new Map(vmLines(own, null).map((line) => [line.vm, line.wanted]));
   const isDone = ({ vm }: Sent) =>
     master !== null && wantedHere.get(vm) === wanted && isAsWanted(lines.get(vm), wanted);
-  const [done, open] = [sent.filter(isDone), sent.filter((each) => !isDone(each))];
+  const conflicts = new Map(
+    wanted === "running" ? master?.diskConflicts?.map((each) => [each.vm, each]) : [],
+  );
+  const [done, left] = [sent.filter(isDone), sent.filter((each) => !isDone(each))];
+  const open = left.filter(({ vm }) => !conflicts.has(vm));
   const [first] = open;
   const pending = sent.filter((each) => each.pending === true);
   const started = new Set(sent.map(({ vm }) => vm));
   const text = linesText([
     ...(first === undefined ? [] : [isSingle ? singleText(first, wanted) : severalText(open, wanted)]),
     ...(done.length === 0 ? [] : [`${namesOf(done)} ${done.length === 1 ? "is" : "are"} ${wanted} already.`]),
+    ...left.flatMap(({ vm }) => conflictNotes(conflicts.get(vm))),
     ...(wanted === "running" ? open.flatMap(({ vm }) => orderNotes(vm, lines, started)) : []),
   ]);
   if (pending[0] === undefined) return text;
@@ -58,6 +63,14 @@ function singleText({ vm, node }: Sent, wanted: Wanted): string {
 
 function severalText(open: readonly Sent[], wanted: Wanted): string {
   return `Quorate will ${wanted === "running" ? "start" : "shut down"} ${namesOf(open)}. To follow that: quorate vm list`;
+}
+
+function conflictNotes(conflict: DiskConflict | undefined): string[] {
+  if (conflict === undefined) return [];
+  return [
+    conflict.message,
+    `The command is stored, and takes effect once that has ended. ${conflict.remedy}`,
+  ];
 }
 
 /** Names the VMs in `after` that are not ready, and that the same command does not start. */
