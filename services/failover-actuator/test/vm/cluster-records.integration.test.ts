@@ -1,6 +1,8 @@
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, definitionOf, VmSite } from "./support/vm-site.ts";
+import { configFor, definitionOf, uuidOf, VmSite } from "./support/vm-site.ts";
 
 let site: VmSite;
 beforeEach(async () => {
@@ -55,5 +57,25 @@ it.each([
     expect(error).toMatchObject({ code });
     expect(slave.libvirt.persistentDomains.get("vm1")?.autostart).toBe(autostart);
     expect((error as QuorateError).hint.includes("virsh autostart vm1")).toBe(!autostart);
+  },
+);
+
+it.each([
+  ["NOT_QUORATE", 0],
+  ["REQUEST_TIMEOUT", 2],
+] as const)(
+  "after a definition's commit has failed with %s, %d files of its UEFI state stay",
+  async (code, files) => {
+    const slave = await startSlave(new QuorateError(code, "The commit has failed.", "Repeat it."));
+    slave.answerStatus({ term: 1, number: 1, leader: 4, members: [2, 4], fenced: [], out: false });
+    const variables = join(slave.root, "/var/lib/libvirt/qemu/nvram/vm1_VARS.fd");
+    mkdirSync(dirname(variables), { recursive: true });
+    writeFileSync(variables, "boot order");
+    const xml = definitionOf("vm1", 1).replace("<devices>", "<os firmware='efi'/><devices>");
+    await expect(slave.define("vm1", 1, xml)).rejects.toMatchObject({ code });
+    expect(readdirSync(join(slave.stateDir, "machines/firmware"))).toHaveLength(files);
+    expect(slave.components.firmware.store.entries.map(({ uuid }) => uuid)).toEqual(
+      files > 0 ? [uuidOf(1)] : [],
+    );
   },
 );

@@ -31,6 +31,7 @@ import { basisOf, confirmation, recordCommand, requireRecords } from "./record-c
 import { refuseClash, refuseLateName, refuseRival } from "./clashes.ts";
 import { changesOf } from "./definition-changes.ts";
 import { partsOf } from "./export.ts";
+import type { Undo } from "../firmware/firmware-sync.ts";
 import { withGatedPorts } from "../gates/port-marks.ts";
 
 /** How long a definition waits for this host to finish with an unmanaged domain that has just ended. */
@@ -90,6 +91,7 @@ export class Definer {
     if (request.node !== undefined || request.restored !== undefined) requireRecords(isShared);
     const { vms } = components.vmLoop.host;
     const staged: StagedDefinition[] = [];
+    const undo = new AsyncDisposableStack();
     const stage = async () => {
       const definition = await this.#stage(request.xml, request.running === true);
       staged.push(definition);
@@ -104,21 +106,30 @@ export class Definer {
       if (changes.length === 0 && request.running !== true && request.restored === undefined)
         return { ...answerFor(first), ...(await earlierCommand(components, vm, isShared)), changes };
       if (isShared && request.running !== true)
-        return { ...(await this.#record(request, prefetched, first, stage)), changes };
+        return { ...(await this.#record(request, prefetched, first, { stage, undo })), changes };
       const hasAutostart = prefetched.autostarting.includes(vm);
       const { digest, xml, parsed, warnings, isNew } = await this.#commitQueue(async () => {
         // The VM may have been redefined or snapshotted since this definition was completed, which makes it stale.
         const isOld = components.vmLoop.host.vms[vm]?.record?.definition !== vms[vm]?.record?.definition;
         const known = isOld ? await stage() : first;
-        return { ...known, isNew: await defineLocally(components, request, known, prefetched) };
+        return { ...known, isNew: await defineLocally(components, request, known, { ...prefetched, undo }) };
       });
       if (isNew)
         await restoringAutostart(components, vm, hasAutostart, () => refuseRival(components, vm, digest));
       staged.pop()?.settle(true);
+      undo.move();
       await gateAcceptedVm(components, vm, parsed);
       // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
       if (isShared) await recordAdopted(components, vm);
       return { ...answerFor({ xml, parsed, warnings }), changes };
+    } catch (error) {
+      if (!isOutcomeUnknown(error))
+        await undo
+          .disposeAsync()
+          .catch((failure: unknown) =>
+            components.logFailure(failure, "a refused VM's firmware state stays stored"),
+          );
+      throw error;
     } finally {
       for (const each of staged) each.settle(isReferenced(components, each.digest));
     }
@@ -152,7 +163,7 @@ export class Definer {
     request: DefineRequest,
     { autostarting, replica }: Prefetched,
     first: Staged,
-    stage: () => Promise<Staged>,
+    { stage, undo }: { stage: () => Promise<Staged>; undo: AsyncDisposableStack },
   ) {
     const components = this.#components;
     const { name: vm } = first.parsed;
@@ -174,14 +185,15 @@ export class Definer {
       // The firmware state is stored after all checks but before the record, because the VM may start on another host
       // at once.
       if (request.restored !== undefined)
-        await components.firmware.restore(known.xml, request.firmware ?? []);
+        await components.firmware.restore(known.xml, undo, request.firmware ?? []);
       else if (isNew && write.desired.node === components.vmLoop.host.config.node)
-        await components.firmware.adopt(known.xml);
+        await components.firmware.adopt(known.xml, undo);
       return [write] as const;
     };
     const [entry] = await this.#commitQueue(() => recordCommand(components, "definition", decide)).catch(
       (error: unknown) => restoringAutostart(components, vm, isAutostartOff, () => Promise.reject(error)),
     );
+    undo.move();
     const { parsed } = known;
     const recorded = await confirmation(components, entry);
     if (entry.node === components.vmLoop.host.config.node) await gateAcceptedVm(components, vm, parsed);
@@ -333,7 +345,7 @@ async function defineLocally(
   components: VmComponents,
   { prio, wanted, running: isRunning, anywhere, by }: DefineRequest,
   { digest, xml, parsed }: KnownDefinition,
-  { autostarting, replica }: Prefetched,
+  { autostarting, replica, undo }: Prefetched & { readonly undo: Undo },
 ): Promise<boolean> {
   const { name: vm, uuid } = parsed;
   const after = await refuseClash(components, parsed, replica);
@@ -347,7 +359,7 @@ async function defineLocally(
   components.ruleset.check(vm, parsed);
   // A host whose packet filter does not work accepts no VM.
   await components.ruleset.load();
-  if (known === null) await components.firmware.adopt(xml, { isRunning: isAdopted });
+  if (known === null) await components.firmware.adopt(xml, undo, { isRunning: isAdopted });
   const running = isAdopted ? await adoptedInstance(components, vm, { digest, xml }) : undefined;
   const hasAutostart = autostarting.includes(vm);
   await restoringAutostart(components, vm, hasAutostart, async () => {

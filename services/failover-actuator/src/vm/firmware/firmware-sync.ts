@@ -53,6 +53,9 @@ export interface FirmwareSyncOptions {
   logFailure(error: unknown): void;
 }
 
+/** Collects what takes a command's changes back if it is refused. */
+export type Undo = Pick<AsyncDisposableStack, "defer">;
+
 /** The files of a VM that this host has to save. */
 interface Source {
   readonly firmware: VmFirmware;
@@ -235,21 +238,29 @@ export class FirmwareSync {
   }
 
   /** Stores the local files of a newly defined VM as its state. Throws QuorateError. */
-  async adopt(xml: string, { isRunning = false } = {}): Promise<void> {
+  async adopt(xml: string, undo: Undo, { isRunning = false } = {}): Promise<void> {
     const firmware = this.of(xml);
     if (firmware === null) return;
     await this.collect(firmware);
-    await this.#enqueue(firmware.uuid, () =>
+    await this.#changeFor(firmware.uuid, undo, () =>
       isRunning ? this.#files.adoptRunning(firmware) : this.#files.adopt(firmware),
     );
   }
 
   /** Stores the files of a backup, unless the cluster still has a state of the VM. Throws QuorateError. */
-  async restore(xml: string, files: readonly FirmwareContent[]): Promise<void> {
+  async restore(xml: string, undo: Undo, files: readonly FirmwareContent[]): Promise<void> {
     const firmware = this.of(xml);
     if (firmware === null || files.length === 0 || (await this.collect(firmware)).state !== null) return;
     const version = { placement: FIRST_PLACEMENT, sequence: 0, node: this.#options.bus.nodeId };
-    await this.store.put({ uuid: firmware.uuid, vm: null, version, files: [...files] });
+    const state = { uuid: firmware.uuid, vm: null, version, files: [...files] };
+    await this.#changeFor(firmware.uuid, undo, () => this.store.put(state));
+  }
+
+  #changeFor(uuid: string, undo: Undo, change: () => Promise<void>): Promise<void> {
+    return this.#enqueue(uuid, async () => {
+      const revoke = await this.store.revocably(uuid, change);
+      undo.defer(() => this.#enqueue(uuid, revoke));
+    });
   }
 
   /** Whether there are other members, and none of them has this host's version yet. */

@@ -1,4 +1,4 @@
-import { mkdir, readdir } from "node:fs/promises";
+import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import {
@@ -68,6 +68,29 @@ export class FirmwareStore {
     });
   }
 
+  /**
+   * Runs `change`, and returns a function that restores the VM's earlier state and claim. That leaves alone what has
+   * been stored since.
+   */
+  async revocably(uuid: string, change: () => Promise<void>): Promise<() => Promise<void>> {
+    const before = { state: this.read(uuid), header: this.header(uuid), claim: this.claim(uuid) };
+    await change();
+    const [header, claim] = [this.header(uuid), this.claim(uuid)];
+    return () =>
+      this.#enqueue(async () => {
+        if (this.header(uuid) !== header || this.claim(uuid) !== claim) return;
+        if (header !== before.header) {
+          await this.#writeOrRemove(`${uuid}.state`, before.state);
+          if (before.state !== null) this.#note(before.state);
+          else if (this.#headers.delete(uuid)) this.#changed();
+        }
+        if (claim === before.claim) return;
+        if (before.claim === undefined) this.#claims.delete(uuid);
+        else this.#claims.set(uuid, before.claim);
+        await this.#writeOrRemove(`${uuid}.claim`, before.claim ?? null);
+      });
+  }
+
   claim(uuid: string): FirmwareClaim | undefined {
     return this.#claims.get(uuid);
   }
@@ -126,6 +149,10 @@ export class FirmwareStore {
     // If this fails, the write fails too and reports the cause.
     await mkdir(this.#directory, { recursive: true, mode: 0o700 }).catch(() => null);
     await writeStateFile(join(this.#directory, name), content);
+  }
+
+  #writeOrRemove(name: string, content: FirmwareState | FirmwareClaim | null): Promise<void> {
+    return content === null ? rm(join(this.#directory, name), { force: true }) : this.#write(name, content);
   }
 
   #enqueue(write: () => Promise<void>): Promise<void> {
