@@ -56,6 +56,13 @@ describe("the soak test's checks", () => {
     expect(failed(model, listedAs("down"))).toEqual([]);
   });
 
+  it("accept a stopped VM as down only while its host is lost", () => {
+    const model: Model = { ...MODEL, wanted: { vm2: "stopped" } };
+    const view = viewOf(() => ({ domains: {}, vms: [{ ...VM2, state: "down", wanted: "stopped" }] }), []);
+    expect(failed({ ...model, fault: { kind: "power-cut", host: 4 } }, view)).toEqual([]);
+    expect(failed({ ...model, fault: { kind: "power-cut", host: 8 } }, view)).toEqual(["not-as-wanted"]);
+  });
+
   it("find a VM that is listed as running on a host without power, is silent, or runs twice", () => {
     expect(failed({ ...MODEL, fault: { kind: "power-cut", host: 4 } }, viewOf())).toEqual(["untrue-state"]);
     expect(failed(MODEL, viewOf(undefined, []))).toEqual(["untrue-state"]);

@@ -101,8 +101,10 @@ function lostCommands({ vms }: HostView, { wanted }: Model): string[] {
   });
 }
 
-function notAsWanted({ vm, state, wanted, blocked }: ListedVm, { holds }: Model): string[] {
-  if (wanted === "stopped") return state === "stopped" ? [] : [`${vm} is ${state}, and should be stopped`];
+function notAsWanted({ vm, node, state, wanted, blocked }: ListedVm, { holds, fault }: Model): string[] {
+  // A VM that could not fail over is still on the lost host, which stops it when it returns.
+  const isOff = state === "stopped" || (state === "down" && node === fault?.host);
+  if (wanted === "stopped") return isOff ? [] : [`${vm} is ${state}, and should be stopped`];
   const isPaused = state === "paused" && holds.some((hold) => hold.vm === vm);
   // A VM on a lost host is unknown only until that host is fenced.
   const hasNoHost =
