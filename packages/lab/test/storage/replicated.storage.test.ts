@@ -202,6 +202,10 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks", () => {
     const peer = bed.other(hostOf([vm]));
     await moveIntoContainer(bed, peer, "replication");
     await untilWhole(bed);
+    // The container has inherited an attached disk. This makes it attach one itself.
+    await peer.run(`drbdadm --config-file /run/quorate-drbd/*/drbd.conf detach all
+until grep -q ds:UpToDate/UpToDate /proc/drbd; do sleep 1; done`);
+    await untilWhole(bed);
     for (const to of [peer, bed.other(peer)]) {
       const failover = await failOver(bed, [vm], CUT, print);
       expect([failover.to.name, failover.vms]).toMatchObject([to.name, [{ lost: [], late: [] }]]);

@@ -15,9 +15,9 @@ const SECTOR_BYTES = 512;
 const SPARE_SHARE = 0.01;
 const TIMEOUT = { timeoutMs: 30_000, isLowPriority: true } as const;
 
-/** It fails unless the container shares the host's processes and may open the host's loop devices. */
+/** It fails unless the container shares the host's processes and may control the host's loop devices and device mapper. */
 const CONTAINER_TEST =
-  '[ "$(readlink /proc/self/ns/pid)" = "$(readlink /proc/1/ns/pid)" ] && : < /dev/loop-control';
+  '[ "$(readlink /proc/self/ns/pid)" = "$(readlink /proc/1/ns/pid)" ] && : < /dev/loop-control < /dev/mapper/control';
 
 const ImageInfoSchema = z.object({
   "virtual-size": z.number(),
@@ -33,7 +33,7 @@ export async function drbdLacks(host: HostContext): Promise<string[]> {
   const run = (script: string) => runTool(host, ["sh", "-c", script], TIMEOUT);
   if (isInContainer() && (!existsSync(RUN_DIRECTORY) || (await run(CONTAINER_TEST)).exitCode !== 0))
     return [
-      "Its container lacks the rights for block devices. Start it with deploy/compose/compose.replication.yaml.",
+      "Its container lacks the rights for block devices. Start it with this version's deploy/compose/compose.replication.yaml.",
     ];
   const [tools, mapper, delay, loaded, installed] = await Promise.all([
     run("command -v drbdadm"),

@@ -92,6 +92,7 @@ export function describe(components: VmComponents) {
       ...runningProblems(components),
       ...components.running.portProblems,
       ...components.storage.problems,
+      ...components.replicated.drbdWatch.problems,
       ...deviceProblems(components),
     ],
   };

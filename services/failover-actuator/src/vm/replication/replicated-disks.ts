@@ -36,6 +36,7 @@ import { type Definitions, storagesOf } from "../inventory/definitions.ts";
 import { VerificationJobs } from "../verification/jobs.ts";
 import type { StoredResults } from "../verification/stored-results.ts";
 import { DiskSwitches } from "./disk-switches.ts";
+import { DrbdWatch } from "./drbd-watch.ts";
 import { LocalCopies } from "./local-copies.ts";
 
 export interface ReplicatedDisksOptions {
@@ -59,6 +60,7 @@ const ACCESS_TIMEOUT_MS = 60_000;
 /** Connects this host's copies of replicated disks to its VMs. */
 export class ReplicatedDisks {
   readonly drbd: Drbd;
+  readonly drbdWatch = new DrbdWatch(() => this.drbd.lacks());
   readonly copies: LocalCopies;
   readonly results: StoredResults;
   readonly jobs: VerificationJobs;

@@ -40,6 +40,9 @@ export class ReplicationUpkeep {
   async #review(): Promise<void> {
     const { vmLoop, replicated, logFailure } = this.#components;
     const { config, quorumStatus } = vmLoop.relocator;
+    replicated.drbdWatch
+      .refresh(replicated.copies.reports.length > 0)
+      .catch((error: unknown) => logFailure(error, "this host's tools for DRBD were not checked"));
     if ((vmLoop.host.grant?.nodeLeaseEndUs ?? 0) <= monotonicUs()) return this.#awaySinceUs.clear();
     this.#events.follow(config.node, replicatedVms(this.#components));
     followSchedule(this.#bus, this.#components);
