@@ -15,6 +15,8 @@ import type { Requirement } from "./types.ts";
 /** Addresses that every host can listen on. */
 const ON_EVERY_HOST = /^(127\.|0\.0\.0\.0$|::1?$)/;
 const CHARACTER_DEVICES = ["serial", "parallel", "console", "channel", "redirdev"];
+/** libvirt creates a directory for each domain's sockets. */
+const CREATED_AT_START = /^\/(var\/lib|(var\/)?run)\/libvirt\//;
 /** The protocols whose drivers are modules of QEMU. NBD is built in. */
 const MODULE_PROTOCOLS = ["iscsi", "rbd", "nfs", "gluster", "ssh", "http", "https", "ftp", "ftps"];
 
@@ -31,7 +33,8 @@ export function requirementsOf(xml: string): Map<string, Requirement> {
     nics,
     disks,
     secrets,
-    files,
+    bootFiles,
+    deviceFiles,
     hostDevices,
     hugepages,
     numaNodes,
@@ -132,25 +135,43 @@ function secrets(domain: Element): Requirement[] {
   ];
 }
 
-function files(domain: Element): Requirement[] {
+function bootFiles(domain: Element): Requirement[] {
   const os = child(domain, "os");
-  const characterDevices = CHARACTER_DEVICES.flatMap((tag) => devicesOf(domain, tag));
-  const pathsOf = (type: string) =>
-    characterDevices.flatMap((each) =>
-      attribute(each, "type") === type ? attribute(child(each, "source"), "path") : [],
-    );
-  const shared = devicesOf(domain, "filesystem").map((each) => attribute(child(each, "source"), "dir"));
   return [
     ...["kernel", "initrd", "dtb"].flatMap((tag) => file(tag, textAt(os, tag))),
     ...file("firmware", textAt(os, "loader")),
     ...file("firmware", attribute(descendant(os, "nvram"), "template")),
     ...file("ACPI table", textAt(os, "acpi", "table")),
-    ...[...devicesOf(domain, "rng").map((rng) => textAt(rng, "backend")), ...pathsOf("dev")].flatMap((path) =>
-      file("device", path),
-    ),
-    ...[...shared, ...pathsOf("file").map((path) => posix.dirname(path))].flatMap((path) =>
+  ];
+}
+
+function deviceFiles(domain: Element): Requirement[] {
+  const valuesOf = (tag: string, path: readonly string[], name: string) =>
+    devicesOf(domain, tag).map((each) => attribute(descendant(each, ...path), name));
+  const characterDevices = CHARACTER_DEVICES.flatMap((tag) => devicesOf(domain, tag));
+  const pathsOf = (type: string) =>
+    characterDevices.flatMap((each) =>
+      attribute(each, "type") === type ? attribute(child(each, "source"), "path") : [],
+    );
+  const devices = [
+    ...devicesOf(domain, "rng").map((rng) => textAt(rng, "backend")),
+    ...pathsOf("dev"),
+    ...valuesOf("tpm", ["backend", "device"], "path"),
+    ...valuesOf("input", ["source"], "dev"),
+    ...valuesOf("input", ["source"], "evdev"),
+    ...valuesOf("graphics", ["gl"], "rendernode"),
+  ];
+  const inDirectories = [
+    ...pathsOf("file"),
+    ...[...pathsOf("unix"), ...pathsOf("pipe")].filter((path) => !CREATED_AT_START.test(path)),
+    ...CHARACTER_DEVICES.flatMap((tag) => valuesOf(tag, ["log"], "file")),
+  ].map((path) => posix.dirname(path));
+  return [
+    ...devices.flatMap((path) => file("device", path)),
+    ...[...valuesOf("filesystem", ["source"], "dir"), ...inDirectories].flatMap((path) =>
       file("directory", path),
     ),
+    ...valuesOf("filesystem", ["binary"], "path").flatMap((path) => file("program", path)),
   ];
 }
 

@@ -230,6 +230,7 @@ function onFile(
   const remedies: Readonly<Record<string, string>> = {
     disk: "Mount or attach its storage at the same path.",
     firmware: "Install the package that has it (on Debian: apt-get install ovmf).",
+    program: "Install the package that has it, or name the path that every host has.",
     directory: "Create or mount it.",
     device: "Attach it, or take it out of the VM's definition.",
   };

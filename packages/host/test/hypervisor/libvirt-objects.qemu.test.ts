@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { undefineCommand } from "@quorate/contracts";
 import { until } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import {
@@ -173,6 +174,37 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
           "<hostdev mode='subsystem' type='pci'><source><address domain='0x7fff' bus='254' slot='0x1f' function='7'/></source></hostdev>",
         ),
       ],
+      [
+        /^the device \/dev\/tpm9$/,
+        device("<tpm><backend type='passthrough'><device path='/dev/tpm9'/></backend></tpm>"),
+      ],
+      [
+        /^the device \/dev\/input\/none$/,
+        device("<input type='evdev'><source dev='/dev/input/none'/></input>"),
+      ],
+      [
+        /^the device \/dev\/dri\/none$/,
+        device("<graphics type='egl-headless'><gl rendernode='/dev/dri/none'/></graphics>"),
+      ],
+      [
+        /^the directory \/srv\/none$/,
+        device("<serial type='unix'><source mode='bind' path='/srv/none/a'/></serial>"),
+      ],
+      [/^the directory \/srv\/none$/, device("<serial type='pipe'><source path='/srv/none/a'/></serial>")],
+      [/^the directory \/srv\/none$/, device("<serial type='null'><log file='/srv/none/a.log'/></serial>")],
+      [
+        null,
+        device(`<channel type='unix'><target type='virtio' name='agent'/>
+          <source mode='bind' path='/var/lib/libvirt/qemu/channel/target/domain-77-a/agent'/></channel>`),
+      ],
+      [
+        /^the program \/srv\/virtiofsd$/,
+        device(`<filesystem><driver type='virtiofs'/><binary path='/srv/virtiofsd'/><source dir='/srv'/><target dir='a'/>
+          </filesystem>`).replace(
+          "<devices>",
+          "<memoryBacking><source type='memfd'/><access mode='shared'/></memoryBacking>$&",
+        ),
+      ],
       [/^the pinned CPUs 9000$/, setting("<cputune><vcpupin vcpu='0' cpuset='9000'/></cputune>")],
       [/^the listen address 10.77.0.1$/, device("<graphics type='vnc' autoport='yes' listen='10.77.0.1'/>")],
     ];
@@ -194,6 +226,17 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
       const lacks = lack === null ? [] : [expect.stringMatching(lack)];
       expect.soft({ xml, starts, lacks: lacksOf(xml) }).toEqual({ xml, starts: lack === null, lacks });
     }
+  });
+
+  it("let the printed command remove a definition with a snapshot, which its image keeps", async () => {
+    const image = join(work, "left.qcow2");
+    const disk = `<disk type='file'><driver type='qcow2'/><source file='${image}'/><target dev='vda'/></disk>`;
+    await shell(1, `qemu-img create -q -f qcow2 ${image} 1M`);
+    await create(1, "define", definitionOf("left", 7, disk));
+    await shell(1, `virsh -q snapshot-create-as left before; ${undefineCommand("left")}`);
+    expect(await shell(1, `virsh -q list --all; qemu-img snapshot -l ${image}`)).toMatch(
+      /^Snapshot list.* before /s,
+    );
   });
 
   it("tell why no VM can start, and leave no domain behind", async () => {
