@@ -32,7 +32,10 @@ beforeEach(async () => {
   [vms, configuration, hasQuorum] = [["a", "b", "c"], WITH_VMS, "yes"];
   bus.serve("failover-actuator", "machines", () => {
     const records = vms.map((vm) => record(vm));
-    const reports = [report(2, [], []), report(4, records, vms), report(8, [], [])];
+    const reports = [report(2, [], []), report(4, records, vms), report(8, [], [])].map((each) => ({
+      ...each,
+      features: ["vm-rules"],
+    }));
     return known({ reports, table: [], blocked: [], recorded: [] });
   });
   bus.serve("quorum-evaluator", "status", () => ({ quorum: { ...quorum, leader: 4, quorate: hasQuorum } }));
@@ -125,20 +128,43 @@ describe("vm stop of several VMs", () => {
   });
 });
 
+it("a command for several VMs exits as refused only if the first one is", async () => {
+  bus.serve("failover-actuator", "machine-wish", ({ vm }) => {
+    if (vm === "b") throw new QuorateError("UNSAFE", "No.", "");
+    return {};
+  });
+  expect((await quorate("vm", "start", "b", "c")).code).toBe(EXIT_CODES.unsafeWithoutForce);
+  expect(await quorate("vm", "start", "a", "b")).toMatchObject({
+    code: EXIT_CODES.error,
+    json: { error: { code: "PARTLY_DONE" } },
+  });
+});
+
 describe("restore", () => {
+  const rulesOf = (vm: string) => `\tvm {\n\t\tname: ${vm}\n\t\tready_after: 5000\n\t}\n`;
+
+  function serveProposals(afterwards = () => {}): void {
+    bus.serve("config-distributor", "propose", ({ text }) => {
+      configuration = text;
+      afterwards();
+      return { ref: { term: 1, version: 2, digest: revisionDigest(text) } };
+    });
+  }
+
   async function restore(...names: string[]) {
     const file = join(node.directory, "backup");
     const saved = names.map((vm) => ({ vm, prio: 0, wasRunning: false, xml: `<name>${vm}</name>` }));
     await writeBackup(file, {
       cluster: "c",
       madeAt: "2026-01-01T00:00:00Z",
-      configuration: WITH_VMS,
+      configuration: `${CLUSTER_CONF}\nmachines {\n${names.map(rulesOf).join("")}}\n`,
       vms: saved,
     });
     return await quorate("restore", file);
   }
 
   it("tells a VM that was restored without an answer from one that is unknown, refused or not tried", async () => {
+    serveProposals();
     bus.serve("failover-actuator", "machine-define", ({ xml }) => {
       const vm = vmNameIn(xml);
       if (vm === "clash" || vms.includes(vm)) throw new QuorateError("MACHINE_EXISTS", "It exists.", "");
@@ -153,11 +179,25 @@ describe("restore", () => {
     });
   });
 
+  it("adds no rules for a refused VM, and does not exit as if nothing was done", async () => {
+    serveProposals();
+    bus.serve("failover-actuator", "machine-define", ({ xml }) => {
+      if (vmNameIn(xml) === "unsafe") throw new QuorateError("UNSAFE", "No.", "");
+      return { vm: vmNameIn(xml), obstacles: [] };
+    });
+    expect((await restore("unsafe")).code).toBe(EXIT_CODES.unsafeWithoutForce);
+    expect(configuration).toBe(WITH_VMS);
+    expect(await restore("a", "unsafe", "web")).toMatchObject({
+      code: EXIT_CODES.error,
+      json: { configuration: { added: ["machines.vm"] }, restored: ["web"] },
+    });
+    expect(configuration.match(/(?<=name: )(a|unsafe|web)$/gm)).toEqual(["a", "web"]);
+  });
+
   it("names what it has added to the configuration if it then fails", async () => {
     configuration = CLUSTER_CONF;
-    bus.serve("config-distributor", "propose", ({ text }) => {
-      [configuration, hasQuorum] = [text, "no"];
-      return { ref: { term: 1, version: 2, digest: revisionDigest(text) } };
+    serveProposals(() => {
+      hasQuorum = "no";
     });
     const { json } = await restore("web");
     expect(json.error).toMatchObject({ code: "NOT_QUORATE", message: mentioning("machines") });

@@ -166,6 +166,10 @@ export const ERROR_TABLE = {
     meaning: "A login to the console failed, or the user may not change anything.",
   },
   USAGE: { exit: EXIT_CODES.usage, meaning: "The command line is wrong." },
+  PARTLY_DONE: {
+    exit: EXIT_CODES.error,
+    meaning: "A command was refused after it had changed something. The message says what stays.",
+  },
   ALREADY_RUNNING: { exit: EXIT_CODES.error, meaning: "Another process does this already." },
 } as const;
 
@@ -191,6 +195,14 @@ export class QuorateError extends Error {
 /** Whether the request may have been carried out, or may yet be. */
 export function isOutcomeUnknown(error: unknown): error is QuorateError & { code: "REQUEST_TIMEOUT" } {
   return error instanceof QuorateError && error.code === "REQUEST_TIMEOUT";
+}
+
+/**
+ * The code with which a command ends if it fails after it has changed something, because two exit codes promise that
+ * nothing was done. It is for the command line only: an earlier version rejects PARTLY_DONE in an answer.
+ */
+export function codeAfterChanges({ code, exitCode }: QuorateError): ErrorCode {
+  return exitCode === EXIT_CODES.usage || exitCode === EXIT_CODES.unsafeWithoutForce ? "PARTLY_DONE" : code;
 }
 
 /** Makes a `switch` over a union exhaustive. Reaching it at run time is a bug. */

@@ -88,6 +88,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   SCENARIO_INVALID: "Correct the file at the place named.",
   LOGIN_REFUSED: "Run `quorate console` on the host, and open the link that it prints.",
   USAGE: "`quorate COMMAND --help`.",
+  PARTLY_DONE: "Remove the cause, and repeat the command. It continues from there.",
   ALREADY_RUNNING: "Wait until it is done, or end the process that the message names.",
 };
 

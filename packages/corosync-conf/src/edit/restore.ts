@@ -32,12 +32,13 @@ export interface RestoredSettings {
 
 /**
  * If `isSameHosts` is false, only `machines` is restored, because addresses, services and power devices are specific to
- * hosts.
+ * hosts. The rules of the VMs in `withoutVms` are left out.
  */
 export function withMissingSettings(
   running: ConfDocument,
   saved: ConfDocument,
   isSameHosts: boolean,
+  withoutVms: ReadonlySet<string> = new Set(),
 ): RestoredSettings {
   let document = running;
   const [added, unchanged] = [new Set<string>(), new Set<string>()];
@@ -75,7 +76,7 @@ export function withMissingSettings(
       }
     }
   }
-  const rules = missingRules(running, saved, isSameHosts);
+  const rules = missingRules(running, saved, isSameHosts, withoutVms);
   if (rules.sections.length > 0) added.add("machines.vm");
   if (rules.differ) unchanged.add("machines.vm");
   // There may be thousands, so the file is parsed once for all of them.
@@ -84,11 +85,17 @@ export function withMissingSettings(
 }
 
 /** Returns the keys of each section `vm` to add, and whether any saved rule is left out. */
-function missingRules(running: ConfDocument, saved: ConfDocument, isSameHosts: boolean) {
+function missingRules(
+  running: ConfDocument,
+  saved: ConfDocument,
+  isSameHosts: boolean,
+  withoutVms: ReadonlySet<string>,
+) {
   const present = new Map(inMachines(running, "vm").map((each) => [vmOfSection(each), contentOf(each)]));
   const sections: [string, string][][] = [];
   let differ = false;
   for (const section of inMachines(saved, "vm")) {
+    if (withoutVms.has(vmOfSection(section))) continue;
     const content = present.get(vmOfSection(section));
     const keys = pairsOf(section).filter(([key]) => isSameHosts || !OF_HOSTS.has(key));
     if (content === undefined && keys.length > 1) sections.push(keys);

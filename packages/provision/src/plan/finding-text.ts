@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/contracts";
+import { codeAfterChanges, QuorateError } from "@quorate/contracts";
 import type { Finding } from "./spec.ts";
 
 export function noteLine({ host, what, remedy }: Finding): string {
@@ -23,5 +23,5 @@ export function refusedHalfway(error: unknown): unknown {
   if (!(error instanceof QuorateError) || !error.message.startsWith(NOTHING_DONE)) return error;
   const stopped = "The command stopped halfway, and the steps so far stay done.";
   const hint = `${error.hint}\nThen run the same command again: it continues from there.`;
-  return new QuorateError(error.code, stopped + error.message.slice(NOTHING_DONE.length), hint);
+  return new QuorateError(codeAfterChanges(error), stopped + error.message.slice(NOTHING_DONE.length), hint);
 }

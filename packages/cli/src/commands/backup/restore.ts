@@ -10,10 +10,11 @@ import {
 } from "@quorate/queries";
 import {
   type ClusterConfig,
+  codeAfterChanges,
+  EXIT_CODES,
   type NodeId,
   QuorateError,
   quotedForShell,
-  type Reason,
 } from "@quorate/contracts";
 import { withMissingSettings } from "@quorate/corosync-conf";
 import { type Bus, issuer } from "@quorate/runtime";
@@ -23,7 +24,14 @@ import type { CommandResult } from "../../output.ts";
 import { repeatIfUnanswered } from "../../retry.ts";
 import { propose, withBus } from "../config/change.ts";
 import { notesText } from "../vm/definition-notes.ts";
-import { asFailure, type Failed, failuresJson, failuresText, isNodeFailure } from "../vm/outcomes.ts";
+import {
+  asFailure,
+  type Failed,
+  failuresExit,
+  failuresJson,
+  failuresText,
+  isNodeFailure,
+} from "../vm/outcomes.ts";
 import { COMMAND_LIMIT_MS } from "../vm/pending.ts";
 import { askForUnmanaged, refuseRunningInstance } from "./unmanaged-instances.ts";
 
@@ -54,7 +62,23 @@ export async function restoreBackup(
     const { config, document } = parseConfiguration(text, "running.conf");
     const fallback = options.node === undefined ? null : findNode(config, options.node).id;
     const isSameHosts = hostsOf(config) === hostsOf(saved.config);
-    const { added, kept } = withMissingSettings(document, saved.document, isSameHosts);
+    const added = new Set<string>();
+    let current = document;
+    const addSettings = async (withoutVms: readonly string[]) => {
+      const restored = (to: typeof document) =>
+        withMissingSettings(to, saved.document, isSameHosts, new Set(withoutVms));
+      const next = restored(current);
+      const message = `The operator restored settings from ${file}.`;
+      if (next.added.length > 0)
+        await propose(
+          paths,
+          { code: "operator_restore_backup", message },
+          (now) => restored(now.document).document,
+        );
+      current = next.document;
+      for (const path of next.added) added.add(path);
+    };
+    const { kept } = withMissingSettings(document, saved.document, isSameHosts);
     const hasVms = backup.vms.length > 0;
     // The checks that can refuse the VMs run first, so that a refusal leaves the configuration unchanged.
     const before = hasVms && config.machines !== undefined ? await untilReady(bus) : null;
@@ -63,21 +87,12 @@ export async function restoreBackup(
         file,
         ...(fallback === null ? [] : ["--node", String(fallback)]),
       ]);
-    if (added.length > 0) {
-      const reason: Reason = {
-        code: "operator_restore_backup",
-        message: `The operator restored settings from ${file}.`,
-      };
-      await propose(
-        paths,
-        reason,
-        (now) => withMissingSettings(now.document, saved.document, isSameHosts).document,
-      );
-    }
+    // A VM gets its rules only once it is restored. Those of a refused one would apply to the next VM of that name.
+    await addSettings(namesOf(backup.vms));
     const { managed, hosts } =
       before ??
       (hasVms
-        ? await untilReady(bus).catch((error: unknown) => afterAdding(added, error))
+        ? await untilReady(bus).catch((error: unknown) => afterAdding([...added], error))
         : { managed: new Set(), hosts: [] });
     const present = backup.vms.filter(({ vm }) => managed.has(vm));
     const restored: (SavedVm & { pending: boolean; notes: string })[] = [];
@@ -102,18 +117,24 @@ export async function restoreBackup(
     const ran = restored.filter(({ wasRunning }) => wasRunning);
     const pending = restored.filter((each) => each.pending);
     const untried = namesOf(missing.slice(restored.length + failed.length));
+    const unruled = await addSettings([...failed.map(({ name }) => name), ...untried]).then(
+      () => null,
+      asFailure,
+    );
     const unasked = restored.length === 0 ? [] : [...absent, ...unmanaged.unasked];
     const lines = [
       `Backup of ${backup.cluster} from ${localTime(backup.madeAt)}.`,
-      added.length === 0
+      added.size === 0
         ? "Nothing was added to the configuration."
-        : `Added to the configuration: ${added.join(", ")}.`,
+        : `Added to the configuration: ${[...added].join(", ")}.`,
       kept.length > 0 &&
         `Different in the backup, and left as it is: ${kept.join(", ")}. To compare: quorate restore ${quotedForShell(file)} --print-config`,
       hasVms && `${restored.length} of ${backup.vms.length} VMs were restored, as stopped.`,
       present.length > 0 && `Managed already, and left as they are: ${namesOf(present).join(", ")}.`,
       pending.length > 0 &&
         `Recorded, not yet done, because their hosts have not confirmed them: ${namesOf(pending).join(", ")}.`,
+      unruled !== null &&
+        `The VMs' rules may not have been restored: ${unruled.message} Repeat the command before you start any of them.`,
       ran.length > 0 &&
         `These ran when the backup was made: ${namesOf(ran).join(", ")}. Make sure that no host outside this cluster still runs them, then start each: quorate vm start NAME`,
       unasked.length > 0 &&
@@ -122,7 +143,7 @@ export async function restoreBackup(
     const notes = restored.flatMap((each) => (each.notes === "" ? [] : `${each.vm}:\n${each.notes}`));
     return {
       json: {
-        configuration: { added, kept },
+        configuration: { added: [...added], kept },
         restored: namesOf(restored),
         present: namesOf(present),
         pending: namesOf(pending),
@@ -131,7 +152,8 @@ export async function restoreBackup(
         ...failuresJson("vm", failed, untried),
       },
       text: `${lines.join("\n")}\n${notes.join("")}${failuresText("restored", failed, untried)}`,
-      ...(failed[0] === undefined ? {} : { exit: failed[0].error.exitCode }),
+      ...(unruled === null ? {} : { exit: EXIT_CODES.error }),
+      ...failuresExit(failed, added.size > 0 || restored.length > 0),
     };
   });
 }
@@ -141,7 +163,7 @@ function afterAdding(added: readonly string[], thrown: unknown): never {
   const error = asFailure(thrown);
   if (added.length === 0) throw error;
   const message = `${error.message} This was added to the configuration, and stays: ${added.join(", ")}.`;
-  throw new QuorateError(error.code, message, error.hint);
+  throw new QuorateError(codeAfterChanges(error), message, error.hint);
 }
 
 function namesOf(vms: readonly { vm: string }[]): string[] {

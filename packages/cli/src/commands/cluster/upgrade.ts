@@ -261,9 +261,12 @@ async function waitUntilHealthy(context: UpgradeContext, shell: HostShell): Prom
     if (Date.now() > endsAt) {
       const goBack =
         target.from === "next" ? " Or go back to the previous version: quorate upgrade --back" : "";
+      const changed = members.flatMap(({ host }) =>
+        context.hosts.get(host)?.version === target.version ? host : [],
+      );
       throw new QuorateError(
         "REQUEST_TIMEOUT",
-        `The upgrade was stopped, because ${regression.host} ${regression.what}. The other hosts were not changed.`,
+        `The upgrade was stopped, because ${regression.host} ${regression.what}. Version ${target.version} is on ${changed.join(", ") || "no host"} now.`,
         `On ${regression.host}: quorate status; journalctl -u quorate -n 50. When it is healthy, run the same command again.${goBack}`,
       );
     }

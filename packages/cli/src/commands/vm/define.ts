@@ -19,7 +19,7 @@ import {
 } from "./first-start.ts";
 import type { CommandResult } from "../../output.ts";
 import { repeatIfUnanswered, retryTransient } from "../../retry.ts";
-import { asFailure, failuresJson, failuresText, isNodeFailure } from "./outcomes.ts";
+import { asFailure, failuresExit, failuresJson, failuresText, isNodeFailure } from "./outcomes.ts";
 import { type DefinitionNotes, notesText } from "./definition-notes.ts";
 import { unmetNeeds } from "./unmet-needs.ts";
 import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./vms.ts";
@@ -167,7 +167,6 @@ async function defineAll(
     const warnings = warningsOf(each);
     return warnings === "" ? [] : [`${each.vm}:\n${warnings}`];
   });
-  const [first] = failed;
   const failures = failuresJson("file", failed, untried);
   const isKnown = failures.unknown.length === 0;
   const startOf = await startsOf(bus, defined, options);
@@ -178,14 +177,15 @@ async function defineAll(
       : unchanged === defined.length && isKnown
         ? " Nothing was changed."
         : ` Unchanged: ${unchanged}.`;
+  const changed = unchanged < defined.length || !isKnown;
   return {
     json: {
-      changed: unchanged < defined.length || !isKnown,
+      changed,
       machines: defined.map((each) => withStart(each, startOf(each))),
       ...failures,
     },
     text: `${isKnown ? "" : "At least "}${defined.length} of ${files.length} VMs are managed by Quorate${firstStartsText(defined.map(startOf))}.${kept}\n${warned.join("")}${failuresText("defined", failed, untried)}`,
-    ...(first === undefined ? {} : { exit: first.error.exitCode }),
+    ...failuresExit(failed, changed),
   };
 }
 

@@ -1,5 +1,12 @@
 /** The outcomes of a command that sends one request for each of many VMs. */
-import { type ErrorCode, isOutcomeUnknown, QuorateError } from "@quorate/contracts";
+import {
+  codeAfterChanges,
+  ERROR_TABLE,
+  type ErrorCode,
+  type ExitCode,
+  isOutcomeUnknown,
+  QuorateError,
+} from "@quorate/contracts";
 import { failureJson } from "@quorate/queries";
 import { failureText } from "../../output.ts";
 import { someNames } from "../rules/rule-rows.ts";
@@ -38,6 +45,12 @@ export function failuresText(
   return texts.join("") + rest;
 }
 
+/** The exit code follows the first failure. */
+export function failuresExit([first]: readonly Failed[], hasChanged: boolean): { exit?: ExitCode } {
+  if (first === undefined) return {};
+  return { exit: ERROR_TABLE[hasChanged ? codeAfterChanges(first.error) : first.error.code].exit };
+}
+
 /** Returns an expected failure as a value, so that the other VMs' results are not lost. */
 export function asFailure(error: unknown): QuorateError {
   if (error instanceof QuorateError) return error;
@@ -53,5 +66,9 @@ export function stoppedAt(error: QuorateError, vms: readonly string[], vm: strin
     ...(before.length === 0 ? [] : [`It stays in effect for ${before.join(", ")}.`]),
     ...(after.length === 0 ? [] : [`Nothing was done to ${after.join(", ")}.`]),
   ];
-  return new QuorateError(error.code, message.join("\n"), error.hint);
+  return new QuorateError(
+    before.length === 0 ? error.code : codeAfterChanges(error),
+    message.join("\n"),
+    error.hint,
+  );
 }

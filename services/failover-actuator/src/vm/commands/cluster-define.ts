@@ -82,8 +82,9 @@ export async function recordAdopted(components: VmComponents, vm: VmId): Promise
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     const message = `This host manages ${vm} now, but no quorum has confirmed that yet (${error.code}).`;
+    // Any other code would tell the command that nothing has changed.
     throw new QuorateError(
-      error.code,
+      "REQUEST_TIMEOUT",
       message,
       "It is stored automatically. See: quorate status; quorate vm list",
     );

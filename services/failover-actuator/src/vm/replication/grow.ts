@@ -63,10 +63,16 @@ export async function grow(bus: Bus, components: VmComponents, request: GrowRequ
   const disks = record.disks.map((disk, index) => (index === volume ? { ...disk, sizeBytes } : disk));
   if (sizeBytes > recordedBytes) await changeReplication(components, vm, nextEpoch(record, { disks }));
   const extension = { replication: record.id, volume, sizeBytes };
-  for (const other of record.copies.filter((copy) => copy !== own))
-    await bus.request(SERVICE, "replication-extend", other.node, extension, SURVEY_TIMEOUT_MS);
   const guest = { uuid, target, sizeBytes: toBytes, needsResync };
-  await bus.request(SERVICE, "replication-extend", node, { ...extension, guest }, SURVEY_TIMEOUT_MS);
+  try {
+    for (const other of record.copies.filter((copy) => copy !== own))
+      await bus.request(SERVICE, "replication-extend", other.node, extension, SURVEY_TIMEOUT_MS);
+    await bus.request(SERVICE, "replication-extend", node, { ...extension, guest }, SURVEY_TIMEOUT_MS);
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    const stays = `The new size of ${target} is recorded, and its files may have grown, but the guest may not see it yet.`;
+    throw new QuorateError(error.code, `${error.message} ${stays}`, `${error.hint} Then repeat the command.`);
+  }
   const message = `The disk ${target} of ${vm} was grown from ${seenBytes} to ${toBytes} bytes.`;
   components.logReason(issuedBy({ code: "DISK_GROWN", message, facts: { vm, target } }, by));
   return answer;
