@@ -7,8 +7,10 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { parseNoPathRetry } from "../../src/storage/san/behaviour.ts";
 import { canCarryIo, deviceAt } from "../../src/storage/san/block-devices.ts";
 import { isMapQueueing, UsedDevices } from "../../src/storage/san/held-requests.ts";
+import { Lun } from "../../src/storage/san/lun.ts";
 import { LunPaths } from "../../src/storage/san/lun-paths.ts";
 import { createSanDriver } from "../../src/storage/san/san-driver.ts";
+import type { ScsiCommands } from "../../src/storage/san/scsi-commands.ts";
 import { monotonicNowUs } from "../../src/tools/host-context.ts";
 
 const [ONE, TWO] = [`naa.${"1".repeat(32)}`, `naa.${"2".repeat(32)}`];
@@ -134,4 +136,15 @@ it.each([
   ["timeout", null],
 ])("multipathd's line %s means the no_path_retry %s", (line, value) => {
   expect(parseNoPathRetry(`dm-10|3 chk|0\n${line}\n`, "dm-1")).toBe(value);
+});
+
+it("a LUN is not registered while the kernel lists its only port as unavailable, even if that answers", async () => {
+  writeFileSync(join(setDisk("sdb"), "device/access_state"), "unavailable\n");
+  const paths = new LunPaths(join(root, "block"));
+  expect(paths.all()).toMatchObject([{ access: "unavailable" }]);
+  const scsi = { readKeys: async () => [], readReservation: async () => "none" } as unknown as ScsiCommands;
+  const lun = new Lun(ONE, { scsi, cluster: "a", node: 1, paths });
+  await expect(lun.register({ term: 1, number: 1 }, true)).rejects.toMatchObject({
+    code: "STORAGE_UNREACHABLE",
+  });
 });

@@ -23,6 +23,8 @@ async function expectPageToWork(kind: string, fencing: string): Promise<void> {
     text.replace("--memory 2048", "--memory 32").replace("define web1.xml", `$& --node ${second.id}`);
   await follow(bed, `${kind}-vm`, onSecond);
   await second.run("until virsh list --state-running | grep -q web1; do sleep 1; done");
+  // It is unknown until the other host has checked what the VM needs.
+  await first.run("while quorate vm list | grep -q '^web1 .* unknown$'; do sleep 1; done");
   const checked = await follow(bed, `${kind}-check`);
   expect(checked).toMatch(new RegExp(` ${kind} +${fencing} +all hosts +web1$`, "m"));
   expect(checked).toMatch(/^web1 .* yes$/m);

@@ -37,6 +37,14 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     await expect(scenarios.growMetadata()).resolves.toBeUndefined();
   });
 
+  it("goes on alone while its run directory is full", async () => {
+    await expect(scenarios.goOnAloneWithFullRun()).resolves.toBeUndefined();
+  });
+
+  it("resyncs discarded blocks by discarding them", async () => {
+    expect(await scenarios.discardWhileAlone()).toBeLessThan(10);
+  });
+
   it("works between 5d979295 and this version, and through an upgrade and its reversal", async () => {
     await expect(scenarios.mixVersions()).resolves.toBeUndefined();
   });

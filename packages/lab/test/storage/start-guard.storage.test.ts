@@ -105,4 +105,14 @@ describe.runIf(process.arch === "x64")("the start guard", () => {
     await expect.poll(refusals, { timeout: 120_000, interval: 2000 }).toBe(`${leftovers.length}\n`);
     expect(await said("virsh -q list --name")).toBe("nfs3\n");
   });
+
+  it("refuses a leftover definition with autostart on NFS 3", async () => {
+    await single.host.run("virsh destroy nfs3; virsh define /root/nfs3.xml; virsh autostart nfs3");
+    expect(await said("virsh start nfs3")).toContain("on h2.");
+    await single.host.run("rm /run/libvirt/qemu/autostarted; systemctl restart libvirtd; virsh list");
+    const refusals = () =>
+      said("journalctl -u libvirtd | grep -c 'Failed to autostart VM .nfs3.*Hook script'");
+    await expect.poll(refusals, { timeout: 120_000, interval: 2000 }).toBe("1\n");
+    expect(await said("virsh -q list --name")).toBe("");
+  });
 });

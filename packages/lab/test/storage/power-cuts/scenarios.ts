@@ -210,6 +210,42 @@ drbdsetup detach ${MINOR}`);
   await pair.checkCopies();
 }
 
+/** The guest's writes wait for this step, so it must need no space in the run directory. */
+export async function goOnAloneWithFullRun(): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [4] });
+  const { cores, first, second } = pair;
+  await first.host.run("mkdir /run/quorate-drbd; mount -t tmpfs -o size=256k run /run/quorate-drbd");
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(first);
+  await first.host.run("! cat /dev/zero >/run/quorate-drbd/filler");
+  await cores.stop(second);
+  await second.host.run("ip link set vec0 down");
+  pair.write({ pauseMs: 10 });
+  await pair.untilWritten(20);
+  await first.host.run("rm /run/quorate-drbd/filler");
+  await second.host.run("ip link set vec0 up");
+  cores.launch(second);
+  await pair.checkCopies();
+}
+
+/** The guest discards half of its disk while the second host is down. Returns the MiB that the second copy then takes. */
+export async function discardWhileAlone(): Promise<number> {
+  await using pair = await PowerCutPair.boot({ sizesMib: [16], strideBytes: 16 * MIB });
+  const { first, second } = pair;
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(first);
+  const meanwhile = async () => {
+    pair.write({ pauseMs: 10 });
+    await pair.untilWritten(5);
+    await first.host.run(`blkdiscard --force --offset 4M --length 8M /dev/drbd${MINOR}`);
+  };
+  await pair.cut([second], { meanwhile });
+  await pair.checkCopies();
+  return Number.parseInt(await second.host.run(`du -L --block-size=1M ${RUN}/0.image`), 10);
+}
+
 /** A resync, a failover and a reconnect in each direction. Then each host changes its version while DRBD runs. */
 export async function mixVersions(): Promise<void> {
   await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: ["5d979295", "checkout"] });
