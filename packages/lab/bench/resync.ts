@@ -1,0 +1,49 @@
+// Measures a resync against `resync_bandwidth`, with an idle guest and with one that writes as fast as it can.
+// Usage, as root after `npm run setup -- --emulated`: node packages/lab/bench/resync.ts [MIB_PER_S] [ROUNDS] [5d979295]
+import type { Version } from "../test/storage/power-cuts/cores.ts";
+import { MIB, PowerCutPair } from "../test/storage/power-cuts/pair.ts";
+
+/** How long a resync takes at the full bandwidth. */
+const SECONDS = 20;
+
+const [limit = "20", rounds = "3", release] = process.argv.slice(2);
+const version: Version = release === "5d979295" ? release : "checkout";
+const sizeMib = SECONDS * Number(limit);
+
+await using pair = await PowerCutPair.boot({
+  sizesMib: [sizeMib],
+  strideBytes: MIB,
+  isEmpty: true,
+  versions: [version, version],
+});
+const { cores, first, second } = pair;
+cores.resyncMibPerS = Number(limit);
+await pair.launch();
+await pair.untilWhole();
+await pair.start(first);
+
+/** The duration of the last resync, by the kernel's log. */
+async function resyncSeconds(): Promise<number> {
+  const lines = (await second.host.run("dmesg")).split("\n");
+  const timeOf = (text: string) =>
+    Number.parseFloat(lines.findLast((line) => line.includes(text))?.slice(1) ?? "");
+  return timeOf("Resync done") - timeOf("Began resync as SyncTarget");
+}
+
+async function measure(guest: string): Promise<void> {
+  const isResyncing = () => second.reports[0]?.state === "resyncing";
+  pair.orderRebuild();
+  await cores.until("the resync began", isResyncing);
+  const [beganMs, writes] = [performance.now(), pair.writes];
+  await cores.until("the resync ended", () => !isResyncing());
+  const writesPerS = Math.round(((pair.writes - writes) * 1000) / (performance.now() - beganMs));
+  await pair.checkCopies();
+  const mibPerS = (sizeMib / (await resyncSeconds())).toFixed(1);
+  process.stdout.write(`${guest} guest: ${mibPerS} of ${limit} MiB/s, ${writesPerS} writes/s\n`);
+}
+
+for (let round = 0; round < Number(rounds); round++) {
+  await measure("idle");
+  pair.write();
+  await measure("busy");
+}
