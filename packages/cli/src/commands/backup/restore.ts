@@ -16,13 +16,12 @@ import {
   QuorateError,
   quotedForShell,
 } from "@quorate/contracts";
-import { withMissingSettings } from "@quorate/corosync-conf";
 import { type Bus, issuer } from "@quorate/runtime";
 import { readBackup, type SavedVm } from "./backup-file.ts";
 import type { NamingOutput } from "../../naming-output.ts";
 import type { CommandResult } from "../../output.ts";
 import { repeatIfUnanswered } from "../../retry.ts";
-import { propose, withBus } from "../config/change.ts";
+import { withBus } from "../config/change.ts";
 import { notesText } from "../vm/definition-notes.ts";
 import {
   asFailure,
@@ -33,6 +32,7 @@ import {
   isNodeFailure,
 } from "../vm/outcomes.ts";
 import { COMMAND_LIMIT_MS } from "../vm/pending.ts";
+import { MissingSettings } from "./missing-settings.ts";
 import { askForUnmanaged, refuseRunningInstance } from "./unmanaged-instances.ts";
 
 /** After the section `machines` is added, the hosts need a moment to report their VMs. */
@@ -59,26 +59,10 @@ export async function restoreBackup(
   const saved = parseConfiguration(configuration, `the configuration in ${file}`);
   return withBus(paths, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
-    const { config, document } = parseConfiguration(text, "running.conf");
+    const running = parseConfiguration(text, "running.conf");
+    const { config } = running;
     const fallback = options.node === undefined ? null : findNode(config, options.node).id;
-    const isSameHosts = hostsOf(config) === hostsOf(saved.config);
-    const added = new Set<string>();
-    let current = document;
-    const addSettings = async (withoutVms: readonly string[]) => {
-      const restored = (to: typeof document) =>
-        withMissingSettings(to, saved.document, isSameHosts, new Set(withoutVms));
-      const next = restored(current);
-      const message = `The operator restored settings from ${file}.`;
-      if (next.added.length > 0)
-        await propose(
-          paths,
-          { code: "operator_restore_backup", message },
-          (now) => restored(now.document).document,
-        );
-      current = next.document;
-      for (const path of next.added) added.add(path);
-    };
-    const { kept } = withMissingSettings(document, saved.document, isSameHosts);
+    const settings = new MissingSettings(running, saved);
     const hasVms = backup.vms.length > 0;
     // The checks that can refuse the VMs run first, so that a refusal leaves the configuration unchanged.
     const before = hasVms && config.machines !== undefined ? await untilReady(bus) : null;
@@ -88,11 +72,11 @@ export async function restoreBackup(
         ...(fallback === null ? [] : ["--node", String(fallback)]),
       ]);
     // A VM gets its rules only once it is restored. Those of a refused one would apply to the next VM of that name.
-    await addSettings(namesOf(backup.vms));
+    await settings.add(paths, file, namesOf(backup.vms));
     const { managed, hosts } =
       before ??
       (hasVms
-        ? await untilReady(bus).catch((error: unknown) => afterAdding([...added], error))
+        ? await untilReady(bus).catch((error: unknown) => afterAdding(settings.added, error))
         : { managed: new Set(), hosts: [] });
     const present = backup.vms.filter(({ vm }) => managed.has(vm));
     const restored: (SavedVm & { pending: boolean; notes: string })[] = [];
@@ -117,24 +101,23 @@ export async function restoreBackup(
     const ran = restored.filter(({ wasRunning }) => wasRunning);
     const pending = restored.filter((each) => each.pending);
     const untried = namesOf(missing.slice(restored.length + failed.length));
-    const unruled = await addSettings([...failed.map(({ name }) => name), ...untried]).then(
-      () => null,
-      asFailure,
-    );
+    const left = [...failed.map(({ name }) => name), ...untried];
+    const rulesFailure = await settings.add(paths, file, left).then(() => null, asFailure);
+    const { added, kept } = settings;
     const unasked = restored.length === 0 ? [] : [...absent, ...unmanaged.unasked];
     const lines = [
       `Backup of ${backup.cluster} from ${localTime(backup.madeAt)}.`,
-      added.size === 0
+      added.length === 0
         ? "Nothing was added to the configuration."
-        : `Added to the configuration: ${[...added].join(", ")}.`,
+        : `Added to the configuration: ${added.join(", ")}.`,
       kept.length > 0 &&
         `Different in the backup, and left as it is: ${kept.join(", ")}. To compare: quorate restore ${quotedForShell(file)} --print-config`,
       hasVms && `${restored.length} of ${backup.vms.length} VMs were restored, as stopped.`,
       present.length > 0 && `Managed already, and left as they are: ${namesOf(present).join(", ")}.`,
       pending.length > 0 &&
         `Recorded, not yet done, because their hosts have not confirmed them: ${namesOf(pending).join(", ")}.`,
-      unruled !== null &&
-        `The VMs' rules may not have been restored: ${unruled.message} Repeat the command before you start any of them.`,
+      rulesFailure !== null &&
+        `The VMs' rules may not have been restored: ${rulesFailure.message} Repeat the command before you start any of them.`,
       ran.length > 0 &&
         `These ran when the backup was made: ${namesOf(ran).join(", ")}. Make sure that no host outside this cluster still runs them, then start each: quorate vm start NAME`,
       unasked.length > 0 &&
@@ -143,7 +126,7 @@ export async function restoreBackup(
     const notes = restored.flatMap((each) => (each.notes === "" ? [] : `${each.vm}:\n${each.notes}`));
     return {
       json: {
-        configuration: { added: [...added], kept },
+        configuration: { added, kept },
         restored: namesOf(restored),
         present: namesOf(present),
         pending: namesOf(pending),
@@ -152,8 +135,8 @@ export async function restoreBackup(
         ...failuresJson("vm", failed, untried),
       },
       text: `${lines.join("\n")}\n${notes.join("")}${failuresText("restored", failed, untried)}`,
-      ...(unruled === null ? {} : { exit: EXIT_CODES.error }),
-      ...failuresExit(failed, added.size > 0 || restored.length > 0),
+      ...(rulesFailure === null ? {} : { exit: EXIT_CODES.error }),
+      ...failuresExit(failed, added.length > 0 || restored.length > 0),
     };
   });
 }
@@ -168,10 +151,6 @@ function afterAdding(added: readonly string[], thrown: unknown): never {
 
 function namesOf(vms: readonly { vm: string }[]): string[] {
   return vms.map(({ vm }) => vm);
-}
-
-function hostsOf({ nodes }: ClusterConfig): string {
-  return nodes.map(({ id, addresses }) => `${id} ${addresses[0]}`).join();
 }
 
 /**
