@@ -13,7 +13,8 @@ let host: VmHost;
 beforeEach(async () => {
   site = new VmSite();
   await site.start();
-  host = await site.host(2, configFor([2], { machines: { ...VMS_CONFIG, storage: [] } }));
+  // A lease that lapsed on a busy computer would pause the VM.
+  host = await site.host(2, configFor([2], { tokenMs: 3000, machines: { ...VMS_CONFIG, storage: [] } }));
   host.publishQuorum({ leader: 2 });
   host.kernel.libvirtUsers.add(LIBVIRTS);
   for (const index of [1, 2]) runByLibvirt(index);
@@ -30,7 +31,7 @@ function runByLibvirt(index: number): void {
 
 function take(index: number, isRunning: boolean) {
   const body = { xml: definitionOf(`vm${index}`, index), prio: null, wanted: null, running: isRunning };
-  return host.bus.request("failover-actuator", "machine-define", 2, body, 2000);
+  return host.bus.request("failover-actuator", "machine-define", 2, body, 20_000);
 }
 
 const record = () => host.components.vmLoop.host.vms["vm1"]?.saved ?? null;

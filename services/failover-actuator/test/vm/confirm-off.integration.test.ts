@@ -73,6 +73,8 @@ describe("an operator's confirmation that a host is off", () => {
     four.bus.publishLocal("peers", peersMessage(4, 2, "suspect", monotonicUs()));
     await until("it is void", () => log().includes("HOST_OFF_VOID"));
     expect((await four.ask()).offProofs).toEqual([]);
+    // A host counts as heard for one token only.
+    four.bus.publishLocal("peers", peersMessage(4, 2, "suspect", monotonicUs()));
     await expect(confirm(four, 2)).rejects.toThrow(mentioning("node 2", "heard"));
   });
 

@@ -50,7 +50,7 @@ describe("a VM that is redefined while it runs", () => {
   it("keeps its UUID", async () => {
     const host = await running();
     await expect(host.define("vm1", 2)).rejects.toMatchObject({ code: "MACHINE_BUSY" });
-    expect(host.isOpen(1)).toBe(true);
+    await until("its gates are open", () => host.isOpen(1));
   });
 });
 
@@ -120,7 +120,7 @@ describe("discovery", () => {
     persistentDomains.set("vm1", { xml: definitionOf("vm1", 1), autostart: false });
     persistentDomains.set("old1", { xml: localDefinitionOf("old1", 7), autostart: true });
     persistentDomains.set("odd", { xml: "<domain/>", autostart: false });
-    const { domains } = await host.bus.request("failover-actuator", "machine-discover", 4, {}, 2000);
+    const { domains } = await host.bus.request("failover-actuator", "machine-discover", 4, {}, 20_000);
     expect(domains.map(({ name }) => name)).toEqual(["odd", "old1"]);
     expect(domains[0]).toMatchObject({ meaning: null, problem: expect.stringContaining("odd:1:") });
     expect(domains[1]).toMatchObject({

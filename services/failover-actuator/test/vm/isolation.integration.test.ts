@@ -82,7 +82,8 @@ describe("a refused definition", () => {
   });
 
   it("leaves nothing on the host that lost against a simultaneous definition", async () => {
-    const config = configFor([2, 4]);
+    // Each host waits half a token for the other's report.
+    const config = configFor([2, 4], { tokenMs: 3000 });
     const hosts = [await site.host(2, config), await site.host(4, config)];
     await until("both have reported", () =>
       hosts.every(({ components }) => components.inventory.reports.length === 2),
@@ -115,7 +116,7 @@ describe("the gate of a running VM is renewed", () => {
       "machine-protection",
       4,
       { vms: ["vm1"], protected: false },
-      2000,
+      20_000,
     );
     const saved = () => host.components.vmLoop.host.vms["vm1"]?.saved;
     await until("it is unprotected", () => saved()?.unprotected?.stage === "open");

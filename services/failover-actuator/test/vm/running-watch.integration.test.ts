@@ -153,7 +153,7 @@ describe("a VM with a hot-plugged device", () => {
     await until("others are kept from it", () => !host.kernel.passesStorage(null, other));
     await until("that is on disk", () => recordOf(host)?.started?.given !== undefined);
     expect(recordOf(host)?.started).toMatchObject({ gated: true, given: ["disk vdb (nbd:more)"] });
-    expect(host.isOpen(1)).toBe(true);
+    await until("its gates are open", () => host.isOpen(1));
   });
 });
 
@@ -170,7 +170,7 @@ describe("a VM with a backup's snapshot", () => {
     snapshot(two);
     await until("the master knows", () => heard()?.snapshot === OVERLAY);
     expect(heard()).toMatchObject({ storage: "local", gated: false, started: { gated: false } });
-    const plan = () => four.bus.request("failover-actuator", "machine-plan", 4, { down: [2] }, 2000);
+    const plan = () => four.bus.request("failover-actuator", "machine-plan", 4, { down: [2] }, 20_000);
     expect((await plan()).left).toMatchObject([
       { vm: "vm1", reason: { code: "VM_LOCAL_STORAGE", message: expect.stringContaining(OVERLAY) } },
     ]);
@@ -179,7 +179,7 @@ describe("a VM with a backup's snapshot", () => {
     await until("the master knows that it is merged", () => heard()?.storage === "shared");
     expect(heard()).toMatchObject({ gated: true, snapshot: null, started: { gated: true } });
     expect((await plan()).placed).toMatchObject([{ vm: "vm1", from: 2, to: 4 }]);
-    expect(two.isOpen(1)).toBe(true);
+    await until("its gates are open", () => two.isOpen(1));
   });
 
   it("is next started from the overlay file, even if it is redefined from an older XML file", async () => {

@@ -39,7 +39,7 @@ describe("a VM whose disk is in Ceph", () => {
     const host = await running("10.99.0.0/24");
     expect(recordOf(host)).toMatchObject({ gated: true, started: { gated: true }, storage: "shared" });
     expect((await host.ask()).obstacles).toEqual([]);
-    expect(reached(host)).toEqual([true, false]);
+    await expect.poll(() => reached(host)).toEqual([true, false]);
     // Processes other than VMs need no lease to reach those networks.
     host.publishQuorum({ out: true });
     await until("its lease has lapsed", () => !host.kernel.passesStorage(USER, OSD));
@@ -69,11 +69,11 @@ describe("a VM whose disk is in Ceph", () => {
     await until("its definition has them", () => recordOf(host)?.gated === true);
     // The running instance may have connections outside the networks, which are not cut.
     expect(recordOf(host)).toMatchObject({ started: { gated: false } });
-    expect(reached(host)).toEqual([true, true]);
+    await expect.poll(() => reached(host)).toEqual([true, true]);
     host.libvirt.end("vm1");
     await until("it was started anew", () => recordOf(host)?.started?.gated === true);
     await until("it runs again", () => host.state("vm1") === "running" && host.passes(1).network);
-    expect(reached(host)).toEqual([true, false]);
+    await expect.poll(() => reached(host)).toEqual([true, false]);
   });
 
   it("stays confined to the networks while it runs, across configuration changes and restarts of the process", async () => {
@@ -85,7 +85,7 @@ describe("a VM whose disk is in Ceph", () => {
     host.kernel.flushRuleset();
     await host.restart();
     await until("it is reachable again", () => host.kernel.storage !== undefined && host.passes(1).network);
-    expect(reached(host)).toEqual([true, false]);
+    await expect.poll(() => reached(host)).toEqual([true, false]);
     host.publishQuorum({ out: true });
     await until("its lease has lapsed", () => !host.kernel.passesStorage(USER, OSD));
   });

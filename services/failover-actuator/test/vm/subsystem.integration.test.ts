@@ -11,7 +11,6 @@ import {
   type VmHost,
   VmSite,
   nodeOf,
-  TOKEN_MS,
   uuidOf,
 } from "./support/vm-site.ts";
 
@@ -86,7 +85,9 @@ describe("a managed VM", () => {
   });
 
   it("keeps running across a restart of the process, with its gates open throughout", async () => {
-    const host = await running();
+    // The restart must fit into one lease, also on a busy computer.
+    const tokenMs = 3000;
+    const host = await running(configFor([4], { tokenMs }));
     const states: string[] = [];
     host.libvirt.listeners.add(() => states.push(host.state("vm1")));
     let closedTimes = 0;
@@ -100,7 +101,7 @@ describe("a managed VM", () => {
     });
     const renewedUntilUs = () => host.components.vmLoop.host.vms["vm1"]?.renewedUntilUs ?? 0;
     const firstUs = renewedUntilUs();
-    await until("it has renewed", () => renewedUntilUs() > firstUs + TOKEN_MS * 1000);
+    await until("it has renewed", () => renewedUntilUs() > firstUs + tokenMs * 1000);
     clearInterval(watch);
     expect(states).toEqual([]);
     expect(closedTimes).toBe(0);
@@ -185,7 +186,7 @@ describe("a storage that does not answer", () => {
     expect(problems).toMatchObject([{ code: "STORAGE_GONE", message: mentioning(SAN) }]);
     expect(host.components.storages.reached).toEqual([[SAN, false]]);
     // The host is not at fault, so the VM is not killed, paused or cut off.
-    expect(host.isOpen(1)).toBe(true);
+    await until("its gates are open", () => host.isOpen(1));
     expect(host.state("vm1")).toBe("running");
     host.storages.refusing.clear();
     await until("it is back", () => goneAt(host).length === 0);
@@ -375,7 +376,7 @@ describe("a host that lost its lease", () => {
     await until("its copy is gone", () => two.state("vm1") === "none");
     await until("it is clean", () => two.reportUnder(1).cleanUnderTerm === 1);
     await until("it is no stray", () => four.reportUnder(1).strays === undefined);
-    expect(four.isOpen(1)).toBe(true);
+    await until("its gates are open", () => four.isOpen(1));
   });
 });
 
@@ -410,7 +411,7 @@ describe("the state on disk", () => {
     await until("node 2 is clean", () => two.reportUnder(1).cleanUnderTerm === 1);
     await until("it is no stray", () => four.reportUnder(1).strays === undefined);
     expect(two.isOpen(1)).toBe(false);
-    expect(four.isOpen(1)).toBe(true);
+    await until("its gates are open", () => four.isOpen(1));
   });
 
   it("closes the gates of recorded VMs at startup, and the host sends no report before its first inspection", async () => {

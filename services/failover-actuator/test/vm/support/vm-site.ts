@@ -360,7 +360,7 @@ export class VmHost {
   #messagesOf({ term, number, leader, members, fenced, out }: QuorumState) {
     const stampUs = monotonicUs();
     const role = leader === this.id ? ("master" as const) : ("slave" as const);
-    const leaseEndUs = out ? 0 : stampUs + TOKEN_MS * 950;
+    const leaseEndUs = out ? 0 : stampUs + this.config.tokenMs * 950;
     const view = { term, number };
     const reason = { code: receivedCode("TEST"), message: "As the test says." };
     const grant: GrantMessage = {
