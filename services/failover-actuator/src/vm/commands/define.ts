@@ -20,6 +20,7 @@ import { refuseClash, refuseRival } from "./clashes.ts";
 import { defineLocally, refuseAnotherUser, restoringAutostart, unmanagedError } from "./define-locally.ts";
 import { changesOf } from "./definition-changes.ts";
 import { partsOf } from "./export.ts";
+import type { Undo } from "../firmware/firmware-sync.ts";
 import { withGatedPorts } from "../gates/port-marks.ts";
 
 /** How long a definition waits for this host to finish with an unmanaged domain that has just ended. */
@@ -79,7 +80,6 @@ export class Definer {
     if (request.node !== undefined || request.restored !== undefined) requireRecords(isShared);
     const { vms } = components.vmLoop.host;
     const staged: StagedDefinition[] = [];
-    const undo = new AsyncDisposableStack();
     const stage = async () => {
       const definition = await this.#stage(request.xml, request.running === true);
       staged.push(definition);
@@ -94,9 +94,9 @@ export class Definer {
       if (changes.length === 0 && request.running !== true && request.restored === undefined)
         return { ...answerFor(first), ...(await earlierCommand(components, vm, isShared)), changes };
       if (isShared && request.running !== true)
-        return { ...(await this.#record(request, prefetched, first, { stage, undo })), changes };
+        return { ...(await this.#record(request, prefetched, first, stage)), changes };
       const hasAutostart = prefetched.autostarting.includes(vm);
-      const { digest, xml, parsed, warnings, isNew } = await this.#commitQueue(async () => {
+      const { digest, xml, parsed, warnings, isNew } = await this.#commit(async (undo) => {
         // The VM may have been redefined or snapshotted since this definition was completed, which makes it stale.
         const isOld = components.vmLoop.host.vms[vm]?.record?.definition !== vms[vm]?.record?.definition;
         const known = isOld ? await stage() : first;
@@ -105,19 +105,10 @@ export class Definer {
       if (isNew)
         await restoringAutostart(components, vm, hasAutostart, () => refuseRival(components, vm, digest));
       staged.pop()?.settle(true);
-      undo.move();
       await gateAcceptedVm(components, vm, parsed);
       // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
       if (isShared) await recordAdopted(components, vm);
       return { ...answerFor({ xml, parsed, warnings }), changes };
-    } catch (error) {
-      if (!isOutcomeUnknown(error))
-        await undo
-          .disposeAsync()
-          .catch((failure: unknown) =>
-            components.logFailure(failure, "a refused VM's firmware state stays stored"),
-          );
-      throw error;
     } finally {
       for (const each of staged) each.settle(isReferenced(components, each.digest));
     }
@@ -151,14 +142,14 @@ export class Definer {
     request: DefineRequest,
     { autostarting, replica }: Prefetched,
     first: Staged,
-    { stage, undo }: { stage: () => Promise<Staged>; undo: AsyncDisposableStack },
+    stage: () => Promise<Staged>,
   ) {
     const components = this.#components;
     const { name: vm } = first.parsed;
     const hasAutostart = autostarting.includes(vm);
     let known = first;
     let isAutostartOff = false;
-    const decide = async () => {
+    const decide = async (undo: Undo) => {
       if (knownRecord(components, vm)?.definition !== known.completedBy) known = await stage();
       const before = knownRecord(components, vm);
       const write = await decideDefinition(components, request, known, replica);
@@ -178,14 +169,30 @@ export class Definer {
         await components.firmware.adopt(known.xml, undo);
       return [write] as const;
     };
-    const [entry] = await this.#commitQueue(() => recordCommand(components, "definition", decide)).catch(
-      (error: unknown) => restoringAutostart(components, vm, isAutostartOff, () => Promise.reject(error)),
+    const [entry] = await this.#commit((undo) =>
+      recordCommand(components, "definition", () => decide(undo)),
+    ).catch((error: unknown) =>
+      restoringAutostart(components, vm, isAutostartOff, () => Promise.reject(error)),
     );
-    undo.move();
     const { parsed } = known;
     const recorded = await confirmation(components, entry);
     if (entry.node === components.vmLoop.host.config.node) await gateAcceptedVm(components, vm, parsed);
     return { ...answerFor(known), recorded };
+  }
+
+  /** Runs `act` when no other does. If it is refused, the firmware state that it has stored is taken back. */
+  #commit<Result>(act: (undo: Undo) => Promise<Result>): Promise<Result> {
+    return this.#commitQueue(async () => {
+      const undo = new AsyncDisposableStack();
+      try {
+        return await act(undo);
+      } catch (error) {
+        const failed = (failure: unknown) =>
+          this.#components.logFailure(failure, "a refused VM's firmware state stays stored");
+        if (!isOutcomeUnknown(error)) await undo.disposeAsync().catch(failed);
+        throw error;
+      }
+    });
   }
 
   /** Completes the definition and writes it to disk. */
