@@ -24,17 +24,19 @@ let bus: Bus;
 let vms: string[];
 let configuration: string;
 let hasQuorum: "yes" | "no";
+let features: string[];
 
 beforeEach(async () => {
   node = new LocalBus();
   await node.start();
   bus = await node.connect(4);
   [vms, configuration, hasQuorum] = [["a", "b", "c"], WITH_VMS, "yes"];
+  features = ["vm-rules"];
   bus.serve("failover-actuator", "machines", () => {
     const records = vms.map((vm) => record(vm));
     const reports = [report(2, [], []), report(4, records, vms), report(8, [], [])].map((each) => ({
       ...each,
-      features: ["vm-rules"],
+      features,
     }));
     return known({ reports, table: [], blocked: [], recorded: [] });
   });
@@ -141,7 +143,8 @@ it("a command for several VMs exits as refused only if the first one is", async 
 });
 
 describe("restore", () => {
-  const rulesOf = (vm: string) => `\tvm {\n\t\tname: ${vm}\n\t\tready_after: 5000\n\t}\n`;
+  const rulesOf = (vm: string) =>
+    vm === "plain" ? "" : `\tvm {\n\t\tname: ${vm}\n\t\tready_after: 5000\n\t}\n`;
 
   function serveProposals(afterwards = () => {}): void {
     bus.serve("config-distributor", "propose", ({ text }) => {
@@ -194,12 +197,26 @@ describe("restore", () => {
     expect(configuration.match(/(?<=name: )(a|unsafe|web)$/gm)).toEqual(["a", "web"]);
   });
 
+  it("says so if the VMs are restored and their rules are not", async () => {
+    bus.serve("config-distributor", "propose", () => Promise.reject(noQuorum()));
+    bus.serve("failover-actuator", "machine-define", ({ xml }) => ({ vm: vmNameIn(xml), obstacles: [] }));
+    expect(await restore("web")).toMatchObject({
+      code: EXIT_CODES.error,
+      json: { restored: ["web"], rules: { error: { code: "NOT_QUORATE" } } },
+    });
+  });
+
+  it("restores nothing while a host would ignore the rules", async () => {
+    features = [];
+    expect((await restore("web")).json.error).toMatchObject({ code: "UNSAFE", message: mentioning("rules") });
+  });
+
   it("names what it has added to the configuration if it then fails", async () => {
     configuration = CLUSTER_CONF;
     serveProposals(() => {
       hasQuorum = "no";
     });
-    const { json } = await restore("web");
+    const { json } = await restore("plain");
     expect(json.error).toMatchObject({ code: "NOT_QUORATE", message: mentioning("machines") });
   });
 });

@@ -180,7 +180,10 @@ describe("vm replicate", () => {
   it("fails if the restart is refused, and orders none while the cluster is disarmed", async () => {
     const cluster = new Cluster();
     cluster.quorum.disarmedUntil = "2999-01-01T00:00:00Z";
-    await expect(cluster.replicate()).rejects.toThrow("disarmed");
+    await expect(cluster.replicate()).rejects.toMatchObject({
+      code: "PARTLY_DONE",
+      message: expect.stringContaining("disarmed"),
+    });
     expect(cluster.restartedAtMs.size).toBe(0);
     [cluster.quorum.disarmedUntil, cluster.refusal] = [null, "it is not running there"];
     await expect(cluster.replicate()).rejects.toThrow("web was not restarted: it is not running there.");

@@ -1,7 +1,9 @@
 import type { ClusterConfig } from "@quorate/contracts";
 import { type ConfDocument, withMissingSettings } from "@quorate/corosync-conf";
-import type { NodeDirs } from "@quorate/queries";
+import { type NodeDirs, parseConfiguration } from "@quorate/queries";
+import type { Bus } from "@quorate/runtime";
 import { propose } from "../config/change.ts";
+import { requireVmRules } from "../rules/feature.ts";
 
 interface Configuration {
   readonly config: ClusterConfig;
@@ -26,6 +28,13 @@ export class MissingSettings {
   /** The paths that have been committed so far. */
   get added(): readonly string[] {
     return this.#added;
+  }
+
+  /** Throws QuorateError UNSAFE if a host would not follow the backup's rules for VMs. */
+  async requireRules(bus: Bus): Promise<void> {
+    const { text } = withMissingSettings(this.#running, this.#saved, this.#isSameHosts).document;
+    const configOf = (each: string) => parseConfiguration(each, "running.conf").config;
+    await requireVmRules(bus, bus.nodeId, { before: configOf(this.#running.text), after: configOf(text) });
   }
 
   /** Commits all that are still missing, except the rules of `withoutVms`. Throws QuorateError. */

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import {
   ASK_LIMIT_MS,
+  failureJson,
   findNode,
   fetchVmKnowledge,
   localTime,
@@ -19,7 +20,7 @@ import {
 import { type Bus, issuer } from "@quorate/runtime";
 import { readBackup, type SavedVm } from "./backup-file.ts";
 import type { NamingOutput } from "../../naming-output.ts";
-import type { CommandResult } from "../../output.ts";
+import { type CommandResult, failureText } from "../../output.ts";
 import { repeatIfUnanswered } from "../../retry.ts";
 import { withBus } from "../config/change.ts";
 import { notesText } from "../vm/definition-notes.ts";
@@ -71,6 +72,7 @@ export async function restoreBackup(
         file,
         ...(fallback === null ? [] : ["--node", String(fallback)]),
       ]);
+    await settings.requireRules(bus);
     // A VM gets its rules only once it is restored. Those of a refused one would apply to the next VM of that name.
     await settings.add(paths, file, namesOf(backup.vms));
     const { managed, hosts } =
@@ -117,7 +119,7 @@ export async function restoreBackup(
       pending.length > 0 &&
         `Recorded, not yet done, because their hosts have not confirmed them: ${namesOf(pending).join(", ")}.`,
       rulesFailure !== null &&
-        `The VMs' rules may not have been restored: ${rulesFailure.message} Repeat the command before you start any of them.`,
+        `The VMs' rules may not have been restored. Repeat the command before you start any of them. The change of the configuration failed:\n${failureText(rulesFailure).trimEnd()}`,
       ran.length > 0 &&
         `These ran when the backup was made: ${namesOf(ran).join(", ")}. Make sure that no host outside this cluster still runs them, then start each: quorate vm start NAME`,
       unasked.length > 0 &&
@@ -132,6 +134,7 @@ export async function restoreBackup(
         pending: namesOf(pending),
         wereRunning: namesOf(ran),
         unasked,
+        ...(rulesFailure === null ? {} : { rules: failureJson(rulesFailure) }),
         ...failuresJson("vm", failed, untried),
       },
       text: `${lines.join("\n")}\n${notes.join("")}${failuresText("restored", failed, untried)}`,

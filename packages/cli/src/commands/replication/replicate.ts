@@ -1,9 +1,16 @@
 /** `quorate vm replicate`. It continues from the state that it finds, so it can be interrupted and repeated. */
-import { type NodeId, QuorateError, quotedForShell, type ReplicationPlan } from "@quorate/contracts";
+import {
+  codeAfterChanges,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  type ReplicationPlan,
+} from "@quorate/contracts";
 import { BEGINS_LATER } from "@quorate/queries";
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { nodeNamed } from "../vm/vms.ts";
+import { asFailure } from "../vm/outcomes.ts";
 import { CopyLog } from "./copy-log.ts";
 import { type Dialogue, forEachVm, linesText, REPLICATION_LIMIT_MS } from "./dialogue.ts";
 import { type Followed, followCopies } from "./follow.ts";
@@ -57,7 +64,13 @@ export async function replicateVms(
     const awaitsRestart = obstacle !== null && !restarted;
     if (awaitsRestart && (shown.switchObstacle === undefined || plan.action === "none"))
       throw notSwitched(vm, obstacle);
-    if (restarted) await restartVm(dialogue, vm, log);
+    if (restarted)
+      await restartVm(dialogue, vm, log).catch((thrown: unknown) => {
+        const error = asFailure(thrown);
+        throw plan.action === "none"
+          ? error
+          : new QuorateError(codeAfterChanges(error), error.message, error.hint);
+      });
     return { vm, plan, log, restarted, awaitsRestart };
   });
   if (wait)

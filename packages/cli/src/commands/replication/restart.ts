@@ -70,7 +70,7 @@ async function orderRestart({ bus, nodeId }: Dialogue, vm: string, orderedTerm?:
   // The master would keep the order, and restart the VM whenever the cluster is armed again.
   if (Date.parse(quorum.disarmedUntil ?? "") > Date.now())
     throw new QuorateError(
-      "PARTLY_DONE",
+      "UNSAFE",
       notRestarted("the cluster is disarmed"),
       `Run \`quorate arm\`, and then: ${again}`,
     );
