@@ -101,8 +101,9 @@ async function main(): Promise<number> {
     totals.actions += round.commands.length;
     if (round.violations.length === 0) continue;
     totals.failed += 1;
+    for (const violation of round.violations) common.log(violationLine(violation));
     const { commands, violations } = await shortest(round, { ...common, hasTime: () => true });
-    const found = violations.map(({ check, message }) => `# ${check}: ${message}`);
+    const found = violations.map(violationLine);
     const lines = [
       `# FAILED: seed ${seed}; the hosts' logs are in ${logs}`,
       `npx quorate-lab up --vms ${GUEST_COUNT} --token ${options.token}`,
@@ -113,6 +114,10 @@ async function main(): Promise<number> {
   }
   process.stdout.write(`${totals.actions} actions in ${totals.rounds} rounds, ${totals.failed} failed\n`);
   return totals.failed === 0 ? EXIT_CODES.ok : EXIT_CODES.error;
+}
+
+function violationLine({ check, message }: Round["violations"][number]): string {
+  return `# ${check}: ${message}`;
 }
 
 /** The shortest round found that fails the same check. */
