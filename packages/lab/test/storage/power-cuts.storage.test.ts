@@ -10,6 +10,7 @@ const FAULTS = {
   "a power cut after a resync": scenarios.cutAfterResync,
   "a power cut after scattered writes": scenarios.cutAfterScatteredWrites,
   "a power cut after writes to the end of the disk": scenarios.cutAfterWritesToTheEnd,
+  "a power cut between a confirmation and its flush": scenarios.cutBeforeFlush,
   "a failed flush": scenarios.failFlushes,
   "a disk that returns without its cache": scenarios.loseCacheOfPrimary,
   "a disk that fails before its stamp": scenarios.loseCacheWithoutStamp,
@@ -27,6 +28,10 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     it("had not with 5d979295", async () => {
       await expect(scenario("5d979295")).rejects.toThrow(/^node-\d lacks \d+ acknowledged writes/);
     });
+  });
+
+  it("is resynced fully after a power cut if its writes cannot be synchronous", async () => {
+    await expect(scenarios.cutBeforeFlush("checkout", { hasAttribute: false })).resolves.toBeUndefined();
   });
 
   it("goes on alone when the second host dies during a grow", async () => {

@@ -174,10 +174,16 @@ keep_last_bits() {
     drbdmeta --force "$2" v08 "$run/$1.meta" flex-external set-gi ::::::::1 >/dev/null
 }
 
+# Linux's DRBD confirms its peer's writes as stable just before it flushes them, and the peer then forgets them. A file
+# with the attribute S completes a write only when that is stable. Block devices and ZFS have no such attribute.
+# Usage: set_synchronous +S|-S IMAGE
+set_synchronous() { [ ! -f "$2" ] || chattr "$1" "$(realpath "$2")" 2>/dev/null || true; }
+is_synchronous() { [ -f "$1" ] && lsattr -d "$(realpath "$1")" 2>/dev/null | grep -q '^[^ ]*S'; }
+
 # Makes up for the writes that a detached volume may have lost, and sets `is_consistent`. Usage: review_metadata VOLUME MINOR
 review_metadata() {
   generation=$(drbdmeta "$2" v08 "$run/$1.meta" flex-external get-gi)
-  IFS=: read -r _ _ _ _ is_consistent _ was_primary _ _ _ has_crashed _ <<END
+  IFS=: read -r _ _ _ _ is_consistent _ was_primary was_connected _ _ has_crashed _ <<END
 $generation
 END
   # A resync clears its bits on both hosts before the data is flushed, so one that was interrupted starts again.
@@ -192,6 +198,9 @@ END
     # Nor does it after a power cut in the attach, which moves the log into the bitmap without a flush in between.
     rm -f "$state/$1.ordered"
     sync "$state"
+  elif [ "$was_connected" = 1 ] && [ -e "$state/$1.ordered" ] && ! is_synchronous "$run/$1.image"; then
+    # It may have gone down between a confirmation and its flush. Copies of an older Quorate are compared instead.
+    mark_suspect "$1"
   fi
   keep_last_bits "$1" "$2"
 }
@@ -370,6 +379,8 @@ case $step in
     ;;
 
   set-stamp)
+    # The first resync is faster without this.
+    for image in "$run"/*.image; do set_synchronous +S "$image"; done
     # The kernel reports a failed write only once.
     for link in "$run"/*.data; do
       sync "$link" || { mark_suspect "$(basename "$link" .data)"; exit 1; }
@@ -533,6 +544,7 @@ case $step in
 
   # Value: "data" to delete the files that Quorate has created.
   remove)
+    for image in "$run"/*.image; do set_synchronous -S "$image"; done
     for link in "$run"/*.meta; do
       device=$(readlink "$link") || continue
       unmap "$(basename "$link" .meta)" $((${device#/dev/loop} - 200000))

@@ -11,6 +11,11 @@ export function shrinkActivityLog({ host }: Member): Promise<string> {
   return host.run(`drbdsetup disk-options ${MINOR} --al-extents=67`);
 }
 
+/** Lets the copy's file keep writes in a cache, as a block device does. */
+function endSynchronousWrites({ host }: Member): Promise<string> {
+  return host.run(`chattr -S "$(realpath ${RUN}/0.image)"; sync`);
+}
+
 export async function cutAfterResync(version: Version): Promise<void> {
   await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: [version, version] });
   await pair.launch();
@@ -42,10 +47,30 @@ export async function cutAfterScatteredWrites(version: Version): Promise<void> {
   await pair.untilWhole();
   await pair.start(pair.first);
   await shrinkActivityLog(pair.first);
+  await endSynchronousWrites(pair.first);
   pair.write();
   await pair.untilWritten(200);
   await pair.cut([pair.first]);
   await pair.checkCopies();
+}
+
+/** DRBD confirms writes before it flushes them. Without flushes, that moment lasts until the second host's power is cut. */
+export async function cutBeforeFlush(version: Version, { hasAttribute = true } = {}): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [4], versions: [version, version] });
+  const { cores, first, second } = pair;
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(first);
+  await cores.stop(second);
+  await second.host.run(`drbdsetup disk-options ${MINOR} --disk-flushes=no`);
+  if (!hasAttribute) await endSynchronousWrites(second);
+  pair.write({ pauseMs: 10 });
+  await pair.untilWritten(20);
+  await pair.stopWriting();
+  await pair.cut([second]);
+  await pair.checkCopies();
+  const isFull = (await second.host.run("dmesg")).includes("will sync 4096 KB");
+  if (isFull === hasAttribute) throw cores.failure(`the resync was ${isFull ? "" : "not "}a full one`);
 }
 
 /** The second copy is a block device with sectors of 4 KiB, so a failed write shows only in the next flush. */
@@ -133,6 +158,7 @@ export async function cutAfterWritesToTheEnd(version: Version): Promise<void> {
   await pair.start(pair.first);
   // The first host loses these, because its cache gets no flush after the first write.
   await pair.first.host.run(`losetup --direct-io=off ${RUN}/0.data`);
+  await endSynchronousWrites(pair.first);
   pair.write();
   await pair.untilWritten(100);
   await pair.cut([pair.first]);
