@@ -1,8 +1,9 @@
+import { type ErrorCode, EXIT_CODES } from "@quorate/contracts";
 import { expect, it } from "vitest";
 import { executePlan, refusalError } from "../src/index.ts";
 
 /** Runs a plan of one step that is repeated, until the hosts are found unfit after `steps` of them. */
-function refusedAfter(steps: number): Promise<unknown> {
+function refusedAfter(steps: number, code: ErrorCode = "PORT_TAKEN"): Promise<unknown> {
   let done = 0;
   const act = async () => {
     done += 1;
@@ -10,7 +11,7 @@ function refusedAfter(steps: number): Promise<unknown> {
   };
   const finding = {
     isFatal: true,
-    code: "PORT_TAKEN",
+    code,
     host: "a",
     what: "has no free port",
     remedy: "Free it.",
@@ -33,4 +34,12 @@ it.each([
   const error = await refusedAfter(steps).catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({ code: "PORT_TAKEN", message: expect.stringContaining("a has no free port") });
   expect(String(error).includes("Nothing was done")).toBe(saysNothing);
+});
+
+it.each(["USAGE", "UNSAFE"] as const)("a refusal exits as %s only before the first step", async (code) => {
+  await expect(refusedAfter(0, code)).rejects.toMatchObject({ code });
+  await expect(refusedAfter(1, code)).rejects.toMatchObject({
+    code: "PARTLY_DONE",
+    exitCode: EXIT_CODES.error,
+  });
 });

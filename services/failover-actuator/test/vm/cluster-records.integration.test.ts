@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
+import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { configFor, definitionOf, uuidOf, VmSite } from "./support/vm-site.ts";
 
@@ -79,3 +80,27 @@ it.each([
     );
   },
 );
+
+it("an adoption whose commit has failed has an unknown outcome, because the host manages the VM", async () => {
+  const slave = await startSlave(new QuorateError("NOT_QUORATE", "The commit has failed.", "Repeat it."));
+  slave.answerStatus({ term: 1, number: 1, leader: 4, members: [2, 4], fenced: [], out: false });
+  const xml = definitionOf("vm1", 1);
+  slave.libvirt.guests.set("vm1", {
+    name: "vm1",
+    uuid: uuidOf(1),
+    xml,
+    state: "running",
+    answersShutdown: true,
+  });
+  slave.libvirt.changed();
+  const facts = () => slave.components.vmLoop.host.vms["vm1"];
+  await until("it is seen", () => facts()?.instance != null);
+  const body = { xml, prio: null, wanted: null, running: true };
+  await expect(
+    slave.bus.request("failover-actuator", "machine-define", 2, body, 20_000),
+  ).rejects.toMatchObject({
+    code: "REQUEST_TIMEOUT",
+    message: mentioning("vm1", "NOT_QUORATE"),
+  });
+  expect(facts()?.saved).toMatchObject({ vm: "vm1", wanted: "running" });
+});

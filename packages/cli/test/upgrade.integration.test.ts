@@ -1,0 +1,75 @@
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { CLUSTER_CONF, mentioning, temporaryDirectory } from "@quorate/testing";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { upgrade } from "../src/commands/cluster/upgrade.ts";
+
+const NODES = [2, 4, 8];
+const HOUR_MS = 3_600_000;
+
+const STATUS = JSON.stringify({
+  ...{ summary: "", cluster: "VMmanager", node: { id: "ID" }, leader: 2, view: { members: NODES } },
+  ...{ clusterIp: { state: "absent", gate: "shut" }, service: { state: "none" }, degraded: [] },
+}).replace('"ID"', "$node");
+
+/**
+ * Stands in for ssh and for three hosts, and runs none of the scripts. The hosts have version 2.0 and have saved 1.0, with
+ * which Quorate does not start on node 8.
+ */
+const SSH = String.raw`#!/bin/sh
+case "$*" in
+  -G*) echo port 2222; exit ;;
+  *"-O exit"*) exit ;;
+  *"id -u"*) echo uid=0; exit ;;
+esac
+node=$(echo "$*" | sed 's/.* node\(.\)\.invalid .*/\1/')
+script=$(cat)
+case $script in *from=*before*) touch "$0.$node" ;; esac
+mark=$(echo "$script" | sed -n 's/^mark=//p' | tr -d "'")
+version=2.0 state=active
+if [ -e "$0.$node" ]; then version=1.0; fi
+if [ "$node $version" = "8 1.0" ]; then state=failed; fi
+cat <<END
+
+$mark version
+$version
+$mark package-before
+1.0
+$mark keys-before
+yes
+$mark units
+Id=quorate.service
+ActiveState=$state
+$mark node-env
+QUORATE_NODE_ID=$node
+$mark state
+used
+$mark document
+${Buffer.from(CLUSTER_CONF).toString("base64")}
+$mark status
+${STATUS}
+$mark end
+END
+`;
+
+it("an upgrade that stops at an unhealthy host names the hosts that have the new version", async () => {
+  const directory = temporaryDirectory();
+  writeFileSync(join(directory, "ssh"), SSH, { mode: 0o755 });
+  vi.stubEnv("PATH", `${directory}:${process.env["PATH"]}`);
+  // The wait for a host's health ends after its first inspection.
+  let nowMs = Date.now();
+  const clock = vi.spyOn(Date, "now").mockImplementation(() => (nowMs += HOUR_MS));
+  onTestFinished(() => {
+    clock.mockRestore();
+    vi.unstubAllEnvs();
+    rmSync(directory, { recursive: true });
+  });
+  const via = NODES.map((node) => `node${node}.invalid`);
+  const output = { write() {}, writeError() {}, isTerminal: false };
+  const error = await upgrade([], { back: true, yes: true, via }, output).catch((thrown: unknown) => thrown);
+  expect(error).toMatchObject({
+    code: "REQUEST_TIMEOUT",
+    message: mentioning("1.0", "node4.invalid, node8.invalid"),
+  });
+  expect(String(error)).not.toContain("node2");
+});
