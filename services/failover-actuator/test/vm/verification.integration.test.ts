@@ -4,7 +4,7 @@ import { readStateFile, writeStateFile } from "@quorate/runtime";
 import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { definitionDigest } from "../../src/vm/inventory/record-store.ts";
-import { MemoryDrbd } from "./support/memory-drbd.ts";
+import { DISK_BYTES, MemoryDrbd } from "./support/memory-drbd.ts";
 import { configFor, localDefinitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
 
 const SERVICE = "failover-actuator";
@@ -57,6 +57,18 @@ const verify = () => second.bus.request(SERVICE, "machine-verify", 4, { vm: "vm1
 const repair = (keep: number, isDryRun = false) =>
   first.bus.request(SERVICE, "machine-repair", 2, { vm: "vm1", keep, isDryRun }, LIMIT_MS);
 
+/** Returns the host that the master has chosen. */
+async function start(): Promise<VmHost> {
+  // A lease that lapsed on a busy computer would end the VM. The set-up is faster with a short one.
+  for (const host of [first, second]) {
+    host.config = { ...host.config, tokenMs: 3000 };
+    await host.controller.configure(host.config);
+  }
+  await first.setDesired("vm1", "running");
+  await until("vm1 runs", () => [first, second].some((host) => host.state("vm1") === "running"), { details });
+  return first.state("vm1") === "running" ? first : second;
+}
+
 /** Stores the host's incarnation as an earlier version does, and starts this one again. */
 async function goBackAndUpgrade(host: VmHost): Promise<void> {
   await host.controller.close();
@@ -77,7 +89,7 @@ beforeEach(async () => {
   await until("both hosts report", () =>
     [first, second].every(({ components }) => Object.keys(components.vmLoop.relocator.reports).length === 2),
   );
-  const xml = localDefinitionOf("vm1", 1);
+  const xml = localDefinitionOf("vm1", 1).replace("<source file", "<driver type='qcow2'/>$&");
   await first.bus.request(SERVICE, "machine-define", 2, { xml, prio: null, wanted: "stopped" }, LIMIT_MS);
   await first.bus.request(SERVICE, "machine-replicate", 2, { vm: "vm1", isDryRun: false }, LIMIT_MS);
   await untilState("new");
@@ -101,6 +113,20 @@ describe("the copies of a replicated VM", () => {
     expect([...disks[1].saved]).toEqual([[`${savedIn}/vda-8192`, Buffer.alloc(4096)]]);
   });
 
+  it("are connected again when a repair ends, although the hosts' reports lag behind", async () => {
+    disks[0].disk.write("kept", 8192);
+    await verify();
+    await untilState("different");
+    const catchUps = disks.map((disk) => disk.delayInspections());
+    const { replication } = await repair(2);
+    const end = () => second.components.replicated.jobs.endOf(replication);
+    await until("the repair has ended or waits", () => end() !== undefined || disks[1].refusals > 0);
+    expect(disks[1].disk.indexOf("kept")).toBe(8192);
+    expect(end()).toBeUndefined();
+    for (const catchUp of catchUps) catchUp();
+    await untilState("equal");
+  });
+
   it("are compared unasked once an earlier version has run on a host, but not after a mere restart", async () => {
     disks[1].disk.write("damaged", 0);
     await second.restart();
@@ -119,4 +145,45 @@ describe("the copies of a replicated VM", () => {
     expect(await ask(true)).toEqual({ ok: true });
     await untilState("new");
   });
+});
+
+describe("the leaked clusters of a replicated qcow2 image", () => {
+  it("are freed before a start if the copies are equal", async () => {
+    const { replication } = await verify();
+    await untilState("equal");
+    expect((await start()).drbd?.freed).toEqual([`/dev/quorate/${replication}-0`]);
+  });
+
+  it("stay if the copies differ", async () => {
+    disks[1].disk.write("damaged", 0);
+    await verify();
+    await untilState("different");
+    expect((await start()).drbd?.freed).toEqual([]);
+  });
+
+  it("stay if the copies are unverified", async () => {
+    // Otherwise the comparison that follows the upgrade would verify them.
+    disks[0].isUnreadable = true;
+    await Promise.all([first, second].map(goBackAndUpgrade));
+    expect((await start()).drbd?.freed).toEqual([]);
+  });
+});
+
+it("vm grow says that the new size stays recorded if a copy cannot be extended", async () => {
+  const owner = await start();
+  await until(
+    "the copy is reported as primary",
+    () => owner.components.vmLoop.relocator.reports[owner.id]?.diskCopies?.[0]?.isPrimary === true,
+  );
+  disks[1].isFull = true;
+  const request = { vm: "vm1", target: "vda", sizeBytes: 2 * DISK_BYTES, isDryRun: false };
+  await expect(first.bus.request(SERVICE, "machine-grow", owner.id, request, LIMIT_MS)).rejects.toMatchObject(
+    {
+      code: "TOOL_FAILED",
+      message: mentioning("No space left", "vda", "recorded"),
+      hint: mentioning("repeat"),
+    },
+  );
+  await first.components.records.prepare();
+  expect(first.components.replicated.active).toMatchObject([{ disks: [{ sizeBytes: 2 * DISK_BYTES }] }]);
 });

@@ -1,5 +1,5 @@
 /**
- * Stands in for DRBD in the tests of the requests around it, for a VM that does not run. It knows no faults: the core's
+ * Stands in for DRBD in the tests of the requests around it. It knows no faults: the core's
  * tests have a model of those, and packages/lab runs the same code on the real one.
  */
 import { createHash } from "node:crypto";
@@ -10,14 +10,33 @@ import type { Drbd } from "@quorate/host";
 
 export const DISK_BYTES = 2 * 1024 ** 2;
 
+const STEPS: Record<string, object> = {
+  "set-stamp": { stamp: "stamp" },
+  "clear-stamp": { stamp: null },
+  promote: { isPrimary: true },
+};
+
 export class MemoryDrbd {
   readonly disk = Buffer.alloc(DISK_BYTES);
   /** The overwritten blocks, by their paths. */
   readonly saved = new Map<string, Buffer>();
+  /** The devices whose leaked clusters were freed. */
+  readonly freed: string[] = [];
   isUnreadable = false;
+  isFull = false;
+  /** How often a request has found the copies disconnected. */
+  refusals = 0;
   peer: MemoryDrbd | undefined;
   #identity: { replication: string; copy: string; vmNumber: number; epoch: number } | undefined;
-  #state = { isUp: false, isWhole: false, isAlone: false, wantsPeer: false, stamp: null as string | null };
+  #state = {
+    isUp: false,
+    isPrimary: false,
+    isWhole: false,
+    isAlone: false,
+    wantsPeer: false,
+    stamp: null as string | null,
+  };
+  #staleState: object | undefined;
   #onChange = () => {};
 
   driver(stateDirectory: string, onChange: () => void): Drbd {
@@ -32,7 +51,9 @@ export class MemoryDrbd {
         spans.map((span) => createHash("md5").update(read(span)).digest("hex")),
       read: async (_id, spans) => spans.map(read),
       settle: async () => {
-        if (!this.#isConnected) throw new QuorateError("TOOL_FAILED", "They are not connected.", "Wait.");
+        if (this.#isConnected) return;
+        this.refusals += 1;
+        throw new QuorateError("TOOL_FAILED", "They are not connected.", "Wait.");
       },
       owner: async () => "",
       overwrite: async (_id, _owner, directory, spans) => {
@@ -44,7 +65,8 @@ export class MemoryDrbd {
       },
     };
     const resources = {
-      inspect: async () => (this.#identity === undefined ? [] : [{ ...this.#identity, ...this.#seen() }]),
+      inspect: async () =>
+        this.#identity === undefined ? [] : [{ ...this.#identity, ...(this.#staleState ?? this.#seen()) }],
       create: async ({ id, vmNumber, epoch }: Replication, { id: copy, stage }: DiskCopy) => {
         mkdirSync(join(stateDirectory, "replication", id), { recursive: true });
         this.#identity = { replication: id, copy, vmNumber, epoch };
@@ -52,17 +74,31 @@ export class MemoryDrbd {
       },
       attach: async () => this.#change({ isUp: true }),
       connect: async () => this.#change({ wantsPeer: true, isAlone: false }),
-      run: async (step: string) =>
-        this.#change(step === "set-stamp" ? { stamp: "stamp" } : { wantsPeer: false }),
+      run: async (step: string) => this.#change(STEPS[step] ?? { wantsPeer: false }),
+      extend: async () => {
+        if (this.isFull) throw new QuorateError("TOOL_FAILED", "No space left on device.", "Free some.");
+      },
       close() {},
     };
     const survey = {
       lacks: async () => [],
       isDirectory: async () => true,
       freeBytesIn: async () => 1024 ** 4,
-      sizeOf: async () => DISK_BYTES,
+      roomOf: async () => ({ isDevice: false, sizeBytes: DISK_BYTES, freeBytes: 1024 ** 4 }),
+      sizeOf: async (_disk: unknown, guestBytes = DISK_BYTES) => guestBytes,
     };
-    return { ...survey, data, resources } as unknown as Drbd;
+    const freeLeakedClusters = async (device: string) => this.freed.push(device) > 0;
+    const domain = () => ({ disk: async () => ({ format: "qcow2", sizeBytes: DISK_BYTES }) });
+    return { ...survey, data, resources, freeLeakedClusters, domain } as unknown as Drbd;
+  }
+
+  /** Inspections show the present state, whatever happens, until the returned function is called. */
+  delayInspections(): () => void {
+    this.#staleState = this.#seen();
+    return () => {
+      this.#staleState = undefined;
+      this.#onChange();
+    };
   }
 
   get #isConnected(): boolean {
@@ -70,12 +106,14 @@ export class MemoryDrbd {
   }
 
   #seen() {
-    const { isUp, isWhole, isAlone, wantsPeer, stamp } = this.#state;
+    const { isUp, isPrimary, isWhole, isAlone, wantsPeer, stamp } = this.#state;
     return {
-      ...{ isUp, isAlone, stamp, isPrimary: false, isSuspended: false, isPeerOutdated: false, resync: null },
+      ...{ isUp, isAlone, stamp, isPrimary, isSuspended: false, isPeerOutdated: false, resync: null },
       disk: isUp ? (isWhole ? "up-to-date" : "inconsistent") : "diskless",
       connection: this.#isConnected ? "connected" : wantsPeer ? "connecting" : "standalone",
-      peer: this.#isConnected ? { isPrimary: false, disk: "up-to-date" } : null,
+      peer: this.#isConnected
+        ? { isPrimary: this.peer !== undefined && this.peer.#state.isPrimary, disk: "up-to-date" }
+        : null,
       ...{ allowsTwoPrimaries: false, hasFailedFlush: false, isSuspect: false, hasDifferences: false },
     };
   }
