@@ -274,6 +274,7 @@ export function createComponents(
   });
   const offers: OfferWatch = new OfferWatch({
     ...{ vmLoop, inventory, definitions, firmware, resources: hypervisor.resources },
+    runDir: context.runDir,
     definition,
     ask: (node, xml) => askOffer(bus, node, xml),
     logFailure: (error) => logFailure(error, "the hosts' offers are not known"),

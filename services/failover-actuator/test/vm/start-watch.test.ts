@@ -1,16 +1,27 @@
-import { mentioning } from "@quorate/testing";
-import { expect, it } from "vitest";
+import { rmSync } from "node:fs";
+import { mentioning, temporaryDirectory } from "@quorate/testing";
+import { afterEach, beforeEach, expect, it } from "vitest";
 import { StartWatch } from "../../src/vm/offers/start-watch.ts";
+
+let runDir: string;
+
+beforeEach(() => {
+  runDir = temporaryDirectory();
+});
+afterEach(() => rmSync(runDir, { recursive: true }));
 
 function host() {
   const facts = { full: null as string | null, refusal: null as string | null, tests: 0 };
-  const watch = new StartWatch({
-    fullDirectory: async () => facts.full,
-    testStart: async () => {
-      facts.tests += 1;
-      return facts.refusal;
+  const watch = new StartWatch(
+    {
+      fullDirectory: async () => facts.full,
+      testStart: async () => {
+        facts.tests += 1;
+        return facts.refusal;
+      },
     },
-  });
+    runDir,
+  );
   let nowMs = 0;
   const kindsAfter = async (ms: number) => {
     nowMs += ms;
@@ -55,4 +66,15 @@ it("refuses every VM from a failed start on, for as long as an empty domain fail
   expect(await kindsAfter(1)).toEqual(["working libvirt"]);
   facts.refusal = null;
   expect(await kindsAfter(60_000)).toEqual([]);
+});
+
+it("goes on checking a suspect host after a restart, and no other", async () => {
+  host().watch.onStart(false);
+  const next = host();
+  next.facts.refusal = "virtlogd is down.";
+  expect(await next.kindsAfter(0)).toEqual(["working libvirt"]);
+  next.facts.refusal = null;
+  expect(await next.kindsAfter(60_000)).toEqual([]);
+  const last = host();
+  expect([await last.kindsAfter(0), last.facts.tests]).toEqual([[], 0]);
 });

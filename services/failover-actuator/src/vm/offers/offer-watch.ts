@@ -28,6 +28,7 @@ export interface OfferWatchOptions {
   readonly vmLoop: Pick<VmsLoop, "host" | "relocator" | "toMaster">;
   readonly inventory: Pick<Inventory, "all">;
   readonly resources: HostResources;
+  readonly runDir: string;
   readonly firmware: Pick<FirmwareSync, "isSaved" | "hostsWithoutState">;
   /**
    * Returns a definition's text without caching it, or null if no host has it. `recordHolder` is the likeliest source.
@@ -84,7 +85,7 @@ export class OfferWatch {
   constructor(options: OfferWatchOptions) {
     this.#options = options;
     this.own = new OwnOffer(options.resources);
-    this.starts = new StartWatch(options.resources);
+    this.starts = new StartWatch(options.resources, options.runDir);
   }
 
   start(): void {

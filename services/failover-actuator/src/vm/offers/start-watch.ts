@@ -1,3 +1,5 @@
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { type HostRefusal, printable, QuorateError } from "@quorate/contracts";
 import type { HostResources } from "@quorate/host/resources";
 
@@ -9,16 +11,20 @@ const CHECK_EVERY_MS = 15_000;
  */
 export class StartWatch {
   readonly #resources: Pick<HostResources, "fullDirectory" | "testStart">;
+  /** This file exists while the host is suspect, so that the next incarnation goes on checking. */
+  readonly #marker: string;
   #checkAtMs = 0;
   #full: string | null = null;
   /** A VM has started although this directory was full. */
   #harmless: string | null = null;
-  #isSuspect = false;
+  #isSuspect: boolean;
   #refusal: string | null = null;
   #starts = 0;
 
-  constructor(resources: Pick<HostResources, "fullDirectory" | "testStart">) {
+  constructor(resources: Pick<HostResources, "fullDirectory" | "testStart">, runDir: string) {
     this.#resources = resources;
+    this.#marker = join(runDir, "start-failed");
+    this.#isSuspect = existsSync(this.#marker);
   }
 
   get refusals(): HostRefusal[] {
@@ -40,7 +46,7 @@ export class StartWatch {
       this.#starts += 1;
       [this.#harmless, this.#refusal] = [this.#full, null];
     } else if (!this.#isSuspect) this.#checkAtMs = 0;
-    this.#isSuspect = !hasSucceeded;
+    this.#suspect(!hasSucceeded);
   }
 
   /** Checks if that is due. What cannot be found out stays as it was. Calls must not overlap. */
@@ -54,9 +60,21 @@ export class StartWatch {
       const starts = this.#starts;
       const refusal = await this.#resources.testStart();
       if (starts !== this.#starts) return;
-      [this.#refusal, this.#isSuspect] = [refusal, refusal !== null];
+      this.#refusal = refusal;
+      this.#suspect(refusal !== null);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
+    }
+  }
+
+  #suspect(isSuspect: boolean): void {
+    if (isSuspect === this.#isSuspect) return;
+    this.#isSuspect = isSuspect;
+    try {
+      if (isSuspect) writeFileSync(this.#marker, "");
+      else rmSync(this.#marker, { force: true });
+    } catch {
+      // If /run is full, the next incarnation finds that by itself.
     }
   }
 }
