@@ -71,7 +71,35 @@ export function differencesOf(libvirts: VmDefinition, used: VmDefinition): strin
     `${nics.length} ${nics.length === 1 ? "NIC" : "NICs"}`,
   ];
   const ours = aspects(used);
-  return aspects(libvirts).flatMap((text, index) =>
-    text === ours[index] ? [] : printable(`${text} instead of ${ours[index]}`),
-  );
+  const pairs = [
+    ...aspects(libvirts).map((text, index) => [text, ours[index]] as const),
+    ...sourcesOf(libvirts, used),
+    ...networksOf(libvirts, used),
+  ];
+  return pairs.flatMap(([theirs, own]) => (theirs === own ? [] : printable(`${theirs} instead of ${own}`)));
+}
+
+/** Quorate rewrites the path of a disk that it fences, and resolves a pool's volume, so those cannot be compared. */
+function sourcesOf(libvirts: VmDefinition, used: VmDefinition): (readonly [string, string])[] {
+  const byTarget = ({ disks }: VmDefinition) =>
+    new Map(
+      disks
+        .filter(({ kind, source, storage }) => kind === "network" || (!storage && source.startsWith("/")))
+        .toReversed()
+        .map(({ target, source }) => [target, source]),
+    );
+  const ours = byTarget(used);
+  return [...byTarget(libvirts)].flatMap(([target, source]) => {
+    const own = ours.get(target);
+    return own === undefined ? [] : [[`${target} on ${source}`, `${target} on ${own}`] as const];
+  });
+}
+
+function networksOf(libvirts: VmDefinition, used: VmDefinition): (readonly [string, string])[] {
+  const text = ({ nics }: VmDefinition) =>
+    `NICs on ${nics
+      .map(({ network, source }) => network ?? source)
+      .sort()
+      .join(" ")}`;
+  return libvirts.nics.length === used.nics.length ? [[text(libvirts), text(used)]] : [];
 }
