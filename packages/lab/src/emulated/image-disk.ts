@@ -7,7 +7,7 @@
 export const IMAGE_DIRECTORY = "/var/lib/libvirt/images";
 export const IMAGE_DISK_SIZE = "1T";
 /** Prints the host's loop devices, except this disk's. */
-export const OTHER_LOOP_DEVICES = "losetup --noheadings | grep -v ' /dev/vd'";
+export const OTHER_LOOP_DEVICES = "losetup --list --noheadings | grep -v ' /dev/vd'";
 
 export type SectorBytes = 512 | 4096;
 
