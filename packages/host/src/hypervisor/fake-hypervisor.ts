@@ -44,6 +44,7 @@ export class FakeVms {
   isDown = false;
   /** Libvirt is not installed. */
   isAbsent = false;
+  isHostStopping = false;
   /** Disks whose storage does not answer, by their source in the XML. */
   readonly unreachable = new Set<string>();
   /** The possible migration targets, by address. */
@@ -198,7 +199,7 @@ class FakeHypervisor implements Hypervisor {
   }
 
   async isHostStopping(): Promise<boolean> {
-    return false;
+    return this.#vms.isHostStopping;
   }
 
   async warmUp(): Promise<void> {

@@ -5,12 +5,12 @@ import * as scenarios from "./power-cuts/scenarios.ts";
 import { cutLargeDisk, cutSmallDisk } from "./power-cuts/series.ts";
 
 const SERIES_TIMEOUT_MS = 4 * 3_600_000;
+const LOST_WRITES = /^node-\d lacks \d+ acknowledged writes/;
 const FAULTS = {
   "a power cut during a resync": scenarios.cutDuringResync,
   "a power cut after a resync": scenarios.cutAfterResync,
   "a power cut after scattered writes": scenarios.cutAfterScatteredWrites,
   "a power cut after writes to the end of the disk": scenarios.cutAfterWritesToTheEnd,
-  "a power cut between a confirmation and its flush": scenarios.cutBeforeFlush,
   "a failed flush": scenarios.failFlushes,
   "a disk that returns without its cache": scenarios.loseCacheOfPrimary,
   "a disk that fails before its stamp": scenarios.loseCacheWithoutStamp,
@@ -26,12 +26,27 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     });
 
     it("had not with 5d979295", async () => {
-      await expect(scenario("5d979295")).rejects.toThrow(/^node-\d lacks \d+ acknowledged writes/);
+      await expect(scenario("5d979295")).rejects.toThrow(LOST_WRITES);
     });
   });
 
-  it("is resynced fully after a power cut if its writes cannot be synchronous", async () => {
-    await expect(scenarios.cutBeforeFlush("checkout", { hasAttribute: false })).resolves.toBeUndefined();
+  describe("after a power cut between a confirmation and its flush", () => {
+    it.for([
+      { sectorBytes: 512, attachedBy: "checkout", needsFullResync: false },
+      { sectorBytes: 512, attachedBy: "5d979295", needsFullResync: false },
+      { sectorBytes: 4096, attachedBy: "checkout", needsFullResync: true },
+      { sectorBytes: 4096, attachedBy: "5d979295", needsFullResync: true },
+    ] as const)("has every write on sectors of $sectorBytes bytes, attached by $attachedBy", async (row) => {
+      expect(await scenarios.cutBeforeFlush("checkout", row)).toBe(row.needsFullResync);
+    });
+
+    it("had not with 5d979295", async () => {
+      await expect(scenarios.cutBeforeFlush("5d979295")).rejects.toThrow(LOST_WRITES);
+    });
+  });
+
+  it("needs no full resync after an orderly shutdown", async () => {
+    expect(await scenarios.shutDownSecond()).toBe(false);
   });
 
   it("goes on alone when the second host dies during a grow", async () => {

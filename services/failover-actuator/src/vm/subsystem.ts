@@ -161,6 +161,7 @@ export class VmSubsystem {
     this.components.records.close();
     this.components.desiredReconciler.close();
     await this.#stopVms();
+    await this.components.replicated.copies.prepareShutdown(() => hypervisor.isHostStopping());
     tunnels.close();
     await Promise.all([this.components.guard.close(), storages.close(), running.close()]);
     watchdog.close();

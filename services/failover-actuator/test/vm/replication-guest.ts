@@ -83,4 +83,6 @@ for await (const line of createInterface({ input: process.stdin })) {
       (error: unknown) => send({ grown: String(error) }),
     );
 }
+// The end of the input stands for the host's shutdown.
 copies.close();
+await copies.prepareShutdown(async () => true);

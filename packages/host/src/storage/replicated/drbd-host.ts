@@ -42,6 +42,7 @@ type PlainStep =
   | "invalidate"
   | "invalidate-peer"
   | "disconnect"
+  | "prepare-shutdown"
   | "resume"
   | "promote"
   | "down";

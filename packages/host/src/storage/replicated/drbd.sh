@@ -21,16 +21,44 @@ find_mapping() {
   return 1
 }
 
+is_synchronous() { [ -f "$run/$1.image" ] && lsattr -d "$(realpath "$run/$1.image")" 2>/dev/null | grep -q '^[^ ]*S'; }
+
+# Linux's DRBD confirms its peer's writes as stable just before it flushes them, and the peer then forgets them. A file
+# with the attribute S completes a write only when that is stable. Block devices and ZFS have no such attribute, and a
+# loop device without direct I/O would flush after every 4 KiB. Usage: make_synchronous VOLUME
+make_synchronous() {
+  loop=$(readlink "$run/$1.data")
+  [ -f "$run/$1.image" ] && grep -qs 1 "/sys/block/${loop#/dev/}/loop/dio" && ! is_synchronous "$1" || return 0
+  image=$(realpath "$run/$1.image")
+  # The link lets `remove` find the file, also after a reboot.
+  ln -sfn "$image" "$state/$1.synchronous" || true
+  chattr +S "$image" 2>/dev/null || true
+}
+
+# Stores for the next attach whether the peer's writes can wait in a cache here. Usage: note_cache VOLUME
+note_cache() {
+  if is_synchronous "$1"; then
+    [ ! -e "$state/$1.cached" ] || { rm "$state/$1.cached"; sync "$state"; }
+  else
+    [ -e "$state/$1.cached" ] || { : >"$state/$1.cached"; sync "$state"; }
+  fi
+}
+
 # A step of a process that has crashed must not take effect after its successor has inspected the resources.
 exec 9>>"$runs/lock"
 if [ "$step" = take-over ]; then
   flock --exclusive 9
   echo "$owner" >"$runs/owner"
   # An older Quorate may have attached a volume since this version last did.
-  for mark in "$states"/*/*.ordered; do
-    file=${mark#"$states"/}
+  for link in "$runs"/*/*.meta; do
+    file=${link#"$runs"/}
     id=${file%/*} volume=${file#*/} volume=${volume%.*}
-    if [ -L "$runs/$id/$volume.meta" ] && ! find_mapping "$id" "$volume"; then rm "$mark"; sync "$states/$id"; fi
+    run=$runs/$id state=$states/$id
+    if [ ! -L "$link" ] || find_mapping "$id" "$volume"; then continue; fi
+    [ ! -e "$state/$volume.ordered" ] || { rm "$state/$volume.ordered"; sync "$state"; }
+    [ ! -e "$run/stamp" ] || make_synchronous "$volume"
+    # A full system disk must not keep the other steps from running.
+    (note_cache "$volume") || true
   done
   for file in "$runs"/*/drbd.conf; do
     id=${file#"$runs"/}
@@ -136,6 +164,10 @@ unmap() {
   [ ! -e "/sys/block/loop$(($2 + 400000))/loop" ] || losetup --detach "/dev/loop$(($2 + 400000))"
 }
 
+# A resync then discards blocks of zeros instead of sending them. A block device may not read as zeros afterwards, and
+# a new copy would lose the space that was reserved for it. Usage: allow_discards VOLUME MINOR
+allow_discards() { [ -b "$run/$1.image" ] || drbdsetup disk-options "$2" --rs-discard-granularity=262144; }
+
 # Usage: attach_volume VOLUME MINOR. The two added devices disappear when DRBD closes them, so an older Quorate, which
 # does not know them, can still attach and remove the volume.
 attach_volume() {
@@ -152,9 +184,7 @@ attach_volume() {
   mapper remove --deferred "$mapping"
   [ "$result" = 0 ] || exit "$result"
   [ -e "$state/$1.ordered" ] || { : >"$state/$1.ordered"; sync "$state"; }
-  # A resync then discards blocks of zeros instead of sending them. A block device may not read as zeros afterwards, and
-  # a new copy would lose the space that was reserved for it.
-  [ -b "$run/$1.image" ] || [ "$is_consistent" = 0 ] || drbdsetup disk-options "$2" --rs-discard-granularity=262144
+  [ "$is_consistent" = 0 ] || allow_discards "$1" "$2"
 }
 
 # Whether the VM runs on the other copy's volume, which therefore is the good one. Usage: is_served_by_peer VOLUME
@@ -174,12 +204,6 @@ keep_last_bits() {
     drbdmeta --force "$2" v08 "$run/$1.meta" flex-external set-gi ::::::::1 >/dev/null
 }
 
-# Linux's DRBD confirms its peer's writes as stable just before it flushes them, and the peer then forgets them. A file
-# with the attribute S completes a write only when that is stable. Block devices and ZFS have no such attribute.
-# Usage: set_synchronous +S|-S IMAGE
-set_synchronous() { [ ! -f "$2" ] || chattr "$1" "$(realpath "$2")" 2>/dev/null || true; }
-is_synchronous() { [ -f "$1" ] && lsattr -d "$(realpath "$1")" 2>/dev/null | grep -q '^[^ ]*S'; }
-
 # Makes up for the writes that a detached volume may have lost, and sets `is_consistent`. Usage: review_metadata VOLUME MINOR
 review_metadata() {
   generation=$(drbdmeta "$2" v08 "$run/$1.meta" flex-external get-gi)
@@ -198,8 +222,8 @@ END
     # Nor does it after a power cut in the attach, which moves the log into the bitmap without a flush in between.
     rm -f "$state/$1.ordered"
     sync "$state"
-  elif [ "$was_connected" = 1 ] && [ -e "$state/$1.ordered" ] && ! is_synchronous "$run/$1.image"; then
-    # It may have gone down between a confirmation and its flush. Copies of an older Quorate are compared instead.
+  elif [ "$was_connected" = 1 ] && [ -e "$state/$1.cached" ]; then
+    # It may have gone down between a confirmation and its flush.
     mark_suspect "$1"
   fi
   keep_last_bits "$1" "$2"
@@ -379,12 +403,16 @@ case $step in
     ;;
 
   set-stamp)
-    # The first resync is faster without this.
-    for image in "$run"/*.image; do set_synchronous +S "$image"; done
-    # The kernel reports a failed write only once.
     for link in "$run"/*.data; do
-      sync "$link" || { mark_suspect "$(basename "$link" .data)"; exit 1; }
+      volume=$(basename "$link" .data)
+      # The first resync is faster without this.
+      make_synchronous "$volume"
+      # The kernel reports a failed write only once.
+      sync "$link" || { mark_suspect "$volume"; exit 1; }
+      note_cache "$volume"
     done
+    # On a primary whose I/O is suspended, a change of options could hang.
+    is_primary || volumes | while read -r volume minor _; do allow_discards "$volume" "$minor" || true; done
     cat /proc/sys/kernel/random/uuid >"$run/stamp.new"
     mv "$run/stamp.new" "$run/stamp"
     ;;
@@ -429,6 +457,7 @@ case $step in
     check_direct_use
     lock_images
     [ -e "$state/connected" ] || { : >"$state/connected"; sync "$state"; }
+    for link in "$run"/*.data; do note_cache "$(basename "$link" .data)"; done
     store_epoch "$1"
     shift
     if is_primary && volumes | grep -qv ' UpToDate$'; then echo "the disk has failed" >&2; exit 1; fi
@@ -446,6 +475,13 @@ case $step in
     disconnect
     forbid_connect
     rm -f "$run/two-primaries"
+    ;;
+
+  # A disconnect flushes the data, and so spares the copy a full resync after the next boot.
+  prepare-shutdown)
+    for mark in "$state"/*.cached; do
+      if [ -e "$mark" ] && ! is_primary; then disconnect; fi
+    done
     ;;
 
   # Value: EPOCH.
@@ -544,7 +580,7 @@ case $step in
 
   # Value: "data" to delete the files that Quorate has created.
   remove)
-    for image in "$run"/*.image; do set_synchronous -S "$image"; done
+    for link in "$state"/*.synchronous; do chattr -S "$(readlink "$link")" 2>/dev/null || true; done
     for link in "$run"/*.meta; do
       device=$(readlink "$link") || continue
       unmap "$(basename "$link" .meta)" $((${device#/dev/loop} - 200000))

@@ -95,6 +95,13 @@ export class Cores {
     await member.host.run(`kill -KILL "$(cat /run/core.pid)"`);
   }
 
+  /** Restarts the core in another version. */
+  async install(member: Member, version: Version): Promise<void> {
+    await this.stop(member);
+    member.version = version;
+    this.launch(member);
+  }
+
   change(change: Partial<Replication>): void {
     this.record = { ...this.record, ...change, epoch: this.record.epoch + 1 };
     this.tell();

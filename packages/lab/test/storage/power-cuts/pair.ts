@@ -1,6 +1,6 @@
 /**
  * Two hosts whose disks lose unflushed writes at a power cut, with one replicated VM. Its guest writes numbered blocks, and
- * this class knows the least number that each must have. The second host's data disk has sectors of 4 KiB.
+ * this class knows the least number that each must have.
  */
 import type { Writable } from "node:stream";
 import type { DiskCopy } from "@quorate/contracts";
@@ -23,6 +23,8 @@ export interface PairPlan {
   readonly strideBytes: number;
   /** The disks begin empty and equal, so that a large one needs no first resync. */
   readonly isEmpty?: true;
+  /** Of the second host's data disk. On the default of 4 KiB, a copy's writes are not synchronous. */
+  readonly sectorBytes?: 512 | 4096;
   readonly versions?: readonly Version[];
 }
 
@@ -61,7 +63,8 @@ export class PowerCutPair {
   /** Resolves when the hosts run, and the first has the VM's files. `launch` begins the replication. */
   static async boot(plan: PairPlan): Promise<PowerCutPair> {
     await bundleCore();
-    const bed = await startUserModeHosts(ROOT, [{ dataSectorBytes: 512 }, { dataSectorBytes: 4096 }]);
+    const { sectorBytes = 4096 } = plan;
+    const bed = await startUserModeHosts(ROOT, [{ dataSectorBytes: 512 }, { dataSectorBytes: sectorBytes }]);
     const pair = new PowerCutPair(bed, plan);
     const path = (volume: number) => `/srv/1-${volume}.raw`;
     const files = pair.#sizes.map((bytes, volume) => `truncate -s ${bytes} ${path(volume)}`);

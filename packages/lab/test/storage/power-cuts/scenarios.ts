@@ -1,10 +1,15 @@
 /** Power cuts and failures that 5d979295 did not survive. Each throws if a current copy lacks a write. */
 import type { Member, Version } from "./cores.ts";
-import { MIB, MINOR, RUN, PowerCutPair } from "./pair.ts";
+import { MIB, MINOR, type PairPlan, PowerCutPair, RUN } from "./pair.ts";
 
 export const SMALL_DISKS = { sizesMib: [16], strideBytes: 64 * 1024 };
-/** Each block is in another extent of the activity log. */
-export const LARGE_DISK = { sizesMib: [1024 ** 2], strideBytes: 4096 * MIB, isEmpty: true } as const;
+/** Each block is in another extent of the activity log. Both copies are synchronous, because a full resync would take hours. */
+export const LARGE_DISK = {
+  sizesMib: [1024 ** 2],
+  strideBytes: 4096 * MIB,
+  isEmpty: true,
+  sectorBytes: 512,
+} as const;
 
 /** With DRBD's smallest activity log, a hundred writes turn it over. It lasts until the next attach. */
 export function shrinkActivityLog({ host }: Member): Promise<string> {
@@ -17,7 +22,11 @@ function endSynchronousWrites({ host }: Member): Promise<string> {
 }
 
 export async function cutAfterResync(version: Version): Promise<void> {
-  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, versions: [version, version] });
+  await using pair = await PowerCutPair.boot({
+    ...SMALL_DISKS,
+    sectorBytes: 512,
+    versions: [version, version],
+  });
   await pair.launch();
   await pair.untilWhole();
   await pair.cut([pair.second]);
@@ -54,23 +63,51 @@ export async function cutAfterScatteredWrites(version: Version): Promise<void> {
   await pair.checkCopies();
 }
 
-/** DRBD confirms writes before it flushes them. Without flushes, that moment lasts until the second host's power is cut. */
-export async function cutBeforeFlush(version: Version, { hasAttribute = true } = {}): Promise<void> {
-  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [4], versions: [version, version] });
+async function hasResyncedFully({ host }: Member): Promise<boolean> {
+  return (await host.run("dmesg")).includes("will sync 4096 KB");
+}
+
+/**
+ * DRBD confirms writes before it flushes them. Without flushes, that moment lasts until the second host's power is cut.
+ * `attachedBy` runs there before `version`. Returns whether that copy has got a full resync.
+ */
+export async function cutBeforeFlush(
+  version: Version,
+  { sectorBytes = 512, attachedBy = version }: Pick<PairPlan, "sectorBytes"> & { attachedBy?: Version } = {},
+): Promise<boolean> {
+  const versions = [version, attachedBy];
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [4], sectorBytes, versions });
   const { cores, first, second } = pair;
   await pair.launch();
+  await pair.untilWhole();
+  if (attachedBy !== version) await cores.install(second, version);
   await pair.untilWhole();
   await pair.start(first);
   await cores.stop(second);
   await second.host.run(`drbdsetup disk-options ${MINOR} --disk-flushes=no`);
-  if (!hasAttribute) await endSynchronousWrites(second);
   pair.write({ pauseMs: 10 });
   await pair.untilWritten(20);
   await pair.stopWriting();
   await pair.cut([second]);
   await pair.checkCopies();
-  const isFull = (await second.host.run("dmesg")).includes("will sync 4096 KB");
-  if (isFull === hasAttribute) throw cores.failure(`the resync was ${isFull ? "" : "not "}a full one`);
+  return await hasResyncedFully(second);
+}
+
+/** The second host, whose writes are not synchronous, is shut down under a guest that writes. Returns whether it then gets a full resync. */
+export async function shutDownSecond(): Promise<boolean> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [4] });
+  const { cores, first, second } = pair;
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(first);
+  pair.write({ pauseMs: 10 });
+  await pair.untilWritten(20);
+  second.input?.end();
+  cores.forget(second);
+  await second.host.run("until grep -q cs:StandAlone /proc/drbd; do sleep 0.1; done");
+  await pair.cut([second]);
+  await pair.checkCopies();
+  return await hasResyncedFully(second);
 }
 
 /** The second copy is a block device with sectors of 4 KiB, so a failed write shows only in the next flush. */
@@ -255,19 +292,18 @@ export async function goOnAloneWithFullRun(): Promise<void> {
   await pair.checkCopies();
 }
 
-/** The guest discards half of its disk while the second host is down. Returns the MiB that the second copy then takes. */
+/** The guest discards half of its disk while the link is down. Returns the MiB that the second copy then takes. */
 export async function discardWhileAlone(): Promise<number> {
   await using pair = await PowerCutPair.boot({ sizesMib: [16], strideBytes: 16 * MIB });
   const { first, second } = pair;
   await pair.launch();
   await pair.untilWhole();
   await pair.start(first);
-  const meanwhile = async () => {
-    pair.write({ pauseMs: 10 });
-    await pair.untilWritten(5);
-    await first.host.run(`blkdiscard --force --offset 4M --length 8M /dev/drbd${MINOR}`);
-  };
-  await pair.cut([second], { meanwhile });
+  await second.host.run("ip link set vec0 down");
+  pair.write({ pauseMs: 10 });
+  await pair.untilWritten(5);
+  await first.host.run(`blkdiscard --force --offset 4M --length 8M /dev/drbd${MINOR}`);
+  await second.host.run("ip link set vec0 up");
   await pair.checkCopies();
   return Number.parseInt(await second.host.run(`du -L --block-size=1M ${RUN}/0.image`), 10);
 }
@@ -292,9 +328,7 @@ export async function mixVersions(): Promise<void> {
     await pair.checkCopies();
   };
   const install = async (member: Member, version: Version) => {
-    await cores.stop(member);
-    member.version = version;
-    cores.launch(member);
+    await cores.install(member, version);
     await pair.untilWhole();
   };
   await pair.launch();

@@ -149,6 +149,20 @@ export class LocalCopies {
     for (const waiter of [...this.#waiters]) waiter();
   }
 
+  /**
+   * After `close`, disconnects the copies that the next boot would otherwise take for crashed (ADR 64). While the host
+   * stays up they remain connected, because a VM on the other copy might then wait for a quorum.
+   */
+  async prepareShutdown(isHostStopping: () => Promise<boolean>): Promise<void> {
+    const connected = Object.values(this.#state.copies).filter(({ seen }) => seen?.peer != null);
+    if (connected.length === 0 || !(await isHostStopping())) return;
+    const { resources } = this.#options;
+    // A failure costs a full resync, and no data.
+    await Promise.allSettled(
+      connected.map(({ id }) => this.exclusively(id, () => resources.run("prepare-shutdown", id))),
+    );
+  }
+
   #step(input: ReplicationInput): void {
     if (this.#isClosed) return;
     const nowUs = monotonicUs();
