@@ -132,6 +132,14 @@ export class EmulatedHost extends ShellHost {
     await Promise.all(running.map((child) => once(child, "exit")));
   }
 
+  async shutDown(): Promise<void> {
+    // The connection may end before the command does.
+    await this.try("systemctl poweroff");
+    if (!(await waitUntil(() => !isRunning(this.#qemu), LIMIT_MS, 500)))
+      throw this.#failed("did not shut down");
+    await this.cutPower();
+  }
+
   /** Stops the whole host, including its kernel. Its clocks show the gap after `thaw`. */
   freeze(): void {
     this.#qemu?.kill("SIGSTOP");

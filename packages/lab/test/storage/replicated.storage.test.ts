@@ -214,6 +214,22 @@ until grep -q ds:UpToDate/UpToDate /proc/drbd; do sleep 1; done`);
     await expectNothingLost();
   });
 
+  it("needs no full resync after an orderly shutdown of the host whose copy is not synchronous", async () => {
+    const [host, other] = bed.hosts;
+    if (hostOf([vm]) === host) await survive(bed, [vm], MIGRATION);
+    const run = async () => {
+      await other.run("dmesg --clear");
+      await host.shutDown();
+      await POWER_CUT.end(bed, host, [vm]);
+      return other;
+    };
+    await survive(bed, [vm], { name: "a shutdown", run });
+    const log = await other.run("dmesg");
+    expect(log).toContain("shut down by peer");
+    expect(log).not.toContain("StartingSyncS");
+    await expectNothingLost();
+  });
+
   it("becomes a plain local disk without losing a write", async () => {
     const host = hostOf([vm]);
     await host.run(

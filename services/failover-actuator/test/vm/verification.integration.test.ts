@@ -127,6 +127,16 @@ describe("the copies of a replicated VM", () => {
     await untilState("equal");
   });
 
+  it("stay connected when Quorate stops, unless its host shuts down", async () => {
+    await second.controller.close();
+    expect(disks[1].isConnected).toBe(true);
+    await second.open();
+    await untilState("new");
+    second.libvirt.isHostStopping = true;
+    await second.controller.close();
+    expect(disks[1].isConnected).toBe(false);
+  });
+
   it("are compared unasked once an earlier version has run on a host, but not after a mere restart", async () => {
     disks[1].disk.write("damaged", 0);
     await second.restart();

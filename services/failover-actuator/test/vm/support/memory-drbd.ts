@@ -51,7 +51,7 @@ export class MemoryDrbd {
         spans.map((span) => createHash("md5").update(read(span)).digest("hex")),
       read: async (_id, spans) => spans.map(read),
       settle: async () => {
-        if (this.#isConnected) return;
+        if (this.isConnected) return;
         this.refusals += 1;
         throw new QuorateError("TOOL_FAILED", "They are not connected.", "Wait.");
       },
@@ -101,7 +101,7 @@ export class MemoryDrbd {
     };
   }
 
-  get #isConnected(): boolean {
+  get isConnected(): boolean {
     return this.#state.wantsPeer && this.peer !== undefined && this.peer.#state.wantsPeer;
   }
 
@@ -110,8 +110,8 @@ export class MemoryDrbd {
     return {
       ...{ isUp, isAlone, stamp, isPrimary, isSuspended: false, isPeerOutdated: false, resync: null },
       disk: isUp ? (isWhole ? "up-to-date" : "inconsistent") : "diskless",
-      connection: this.#isConnected ? "connected" : wantsPeer ? "connecting" : "standalone",
-      peer: this.#isConnected
+      connection: this.isConnected ? "connected" : wantsPeer ? "connecting" : "standalone",
+      peer: this.isConnected
         ? { isPrimary: this.peer !== undefined && this.peer.#state.isPrimary, disk: "up-to-date" }
         : null,
       ...{ allowsTwoPrimaries: false, hasFailedFlush: false, isSuspect: false, hasDifferences: false },
@@ -121,7 +121,7 @@ export class MemoryDrbd {
   #change(change: object): void {
     Object.assign(this.#state, change);
     for (const each of [this, this.peer ?? this]) {
-      if (this.#isConnected) each.#state.isWhole = true;
+      if (this.isConnected) each.#state.isWhole = true;
       each.#onChange();
     }
   }
