@@ -63,6 +63,8 @@ class Series {
     const meanwhile = async () => {
       if (pair.owner === undefined) return;
       pair.write();
+      // If the cut meets the resize itself, the guest's writes wait until the other host is back (ADR 64).
+      if (phase === "grow" && victim === "secondary") return;
       await pair.untilWritten(100);
       await pair.stopWriting();
     };
