@@ -9,6 +9,8 @@ import {
 import type { VmDefinition } from "@quorate/host";
 import type { ListedDomain } from "@quorate/host/resources";
 
+type Disk = VmDefinition["disks"][number];
+
 interface Identity {
   readonly name: string;
   /** Empty if it is not known. */
@@ -81,25 +83,24 @@ export function differencesOf(libvirts: VmDefinition, used: VmDefinition): strin
 
 /** Quorate rewrites the path of a disk that it fences, and resolves a pool's volume, so those cannot be compared. */
 function sourcesOf(libvirts: VmDefinition, used: VmDefinition): (readonly [string, string])[] {
-  const byTarget = ({ disks }: VmDefinition) =>
-    new Map(
-      disks
-        .filter(({ kind, source, storage }) => kind === "network" || (!storage && source.startsWith("/")))
-        .toReversed()
-        .map(({ target, source }) => [target, source]),
-    );
-  const ours = byTarget(used);
-  return [...byTarget(libvirts)].flatMap(([target, source]) => {
-    const own = ours.get(target);
-    return own === undefined ? [] : [[`${target} on ${source}`, `${target} on ${own}`] as const];
+  const isPlain = ({ kind, source, storage }: Disk) =>
+    kind === "network" || (storage === undefined && source.startsWith("/"));
+  // A snapshot leaves the disk among the images below it, and a data file is a further disk with the same target.
+  const has = ({ disks }: VmDefinition, { target, source }: Disk) =>
+    disks.some((disk) => disk.target === target && disk.images.some((image) => image.source === source));
+  return libvirts.disks.filter(isPlain).flatMap((theirs) => {
+    const own = used.disks.find(({ target }) => target === theirs.target);
+    if (own === undefined || !isPlain(own) || has(used, theirs) || has(libvirts, own)) return [];
+    return [[`${theirs.target} on ${theirs.source}`, own.source] as const];
   });
 }
 
+/** A running domain's XML can have a bridge where its definition has a network, so only like is compared with like. */
 function networksOf(libvirts: VmDefinition, used: VmDefinition): (readonly [string, string])[] {
-  const text = ({ nics }: VmDefinition) =>
-    `NICs on ${nics
-      .map(({ network, source }) => network ?? source)
-      .sort()
-      .join(" ")}`;
-  return libvirts.nics.length === used.nics.length ? [[text(libvirts), text(used)]] : [];
+  return libvirts.nics.flatMap(({ mac, network, source }) => {
+    const own = used.nics.find((nic) => nic.mac === mac);
+    if (own === undefined || (own.network === undefined) !== (network === undefined)) return [];
+    const [theirs, ours] = [network ?? source, own.network ?? own.source];
+    return theirs === ours ? [] : [[`the NIC ${mac} on ${theirs}`, ours] as const];
+  });
 }
