@@ -40,6 +40,11 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
       expect(await scenarios.cutBeforeFlush("checkout", row)).toBe(row.needsFullResync);
     });
 
+    it("has every write if that host has crashed as the primary before", async () => {
+      const options = { sectorBytes: 4096, hasCrashed: true } as const;
+      await expect(scenarios.cutBeforeFlush("checkout", options)).resolves.toBe(true);
+    });
+
     it("had not with 5d979295", async () => {
       await expect(scenarios.cutBeforeFlush("5d979295")).rejects.toThrow(LOST_WRITES);
     });
@@ -70,14 +75,15 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
   });
 
   it.for([
-    { name: "small", series: cutSmallDisk, cuts: seriesLength({ short: 16, long: 170 }) },
-    { name: "large", series: cutLargeDisk, cuts: seriesLength({ short: 4, long: 30 }) },
-  ])(
-    "that is $name loses no write in $cuts power cuts",
+    { name: "small", series: cutSmallDisk, sectorBytes: 512, cuts: seriesLength({ short: 8, long: 85 }) },
+    { name: "small", series: cutSmallDisk, sectorBytes: 4096, cuts: seriesLength({ short: 8, long: 85 }) },
+    { name: "large", series: cutLargeDisk, sectorBytes: 512, cuts: seriesLength({ short: 4, long: 30 }) },
+  ] as const)(
+    "that is $name, on sectors of $sectorBytes bytes, loses no write in $cuts power cuts",
     { timeout: SERIES_TIMEOUT_MS },
-    async ({ series, cuts }) => {
+    async ({ series, sectorBytes, cuts }) => {
       const checked: string[] = [];
-      await series(SEED, cuts, (more) => checked.push(...more));
+      await series(SEED, cuts, (more) => checked.push(...more), sectorBytes);
       expect(checked).toHaveLength(cuts);
     },
   );

@@ -21,6 +21,7 @@ find_mapping() {
   return 1
 }
 
+is_on_btrfs() { [ "$(stat --file-system -c %T "$1")" = btrfs ]; }
 is_synchronous() { [ -f "$run/$1.image" ] && lsattr -d "$(realpath "$run/$1.image")" 2>/dev/null | grep -q '^[^ ]*S'; }
 
 # Linux's DRBD confirms its peer's writes as stable just before it flushes them, and the peer then forgets them. A file
@@ -30,6 +31,8 @@ make_synchronous() {
   loop=$(readlink "$run/$1.data")
   [ -f "$run/$1.image" ] && grep -qs 1 "/sys/block/${loop#/dev/}/loop/dio" && ! is_synchronous "$1" || return 0
   image=$(realpath "$run/$1.image")
+  # An older Quorate has given it direct I/O, which ends with the next boot.
+  ! is_on_btrfs "$image" || return 0
   # The link lets `remove` find the file, also after a reboot.
   ln -sfn "$image" "$state/$1.synchronous" || true
   chattr +S "$image" 2>/dev/null || true
@@ -49,13 +52,13 @@ exec 9>>"$runs/lock"
 if [ "$step" = take-over ]; then
   flock --exclusive 9
   echo "$owner" >"$runs/owner"
-  # An older Quorate may have attached a volume since this version last did.
+  # An older Quorate may have attached or stamped a volume since this version last did.
   for link in "$runs"/*/*.meta; do
     file=${link#"$runs"/}
     id=${file%/*} volume=${file#*/} volume=${volume%.*}
     run=$runs/$id state=$states/$id
-    if [ ! -L "$link" ] || find_mapping "$id" "$volume"; then continue; fi
-    [ ! -e "$state/$volume.ordered" ] || { rm "$state/$volume.ordered"; sync "$state"; }
+    [ -L "$link" ] || continue
+    [ ! -e "$state/$volume.ordered" ] || find_mapping "$id" "$volume" || { rm "$state/$volume.ordered"; sync "$state"; }
     [ ! -e "$run/stamp" ] || make_synchronous "$volume"
     # A full system disk must not keep the other steps from running.
     (note_cache "$volume") || true
@@ -139,7 +142,7 @@ link_device() {
     losetup --associated "$1" | grep -q "^$device:" || losetup "$device" "$1"
     # Some file systems have no direct I/O. Flushes reach the disk without it too. btrfs would take its checksum from a
     # page that the guest may still change, and could then not read the block.
-    [ "$(stat --file-system -c %T "$1")" = btrfs ] || losetup --direct-io=on "$device" 2>/dev/null || true
+    is_on_btrfs "$1" || losetup --direct-io=on "$device" 2>/dev/null || true
   fi
   ln -sfn "$device" "$2"
 }
@@ -222,10 +225,9 @@ END
     # Nor does it after a power cut in the attach, which moves the log into the bitmap without a flush in between.
     rm -f "$state/$1.ordered"
     sync "$state"
-  elif [ "$was_connected" = 1 ] && [ -e "$state/$1.cached" ]; then
-    # It may have gone down between a confirmation and its flush.
-    mark_suspect "$1"
   fi
+  # It may have gone down between a confirmation and its flush. `has_crashed` can be left from an earlier crash.
+  if [ "$was_primary" = 0 ] && [ "$was_connected" = 1 ] && [ -e "$state/$1.cached" ]; then mark_suspect "$1"; fi
   keep_last_bits "$1" "$2"
 }
 

@@ -67,13 +67,20 @@ async function hasResyncedFully({ host }: Member): Promise<boolean> {
   return (await host.run("dmesg")).includes("will sync 4096 KB");
 }
 
+interface SecondHost extends Pick<PairPlan, "sectorBytes"> {
+  /** The version that runs there first. */
+  readonly attachedBy?: Version;
+  /** The VM has failed over from there. */
+  readonly hasCrashed?: boolean;
+}
+
 /**
  * DRBD confirms writes before it flushes them. Without flushes, that moment lasts until the second host's power is cut.
- * `attachedBy` runs there before `version`. Returns whether that copy has got a full resync.
+ * Returns whether that copy has got a full resync.
  */
 export async function cutBeforeFlush(
   version: Version,
-  { sectorBytes = 512, attachedBy = version }: Pick<PairPlan, "sectorBytes"> & { attachedBy?: Version } = {},
+  { sectorBytes = 512, attachedBy = version, hasCrashed = false }: SecondHost = {},
 ): Promise<boolean> {
   const versions = [version, attachedBy];
   await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [4], sectorBytes, versions });
@@ -81,6 +88,10 @@ export async function cutBeforeFlush(
   await pair.launch();
   await pair.untilWhole();
   if (attachedBy !== version) await cores.install(second, version);
+  if (hasCrashed) {
+    await pair.start(second);
+    await pair.cut([second]);
+  }
   await pair.untilWhole();
   await pair.start(first);
   await cores.stop(second);

@@ -85,14 +85,21 @@ class Series {
 }
 
 /** Cuts during writes, rebuilds and grows, and during the resyncs that follow those cuts. */
-export async function cutSmallDisk(seed: number, cuts: number, onChecked: OnChecked): Promise<void> {
-  await using pair = await PowerCutPair.boot({ sizesMib: [16], strideBytes: 128 * 1024 });
+export async function cutSmallDisk(
+  seed: number,
+  cuts: number,
+  onChecked: OnChecked,
+  sectorBytes: 512 | 4096,
+): Promise<void> {
+  await using pair = await PowerCutPair.boot({ sizesMib: [16], strideBytes: 128 * 1024, sectorBytes });
   const series = new Series(pair, seed, onChecked);
   pair.cores.resyncMibPerS = 8;
   await series.begin();
   for (let done = 0; done < cuts; ) {
     let phase = series.pick<Phase>(["writes", "writes", "rebuild", "grow"]);
     do {
+      // A copy that is not synchronous needs an operator if it crashes as the source of a stopped VM's resync.
+      if (sectorBytes === 4096 && pair.owner === undefined) await pair.startAnywhere();
       await series.enter(phase);
       await series.cut(phase);
       [phase, done] = ["resync", done + 1];
