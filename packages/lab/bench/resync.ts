@@ -35,11 +35,16 @@ async function measure(guest: string): Promise<void> {
   pair.orderRebuild();
   await cores.until("the resync began", isResyncing);
   const [beganMs, writes] = [performance.now(), pair.writes];
+  await cores.until("half was resynced", () => !isResyncing() || (second.reports[0]?.percent ?? 0) >= 50);
+  const [halfMs, shownMs = Number.NaN] = [performance.now(), second.reports[0]?.remainingMs];
   await cores.until("the resync ended", () => !isResyncing());
+  const left = [shownMs, performance.now() - halfMs].map((ms) => (ms / 1000).toFixed(1));
   const writesPerS = Math.round(((pair.writes - writes) * 1000) / (performance.now() - beganMs));
   await pair.checkCopies();
   const mibPerS = (sizeMib / (await resyncSeconds())).toFixed(1);
-  process.stdout.write(`${guest} guest: ${mibPerS} of ${limit} MiB/s, ${writesPerS} writes/s\n`);
+  process.stdout.write(
+    `${guest} guest: ${mibPerS} of ${limit} MiB/s, ${writesPerS} writes/s; halfway, ${left[0]} s were shown and ${left[1]} s left\n`,
+  );
 }
 
 for (let round = 0; round < Number(rounds); round++) {
