@@ -105,6 +105,10 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks", () => {
     "keeps its memory: $name",
     async (disturbance) => {
       await survive(bed, [vm], disturbance);
+      // On a busy host Quorate may still pause the VM for a lapsed lease, and would then end the comparison's pause too.
+      await hostOf([vm]).run(
+        `until quorate vm list | grep -q '^${vm.name} .* running .* yes$'; do sleep 1; done`,
+      );
       await expectNothingLost();
     },
   );
