@@ -117,4 +117,16 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     expect(await boots()).toBe(2);
     expect((await hostOfVm()).id).not.toBe(4);
   });
+
+  it("keeps another domain from starting under its name, until Quorate is removed from that host", async () => {
+    const host = hosts.host(4);
+    await host.boot();
+    await untilConverged(cluster);
+    const twin =
+      "<domain type='qemu'><name>web1</name><memory>16384</memory><os><type>hvm</type></os></domain>";
+    const start = `echo "${twin}" | virsh create /dev/stdin --paused && virsh destroy web1`;
+    expect((await host.try(start)).stderr).toContain("Quorate refuses");
+    await host.run("dpkg --remove quorate", { timeoutMs: LIMIT_MS });
+    expect(await host.try(start)).toMatchObject({ code: 0 });
+  });
 });

@@ -104,6 +104,18 @@ describe.runIf(process.arch === "x64")("the start guard", { timeout: 5 * LIMIT_M
     expect(taken).not.toContain("quorate-boot");
   });
 
+  it("notices a medium that is inserted by hand", async () => {
+    const drive = "<disk type='file' device='cdrom'><target dev='hdc'/></disk>";
+    const diskless = `sed "/<disk /,/<.disk>/d; s|</devices>|${drive}&|" ${xmlOf("vm3")}`;
+    await soon(2, `${diskless} | quorate vm define - --node 2`);
+    await runsOn("vm3", 2);
+    await product.shell(2, "truncate -s 1M /tmp/cd.iso && virsh change-media vm3 hdc /tmp/cd.iso --insert");
+    await expect
+      .poll(async () => (await lineOf("vm3")).troubles, POLL)
+      .toContainEqual(expect.stringContaining("hdc has /tmp/cd.iso"));
+    await product.shell(2, "quorate vm forget vm3");
+  });
+
   it("shows a domain of the same name before a failure", async () => {
     await product.shell(8, `sed '/<uuid>/d' ${xmlOf("vm1")} > /tmp/t.xml; virsh define /tmp/t.xml`);
     await product.shell(2, "quorate vm policy vm1 --hosts 4,8");

@@ -5,7 +5,7 @@ import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { definitionDigest } from "../../src/vm/inventory/record-store.ts";
 import { DISK_BYTES, MemoryDrbd } from "./support/memory-drbd.ts";
-import { configFor, localDefinitionOf, type VmHost, VmSite } from "./support/vm-site.ts";
+import { configFor, localDefinitionOf, type VmHost, VMS_CONFIG, VmSite } from "./support/vm-site.ts";
 
 const SERVICE = "failover-actuator";
 const LIMIT_MS = 20_000;
@@ -144,6 +144,13 @@ describe("the copies of a replicated VM", () => {
     await goBackAndUpgrade(second);
     await untilState("different");
     expect(first.logged).toContainEqual(mentioning("COPIES_DIFFERENT", "vm1"));
+  });
+
+  it("are compared unasked when verify_days have passed", async () => {
+    for (const { config, controller } of [first, second])
+      await controller.configure({ ...config, machines: { ...VMS_CONFIG, verifyDays: 1e-9 } });
+    await untilState("equal");
+    expect([...first.logged, ...second.logged]).toContainEqual(mentioning("COPIES_EQUAL", "vm1"));
   });
 
   it("are not called equal while a block cannot be read, and their comparison can be cancelled", async () => {
