@@ -13,8 +13,8 @@ const STATUS = JSON.stringify({
 }).replace('"ID"', "$node");
 
 /**
- * Stands in for ssh and for three hosts, and runs none of the scripts. The hosts have version 2.0 and have saved 1.0, with
- * which Quorate does not start on node 8.
+ * Stands in for ssh and for three hosts, and runs none of the scripts. The hosts have version 2.0 and have saved 1.0.
+ * On node 8, FAULT makes either the installation of 1.0 fail or Quorate's start.
  */
 const SSH = String.raw`#!/bin/sh
 case "$*" in
@@ -24,7 +24,10 @@ case "$*" in
 esac
 node=$(echo "$*" | sed 's/.* node\(.\)\.invalid .*/\1/')
 script=$(cat)
-case $script in *from=*before*) touch "$0.$node" ;; esac
+case $script in *from=*before*)
+  if [ "$node $FAULT" = "8 install" ]; then echo "No space left on device" >&2; exit 1; fi
+  touch "$0.$node"
+esac
 mark=$(echo "$script" | sed -n 's/^mark=//p' | tr -d "'")
 version=2.0 state=active
 if [ -e "$0.$node" ]; then version=1.0; fi
@@ -52,7 +55,11 @@ $mark end
 END
 `;
 
-it("an upgrade that stops at an unhealthy host names the hosts that have the new version", async () => {
+it.each([
+  { fault: "start", code: "REQUEST_TIMEOUT", upgraded: "node4.invalid, node8.invalid" },
+  { fault: "install", code: "TOOL_FAILED", upgraded: "node4.invalid" },
+])("an upgrade that stops at a failed $fault names the hosts that have the new version", async (row) => {
+  vi.stubEnv("FAULT", row.fault);
   const directory = temporaryDirectory();
   writeFileSync(join(directory, "ssh"), SSH, { mode: 0o755 });
   vi.stubEnv("PATH", `${directory}:${process.env["PATH"]}`);
@@ -68,8 +75,8 @@ it("an upgrade that stops at an unhealthy host names the hosts that have the new
   const output = { write() {}, writeError() {}, isTerminal: false };
   const error = await upgrade([], { back: true, yes: true, via }, output).catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({
-    code: "REQUEST_TIMEOUT",
-    message: mentioning("1.0", "node4.invalid, node8.invalid"),
+    code: row.code,
+    message: mentioning(`version 1.0 already: ${row.upgraded}.`),
   });
   expect(String(error)).not.toContain("node2");
 });

@@ -126,6 +126,8 @@ export async function upgrade(
       labels: STEP_LABELS,
       progress,
       maxBatches,
+    }).catch((error: unknown) => {
+      throw withUpgradedHosts(error, context);
     });
     const took = seconds();
     const wayBack = named === null ? "" : " To go back: quorate upgrade --back";
@@ -261,17 +263,22 @@ async function waitUntilHealthy(context: UpgradeContext, shell: HostShell): Prom
     if (Date.now() > endsAt) {
       const goBack =
         target.from === "next" ? " Or go back to the previous version: quorate upgrade --back" : "";
-      const changed = members.flatMap(({ host }) =>
-        context.hosts.get(host)?.version === target.version ? host : [],
-      );
       throw new QuorateError(
         "REQUEST_TIMEOUT",
-        `The upgrade was stopped, because ${regression.host} ${regression.what}. Version ${target.version} is on ${changed.join(", ") || "no host"} now.`,
+        `The upgrade was stopped, because ${regression.host} ${regression.what}.`,
         `On ${regression.host}: quorate status; journalctl -u quorate -n 50. When it is healthy, run the same command again.${goBack}`,
       );
     }
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
+}
+
+/** Adds to an error which hosts have the new version, because they keep it when the upgrade stops. */
+function withUpgradedHosts(error: unknown, { target, members, hosts }: UpgradeContext): unknown {
+  const upgraded = members.flatMap(({ host }) => (hosts.get(host)?.version === target.version ? host : []));
+  if (!(error instanceof QuorateError) || upgraded.length === 0) return error;
+  const message = `${error.message}\nThese hosts have version ${target.version} already: ${upgraded.join(", ")}.`;
+  return new QuorateError(error.code, message, error.hint, { cause: error });
 }
 
 function upgradePlanText(
