@@ -35,10 +35,11 @@ export function noteLapses(context: VmContext): void {
     const { vm } = facts;
     if (verdict === "no" && facts.confirmed !== null) {
       facts.confirmed = null;
+      // The agent cannot tell a lost quorum from a renewal that came late on a busy host.
       const why =
         state.grant?.out === true
           ? "this host has dropped out of the cluster"
-          : "this host has lost its quorum";
+          : "this host's lease was not renewed in time";
       if (!isUnprotected(facts)) context.recordReason("VM_LEASE_LAPSED", `${vm}: ${why}.`, { vm });
     }
     if (facts.instance !== null && !facts.destroyed) facts.hasLeftovers = true;
