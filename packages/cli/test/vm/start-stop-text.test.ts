@@ -44,3 +44,13 @@ it("does not promise the start of a VM whose disk another one has open", () => {
   expect(textOf("running", ["old", "db"], cluster)).toMatch(/^Quorate will start db\..*\nweb has its disk/);
   expect(textOf("stopped", ["old"], cluster)).not.toContain("disk");
 });
+
+it("does not promise the start of a VM that somebody has paused", () => {
+  const reports = known().reports.map((report) => ({
+    ...report,
+    copies: report.copies.map((instance) => ({ ...instance, state: "paused" as const, held: true })),
+  }));
+  const cluster = known({ reports });
+  expect(textOf("running", ["web"], cluster)).toMatch(/^web is paused.*: quorate vm show web\n$/);
+  expect(textOf("stopped", ["web"], cluster)).toContain("will shut down web");
+});

@@ -29,13 +29,18 @@ export function startStopText(
     wanted === "running" ? master?.diskConflicts?.map((each) => [each.vm, each]) : [],
   );
   const [done, left] = [sent.filter(isDone), sent.filter((each) => !isDone(each))];
-  const open = left.filter(({ vm }) => !conflicts.has(vm));
+  const paused = wanted === "running" ? left.filter(({ vm }) => staysPaused(lines.get(vm))) : [];
+  const open = left.filter((each) => !conflicts.has(each.vm) && !paused.includes(each));
   const [first] = open;
   const pending = sent.filter((each) => each.pending === true);
   const started = new Set(sent.map(({ vm }) => vm));
   const text = linesText([
     ...(first === undefined ? [] : [isSingle ? singleText(first, wanted) : severalText(open, wanted)]),
     ...(done.length === 0 ? [] : [`${namesOf(done)} ${done.length === 1 ? "is" : "are"} ${wanted} already.`]),
+    ...paused.map(
+      ({ vm }) =>
+        `${vm} is paused, and this command does not resume it. See why: quorate vm show ${quotedForShell(vm)}`,
+    ),
     ...left.flatMap(({ vm }) => conflictNotes(conflicts.get(vm))),
     ...(wanted === "running" ? open.flatMap(({ vm }) => orderNotes(vm, lines, started)) : []),
   ]);
@@ -49,6 +54,10 @@ function isAsWanted(line: VmLine | undefined, wanted: Wanted): boolean {
   if (line?.wanted !== wanted || line.state !== wanted) return false;
   // `vm start` allows a failed guest another restart. The trouble of a stopped VM may be that it runs without Quorate.
   return wanted === "running" ? line.restartHold === undefined : line.troubles.length === 0;
+}
+
+function staysPaused(line: VmLine | undefined): boolean {
+  return line?.state === "paused" && line.restartHold === undefined;
 }
 
 function namesOf(some: readonly Sent[]): string {
