@@ -28,6 +28,16 @@ it("a definition that libvirt keeps is noted, and degrades the cluster only if i
   expect(seen({ autostart: true }, [4])).toEqual({ notes: [], problems: [] });
 });
 
+it("a definition is not given as the reason for a VM's pause", () => {
+  const owner = report(2, [record("web")], ["web"]);
+  const reports = [
+    { ...owner, copies: owner.copies.map((each) => ({ ...each, state: "paused" as const, held: true })) },
+    { ...report(4, []), leftovers: [{ vm: "web" }] },
+  ];
+  const own = known({ reports });
+  expect(vmLines(own, own).find(({ vm }) => vm === "web")?.troubles[0]).toContain("virsh resume web");
+});
+
 it("the start guard is listed among the guarantees once there is a VM to guard", () => {
   const listed = (own: ReturnType<typeof known>) =>
     vmGuarantees({ value: { own, master: own }, problem: "", ageMs: 0 }).find(

@@ -123,8 +123,9 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
             : [`${conflict.message} ${conflict.remedy}`]),
           ...(fencingNotes.get(vm) ?? []).map(({ message, remedy }) => `${message} ${remedy}`),
           ...healthNotes(health, isExplained),
-          ...(leftovers.get(vm) ?? []),
           ...problemsOf(current, node, record, instance),
+          // Last, because the first trouble is shown as the reason for a VM's state.
+          ...(leftovers.get(vm) ?? []),
         ],
         blocked: blocked?.message ?? null,
       },
@@ -245,7 +246,7 @@ function pauseText({ vm, pausedBy }: InstanceReport): string {
   if (pausedBy === "panic")
     return `its guest has panicked, and is preserved as its definition says (on_crash). ${restart}`;
   if (pausedBy === "watchdog") return `its guest hung, and its <watchdog> has paused it. ${restart}`;
-  return `somebody paused it without Quorate, perhaps for a backup, so it is left alone. To resume it: virsh resume ${quotedForShell(vm)}`;
+  return `somebody paused it without Quorate, perhaps for a backup, so it is left alone. To resume it, run on its host: virsh resume ${quotedForShell(vm)}`;
 }
 
 function obstaclesOf(named: readonly string[], record: VmRecord): string[] {
