@@ -52,7 +52,8 @@ export function refuseUnmanaged(components: VmComponents, vm: string): void {
     if (node === own || !copies.some((instance) => instance.vm === vm && instance.placement === null))
       continue;
     const message = `A VM with the name ${vm} already runs on node ${node}, and Quorate does not manage it.`;
-    throw new QuorateError("MACHINE_EXISTS", message, HINT);
+    const hint = `A different VM needs its own name and UUID. To manage that one, run on node ${node}: quorate vm adopt ${quotedForShell(vm)}`;
+    throw new QuorateError("MACHINE_EXISTS", message, hint);
   }
 }
 

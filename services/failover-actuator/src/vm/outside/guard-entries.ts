@@ -56,8 +56,8 @@ function refusalText({ node, record }: StoredRecord, { node: own, hosts }: Guard
   const where = `Quorate manages ${vm}, and last had it on ${hosts.of(node)}.`;
   if (wanted === "undefined")
     return `${where} It was forgotten, but has not shut down yet. See: quorate vm list`;
-  if (wanted === "stopped") return `${where} To start it: quorate vm start ${name}`;
+  if (wanted === "stopped") return `${where} To start ${vm}: quorate vm start ${name}`;
   if (node === own || released !== null || storage === "local")
-    return `${where} It is started automatically. See: quorate vm show ${name}`;
-  return `${where} To run it here: quorate vm move ${name} ${hosts.argument(own)}`;
+    return `${where} Quorate keeps ${vm} running by itself. See: quorate vm show ${name}`;
+  return `${where} To run ${vm} here: quorate vm move ${name} ${hosts.argument(own)}`;
 }

@@ -50,7 +50,9 @@ async function begin(bus: Bus, components: VmComponents, subject: Subject, reque
   if (local.length === 0 || local.length > DISKS_MAXIMUM)
     throw new QuorateError(
       "USAGE",
-      `${vm} has ${local.length} disks that are on its host only, and 1 to ${DISKS_MAXIMUM} can be replicated.`,
+      local.length === 0
+        ? `${vm} has no local disk, so there is nothing to replicate.`
+        : `${vm} has ${local.length} local disks, and at most ${DISKS_MAXIMUM} can be replicated.`,
       "See where its disks are: quorate storage list",
     );
   if (to === node)
