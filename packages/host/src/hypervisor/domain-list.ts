@@ -12,6 +12,8 @@ export interface ListedDomain {
 }
 
 const SEPARATOR = "quorate_next_list";
+/** In quiet mode, virsh ends no echo with a newline. After an empty list, two separators therefore share a line. */
+const SEPARATORS = new RegExp(`(?<=^(?:${SEPARATOR})*)${SEPARATOR}`, "m");
 const UUID_LENGTH = 36;
 
 /** One line for virsh, whose output `parseDomainList` reads. */
@@ -20,8 +22,7 @@ export const DOMAIN_LIST_COMMAND = ["--name", "--persistent", "--autostart", "--
   .join(`; echo ${SEPARATOR}; `);
 
 export function parseDomainList(output: string): ListedDomain[] {
-  // In quiet mode, virsh does not end what it echoes with a newline.
-  const [all = [], ...selections] = output.split(new RegExp(`^${SEPARATOR}`, "m")).map(linesOf);
+  const [all = [], ...selections] = output.split(SEPARATORS).map(linesOf);
   const [persistent, autostart, saved] = selections.map((uuids) => new Set(uuids));
   return all.map((line) => {
     const uuid = line.slice(0, UUID_LENGTH);

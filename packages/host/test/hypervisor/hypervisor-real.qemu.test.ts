@@ -123,6 +123,16 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
     expect((await world.hypervisor.definitions()).map(({ name }) => name).sort()).toEqual(["a", "b", "kept"]);
   });
 
+  it("list a saved state while no domain has autostart", async () => {
+    const { hypervisor, definePersistent } = world;
+    await definePersistent("saved", definitionOf("saved", 11));
+    onTestFinished(async () => void (await shell("virsh -q undefine saved --managed-save")));
+    for (const { name } of await hypervisor.domains()) await hypervisor.setAutostart(name, false);
+    await runTool(own.insideContext, ["virsh", "start saved; managedsave saved"], { timeoutMs: 60_000 });
+    const listed = (await hypervisor.domains()).find(({ name }) => name === "saved");
+    expect(listed).toMatchObject({ persistent: true, autostart: false, hasSavedState: true });
+  });
+
   it("distinguish a guest's panic and its watchdog from a pause, even with spaces in the VM's name", async () => {
     const name = "Home  Server 1";
     const hypervisor = driver();
