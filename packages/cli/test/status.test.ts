@@ -17,6 +17,12 @@ describe("quorate status", () => {
     expect([seen([[4, 8]], [2]), seen([], [2, 4, 8]), seen([[4]])]).toEqual([[], [], []]);
   });
 
+  it("is degraded while a host that is heard again waits for its readmission", () => {
+    const quarantines = [{ node: 8, removals: 5, waitUs: 48_000_000, untilUs: quorum.stampUs + 5_000_000 }];
+    const status = statusOf(snapshot({ quorum: reply({ ...quorum, quarantines }, 100) }));
+    expect(status.degraded).toMatchObject([{ code: "peer_away", facts: { node: 8 } }]);
+  });
+
   it("has the JSON fields that scripts use", () => {
     expect(statusOf(snapshot())).toMatchObject({
       node: { id: 4, address: "172.31.223.47" },

@@ -116,8 +116,8 @@ export const STATUS_FINDINGS = {
   },
   peer_away: {
     weight: "notable",
-    rule: "A host of the node list is not joined.",
-    otherwise: "It ends when heartbeats pass in both directions.",
+    rule: "A host of the node list is not joined, or waits for its readmission.",
+    otherwise: "It ends when heartbeats pass in both directions, and the master has readmitted the host.",
   },
   witness_away: {
     weight: "notable",

@@ -131,6 +131,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
       node: node.id,
     });
   }
+  found.push(...quarantinedHosts(status));
   if (status.witness !== null && !status.witness.votes && status.role !== "unknown") {
     const { address, port } = status.witness;
     const good = status.endurance === null ? "" : `: ${status.endurance} until it does`;
@@ -208,6 +209,16 @@ function crashes({ crashes: recordings }: Snapshot): Problem[] {
     const message = `${service} stopped at ${localTime(atMs)} because of a bug in Quorate. What led to it was recorded: ${path}${more}.`;
     const remedy = `Please report it with that file. To replay it: quorate replay ${path}. Remove it afterwards: rm ${of.map((one) => one.path).join(" ")}`;
     return [{ code: "crash_recorded", message, facts: { service, path, remedy } }];
+  });
+}
+
+/** A host that is heard again has no lease, and takes no VM, until the master readmits it. Only the master knows when. */
+function quarantinedHosts({ quarantines, nodes }: Status): Problem[] {
+  return quarantines.flatMap(({ node, forMs }) => {
+    if (forMs === null || nodes.find(({ id }) => id === node)?.state !== "joined") return [];
+    const message = `Node ${node} is heard again, but has not been readmitted yet, so it cannot run VMs.`;
+    const remedy = "Wait. `quorate status --verbose` on the master shows for how long.";
+    return { code: "peer_away", message, facts: { node, remedy } };
   });
 }
 
