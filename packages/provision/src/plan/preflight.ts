@@ -166,7 +166,7 @@ function findVotes(members: readonly Member[], note: AddFinding): void {
       ? "There is only one host: if it fails, no other takes over."
       : "There are only two hosts: if either fails, the other stops too, because it has no majority.";
   const remedy =
-    "Add a third vote: afterwards with `quorate invite --witness`, on any small computer; or now with a host that only votes: --voter HOST. Power devices also work: witness.md, two_node";
+    "Add a third vote: afterwards with `quorate invite --witness`, on any small computer; or now with a host that only votes: --voter HOST. Power devices also work: two-hosts.md in the manual";
   note("NOT_QUORATE", null, what, remedy);
 }
 
