@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
-import { coalesced } from "../tools/coalesced.ts";
+import { coalesced } from "@quorate/contracts/jobs";
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool } from "../tools/run-tool.ts";
 

@@ -3,7 +3,7 @@ import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
 import { LeaseRule, type LeaseGateOptions, type LeaseRequest } from "../gate/lease-gate.ts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import { DEBIAN_LIBVIRT_USER, vmUser } from "../definition/vm-number.ts";
-import { coalesced } from "../tools/coalesced.ts";
+import { coalesced } from "@quorate/contracts/jobs";
 import type { HostContext } from "../tools/host-context.ts";
 import { libvirtUserToRefuse } from "./network-ruleset.ts";
 import {

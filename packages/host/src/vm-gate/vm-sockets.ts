@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/contracts";
 import type { StorageEndpoint } from "../storage/endpoints.ts";
-import { coalesced } from "../tools/coalesced.ts";
+import { coalesced } from "@quorate/contracts/jobs";
 import type { HostContext } from "../tools/host-context.ts";
 import { normaliseAddress } from "@quorate/contracts/addresses";
 import { isVmUser } from "../definition/vm-number.ts";
