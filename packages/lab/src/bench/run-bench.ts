@@ -1,5 +1,4 @@
 /** The benchmark driver. It takes the missing samples of each series and prints the table. */
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
 import { Command } from "commander";
@@ -20,11 +19,9 @@ type BenchPlan<Bench> = {
   series: readonly Series<Bench>[];
   /** Brings a lab up, runs `body` on it, takes it down. */
   within: (name: string, plan: LabPlan, body: (bench: Bench) => Promise<void>) => Promise<void>;
-  /** The file to which --document writes the results. */
-  document?: { path: string; textOf: (table: string) => string };
 };
 
-type BenchOptions = { only?: string[]; n?: number; fresh?: boolean; table?: boolean; document?: boolean };
+type BenchOptions = { only?: string[]; n?: number; fresh?: boolean; table?: boolean };
 
 /** Returns the exit code, which is 1 if a target is missed. */
 export async function runBench<Bench>(plan: BenchPlan<Bench>): Promise<number> {
@@ -34,7 +31,6 @@ export async function runBench<Bench>(plan: BenchPlan<Bench>): Promise<number> {
   program.option("--n <samples>", "so many samples of each, instead of the usual number", wholeNumber);
   program.option("--fresh", "forget the samples of the chosen series first");
   program.option("--table", "print what there is, measure nothing");
-  if (plan.document !== undefined) program.option("--document", `write ${plan.document.path}`);
   program.parse();
   const options = program.opts<BenchOptions>();
   const chosen = selectByName(options.only, series, "series");
@@ -50,9 +46,6 @@ export async function runBench<Bench>(plan: BenchPlan<Bench>): Promise<number> {
   const shown = series.filter((one) => chosen.includes(one) || results.of(one.name).length > 0);
   const text = tableText(shown, (name) => results.of(name));
   process.stdout.write(text);
-  const { document } = plan;
-  if (options.document === true && document !== undefined)
-    writeFileSync(document.path, document.textOf(text));
   return allTargetsMet(text) ? EXIT_CODES.ok : EXIT_CODES.error;
 }
 

@@ -1,5 +1,4 @@
 import { describe, expect, it } from "vitest";
-import { vmDocument } from "../../src/bench/vm-figures-page.ts";
 import { parseDecision } from "../../src/watch/decision-log.ts";
 import { doubleStarts, sharedDisks } from "../../src/guest/double-starts.ts";
 import { parseLibvirtEvent } from "../../src/watch/libvirt-watch.ts";
@@ -138,9 +137,5 @@ describe("text output", () => {
     expect(lines).toBe("  vm1        node-2   running\n  vm2        -        stopped (no room)\n");
     expect(guestLines([{ ...vm, movingTo: 4 }])).toContain("moving to node-4");
     expect(guestLines(null)).toContain("No master");
-  });
-
-  it("includes the benchmark table", () => {
-    expect(vmDocument("what  value\n")).toContain("```text\nwhat  value\n```");
   });
 });
