@@ -16,6 +16,7 @@ export * from "./messages/issuer.ts";
 export * from "./messages/local.ts";
 export * from "./step.ts";
 export * from "./messages/vm.ts";
+export * from "./messages/vm-unchanged.ts";
 export * from "./util/host-names.ts";
 export * from "./util/memoized.ts";
 export * from "./util/printable.ts";

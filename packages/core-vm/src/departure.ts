@@ -76,14 +76,14 @@ function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
  * Returns the node on which a VM that migrated from here is still paused. The master that must resume it may be this
  * very node.
  */
-function arrivingAt({ reports }: RelocatorState, { vm, record }: VmFacts): NodeId | undefined {
+function arrivingAt({ cluster: { reports } }: RelocatorState, { vm, record }: VmFacts): NodeId | undefined {
   const target = record?.released?.to;
   const isThere = (instance: InstanceReport) =>
     instance.vm === vm && samePlacement(instance.placement, target) && instance.state.startsWith("incoming");
   return Object.values(reports).find(({ copies }) => copies.some(isThere))?.node;
 }
 
-function hasVms({ reports }: RelocatorState, node: NodeId): boolean {
+function hasVms({ cluster: { reports } }: RelocatorState, node: NodeId): boolean {
   return reports[node]?.copies.some(({ placement, stays }) => placement !== null && stays !== true) === true;
 }
 

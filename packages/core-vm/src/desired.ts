@@ -18,13 +18,7 @@ import {
   isGivenUp,
   startedFrom,
 } from "./placement.ts";
-
-export type DesiredVms = Readonly<Record<VmId, DesiredVm>>;
-
-interface StoredRecord {
-  node: NodeId;
-  record: VmRecord;
-}
+import type { DesiredVms, StoredRecord } from "./cluster/cluster-vms.ts";
 
 /** The fields of a record that commands set. An undefined value resets a policy. */
 export type VmSettings = Omit<VmRecord, "placement" | "revision" | "released" | "started" | "applied">;

@@ -3,8 +3,8 @@
  * keeps another VM from starting on its disks, so that record must survive the reuse of the name (ADR 51).
  */
 import type { NodeId, VmId } from "@quorate/contracts";
-import { desiredOf, type DesiredVms, isDone, isOfPredecessor } from "./desired.ts";
-import type { StoredRecord } from "./master/state.ts";
+import { desiredOf, isDone, isOfPredecessor } from "./desired.ts";
+import type { DesiredVms, StoredRecord } from "./cluster/cluster-vms.ts";
 import { isGated } from "./placement.ts";
 
 function mayRunUnfenced({ record }: StoredRecord): boolean {

@@ -19,7 +19,6 @@ export {
   afterCommand,
   afterCreation,
   desiredOf,
-  type DesiredVms,
   followingRecord,
   isDone,
   isOfPredecessor,
@@ -28,15 +27,22 @@ export {
   withDesired,
 } from "./desired.ts";
 export { forgottenVms, shadowedRecords, waitingSuccessors } from "./forgotten.ts";
-export { type VmsDeps, VmsLoop, type VmsSettings } from "./loop.ts";
+export type { DesiredVms, StoredRecord } from "./cluster/cluster-vms.ts";
+export type { Inventory } from "./cluster/inventory.ts";
+export { type VmMessage, type VmsDeps, VmsLoop } from "./loop.ts";
+export type { ClusterReader } from "./readers/cluster-reader.ts";
+export type { MasterReader } from "./readers/master-reader.ts";
+export { ReportSender } from "./report-sender.ts";
+export type { VmsSettings } from "./settings.ts";
 export { failbackWaits } from "./master/balance/failback-waits.ts";
-export { planMoves } from "./master/balance/plan-moves.ts";
+export { type MoveGoal, planMoves } from "./master/balance/plan-moves.ts";
 export { diskConflicts } from "./master/disk-conflicts.ts";
 export { runningDigests } from "./master/open-disks.ts";
 export { vmsNotRunning } from "./master/not-running.ts";
 export { isOffWanted } from "./master/power-device.ts";
 export { whyNotOff } from "./master/power-off-proofs.ts";
-export { type RelocatorInput, stepRelocator } from "./master/relocator.ts";
+export type { RelocatorInput } from "./master/inputs.ts";
+export { stepRelocator } from "./master/relocator.ts";
 export { silentHosts, vmsDownWithHost } from "./master/silent-hosts.ts";
 export {
   createRelocatorState,

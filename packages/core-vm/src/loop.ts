@@ -3,7 +3,6 @@ import type {
   GrantMessage,
   LeaseLoopDeps,
   ReceivedReason,
-  VmsConfig,
   NodeId,
   QuorumMessage,
   ReportMessage,
@@ -11,39 +10,36 @@ import type {
   VmInventory,
   VmReport,
   VmAssignment,
-  WatchdogConfig,
+  ReportWanted,
+  UnchangedAssignment,
+  UnchangedReport,
   StepArguments,
 } from "@quorate/contracts";
 import { type Departure, departureOf } from "./departure.ts";
 import { stepVmHost, type VmHostInput } from "./agent/step.ts";
 import type { VmOutcome, VmStep } from "./agent/operations.ts";
-import { createVmHostState, type VmHostConfig, type VmHostState } from "./agent/state.ts";
+import { createVmHostState, type VmHostState } from "./agent/state.ts";
 import { isOffWanted } from "./master/power-device.ts";
-import { type RelocatorInput, stepRelocator } from "./master/relocator.ts";
-import {
-  createRelocatorState,
-  type Fence,
-  type StoredRecord,
-  type RelocatorConfig,
-  type RelocatorState,
-} from "./master/state.ts";
+import { Inventory } from "./cluster/inventory.ts";
+import { lacksBody, type RelocatorInput } from "./master/inputs.ts";
+import { stepRelocator } from "./master/relocator.ts";
+import { ClusterReader } from "./readers/cluster-reader.ts";
+import { MasterReader } from "./readers/master-reader.ts";
+import { mayAbridgeReport, ReportSender } from "./report-sender.ts";
+import { hostConfigOf, relocatorConfigOf, type VmsSettings } from "./settings.ts";
+import { createRelocatorState, type Fence, type RelocatorState } from "./master/state.ts";
+import type { StoredRecord } from "./cluster/cluster-vms.ts";
 import { straysOf } from "./master/queries.ts";
 import { withUnmanagedElsewhere } from "./master/unmanaged-disks.ts";
 
-/** The settings that derive from the cluster's configuration. */
-export interface VmsSettings {
-  readonly node: NodeId;
-  /** The node list, sorted. */
-  readonly nodes: readonly NodeId[];
-  readonly tokenUs: number;
-  readonly machines: VmsConfig;
-  /** The hosts that an operator has drained. No VM is placed on them. */
-  readonly blocked: readonly NodeId[];
-  /** Hosts that a power device can switch off. */
-  readonly devices: readonly NodeId[];
-  readonly devicesKey: string;
-  readonly watchdog: WatchdogConfig | null;
-}
+/** A message for `vmSubject(cluster, node, topic)`. */
+export type VmMessage = { node: NodeId } & (
+  | { topic: "report"; body: VmReport }
+  | { topic: "report-unchanged"; body: UnchangedReport }
+  | { topic: "report-wanted"; body: ReportWanted }
+  | { topic: "statement"; body: VmAssignment }
+  | { topic: "statement-unchanged"; body: UnchangedAssignment }
+);
 
 export interface VmsDeps extends Pick<LeaseLoopDeps, "nowUs" | "suspendedUs"> {
   readonly recorders: {
@@ -54,8 +50,11 @@ export interface VmsDeps extends Pick<LeaseLoopDeps, "nowUs" | "suspendedUs"> {
   wakeAfter(core: "host" | "master", delayUs: number, wake: () => void): void;
   /** Starts a step, and calls `answer` with its outcome or its failure. */
   begin(step: VmStep, answer: (outcome: VmOutcome) => void): void;
-  publishReport(report: VmReport): void;
-  publishAssignment(assignment: VmAssignment): void;
+  /** Adds what the shell knows about the host. `sequence` must stay the last key. */
+  completeReport(report: VmReport): VmReport;
+  publish(message: VmMessage): void;
+  /** A step of the relocator has thrown. The loop goes on, because it also renews this host's gates. */
+  masterFailed(error: unknown): void;
   /** Loads the newest replica of all hosts' records. The answer is null if none can be reached. */
   loadReplica(answer: (records: StoredRecord[] | null) => void): void;
   /**
@@ -81,9 +80,15 @@ export interface VmsStart {
 const WAKE_LIMIT_US = 60_000_000;
 /** The check for a suspend runs before an input of the host's core is handled, but at most this often. */
 const SUSPENDED_CHECK_US = 1000;
+const FAILURE_SHOWN_US = 600_000_000;
 
 /** Drives both VM cores: the host's, which acts on every node, and the relocator, which acts only on the master. */
 export class VmsLoop {
+  readonly cluster: ClusterReader;
+  readonly master: MasterReader;
+  readonly inventory: Inventory;
+  readonly #reportSender = new ReportSender();
+  #masterFailure: { why: string; atUs: number } | null = null;
   readonly #deps: VmsDeps;
   readonly #bootedAtUs: number;
   readonly #seen = new Set<NodeId>();
@@ -106,16 +111,21 @@ export class VmsLoop {
     this.#settings = settings;
     this.#bootedAtUs = bootedAtUs;
     this.#seen.add(settings.node);
-    this.#host = createVmHostState(this.#hostConfig(), inventory, incarnation, deps.nowUs());
-    this.#relocator = createRelocatorState(this.#relocatorConfig());
+    this.#host = createVmHostState(
+      hostConfigOf(this.#settings, this.#capacity),
+      inventory,
+      incarnation,
+      deps.nowUs(),
+    );
+    this.#relocator = createRelocatorState(relocatorConfigOf(this.#settings, this.#bootedAtUs));
+    const states = { host: () => this.#host, relocator: () => this.#relocator, nowUs: () => deps.nowUs() };
+    this.cluster = new ClusterReader(states);
+    this.master = new MasterReader(states);
+    this.inventory = new Inventory(states.host, () => this.#relocator.cluster);
   }
 
   get host(): Readonly<VmHostState> {
     return this.#host;
-  }
-
-  get relocator(): Readonly<RelocatorState> {
-    return this.#relocator;
   }
 
   /**
@@ -140,10 +150,18 @@ export class VmsLoop {
       code: "NODE_STOPPING",
       message: "This node is being stopped.",
     };
-    const report = this.#host.leaving !== null && plain.able.ok ? { ...plain, able: eligibility } : plain;
+    const able = this.#host.leaving !== null && plain.able.ok ? eligibility : plain.able;
+    const report = { ...plain, able, problems: [...plain.problems, ...this.#masterProblems()] };
     const isClean = this.#host.cleanUnderTerm === report.cleanUnderTerm;
     const lastSent = this.#strays.length === 0 ? report : { ...report, strays: [...this.#strays] };
     return isClean ? lastSent : { ...lastSent, cleanUnderTerm: null };
+  }
+
+  #masterProblems(): ReportMessage["problems"] {
+    const failure = this.#masterFailure;
+    if (failure === null || this.#deps.nowUs() >= failure.atUs + FAILURE_SHOWN_US) return [];
+    const message = `Because of a bug in Quorate, this host has failed to process the cluster's VMs (${failure.why}). Running VMs are not affected, but starts and moves may wait.`;
+    return [{ code: "VM_MASTER_FAILED", message }];
   }
 
   start(): void {
@@ -152,13 +170,13 @@ export class VmsLoop {
 
   configure(settings: VmsSettings): void {
     this.#settings = settings;
-    this.toHost({ kind: "config", config: this.#hostConfig() });
-    this.toMaster({ kind: "config", config: this.#relocatorConfig() });
+    this.toHost({ kind: "config", config: hostConfigOf(this.#settings, this.#capacity) });
+    this.toMaster({ kind: "config", config: relocatorConfigOf(this.#settings, this.#bootedAtUs) });
   }
 
   onCapacity(capacity: { memoryMib: number; vcpus: number }): void {
     this.#capacity = capacity;
-    this.toHost({ kind: "config", config: this.#hostConfig() });
+    this.toHost({ kind: "config", config: hostConfigOf(this.#settings, this.#capacity) });
   }
 
   onGrant(grant: GrantMessage): void {
@@ -181,6 +199,17 @@ export class VmsLoop {
   /** Passes on when other hosts were last heard, because a host that is heard cannot be off. */
   onHeard(hosts: readonly { node: NodeId; atUs: number }[]): void {
     this.toMaster({ kind: "heard", hosts });
+  }
+
+  /** Takes a host's message that its report is unchanged, and asks for the body if this host has missed it. */
+  onUnchangedReport(report: UnchangedReport): void {
+    if (!lacksBody(this.#relocator, report)) return this.toMaster({ kind: "report-unchanged", report });
+    if (!this.#stopped)
+      this.#deps.publish({ topic: "report-wanted", node: report.node, body: { sequence: report.sequence } });
+  }
+
+  onReportWanted({ sequence }: ReportWanted): void {
+    if (this.#reportSender.want(sequence)) this.toHost({ kind: "report-wanted" });
   }
 
   toHost(input: VmHostInput): void {
@@ -207,18 +236,40 @@ export class VmsLoop {
       if (effect.kind === "step") {
         const { id } = effect;
         this.#deps.begin(effect.step, (outcome) => this.toHost({ kind: "done", id, outcome }));
-      } else this.#deps.publishReport(withUnmanagedElsewhere(effect.report, this.#relocator, nowUs));
+      } else this.#publishReport(effect.report, nowUs);
     }
     if (result.reasons.length > 0) this.#deps.notify(result.reasons);
     this.#deps.wakeAfter("host", Math.min(result.wakeAtUs - nowUs, WAKE_LIMIT_US), this.#tickHost);
   }
 
+  #publishReport(own: VmReport, nowUs: number): void {
+    const report = this.#deps.completeReport(withUnmanagedElsewhere(own, this.#relocator, nowUs));
+    const mayAbridge = mayAbridgeReport(this.#host, this.#relocator, nowUs);
+    const unchanged = this.#reportSender.abridge(report, mayAbridge, nowUs);
+    const { node } = report;
+    if (unchanged === null) this.#deps.publish({ topic: "report", node, body: report });
+    else this.#deps.publish({ topic: "report-unchanged", node, body: unchanged });
+  }
+
+  /** After an exception the input is stored once more, because some inputs are never repeated. */
+  #stepMaster(input: RelocatorInput, nowUs: number) {
+    const step = (each: RelocatorInput) =>
+      this.#deps.recorders.master.run(this.#relocator, { input: each, nowUs }, () =>
+        stepRelocator(this.#relocator, each, nowUs),
+      );
+    try {
+      return step(input);
+    } catch (error) {
+      this.#masterFailure = { why: String(error), atUs: nowUs };
+      this.#deps.masterFailed(error);
+      return step({ kind: "failed", input });
+    }
+  }
+
   toMaster(input: RelocatorInput): void {
     if (this.#stopped) return;
     const nowUs = this.#deps.nowUs();
-    const result = this.#deps.recorders.master.run(this.#relocator, { input, nowUs }, () =>
-      stepRelocator(this.#relocator, input, nowUs),
-    );
+    const result = this.#stepMaster(input, nowUs);
     this.#relocator = result.state;
     const strays = straysOf(this.#relocator);
     if (strays.join() !== this.#strays.join()) {
@@ -226,7 +277,10 @@ export class VmsLoop {
       this.#deps.reportChanged();
     }
     for (const effect of result.effects) {
-      if (effect.kind === "statement") this.#deps.publishAssignment(effect.assignment);
+      if (effect.kind === "statement")
+        this.#deps.publish({ topic: effect.kind, node: effect.assignment.to, body: effect.assignment });
+      else if (effect.kind === "statement-unchanged")
+        this.#deps.publish({ topic: effect.kind, node: effect.assignment.to, body: effect.assignment });
       else if (effect.kind === "load-replica")
         this.#deps.loadReplica((records) => this.toMaster({ kind: "replica", term: effect.term, records }));
       else if (effect.kind === "power-off" || effect.kind === "power-status")
@@ -301,51 +355,6 @@ export class VmsLoop {
     this.#deps.switchOff(node, isWanted, (failure) =>
       this.toMaster({ kind: "power-off", node, attempt, failure }),
     );
-  }
-
-  #hostConfig(): VmHostConfig {
-    const { node, tokenUs, machines: vmsConfig, watchdog } = this.#settings;
-    return {
-      node,
-      tokenUs,
-      ...this.#capacity,
-      shutdownGraceUs: vmsConfig.shutdownGraceMs * 1000,
-      storageSettleUs: vmsConfig.storageSettleMs * 1000,
-      rules: vmsConfig.rules,
-      startsPerNode: vmsConfig.startsPerNode,
-      readyAfterMs: vmsConfig.readyAfterMs,
-      joinsStorage: (vmsConfig.luns?.length ?? 0) > 0,
-      watchdogUs: watchdog === null ? null : watchdog.timeoutMs * 1000,
-      storageTimeoutUs: vmsConfig.storagePatienceMs === undefined ? null : vmsConfig.storagePatienceMs * 1000,
-    };
-  }
-
-  #relocatorConfig(): RelocatorConfig {
-    const { node, nodes, tokenUs, machines: vmsConfig, blocked, devices, devicesKey } = this.#settings;
-    return {
-      node,
-      nodes: [...nodes],
-      tokenUs,
-      storageSettleUs: vmsConfig.storageSettleMs * 1000,
-      relocateAfterUs: (vmsConfig.relocateAfterMs ?? 0) * 1000,
-      bootGraceUs: vmsConfig.bootGraceMs * 1000,
-      bootedAtUs: this.#bootedAtUs,
-      devices,
-      devicesKey,
-      policy: {
-        memoryPercent: vmsConfig.memoryPercent,
-        vcpuPercent: vmsConfig.vcpuPercent,
-        maximumPerNode: vmsConfig.maximumPerNode,
-        liveMovesPerNode: vmsConfig.liveMovesPerNode,
-        together: vmsConfig.together,
-        apart: vmsConfig.apart,
-        softTogether: vmsConfig.softTogether,
-        softApart: vmsConfig.softApart,
-        rules: vmsConfig.rules,
-        rebalance: vmsConfig.rebalance,
-        blocked,
-      },
-    };
   }
 }
 

@@ -353,7 +353,11 @@ describe("the departure of a host", () => {
       view: { term: 1, number: 1 },
       members: [1, ...Object.keys(others).map(Number)],
     };
-    const relocator = { ...createRelocatorState(relocatorConfig(1, 0)), reports, quorumStatus };
+    const relocator = {
+      ...createRelocatorState(relocatorConfig(1, 0)),
+      cluster: { revision: 1, reports, replica: [] },
+      quorumStatus,
+    };
     return departureOf(bench.state, relocator, votes, bench.nowUs);
   };
 

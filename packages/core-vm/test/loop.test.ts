@@ -1,6 +1,7 @@
-import type { VmsConfig } from "@quorate/contracts";
+import type { ReportMessage, VmsConfig } from "@quorate/contracts";
 import { beforeEach, expect, it } from "vitest";
-import { VmsLoop, type VmsDeps } from "../src/index.ts";
+import { VmsLoop, type VmMessage, type VmsDeps } from "../src/index.ts";
+import { emptyReport, record } from "./support/master-bench.ts";
 
 let nowUs: number;
 let suspendedForUs: number;
@@ -38,18 +39,20 @@ const vmsConfig: VmsConfig = {
   apart: [],
 };
 
-function vmsLoop(): VmsLoop {
+function vmsLoop(change: Partial<VmsDeps> = {}): VmsLoop {
   const deps: VmsDeps = {
     ...clocks,
     recorders: { host: recorder, master: recorder },
     wakeAfter: () => undefined,
     begin: () => undefined,
-    publishReport: () => undefined,
-    publishAssignment: () => undefined,
+    completeReport: (report) => report,
+    publish: () => undefined,
+    masterFailed: () => undefined,
     loadReplica: () => undefined,
     switchOff: () => undefined,
     notify: () => undefined,
     reportChanged: () => undefined,
+    ...change,
   };
   const settings = {
     ...{ node: 1, nodes: [1, 2, 3], tokenUs: 1_000_000, machines: vmsConfig, blocked: [], devices: [] },
@@ -84,4 +87,41 @@ it("a stopped loop takes no input, and releases the callers that wait for a relo
   loop.toMaster({ kind: "tick" });
   expect(given).toEqual([]);
   expect(isDone).toBe(true);
+});
+
+it("a host that has missed a report asks for it, and does not count the repetition as heard", () => {
+  const sent: VmMessage[] = [];
+  const loop = vmsLoop({ publish: (message) => sent.push(message) });
+  loop.toMaster({ kind: "report", report: emptyReport(2) });
+  nowUs += 5_000_000;
+  loop.onUnchangedReport({ node: 2, incarnation: 1, since: 2, sequence: 3 });
+  expect(sent).toEqual([{ topic: "report-wanted", node: 2, body: { sequence: 3 } }]);
+  expect(loop.cluster.silentHosts()).toEqual([2]);
+  loop.toMaster({ kind: "report", report: { ...emptyReport(2), sequence: 4 } });
+  nowUs += 5_000_000;
+  loop.onUnchangedReport({ node: 2, incarnation: 1, since: 2, sequence: 5 });
+  expect([sent.length, loop.cluster.silentHosts()]).toEqual([1, []]);
+});
+
+it("an exception in the relocator is reported, loses no input, and leaves the host's core running", () => {
+  const failures: unknown[] = [];
+  let isBroken = true;
+  const master: VmsDeps["recorders"]["master"] = {
+    run: (_state, _input, step) => {
+      if (!isBroken) return step();
+      isBroken = false;
+      throw new Error("broken");
+    },
+  };
+  const loop = vmsLoop({
+    recorders: { host: recorder, master },
+    masterFailed: (error) => failures.push(error),
+  });
+  loop.toMaster({ kind: "report", report: { ...emptyReport(2), records: [record()] } });
+  loop.start();
+  expect([failures.length, loop.inventory.find("a")?.node, given]).toEqual([1, 2, ["tick"]]);
+  const plain = { able: { ok: true }, problems: [], cleanUnderTerm: null } as unknown as ReportMessage;
+  expect(loop.withVms(plain).problems).toMatchObject([{ code: "VM_MASTER_FAILED" }]);
+  nowUs += 600_000_000;
+  expect(loop.withVms(plain).problems).toEqual([]);
 });

@@ -157,7 +157,7 @@ describe("an unmanaged VM", () => {
   it("on a silent host is known to a new master from another host", () => {
     const witness = started(withUnmanaged([ATTACHED]));
     const passedOn = () => {
-      const own = witness.state.reports[1];
+      const own = witness.state.cluster.reports[1];
       return own && withUnmanagedElsewhere(own, witness.state, witness.nowUs).unmanagedElsewhere;
     };
     expect(passedOn()).toBeUndefined();

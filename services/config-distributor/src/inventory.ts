@@ -4,6 +4,7 @@ import {
   vmSubject,
   type NodeId,
   QuorateError,
+  ReportWantedSchema,
   type VmReport,
   VmReportSchema,
 } from "@quorate/contracts";
@@ -13,6 +14,7 @@ import { InventoryStore } from "./inventory-store.ts";
 const REQUEST_TIMEOUT_MS = 2000;
 const SWEEP_MS = 3600_000;
 const REOPEN_MS = 10_000;
+const RETRY_MS = 1000;
 
 /**
  * Maintains the replica of all nodes' VM records while this node has `replication: on` and VM management is configured.
@@ -22,7 +24,10 @@ export class Inventory {
   readonly #stateDir: string;
   readonly #logger: Logger;
   #store: InventoryStore | null = null;
-  #subscription: BusSubscription | null = null;
+  #subscriptions: BusSubscription[] = [];
+  /** The newest report of each host that is not stored completely. An unchanged report is not sent again soon. */
+  readonly #incomplete = new Map<NodeId, VmReport>();
+  #retry: NodeJS.Timeout | undefined;
   readonly #fetching = new Set<string>();
   /** The record lists that are stored with all their definitions. A repeated report carries the same list object. */
   #complete = new WeakSet<VmReport["records"]>();
@@ -61,11 +66,16 @@ export class Inventory {
       this.#reopenTimer = setTimeout(() => this.configure(config), REOPEN_MS);
       return;
     }
-    this.#subscription = this.#bus.subscribeRepeated(
-      vmSubject(clusterName, "*", "report"),
-      VmReportSchema,
-      (report) => this.#applyReport(report),
-    );
+    this.#subscriptions = [
+      this.#bus.subscribeRepeated(vmSubject(clusterName, "*", "report"), VmReportSchema, (report) =>
+        this.#applyReport(report),
+      ),
+      // A report may have changed while this process did not listen.
+      this.#bus.onConnection((isConnected) => {
+        for (const { id } of isConnected ? nodes : [])
+          this.#bus.publish(vmSubject(clusterName, id, "report-wanted"), ReportWantedSchema, {});
+      }),
+    ];
   }
 
   #openStore(): void {
@@ -82,8 +92,10 @@ export class Inventory {
   }
 
   #end(): void {
-    this.#subscription?.unsubscribe();
-    this.#subscription = null;
+    for (const each of this.#subscriptions.splice(0)) each.unsubscribe();
+    clearTimeout(this.#retry);
+    this.#retry = undefined;
+    this.#incomplete.clear();
     this.#store?.close();
     this.#store = null;
   }
@@ -101,13 +113,23 @@ export class Inventory {
     const store = this.#store;
     if (store === null || this.#complete.has(report.records)) return;
     const { node } = report;
-    if (!this.#write("an inventory could not be copied", { node }, () => store.applyReport(report))) return;
-    const missing = report.records.filter(({ definition }) => !store.hasDefinition(definition));
-    for (const { definition } of missing) void this.#fetch(definition, node);
-    if (missing.length === 0) this.#complete.add(report.records);
+    this.#incomplete.set(node, report);
+    if (this.#write("an inventory could not be copied", { node }, () => store.applyReport(report))) {
+      const missing = report.records.filter(({ definition }) => !store.hasDefinition(definition));
+      for (const { definition } of missing) void this.#fetch(definition, node);
+      if (missing.length === 0) {
+        this.#complete.add(report.records);
+        this.#incomplete.delete(node);
+        return;
+      }
+    }
+    this.#retry ??= setTimeout(() => {
+      this.#retry = undefined;
+      for (const each of this.#incomplete.values()) this.#applyReport(each);
+    }, RETRY_MS);
   }
 
-  /** The disk may be full, for example, which must not end the service. The next report or sweep tries again. */
+  /** The disk may be full, for example, which must not end the service. The write is tried again. */
   #write(failure: string, facts: { node?: NodeId }, write: () => void): boolean {
     try {
       write();
@@ -135,7 +157,7 @@ export class Inventory {
       );
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      // The next report causes another attempt.
+      // The report is incomplete, and so is applied again.
     } finally {
       this.#fetching.delete(digest);
     }

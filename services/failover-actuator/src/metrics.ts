@@ -1,5 +1,5 @@
 import type { FailoverEvent, FailoverLoop } from "@quorate/core-failover";
-import { type VmsLoop, runsUnprotected, vmsNotRunning } from "@quorate/core-vm";
+import { type VmsLoop, runsUnprotected } from "@quorate/core-vm";
 import type { Gate } from "@quorate/host";
 import { type Metrics, monotonicUs } from "@quorate/runtime";
 import type { VmComponents } from "./vm/components.ts";
@@ -17,8 +17,7 @@ export function exportMetrics(
     "VMs that should run and do not, at the master; 0 elsewhere",
     [],
     (gauge) => {
-      const relocator = vmLoop()?.relocator;
-      gauge.set(relocator === undefined ? 0 : vmsNotRunning(relocator, monotonicUs()).length);
+      gauge.set(vmLoop()?.master.vmsNotRunning().length ?? 0);
     },
   );
   metrics.gauge(

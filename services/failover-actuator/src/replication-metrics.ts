@@ -1,6 +1,5 @@
 import type { NodeId, ReplicatedVm } from "@quorate/contracts";
-import { silentHosts } from "@quorate/core-vm";
-import { type Metrics, monotonicUs } from "@quorate/runtime";
+import type { Metrics } from "@quorate/runtime";
 import type { VmComponents } from "./vm/components.ts";
 import { replicatedVms } from "./vm/replication/describe-replications.ts";
 
@@ -12,10 +11,8 @@ export interface SeenReplications {
 }
 
 export function seenReplications(components: VmComponents): SeenReplications {
-  const { host, relocator } = components.vmLoop;
-  const nowUs = monotonicUs();
-  const silent = silentHosts(relocator, (host.grant?.nodeLeaseEndUs ?? 0) > nowUs, nowUs);
-  return { node: host.config.node, vms: replicatedVms(components), silent };
+  const { cluster } = components.vmLoop;
+  return { node: cluster.node, vms: replicatedVms(components), silent: cluster.silentHosts() };
 }
 
 /** Only the hosts of a VM's copies export its series, so their number does not grow with the cluster. */

@@ -65,13 +65,23 @@ export function requestSubject(
   return `${nodePrefix(clusterName, node)}.request.${service}.${verb}`;
 }
 
-export const VM_TOPICS = ["report", "statement", "tunnel", "records"] as const;
+export const VM_TOPICS = [
+  "report",
+  "report-unchanged",
+  "report-wanted",
+  "statement",
+  "statement-unchanged",
+  "tunnel",
+  "records",
+] as const;
 export type VmTopic = (typeof VM_TOPICS)[number];
 
 /**
  * The subject for VM messages between the hosts and the master.
  * - `report`: the report of `node`, to all nodes.
  * - `statement`: the master's assignment for `node`.
+ * - `report-unchanged`, `statement-unchanged`: their repetitions, without the body.
+ * - `report-wanted`: a request for the body of the report of `node`.
  * - `tunnel`: libvirt's live-migration traffic to `node`.
  * - `records`: the newest commit of the master `node`.
  */

@@ -55,6 +55,11 @@ export const VM_DECISIONS = {
     rule: "An order that is older than the last one this host accepted is not carried out.",
     otherwise: "A current order would have been carried out. It is sent again automatically.",
   },
+  VM_MASTER_FAILED: {
+    weight: "notable",
+    rule: "After an error in its own code, the master drops its plans and asks all hosts again. Leases are still renewed, so no VM is interrupted.",
+    otherwise: "The problem is listed for ten minutes after the last such error.",
+  },
   VM_FOREIGN: {
     weight: "notable",
     rule: "A VM that Quorate did not start is left alone, unless it is known to belong to another node.",

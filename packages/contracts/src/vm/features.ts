@@ -23,6 +23,8 @@ export const VM_FEATURES = [
   "vm-rules",
   /** The host notices detached disks, and reports those of unmanaged domains. */
   "open-disks",
+  /** The host understands a report or an assignment that is repeated without its body. */
+  "unchanged-messages",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 

@@ -1,4 +1,10 @@
-import { compareViews, type InstanceReport, VM_FEATURES, type VmReport } from "@quorate/contracts";
+import {
+  compareViews,
+  type InstanceReport,
+  isSameJson,
+  VM_FEATURES,
+  type VmReport,
+} from "@quorate/contracts";
 import { instanceKey } from "./operations.ts";
 import {
   isGateClosed,
@@ -31,12 +37,11 @@ export function planReport(context: VmContext): void {
   if (state.instancesSeenAtUs === null) return;
   const content = bodyOf(context);
   const previous = state.lastReport;
-  const text = JSON.stringify(content);
   const { piggybackUs, timerUs } = repeatUs(state.config.tokenUs);
-  if (previous?.content === text && nowUs < previous.atUs + piggybackUs)
+  if (previous !== null && nowUs < previous.atUs + piggybackUs && isSameJson(previous.content, content))
     return wakeAt(context, previous.atUs + timerUs);
   state.sequence += 1;
-  state.lastReport = { content: text, atUs: nowUs };
+  state.lastReport = { content, atUs: nowUs };
   wakeAt(context, nowUs + timerUs);
   context.effects.push({ kind: "report", report: { ...content, sequence: state.sequence } });
 }

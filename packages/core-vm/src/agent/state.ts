@@ -15,6 +15,7 @@ import type {
   VmRecord,
   VmReport,
   VmsConfig,
+  VmAssignment,
 } from "@quorate/contracts";
 import {
   copyEach,
@@ -207,6 +208,8 @@ export interface VmHostState extends StepLedger<VmStep> {
   voidUntilUs: number;
   adopted: PlacementName;
   adoptedView: ViewName;
+  /** The assignment that `adopted` names. The master repeats it without its body. */
+  assignment: VmAssignment | null;
   orders: Record<VmId, HeldOrder>;
   vms: Record<VmId, VmFacts>;
   /**
@@ -245,7 +248,7 @@ export interface VmHostState extends StepLedger<VmStep> {
   /** The watchdog is armed and not being fed. The flag ensures that this is recorded only once. */
   starving: boolean;
   sequence: number;
-  lastReport: { content: string; atUs: number } | null;
+  lastReport: { content: Omit<VmReport, "sequence">; atUs: number } | null;
   /**
    * The term under which this host, while out of the view, holds nothing that the placements do not give it; otherwise
    * null. It is combined with the address core's value in the report to the quorum-evaluator.
@@ -276,6 +279,7 @@ export function createVmHostState(
     voidUntilUs: nowUs,
     adopted: { term: 0, number: 0 },
     adoptedView: { term: 0, number: 0 },
+    assignment: null,
     orders: {},
     vms: {},
     marks,

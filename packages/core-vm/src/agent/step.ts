@@ -4,6 +4,7 @@ import {
   type Issuer,
   type MigrationProgress,
   type StepResult,
+  type UnchangedAssignment,
   type UnmanagedDisks,
   type VmId,
   type VmRecord,
@@ -63,6 +64,9 @@ export type VmHostInput =
   | { kind: "tick" }
   | { kind: "grant"; grant: VmGrant }
   | { kind: "statement"; assignment: VmAssignment }
+  | { kind: "statement-unchanged"; assignment: UnchangedAssignment }
+  /** Another host needs this one's report now. */
+  | { kind: "report-wanted" }
   | { kind: "done"; id: number; outcome: VmOutcome }
   /** A hint that the instances may have changed. It triggers an inspection and is not trusted by itself. */
   | { kind: "changed" }
@@ -133,6 +137,13 @@ function take(context: VmContext, input: VmHostInput): void {
       return takeGrant(context, input.grant);
     case "statement":
       return takeAssignment(context, input.assignment);
+    case "statement-unchanged":
+      // Any other number is that of a delayed message, because the master sends the body until it is acknowledged.
+      if (state.assignment === null || !samePlacement(state.assignment, input.assignment)) return;
+      return takeAssignment(context, { ...state.assignment, ...input.assignment });
+    case "report-wanted":
+      state.lastReport = null;
+      return;
     case "done":
       return takeVmOutcome(context, input.id, input.outcome);
     case "changed":
@@ -215,6 +226,7 @@ function takeAssignment(context: VmContext, assignment: VmAssignment): void {
   const lease = leaseVerdict(state, nowUs) === "yes";
   state.adopted = { term: assignment.term, number: assignment.number };
   state.adoptedView = assignment.view;
+  state.assignment = assignment;
   if (state.leaving !== null && assignment.clears === true)
     state.leaving = { ...state.leaving, acknowledgedAtUs: nowUs };
   takeMarks(state, assignment);

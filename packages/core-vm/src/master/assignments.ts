@@ -1,78 +1,84 @@
-import { compareViews, type NodeId, type VmId, type VmOrder } from "@quorate/contracts";
-import { recordToOrder } from "./desired-holds.ts";
-import { isShutdownHeld } from "./start-order.ts";
-import { isMarkedEverywhere, marksFor } from "./unprotected-marks.ts";
-import type { VmEntry, SentPlacement, RelocatorContext, SentAssignment } from "./state.ts";
+/** Sends an assignment to every host that has reported: on each change, repeatedly until it is acknowledged, and periodically. */
 import {
-  answered,
-  instanceAt,
-  hasArrived,
-  isLeaving,
-  isSameInstance,
-  isSpent,
-  knownVms,
-  newestRecord,
-  recordAt,
-} from "./queries.ts";
-import { comparePlacements, isGivenUp, samePlacement } from "../placement.ts";
+  compareViews,
+  isSameJson,
+  type NodeId,
+  type VmId,
+  type VmOrder,
+  type VmReport,
+} from "@quorate/contracts";
 import { repeatUs, wakeAt } from "@quorate/core-step";
-import type { Migration } from "./vm-state.ts";
+import { ordersByHost } from "./orders.ts";
+import { answered, instanceAt, isLeaving } from "./queries.ts";
+import type { RelocatorContext, SentAssignment, SentPlacement } from "./state.ts";
+import { marksFor } from "./unprotected-marks.ts";
 
-/**
- * Sends an assignment to every host that has reported: on each change, repeatedly until it is acknowledged, and
- * periodically.
- */
-export function planAssignments(context: RelocatorContext): void {
-  for (const node of context.nodes) planAssignment(context, node);
-}
-
-function planAssignment(context: RelocatorContext, node: NodeId): void {
-  const { masterState, quorumStatus, state, nowUs } = context;
-  const report = state.reports[node];
-  if (report === undefined) return;
-  const orders = ordersFor(context, node);
-  const key = JSON.stringify([
-    isLeaving(context, node),
-    marksFor(context, node),
-    ...orders.map((order) => (order.kind === "run" ? { ...order, waitUs: 0 } : order)),
-  ]);
-  const lastSent = masterState.lastSent[node];
-  const resendUs = Math.round(state.config.tokenUs / 5);
-  const isNew =
-    lastSent === undefined ||
-    lastSent.key !== key ||
-    lastSent.incarnation !== report.incarnation ||
-    compareViews(lastSent.view, quorumStatus.view) !== 0;
-  if (isNew) {
-    // The first assignment only asks for a report. It carries `startNumber`, from which reports count as answers.
-    if (lastSent !== undefined || orders.length > 0) masterState.counter += 1;
-    const number =
-      lastSent === undefined && orders.length === 0 ? masterState.startNumber : masterState.counter;
-    const { incarnation } = report;
-    const given = givenBy(lastSent, orders, number);
-    const { view } = quorumStatus;
-    wakeAt(context, nowUs + resendUs);
-    return send(context, node, { key, number, incarnation, view, sentAtUs: nowUs, orders, given });
+/** Sends the assignments that the pass has changed. */
+export function sendChangedAssignments(context: RelocatorContext): void {
+  for (const [node, orders] of ordersByHost(context)) {
+    const report = context.state.cluster.reports[node];
+    // The first assignment has no orders unless the host has answered. Later ones do not wait for a new incarnation's
+    // answer.
+    const isFirst = context.masterState.lastSent[node] === undefined && !answered(context, node);
+    if (report !== undefined) sendIfChanged(context, report, isFirst ? [] : orders);
   }
-  const unheard = report.adopted.term !== masterState.term || report.adopted.number < lastSent.number;
-  const unconfirmed = orders.some((order) => {
-    const instance = instanceAt(context, node, order.vm);
-    return instance !== null && !instance.confirmed && order.kind !== "destroy";
-  });
-  const { piggybackUs, timerUs } =
-    unheard || unconfirmed ? { piggybackUs: resendUs, timerUs: resendUs } : repeatUs(state.config.tokenUs);
-  if (nowUs < lastSent.sentAtUs + piggybackUs) return wakeAt(context, lastSent.sentAtUs + timerUs);
-  wakeAt(context, nowUs + timerUs);
-  send(context, node, { ...lastSent, orders, sentAtUs: nowUs });
 }
 
-function send(context: RelocatorContext, node: NodeId, lastSent: SentAssignment): void {
-  const { masterState, state, effects } = context;
-  masterState.lastSent[node] = lastSent;
-  const { number, incarnation, view, orders } = lastSent;
+function sendIfChanged(context: RelocatorContext, report: VmReport, orders: VmOrder[]): void {
+  const { masterState, quorumStatus, nowUs } = context;
+  const { node, incarnation } = report;
+  const { view } = quorumStatus;
+  const body = { ...(isLeaving(context, node) ? { clears: true } : {}), ...marksFor(context, node), orders };
+  const isUnconfirmed = orders.some(
+    ({ vm, kind }) => kind !== "destroy" && instanceAt(context, node, vm)?.confirmed === false,
+  );
+  const lastSent = masterState.lastSent[node];
+  if (
+    lastSent?.incarnation === incarnation &&
+    compareViews(lastSent.view, view) === 0 &&
+    isSameJson(lastSent.body, body)
+  ) {
+    masterState.lastSent[node] = { ...lastSent, isUnconfirmed };
+    return;
+  }
+  // The first assignment only asks for a report. It carries `startNumber`, from which reports count as answers.
+  if (lastSent !== undefined || orders.length > 0) masterState.counter += 1;
+  const number =
+    lastSent === undefined && orders.length === 0 ? masterState.startNumber : masterState.counter;
+  const given = givenBy(lastSent, orders, number);
+  send(context, node, { body, isUnconfirmed, number, incarnation, view, sentAtUs: nowUs, given }, false);
+}
+
+/** Repeats the assignments that are due. Its cost does not depend on the VMs, because it runs for every input. */
+export function repeatAssignments(context: RelocatorContext): void {
+  const { masterState, state, nowUs } = context;
+  const { tokenUs } = state.config;
+  const resendUs = Math.round(tokenUs / 5);
+  const [soon, usual] = [{ piggybackUs: resendUs, timerUs: resendUs }, repeatUs(tokenUs)];
+  for (const node of masterState.nodes) {
+    const [lastSent, report] = [masterState.lastSent[node], state.cluster.reports[node]];
+    if (lastSent === undefined || report === undefined) continue;
+    const isAdopted = report.adopted.term === masterState.term && report.adopted.number >= lastSent.number;
+    const { piggybackUs, timerUs } = isAdopted && !lastSent.isUnconfirmed ? usual : soon;
+    const isDue = nowUs >= lastSent.sentAtUs + piggybackUs;
+    wakeAt(context, (isDue ? nowUs : lastSent.sentAtUs) + timerUs);
+    if (!isDue) continue;
+    const hasBody = isAdopted && report.features?.includes("unchanged-messages") === true;
+    send(context, node, { ...lastSent, sentAtUs: nowUs }, hasBody);
+  }
+}
+
+function send(context: RelocatorContext, node: NodeId, sent: SentAssignment, hostHasBody: boolean): void {
+  const { masterState, state, effects, nowUs } = context;
+  masterState.lastSent[node] = sent;
+  const { number, incarnation, view, body } = sent;
   const head = { term: masterState.term, view, number, from: state.config.node, to: node, incarnation };
-  const clears = isLeaving(context, node) ? { clears: true } : {};
-  effects.push({ kind: "statement", assignment: { ...head, ...clears, ...marksFor(context, node), orders } });
+  if (hostHasBody) return void effects.push({ kind: "statement-unchanged", assignment: head });
+  const orders = body.orders.map((order) => {
+    if (order.kind !== "run") return order;
+    return { ...order, waitUs: Math.max(0, (masterState.table[order.vm]?.notBeforeUs ?? 0) - nowUs) };
+  });
+  effects.push({ kind: "statement", assignment: { ...head, ...body, orders } });
 }
 
 /**
@@ -93,76 +99,4 @@ function givenBy(
     given[order.vm] = { placement: order.placement, withdrawnBy: null };
   }
   return given;
-}
-
-function ordersFor(context: RelocatorContext, node: NodeId): VmOrder[] {
-  // The first assignment has no orders unless the host has answered. Later ones do not wait for a new incarnation's
-  // answer.
-  if (context.masterState.lastSent[node] === undefined && !answered(context, node)) return [];
-  return knownVms(context).flatMap((vm) => orderFor(context, node, vm) ?? []);
-}
-
-function orderFor(context: RelocatorContext, node: NodeId, vm: VmId): VmOrder | null {
-  const entry = context.masterState.table[vm];
-  if (entry === undefined) return null;
-  if (entry.state.owner === node) return ownerOrder(context, node, entry);
-  const { state } = entry;
-  if (state.name === "migrating" && state.migration.to === node) {
-    const record = recordToOrder(context, vm);
-    if (record === undefined || state.migration.awaitsTarget === true) return null;
-    return { kind: "incoming", vm, placement: state.migration.target, from: state.owner, record };
-  }
-  const { owner } = state;
-  const instance = instanceAt(context, node, vm);
-  // The VM is forgotten or stopped, so an instance that was started under its name outside Quorate is left alone,
-  // behind closed gates.
-  const isTheirs = instance?.placement === null && isLeftAlone(context, vm);
-  if (instance !== null && !isTheirs) return { kind: "destroy", vm, owner, forget: false };
-  const record = recordAt(context, node, vm);
-  const outdated = record !== null && comparePlacements(record.placement, entry.placement) < 0;
-  if (outdated && owner !== null && samePlacement(recordAt(context, owner, vm)?.placement, entry.placement)) {
-    return { kind: "destroy", vm, owner, forget: true };
-  }
-  return null;
-}
-
-function isLeftAlone(context: RelocatorContext, vm: VmId): boolean {
-  const record = newestRecord(context, vm)?.record;
-  if (record === undefined) return false;
-  return isGivenUp(record) || (record.wanted === "stopped" && record.released !== null);
-}
-
-function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): VmOrder | null {
-  const { vm, placement, state } = entry;
-  const record = recordToOrder(context, vm);
-  if (record === undefined) return null;
-  if (isSpent(context, node, vm, placement)) return null;
-  // A stranded VM is destroyed like another host's, so gate, instance and connections are gone before the placement is
-  // released.
-  if (state.name === "stranded") return { kind: "destroy", vm, owner: state.restart.to, forget: false };
-  const mark = entry.mark === undefined ? {} : { mark: entry.mark };
-  if (state.name === "migrating" && maySend(context, vm, state.migration)) {
-    const { to, target, bandwidthMibPerS } = state.migration;
-    const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
-    return { kind: "migrate", vm, placement, to, target, ...limit, ...mark };
-  }
-  const instance = instanceAt(context, node, vm);
-  // A VM that has just migrated must be resumed before its guest can shut down. Until then it could only be destroyed.
-  const isToWake = isSameInstance(instance, placement) && hasArrived(instance);
-  const isToEnd =
-    record.wanted !== "running" || state.name === "restarting" || state.name === "stopping-with-host";
-  if (isToEnd && !isToWake && !isShutdownHeld(context, entry))
-    return { kind: "stop", vm, placement, ...(state.name === "restarting" ? mark : {}) };
-  const waitUs = Math.max(0, entry.notBeforeUs - context.nowUs);
-  const stays = entry.staysBehind ? { stays: true } : {};
-  const marked = state.name !== "migrating" && isMarkedEverywhere(context, vm) ? { marked: true } : {};
-  const fence = entry.fence === undefined ? {} : { fence: entry.fence };
-  return { kind: "run", vm, placement, record, waitUs, ...fence, ...stays, ...marked };
-}
-
-/** Whether the source may send the VM: the target is ready for it, or the migration began under an earlier master. */
-function maySend(context: RelocatorContext, vm: VmId, migration: Migration): boolean {
-  const target = instanceAt(context, migration.to, vm);
-  const isReady = isSameInstance(target, migration.target) && (target.confirmed || hasArrived(target));
-  return (isReady || migration.awaitsTarget === true) && !migration.cancelled;
 }

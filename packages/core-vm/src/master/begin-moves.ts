@@ -20,14 +20,8 @@ import { markOf } from "./move-marks.ts";
 import { canReceive, goesLive, isMovable, targetOf } from "./move-targets.ts";
 import { candidateNodes, lacksDisk, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
 import { instanceAt, isBackSoon, isHandingOver, isLeaving, isTooOld, managedVms } from "./queries.ts";
-import {
-  isIn,
-  type MasterState,
-  type OwnedEntry,
-  type RelocatorContext,
-  type StoredRecord,
-  type VmEntry,
-} from "./state.ts";
+import { isIn, type MasterState, type OwnedEntry, type RelocatorContext, type VmEntry } from "./state.ts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { RETRY_MOST_US } from "./states/placed.ts";
 import { changeState } from "./vm-state.ts";
 
@@ -63,7 +57,8 @@ export function beginMoves(context: RelocatorContext): void {
       !drainWaitsForBackup(context, entry) &&
       !isDrainPaused(context, entry);
     const wanted = isUrgent || isDrained();
-    if (!wanted || context.nowUs < entry.retryAtUs || !isMovable(context, entry, newest.record)) continue;
+    if (!wanted || waitsUntil(context, entry.retryAtUs) || !isMovable(context, entry, newest.record))
+      continue;
     const isLive = goesLive(entry, newest.record) && !restartsForProcessor(context, entry, newest, asked?.to);
     if (isLive && waitsForSlot(context, entry, entry.state.owner)) continue;
     const target = asked?.to ?? targetOf(context, entry, newest, isLive);
@@ -145,7 +140,7 @@ function unreachedAt(context: RelocatorContext, { vm, state }: OwnedEntry, recor
 
 /**
  * Enforces `live_moves_per_node`. Migrations share a host's network and memory, and too many at once would never
- * complete. The next report triggers another check.
+ * complete.
  */
 function waitsForSlot({ state, masterState }: RelocatorContext, { vm }: VmEntry, node: NodeId): boolean {
   const most = state.config.policy.liveMovesPerNode;
@@ -202,7 +197,7 @@ function whyNotMoved(
   if (backup !== null) return backup;
   const diskless = [entry.state.owner, to].find((node) => lacksDisk(context, node));
   if (diskless !== undefined) return `the disk of node ${diskless} is not writable`;
-  if (context.nowUs < entry.retryAtUs) return "its last move has just failed";
+  if (waitsUntil(context, entry.retryAtUs)) return "its last move has just failed";
   const nodes = candidateNodes(context).filter(({ node }) => node === to);
   if (nodes.length === 0) return "that node does not accept VMs at present";
   if (lacksCopy(context, to, record)) return "that node has no current copy of the VM's disks";

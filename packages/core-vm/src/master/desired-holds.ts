@@ -12,7 +12,7 @@ import { dropOwner } from "./vm-state.ts";
  * predecessor acknowledged.
  */
 export function isDesiredRead({ state, masterState }: RelocatorContext): boolean {
-  return state.desired === undefined || state.desired.term >= masterState.term;
+  return state.cluster.desired === undefined || state.cluster.desired.term >= masterState.term;
 }
 
 /**
@@ -21,7 +21,7 @@ export function isDesiredRead({ state, masterState }: RelocatorContext): boolean
  * confirms while the new owner is not heard.
  */
 export function recordToOrder(context: RelocatorContext, vm: VmId): VmRecord | undefined {
-  const { desired, reports } = context.state;
+  const { desired, reports } = context.state.cluster;
   const record = newestRecord(context, vm)?.record;
   if (record === undefined || record.applied !== undefined || desired === undefined) return record;
   const entry = desiredOf(desired.vms, vm);
@@ -33,7 +33,7 @@ export function recordToOrder(context: RelocatorContext, vm: VmId): VmRecord | u
 
 /** Returns the forgotten VMs whose UUID or disks this VM has, and which may still run somewhere. */
 function replacedBy(context: RelocatorContext, vm: VmId): VmId[] {
-  const replaces = desiredOf(context.state.desired?.vms ?? {}, vm)?.replaces ?? [];
+  const replaces = desiredOf(context.state.cluster.desired?.vms ?? {}, vm)?.replaces ?? [];
   return replaces.filter((old) => {
     const record = newestRecord(context, old)?.record;
     return record?.wanted === "undefined" && !isGivenUp(record);
@@ -69,7 +69,7 @@ export function disownReplaced(context: RelocatorContext): void {
     const entry = masterState.table[vm];
     if (entry !== undefined) dropOwner(context, entry);
   };
-  for (const [vm, desired] of Object.entries(state.desired?.vms ?? {})) {
+  for (const [vm, desired] of Object.entries(state.cluster.desired?.vms ?? {})) {
     if (desired.replaces?.length) replacedBy(context, vm).forEach(disown);
     if (desired.createdBy === 0) continue;
     const entry = masterState.table[vm];

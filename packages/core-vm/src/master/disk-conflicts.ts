@@ -2,7 +2,8 @@
 import { type DiskConflict, isSameImage, quotedForShell, type VmId } from "@quorate/contracts";
 import { imagesOf, isInDefinition, type OpenOverlap, openOverlapsOf, runningDigests } from "./open-disks.ts";
 import { forecastContext, managedVms } from "./queries.ts";
-import type { RelocatorContext, RelocatorState, StoredRecord } from "./state.ts";
+import type { RelocatorContext, RelocatorState } from "./state.ts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
 
 /** Returns each managed VM of which another VM has a disk open. Undefined on a node that is not master. */
 export function diskConflicts(state: RelocatorState, nowUs: number): DiskConflict[] | undefined {

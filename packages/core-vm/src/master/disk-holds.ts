@@ -4,7 +4,8 @@ import { waitsUntil } from "@quorate/core-step";
 import { remedyOf, useText } from "./disk-conflicts.ts";
 import { imagesOf, type OpenOverlap, openOverlapsOf, overlapsOf, unreadUsers } from "./open-disks.ts";
 import { instanceAt, isSameInstance, managedVms, newestRecord, settledAtUs } from "./queries.ts";
-import { block, type RelocatorContext, type StoredRecord, type VmLack } from "./state.ts";
+import { block, type RelocatorContext, type VmLack } from "./state.ts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { dropOwner } from "./vm-state.ts";
 
 /** Reading the disks of a new definition or domain normally takes milliseconds, and a few seconds for thousands. */
@@ -62,7 +63,7 @@ export function waitsForUnreadDisks(context: RelocatorContext, vm: VmId): boolea
 /** Tells the planner that no host could start the VM, so that a running one is not shut down for a restart. */
 export function disksInUse(context: RelocatorContext, stored: StoredRecord): VmLack[] {
   const holder = firstHolder(context, stored);
-  return holder === undefined ? [] : [{ what: lackText(holder), nodes: context.nodes, only: "start" }];
+  return holder === undefined ? [] : [{ what: lackText(holder), nodes: [...context.nodes], only: "start" }];
 }
 
 function lackText({ mine, user }: OpenOverlap): string {
@@ -84,7 +85,9 @@ export function disksSettledAtUs(context: RelocatorContext, vm: VmId): number {
 /** A start may wait minutes for its turn (`starts_per_node`), and another VM may open its disk meanwhile. */
 export function withdrawQueuedStarts(context: RelocatorContext): void {
   if (
-    !Object.values(context.state.reports).some(({ copies }) => copies.some(({ queued }) => queued === true))
+    !Object.values(context.state.cluster.reports).some(({ copies }) =>
+      copies.some(({ queued }) => queued === true),
+    )
   )
     return;
   for (const { entry, newest } of managedVms(context)) {

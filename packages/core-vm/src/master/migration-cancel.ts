@@ -4,7 +4,7 @@
  */
 import { type Issuer, quotedForShell, type VmId } from "@quorate/contracts";
 import type { VmEntry, OwnedEntry, MasterState, RelocatorContext } from "./state.ts";
-import { waitsUntil } from "@quorate/core-step";
+import { waitsUntil, wakeAt } from "@quorate/core-step";
 import { updateMigration } from "./vm-state.ts";
 
 /** Each attempt slows the guest down and fills the network, so a drain does not repeat it at once. */
@@ -34,6 +34,7 @@ export function isDrainPaused(context: RelocatorContext, entry: VmEntry): boolea
   const { vm, moveFailure, drainPausedUntilUs } = entry;
   if (!waitsUntil(context, drainPausedUntilUs)) return false;
   const minutes = Math.ceil((drainPausedUntilUs - context.nowUs) / 60_000_000);
+  wakeAt(context, drainPausedUntilUs - (minutes - 1) * 60_000_000);
   const now =
     moveFailure === null ? "" : ` To try now: quorate vm move ${quotedForShell(vm)} ${moveFailure.to}`;
   const message = `${vm} stays for now, because its live migration was cancelled or made no progress. The drain tries again in ${minutes} min.${now}`;

@@ -9,7 +9,7 @@ import type { VmEntry, RelocatorContext } from "./state.ts";
  */
 function neededProcessor({ state }: RelocatorContext, entry: VmEntry) {
   const { owner } = entry.state;
-  const report = owner === null ? undefined : state.reports[owner];
+  const report = owner === null ? undefined : state.cluster.reports[owner];
   return report?.hostCpuVms?.includes(entry.vm) === true ? report.processor : undefined;
 }
 
@@ -19,7 +19,7 @@ export function unlikeHosts(context: RelocatorContext, entry: VmEntry): Readonly
   const unlike = new Map<NodeId, string>();
   if (needed === undefined) return unlike;
   for (const node of context.nodes) {
-    const offered = context.state.reports[node]?.processor;
+    const offered = context.state.cluster.reports[node]?.processor;
     const difference = offered === undefined ? null : processorDifference(needed, offered);
     if (difference !== null) unlike.set(node, difference);
   }
@@ -33,7 +33,9 @@ export function unlikeHosts(context: RelocatorContext, entry: VmEntry): Readonly
 export function forLiveMigration(context: RelocatorContext, entry: VmEntry, vm: PlanVm): PlanVm {
   if (neededProcessor(context, entry) === undefined) return vm;
   const unlike = unlikeHosts(context, entry);
-  const unknown = context.nodes.filter((node) => context.state.reports[node]?.processor === undefined);
+  const unknown = context.nodes.filter(
+    (node) => context.state.cluster.reports[node]?.processor === undefined,
+  );
   const only = (vm.only ?? context.nodes).filter((node) => !unlike.has(node));
   return { ...vm, only, avoid: [...vm.avoid, ...unknown] };
 }
@@ -51,7 +53,8 @@ export function restartHint({ vm }: VmEntry): string {
 export function withProcessors(context: RelocatorContext, entry: VmEntry, reason: Reason): Reason {
   const unlike = unlikeHosts(context, entry);
   if (unlike.size === 0) return reason;
-  const isStopping = entry.state.owner !== null && context.state.reports[entry.state.owner]?.leaving === true;
+  const isStopping =
+    entry.state.owner !== null && context.state.cluster.reports[entry.state.owner]?.leaving === true;
   const hint = isStopping ? "" : ` ${restartHint(entry)}`;
   return {
     ...reason,

@@ -4,7 +4,8 @@ import type { PlanPolicy, PlanVm } from "../planner/planner.ts";
 import { forLiveMigration, withProcessors } from "./migration-cpu.ts";
 import { candidateNodes, isFreeBut, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
 import { instanceAt, isFenced, isLeaving, isSameInstance, isTooOld, managedVms } from "./queries.ts";
-import type { OwnedEntry, RelocatorContext, StoredRecord, VmEntry } from "./state.ts";
+import type { OwnedEntry, RelocatorContext, VmEntry } from "./state.ts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
 
 export function goesLive(entry: VmEntry, record: VmRecord): boolean {
   return record.move !== "restart" && !entry.moveBroken;

@@ -12,7 +12,8 @@ export function vmsNotRunning(state: RelocatorState, nowUs: number): VmId[] {
   if (masterState === null || quorumStatus === null) return Object.keys(blocked);
   const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
   const silent = new Set(silentHosts(state, true, nowUs));
-  const isCurrent = (node: NodeId) => !silent.has(node) && state.reports[node]?.hypervisorSilent !== true;
+  const isCurrent = (node: NodeId) =>
+    !silent.has(node) && state.cluster.reports[node]?.hypervisorSilent !== true;
   const idle = managedVms(context).flatMap(({ entry, newest }) => {
     const { vm } = entry;
     const { owner } = entry.state;

@@ -11,7 +11,8 @@ import { desiredOf } from "../desired.ts";
 import { comparePlacements, samePlacement } from "../placement.ts";
 import { holdsNone, isFenced, isFencedFor, isRemoved, newestRecord, possibleHolders } from "./queries.ts";
 import { entryNamed } from "./readiness.ts";
-import type { RelocatorContext, StoredRecord } from "./state.ts";
+import type { RelocatorContext } from "./state.ts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { unmanagedByHost } from "./unmanaged-disks.ts";
 
 /** Where a set of images comes from. Whether they are open is decided by `openOn`, because a step changes that. */
@@ -82,7 +83,7 @@ function indexOf(context: RelocatorContext): DiskIndex {
 
 /** Their instances may have been replaced, but the last writes can still be in transit. */
 function recordsOfFencedHosts(context: RelocatorContext): StoredRecord[] {
-  const { reports, replica } = context.state;
+  const { reports, replica } = context.state.cluster;
   const fenced = context.nodes.filter((node) => isFenced(context, node));
   return [
     ...fenced.flatMap((node) => (reports[node]?.records ?? []).map((record) => ({ node, record }))),
@@ -132,7 +133,7 @@ export function openOverlapsOf(
   digest: string,
   isForecast = false,
 ): OpenOverlap[] {
-  const replaces = desiredOf(context.state.desired?.vms ?? {}, stored.record.vm)?.replaces ?? [];
+  const replaces = desiredOf(context.state.cluster.desired?.vms ?? {}, stored.record.vm)?.replaces ?? [];
   return overlapsOf(context, stored, digest).flatMap((overlap) => {
     const { user, theirs } = overlap;
     const node = openOn(context, user, isForecast);

@@ -11,7 +11,8 @@ import {
 import { hugepagesOf, lacksOf, planWithFallback, withoutLacks } from "./requirements.ts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "../planner/planner.ts";
 import { waitForHost } from "./relocate-after.ts";
-import { block, type VmEntry, type StoredRecord, type RelocatorContext } from "./state.ts";
+import { block, type VmEntry, type RelocatorContext } from "./state.ts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import {
   managedVms,
   instanceAt,

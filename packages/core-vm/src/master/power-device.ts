@@ -89,6 +89,9 @@ export function takeAttempt(
 function mayBeAsked(context: RelocatorContext, node: NodeId): boolean {
   const { state, quorumStatus, nowUs } = context;
   if (quorumStatus.disarmed || context.masterState.proofs[node] !== undefined) return false;
+  // `whyNotOff` objects for a token after the host was last heard.
+  if (!quorumStatus.members.includes(node))
+    wakeAt(context, (state.heardAtUs[node] ?? 0) + state.config.tokenUs);
   // A power-off would also end the host's unprotected VMs, and such a host may be silent on purpose.
   if (whyNotOff(state, node, nowUs) !== null || hasUnprotected(context, node)) return false;
   return !mayBeBooting(context, node);

@@ -1,6 +1,7 @@
 import type { Issuer, NodeId } from "@quorate/contracts";
 import type { OffProof, RelocatorState, RelocatorContext } from "./state.ts";
-import { buildRecordIndex, ungatedHolders } from "./queries.ts";
+import { indexOf } from "../cluster/vm-index.ts";
+import { ungatedHolders } from "./queries.ts";
 
 /**
  * Proofs that a host is off, for VMs that an expired lease alone does not fence (INV-3 beyond the gates). A proof
@@ -17,7 +18,7 @@ export function whyNotOff(state: RelocatorState, node: NodeId, nowUs: number): s
   if (quorumStatus.members.includes(node)) return `Node ${node} is a member of the cluster, so it is on.`;
   const fence = quorumStatus.fences.find((each) => each.node === node);
   if (fence === undefined) {
-    const isAwaited = !config.nodes.includes(node) && ungatedHolders(buildRecordIndex(state)).includes(node);
+    const isAwaited = !config.nodes.includes(node) && ungatedHolders(indexOf(state.cluster)).includes(node);
     if (!isAwaited) return `Node ${node} has not dropped out of the cluster.`;
   } else if (fence.verdict !== "yes" || fence.atUs === null)
     return `Node ${node} is not fenced yet, so it may still run VMs.`;

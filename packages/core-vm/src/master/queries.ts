@@ -8,37 +8,35 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import { withDesired } from "../desired.ts";
-import { marksOf, unprotectedOn } from "./unprotected-marks.ts";
+import { indexOf, type VmIndex } from "../cluster/vm-index.ts";
+import { unprotectedOn } from "./unprotected-marks.ts";
 import {
   copyMasterState,
   type VmEntry,
-  type StoredRecord,
-  type RecordIndex,
-  type HostIndex,
   type ActiveMasterState,
   type RelocatorState,
   RelocatorContext,
 } from "./state.ts";
-import { comparePlacements, compareRecords, isGated, samePlacement } from "../placement.ts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
+import { comparePlacements, isGated, samePlacement } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 import { migrationOf } from "./vm-state.ts";
 
 /** Whether a host has accepted an assignment of this mastership, and so will obey no older one. */
 export function answered(context: RelocatorContext, node: NodeId): boolean {
-  const adopted = context.state.reports[node]?.adopted;
+  const adopted = context.state.cluster.reports[node]?.adopted;
   const { term, startNumber } = context.masterState;
   return adopted !== undefined && adopted.term === term && adopted.number >= startNumber;
 }
 
 /** Returns a host's report if it has answered this master. */
 export function reportOf(context: RelocatorContext, node: NodeId): VmReport | null {
-  return answered(context, node) ? (context.state.reports[node] ?? null) : null;
+  return answered(context, node) ? (context.state.cluster.reports[node] ?? null) : null;
 }
 
 /** Whether the host is being stopped, according to its newest report. */
 export function isLeaving({ state }: Pick<RelocatorContext, "state">, node: NodeId): boolean {
-  return state.reports[node]?.leaving === true;
+  return state.cluster.reports[node]?.leaving === true;
 }
 
 /**
@@ -46,7 +44,7 @@ export function isLeaving({ state }: Pick<RelocatorContext, "state">, node: Node
  * there.
  */
 export function isBackSoon({ state }: Pick<RelocatorContext, "state">, node: NodeId): boolean {
-  return isLeaving({ state }, node) && state.reports[node]?.keepsLocal === true;
+  return isLeaving({ state }, node) && state.cluster.reports[node]?.keepsLocal === true;
 }
 
 /**
@@ -77,7 +75,7 @@ export function isFenced(context: RelocatorContext, node: NodeId): boolean {
  * have done so as master, or under a record that still says `gated`. A host that has never reported does not count,
  * or no such VM could start after a power failure that one host does not survive.
  */
-export function isTooOld({ at }: RecordIndex, node: NodeId, { storages }: VmRecord): boolean {
+export function isTooOld({ at }: VmIndex, node: NodeId, { storages }: VmRecord): boolean {
   const features = at.get(node)?.features;
   if (features === undefined) return false;
   return storages.some((storage) => {
@@ -178,43 +176,17 @@ export function possibleHolders(context: RelocatorContext, vm: VmId, record: VmR
   return context.nodes.filter((node) => !holdsNone(context, node, vm) && !isFencedFor(context, node, record));
 }
 
-/** Indexes the reports, the replica and the cluster's records. They do not change during the rest of the call. */
-export function buildRecordIndex({ reports, replica, desired }: RelocatorState): RecordIndex {
-  const all = Object.values(reports);
-  const newest = new Map<VmId, StoredRecord>();
-  const consider = (each: StoredRecord) => {
-    const before = newest.get(each.record.vm);
-    if (before === undefined || compareRecords(each.record, before.record) > 0)
-      newest.set(each.record.vm, each);
-  };
-  const at = new Map<NodeId, HostIndex>();
-  for (const { node, records, copies, marks = [], features = [] } of all) {
-    for (const record of records) consider({ node, record });
-    at.set(node, { features, records: byName(records), copies: byName(copies), marks: byName(marks) });
-  }
-  for (const each of replica) consider(each);
-  for (const [vm, each] of Object.entries(desired?.vms ?? {}))
-    newest.set(vm, withDesired(newest.get(vm), each));
-  return { newest, names: [...newest.keys()].sort(), at, marks: marksOf(all, newest) };
-}
-
 /** Creates a context on a copy of the master's state, for a forecast. Changes to it are discarded. */
 export function forecastContext(state: ActiveMasterState, nowUs: number): RelocatorContext {
   const clone = { ...state, masterState: copyMasterState(state.masterState), blocked: {} };
-  return new RelocatorContext(clone, buildRecordIndex(state), state.config.nodes, nowUs);
-}
-
-function byName<Of extends { vm: VmId }>(all: readonly Of[]): ReadonlyMap<VmId, Of> {
-  const named = new Map<VmId, Of>();
-  for (const each of all) named.set(each.vm, each);
-  return named;
+  return new RelocatorContext(clone, indexOf(state.cluster), state.config.nodes, nowUs);
 }
 
 /**
  * Returns the hosts that may run a VM without a lease: those with the newest, unreleased record of a VM that is not
  * gated or for which they are too old, and those that a mark names.
  */
-export function ungatedHolders(known: RecordIndex): NodeId[] {
+export function ungatedHolders(known: VmIndex): NodeId[] {
   const ungated = [...known.newest.values()].filter(
     ({ node, record }) => record.released === null && (!isGated(record) || isTooOld(known, node, record)),
   );
@@ -250,8 +222,8 @@ export function managedVms({
  * still be booting.
  */
 export function mayBeBooting(context: RelocatorContext, node: NodeId): boolean {
-  const { seen, reports, config } = context.state;
-  if (seen.includes(node) || reports[node] !== undefined) return false;
+  const { seen, cluster, config } = context.state;
+  if (seen.includes(node) || cluster.reports[node] !== undefined) return false;
   return waitsUntil(context, config.bootedAtUs + config.bootGraceUs);
 }
 
@@ -259,7 +231,7 @@ export function mayBeBooting(context: RelocatorContext, node: NodeId): boolean {
  * Returns the strays: hosts outside the view that have an instance of a VM which was given to another host. Their own
  * claim to be clean may predate that placement. The result is empty on a node that is not master.
  */
-export function straysOf({ masterState, quorumStatus, reports }: RelocatorState): NodeId[] {
+export function straysOf({ masterState, quorumStatus, cluster: { reports } }: RelocatorState): NodeId[] {
   if (masterState === null || quorumStatus === null) return [];
   const hasAnothers = (node: NodeId) =>
     reports[node]?.copies.some(({ vm }) => {

@@ -7,7 +7,8 @@ import {
 } from "@quorate/contracts";
 import { isDesiredRead, waitsForDesired } from "./desired-holds.ts";
 import { isHostAwaited, waitForHost } from "./relocate-after.ts";
-import type { VmEntry, StoredRecord, RelocatorContext } from "./state.ts";
+import type { VmEntry, RelocatorContext } from "./state.ts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import {
   answered,
   instanceAt,

@@ -1,13 +1,7 @@
-import {
-  assertNever,
-  compareViews,
-  type DesiredVm,
-  type Issuer,
-  type NodeId,
-  type StepResult,
-  type VmId,
-  type VmReport,
-} from "@quorate/contracts";
+import type { NodeId, StepResult } from "@quorate/contracts";
+import { indexOf, type VmIndex } from "../cluster/vm-index.ts";
+import { type RelocatorInput, takeInput } from "./inputs.ts";
+import { paceAfterInput, paceAfterPass } from "./pace.ts";
 import { clearStoppingHosts } from "./stopping-hosts.ts";
 import { disownReplaced } from "./desired-holds.ts";
 import { isReading, withdrawQueuedStarts } from "./disk-holds.ts";
@@ -17,7 +11,7 @@ import { WAITS_FOR_HOST } from "./relocate-after.ts";
 import { placeAll } from "./place.ts";
 import { askDevices, takeAttempt } from "./power-device.ts";
 import { confirmOff, reviewProofs } from "./power-off-proofs.ts";
-import { planAssignments } from "./assignments.ts";
+import { repeatAssignments, sendChangedAssignments } from "./assignments.ts";
 import { balance } from "./balance/automatic.ts";
 import { beginMoves } from "./begin-moves.ts";
 import { reviewGuests } from "./guest-restarts.ts";
@@ -25,45 +19,16 @@ import { orderShutdowns } from "./start-order.ts";
 import { reviewAll } from "./review.ts";
 import {
   copyMasterState,
-  type VmQuorumStatus,
-  type StoredRecord,
-  type RecordIndex,
   type MasterState,
-  type RelocatorConfig,
+  type ActiveMasterState,
   type RelocatorEffect,
   type RelocatorState,
   RelocatorContext,
 } from "./state.ts";
-import { answered, isFenced, buildRecordIndex, knownVms, ungatedHolders } from "./queries.ts";
+import { answered, isFenced, knownVms, ungatedHolders } from "./queries.ts";
 import { WAITS_FOR_RETURN } from "./wait-reasons.ts";
 import { wakeAt } from "@quorate/core-step";
 import { cancelMove, recordCancellation } from "./migration-cancel.ts";
-
-export type RelocatorInput =
-  | { kind: "tick" }
-  | { kind: "judgement"; quorumStatus: VmQuorumStatus }
-  | { kind: "report"; report: VmReport }
-  /** The answer to `load-replica`. `records` is null if no replicating node can be reached. */
-  | { kind: "replica"; term: number; records: StoredRecord[] | null }
-  /** Entries of the cluster's records, from the master of `term`. `isComplete` means that there are no others. */
-  | { kind: "desired"; changed: readonly DesiredVm[]; isComplete: boolean; term: number }
-  /** The hosts that have been heard since this host's kernel started. */
-  | { kind: "seen"; nodes: readonly NodeId[] }
-  /** When other hosts were last heard. */
-  | { kind: "heard"; hosts: readonly { node: NodeId; atUs: number }[] }
-  /** An operator's confirmation that this host is off. It has no effect if `whyNotOff` objects. */
-  | { kind: "confirm-off"; node: NodeId; by?: Issuer | undefined }
-  /** The result from a power device. A null `failure` means that the host is off. */
-  | { kind: "power-off"; node: NodeId; attempt: number; failure: string | null }
-  | ({ kind: "move"; vm: VmId } & Omit<MasterState["moves"][VmId], "askedAtUs">)
-  | { kind: "cancel-move"; vm: VmId; by?: Issuer | undefined }
-  | { kind: "images"; added: NonNullable<RelocatorState["images"]>; removed: readonly string[] }
-  | {
-      kind: "lacks";
-      lacks: NonNullable<RelocatorState["lacks"]>;
-      hugepages?: NonNullable<RelocatorState["hugepages"]>;
-    }
-  | { kind: "config"; config: RelocatorConfig };
 
 /**
  * The relocator: the core that places and moves VMs on the master. On other nodes it only stores its inputs. It does
@@ -79,32 +44,59 @@ export function stepRelocator(
 ): StepResult<RelocatorState, RelocatorEffect> {
   const state = { ...before };
   const idle = { state, effects: [], reasons: [], wakeAtUs: Number.MAX_SAFE_INTEGER };
-  take(state, input, nowUs);
+  const urgency = takeInput(state, input, nowUs);
   const { quorumStatus } = state;
   if (quorumStatus === null || !quorumStatus.master) {
     state.masterState = null;
     state.blocked = {};
     return idle;
   }
+  if (nowUs < (state.pausedUntilUs ?? 0)) return { ...idle, wakeAtUs: state.pausedUntilUs ?? 0 };
+  const { term, masterLeaseEndUs } = quorumStatus;
+  if (state.masterState !== null)
+    state.masterState = {
+      ...state.masterState,
+      pace: paceAfterInput(state.masterState.pace, urgency, nowUs),
+    };
   // A master whose lease has lapsed, for example while it was frozen, sends and decides nothing.
-  if (nowUs >= quorumStatus.masterLeaseEndUs) {
+  if (nowUs >= masterLeaseEndUs) {
     if (state.masterState !== null) state.masterState = keepForLater(state.masterState, input, nowUs);
     return idle;
   }
-  const { term } = quorumStatus;
   const goesOn = state.masterState?.term === term ? state.masterState : null;
-  const masterState =
-    goesOn === null ? newMasterState(term, term > (state.usedTerm ?? term), nowUs) : copyMasterState(goesOn);
-  state.usedTerm = term;
-  const known = buildRecordIndex(state);
-  const activeState = Object.assign(state, {
-    masterState,
-    quorumStatus,
-    blocked: { ...state.blocked },
-  });
-  const context = new RelocatorContext(activeState, known, nodesOf(state, quorumStatus, known), nowUs);
-  wakeAt(context, quorumStatus.masterLeaseEndUs);
-  if (goesOn === null) {
+  const masterState = goesOn ?? newMasterState(term, term > (state.usedTerm ?? term), nowUs);
+  const active = { ...state, masterState, quorumStatus, usedTerm: term };
+  const context =
+    nowUs >= masterState.pace.passAtUs
+      ? makePass(active, input, goesOn === null, nowUs)
+      : withoutPass(active, nowUs);
+  const { status, passAtUs } = context.masterState.pace;
+  // The pass that is about to follow may withdraw an order.
+  if (status !== "changed") repeatAssignments(context);
+  wakeAt(context, passAtUs);
+  wakeAt(context, masterLeaseEndUs);
+  return context.result();
+}
+
+/** Returns a context in which only `lastSent` may be modified. */
+function withoutPass(state: ActiveMasterState, nowUs: number): RelocatorContext {
+  const masterState = { ...state.masterState, lastSent: { ...state.masterState.lastSent } };
+  return new RelocatorContext({ ...state, masterState }, indexOf(state.cluster), masterState.nodes, nowUs);
+}
+
+/** Compares every VM's desired state with what the hosts report, and gives the orders that follow. */
+function makePass(
+  before: ActiveMasterState,
+  input: RelocatorInput,
+  isFirst: boolean,
+  nowUs: number,
+): RelocatorContext {
+  const known = indexOf(before.cluster);
+  const masterState = { ...copyMasterState(before.masterState), nodes: nodesOf(before, known) };
+  const state = { ...before, masterState, blocked: { ...before.blocked } };
+  const context = new RelocatorContext(state, known, masterState.nodes, nowUs);
+  if (isFirst) {
+    const { term } = masterState;
     context.effects.push({ kind: "load-replica", term });
     const message = `This node is the new master (term ${term}). It will start no VM until it knows what runs on each host.`;
     context.recordReason("VM_REIGN", message, { term });
@@ -129,10 +121,11 @@ export function stepRelocator(
   clearStoppingHosts(context);
   orderShutdowns(context);
   askDevices(context);
-  planAssignments(context);
+  sendChangedAssignments(context);
   markRelocated(context);
   dropBlocks(context);
-  return context.result();
+  masterState.pace = paceAfterPass(before, context);
+  return context;
 }
 
 function askToMove(
@@ -148,6 +141,7 @@ function askToMove(
 
 /** Retains the inputs that will not be repeated while the lease has lapsed. It makes no decisions. */
 function keepForLater(before: MasterState, input: RelocatorInput, nowUs: number): MasterState {
+  if (input.kind !== "cancel-move" && input.kind !== "move" && input.kind !== "power-off") return before;
   const masterState = copyMasterState(before);
   if (input.kind === "cancel-move") cancelMove(masterState, input.vm, nowUs);
   if (input.kind === "move") askToMove(masterState, input, nowUs);
@@ -161,103 +155,10 @@ function keepForLater(before: MasterState, input: RelocatorInput, nowUs: number)
  * Returns all hosts that may have an instance. A host that was removed from the node list is fenced for its gated VMs,
  * but may still run one that is not gated.
  */
-function nodesOf(state: RelocatorState, quorumStatus: VmQuorumStatus, known: RecordIndex): NodeId[] {
+function nodesOf({ config, quorumStatus }: ActiveMasterState, known: VmIndex): NodeId[] {
   const absent = quorumStatus.fences.map(({ node }) => node);
-  const all = new Set([...state.config.nodes, ...quorumStatus.members, ...absent, ...ungatedHolders(known)]);
+  const all = new Set([...config.nodes, ...quorumStatus.members, ...absent, ...ungatedHolders(known)]);
   return [...all].sort((left, right) => left - right);
-}
-
-function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void {
-  switch (input.kind) {
-    case "tick":
-    case "move":
-    case "cancel-move":
-    case "confirm-off":
-    case "power-off":
-      return;
-    case "lacks":
-      state.lacks = input.lacks;
-      if (input.hugepages === undefined) delete state.hugepages;
-      else state.hugepages = input.hugepages;
-      return;
-    case "images": {
-      const images = { ...state.images, ...input.added };
-      for (const digest of input.removed) delete images[digest];
-      state.images = images;
-      return;
-    }
-    case "heard":
-      for (const { node, atUs } of input.hosts) hear(state, node, atUs);
-      return;
-    case "judgement": {
-      const known = state.quorumStatus;
-      const { quorumStatus } = input;
-      const older =
-        known !== null &&
-        (quorumStatus.stampUs < known.stampUs || compareViews(quorumStatus.view, known.view) < 0);
-      if (!older) state.quorumStatus = quorumStatus;
-      state.usedTerm ??= quorumStatus.term;
-      return;
-    }
-    case "report": {
-      const { report } = input;
-      const known = state.reports[report.node];
-      const newer =
-        known === undefined ||
-        report.incarnation > known.incarnation ||
-        (report.incarnation === known.incarnation && report.sequence > known.sequence);
-      if (!newer) return;
-      state.reports = { ...state.reports, [report.node]: remembered(report, known) };
-      state.reportedAtUs = { ...state.reportedAtUs, [report.node]: nowUs };
-      if (report.storageGone.length > 0) {
-        const lost = Object.fromEntries(report.storageGone.map((storage) => [storage, nowUs]));
-        const known = state.storageLostAtUs[report.node];
-        state.storageLostAtUs = { ...state.storageLostAtUs, [report.node]: { ...known, ...lost } };
-      }
-      if (report.node === state.config.node)
-        state.ownLeavingSinceUs = report.leaving === true ? (state.ownLeavingSinceUs ?? nowUs) : null;
-      hear(state, report.node, nowUs);
-      return;
-    }
-    case "replica":
-      // A replica that an earlier mastership requested is older than the one that this master waits for.
-      if (state.masterState?.term !== input.term) return;
-      state.replica = input.records ?? state.replica;
-      state.masterState = { ...state.masterState, replica: input.records === null ? "none" : "here" };
-      return;
-    case "desired": {
-      const changed = Object.fromEntries(input.changed.map((each) => [each.record.vm, each]));
-      state.desired = {
-        vms: input.isComplete ? changed : { ...state.desired?.vms, ...changed },
-        term: input.term,
-      };
-      return;
-    }
-    case "seen":
-      state.seen = [...input.nodes].sort((left, right) => left - right);
-      return;
-    case "config":
-      // A result from a power device that has since been reconfigured or removed proves nothing.
-      if (state.masterState !== null && state.config.devicesKey !== input.config.devicesKey)
-        state.masterState = { ...state.masterState, attempts: {} };
-      state.config = input.config;
-      return;
-    default:
-      assertNever(input);
-  }
-}
-
-/**
- * A host that has lost its records gets them back later. Until then, the records from its previous report are retained.
- */
-function remembered(report: VmReport, known: VmReport | undefined): VmReport {
-  if (report.recordsLost !== true || known === undefined) return report;
-  const named = new Set(report.records.map(({ vm }) => vm));
-  return { ...report, records: [...report.records, ...known.records.filter(({ vm }) => !named.has(vm))] };
-}
-
-function hear(state: RelocatorState, node: NodeId, atUs: number): void {
-  if (atUs > (state.heardAtUs[node] ?? 0)) state.heardAtUs = { ...state.heardAtUs, [node]: atUs };
 }
 
 function newMasterState(term: number, isFirstOfTerm: boolean, nowUs: number): MasterState {
@@ -269,6 +170,8 @@ function newMasterState(term: number, isFirstOfTerm: boolean, nowUs: number): Ma
     counter: nowUs,
     sinceUs: nowUs,
     isFirstOfTerm,
+    pace: { status: "changed", passAtUs: nowUs, batchUs: 0 },
+    nodes: [],
     table: {},
     lastSent: {},
     moves: {},
@@ -298,7 +201,7 @@ function markRelocated(context: RelocatorContext): void {
   wakeAt(context, context.nowUs + 1);
 }
 
-function dropBlocks(context: RelocatorContext): void {
-  const known = new Set(knownVms(context));
-  for (const vm of Object.keys(context.state.blocked)) if (!known.has(vm)) delete context.state.blocked[vm];
+function dropBlocks({ state, known, masterState }: RelocatorContext): void {
+  for (const vm of Object.keys(state.blocked))
+    if (!known.newest.has(vm) && !Object.hasOwn(masterState.table, vm)) delete state.blocked[vm];
 }

@@ -1,4 +1,5 @@
-import { sortedValues } from "@quorate/core-step";
+import { knownVms } from "./queries.ts";
+import { entryNamed } from "./readiness.ts";
 import type { EntryIn, RelocatorContext } from "./state.ts";
 import { reviewLeaving } from "./states/leaving.ts";
 import { reviewMigrating } from "./states/migrating.ts";
@@ -26,5 +27,8 @@ function review<Name extends VmStateName>(context: RelocatorContext, entry: Entr
 }
 
 export function reviewAll(context: RelocatorContext): void {
-  for (const entry of sortedValues(context.masterState.table)) review(context, entry, entry.state.name);
+  for (const vm of knownVms(context)) {
+    const entry = entryNamed(context, vm);
+    if (entry !== undefined) review(context, entry, entry.state.name);
+  }
 }

@@ -16,8 +16,8 @@ const LATE_US = 3_000_000;
  * lease (`hasLease`), this host's list of members may be out of date and is not used.
  */
 export function silentHosts(state: RelocatorState, hasLease: boolean, nowUs: number): NodeId[] {
-  const { config, quorumStatus, reports, reportedAtUs } = state;
-  return Object.values(reports).flatMap(({ node }) => {
+  const { config, quorumStatus, cluster, reportedAtUs } = state;
+  return Object.values(cluster.reports).flatMap(({ node }) => {
     const isMember = node === config.node || (hasLease && quorumStatus?.members.includes(node) === true);
     const limitUs = isMember ? Math.max(LATE_US, 2 * config.tokenUs) : config.tokenUs;
     return nowUs - (reportedAtUs[node] ?? 0) > limitUs ? node : [];

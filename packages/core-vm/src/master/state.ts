@@ -1,6 +1,5 @@
 import type {
   ImageUse,
-  InstanceReport,
   Issuer,
   MoveMark,
   MovePurpose,
@@ -10,15 +9,13 @@ import type {
   Reason,
   ReasonCode,
   StorageFence,
-  UnprotectedMark,
+  UnchangedAssignment,
   ViewName,
   VmId,
-  VmOrder,
-  VmRecord,
-  VmReport,
   VmAssignment,
 } from "@quorate/contracts";
-import type { DesiredVms } from "../desired.ts";
+import { type ClusterVms, createClusterVms } from "../cluster/cluster-vms.ts";
+import type { VmIndex } from "../cluster/vm-index.ts";
 import type { PlanPolicy } from "../planner/planner.ts";
 import type { VmState, VmStateName } from "./vm-state.ts";
 import { copyEach, StepContext } from "@quorate/core-step";
@@ -146,14 +143,16 @@ export interface SentPlacement {
   withdrawnBy: number | null;
 }
 
-/** The last assignment that was sent to a host. `key` is its content, for detecting changes. */
+/** The last assignment that was sent to a host. */
 export interface SentAssignment {
-  key: string;
+  /** Every `waitUs` is 0 here, because it shrinks while the assignment stays the same. */
+  body: Omit<VmAssignment, keyof UnchangedAssignment>;
+  /** The host reports an instance that waits for the confirmation that a repetition brings. */
+  isUnconfirmed: boolean;
   number: number;
   incarnation: number;
   view: ViewName;
   sentAtUs: number;
-  orders: VmOrder[];
   given: Record<VmId, SentPlacement>;
 }
 
@@ -180,6 +179,18 @@ export interface OffAttempt {
   isStatusOnly?: true;
 }
 
+export interface Pace {
+  /**
+   * - `changed`: something has changed since the last pass.
+   * - `active`: the last pass has decided something, so the next one may too.
+   * - `settled`: a pass would decide nothing before `passAtUs`.
+   */
+  readonly status: "changed" | "active" | "settled";
+  readonly passAtUs: number;
+  /** How long changes are collected before a pass. */
+  readonly batchUs: number;
+}
+
 /**
  * The master's state within one term and one incarnation. None of it is stored; a new master rebuilds it from the
  * hosts' reports.
@@ -195,6 +206,9 @@ export interface MasterState {
    * table.
    */
   isFirstOfTerm: boolean;
+  pace: Pace;
+  /** The hosts of the last pass, sorted. */
+  nodes: readonly NodeId[];
   table: Record<VmId, VmEntry>;
   lastSent: Record<NodeId, SentAssignment>;
   /** The moves that were requested and have not begun. */
@@ -260,14 +274,9 @@ export interface HugepagePools {
 export interface RelocatorState {
   config: RelocatorConfig;
   quorumStatus: VmQuorumStatus | null;
-  /** The newest report of each host, from any term. */
-  reports: Record<NodeId, VmReport>;
-  /** The hosts' records, as the replica has them. */
-  replica: StoredRecord[];
-  /**
-   * The cluster's committed records, as the master of `term` provided them. Absent if the shell does not supply them.
-   */
-  desired?: { vms: DesiredVms; term: number };
+  cluster: ClusterVms;
+  /** The sequence of each host's newest report, changed or not. */
+  sequences: Record<NodeId, number>;
   /** The hosts that have been heard since this host's kernel started. */
   seen: NodeId[];
   /** When each host's newest report arrived, on this host's clock. */
@@ -284,6 +293,8 @@ export interface RelocatorState {
   masterState: MasterState | null;
   /** The newest term in which this host may have placed VMs. Null until the first quorum status. */
   usedTerm: number | null;
+  /** After an exception, the master decides nothing until then. */
+  pausedUntilUs?: number;
   /** Since when this node's own host has been stopping. */
   ownLeavingSinceUs: number | null;
   /** For each VM that should run or move and cannot, the reason why. */
@@ -292,6 +303,7 @@ export interface RelocatorState {
 
 export type RelocatorEffect =
   | { kind: "statement"; assignment: VmAssignment }
+  | { kind: "statement-unchanged"; assignment: UnchangedAssignment }
   /** Fetches the newest replica of all hosts' records. The `replica` input answers it. */
   | { kind: "load-replica"; term: number }
   /**
@@ -304,43 +316,17 @@ export type RelocatorEffect =
   /** The new master has ordered all relocations that it can, so the `relocated` marker may be written. */
   | { kind: "relocated"; term: number };
 
-/** A record and the host that stores it. */
-export interface StoredRecord {
-  node: NodeId;
-  record: VmRecord;
-}
-
-/**
- * An index of the reports and the replica by VM, because each call of the core looks up every one of thousands of VMs.
- */
-export interface RecordIndex {
-  /** The newest record of each VM, from the reports and the replica, with the operator's commands applied. */
-  newest: ReadonlyMap<VmId, StoredRecord>;
-  /** The names of those VMs, sorted. */
-  names: readonly VmId[];
-  at: ReadonlyMap<NodeId, HostIndex>;
-  /** The marks of the VMs that may run without a lease. */
-  marks: ReadonlyMap<VmId, UnprotectedMark>;
-}
-
-export interface HostIndex {
-  features: readonly string[];
-  records: ReadonlyMap<VmId, VmRecord>;
-  copies: ReadonlyMap<VmId, InstanceReport>;
-  marks: ReadonlyMap<VmId, UnprotectedMark>;
-}
-
 export class RelocatorContext extends StepContext<RelocatorState, RelocatorEffect> {
-  readonly known: RecordIndex;
+  readonly known: VmIndex;
   readonly masterState: MasterState;
   readonly quorumStatus: VmQuorumStatus;
   /**
    * All hosts that may have an instance, sorted: the node list, and those that the quorum-evaluator counts while the
    * list changes.
    */
-  readonly nodes: NodeId[];
+  readonly nodes: readonly NodeId[];
 
-  constructor(state: ActiveMasterState, known: RecordIndex, nodes: NodeId[], nowUs: number) {
+  constructor(state: ActiveMasterState, known: VmIndex, nodes: readonly NodeId[], nowUs: number) {
     super(state, nowUs);
     this.known = known;
     this.masterState = state.masterState;
@@ -356,8 +342,8 @@ export function createRelocatorState(config: RelocatorConfig): RelocatorState {
   return {
     config,
     quorumStatus: null,
-    reports: {},
-    replica: [],
+    cluster: createClusterVms(),
+    sequences: {},
     seen: [],
     reportedAtUs: {},
     storageLostAtUs: {},

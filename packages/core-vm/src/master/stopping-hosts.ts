@@ -1,5 +1,6 @@
 import type { NodeId, VmRecord } from "@quorate/contracts";
-import { type VmEntry, isOwned, type StoredRecord, type OwnedEntry, type RelocatorContext } from "./state.ts";
+import { type VmEntry, isOwned, type OwnedEntry, type RelocatorContext } from "./state.ts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { candidateNodes, lacksDisk, lacksNetwork, lacksStorage } from "./place.ts";
 import { targetOf } from "./move-targets.ts";
 import { STOP_RETRY_US } from "./states/migrating.ts";

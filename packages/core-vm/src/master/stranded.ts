@@ -1,6 +1,8 @@
 import type { NodeId, VmRecord } from "@quorate/contracts";
+import { waitsUntil } from "@quorate/core-step";
 import { explainNoHost, planFor, planVmOf } from "./place.ts";
-import { isIn, type VmEntry, type StoredRecord, type RelocatorContext } from "./state.ts";
+import { isIn, type VmEntry, type RelocatorContext } from "./state.ts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { canReceive } from "./move-targets.ts";
 import { abortMove } from "./states/migrating.ts";
 import { managedVms, instanceAt, isFenced, isSameInstance } from "./queries.ts";
@@ -51,14 +53,11 @@ export function leaveStorages(context: RelocatorContext): void {
  * Whether the VM's storages have answered that host for as long as all hosts need to notice a change. When a storage
  * returns for all hosts, the first reports it seconds before the last, and no VM should be destroyed because of that.
  */
-function isSteady(
-  { state, masterState, nowUs }: RelocatorContext,
-  node: NodeId,
-  { storages }: VmRecord,
-): boolean {
+function isSteady(context: RelocatorContext, node: NodeId, { storages }: VmRecord): boolean {
+  const { state, masterState } = context;
   const lost = state.storageLostAtUs[node] ?? {};
   return storages.every(
-    (storage) => nowUs - Math.max(masterState.sinceUs, lost[storage] ?? 0) >= STORAGE_KNOWN_US,
+    (storage) => !waitsUntil(context, Math.max(masterState.sinceUs, lost[storage] ?? 0) + STORAGE_KNOWN_US),
   );
 }
 

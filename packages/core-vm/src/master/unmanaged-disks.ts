@@ -3,8 +3,8 @@ import type { NodeId, UnmanagedDisks, VmReport } from "@quorate/contracts";
 import type { RelocatorState } from "./state.ts";
 
 /** Returns the domains by host: from its own report or, if this process has had none, from another host's. */
-export function unmanagedByHost({ reports, config }: RelocatorState): Map<NodeId, UnmanagedDisks[]> {
-  const all = Object.values(reports);
+export function unmanagedByHost({ cluster, config }: RelocatorState): Map<NodeId, UnmanagedDisks[]> {
+  const all = Object.values(cluster.reports);
   const found = new Map(all.map(({ node, unmanaged = [] }) => [node, unmanaged]));
   for (const { node, domains } of all.flatMap(({ unmanagedElsewhere = [] }) => unmanagedElsewhere))
     if (!found.has(node) && config.nodes.includes(node)) found.set(node, domains);

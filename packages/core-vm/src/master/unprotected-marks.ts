@@ -1,30 +1,11 @@
-import type { NodeId, UnprotectedMark, VmId, VmReport, VmAssignment } from "@quorate/contracts";
-import type { StoredRecord, RelocatorContext } from "./state.ts";
+import type { NodeId, UnprotectedMark, VmId, VmAssignment } from "@quorate/contracts";
+import type { RelocatorContext } from "./state.ts";
 import { compareRecords } from "../placement.ts";
 
 /**
  * The master's side of unprotected VMs, which run without a lease (ADR 46). The owner's record may not reach a later
  * master, so every host stores a mark, and any future master finds one on its own disk.
  */
-
-/** Returns, for each VM, the newest mark that no newer record has superseded. */
-export function marksOf(
-  reports: readonly VmReport[],
-  newest: ReadonlyMap<VmId, StoredRecord>,
-): ReadonlyMap<VmId, UnprotectedMark> {
-  const marks = new Map<VmId, UnprotectedMark>();
-  for (const [vm, { node, record }] of newest) {
-    const { unprotected, placement } = record;
-    if (unprotected !== undefined) marks.set(vm, { vm, node, placement, revision: unprotected.revision });
-  }
-  for (const report of reports) {
-    for (const mark of report.marks ?? []) {
-      const known = marks.get(mark.vm) ?? newest.get(mark.vm)?.record;
-      if (known === undefined || compareRecords(mark, known) > 0) marks.set(mark.vm, mark);
-    }
-  }
-  return marks;
-}
 
 /** Returns the node on which the VM may be running without a lease. */
 export function unprotectedOn({ known }: RelocatorContext, vm: VmId): NodeId | undefined {

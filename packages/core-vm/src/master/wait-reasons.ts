@@ -1,7 +1,8 @@
 import type { NodeId, ReasonCode, VmId } from "@quorate/contracts";
 import { hasUnprotected, unprotectedOn } from "./unprotected-marks.ts";
 import { awaitedHosts, waitForHost } from "./relocate-after.ts";
-import { block, type StoredRecord, type RelocatorContext } from "./state.ts";
+import { block, type RelocatorContext } from "./state.ts";
+import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { isFenced, isRemoved, isTooOld, newestRecord, resetAtUs } from "./queries.ts";
 import { waitsUntil } from "@quorate/core-step";
 
@@ -104,7 +105,7 @@ export function waitForHolders(context: RelocatorContext, vm: VmId, holders: rea
  */
 function whyWatchdogUntrusted(context: RelocatorContext, node: NodeId, vm: VmId): string {
   const newest = newestRecord(context, vm);
-  const instance = context.state.reports[node]?.copies.find((each) => each.vm === vm);
+  const instance = context.state.cluster.reports[node]?.copies.find((each) => each.vm === vm);
   if (newest?.node !== node || newest.record.watchdogUs === undefined || instance === undefined) return "";
   if (instance.unguarded === true) return "The watchdog of that host had failed. ";
   return "That host still reports the VM, although its watchdog should have reset it. ";

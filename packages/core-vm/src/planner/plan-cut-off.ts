@@ -1,5 +1,6 @@
 import type { InstanceReport, NodeId, Reason, VmId } from "@quorate/contracts";
 import type { RelocatorState, RelocatorContext } from "../master/state.ts";
+import { withReport } from "../cluster/updates.ts";
 import { beginMoves } from "../master/begin-moves.ts";
 import { forecastContext } from "../master/queries.ts";
 import { destinationOf } from "../master/vm-state.ts";
@@ -11,7 +12,7 @@ export interface PlanCutOff {
   left: { vm: VmId; reason: Reason }[];
 }
 
-interface SupposedLoss {
+export interface SupposedLoss {
   node: NodeId;
   device: string;
   vms: readonly VmId[];
@@ -31,7 +32,7 @@ export function planCutOff(
   nowUs: number,
 ): PlanCutOff {
   const { config, masterState, quorumStatus } = state;
-  const report = state.reports[node];
+  const report = state.cluster.reports[node];
   if (masterState === null || quorumStatus === null || report === undefined) return { moved: [], left: [] };
   const copies = report.copies.map((instance) =>
     vms.includes(instance.vm) && !unnoticed.includes(instance.vm)
@@ -43,7 +44,7 @@ export function planCutOff(
     // Real migrations are limited per host and queue up, but the forecast needs all of them at once.
     config: { ...config, policy: { ...config.policy, liveMovesPerNode: Number.MAX_SAFE_INTEGER } },
     quorumStatus: { ...quorumStatus, disarmed: false },
-    reports: { ...state.reports, [node]: { ...report, copies, networkGone: [device] } },
+    cluster: withReport(state.cluster, { ...report, copies, networkGone: [device] }),
     masterState,
   };
   const context = forecastContext(supposed, nowUs);

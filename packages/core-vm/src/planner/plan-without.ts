@@ -82,7 +82,7 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
     return reason === undefined ? [] : [{ vm, reason: withDeviceWait(context, reason) }];
   });
   const unreachable = supposed.members.flatMap((node) =>
-    (state.reports[node]?.storageGone ?? []).map((storage) => ({ node, storage })),
+    (state.cluster.reports[node]?.storageGone ?? []).map((storage) => ({ node, storage })),
   );
   return { placed, left, unreachable, orderedWithinMs };
 }

@@ -65,7 +65,8 @@ export class Attachments {
       );
       // Nothing stores the unmanaged domains of a silent host, so some process that has heard it must have survived.
       const isKnown = hosts.some(
-        ({ node, alive, relocator }) => alive && !oracle.isFenced(node) && other.node in relocator.reports,
+        ({ node, alive, relocator }) =>
+          alive && !oracle.isFenced(node) && other.node in relocator.cluster.reports,
       );
       const unmanaged = isKnown ? this.#domainsOn(other).map(({ domain }) => domain) : [];
       for (const name of [...managed, ...unmanaged])

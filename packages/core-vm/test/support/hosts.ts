@@ -45,5 +45,11 @@ function asReleased(report: VmReport): VmReport {
 }
 
 export function setPolicy(host: Host, policy: PlanPolicy): void {
-  host.relocator = { ...host.relocator, config: { ...host.relocator.config, policy } };
+  const { config, masterState } = host.relocator;
+  const pace = { status: "changed", passAtUs: 0, batchUs: 0 } as const;
+  host.relocator = {
+    ...host.relocator,
+    config: { ...config, policy },
+    masterState: masterState === null ? null : { ...masterState, pace },
+  };
 }

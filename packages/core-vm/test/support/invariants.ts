@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import type { VmStep } from "../../src/index.ts";
+import { type RelocatorState, stepRelocator, type VmStep } from "../../src/index.ts";
 import { type Host, isOnlyReading, openGate } from "./model.ts";
 import { TOKEN_US } from "./oracle.ts";
 import type { WorldView } from "./world-view.ts";
@@ -66,4 +66,16 @@ export function runningAt(world: WorldView, vm: string): NodeId[] {
       (host) => host.copies.get(vm)?.state === "running" && openGate(host, vm, world.nowUs)?.network === true,
     )
     .map(({ node }) => node);
+}
+
+/** Checks that a master which considers itself settled has a timer for every wait: a pass would decide nothing now. */
+export function missedDecisions(state: RelocatorState, nowUs: number): string[] {
+  const { masterState } = state;
+  if (masterState?.pace.status !== "settled") return [];
+  const due = { ...state, masterState: { ...masterState, pace: { ...masterState.pace, passAtUs: 0 } } };
+  const forced = stepRelocator(due, { kind: "tick" }, nowUs);
+  if (forced.state.masterState?.pace.status === "settled") return [];
+  return [
+    `the master has skipped a pass that decides: ${forced.reasons.map(({ message }) => message).join(" ")}`,
+  ];
 }

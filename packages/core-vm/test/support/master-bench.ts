@@ -42,6 +42,8 @@ export class MasterBench {
   disarmed = false;
   unwell: NonNullable<VmQuorumStatus["unwell"]> = [];
   term = 2;
+  /** The master acts on each input at once, as it does in a small cluster. */
+  endsBatches = true;
   #sequence = 0;
   #view = 1;
 
@@ -82,6 +84,8 @@ export class MasterBench {
         this.askedForStatus.push({ node: effect.node, attempt: effect.attempt });
       if (effect.kind === "statement") this.assignments.set(effect.assignment.to, effect.assignment);
     }
+    if (!this.endsBatches || input.kind === "tick") return;
+    if (this.state.masterState?.pace.status === "changed") this.input({ kind: "tick" });
   }
 
   sendQuorumStatus(): void {
@@ -115,17 +119,12 @@ export class MasterBench {
     this.input({
       kind: "report",
       report: {
-        node,
-        incarnation: 1,
+        ...emptyReport(node),
         sequence: this.#sequence,
         adopted,
         view: assignment?.view ?? { term: 0, number: 0 },
         copies: host.copies,
         records: host.records,
-        failures: [],
-        memoryMib: 1000,
-        vcpus: 4,
-        storageGone: [],
         ...host.change,
       },
     });
@@ -164,6 +163,23 @@ export class MasterBench {
     const atUs = verdict === "yes" ? this.nowUs : null;
     this.fences = [...this.fences.filter((fence) => fence.node !== node), { node, verdict, atUs }];
   }
+}
+
+export function emptyReport(node: NodeId): VmReport {
+  const none = { term: 0, number: 0 };
+  return {
+    node,
+    incarnation: 1,
+    sequence: 1,
+    adopted: none,
+    view: none,
+    copies: [],
+    records: [],
+    failures: [],
+    memoryMib: 1000,
+    vcpus: 4,
+    storageGone: [],
+  };
 }
 
 export const OLD: PlacementName = { term: 1, number: 5 };

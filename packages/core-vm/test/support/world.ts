@@ -28,7 +28,7 @@ import {
 } from "./model.ts";
 import type { Guests } from "./guests.ts";
 import { newHost, reportOf, setPolicy } from "./hosts.ts";
-import { checkGates, evaluateOrder } from "./invariants.ts";
+import { checkGates, evaluateOrder, missedDecisions } from "./invariants.ts";
 import { Oracle, TOKEN_US } from "./oracle.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { newCounts } from "./world-view.ts";
@@ -323,15 +323,15 @@ export class VmWorld {
     this.#deliver(host, () => {
       const result = stepRelocator(host.relocator, input, this.#clock(host));
       host.relocator = result.state;
+      this.violations.push(...missedDecisions(result.state, this.#clock(host)));
       for (const reason of result.reasons) this.trace(`  M${host.node} ${reason.code} ${reason.message}`);
       for (const effect of result.effects) {
         switch (effect.kind) {
-          case "statement": {
-            const { assignment } = effect;
+          case "statement":
+          case "statement-unchanged": {
+            const { to } = effect.assignment;
             this.counts.assigned += 1;
-            this.#send(host.node, assignment.to, () =>
-              this.#vm(this.host(assignment.to), { kind: "statement", assignment }),
-            );
+            this.#send(host.node, to, () => this.#vm(this.host(to), effect));
             break;
           }
           case "load-replica": {

@@ -23,6 +23,10 @@ const ROWS = [
     codes: ["amnesic", "AMNESIC"],
     remedy: "Wait. If the other hosts have no quorum, see what `quorate recover --dry-run` would do.",
   },
+  {
+    codes: ["VM_MASTER_FAILED"],
+    remedy: "Please report it, with the file that `quorate record` saves on that host.",
+  },
   { codes: ["SILENT", "STARTING"], remedy: "Wait a few seconds." },
   {
     codes: ["peer_away"],

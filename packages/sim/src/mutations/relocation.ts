@@ -130,8 +130,8 @@ export const STAYING = guards({
     edits: [
       {
         file: "packages/core-vm/src/master/stranded.ts",
-        find: "Math.max(masterState.sinceUs, lost[storage] ?? 0) >= STORAGE_KNOWN_US",
-        replace: "Math.max(masterState.sinceUs, lost[storage] ?? 0) >= 0",
+        find: "lost[storage] ?? 0) + STORAGE_KNOWN_US",
+        replace: "lost[storage] ?? 0) + 0 * STORAGE_KNOWN_US",
       },
     ],
     breaks: "liveness",

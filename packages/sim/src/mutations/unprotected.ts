@@ -29,7 +29,7 @@ export const UNPROTECTED = guards({
   },
   "marks-count": {
     rule: "A master goes by the hosts' marks where it has not heard the VM's own record.",
-    edits: [{ file: `${VM}/master/unprotected-marks.ts`, find: "of report.marks ?? [])", replace: "of [])" }],
+    edits: [{ file: `${VM}/cluster/marks.ts`, find: "of report.marks ?? [])", replace: "of [])" }],
     attempts: UNHEARD,
   },
   "end-before-protected": {

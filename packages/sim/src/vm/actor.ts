@@ -1,9 +1,11 @@
-import type { NodeId, PlacementName, VmReport, VmAssignment } from "@quorate/contracts";
+import type { NodeId, PlacementName } from "@quorate/contracts";
 import {
   type Departure,
   VmsLoop,
   type VmsSettings,
   type VmsDeps,
+  type VmHostInput,
+  type VmMessage,
   type VmOutcome,
   type VmStep,
 } from "@quorate/core-vm";
@@ -69,16 +71,25 @@ export class VmActor {
     this.loop.configure(this.settings());
   }
 
-  onReport(report: VmReport): void {
-    this.host.disk.vmReplica.set(report.node, report.records);
-    this.loop.toMaster({ kind: "report", report });
+  private receive({ topic, body }: VmMessage): void {
+    if (topic === "report") {
+      this.host.disk.vmReplica.set(body.node, body.records);
+      return this.loop.toMaster({ kind: "report", report: body });
+    }
+    if (topic === "statement") return this.onAssignment({ kind: topic, assignment: body });
+    // An older version does not subscribe to the other topics.
+    if (this.host.isOlder) return;
+    if (topic === "statement-unchanged") return this.onAssignment({ kind: topic, assignment: body });
+    if (topic === "report-unchanged") return this.loop.onUnchangedReport(body);
+    this.loop.onReportWanted(body);
   }
 
-  onAssignment(assignment: VmAssignment): void {
+  private onAssignment(input: VmHostInput): void {
     const before = this.loop.host.adopted;
-    this.loop.toHost({ kind: "statement", assignment });
+    this.loop.toHost(input);
     this.noteAdopted();
-    if (this.loop.host.adopted !== before) this.world.vmChecker?.noteAccepted(this.host, assignment);
+    const { adopted, assignment } = this.loop.host;
+    if (adopted !== before && assignment !== null) this.world.vmChecker?.noteAccepted(this.host, assignment);
   }
 
   private vmsWorld(loopWorld: Pick<VmsDeps, "nowUs" | "suspendedUs">): VmsDeps {
@@ -100,13 +111,15 @@ export class VmActor {
         });
       },
       begin: (step, answer) => this.begin(step, answer),
-      publishReport: (report) =>
-        actuator.performIfAlive(incarnation, "vm-report", () => this.broadcast(report)),
-      publishAssignment: (assignment) => {
-        this.world.vmChecker?.noteAssignment(host, assignment);
-        actuator.performIfAlive(incarnation, "vm-statement", () =>
-          this.send(assignment.to, (actor) => actor.onAssignment(assignment)),
-        );
+      completeReport: (report) => (host.isOlder ? { ...report, features: undefined } : report),
+      publish: (message) => {
+        if (message.topic === "statement") this.world.vmChecker?.noteAssignment(host, message.body);
+        const effect = message.topic.startsWith("statement") ? "vm-statement" : "vm-report";
+        actuator.performIfAlive(incarnation, effect, () => this.publish(message));
+      },
+      // The simulator reports an exception in a core as a violation.
+      masterFailed: (error) => {
+        throw error;
       },
       loadReplica: (answer) => {
         const loaded = actuator.asInput(answer);
@@ -137,9 +150,10 @@ export class VmActor {
     if (this.lastAdopted.adopted !== adopted) this.lastAdopted = { adopted, atUs: this.host.nowUs() };
   }
 
-  private broadcast(own: VmReport): void {
-    const report = this.host.isOlder ? { ...own, features: undefined } : own;
-    for (const node of this.loop.relocator.config.nodes) this.send(node, (actor) => actor.onReport(report));
+  private publish(message: VmMessage): void {
+    const isForAll = message.topic === "report" || message.topic === "report-unchanged";
+    for (const node of isForAll ? this.loop.cluster.nodes : [message.node])
+      this.send(node, (actor) => actor.receive(message));
   }
 
   private send(to: NodeId, take: (actor: VmActor) => void): void {

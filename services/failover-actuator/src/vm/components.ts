@@ -3,16 +3,13 @@ import {
   type FeatureInUse,
   hostsWithout,
   type ReceivedReason,
-  vmSubject,
   type NodeId,
   type PlacementName,
   QuorateError,
-  compiled,
   type VmFeature,
-  VmReportSchema,
-  VmAssignmentSchema,
+  type VmReport,
 } from "@quorate/contracts";
-import { VmsLoop, type VmsSettings } from "@quorate/core-vm";
+import { type Inventory, VmsLoop, type VmsSettings } from "@quorate/core-vm";
 import type { FailoverEvent } from "@quorate/core-failover";
 import { HostStorage, type VmGate } from "@quorate/host";
 import {
@@ -34,7 +31,7 @@ import { FirmwareSync } from "./firmware/firmware-sync.ts";
 import { GateRuleset } from "./gates/ruleset.ts";
 import { GuardWatch } from "./outside/guard-watch.ts";
 import { LeftoverWatch } from "./outside/leftover-watch.ts";
-import { Inventory } from "./inventory/inventory.ts";
+import { publishVmMessage } from "./messages.ts";
 import { VmLoopShell } from "./loop-shell.ts";
 import { MigrationTunnels } from "./migration/tunnel.ts";
 import { askOffer } from "./offers/request-offer.ts";
@@ -147,14 +144,14 @@ export function createComponents(
   const migrations: Migrations = new Migrations({
     ...{ bus, hypervisor, definitions, tunnels },
     targetOf: (node) => networks.migrationTarget(node),
-    reportOf: (node) => vmLoop.relocator.reports[node],
+    reportOf: (node) => vmLoop.cluster.reports[node],
     recordOf: (vm) => vmLoop.host.vms[vm]?.record ?? null,
     bandwidthMibPerS: () => config().machines?.migrationBandwidthMibPerS,
     progressed: (vm, progress) => vmLoop.toHost({ kind: "migration", vm, progress }),
   });
 
   const heardHostsHave = (feature: VmFeature): boolean => {
-    const { reports } = vmLoop.relocator;
+    const { reports } = vmLoop.cluster;
     return (
       hostsWithout(
         feature,
@@ -196,29 +193,27 @@ export function createComponents(
       if (step.kind === "start-copy") offers.starts.onStart(outcome.kind !== "failed");
       return outcome;
     },
-    publishReport: (whole) => {
-      const report = reportForAllHosts(whole, vmLoop.relocator, inventory);
+    completeReport: (whole): VmReport => {
+      const report = reportForAllHosts(whole, vmLoop.cluster, inventory);
       // `sequence` must stay the last key, so that receivers can recognise a repeated report and parse it only once.
-      const message = {
+      return {
         ...migrations.reported(report),
         ...(lost ? { recordsLost: true } : {}),
         ...portals.reported,
         ...leftovers.reported,
         ...storage.reported(report),
         ...replicated.reported(),
-        ...upgrade.reported(vmLoop.relocator),
+        ...upgrade.reported(vmLoop.cluster),
         offer: offers.own.offer.digest,
         firmware: firmware.revision,
         ...report,
       };
-      bus.publish(vmSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), message);
     },
-    publishAssignment: (assignment) =>
-      void bus.publish(
-        vmSubject(clusterName, assignment.to, "statement"),
-        compiled(VmAssignmentSchema),
-        assignment,
-      ),
+    publish: (message) => publishVmMessage(bus, message),
+    masterFailed: (error) => {
+      const stack = error instanceof Error ? error.stack : String(error);
+      logger.error({ code: "VM_MASTER_FAILED", stack }, "the cluster's VMs could not be processed");
+    },
     loadReplica: () => replicas.records(),
     switchOff: (device, isWanted) => devices.switchOff(device, isWanted),
     logReason,
@@ -236,7 +231,7 @@ export function createComponents(
   // CLOCK_MONOTONIC starts at boot, so the boot time is 0.
   const start = { settings: withWatchdog(settings), inventory: stored, incarnation, bootedAtUs: 0 };
   const vmLoop = new VmsLoop(start, shell.deps);
-  const inventory = new Inventory(vmLoop);
+  const { inventory } = vmLoop;
   const records: ClusterRecords = new ClusterRecords({
     ...{ bus, vmLoop, logFailure },
     changed: (news) => {

@@ -12,7 +12,7 @@ import { ReportQueue, type InputRecorder, LoopClock, monotonicUs } from "@quorat
 import { recorderFor } from "./recorder.ts";
 
 export interface VmLoopShellOptions
-  extends Pick<VmsDeps, "suspendedUs" | "publishReport" | "publishAssignment" | "reportChanged"> {
+  extends Pick<VmsDeps, "suspendedUs" | "completeReport" | "publish" | "masterFailed" | "reportChanged"> {
   executeStep(step: VmStep): Promise<VmOutcome>;
   loadReplica(): Promise<{ node: NodeId; record: VmRecord }[] | null>;
   switchOff(node: NodeId, isWanted: () => boolean): Promise<string | null>;
@@ -31,10 +31,10 @@ export class VmLoopShell {
   readonly #inFlight = new Set<Promise<void>>();
 
   constructor(node: NodeId, options: VmLoopShellOptions) {
-    const { suspendedUs, publishReport, publishAssignment, reportChanged } = options;
+    const { suspendedUs, completeReport, publish, masterFailed, reportChanged } = options;
     this.recorders = { host: recorderFor(node, "vm-host"), master: recorderFor(node, "vm-master") };
     this.deps = {
-      ...{ suspendedUs, publishReport, publishAssignment, reportChanged },
+      ...{ suspendedUs, completeReport, publish, masterFailed, reportChanged },
       recorders: this.recorders,
       nowUs: monotonicUs,
       wakeAfter: (core, delayUs, wake) => this.#clocks[core].wakeAfter(delayUs, wake),

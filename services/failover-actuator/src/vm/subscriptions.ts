@@ -1,4 +1,13 @@
-import { vmSubject, type NodeId, VmReportSchema, VmAssignmentSchema } from "@quorate/contracts";
+import {
+  compiled,
+  ReportWantedSchema,
+  UnchangedAssignmentSchema,
+  UnchangedReportSchema,
+  vmSubject,
+  type NodeId,
+  VmReportSchema,
+  VmAssignmentSchema,
+} from "@quorate/contracts";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import type { VmComponents } from "./components.ts";
 
@@ -52,6 +61,31 @@ export function subscribeComponents(
       firmware.onReport(report);
       replicated.copies.follow();
     }),
+    bus.subscribe(
+      vmSubject(clusterName, "*", "report-unchanged"),
+      compiled(UnchangedReportSchema),
+      (unchanged) => {
+        vmLoop.onUnchangedReport(unchanged);
+        const report = vmLoop.cluster.reports[unchanged.node];
+        if (report === undefined) return;
+        // These retry a fetch that has failed.
+        offers.onReport(report);
+        firmware.onReport(report);
+        if (report.node === node) replicated.copies.follow();
+      },
+    ),
+    bus.subscribe(vmSubject(clusterName, node, "report-wanted"), ReportWantedSchema, (wanted) =>
+      vmLoop.onReportWanted(wanted),
+    ),
+    bus.subscribe(
+      vmSubject(clusterName, node, "statement-unchanged"),
+      compiled(UnchangedAssignmentSchema),
+      (assignment) => {
+        if (vmLoop.host.assignment !== null) recordReconciler.fetchFor(vmLoop.host.assignment);
+        vmLoop.toHost({ kind: "statement-unchanged", assignment });
+        recordReconciler.review();
+      },
+    ),
     bus.subscribeRepeated(vmSubject(clusterName, node, "statement"), VmAssignmentSchema, (assignment) => {
       recordReconciler.fetchFor(assignment);
       vmLoop.toHost({ kind: "statement", assignment });

@@ -61,9 +61,7 @@ export class VmSubsystemController {
   /** The bridges of all hosts' VMs, since a failover may bring any of them here. */
   #vmDevices(): string[] {
     if (this.#subsystem === null) return [];
-    const used = Object.values(this.#subsystem.vmLoop.relocator.reports).flatMap(
-      ({ bridges = [] }) => bridges,
-    );
+    const used = Object.values(this.#subsystem.vmLoop.cluster.reports).flatMap(({ bridges = [] }) => bridges);
     return [...new Set(used)].sort();
   }
 

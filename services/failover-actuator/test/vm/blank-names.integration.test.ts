@@ -29,7 +29,7 @@ async function reportAfter(host: VmHost, features: string[]) {
   };
   const rest = { memoryMib: 0, vcpus: 0, storageGone: [], features, sequence: (sequence += 1) };
   host.bus.publish(vmSubject(host.bus.clusterName, 8, "report"), VmReportSchema, { ...report, ...rest });
-  const reports = () => host.components.vmLoop.relocator.reports;
+  const reports = () => host.components.vmLoop.cluster.reports;
   await until("node 8 is heard", () => reports()[8]?.sequence === sequence);
   const last = host.components.vmLoop.host.sequence;
   await until("node 4 reports again", () => (reports()[4]?.sequence ?? 0) > last);

@@ -32,10 +32,7 @@ async function hearNode2(host: VmHost, features: string[], records?: VmRecord[])
   if (own === undefined) throw new Error("no report");
   await host.controller.configure(configFor([2, 4]));
   host.publishQuorum({ members: [2, 4], leader: 2 });
-  await until(
-    "node 2 is a member",
-    () => host.components.vmLoop.relocator.quorumStatus?.members.length === 2,
-  );
+  await until("node 2 is a member", () => host.components.vmLoop.cluster.members?.length === 2);
   const report = { ...own, node: 2, features, ...(records && { records, copies: [] }) };
   host.bus.publish(vmSubject("VMmanager", 2, "report"), VmReportSchema, report);
   await until("node 2 is heard", () => host.components.inventory.reports.length === 2);
@@ -106,13 +103,13 @@ describe("an iSCSI portal that nothing names", () => {
 describe("beside a host of an older version", () => {
   it("a host reports an upgrade, and keeps doing so for a while after the older host is upgraded", async () => {
     const host = await running(ON_ISCSI);
-    const { relocator } = host.components.vmLoop;
-    expect(relocator.reports[4]?.upgrading).toBeUndefined();
+    const { cluster } = host.components.vmLoop;
+    expect(cluster.reports[4]?.upgrading).toBeUndefined();
     await hearNode2(host, VM_FEATURES.slice(0, -1));
-    await until("it is reported", () => host.components.vmLoop.relocator.reports[4]?.upgrading === true);
+    await until("it is reported", () => host.components.vmLoop.cluster.reports[4]?.upgrading === true);
     const watch = new UpgradeWatch();
-    watch.reported(host.components.vmLoop.relocator, 0);
-    expect([100_000, 130_000].map((ms) => watch.reported(relocator, ms))).toEqual([{ upgrading: true }, {}]);
+    watch.reported(host.components.vmLoop.cluster, 0);
+    expect([100_000, 130_000].map((ms) => watch.reported(cluster, ms))).toEqual([{ upgrading: true }, {}]);
   });
 
   it("a web server is stored by address and port, and one given by name prevents a downgrade", async () => {

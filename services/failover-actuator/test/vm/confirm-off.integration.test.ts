@@ -84,7 +84,7 @@ describe("an operator's confirmation that a host is off", () => {
     const four = await site.host(4, config);
     for (const host of [four, six])
       host.publishQuorum({ number: 2, members: [4, 6], leader: 4, fenced: [2] });
-    await until("node 4 leads", () => four.components.vmLoop.relocator.masterState !== null);
+    await until("node 4 leads", () => four.components.vmLoop.master.term !== null);
     const peers = peersMessage(6, 2, "one-way", monotonicUs());
     six.bus.serve("membership", "status", () => ({ peers, counters: {}, problems: [] }));
     await answering(four, 6);

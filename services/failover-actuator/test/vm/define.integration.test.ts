@@ -219,7 +219,7 @@ describe("a VM with another VM's disk", () => {
     );
     // Once the overlay's host is lost, the base image may be reused.
     four.publishQuorum({ members: [4], leader: 8 });
-    await until("node 2 is out", () => four.components.vmLoop.relocator.quorumStatus?.members.length === 1);
+    await until("node 2 is out", () => four.components.vmLoop.cluster.members?.length === 1);
     await four.define("vm5", 5, definitionOf("vm5", 5).replace("name='vm5'", "name='vm1'"));
   });
 

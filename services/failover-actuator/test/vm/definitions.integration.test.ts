@@ -85,12 +85,11 @@ describe("a forgotten VM that is started by hand", () => {
     host.components.vmLoop.toHost({ kind: "changed" });
     await until("it is seen", () => host.components.vmLoop.host.vms["vm1"]?.instance?.state === "running");
     await expect(host.define("vm1", 1)).rejects.toMatchObject({ code: "MACHINE_BUSY" });
-    const { counter } = host.components.vmLoop.relocator.masterState ?? { counter: 0 };
     host.components.vmLoop.toMaster({ kind: "tick" });
     await until("the master has heard of it", () =>
-      (host.components.vmLoop.relocator.reports[4]?.copies ?? []).some(({ vm }) => vm === "vm1"),
+      (host.components.vmLoop.cluster.reports[4]?.copies ?? []).some(({ vm }) => vm === "vm1"),
     );
-    expect(host.components.vmLoop.relocator.masterState?.counter).toBe(counter);
+    expect(host.components.vmLoop.master.stateOf("vm1")).toBeUndefined();
     expect(host.state("vm1")).toBe("running");
   });
 });

@@ -1,5 +1,5 @@
+import type { Inventory } from "@quorate/core-vm";
 import { describe, expect, it } from "vitest";
-import { Inventory } from "../../src/vm/inventory/inventory.ts";
 import { idleLoop, recordOf, reportOf } from "./support/idle-loop.ts";
 
 const recordHolders = (inventory: Inventory, replica: Parameters<Inventory["all"]>[0] = []) =>
@@ -10,14 +10,14 @@ const recordHolders = (inventory: Inventory, replica: Parameters<Inventory["all"
 describe("the inventory of all VMs", () => {
   it("has the newest record of each, by placement and then by revision", () => {
     const vmLoop = idleLoop([recordOf("vm1", { revision: 3 }), recordOf("vm2", { revision: 9 })]);
-    const inventory = new Inventory(vmLoop);
+    const inventory = vmLoop.inventory;
     const moved = recordOf("vm2", { placement: { term: 2, number: 1 } });
     vmLoop.toMaster({ kind: "report", report: reportOf(4, [recordOf("vm1", { revision: 2 }), moved]) });
     expect(recordHolders(inventory)).toEqual({ vm1: "2: 3", vm2: "4: 1" });
   });
 
   it("uses the replica for silent hosts, but never for this host", () => {
-    const inventory = new Inventory(idleLoop([recordOf("vm1")]));
+    const inventory = idleLoop([recordOf("vm1")]).inventory;
     const replica = [
       { node: 2, record: recordOf("vm1", { revision: 7 }) },
       { node: 2, record: recordOf("forgotten") },

@@ -13,10 +13,10 @@ async function hostFor(rules: Omit<VmRules, "vm">, to?: number) {
     freeBytes: node * 1024 ** 3,
   });
   const policy = { blocked: [], rules: [{ vm: "db", ...rules }] };
-  const relocator = { config: { nodes: NODES, policy }, quorumStatus: { members: NODES } };
+  const cluster = { nodes: NODES, policy, members: NODES };
   const wanted = { vm: "db", disks: [], from: { node: 1, paths: [] }, to };
   return (
-    await newCopy({ request } as unknown as Bus, { vmLoop: { relocator } } as unknown as VmComponents, wanted)
+    await newCopy({ request } as unknown as Bus, { vmLoop: { cluster } } as unknown as VmComponents, wanted)
   ).node;
 }
 

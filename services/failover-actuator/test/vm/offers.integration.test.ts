@@ -37,8 +37,8 @@ describe("three hosts", () => {
     two.libvirt.resources.missing.add("vmbr0");
     eight.libvirt.resources.unknown.add("vmbr0");
     await four.define("vm1", 1);
-    await until("node 8 knows it", () => eight.components.vmLoop.relocator.lacks?.["vm1"] !== undefined);
-    expect(eight.components.vmLoop.relocator.lacks).toEqual({
+    await until("node 8 knows it", () => eight.components.vmLoop.master.lacks?.["vm1"] !== undefined);
+    expect(eight.components.vmLoop.master.lacks).toEqual({
       vm1: [{ what: mentioning("bridge", "vmbr0"), nodes: [2] }],
     });
     await expect
@@ -50,14 +50,14 @@ describe("three hosts", () => {
       });
     two.libvirt.resources.missing.clear();
     two.components.offers.own.linksChanged();
-    await until("the master knows it", () => four.components.vmLoop.relocator.lacks?.["vm1"] === undefined);
+    await until("the master knows it", () => four.components.vmLoop.master.lacks?.["vm1"] === undefined);
   });
 
   it("report for which VMs they would refuse a start, until they no longer would", async () => {
     const [two, four, eight] = hosts;
     await four.define("vm1", 1);
     await four.define("vm2", 2);
-    const lacks = () => four.components.vmLoop.relocator.lacks ?? {};
+    const lacks = () => four.components.vmLoop.master.lacks ?? {};
     two.components.offers.own.setRefusals("all", [{ kind: "a", what: "room", remedy: "" }]);
     eight.components.offers.own.setRefusals("one", [{ kind: "b", what: "a name", remedy: "", vms: ["vm2"] }]);
     await until("the master knows both", () => lacks()["vm2"]?.length === 2);

@@ -10,7 +10,7 @@ const withData = (xml: string) => xml.replace("</devices>", `${DATA}</devices>`)
 const withoutData = (xml: string) => xml.replace(/<disk (?:(?!<disk )[^])*?name=.data[^]*?<\/disk>/, "");
 const runs = (vm: string) => host.state(vm) === "running";
 const startedOf = (vm: string) => host.components.vmLoop.host.vms[vm]?.saved?.started;
-const blockedFor = () => host.components.vmLoop.relocator.blocked["vm1"];
+const blockedFor = () => host.components.vmLoop.master.blocked["vm1"];
 
 function change(vm: string, edit: (xml: string) => string): void {
   const guest = host.libvirt.guests.get(vm);

@@ -43,7 +43,7 @@ it("the resyncs that a host receives share its bandwidth, and a limit is set onl
 
 it("a copy that the record has left behind is out of date, although its host still reports it as current", () => {
   const reports = { 4: { diskCopies: [{ copy: "a", state: "current", isUsable: true }] } };
-  const components = { vmLoop: { relocator: { reports, quorumStatus: { members: [4] } } } } as never;
+  const components = { vmLoop: { cluster: { reports, members: [4] } } } as never;
   const shown = (isCurrent: boolean) => reportOfCopy(components, { id: "a", node: 4, isCurrent } as DiskCopy);
   expect([shown(true), shown(false)]).toMatchObject([
     { state: "current", isUsable: true },

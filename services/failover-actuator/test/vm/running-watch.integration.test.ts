@@ -166,7 +166,7 @@ describe("a VM with a backup's snapshot", () => {
     await two.define("vm1", 1);
     await until("it runs", () => two.isOpen(1));
     const plain = two.libvirt.guests.get("vm1")?.xml ?? "";
-    const heard = () => four.components.vmLoop.relocator.reports[2]?.records[0];
+    const heard = () => four.components.vmLoop.cluster.reports[2]?.records[0];
     snapshot(two);
     await until("the master knows", () => heard()?.snapshot === OVERLAY);
     expect(heard()).toMatchObject({ storage: "local", gated: false, started: { gated: false } });

@@ -210,7 +210,7 @@ describe("a storage that does not answer", () => {
     await until("the other node lacks its storage", () => goneAt(four).includes(SAN));
     two.publishQuorum(null);
     four.publishQuorum({ number: 2, members: [4], fenced: [2] });
-    const blocked = () => four.components.vmLoop.relocator.blocked["vm1"]?.code;
+    const blocked = () => four.components.vmLoop.master.blocked["vm1"]?.code;
     await until("the storage is blamed", () => blocked() === "VM_STORAGE_GONE");
     expect(four.state("vm1")).toBe("none");
     four.storages.refusing.clear();
@@ -467,12 +467,12 @@ describe("the configuration", () => {
     const host = await site.host(4, drainedUntil(Date.now() + 3_600_000));
     host.publishQuorum({});
     await host.define("vm1", 1);
-    await until("it waits", () => host.components.vmLoop.relocator.blocked["vm1"] !== undefined);
-    expect(host.components.vmLoop.relocator.config.policy.blocked).toEqual([4]);
+    await until("it waits", () => host.components.vmLoop.master.blocked["vm1"] !== undefined);
+    expect(host.components.vmLoop.cluster.policy.blocked).toEqual([4]);
     const endMs = Date.now() + 500;
     await host.controller.configure(drainedUntil(endMs));
     await until("it runs", () => host.isOpen(1));
     expect(Date.now()).toBeGreaterThanOrEqual(endMs);
-    expect(host.components.vmLoop.relocator.config.policy.blocked).toEqual([]);
+    expect(host.components.vmLoop.cluster.policy.blocked).toEqual([]);
   });
 });

@@ -82,7 +82,7 @@ describe("the master", () => {
     expect(problems).toMatchObject([{ code: "TOOL_MISSING", facts: { subject: "power-device/4" } }]);
     await until(
       "it is said",
-      () => four.components.vmLoop.relocator.blocked["vm1"]?.message.includes("cannot log in") === true,
+      () => four.components.vmLoop.master.blocked["vm1"]?.message.includes("cannot log in") === true,
     );
     expect(blocked.map(({ vm }) => vm)).toEqual(["vm1"]);
     // The agent is repaired in place, so the next attempt succeeds.

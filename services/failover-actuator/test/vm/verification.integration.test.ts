@@ -87,7 +87,7 @@ beforeEach(async () => {
   serveRecords(first);
   for (const host of [first, second]) host.publishQuorum({ leader: 2, members: [2, 4] });
   await until("both hosts report", () =>
-    [first, second].every(({ components }) => Object.keys(components.vmLoop.relocator.reports).length === 2),
+    [first, second].every(({ components }) => Object.keys(components.vmLoop.cluster.reports).length === 2),
   );
   const xml = localDefinitionOf("vm1", 1).replace("<source file", "<driver type='qcow2'/>$&");
   await first.bus.request(SERVICE, "machine-define", 2, { xml, prio: null, wanted: "stopped" }, LIMIT_MS);
@@ -190,7 +190,7 @@ it("vm grow says that the new size stays recorded if a copy cannot be extended",
   const owner = await start();
   await until(
     "the copy is reported as primary",
-    () => owner.components.vmLoop.relocator.reports[owner.id]?.diskCopies?.[0]?.isPrimary === true,
+    () => owner.components.vmLoop.cluster.reports[owner.id]?.diskCopies?.[0]?.isPrimary === true,
   );
   disks[1].isFull = true;
   const request = { vm: "vm1", target: "vda", sizeBytes: 2 * DISK_BYTES, isDryRun: false };

@@ -107,7 +107,7 @@ describe("a host's watchdog", () => {
     host.watchdog.isMissing = true;
     await until("it is ended", () => host.state("vm1") !== "running");
     await until("it is told", () => host.logged.some((line) => line.includes("WATCHDOG_LOST")));
-    const why = () => host.components.vmLoop.relocator.blocked["vm1"];
+    const why = () => host.components.vmLoop.master.blocked["vm1"];
     await until("it waits", () => why()?.code === "VM_FAILED");
     expect(why()?.message).toMatch(mentioning("watchdog", "none"));
   });

@@ -42,7 +42,7 @@ function withSteadyHosts(context: RelocatorContext): Balancing {
   const { masterState, state, nowUs } = context;
   const before = masterState.balancing ?? { steady: {}, busyAtUs: nowUs, plannedAtUs: 0, attempts: {} };
   const hosts = healthyHosts(context).map((node) => {
-    const key = `${state.reports[node]?.incarnation} ${state.reports[node]?.storageGone.join()}`;
+    const key = `${state.cluster.reports[node]?.incarnation} ${state.cluster.reports[node]?.storageGone.join()}`;
     const known = before.steady[node];
     return [node, known?.key === key ? known : { key, sinceUs: nowUs }] as const;
   });

@@ -1,12 +1,14 @@
 /** The conditions for a live migration that a VM can do without: rebalancing, failback and the return after a drain. */
 import { hostsWithout, type MovePurpose, type NodeId, type VmRecord } from "@quorate/contracts";
+import { waitsUntil } from "@quorate/core-step";
 import { Layout, type Resident } from "../../planner/layout.ts";
 import { backupOf } from "../backup-waits.ts";
 import { forLiveMigration, unlikeHosts, whyUnlike } from "../migration-cpu.ts";
 import { isMovable } from "../move-targets.ts";
 import { candidateNodes, fixedVms, lacksStorage, planFor, planVmOf } from "../place.ts";
 import { answered, instanceAt, isFenced, managedVms, reportOf } from "../queries.ts";
-import { isOwned, type OwnedEntry, type RelocatorContext, type StoredRecord } from "../state.ts";
+import { isOwned, type OwnedEntry, type RelocatorContext } from "../state.ts";
+import type { StoredRecord } from "../../cluster/cluster-vms.ts";
 
 export interface Wait {
   waits: string;
@@ -24,7 +26,7 @@ export function whyNoPlan(context: RelocatorContext): Wait | null {
       hint: "Try again in a few seconds.",
     };
   // An older source would not store the mark, and an older master could restart the VM if the migration failed.
-  const older = hostsWithout("vm-rules", quorumStatus.members, state.reports);
+  const older = hostsWithout("vm-rules", quorumStatus.members, state.cluster.reports);
   if (older.length === 0) return null;
   return {
     waits: `node ${older.join(", node ")} runs an older version`,
@@ -73,7 +75,7 @@ export function whyStays(context: RelocatorContext, entry: OwnedEntry, record: V
   if (instance?.backup !== undefined) return backupOf(context, entry);
   if ((instance?.health?.state ?? "ready") !== "ready") return "its guest is not ready";
   if (lacksStorage(context, owner, record)) return "its host does not reach its storage";
-  return entry.moveBroken || context.nowUs < entry.retryAtUs ? "its last move has just failed" : null;
+  return entry.moveBroken || waitsUntil(context, entry.retryAtUs) ? "its last move has just failed" : null;
 }
 
 /** Checks a requested optional move again, because the cluster may have changed since it was planned. */

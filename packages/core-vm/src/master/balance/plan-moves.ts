@@ -12,12 +12,12 @@ import { healthyHosts, layoutOf, unsettledVm, type Wait, whyNoPlan } from "./opt
 /** The command leaves hosts alone whose loads differ by no more percentage points than this. */
 const EVEN_PERCENT = 5;
 
-type Goal = { cause: "rebalance"; limit: number } | { cause: "undrain"; node: NodeId };
+export type MoveGoal = { cause: "rebalance"; limit: number } | { cause: "undrain"; node: NodeId };
 
 /** It yields after each move, so that the caller can renew its leases in between. */
 export function* planMoves(
   state: RelocatorState,
-  goal: Goal,
+  goal: MoveGoal,
   nowUs: number,
 ): Generator<void, MovePlan | Wait> {
   const { masterState, quorumStatus } = state;
@@ -42,7 +42,7 @@ export function* planMoves(
   return { ...plan, ...(failbacks.length === 0 ? {} : { failbacks }), hosts };
 }
 
-function whyNotNow(context: RelocatorContext, goal: Goal, targets: readonly NodeId[]): Wait | null {
+function whyNotNow(context: RelocatorContext, goal: MoveGoal, targets: readonly NodeId[]): Wait | null {
   if (goal.cause === "undrain") {
     if (targets.includes(goal.node)) return null;
     const hint = `See: quorate status. When it is healthy: quorate node undrain ${goal.node} --bring-back`;

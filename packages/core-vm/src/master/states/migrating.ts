@@ -123,12 +123,8 @@ function reviewMove(context: RelocatorContext, entry: MigratingEntry): void {
     if (failure !== undefined && samePlacement(about, migration.target))
       return refuseMove(context, entry, failure);
   }
-  if (context.nowUs - migration.sinceUs > MOVE_LIMIT_US)
-    return refuseMove(context, entry, {
-      code: MOVE_STALLED,
-      message: "no progress was reported for ten minutes",
-    });
-  wakeAt(context, migration.sinceUs + MOVE_LIMIT_US);
+  if (waitsUntil(context, migration.sinceUs + MOVE_LIMIT_US)) return;
+  refuseMove(context, entry, { code: MOVE_STALLED, message: "no progress was reported for ten minutes" });
 }
 
 function completeMove(context: RelocatorContext, entry: MigratingEntry): void {
@@ -158,8 +154,8 @@ function hasSourceKeptVm({ masterState, state }: RelocatorContext, entry: Migrat
   const { vm } = entry;
   const { owner } = entry.state;
   const lastSent = masterState.lastSent[owner];
-  const report = state.reports[owner];
-  const isOrdered = lastSent?.orders.some((order) => order.vm === vm && order.kind === "run") === true;
+  const report = state.cluster.reports[owner];
+  const isOrdered = lastSent?.body.orders.some((order) => order.vm === vm && order.kind === "run") === true;
   if (!isOrdered || report === undefined || report.adopted.number < lastSent.number) return false;
   return report.copies.some(
     (instance) => instance.vm === vm && (instance.state === "running" || instance.state === "paused"),

@@ -27,11 +27,9 @@ export function watchPlacement(context: RelocatorContext, entry: OwnedEntry): Pl
   if (report === null || isFenced(context, owner)) return null;
   const instance = instanceAt(context, owner, vm);
   if (isSameInstance(instance, placement)) {
-    if (
-      instance.confirmed &&
-      instance.state === "running" &&
-      context.nowUs - entry.givenAtUs > FAILURES_RESET_US
-    ) {
+    const hasHistory = entry.failures > 0 || entry.tries.length > 0 || entry.ends !== undefined;
+    const runs = instance.confirmed && instance.state === "running";
+    if (hasHistory && runs && !waitsUntil(context, entry.givenAtUs + FAILURES_RESET_US)) {
       entry.failures = 0;
       entry.tries = [];
       delete entry.ends;

@@ -9,18 +9,18 @@ export function cancelMigration(
   { vm, by }: { vm: VmId; by?: Issuer | undefined },
 ): { from: NodeId; to: NodeId } {
   masterTerm(components);
-  const { masterState, reports } = components.vmLoop.relocator;
-  const entry = masterState?.table[vm];
-  const from = entry?.state.owner ?? null;
-  const to = migrationOf(entry?.state)?.to ?? masterState?.moves[vm]?.to;
+  const { master, cluster } = components.vmLoop;
+  const state = master.stateOf(vm);
+  const from = state?.owner ?? null;
+  const to = migrationOf(state)?.to ?? master.requestedTargetOf(vm);
   if (from === null || to === undefined) {
-    const isRestarting = restartOf(entry?.state) !== null;
+    const isRestarting = restartOf(state) !== null;
     const message = isRestarting
       ? `${vm} is being moved by a restart, and its guest was already asked to shut down.`
       : `${vm} is not being migrated.`;
     throw new QuorateError("MACHINE_BUSY", message, "See: quorate vm list");
   }
-  if (reports[from]?.leaving === true) {
+  if (cluster.reports[from]?.leaving === true) {
     throw new QuorateError(
       "MACHINE_BUSY",
       `Node ${from} is being stopped, so ${vm} cannot stay there.`,

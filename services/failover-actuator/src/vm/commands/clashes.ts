@@ -1,10 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
-import { compareRecords, isGivenUp } from "@quorate/core-vm";
+import { compareRecords, isGivenUp, type StoredRecord } from "@quorate/core-vm";
 import { type VmDefinition, vmNumber } from "@quorate/host";
 import { refuseBlanksTooEarly } from "../compat/blank-names.ts";
 import type { VmComponents } from "../components.ts";
-import type { StoredRecord } from "../inventory/inventory.ts";
 import { diskOfBoth } from "./disk-clash.ts";
 
 /** How many times to poll for the record to reach the disk. That takes two tokens at most. */
@@ -46,7 +45,7 @@ interface Candidate {
 
 /** Throws QuorateError if a host cannot accept the name, or another one runs an unmanaged VM under it. */
 export function refuseUnmanaged(components: VmComponents, vm: string): void {
-  refuseBlanksTooEarly(vm, components.vmLoop.relocator, components.inventory);
+  refuseBlanksTooEarly(vm, components.vmLoop.cluster, components.inventory);
   const own = components.vmLoop.host.config.node;
   for (const { node, copies } of components.inventory.reports) {
     if (node === own || !copies.some((instance) => instance.vm === vm && instance.placement === null))
@@ -142,7 +141,7 @@ function refuseDisk(
 }
 
 function isOut({ vmLoop }: VmComponents, node: NodeId): boolean {
-  const members = vmLoop.relocator.quorumStatus?.members;
+  const members = vmLoop.cluster.members;
   return members !== undefined && !members.includes(node);
 }
 
@@ -169,7 +168,7 @@ function requireForgotten({ node, record }: StoredRecord): VmRecord {
 
 /** Throws MACHINE_EXISTS if another node took the new VM's name while this definition was being processed. */
 export function refuseLateName(components: VmComponents, vm: string): void {
-  const same = components.inventory.all().find(({ record }) => record.vm === vm);
+  const same = components.inventory.find(vm);
   if (same !== undefined && same.node !== components.vmLoop.host.config.node) requireForgotten(same);
 }
 

@@ -13,12 +13,12 @@ import {
   isGivenUp,
   shadowedRecords,
   waitingSuccessors,
+  type StoredRecord,
 } from "@quorate/core-vm";
 import type { VmDefinition } from "@quorate/host";
 import type { DesiredWrite } from "../inventory/cluster-records.ts";
 import { type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
 import { missingText } from "../inventory/desired-state-reconciler.ts";
-import type { StoredRecord } from "../inventory/inventory.ts";
 import type { VmComponents } from "../components.ts";
 import { basisOf, isInView, recordCommand } from "./record-command.ts";
 import { refuseCommon, refuseOthers, refuseUnmanaged } from "./clashes.ts";

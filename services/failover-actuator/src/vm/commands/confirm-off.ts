@@ -1,14 +1,13 @@
 import { type Issuer, type NodeId, QuorateError } from "@quorate/contracts";
-import { whyNotOff } from "@quorate/core-vm";
-import { type Bus, monotonicUs } from "@quorate/runtime";
+import type { Bus } from "@quorate/runtime";
 import type { VmComponents } from "../components.ts";
 
 /** How long to wait for each other host to say whether it still receives the node's heartbeats. */
 const REQUEST_TIMEOUT_MS = 800;
 
 export function masterTerm(components: VmComponents): number {
-  const { masterState } = components.vmLoop.relocator;
-  if (masterState !== null) return masterState.term;
+  const { term } = components.vmLoop.master;
+  if (term !== null) return term;
   throw new QuorateError("NOT_MASTER", "This node is not the master.", "Ask the master: quorate nodes");
 }
 
@@ -27,16 +26,17 @@ export async function confirmOff(
   // During those requests this node may have lost the mastership, or received a heartbeat from the host.
   if (masterTerm(components) !== term) throw mayBeOn(node, "Another node became master meanwhile.");
   refuseUnlessOff(components, node);
-  const waited = Object.entries(components.vmLoop.relocator.blocked).filter(([, reason]) =>
+  const waited = Object.entries(components.vmLoop.master.blocked).filter(([, reason]) =>
     isAbout(reason, node),
   );
   components.vmLoop.toMaster({ kind: "confirm-off", node, by });
-  const { masterState, blocked } = components.vmLoop.relocator;
+  const { master } = components.vmLoop;
+  const { blocked } = master;
   const placed: { vm: string; to: NodeId }[] = [];
   const left: { vm: string; reason: NonNullable<(typeof blocked)[string]> }[] = [];
   for (const [vm] of waited) {
     const reason = blocked[vm];
-    const to = masterState?.table[vm]?.state.owner ?? null;
+    const to = master.stateOf(vm)?.owner ?? null;
     if (reason !== undefined) left.push({ vm, reason });
     else if (to !== null && to !== node) placed.push({ vm, to });
   }
@@ -48,7 +48,7 @@ function isAbout({ facts }: { facts?: Record<string, unknown> | undefined }, nod
 }
 
 function refuseUnlessOff(components: VmComponents, node: NodeId): void {
-  const why = whyNotOff(components.vmLoop.relocator, node, monotonicUs());
+  const why = components.vmLoop.master.whyNotOff(node);
   if (why !== null) throw mayBeOn(node, why);
 }
 

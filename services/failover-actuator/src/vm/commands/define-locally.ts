@@ -1,10 +1,10 @@
 /** Writes a definition to this host's own records: for a running VM that is adopted, or while the cluster has no records. */
 import { isOutcomeUnknown, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
+import type { StoredRecord } from "@quorate/core-vm";
 import { hotpluggedDevices } from "@quorate/host";
 import type { VmComponents } from "../components.ts";
 import type { Undo } from "../firmware/firmware-sync.ts";
 import { type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
-import type { StoredRecord } from "../inventory/inventory.ts";
 import { refuseClash, refuseLateName } from "./clashes.ts";
 import type { DefinitionCommand } from "./cluster-define.ts";
 

@@ -8,12 +8,11 @@ import {
   QuorateError,
   type VmRecord,
 } from "@quorate/contracts";
-import { desiredOf, outdatedDiskWarnings } from "@quorate/core-vm";
+import { desiredOf, outdatedDiskWarnings, type StoredRecord } from "@quorate/core-vm";
 import { coalesced, keepSnapshots, restoreDisks, type VmDefinition, ownUserWarnings } from "@quorate/host";
 import { resolveDefinition, restoreBootFiles } from "@quorate/host/resources";
 import { decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
 import { type StagedDefinition } from "../inventory/definitions.ts";
-import type { StoredRecord } from "../inventory/inventory.ts";
 import type { VmComponents } from "../components.ts";
 import { basisOf, confirmation, recordCommand, requireRecords } from "./record-command.ts";
 import { refuseClash, refuseRival } from "./clashes.ts";

@@ -1,9 +1,8 @@
 import { type DefinitionChange, QuorateError, type VmId } from "@quorate/contracts";
-import { isDone, settingsAfter } from "@quorate/core-vm";
+import { isDone, settingsAfter, type StoredRecord } from "@quorate/core-vm";
 import { isSameDefinition } from "@quorate/host";
 import type { VmComponents } from "../components.ts";
 import type { KnownDefinition } from "../inventory/definitions.ts";
-import type { StoredRecord } from "../inventory/inventory.ts";
 import type { DefinitionCommand } from "./cluster-define.ts";
 import { basisOf } from "./record-command.ts";
 

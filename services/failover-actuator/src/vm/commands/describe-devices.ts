@@ -9,7 +9,7 @@ const WEAKEST_FIRST: readonly StorageFencing[] = ["local", "proof", "storage", "
 /** Returns the devices of a VM on any host. One that was redefined while it runs keeps its old ones until it stops. */
 export async function describeDevices(components: VmComponents, vm: VmId): Promise<VmDevices> {
   const { inventory, vmLoop, definitions } = components;
-  const stored = inventory.all(vmLoop.relocator.replica).find(({ record }) => record.vm === vm);
+  const stored = inventory.find(vm, vmLoop.cluster.replica);
   if (stored === undefined || stored.record.wanted === "undefined")
     throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
   const { definition, started, released } = stored.record;

@@ -20,7 +20,7 @@ export function recordedVms({ records, inventory }: VmComponents) {
  */
 export function recordsInUse({ records, inventory, vmLoop }: VmComponents): FeatureInUse[] {
   const all = inventory.ofHosts("saved");
-  const { nodes } = vmLoop.relocator.config;
+  const { nodes } = vmLoop.cluster;
   const open = Object.entries(records.desired).flatMap(([vm, desired]) => {
     const stored = all.get(vm);
     // A host that was removed never confirms anything, and an earlier version does not start the VMs that it alone can run.

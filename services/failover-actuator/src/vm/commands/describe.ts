@@ -1,15 +1,5 @@
 import type { Reason, ReceivedReason } from "@quorate/contracts";
-import {
-  destinationOf,
-  failbackWaits,
-  diskConflicts,
-  forgottenVms,
-  silentHosts,
-  vmsDownWithHost,
-  vmsWithoutOtherHost,
-  type RelocatorState,
-} from "@quorate/core-vm";
-import { monotonicUs } from "@quorate/runtime";
+import { forgottenVms } from "@quorate/core-vm";
 import { namesWithSpacesInUse, tableForAllHosts } from "../compat/blank-names.ts";
 import { recordedVms, recordsInUse } from "./describe-records.ts";
 import { firmwareInUse } from "../firmware/commands.ts";
@@ -24,34 +14,21 @@ import { webServersInUse } from "../compat/web-servers.ts";
 
 /** Answers the `machines` request: the VMs, their owners, and their problems as this host sees them. */
 export function describe(components: VmComponents) {
-  const { host, relocator } = components.vmLoop;
-  const own = relocator.reports[host.config.node] ?? null;
+  const { host, cluster, master } = components.vmLoop;
+  const own = cluster.reports[host.config.node] ?? null;
   const notes = definitionNotes(components);
-  const { together, apart, softTogether, softApart, rules } = relocator.config.policy;
-  const nowUs = monotonicUs();
-  const hasLease = (host.grant?.nodeLeaseEndUs ?? 0) > nowUs;
+  const { together, apart, softTogether, softApart, rules } = cluster.policy;
+  // A VM whose newest firmware state is on a host of an older version is still started, and is shown as unknown.
+  const ofMaster = master.describe(({ what }) => what !== NEWEST_FIRMWARE_STATE);
   return {
-    silent: silentHosts(relocator, hasLease, nowUs),
-    down: vmsDownWithHost(relocator, nowUs),
-    // A VM whose newest firmware state is on a host of an older version is still started, and is shown as unknown.
-    noOtherHost: vmsWithoutOtherHost(relocator, nowUs, ({ what }) => what !== NEWEST_FIRMWARE_STATE),
-    diskConflicts: diskConflicts(relocator, nowUs),
-    forgotten: forgottenVms(
-      components.records.desired,
-      components.inventory.ofHosts("saved"),
-      relocator.config.nodes,
-    ),
+    ...ofMaster,
+    silent: cluster.silentHosts(),
+    forgotten: forgottenVms(components.records.desired, components.inventory.ofHosts("saved"), cluster.nodes),
     report: host.instancesSeenAtUs === null ? null : own,
     reports: components.inventory.reports,
     offers: components.offers.summary(),
     recorded: recordedVms(components),
-    table: tableForAllHosts(describeTable(relocator), components.inventory),
-    blocked: Object.entries(relocator.blocked).map(([vm, reason]) => ({ vm, reason })),
-    refusedMoves: Object.entries(relocator.masterState?.refusals ?? {}).map(([vm, { to, why }]) => ({
-      vm,
-      to,
-      why,
-    })),
+    table: tableForAllHosts(ofMaster.table, components.inventory),
     obstacles: notes.flatMap(({ vm, obstacles }) =>
       obstacles.length === 0 ? [] : { vm, obstacles: [...obstacles] },
     ),
@@ -61,14 +38,6 @@ export function describe(components: VmComponents) {
     groups: { together, apart, softTogether, softApart },
     rules,
     powerDevices: components.devices.configured.map((device) => device.node),
-    offProofs: Object.entries(relocator.masterState?.proofs ?? {}).map(([node, { source, atUs }]) => ({
-      node: Number(node),
-      witness: source,
-      agoMs: agoMs(atUs),
-    })),
-    offAttempts: Object.entries(relocator.masterState?.attempts ?? {})
-      .filter(([, { isStatusOnly }]) => isStatusOnly !== true)
-      .map(([node, { failures, why }]) => ({ node: Number(node), failures, why })),
     watchdog: watchdogOf(components),
     replicated: replicatedVms(components),
     fencingNotes: components.portals.notes,
@@ -106,10 +75,6 @@ function definitionNotes({ inventory, definitions, offers }: VmComponents) {
     // The master acts on the record, which a host of an older version may have written, so the record takes precedence.
     return { vm, obstacles: gated && storage !== "local" ? [] : notes.obstacles, elsewhere: notes.elsewhere };
   });
-}
-
-function agoMs(atUs: number): number {
-  return Math.max(0, Math.round((monotonicUs() - atUs) / 1000));
 }
 
 function watchdogOf({ vmLoop: { host }, watchdog }: VmComponents) {
@@ -163,26 +128,5 @@ function deviceProblems(components: VmComponents): Reason[] {
     if (error === null) return [];
     const message = `The power device of node ${device.node} cannot be used from here: ${error.message} ${error.hint}`;
     return [{ code: error.code, message, facts: { subject: `power-device/${device.node}` } }];
-  });
-}
-
-function describeTable(relocator: RelocatorState) {
-  const failbacks = failbackWaits(relocator, monotonicUs());
-  return Object.values(relocator.masterState?.table ?? {}).map((entry) => {
-    const { vm, state, placement, moveFailure, ends, restartHold } = entry;
-    const restarts = entry.restarts?.atUs.length ?? 0;
-    const to = destinationOf(state);
-    return {
-      vm,
-      owner: state.owner,
-      placement,
-      ...(ends === undefined ? {} : { ends }),
-      ...(restarts === 0 ? {} : { restarts }),
-      ...(restartHold === undefined ? {} : { restartHold }),
-      ...(failbacks.has(vm) ? { failback: failbacks.get(vm) } : {}),
-      // A VM that is shut down with its host has no target yet, because it goes to any host with capacity.
-      movingTo: state.name !== "migrating" && to === state.owner ? null : to,
-      ...(moveFailure === null ? {} : { moveFailure: { ...moveFailure, agoMs: agoMs(moveFailure.atUs) } }),
-    };
   });
 }

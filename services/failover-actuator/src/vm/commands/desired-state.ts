@@ -51,7 +51,7 @@ export function unknownVm(vm: VmId): QuorateError {
 }
 
 function ownRecord({ inventory, vmLoop: { host } }: VmComponents, vm: VmId): VmRecord {
-  const found = inventory.all().find((each) => each.record.vm === vm);
+  const found = inventory.find(vm);
   const record = host.vms[vm]?.record ?? null;
   if (found === undefined || found.record.wanted === "undefined") throw unknownVm(vm);
   if (record !== null && found.node === host.config.node) return record;

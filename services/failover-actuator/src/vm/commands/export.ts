@@ -8,7 +8,7 @@ import { replicaIfNeeded } from "./record-command.ts";
 /** Returns a VM's newest record and the text of its definition, from any owner, even one that has failed. */
 export async function exportVm(components: VmComponents, vm: VmId, withFirmware?: "newest" | "stored") {
   const replica = await replicaIfNeeded(components);
-  const stored = components.inventory.all(replica).find(({ record }) => record.vm === vm);
+  const stored = components.inventory.find(vm, replica);
   if (stored === undefined || stored.record.wanted === "undefined")
     throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
   const { node, record } = stored;

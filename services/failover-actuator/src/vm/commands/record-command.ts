@@ -1,9 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type DesiredVm, type NodeId, QuorateError, type VmId } from "@quorate/contracts";
-import { desiredOf, isDone, withDesired } from "@quorate/core-vm";
+import { desiredOf, isDone, withDesired, type StoredRecord } from "@quorate/core-vm";
 import type { DesiredWrite } from "../inventory/cluster-records.ts";
 import { commandReason } from "../inventory/command-reason.ts";
-import type { StoredRecord } from "../inventory/inventory.ts";
 import type { VmComponents } from "../components.ts";
 
 /** How long a command is retried after conflicts with other commands. */
@@ -33,8 +32,8 @@ export function basisOf(
 
 /** Fetches the replica, which is large, only if some host has not reported to this process. */
 export async function replicaIfNeeded({ vmLoop, replicas }: VmComponents): Promise<readonly StoredRecord[]> {
-  const { config, reports } = vmLoop.relocator;
-  return config.nodes.every((node) => reports[node] !== undefined) ? [] : ((await replicas.records()) ?? []);
+  const { nodes, reports } = vmLoop.cluster;
+  return nodes.every((node) => reports[node] !== undefined) ? [] : ((await replicas.records()) ?? []);
 }
 
 /** Throws QuorateError unless the cluster's records are in use, for commands that cannot work without them. */
@@ -48,7 +47,7 @@ export function requireRecords(isInUse: boolean): void {
 }
 
 export function isInView({ vmLoop }: VmComponents, node: NodeId): boolean {
-  return vmLoop.relocator.quorumStatus?.members.includes(node) !== false;
+  return vmLoop.cluster.members?.includes(node) !== false;
 }
 
 /**

@@ -1,10 +1,9 @@
 import { type Issuer, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
-import { afterCommand, afterCreation } from "@quorate/core-vm";
+import { afterCommand, afterCreation, type StoredRecord } from "@quorate/core-vm";
 import { renameDefinition } from "@quorate/host";
 import { isShuttingDown, refuseTaken } from "./cluster-define.ts";
 import { settingsOfDefinition } from "../inventory/definitions.ts";
 import { canMoveVariables } from "../firmware/commands.ts";
-import type { StoredRecord } from "../inventory/inventory.ts";
 import type { VmComponents } from "../components.ts";
 import { basisOf, confirmation, recordCommand, replicaIfNeeded, requireRecords } from "./record-command.ts";
 import { definitionDigest } from "../inventory/record-store.ts";

@@ -1,5 +1,5 @@
 import { type Issuer, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
-import { planArrival, planCutOff, planWithout, refusalsToUnprotect } from "@quorate/core-vm";
+import { refusalsToUnprotect } from "@quorate/core-vm";
 import { type Bus, type BusSubscription, monotonicUs } from "@quorate/runtime";
 import { confirmOff, masterTerm } from "./confirm-off.ts";
 import { Definer } from "./define.ts";
@@ -59,7 +59,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     bus.serve(service, "machine-plan", ({ down }) => planFor(components, down)),
     bus.serve(service, "machine-plan-arrival", (arrival) => {
       masterTerm(components);
-      return planArrival(components.vmLoop.relocator, arrival, monotonicUs());
+      return components.vmLoop.master.planArrival(arrival);
     }),
     bus.serve(service, "machine-plan-moves", ({ goal }) => answerPlanMoves(components, goal)),
     bus.serve(service, "machine-plan-network", (loss) => planForNetwork(components, loss)),
@@ -83,15 +83,15 @@ function move(
 ) {
   const { vm, to } = request;
   const term = masterTerm(components);
-  const entry = components.vmLoop.relocator.masterState?.table[vm];
-  if (entry === undefined) {
+  const state = components.vmLoop.master.stateOf(vm);
+  if (state === undefined) {
     throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
   }
-  if (entry.state.name !== "migrating" && entry.state.owner === to) {
+  if (state.name !== "migrating" && state.owner === to) {
     throw new QuorateError("MACHINE_BUSY", `${vm} is on node ${to} already.`, "There is nothing to do.");
   }
-  if (entry.state.name === "migrating") {
-    const message = `${vm} is being moved to node ${entry.state.migration.to}.`;
+  if (state.name === "migrating") {
+    const message = `${vm} is being moved to node ${state.migration.to}.`;
     throw new QuorateError(
       "MACHINE_BUSY",
       message,
@@ -113,7 +113,7 @@ async function planForNetwork(components: VmComponents, { node, device }: { node
       device,
       addresses: [],
       ring: 0,
-      sides: [components.vmLoop.relocator.config.nodes.filter((each) => each !== node), [node]],
+      sides: [components.vmLoop.cluster.nodes.filter((each) => each !== node), [node]],
       unknown: [],
     },
   ];
@@ -130,12 +130,12 @@ async function planForNetwork(components: VmComponents, { node, device }: { node
     if (loss.cutOff.length === 0) unnoticed.push(vm);
   }
   const supposed = { node, device, vms: [...cutOffAs.keys()], unnoticed, cutOffAs };
-  return { term, ...planCutOff(components.vmLoop.relocator, supposed, monotonicUs()) };
+  return { term, ...components.vmLoop.master.planCutOff(supposed) };
 }
 
 async function planFor(components: VmComponents, down: readonly NodeId[]) {
   const term = masterTerm(components);
-  const plan = planWithout(components.vmLoop.relocator, down, monotonicUs());
+  const plan = components.vmLoop.master.planWithout(down);
   const unchecked = new Map(
     components.offers.summary().unchecked.flatMap(({ nodes, vms }) => vms.map((vm) => [vm, nodes])),
   );

@@ -12,14 +12,13 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import { isGivenUp, type RelocatorState } from "@quorate/core-vm";
-import type { Inventory } from "../inventory/inventory.ts";
+import { isGivenUp, type ClusterReader, type Inventory } from "@quorate/core-vm";
 
-type Cluster = Pick<RelocatorState, "config" | "reports">;
+type Cluster = Pick<ClusterReader, "node" | "nodes" | "reports">;
 type Records = Pick<Inventory, "all">;
 
-function olderHosts({ config, reports }: Cluster): NodeId[] {
-  const others = config.nodes.filter((node) => node !== config.node);
+function olderHosts({ node: own, nodes, reports }: Cluster): NodeId[] {
+  const others = nodes.filter((node) => node !== own);
   return hostsWithout("names-with-blanks", others, reports);
 }
 

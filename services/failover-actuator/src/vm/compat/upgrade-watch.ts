@@ -1,15 +1,15 @@
 import { hostsWithout, type NodeId, VM_FEATURES, type VmFeature } from "@quorate/contracts";
-import type { RelocatorState } from "@quorate/core-vm";
+import type { ClusterReader } from "@quorate/core-vm";
 
 /** `quorate upgrade` waits this long for a host to be healthy. */
 const LAST_HOST_MS = 120_000;
 
 /** The members whose version lacks the feature. */
 export function olderMembers(
-  { reports, quorumStatus }: Pick<RelocatorState, "reports" | "quorumStatus">,
+  { reports, members = [] }: Pick<ClusterReader, "reports" | "members">,
   feature: VmFeature,
 ): NodeId[] {
-  const heard = (quorumStatus?.members ?? []).filter((node) => reports[node] !== undefined);
+  const heard = members.filter((node) => reports[node] !== undefined);
   return hostsWithout(feature, heard, reports);
 }
 

@@ -1,7 +1,7 @@
 /** Serves the firmware state (UEFI variables and TPM state) to other hosts and to operators' commands. */
 import { type FeatureInUse, type FirmwareContent, quotedForShell } from "@quorate/contracts";
+import type { Inventory } from "@quorate/core-vm";
 import type { Bus, BusSubscription } from "@quorate/runtime";
-import type { Inventory } from "../inventory/inventory.ts";
 import { FIRMWARE_FEATURE, type FirmwareSync } from "./firmware-sync.ts";
 import { contentFor } from "./rules.ts";
 

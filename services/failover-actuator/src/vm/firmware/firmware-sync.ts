@@ -13,10 +13,15 @@ import {
   type Reason,
   type VmReport,
 } from "@quorate/contracts";
-import { comparePlacements, FIRST_PLACEMENT, type VmsLoop, samePlacement } from "@quorate/core-vm";
+import {
+  comparePlacements,
+  FIRST_PLACEMENT,
+  type VmsLoop,
+  samePlacement,
+  type StoredRecord,
+} from "@quorate/core-vm";
 import { type FirmwareDisk, firmwareOf, type VmFirmware, withoutSharedFiles } from "@quorate/host/resources";
 import type { Bus } from "@quorate/runtime";
-import type { StoredRecord } from "../inventory/inventory.ts";
 import { LocalFiles } from "./local-files.ts";
 import { FirmwarePeers } from "./peers.ts";
 import {
@@ -44,7 +49,7 @@ export interface FirmwareSyncOptions {
   readonly bus: Bus;
   readonly disk: FirmwareDisk;
   readonly stateDir: string;
-  readonly vmLoop: Pick<VmsLoop, "host" | "relocator">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
   /** Up to this placement, the host ran a version that did not save firmware state. */
   readonly unsavedUntil: PlacementName;
   config(): ClusterConfig;
@@ -279,7 +284,7 @@ export class FirmwareSync {
   }
 
   #olderHosts(): NodeId[] {
-    const { reports } = this.#options.vmLoop.relocator;
+    const { reports } = this.#options.vmLoop.cluster;
     const heard = this.#hosts().filter((node) => node in reports);
     return hostsWithout(FIRMWARE_FEATURE, heard, reports);
   }
@@ -287,7 +292,7 @@ export class FirmwareSync {
   /** The other hosts in the view, except those that are known to run an older version. */
   #members(): NodeId[] {
     const { bus, vmLoop } = this.#options;
-    const [members, older] = [vmLoop.relocator.quorumStatus?.members ?? this.#hosts(), this.#olderHosts()];
+    const [members, older] = [vmLoop.cluster.members ?? this.#hosts(), this.#olderHosts()];
     return this.#hosts().filter(
       (node) => node !== bus.nodeId && members.includes(node) && !older.includes(node),
     );

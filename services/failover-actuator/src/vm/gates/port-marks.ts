@@ -16,7 +16,7 @@ export function withGatedPorts(
   { hypervisor, vmLoop, otherNodes }: VmComponents,
   isRunning: boolean,
 ): Promise<string> {
-  const mayGate = !isRunning && hostsWithout(FEATURE, otherNodes(), vmLoop.relocator.reports).length === 0;
+  const mayGate = !isRunning && hostsWithout(FEATURE, otherNodes(), vmLoop.cluster.reports).length === 0;
   return markOpenVswitchPorts(
     xml,
     async (bridge) => mayGate && (await hypervisor.openVswitchBypass(bridge)) === null,

@@ -44,7 +44,7 @@ export type RecordsBasis = ReadonlyMap<string, Omit<RecordEntry, "value">>;
 
 export interface ClusterRecordsOptions {
   readonly bus: Bus;
-  readonly vmLoop: Pick<VmsLoop, "relocator" | "host" | "toMaster">;
+  readonly vmLoop: Pick<VmsLoop, "cluster" | "host" | "toMaster">;
   /** Called after each update. `news` holds the entries with a new command, and is empty for the first read. */
   changed(news: readonly DesiredVm[]): void;
   logFailure(error: unknown, what: string): void;
@@ -70,7 +70,7 @@ export class ClusterRecords {
   }
 
   get desired(): DesiredVms {
-    return this.#options.vmLoop.relocator.desired?.vms ?? {};
+    return this.#options.vmLoop.cluster.desired?.vms ?? {};
   }
 
   get replications(): ReadonlyMap<string, Replication> {
@@ -94,8 +94,8 @@ export class ClusterRecords {
   }
 
   get #hasOldHosts(): boolean {
-    const { config, reports } = this.#options.vmLoop.relocator;
-    return config.nodes.some((node) => {
+    const { nodes, reports } = this.#options.vmLoop.cluster;
+    return nodes.some((node) => {
       const report = reports[node];
       return report !== undefined && report.features?.includes("cluster-records") !== true;
     });
@@ -262,7 +262,7 @@ export class ClusterRecords {
   /** Whether there is any evidence that the cluster has records, even if no config-distributor answers. */
   get #mayExist(): boolean {
     if (this.#ref !== null || this.#isStoredHere) return true;
-    const reports = Object.values(this.#options.vmLoop.relocator.reports);
+    const reports = Object.values(this.#options.vmLoop.cluster.reports);
     return reports.some(({ records }) => records.some(({ applied = 0 }) => applied > 0));
   }
 
@@ -326,7 +326,7 @@ export class ClusterRecords {
     const wasFollowing = this.#ref !== null;
     this.#ref = delta?.ref ?? null;
     if (delta === null) this.#isStoredHere = false;
-    if (isKnown && vmLoop.relocator.desired?.term === term) return;
+    if (isKnown && vmLoop.cluster.desired?.term === term) return;
     const entries = new Map(isComplete ? [] : this.#entries);
     const replications = new Map(isComplete ? [] : this.#replications);
     const vms: DesiredVm[] = [];

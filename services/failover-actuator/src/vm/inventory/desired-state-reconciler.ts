@@ -8,12 +8,12 @@ import {
   type VmsLoop,
   recordChange,
   settingsAfter,
+  type Inventory,
 } from "@quorate/core-vm";
 import { type Hypervisor, keepSnapshots } from "@quorate/host";
 import type { ClusterRecords, DesiredWrite } from "./cluster-records.ts";
 import { type Definitions, settingsOfDefinition } from "./definitions.ts";
 import type { GateRuleset } from "../gates/ruleset.ts";
-import type { Inventory } from "./inventory.ts";
 import { DomainRenamer } from "./domain-renamer.ts";
 
 /** This many definitions of the maximum size fit into one message. */
@@ -21,7 +21,7 @@ const WRITES_AT_ONCE = 24;
 const RETRY_MS = 2000;
 
 interface Deps {
-  readonly vmLoop: Pick<VmsLoop, "host" | "relocator" | "toHost">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "cluster" | "toHost">;
   readonly inventory: Inventory;
   readonly records: ClusterRecords;
   readonly definitions: Definitions;
@@ -89,12 +89,11 @@ export class DesiredStateReconciler {
   }
 
   #changeFor(desired: DesiredVm, stored = this.#deps.inventory.ofVm(desired.record.vm, "record")) {
-    const { config, reports, quorumStatus } = this.#deps.vmLoop.relocator;
-    const { node, nodes } = config;
+    const { node, nodes, reports, isMaster } = this.#deps.vmLoop.cluster;
     // A confirmed entry is newer than all host records only if a disk lost them, or if the owner has not reported yet.
     const isOwn = stored?.node === node;
     if (desired.isConfirmed && !isOwn && nodes.some((each) => reports[each] === undefined)) return null;
-    return recordChange(stored, desired, { node, nodes, isMaster: quorumStatus?.master === true });
+    return recordChange(stored, desired, { node, nodes, isMaster });
   }
 
   async #apply(vm: VmId, desired: DesiredVm): Promise<boolean> {
@@ -131,11 +130,11 @@ export class DesiredStateReconciler {
 
   async #storeAll(): Promise<boolean> {
     const { vmLoop, inventory, records } = this.#deps;
-    if (vmLoop.relocator.quorumStatus?.master !== true || !records.isInUse) return true;
+    if (!vmLoop.cluster.isMaster || !records.isInUse) return true;
     const { basis, desired } = records;
     const changes: DesiredWrite[] = [];
     let isAllDone = true;
-    const all = inventory.ofHosts("saved", vmLoop.relocator.replica);
+    const all = inventory.ofHosts("saved", vmLoop.cluster.replica);
     const mayRun = (old: VmId) => {
       const record = all.get(old)?.record;
       return (

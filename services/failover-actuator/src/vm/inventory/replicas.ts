@@ -1,6 +1,6 @@
 import { type ClusterConfig, type NodeId, QuorateError } from "@quorate/contracts";
+import type { StoredRecord } from "@quorate/core-vm";
 import type { Bus } from "@quorate/runtime";
-import type { StoredRecord } from "./inventory.ts";
 
 const REQUEST_TIMEOUT_MS = 2000;
 

@@ -6,12 +6,11 @@ import {
   QuorateError,
   type VmReport,
 } from "@quorate/contracts";
-import type { VmsLoop } from "@quorate/core-vm";
+import type { VmsLoop, Inventory, StoredRecord } from "@quorate/core-vm";
 import type { VmDefinition } from "@quorate/host";
 import { firmwareOf, type HostResources, requirementsOf, type VmFirmware } from "@quorate/host/resources";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
-import type { Inventory, StoredRecord } from "../inventory/inventory.ts";
 import { type StorageUse, storageUsesOf } from "../storage/storage-uses.ts";
 import {
   type IndexedOffer,
@@ -25,7 +24,7 @@ import { OwnOffer } from "./own-offer.ts";
 import { StartWatch } from "./start-watch.ts";
 
 export interface OfferWatchOptions {
-  readonly vmLoop: Pick<VmsLoop, "host" | "relocator" | "toMaster">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "cluster" | "toMaster">;
   readonly inventory: Pick<Inventory, "all">;
   readonly resources: HostResources;
   readonly runDir: string;
@@ -125,7 +124,7 @@ export class OfferWatch {
   /** Which hosts could start a definition that need not be managed yet. Throws QuorateError DEFINITION_BROKEN. */
   async summaryFor(xml: string, needs: Omit<VmNeeds, "keys">): Promise<OfferSummary> {
     const keys = this.#watchForAWhile(xml);
-    const { reports } = this.#options.vmLoop.relocator;
+    const { reports } = this.#options.vmLoop.cluster;
     const open = [...this.#hostOffers()].flatMap(([node, offer]) =>
       reports[node]?.offer === undefined || keys.every((key) => offer?.has.has(key)) ? [] : node,
     );
@@ -161,7 +160,7 @@ export class OfferWatch {
 
   #managed(): StoredRecord[] {
     const { inventory, vmLoop } = this.#options;
-    return inventory.all(vmLoop.relocator.replica).filter(({ record }) => record.wanted !== "undefined");
+    return inventory.all(vmLoop.cluster.replica).filter(({ record }) => record.wanted !== "undefined");
   }
 
   #needsOf({ node, record }: StoredRecord, digest: string): VmNeeds {
@@ -175,11 +174,11 @@ export class OfferWatch {
   }
 
   #hostOffers(): Offers {
-    const { quorumStatus, reports } = this.#options.vmLoop.relocator;
+    const { members = [], reports } = this.#options.vmLoop.cluster;
     const { offer } = this.own;
     if (this.#offers.get(this.#node)?.digest !== offer.digest)
       this.#offers.set(this.#node, indexOffer(offer));
-    const hosts = (quorumStatus?.members ?? []).filter((node) => reports[node]?.memoryMib !== 0);
+    const hosts = members.filter((node) => reports[node]?.memoryMib !== 0);
     return new Map(hosts.map((node) => [node, this.#offers.get(node)]));
   }
 

@@ -25,8 +25,7 @@ async function offersFor(
   // The marks tell which disks are shared, and which exist only once the VM starts.
   const { xml } = await storage.recognise(complete, { marksOnly: true });
   const { name: vm, disks } = definitions.read(xml, "the definition");
-  const node: NodeId =
-    inventory.all().find(({ record }) => record.vm === vm)?.node ?? vmLoop.host.config.node;
+  const node: NodeId = inventory.find(vm)?.node ?? vmLoop.host.config.node;
   const runs = inventory.reports.find(({ copies }) => copies.some((instance) => instance.vm === vm));
   return await offers.summaryFor(xml, {
     vm,

@@ -6,8 +6,8 @@ import {
   type Replication,
   replicatedStorage,
 } from "@quorate/contracts";
+import type { StoredRecord } from "@quorate/core-vm";
 import { copyKeysOf, type DiskKeys, type GuardedVm } from "@quorate/host/resources";
-import type { StoredRecord } from "../inventory/inventory.ts";
 
 export interface GuardView {
   readonly node: NodeId;

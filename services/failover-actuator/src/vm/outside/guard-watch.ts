@@ -1,7 +1,7 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { type ClusterConfig, HostNames, type NodeId, QuorateError } from "@quorate/contracts";
-import { isGivenUp, type VmsLoop } from "@quorate/core-vm";
+import { isGivenUp, type VmsLoop, type Inventory, type StoredRecord } from "@quorate/core-vm";
 import {
   type DiskKeys,
   diskKeysOf,
@@ -11,12 +11,11 @@ import {
 } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
-import type { Inventory, StoredRecord } from "../inventory/inventory.ts";
 import { digestsOf, guardEntries } from "./guard-entries.ts";
 
 export interface GuardWatchOptions {
   readonly guard: StartGuard;
-  readonly vmLoop: Pick<VmsLoop, "host" | "relocator">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
   readonly inventory: Pick<Inventory, "all" | "reports">;
   readonly records: Pick<ClusterRecords, "replications" | "leader">;
   readonly definitions: Pick<Definitions, "read" | "sharedMounts">;
@@ -112,7 +111,7 @@ export class GuardWatch {
 
   async #poll(): Promise<void> {
     const { guard, inventory, vmLoop, records, config } = this.#options;
-    const all = inventory.all(vmLoop.relocator.replica);
+    const all = inventory.all(vmLoop.cluster.replica);
     const guarded = all.filter((stored) => this.#isGuarded(stored));
     // A host has no capacity until its libvirt has answered.
     const hasLibvirt = vmLoop.host.config.memoryMib > 0;
@@ -148,17 +147,15 @@ export class GuardWatch {
   /** A forgotten VM still writes to its disks while it shuts down. */
   #isGuarded({ node, record }: StoredRecord): boolean {
     if (record.wanted !== "undefined") return true;
-    const { quorumStatus, reports } = this.#options.vmLoop.relocator;
-    if (isGivenUp(record) || quorumStatus?.members.includes(node) !== true) return false;
+    const { members, reports } = this.#options.vmLoop.cluster;
+    if (isGivenUp(record) || members?.includes(node) !== true) return false;
     return reports[node]?.copies.some(({ vm, placement }) => vm === record.vm && placement !== null) === true;
   }
 
   /** Until then, a VM that is missing from the inventory may only be unknown to this process. */
   #knowsAllVms(): boolean {
-    const { quorumStatus, reports } = this.#options.vmLoop.relocator;
-    return (
-      this.#options.records.leader !== null && quorumStatus?.members.every((node) => node in reports) === true
-    );
+    const { members, reports } = this.#options.vmLoop.cluster;
+    return this.#options.records.leader !== null && members?.every((node) => node in reports) === true;
   }
 
   async #readDefinitions(guarded: readonly StoredRecord[], retriesMissing: boolean): Promise<void> {

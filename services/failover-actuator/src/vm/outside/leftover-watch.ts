@@ -7,10 +7,10 @@ import {
   QuorateError,
   type VmReport,
 } from "@quorate/contracts";
+import type { Inventory } from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
 import type { GuardedVm, ListedDomain } from "@quorate/host/resources";
 import type { Definitions } from "../inventory/definitions.ts";
-import type { Inventory } from "../inventory/inventory.ts";
 import { differencesOf, leftoverOf, matchDomains } from "./leftovers.ts";
 
 export interface LeftoverWatchOptions {

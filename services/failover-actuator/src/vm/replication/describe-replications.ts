@@ -13,8 +13,8 @@ export function reportOfCopy(
   { vmLoop }: Pick<VmComponents, "vmLoop">,
   { id, node, isCurrent }: DiskCopy,
 ): CopyReport | undefined {
-  const { reports, quorumStatus } = vmLoop.relocator;
-  if (quorumStatus?.members.includes(node) !== true) return undefined;
+  const { reports, members } = vmLoop.cluster;
+  if (members?.includes(node) !== true) return undefined;
   const report = reports[node]?.diskCopies?.find(({ copy }) => copy === id);
   // A host that has just returned has not read the commit that left its copy behind.
   return report?.state === "current" && !isCurrent

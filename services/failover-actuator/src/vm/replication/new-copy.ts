@@ -50,18 +50,18 @@ interface WantedCopy {
  */
 export async function newCopy(bus: Bus, components: VmComponents, wanted: WantedCopy): Promise<DiskCopy> {
   const { vm, disks, from, to } = wanted;
-  const { config, quorumStatus } = components.vmLoop.relocator;
-  const { hosts, prefer = [] } = rulesOf(config.policy.rules, vm) ?? {};
+  const { nodes, members, policy } = components.vmLoop.cluster;
+  const { hosts, prefer = [] } = rulesOf(policy.rules, vm) ?? {};
   const rank = (node: NodeId) => (prefer.includes(node) ? prefer.indexOf(node) : prefer.length);
   const file = from.paths.find((path) => !path.startsWith("/dev/"));
   const directory = wanted.directory ?? (file === undefined ? DEFAULT_DIRECTORY : posix.dirname(file));
   const bytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const judge = async (node: NodeId): Promise<{ node: NodeId; freeBytes: number; objection?: string }> => {
     const unfit = (objection: string) => ({ node, freeBytes: 0, objection });
-    if (!config.nodes.includes(node)) return unfit("It is not a host of this cluster.");
+    if (!nodes.includes(node)) return unfit("It is not a host of this cluster.");
     if (hosts?.includes(node) === false) return unfit(`The rule \`hosts\` of ${vm} excludes it.`);
-    if (quorumStatus?.members.includes(node) !== true) return unfit("It is not in the cluster at present.");
-    if (to === undefined && config.policy.blocked.includes(node)) return unfit("It is drained.");
+    if (members?.includes(node) !== true) return unfit("It is not in the cluster at present.");
+    if (to === undefined && policy.blocked.includes(node)) return unfit("It is drained.");
     const found = await survey(bus, node, directory).catch(asObjection);
     if (typeof found === "string") return unfit(found);
     const { lacks, isDirectory, freeBytes } = found;
@@ -73,8 +73,8 @@ export async function newCopy(bus: Bus, components: VmComponents, wanted: Wanted
       ? { node, freeBytes }
       : unfit(`${directory} ${lackOfRoom(freeBytes, bytes)}.`);
   };
-  const nodes = to === undefined ? config.nodes.filter((node) => node !== from.node) : [to];
-  const judged = await Promise.all(nodes.map(judge));
+  const candidates = to === undefined ? nodes.filter((node) => node !== from.node) : [to];
+  const judged = await Promise.all(candidates.map(judge));
   const [best] = judged
     .filter(({ objection }) => objection === undefined)
     .sort((a, b) => rank(a.node) - rank(b.node) || b.freeBytes - a.freeBytes);

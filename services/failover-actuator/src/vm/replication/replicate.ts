@@ -174,7 +174,7 @@ function planOf(
 }
 
 function refuseOlderHosts({ vmLoop, otherNodes }: VmComponents): void {
-  const older = hostsWithout("replicated-disks", otherNodes(), vmLoop.relocator.reports);
+  const older = hostsWithout("replicated-disks", otherNodes(), vmLoop.cluster.reports);
   if (older.length === 0) return;
   throw new QuorateError(
     "UNSAFE",

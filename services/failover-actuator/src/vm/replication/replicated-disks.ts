@@ -41,7 +41,7 @@ import { LocalCopies } from "./local-copies.ts";
 
 export interface ReplicatedDisksOptions {
   readonly node: NodeId;
-  readonly vmLoop: Pick<VmsLoop, "host" | "relocator">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
   readonly records: ClusterRecords;
   readonly definitions: Pick<Definitions, "peek">;
   readonly ruleset: Pick<GateRuleset, "numberOf">;
@@ -83,11 +83,9 @@ export class ReplicatedDisks {
       addressOf: (wanted) => config().nodes.find(({ id }) => id === wanted)?.addresses[0] ?? null,
       useOf: (replication, vmNumber) => this.#useOf(replication, vmNumber),
       peers: () => {
-        const { reports, quorumStatus } = vmLoop.relocator;
+        const { reports, members } = vmLoop.cluster;
         return Object.values(reports).flatMap(({ node: peer, diskCopies }) =>
-          peer === node
-            ? []
-            : [[peer, quorumStatus?.members.includes(peer) ? diskCopies : undefined] as const],
+          peer === node ? [] : [[peer, members?.includes(peer) ? diskCopies : undefined] as const],
         );
       },
       resyncMibPerS: () => this.settings.resyncMibPerS,

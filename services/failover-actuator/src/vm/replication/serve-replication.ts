@@ -54,7 +54,7 @@ export function serveReplication(bus: Bus, components: VmComponents): BusSubscri
 
 function restart(components: VmComponents, { vm, by }: { vm: VmId; by?: Issuer | undefined }) {
   masterTerm(components);
-  const state = components.vmLoop.relocator.masterState?.table[vm]?.state;
+  const state = components.vmLoop.master.stateOf(vm);
   if (state?.name === "restarting") return {};
   if (state?.name !== "placed")
     throw new QuorateError(

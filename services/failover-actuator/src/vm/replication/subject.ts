@@ -8,7 +8,7 @@ import {
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
-import { afterCommand } from "@quorate/core-vm";
+import { afterCommand, type StoredRecord } from "@quorate/core-vm";
 import { unknownVm } from "../commands/desired-state.ts";
 import {
   basisOf,
@@ -19,7 +19,6 @@ import {
 } from "../commands/record-command.ts";
 import type { VmComponents } from "../components.ts";
 import { type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
-import type { StoredRecord } from "../inventory/inventory.ts";
 import { definitionDigest } from "../inventory/record-store.ts";
 
 export interface Subject {

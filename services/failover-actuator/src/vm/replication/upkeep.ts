@@ -39,19 +39,19 @@ export class ReplicationUpkeep {
 
   async #review(): Promise<void> {
     const { vmLoop, replicated, logFailure } = this.#components;
-    const { config, quorumStatus } = vmLoop.relocator;
+    const { nodes, members } = vmLoop.cluster;
     replicated.drbdWatch
       .refresh(replicated.copies.reports.length > 0)
       .catch((error: unknown) => logFailure(error, "this host's tools for DRBD were not checked"));
     if ((vmLoop.host.grant?.nodeLeaseEndUs ?? 0) <= monotonicUs()) return this.#awaySinceUs.clear();
-    this.#events.follow(config.node, replicatedVms(this.#components));
+    this.#events.follow(vmLoop.cluster.node, replicatedVms(this.#components));
     followSchedule(this.#bus, this.#components);
-    for (const node of config.nodes) {
-      if (quorumStatus?.members.includes(node) === true) this.#awaySinceUs.delete(node);
+    for (const node of nodes) {
+      if (members?.includes(node) === true) this.#awaySinceUs.delete(node);
       else if (!this.#awaySinceUs.has(node)) this.#awaySinceUs.set(node, monotonicUs());
     }
     for (const record of replicated.active) {
-      const own = copyOn(record, config.node);
+      const own = copyOn(record, vmLoop.cluster.node);
       const failure = this.#failures.get(record.id);
       if (own === undefined || monotonicUs() < (failure?.retryAtUs ?? 0)) continue;
       try {
@@ -94,7 +94,7 @@ export class ReplicationUpkeep {
   #view(): RebuildView {
     const { vmLoop, replicated } = this.#components;
     return {
-      nodes: vmLoop.relocator.config.nodes,
+      nodes: vmLoop.cluster.nodes,
       rebuildAfterMs: replicated.settings.rebuildAfterMs,
       awayMs: (node) => (monotonicUs() - (this.#awaySinceUs.get(node) ?? monotonicUs())) / 1000,
       stateOf: (copy) => reportOfCopy(this.#components, copy)?.state,

@@ -1,15 +1,11 @@
 import type { StorageCatalog, UsedStorage } from "@quorate/contracts";
-import { silentHosts } from "@quorate/core-vm";
-import { monotonicUs } from "@quorate/runtime";
 import type { VmComponents } from "../components.ts";
 import { groupByStorage, storageUsesOf, type VmUses } from "./storage-uses.ts";
 
 /** Lists the storages of all hosts' VMs. It parses no definition, because this process renews the leases. */
 export function storageCatalog(components: VmComponents): StorageCatalog {
-  const { host, relocator } = components.vmLoop;
   const { all, unreadVms } = usesOfVms(components);
-  const nowUs = monotonicUs();
-  const silent = silentHosts(relocator, (host.grant?.nodeLeaseEndUs ?? 0) > nowUs, nowUs);
+  const silent = components.vmLoop.cluster.silentHosts();
   return {
     storages: groupByStorage(all, components.configuredStorages()),
     unreadVms,
@@ -37,7 +33,7 @@ function usesOfVms({ inventory, vmLoop, offers, definitions }: VmComponents) {
   };
   const all: VmUses[] = [];
   const unreadVms: string[] = [];
-  for (const { node, record } of inventory.all(vmLoop.relocator.replica)) {
+  for (const { node, record } of inventory.all(vmLoop.cluster.replica)) {
     const { vm, wanted, definition, started, released } = record;
     if (wanted === "undefined") continue;
     // A VM that was redefined while it runs keeps its old disks until it stops.

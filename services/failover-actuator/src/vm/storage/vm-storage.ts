@@ -10,18 +10,17 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import { samePlacement, type VmOutcome, type VmsLoop, type VmStep } from "@quorate/core-vm";
+import { samePlacement, type VmOutcome, type VmsLoop, type VmStep, type Inventory } from "@quorate/core-vm";
 import { type DefinedVm, type HostStorage, kindOf } from "@quorate/host";
 import type { GateRuleset } from "../gates/ruleset.ts";
 import type { Definitions } from "../inventory/definitions.ts";
-import type { Inventory } from "../inventory/inventory.ts";
 import { Confinements } from "./confinements.ts";
 
 export interface VmStorageOptions {
   readonly host: HostStorage;
   readonly definitions: Pick<Definitions, "peek" | "find" | "storageConfig">;
   readonly ruleset: Pick<GateRuleset, "numberOf">;
-  loop(): Pick<VmsLoop, "host" | "relocator">;
+  loop(): Pick<VmsLoop, "host" | "cluster">;
   otherNodes(): readonly NodeId[];
   kindsInUse(): readonly FeatureInUse[];
   logFailure(error: unknown, what: string): void;
@@ -94,7 +93,7 @@ export class VmStorage {
   /** A host that is silent has a feature which is in use, because it had it then. If it has lost it, the master notices. */
   #allHave(feature: VmFeature): boolean {
     const { loop, otherNodes, kindsInUse } = this.#options;
-    const { reports } = loop().relocator;
+    const { reports } = loop().cluster;
     const without = hostsWithout(feature, otherNodes(), reports);
     if (without.some((node) => node in reports)) return false;
     return without.length === 0 || kindsInUse().some((each) => each.feature === feature);
@@ -130,7 +129,7 @@ export class VmStorage {
 
   /** Prepares the storage for a live migration from `from`, whose record this is. */
   async prepareArrival(record: VmRecord, from: NodeId): Promise<void> {
-    const { copies = [], storageHandovers = [] } = this.#options.loop().relocator.reports[from] ?? {};
+    const { copies = [], storageHandovers = [] } = this.#options.loop().cluster.reports[from] ?? {};
     const defined = await this.#definedBy(record);
     const source = copies.find(({ vm }) => vm === record.vm);
     // A report about an earlier instance could make this host take over the running one's connection.

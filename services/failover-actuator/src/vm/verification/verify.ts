@@ -38,7 +38,7 @@ export function followSchedule(bus: Bus, components: VmComponents): void {
   const { node } = vmLoop.host.config;
   const everyDays = config().machines?.verifyDays ?? DEFAULT_VERIFY_DAYS;
   const isResyncing = (host: number) =>
-    vmLoop.relocator.reports[host]?.diskCopies?.some(({ state }) => state === "resyncing") === true;
+    vmLoop.cluster.reports[host]?.diskCopies?.some(({ state }) => state === "resyncing") === true;
   for (const record of replicated.active) {
     if (replicated.jobs.isReading) return;
     const [vm, own] = [replicated.vmOf(record.id), copyOn(record, node)];

@@ -1,12 +1,11 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type ImageUse, type NodeId, QuorateError, type VmRecord, type VmReport } from "@quorate/contracts";
-import { runningDigests, type VmsLoop } from "@quorate/core-vm";
+import { runningDigests, type VmsLoop, type Inventory } from "@quorate/core-vm";
 import { diskUsesOf } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
-import type { Inventory } from "../inventory/inventory.ts";
 
 export interface DefinitionImagesOptions {
-  readonly vmLoop: Pick<VmsLoop, "relocator" | "toMaster">;
+  readonly vmLoop: Pick<VmsLoop, "cluster" | "toMaster">;
   readonly inventory: Pick<Inventory, "all">;
   readonly definitions: Pick<Definitions, "text" | "sharedMounts">;
   logFailure(error: unknown): void;
@@ -25,6 +24,8 @@ export class DefinitionImages {
   readonly #options: DefinitionImagesOptions;
   /** The digests that were read with the present shared mounts. */
   readonly #read = new Set<string>();
+  /** The digests that the core has. */
+  readonly #sent = new Set<string>();
   /** When each definition that no host has given may be fetched again. */
   readonly #missing = new Map<string, number>();
   #sharedMounts = "";
@@ -78,8 +79,8 @@ export class DefinitionImages {
     if (sharedMounts !== this.#sharedMounts) this.#read.clear();
     this.#sharedMounts = sharedMounts;
     const holders = this.#holders();
-    const removed = Object.keys(vmLoop.relocator.images ?? {}).filter((digest) => !holders.has(digest));
-    for (const digest of removed) this.#read.delete(digest);
+    const removed = [...this.#sent].filter((digest) => !holders.has(digest));
+    for (const digest of removed) for (const known of [this.#read, this.#sent]) known.delete(digest);
     for (const digest of this.#missing.keys()) if (!holders.has(digest)) this.#missing.delete(digest);
     if (removed.length > 0) vmLoop.toMaster({ kind: "images", added: {}, removed });
     let added: Record<string, ImageUse[]> = {};
@@ -99,6 +100,7 @@ export class DefinitionImages {
       else {
         added[digest] = images;
         this.#read.add(digest);
+        this.#sent.add(digest);
         this.#missing.delete(digest);
       }
     }
@@ -108,7 +110,7 @@ export class DefinitionImages {
   /** Outdated records count too: the one of a fenced host says which disks its last writes went to. */
   #holders(): Map<string, NodeId> {
     const { vmLoop, inventory } = this.#options;
-    const { reports, replica } = vmLoop.relocator;
+    const { reports, replica } = vmLoop.cluster;
     const reported = Object.values(reports).flatMap(({ node, records }) =>
       records.map((record) => ({ node, record })),
     );
@@ -121,7 +123,7 @@ export class DefinitionImages {
   async #imagesOf(digest: string, node: NodeId): Promise<ImageUse[] | null> {
     const { definitions, vmLoop } = this.#options;
     try {
-      const isMember = vmLoop.relocator.quorumStatus?.members.includes(node) === true;
+      const isMember = vmLoop.cluster.members?.includes(node) === true;
       const xml = await definitions.text(digest, isMember ? [node] : []);
       // Parsing blocks the event loop, which also renews the leases.
       await yieldToEventLoop();

@@ -11,7 +11,7 @@ import type { VmDefinition } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
 
 export interface NetworksOptions {
-  readonly vmLoop: Pick<VmsLoop, "host" | "relocator" | "toHost">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "cluster" | "toHost">;
   readonly definitions: Pick<Definitions, "peek">;
   config(): ClusterConfig;
   /** The bridge that a libvirt network uses on a host, if that is known. */
@@ -55,7 +55,7 @@ export class Networks {
    * request is repeated until the membership service complies, since that process may have restarted.
    */
   #watch(networks: NonNullable<PeersMessage["networks"]>, used: readonly string[]): void {
-    const reports = Object.values(this.#options.vmLoop.relocator.reports);
+    const reports = Object.values(this.#options.vmLoop.cluster.reports);
     const all = new Set([...used, ...reports.flatMap(({ bridges = [] }) => bridges)]);
     for (const { device, addresses } of networks) if (addresses.length > 0) all.delete(device);
     const wanted = [...all].sort().slice(0, BRIDGES_MAX);

@@ -6,14 +6,13 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import type { VmsLoop } from "@quorate/core-vm";
+import type { VmsLoop, Inventory } from "@quorate/core-vm";
 import { couldBePortal, type VmGate, usesIscsi, watchKernelPortals } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
-import type { Inventory } from "../inventory/inventory.ts";
 import { olderMembers } from "../compat/upgrade-watch.ts";
 
 export interface PortalWatchOptions {
-  readonly vmLoop: Pick<VmsLoop, "host" | "relocator">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
   readonly inventory: Pick<Inventory, "reports">;
   readonly definitions: Pick<Definitions, "find" | "peek">;
   readonly gate: Pick<VmGate, "ungatedPeers">;
@@ -98,7 +97,7 @@ export class PortalWatch {
 
   #portalNotes(): FencingNote[] {
     const { inventory, vmLoop } = this.#options;
-    const members = vmLoop.relocator.quorumStatus?.members;
+    const members = vmLoop.cluster.members;
     // Only members count, or the last report of a failed host would name its portals forever.
     const current = inventory.reports.filter(({ node }) => members?.includes(node) !== false);
     return current.flatMap(({ portals = [] }) => portals.map(portalNote));
@@ -127,7 +126,7 @@ export class PortalWatch {
 
   async #findUnconfined(): Promise<{ vm: string; node: NodeId }[]> {
     const { vmLoop, inventory, definitions } = this.#options;
-    const older = olderMembers(vmLoop.relocator, "confinement");
+    const older = olderMembers(vmLoop.cluster, "confinement");
     if (older.length > 0) this.#upgradedSinceMs = performance.now();
     const found = [];
     for (const { node, records } of inventory.reports.filter((report) => older.includes(report.node))) {

@@ -27,6 +27,6 @@ export async function failHostWithUngatedVm(
   two.publishQuorum(null);
   await two.controller.close();
   four.publishQuorum({ number: 2, members: [4], fenced: [2] });
-  await until("it waits", () => four.components.vmLoop.relocator.blocked["vm1"]?.code === code);
+  await until("it waits", () => four.components.vmLoop.master.blocked["vm1"]?.code === code);
   return { two, four };
 }

@@ -1,0 +1,58 @@
+/** The master's part of the answer to the request `machines`. */
+import { vmsWithoutOtherHost } from "../planner/other-hosts.ts";
+import { failbackWaits } from "./balance/failback-waits.ts";
+import { diskConflicts } from "./disk-conflicts.ts";
+import { vmsDownWithHost } from "./silent-hosts.ts";
+import type { RelocatorState } from "./state.ts";
+import { destinationOf } from "./vm-state.ts";
+
+export function describeMaster(
+  state: RelocatorState,
+  nowUs: number,
+  isObstacle: (lack: { what: string }) => boolean,
+) {
+  const { refusals = {}, proofs = {}, attempts = {} } = state.masterState ?? {};
+  return {
+    down: vmsDownWithHost(state, nowUs),
+    noOtherHost: vmsWithoutOtherHost(state, nowUs, isObstacle),
+    diskConflicts: diskConflicts(state, nowUs),
+    table: describeTable(state, nowUs),
+    blocked: Object.entries(state.blocked).map(([vm, reason]) => ({ vm, reason })),
+    refusedMoves: Object.entries(refusals).map(([vm, { to, why }]) => ({ vm, to, why })),
+    offProofs: Object.entries(proofs).map(([node, { source, atUs }]) => ({
+      node: Number(node),
+      witness: source,
+      agoMs: agoMs(atUs, nowUs),
+    })),
+    offAttempts: Object.entries(attempts)
+      .filter(([, { isStatusOnly }]) => isStatusOnly !== true)
+      .map(([node, { failures, why }]) => ({ node: Number(node), failures, why })),
+  };
+}
+
+function describeTable(relocator: RelocatorState, nowUs: number) {
+  const failbacks = failbackWaits(relocator, nowUs);
+  return Object.values(relocator.masterState?.table ?? {}).map((entry) => {
+    const { vm, state, placement, moveFailure, ends, restartHold } = entry;
+    const restarts = entry.restarts?.atUs.length ?? 0;
+    const to = destinationOf(state);
+    return {
+      vm,
+      owner: state.owner,
+      placement,
+      ...(ends === undefined ? {} : { ends }),
+      ...(restarts === 0 ? {} : { restarts }),
+      ...(restartHold === undefined ? {} : { restartHold }),
+      ...(failbacks.has(vm) ? { failback: failbacks.get(vm) } : {}),
+      // A VM that is shut down with its host has no target yet, because it goes to any host with capacity.
+      movingTo: state.name !== "migrating" && to === state.owner ? null : to,
+      ...(moveFailure === null
+        ? {}
+        : { moveFailure: { ...moveFailure, agoMs: agoMs(moveFailure.atUs, nowUs) } }),
+    };
+  });
+}
+
+function agoMs(atUs: number, nowUs: number): number {
+  return Math.max(0, Math.round((nowUs - atUs) / 1000));
+}

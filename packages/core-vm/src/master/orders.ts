@@ -1,0 +1,88 @@
+/** Derives each host's orders from the master's table. */
+import type { NodeId, VmId, VmOrder } from "@quorate/contracts";
+import { comparePlacements, isGivenUp, samePlacement } from "../placement.ts";
+import { recordToOrder } from "./desired-holds.ts";
+import { hasArrived, instanceAt, isSameInstance, isSpent, newestRecord, recordAt } from "./queries.ts";
+import { entryNamed } from "./readiness.ts";
+import { isShutdownHeld } from "./start-order.ts";
+import type { RelocatorContext, VmEntry } from "./state.ts";
+import { isMarkedEverywhere } from "./unprotected-marks.ts";
+import { type Migration, migrationOf } from "./vm-state.ts";
+
+/** Returns each host's orders, sorted by VM. A host gets none for a VM that it neither has, owns nor receives. */
+export function ordersByHost(context: RelocatorContext): Map<NodeId, VmOrder[]> {
+  const concerned = new Map<NodeId | null | undefined, Set<VmId>>();
+  for (const [node, { copies, records }] of context.known.at)
+    concerned.set(node, new Set([...copies.keys(), ...records.keys()]));
+  for (const { vm, state } of Object.values(context.masterState.table)) {
+    concerned.get(state.owner)?.add(vm);
+    concerned.get(migrationOf(state)?.to)?.add(vm);
+  }
+  const ordersFor = (node: NodeId) =>
+    [...(concerned.get(node) ?? [])].sort().flatMap((vm) => orderFor(context, node, vm) ?? []);
+  return new Map(context.nodes.map((node) => [node, ordersFor(node)]));
+}
+
+function orderFor(context: RelocatorContext, node: NodeId, vm: VmId): VmOrder | null {
+  const entry = entryNamed(context, vm);
+  if (entry === undefined) return null;
+  if (entry.state.owner === node) return ownerOrder(context, node, entry);
+  const { state } = entry;
+  if (state.name === "migrating" && state.migration.to === node) {
+    const record = recordToOrder(context, vm);
+    if (record === undefined || state.migration.awaitsTarget === true) return null;
+    return { kind: "incoming", vm, placement: state.migration.target, from: state.owner, record };
+  }
+  const { owner } = state;
+  const instance = instanceAt(context, node, vm);
+  // The VM is forgotten or stopped, so an instance that was started under its name outside Quorate is left alone,
+  // behind closed gates.
+  const isTheirs = instance?.placement === null && isLeftAlone(context, vm);
+  if (instance !== null && !isTheirs) return { kind: "destroy", vm, owner, forget: false };
+  const record = recordAt(context, node, vm);
+  const outdated = record !== null && comparePlacements(record.placement, entry.placement) < 0;
+  if (outdated && owner !== null && samePlacement(recordAt(context, owner, vm)?.placement, entry.placement)) {
+    return { kind: "destroy", vm, owner, forget: true };
+  }
+  return null;
+}
+
+function isLeftAlone(context: RelocatorContext, vm: VmId): boolean {
+  const record = newestRecord(context, vm)?.record;
+  if (record === undefined) return false;
+  return isGivenUp(record) || (record.wanted === "stopped" && record.released !== null);
+}
+
+function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): VmOrder | null {
+  const { vm, placement, state } = entry;
+  const record = recordToOrder(context, vm);
+  if (record === undefined) return null;
+  if (isSpent(context, node, vm, placement)) return null;
+  // A stranded VM is destroyed like another host's, so gate, instance and connections are gone before the placement is
+  // released.
+  if (state.name === "stranded") return { kind: "destroy", vm, owner: state.restart.to, forget: false };
+  const mark = entry.mark === undefined ? {} : { mark: entry.mark };
+  if (state.name === "migrating" && maySend(context, vm, state.migration)) {
+    const { to, target, bandwidthMibPerS } = state.migration;
+    const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
+    return { kind: "migrate", vm, placement, to, target, ...limit, ...mark };
+  }
+  const instance = instanceAt(context, node, vm);
+  // A VM that has just migrated must be resumed before its guest can shut down. Until then it could only be destroyed.
+  const isToWake = isSameInstance(instance, placement) && hasArrived(instance);
+  const isToEnd =
+    record.wanted !== "running" || state.name === "restarting" || state.name === "stopping-with-host";
+  if (isToEnd && !isToWake && !isShutdownHeld(context, entry))
+    return { kind: "stop", vm, placement, ...(state.name === "restarting" ? mark : {}) };
+  const stays = entry.staysBehind ? { stays: true } : {};
+  const marked = state.name !== "migrating" && isMarkedEverywhere(context, vm) ? { marked: true } : {};
+  const fence = entry.fence === undefined ? {} : { fence: entry.fence };
+  return { kind: "run", vm, placement, record, waitUs: 0, ...fence, ...stays, ...marked };
+}
+
+/** Whether the source may send the VM: the target is ready for it, or the migration began under an earlier master. */
+function maySend(context: RelocatorContext, vm: VmId, migration: Migration): boolean {
+  const target = instanceAt(context, migration.to, vm);
+  const isReady = isSameInstance(target, migration.target) && (target.confirmed || hasArrived(target));
+  return (isReady || migration.awaitsTarget === true) && !migration.cancelled;
+}

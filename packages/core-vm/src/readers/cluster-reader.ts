@@ -1,0 +1,64 @@
+import type { NodeId } from "@quorate/contracts";
+import type { VmHostState } from "../agent/state.ts";
+import type { ClusterVms } from "../cluster/cluster-vms.ts";
+import { silentHosts } from "../master/silent-hosts.ts";
+import type { RelocatorState } from "../master/state.ts";
+import type { PlanPolicy } from "../planner/planner.ts";
+
+/** Gives the readers the cores' newest states. */
+export interface LoopStates {
+  host(): VmHostState;
+  relocator(): RelocatorState;
+  nowUs(): number;
+}
+
+/** What commands, watchers and queries may read about the cluster, on any host. For VM records, see `Inventory`. */
+export class ClusterReader {
+  readonly #states: LoopStates;
+
+  constructor(states: LoopStates) {
+    this.#states = states;
+  }
+
+  get node(): NodeId {
+    return this.#states.relocator().config.node;
+  }
+
+  /** The node list, sorted, including this node. */
+  get nodes(): readonly NodeId[] {
+    return this.#states.relocator().config.nodes;
+  }
+
+  /** The hosts in the view. Undefined until the first quorum status. */
+  get members(): readonly NodeId[] | undefined {
+    return this.#states.relocator().quorumStatus?.members;
+  }
+
+  get isMaster(): boolean {
+    return this.#states.relocator().quorumStatus?.master === true;
+  }
+
+  get policy(): PlanPolicy {
+    return this.#states.relocator().config.policy;
+  }
+
+  get reports(): ClusterVms["reports"] {
+    return this.#states.relocator().cluster.reports;
+  }
+
+  /** The replica that this host last loaded as master. */
+  get replica(): ClusterVms["replica"] {
+    return this.#states.relocator().cluster.replica;
+  }
+
+  get desired(): ClusterVms["desired"] {
+    return this.#states.relocator().cluster.desired;
+  }
+
+  /** Returns the hosts whose last report is too old to show what runs there. */
+  silentHosts(): NodeId[] {
+    const nowUs = this.#states.nowUs();
+    const hasLease = (this.#states.host().grant?.nodeLeaseEndUs ?? 0) > nowUs;
+    return silentHosts(this.#states.relocator(), hasLease, nowUs);
+  }
+}

@@ -1,0 +1,76 @@
+import type { NodeId, Reason, VmId } from "@quorate/contracts";
+import { type MoveGoal, planMoves } from "../master/balance/plan-moves.ts";
+import { describeMaster } from "../master/describe.ts";
+import { vmsNotRunning } from "../master/not-running.ts";
+import { whyNotOff } from "../master/power-off-proofs.ts";
+import type { RelocatorState } from "../master/state.ts";
+import type { VmState } from "../master/vm-state.ts";
+import { type Arrival, planArrival } from "../planner/plan-arrival.ts";
+import { planCutOff, type SupposedLoss } from "../planner/plan-cut-off.ts";
+import { planWithout } from "../planner/plan-without.ts";
+import type { LoopStates } from "./cluster-reader.ts";
+
+/** What commands and queries may ask the master. Nothing here changes its state. On other hosts the answers are empty. */
+export class MasterReader {
+  readonly #states: LoopStates;
+
+  constructor(states: LoopStates) {
+    this.#states = states;
+  }
+
+  /** The term of this mastership, or null if this host is not master. */
+  get term(): number | null {
+    return this.#states.relocator().masterState?.term ?? null;
+  }
+
+  /** For each VM that should run or move and cannot, the reason why. */
+  get blocked(): Readonly<Record<VmId, Reason>> {
+    return this.#states.relocator().blocked;
+  }
+
+  /** What the hosts lack for each VM. Every host has this, so that a new master can place at once. */
+  get lacks(): RelocatorState["lacks"] {
+    return this.#states.relocator().lacks;
+  }
+
+  stateOf(vm: VmId): VmState | undefined {
+    return this.#states.relocator().masterState?.table[vm]?.state;
+  }
+
+  /** Returns the target of a move that was requested and has not begun. */
+  requestedTargetOf(vm: VmId): NodeId | undefined {
+    return this.#states.relocator().masterState?.moves[vm]?.to;
+  }
+
+  isProvedOff(node: NodeId): boolean {
+    return this.#states.relocator().masterState?.proofs[node] !== undefined;
+  }
+
+  whyNotOff(node: NodeId): string | null {
+    return whyNotOff(this.#states.relocator(), node, this.#states.nowUs());
+  }
+
+  vmsNotRunning(): VmId[] {
+    return vmsNotRunning(this.#states.relocator(), this.#states.nowUs());
+  }
+
+  describe(isObstacle: (lack: { what: string }) => boolean) {
+    return describeMaster(this.#states.relocator(), this.#states.nowUs(), isObstacle);
+  }
+
+  planWithout(down: readonly NodeId[]) {
+    return planWithout(this.#states.relocator(), down, this.#states.nowUs());
+  }
+
+  planCutOff(loss: SupposedLoss) {
+    return planCutOff(this.#states.relocator(), loss, this.#states.nowUs());
+  }
+
+  planArrival(arrival: Arrival) {
+    return planArrival(this.#states.relocator(), arrival, this.#states.nowUs());
+  }
+
+  planMoves(goal: MoveGoal) {
+    return planMoves(this.#states.relocator(), goal, this.#states.nowUs());
+  }
+}
