@@ -30,11 +30,20 @@ async function reportAfter(host: VmHost, features: string[]) {
   const rest = { memoryMib: 0, vcpus: 0, storageGone: [], features, sequence: (sequence += 1) };
   host.bus.publish(vmSubject(host.bus.clusterName, 8, "report"), VmReportSchema, { ...report, ...rest });
   const reports = () => host.components.vmLoop.cluster.reports;
-  await until("node 8 is heard", () => reports()[8]?.sequence === sequence);
+  await until("node 8 is heard", () => reports()[8]?.features?.join() === features.join());
   const last = host.components.vmLoop.host.sequence;
-  await until("node 4 reports again", () => (reports()[4]?.sequence ?? 0) > last);
-  // An older version does not read `unmanaged`.
-  return JSON.stringify({ ...reports()[4], unmanaged: undefined });
+  const { promise, resolve } = Promise.withResolvers<unknown>();
+  const subscription = host.bus.subscribe(
+    vmSubject(host.bus.clusterName, 4, "report"),
+    VmReportSchema,
+    (sent) => {
+      // An older version does not read `unmanaged`.
+      if (sent.sequence > last) resolve({ ...sent, unmanaged: undefined });
+    },
+  );
+  const sent = await promise;
+  subscription.unsubscribe();
+  return JSON.stringify(sent);
 }
 
 it("an unmanaged domain with blanks in its name is reported only while all hosts accept that", async () => {

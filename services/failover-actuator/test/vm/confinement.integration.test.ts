@@ -108,8 +108,9 @@ describe("beside a host of an older version", () => {
     await hearNode2(host, VM_FEATURES.slice(0, -1));
     await until("it is reported", () => host.components.vmLoop.cluster.reports[4]?.upgrading === true);
     const watch = new UpgradeWatch();
-    watch.reported(host.components.vmLoop.cluster, 0);
-    expect([100_000, 130_000].map((ms) => watch.reported(cluster, ms))).toEqual([{ upgrading: true }, {}]);
+    watch.reported(cluster, 0);
+    const upgraded = { members: [], reports: {} };
+    expect([100_000, 130_000].map((ms) => watch.reported(upgraded, ms))).toEqual([{ upgrading: true }, {}]);
   });
 
   it("a web server is stored by address and port, and one given by name prevents a downgrade", async () => {

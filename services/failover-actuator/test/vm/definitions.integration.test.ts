@@ -89,7 +89,7 @@ describe("a forgotten VM that is started by hand", () => {
     await until("the master has heard of it", () =>
       (host.components.vmLoop.cluster.reports[4]?.copies ?? []).some(({ vm }) => vm === "vm1"),
     );
-    expect(host.components.vmLoop.master.stateOf("vm1")).toBeUndefined();
+    expect(host.components.vmLoop.master.stateOf("vm1")).toEqual({ name: "unplaced", owner: null });
     expect(host.state("vm1")).toBe("running");
   });
 });
