@@ -35,6 +35,7 @@ export * from "./vm/health.ts";
 export * from "./vm/leftovers.ts";
 export * from "./vm/offers.ts";
 export * from "./vm/rules.ts";
+export type { VmRuleType } from "./vm/rule-declarations.ts";
 export * from "./vm/rule-values.ts";
 export * from "./vm/rules-in-use.ts";
 export * from "./vm/portals.ts";

@@ -21,6 +21,7 @@ export {
   renameVmInRules,
   setMachinesKeys,
   setVmRules,
+  vmRuleTexts,
   vmsWithSection,
 } from "./edit/vm-rules.ts";
 export type { KeyChanges } from "./edit/vm-sections.ts";

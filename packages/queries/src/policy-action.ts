@@ -1,5 +1,12 @@
 /** The action `vm.policy`. Its fields are the options of `quorate vm policy`, which checks their values. */
-import { PRIO_MAXIMUM, VmMoveSchema } from "@quorate/contracts";
+import {
+  PRIO_MAXIMUM,
+  ruleFlag,
+  VM_RULE_LIST,
+  VmMoveSchema,
+  type VmRule,
+  type VmRuleKey,
+} from "@quorate/contracts";
 import { z } from "zod";
 
 /** Every field also takes text, because that is all that a query string and the page's forms deliver. */
@@ -7,23 +14,36 @@ const Text = z
   .string()
   .max(4096)
   .regex(/^[^\0]*$/);
-const Time = Text.describe("Such as `30s`, or `default`.");
 const List = z.union([z.array(z.union([Text, z.int()])).max(1000), Text]);
+const TIME = "Such as `30s`, or `default`.";
+
+type FieldValue = string | number | boolean | (string | number)[];
+
+function fieldOf({ type, description }: VmRule): z.ZodType<FieldValue> {
+  switch (type.kind) {
+    case "boolean":
+      return z.union([z.boolean(), z.enum(["yes", "no", "default"])]).describe(description);
+    case "integer":
+      return z.union([z.int().min(type.minimum), Text]).describe(description);
+    case "duration":
+      return Text.describe(`${description} ${TIME}`);
+    case "word":
+      return z.enum([...type.words, "default"]).describe(description);
+    case "probe":
+      return Text.describe("`tcp://HOST:PORT`, an HTTP URL, `agent`, or `default` for none.");
+    case "vms":
+      return List.describe(description);
+    case "nodes":
+      return List.describe(`${description} By id, name or address.`);
+  }
+}
 
 const RULE_FIELDS = {
-  relocate_after: Time,
-  after: List.describe("The VMs that must be ready before it starts."),
-  after_timeout: Time,
-  probe: Text.describe("`tcp://HOST:PORT`, an HTTP URL, `agent`, or `default` for none."),
-  probe_grace: Time,
-  probe_timeout: Time,
-  ready_after: Time,
-  on_failure: z.enum(["report", "restart", "default"]),
-  max_restarts: z.union([z.int().min(0), Text]),
-  on_shutdown: z.enum(["restart", "stay-off", "default"]),
-  hosts: List.describe("The only hosts on which it may run, by id, name or address."),
-  prefer: List.describe("The hosts that it prefers, the best first."),
-  failback: z.union([z.boolean(), z.enum(["yes", "no", "default"])]),
+  relocate_after: Text.describe(TIME),
+  ...(Object.fromEntries(VM_RULE_LIST.map((rule) => [rule.key, fieldOf(rule)])) as Record<
+    VmRuleKey,
+    z.ZodType<FieldValue>
+  >),
 };
 
 const FieldsSchema = z
@@ -33,7 +53,7 @@ const FieldsSchema = z
     ...RULE_FIELDS,
     clear_rules: z
       .union([z.boolean(), z.enum(["yes", "no"])])
-      .describe("Resets the rules from `after` to `failback` that are not given."),
+      .describe("Resets the rules that are not given. `prio`, `move` and `relocate_after` stay."),
   })
   .partial();
 type PolicyFields = z.infer<typeof FieldsSchema>;
@@ -46,7 +66,7 @@ export function policyOptions(fields: PolicyFields): string[] {
   return [
     ...(prio === undefined ? [] : ["--prio", String(prio)]),
     ...(move === undefined ? [] : ["--move", move]),
-    ...rulesIn(fields).map(([key, text]) => `--${key.replaceAll("_", "-")}=${text}`),
+    ...rulesIn(fields).map(([key, text]) => `${ruleFlag(key)}=${text}`),
     ...(clearsRules(fields) ? ["--clear-rules"] : []),
   ];
 }
@@ -77,7 +97,7 @@ function rulesIn(fields: PolicyFields): [key: string, text: string][] {
   });
 }
 
-function textOf(value: string | number | boolean | (string | number)[]): string {
+function textOf(value: FieldValue): string {
   if (typeof value === "boolean") return value ? "yes" : "no";
   // Alone, these two words would mean the empty list. A comma makes them names.
   return Array.isArray(value) ? value.join(",").replace(/^(?:none|default)$/i, "$&,") : String(value);

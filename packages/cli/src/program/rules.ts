@@ -1,27 +1,29 @@
-import { PRIO_MAXIMUM, QuorateError, type VmMove, VmMoveSchema } from "@quorate/contracts";
+import {
+  PRIO_MAXIMUM,
+  QuorateError,
+  ruleFlag,
+  VM_RULE_LIST,
+  type VmMove,
+  VmMoveSchema,
+  type VmRuleType,
+} from "@quorate/contracts";
 import { Argument, type Command, Option } from "commander";
 import { choiceOption, relocateAfter, wholeNumber } from "../argument-types.ts";
 import { createGroup, deleteGroup, listGroups } from "../commands/rules/groups.ts";
 import { setPolicy } from "../commands/rules/policy.ts";
-import { flagOf } from "../commands/rules/rule-flags.ts";
 import type { NamingOutput } from "../naming-output.ts";
 import { type SetAction, withNodeOptions } from "./registration.ts";
 
-/** The key of each rule in the section `machines.vm`, and its flag's value and help. */
-const RULES = [
-  ["after", "vm,...", "start it when these VMs are ready; or none"],
-  ["after_timeout", "time", "how long it waits for them at most"],
-  ["probe", "probe", "tcp://HOST:PORT, an http(s) URL, agent, or none"],
-  ["probe_grace", "time", "how long it may boot until its probe passes"],
-  ["probe_timeout", "time", "how long its probe may fail"],
-  ["ready_after", "time", "when it counts as ready, if it has no probe"],
-  ["on_failure", "what", "report or restart a guest that has failed"],
-  ["max_restarts", "number", "the most restarts in an hour"],
-  ["on_shutdown", "what", "restart or stay-off, if it shuts itself down"],
-  ["hosts", "node,...", "run it only on these hosts; none lifts the limit"],
-  ["prefer", "node,...", "the hosts that it prefers, the best first; or none"],
-  ["failback", "yes|no", "return it to a preferred host that is back"],
-] as const;
+/** What the help calls the value of a rule's flag. A flag that takes a list may be repeated. */
+const VALUE_NAMES: Record<VmRuleType["kind"], string> = {
+  boolean: "yes|no",
+  integer: "number",
+  duration: "time",
+  word: "what",
+  probe: "probe",
+  vms: "vm,...",
+  nodes: "node,...",
+};
 
 export function addPolicy(vm: Command, output: NamingOutput, setAction: SetAction): void {
   const policy = withNodeOptions(vm.command("policy"), "act")
@@ -41,16 +43,20 @@ export function addPolicy(vm: Command, output: NamingOutput, setAction: SetActio
       "how long it waits for a lost host to return: 30s, 0, or default",
       relocateAfter,
     );
-  const flags = RULES.map(([key, value, description]) => {
-    const option = new Option(`${flagOf(key)} <${value}>`, description);
+  const flags = VM_RULE_LIST.map(({ key, type, help }) => {
+    const value = VALUE_NAMES[type.kind];
+    const option = new Option(`${ruleFlag(key)} <${value}>`, help);
     if (value.endsWith("..."))
       option.argParser((text, before: string | undefined) =>
         before === undefined ? text : `${before},${text}`,
       );
     policy.addOption(option);
-    return { key, name: option.attributeName() };
+    return { key, flag: option.long, name: option.attributeName() };
   });
-  policy.option("--clear-rules", "reset the rules from --after to --failback that are not given");
+  policy.option(
+    "--clear-rules",
+    `reset the rules from ${flags[0]?.flag} to ${flags.at(-1)?.flag} that are not given`,
+  );
   policy.option("--dry-run", "show whether anything would be changed, and change nothing");
   setAction(policy, (options) => {
     const {

@@ -1,3 +1,4 @@
+import { VM_RULE_LIST } from "@quorate/contracts";
 import { setVmRules } from "@quorate/corosync-conf";
 import { parseConfiguration } from "@quorate/queries";
 import { CLUSTER_CONF } from "@quorate/testing";
@@ -43,5 +44,5 @@ test("a probe of an address that a route covers is refused", () => {
 test("clearing removes every rule that is not given", () => {
   const { probe, ...others } = changesOf({ probe: "agent" }, true);
   expect(probe).toBe("agent");
-  expect(Object.values(others)).toEqual(Array.from({ length: 11 }, () => null));
+  expect(Object.values(others)).toEqual(Array.from({ length: VM_RULE_LIST.length - 1 }, () => null));
 });

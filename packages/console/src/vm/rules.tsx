@@ -1,5 +1,11 @@
 import type { HostNames } from "@quorate/contracts/host-names";
-import { probeText, VM_RULE_DEFAULTS } from "@quorate/contracts/rule-values";
+import {
+  probeText,
+  ruleText,
+  VM_RULE_DEFAULTS,
+  VM_RULE_LIST,
+  type VmRuleField,
+} from "@quorate/contracts/rule-values";
 import type { VmDetails, VmLine } from "@quorate/queries";
 import { MOVES } from "../choices.ts";
 import { Fact, Facts } from "../facts.tsx";
@@ -61,22 +67,38 @@ export function Rules({
   );
 }
 
-/** Defaults are filled in where they belong to a rule that is set. */
-function ruleFacts(rules: NonNullable<VmLine["rules"]>, hosts: HostNames): [string, string][] {
-  const { probe, readyAfterMs, onFailure, onShutdown, prefer, failback } = rules;
-  const time = (key: "probeGraceMs" | "probeTimeoutMs") => timeText(rules[key] ?? VM_RULE_DEFAULTS[key]);
+type RuleValues = NonNullable<VmLine["rules"]>;
+
+function ruleFacts(rules: RuleValues, hosts: HostNames): [string, string][] {
+  const formats = { duration: timeText, node: (id: number) => hosts.of(id) };
+  const phrased = phrasedFacts(rules, hosts);
+  return VM_RULE_LIST.flatMap((rule): [string, string][] => {
+    const text = rule.field in phrased ? phrased[rule.field] : ruleText(rule, rules, formats);
+    return text === undefined ? [] : [[rule.label, text]];
+  });
+}
+
+/** The rules that are shown together, as a phrase or with their default. One that is undefined here has no line. */
+function phrasedFacts(rules: RuleValues, hosts: HostNames): Partial<Record<VmRuleField, string | undefined>> {
+  const { probe, onFailure, onShutdown, prefer, failback } = rules;
+  const time = (field: "probeGraceMs" | "probeTimeoutMs") =>
+    timeText(rules[field] ?? VM_RULE_DEFAULTS[field]);
   const restarts = rules.maxRestarts ?? (onFailure === "restart" ? VM_RULE_DEFAULTS.maxRestarts : undefined);
   const names = (nodes: readonly number[]) => nodes.map((node) => hosts.of(node)).join(", ");
-  const facts: Record<string, string | undefined> = {
-    "Runs on": rules.hosts === undefined ? "any host" : `only ${names(rules.hosts)}`,
-    Prefers: prefer && `${names(prefer)}${failback === true ? ", and returns there" : ""}`,
-    Probe:
+  return {
+    // `Rules` shows these two, with links.
+    after: undefined,
+    afterTimeoutMs: undefined,
+    probe:
       probe &&
       `${probeText(probe)}; has ${time("probeGraceMs")} to boot, and may fail for ${time("probeTimeoutMs")}`,
-    "Ready after": readyAfterMs === undefined || probe !== undefined ? undefined : timeText(readyAfterMs),
-    "If its guest fails": onFailure === "restart" ? "it is restarted" : "that is reported",
-    Restarts: restarts === undefined ? undefined : `at most ${restarts} in an hour`,
-    "If it shuts down": onShutdown === "stay-off" ? "it stays off" : "it is started again",
+    probeGraceMs: undefined,
+    probeTimeoutMs: undefined,
+    onFailure: onFailure === "restart" ? "it is restarted" : "that is reported",
+    maxRestarts: restarts === undefined ? undefined : `at most ${restarts} in an hour`,
+    onShutdown: onShutdown === "stay-off" ? "it stays off" : "it is started again",
+    hosts: rules.hosts === undefined ? "any host" : names(rules.hosts),
+    prefer: prefer && `${names(prefer)}${failback === true ? ", and returns there" : ""}`,
+    failback: undefined,
   };
-  return Object.entries(facts).flatMap(([name, text]) => (text === undefined ? [] : [[name, text]]));
 }

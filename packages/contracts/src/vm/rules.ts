@@ -1,5 +1,6 @@
 /** The rules of one VM: its section `machines.vm` in the configuration. A missing field means its default. */
 import { z } from "zod";
+import { VM_RULES, type VmRuleType } from "./rule-declarations.ts";
 
 /** How a VM's host checks whether the guest works. An HTTP probe passes with a status from 200 to 399. */
 export const ProbeSchema = z.discriminatedUnion("kind", [
@@ -9,34 +10,44 @@ export const ProbeSchema = z.discriminatedUnion("kind", [
 ]);
 export type Probe = z.infer<typeof ProbeSchema>;
 
-const NodesSchema = z.array(z.int().min(1));
+type Values<Type> = {
+  boolean: boolean;
+  integer: number;
+  duration: number;
+  word: Type extends { words: readonly (infer Word)[] } ? Word : never;
+  probe: Probe;
+  vms: string[];
+  nodes: number[];
+};
+type SchemaOf<Type extends VmRuleType> = z.ZodType<Values<Type>[Type["kind"]], Values<Type>[Type["kind"]]>;
+type RuleSchemas = {
+  -readonly [Field in keyof typeof VM_RULES]: z.ZodOptional<SchemaOf<(typeof VM_RULES)[Field]["type"]>>;
+};
 
-export const VmRulesSchema = z.object({
-  vm: z.string(),
-  /** The VMs that must be ready before this one starts, and that are shut down after it. */
-  after: z.array(z.string()).optional(),
-  /** How long it waits for them at most. */
-  afterTimeoutMs: z.int().min(0).optional(),
-  probe: ProbeSchema.optional(),
-  /** How long the guest may take from its start or reboot until its probe passes. */
-  probeGraceMs: z.int().min(0).optional(),
-  /** How long the probe must fail without a break before the guest counts as failed. */
-  probeTimeoutMs: z.int().min(1000).optional(),
-  /** A guest without a probe counts as ready this long after its start. It overrides the cluster's value. */
-  readyAfterMs: z.int().min(0).optional(),
-  /** What happens to a guest that has panicked, tripped its watchdog or failed its probe. */
-  onFailure: z.enum(["report", "restart"]).optional(),
-  /** The most restarts after failures within an hour. */
-  maxRestarts: z.int().min(0).optional(),
-  /** What happens to a guest that shuts itself down. */
-  onShutdown: z.enum(["restart", "stay-off"]).optional(),
-  /** The only hosts on which it may run. */
-  hosts: NodesSchema.optional(),
-  /** The hosts that it prefers, the best first. */
-  prefer: NodesSchema.optional(),
-  /** It is live-migrated to a host that it prefers once that host has been healthy for a minute. */
-  failback: z.boolean().optional(),
-});
+/** Only the configuration's validation checks the maximum, so that a later version may raise it. */
+function schemaOf(type: VmRuleType): z.ZodType {
+  switch (type.kind) {
+    case "boolean":
+      return z.boolean();
+    case "integer":
+    case "duration":
+      return z.int().min(type.minimum);
+    case "word":
+      return z.enum(type.words);
+    case "probe":
+      return ProbeSchema;
+    case "vms":
+      return z.array(z.string());
+    case "nodes":
+      return z.array(z.int().min(1));
+  }
+}
+
+const RULE_SCHEMAS = Object.fromEntries(
+  Object.entries(VM_RULES).map(([field, { type }]) => [field, schemaOf(type).optional()]),
+) as RuleSchemas;
+
+export const VmRulesSchema = z.object({ vm: z.string(), ...RULE_SCHEMAS });
 export type VmRules = z.infer<typeof VmRulesSchema>;
 
 const indexes = new WeakMap<readonly VmRules[], ReadonlyMap<string, VmRules>>();

@@ -5,7 +5,7 @@
 import { splitVmNames } from "@quorate/contracts";
 import { type ConfDocument, type ConfSection, keysOf, lastKey, sectionsNamed } from "../syntax/document.ts";
 import { insertSection, setValue, spliced } from "./edit.ts";
-import { vmOfSection } from "./vm-rules.ts";
+import { ruleKeysOfKind, vmOfSection } from "./vm-rules.ts";
 import { inMachines, joined, newInMachines } from "./vm-sections.ts";
 
 /** The keys of these sections are restored one by one. */
@@ -20,7 +20,7 @@ const WHOLE = new Set(["cluster_ip", "managed_service", "ihttpd", "paths"]);
  */
 const NEVER = new Set(["nodelist", "quorum", "witness", "totem", "bus", "automation", "console.token"]);
 /** These keys of `machines.vm` refer to hosts. */
-const OF_HOSTS = new Set(["hosts", "prefer", "failback"]);
+const OF_HOSTS = new Set([...ruleKeysOfKind("nodes"), "failback"]);
 
 export interface RestoredSettings {
   readonly document: ConfDocument;

@@ -1,5 +1,13 @@
 /** Edits the keys of `machines` and its sections `vm`. Everything else stays byte for byte. */
-import { joinVmNames, type NodeId, QuorateError, quotedForShell, splitVmNames } from "@quorate/contracts";
+import {
+  joinVmNames,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  splitVmNames,
+  VM_RULE_LIST,
+  type VmRuleType,
+} from "@quorate/contracts";
 import { nodeSections } from "../members.ts";
 import { type ConfDocument, type ConfSection, keysOf, lastKey, sectionsNamed } from "../syntax/document.ts";
 import { membersIn, vmNameIn } from "../values/name-lists.ts";
@@ -8,6 +16,10 @@ import { checkWritable, replacement, sectionRemoval, type Splice, spliced } from
 import { numberIn } from "./prio.ts";
 import { inMachines, type KeyChanges, keySplices, newInMachines } from "./vm-sections.ts";
 
+export function ruleKeysOfKind(kind: VmRuleType["kind"]): string[] {
+  return VM_RULE_LIST.filter(({ type }) => type.kind === kind).map(({ key }) => key);
+}
+
 export function vmOfSection(section: ConfSection): string {
   return vmNameIn(lastKey(section, "name")?.value ?? "");
 }
@@ -15,6 +27,14 @@ export function vmOfSection(section: ConfSection): string {
 /** The VMs that have a section, even one without rules. */
 export function vmsWithSection(document: ConfDocument): string[] {
   return inMachines(document, "vm").map(vmOfSection);
+}
+
+/** Each rule of a VM as it is written in the file, or null if it is not. */
+export function vmRuleTexts(document: ConfDocument, vm: string): KeyChanges {
+  const section = sectionOf(document, vm);
+  return Object.fromEntries(
+    VM_RULE_LIST.map(({ key }) => [key, (section && lastKey(section, key)?.value) ?? null]),
+  );
 }
 
 /** The file must have a section `machines`. */
@@ -54,7 +74,7 @@ export function renameVmInRules(document: ConfDocument, from: string, to: string
       });
   return spliced(document, [
     ...inLists("group", "members", membersIn),
-    ...inLists("vm", "after", splitVmNames),
+    ...ruleKeysOfKind("vms").flatMap((key) => inLists("vm", key, splitVmNames)),
     ...inMachines(document, "vm")
       .flatMap(keysOf)
       .filter(({ key, value }) => key === "name" && vmNameIn(value) === from)
@@ -75,7 +95,7 @@ export function nodeRemovalFromRules(document: ConfDocument, nodeId: NodeId): Sp
     /^\d+$/.test(word) && ids.has(Number(word)) ? Number(word) === nodeId : name.ok && word === name.value;
   return inMachines(document, "vm").flatMap((section) => {
     const changes: Record<string, string | null> = {};
-    for (const key of ["hosts", "prefer"]) {
+    for (const key of ruleKeysOfKind("nodes")) {
       const words = splitVmNames(lastKey(section, key)?.value ?? "");
       if (words.some(isNode)) changes[key] = joinVmNames(words.filter((word) => !isNode(word))) || null;
     }

@@ -1,4 +1,12 @@
-import { type NodeConfig, type NodeId, splitVmNames, type VmRules, VmRulesSchema } from "@quorate/contracts";
+import {
+  type NodeConfig,
+  type NodeId,
+  splitVmNames,
+  VM_RULE_LIST,
+  type VmRule,
+  type VmRules,
+  VmRulesSchema,
+} from "@quorate/contracts";
 import { nearestWord } from "../nearest-word.ts";
 import { type ConfSection, sectionsNamed } from "../syntax/document.ts";
 import { quoted } from "../values/checked-value.ts";
@@ -48,24 +56,20 @@ function rulesIn(
   nodes: readonly NodeConfig[] | null,
   findings: Findings,
 ): VmRules {
-  const written = (key: string) => typed.get(key)?.value;
-  const [after, probe] = [typed.string("after")?.value, typed.string("probe")?.value];
-  const fields = {
-    after: after === undefined ? undefined : splitVmNames(after),
-    afterTimeoutMs: written("after_timeout"),
-    probe: probe === undefined ? undefined : parseProbe("probe", probe),
-    probeGraceMs: written("probe_grace"),
-    probeTimeoutMs: written("probe_timeout"),
-    readyAfterMs: written("ready_after"),
-    onFailure: written("on_failure"),
-    maxRestarts: written("max_restarts"),
-    onShutdown: written("on_shutdown"),
-    hosts: readNodeList(typed, "hosts", nodes, findings)?.sort((a, b) => a - b),
-    prefer: readNodeList(typed, "prefer", nodes, findings),
-    failback: written("failback"),
+  const valueOf = ({ key, type }: VmRule) => {
+    const value = typed.get(key)?.value;
+    if (typeof value !== "string") return value;
+    if (type.kind === "vms") return splitVmNames(value);
+    if (type.kind === "probe") return parseProbe(key, value);
+    if (type.kind !== "nodes") return value;
+    const ids = readNodeList(typed, key, nodes, findings);
+    return type.isOrdered ? ids : ids?.sort((a, b) => a - b);
   };
-  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
-  return VmRulesSchema.parse({ vm, ...Object.fromEntries(given) });
+  const fields = VM_RULE_LIST.map((rule) => [rule.field, valueOf(rule)] as const);
+  return VmRulesSchema.parse({
+    vm,
+    ...Object.fromEntries(fields.filter(([, value]) => value !== undefined)),
+  });
 }
 
 function readNodeList(
@@ -99,12 +103,6 @@ function suggestNode(word: string, nodes: readonly NodeConfig[]): string {
   return `the nodes are ${all.join(", ")}`;
 }
 
-const NEEDS = [
-  ["after_timeout", "after"],
-  ["probe_grace", "probe"],
-  ["probe_timeout", "probe"],
-] as const;
-
 function checkCombinations({ rules, typed }: LocatedRules, findings: Findings): void {
   const { vm, hosts, prefer = [] } = rules;
   if (rules.probe !== undefined && rules.readyAfterMs !== undefined) {
@@ -120,8 +118,8 @@ function checkCombinations({ rules, typed }: LocatedRules, findings: Findings): 
     const what = `${vm} has failback, but prefers no host to return to`;
     findings.error(typed.positionOf("failback"), what, "set prefer, or turn failback off");
   }
-  for (const [key, needed] of NEEDS) {
-    if (!typed.isWritten(key) || typed.isWritten(needed)) continue;
+  for (const { key, needs: needed } of VM_RULE_LIST) {
+    if (needed === undefined || !typed.isWritten(key) || typed.isWritten(needed)) continue;
     const what = `${key} of ${vm} has no effect without ${needed}`;
     findings.warning(typed.positionOf(key), what, `set ${needed}, or remove ${key}`);
   }

@@ -7,7 +7,7 @@ import { checkValue } from "./value-types.ts";
  * Converts a value from the command line to the text of its key. Unlike the file, a command takes durations with a
  * unit and words in upper case. `label` names the value in messages. Throws QuorateError USAGE.
  */
-export function valueForFile({ type }: ReferenceKey, label: string, typed: string): string {
+export function valueForFile({ type }: Pick<ReferenceKey, "type">, label: string, typed: string): string {
   const refusal = (what: string, remedy: string) =>
     new QuorateError("USAGE", `${what}. Nothing was changed.`, asSentence(remedy));
   let text = typed.trim();

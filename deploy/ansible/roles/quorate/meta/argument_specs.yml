@@ -67,47 +67,49 @@ argument_specs:
           relocate_after:
             type: str
             description: How long it waits for a lost host, such as 30s.
+          # Generated from packages/contracts/src/vm/rule-declarations.ts. Do not edit.
           after:
             type: list
             elements: str
-            description: The VMs that must be ready before it starts.
+            description: "The VMs that must be ready before this one starts, and that are shut down after it. A VM that is unknown or was stopped on purpose is not waited for."
           after_timeout:
             type: str
-            description: How long it waits for them, such as 5m.
+            description: "How long the VM waits for those in `after`. Then it starts anyway. Such as 30s or 5m."
           probe:
             type: str
-            description: tcp://ADDRESS:PORT, an HTTP URL, or agent.
+            description: "How the VM's host checks that the guest works: a TCP port accepts a connection, a URL answers with a status from 200 to 399, or the QEMU guest agent answers. A failed probe restarts the guest only with `on_failure: restart`. Write tcp://ADDRESS:PORT, an HTTP URL, or agent."
           probe_grace:
             type: str
-            description: How long the guest may take to boot.
+            description: "How long the guest may take from its start or reboot until its probe passes. Such as 30s or 5m."
           probe_timeout:
             type: str
-            description: How long the probe must fail before the guest counts as failed.
+            description: "How long the probe must fail without a break before the guest counts as failed. Such as 30s or 5m."
           ready_after:
             type: str
-            description: When a guest without a probe counts as ready.
+            description: "How long after its start the guest counts as ready. Only for a VM without a probe. Such as 30s or 5m."
           on_failure:
             type: str
-            choices: [report, restart]
-            description: What happens to a guest that has failed.
+            choices: ["report","restart"]
+            description: "What happens to a guest that has panicked, tripped its watchdog or failed its probe."
           max_restarts:
             type: int
-            description: The most restarts after failures within an hour.
+            description: "How often within an hour the VM is restarted after a failure."
           on_shutdown:
             type: str
-            choices: [restart, stay-off]
-            description: What happens to a guest that shuts itself down.
+            choices: ["restart","stay-off"]
+            description: "What happens to a guest that shuts itself down."
           hosts:
             type: list
             elements: str
-            description: The only hosts on which it may run, by node id, name or address.
+            description: "The only hosts on which the VM may run. By node id, name or address."
           prefer:
             type: list
             elements: str
-            description: The hosts that it prefers, the best first.
+            description: "The hosts that the VM prefers, the best first. By node id, name or address."
           failback:
             type: bool
-            description: It returns to a host that it prefers.
+            description: "Whether the VM is live-migrated to a host in `prefer` once that host has been healthy for a minute."
+          # End of the generated options.
       quorate_groups:
         type: list
         elements: dict

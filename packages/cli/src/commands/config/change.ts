@@ -113,7 +113,7 @@ export interface Committed extends CommandResult {
 
 export interface ChangeOptions {
   readonly changesKeys?: boolean;
-  /** The edit only renames a VM in rules that exist, so it needs no feature that they did not need. */
+  /** The edit only renames a VM in its rules, or restores them, so it needs no feature that they did not need. */
   readonly keepsRules?: boolean;
   /**
    * The edit replaces the whole file. It is not retried after a concurrent change, which it would undo; other edits

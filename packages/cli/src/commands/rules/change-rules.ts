@@ -9,7 +9,7 @@ import {
 import { type NodeDirs, vmsOff } from "@quorate/queries";
 import { type ChangeOptions, propose } from "../config/change.ts";
 
-type RulesEdit = (document: ConfDocument, config: ClusterConfig) => ConfDocument;
+export type RulesEdit = (document: ConfDocument, config: ClusterConfig) => ConfDocument;
 
 export interface EditedRules {
   readonly document: ConfDocument;

@@ -105,9 +105,7 @@ function namesIn(typed: readonly string[]): string[] {
 }
 
 function outcome({ changed, version }: ChangedRules): string {
-  return changed
-    ? `Committed as version ${version} of the configuration.`
-    : "That was so already: nothing was changed.";
+  return changed ? `Committed as version ${version} of the configuration.` : "Nothing had to be changed.";
 }
 
 /** Says how the running VMs break the group, and which of its members do not exist. */

@@ -16,8 +16,13 @@ interface Change {
 
 type Rows = readonly (readonly [string, string | null])[];
 
+/** The policies in a VM's record. */
+export function policiesOf({ prio, move = "live", relocateAfterMs }: VmLine): Required<Policies> {
+  return { prio, move, relocateAfterMs: relocateAfterMs ?? null };
+}
+
 export function policyChanges(line: VmLine, policies: Policies): Change[] {
-  const now = { prio: line.prio, move: line.move ?? "live", relocateAfterMs: line.relocateAfterMs ?? null };
+  const now = policiesOf(line);
   const rows = ({ prio, move, relocateAfterMs }: typeof now): Rows => [
     ["priority", String(prio)],
     ["move", move],

@@ -1,13 +1,20 @@
 /** Turns the flags of `quorate vm policy` into the keys of the VM's section in the configuration. */
-import { type ClusterConfig, joinVmNames, QuorateError, rulesOf, splitVmNames } from "@quorate/contracts";
-import { CONFIG_REFERENCE, type KeyChanges, valueForFile } from "@quorate/corosync-conf";
+import {
+  type ClusterConfig,
+  joinVmNames,
+  QuorateError,
+  ruleFlag,
+  rulesOf,
+  splitVmNames,
+  VM_RULE_LIST,
+  type VmRule,
+} from "@quorate/contracts";
+import { type KeyChanges, valueForFile } from "@quorate/corosync-conf";
 import { findNode, matchName } from "@quorate/queries";
 import { vmNamed } from "../vm/vms.ts";
 
 /** The text of each flag that was given, by its key. */
 export type TypedRules = Readonly<Partial<Record<string, string>>>;
-
-const ROWS = CONFIG_REFERENCE.filter(({ section, key }) => section === "machines.vm" && key !== "name");
 
 export interface RulesRequest {
   readonly vm: string;
@@ -18,29 +25,31 @@ export interface RulesRequest {
   readonly vms: readonly string[];
 }
 
-export function flagOf(key: string): string {
-  return `--${key.replaceAll("_", "-")}`;
-}
-
 /** Throws QuorateError USAGE, MACHINE_UNKNOWN or NODE_UNKNOWN. */
 export function keyChangesOf(request: RulesRequest, config: ClusterConfig): KeyChanges {
   const changes: Record<string, string | null> = {};
-  for (const row of ROWS) {
-    const { key, type } = row;
-    const text = request.typed[key]?.trim();
-    if (text === undefined) {
-      if (request.clears) changes[key] = null;
-    } else if (type.kind === "vms") changes[key] = vmList(flagOf(key), text, request, config);
-    else if (type.kind === "nodes") changes[key] = nodeList(flagOf(key), text, config);
-    else if (/^default$/i.test(text) || (type.kind === "probe" && /^none$/i.test(text))) changes[key] = null;
-    else changes[key] = valueForFile(row, flagOf(key), text);
+  for (const rule of VM_RULE_LIST) {
+    const text = request.typed[rule.key]?.trim();
+    if (text !== undefined) changes[rule.key] = valueOf(rule, text, request, config);
+    else if (request.clears) changes[rule.key] = null;
   }
   return changes;
 }
 
-function vmList(flag: string, text: string, { vm, vms }: RulesRequest, config: ClusterConfig): string | null {
-  // A VM that is in the list may stay there after it was forgotten.
-  const names = [...vms, ...(rulesOf(config.machines?.rules, vm)?.after ?? [])];
+/** Returns null to reset the rule. */
+function valueOf(rule: VmRule, text: string, request: RulesRequest, config: ClusterConfig): string | null {
+  const [flag, { kind }] = [ruleFlag(rule.key), rule.type];
+  if (kind === "nodes") return nodeList(flag, text, config);
+  if (kind === "vms") {
+    // A VM that is in the list may stay there after it was forgotten.
+    const listed = rulesOf(config.machines?.rules, request.vm)?.[rule.field];
+    return vmList(flag, text, [...request.vms, ...(Array.isArray(listed) ? listed.map(String) : [])]);
+  }
+  const isReset = /^default$/i.test(text) || (kind === "probe" && /^none$/i.test(text));
+  return isReset ? null : valueForFile(rule, flag, text);
+}
+
+function vmList(flag: string, text: string, names: readonly string[]): string | null {
   const found = wordsOf(flag, text, names).map((word) => vmNamed(names, word));
   return joinVmNames([...new Set(found)]) || null;
 }

@@ -1,30 +1,47 @@
-import { type HostNames, probeText, VM_RULE_DEFAULTS } from "@quorate/contracts";
+import {
+  type HostNames,
+  probeText,
+  ruleText,
+  VM_RULE_DEFAULTS,
+  VM_RULE_LIST,
+  type VmRuleField,
+} from "@quorate/contracts";
 import { durationText } from "@quorate/corosync-conf";
 import type { GroupLine, VmLine } from "@quorate/queries";
 
 const NAMES_MAX = 10;
 
-/** The rows of `vm show` for a VM's rules. Defaults are filled in where they belong to a rule that is set. */
+/** The rows of `vm show` for a VM's rules. */
 export function ruleRows(rules: VmLine["rules"], hosts: HostNames): [string, string][] {
   if (rules === undefined) return [];
-  const { after, probe, readyAfterMs, onFailure, onShutdown, prefer } = rules;
-  const time = (key: "afterTimeoutMs" | "probeGraceMs" | "probeTimeoutMs") =>
-    durationText(rules[key] ?? VM_RULE_DEFAULTS[key]);
+  const formats = { duration: durationText, node: (id: number) => hosts.short(id) };
+  const combined = combinedRows(rules, hosts);
+  return VM_RULE_LIST.flatMap((rule): [string, string][] => {
+    const text = rule.field in combined ? combined[rule.field] : ruleText(rule, rules, formats);
+    return text === undefined ? [] : [[rule.row ?? rule.key.replaceAll("_", " "), text]];
+  });
+}
+
+/** The rules that share a row, or whose default depends on another. One that is undefined here has no row. */
+function combinedRows(
+  rules: NonNullable<VmLine["rules"]>,
+  hosts: HostNames,
+): Partial<Record<VmRuleField, string | undefined>> {
+  const { after, probe, onFailure, prefer, failback } = rules;
+  const time = (field: "afterTimeoutMs" | "probeGraceMs" | "probeTimeoutMs") =>
+    durationText(rules[field] ?? VM_RULE_DEFAULTS[field]);
   const restarts = rules.maxRestarts ?? (onFailure === "restart" ? VM_RULE_DEFAULTS.maxRestarts : undefined);
-  const nodes = (ids: readonly number[]) => ids.map((id) => hosts.short(id)).join(", ");
-  const rows: Record<string, string | undefined> = {
+  const preferred = prefer?.map((id) => hosts.short(id)).join(", ");
+  return {
     after: after && `${after.join(", ")} (waits at most ${time("afterTimeoutMs")})`,
+    afterTimeoutMs: undefined,
     probe: probe && `${probeText(probe)} (grace ${time("probeGraceMs")}, timeout ${time("probeTimeoutMs")})`,
-    "ready after": readyAfterMs === undefined ? undefined : durationText(readyAfterMs),
-    "on failure": onFailure,
-    restarts: restarts === undefined ? undefined : `at most ${restarts} in an hour`,
-    "on shutdown": onShutdown,
-    "only on": rules.hosts && nodes(rules.hosts),
-    prefers: prefer && `${nodes(prefer)}${rules.failback === true ? ", with failback" : ""}`,
+    probeGraceMs: undefined,
+    probeTimeoutMs: undefined,
+    maxRestarts: restarts === undefined ? undefined : `at most ${restarts} in an hour`,
+    prefer: failback === true ? `${preferred}, with failback` : preferred,
+    failback: undefined,
   };
-  return Object.entries(rows).flatMap(([name, text]): [string, string][] =>
-    text === undefined ? [] : [[name, text]],
-  );
 }
 
 export function groupRows(vm: string, groups: readonly GroupLine[]): [string, string][] {
