@@ -2,6 +2,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { storeRollingRestartProblem } from "@quorate/queries";
 import type { Reason } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { type Bus, LOW_SPACE_BYTES, freeSpaceBytes } from "@quorate/runtime";
 import { isOutdated } from "./build.ts";
 import { nodeProblems } from "./node-problems.ts";
@@ -74,8 +75,8 @@ async function restartWhenDiskAllows(
   const { node, bus } = options;
   // A starting service may need disk space that a running one does not. `quorate status` reports the shortage
   // meanwhile.
-  while (!signal.aborted && (freeSpaceBytes(node.stateDir) ?? LOW_SPACE_BYTES) < LOW_SPACE_BYTES)
-    await new Promise((resolve) => setTimeout(resolve, FREE_SPACE_POLL_MS));
+  const hasSpace = () => (freeSpaceBytes(node.stateDir) ?? LOW_SPACE_BYTES) >= LOW_SPACE_BYTES;
+  await poll(() => signal.aborted || hasSpace(), { everyMs: FREE_SPACE_POLL_MS, limitMs: Infinity });
   await withRestartSlot(bus, signal, () => restartAndReport(outdated, options, signal));
 }
 

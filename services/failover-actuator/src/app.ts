@@ -1,4 +1,5 @@
 import { QuorateError, ROUTES_FEATURE, type Reason } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { decodeText, encodeText, hostConfig } from "@quorate/corosync-conf";
 import { type FailoverEvent, warmUpTakeOvers } from "@quorate/core-failover";
 import {
@@ -189,13 +190,12 @@ const FIRST_GRANT_TIMEOUT_MS = 2000;
 
 /** Waits until the first grant has been acted on (on a master, until the gate is renewed), or until the timeout. */
 async function untilFirstGrantApplied(actuator: Actuator): Promise<void> {
-  const endMs = performance.now() + FIRST_GRANT_TIMEOUT_MS;
   const settled = () => {
     const { grant, holding, counters, operations } = actuator.loop.state;
     if (grant === null || Object.keys(operations).length > 0) return false;
     return holding === null || (counters["gate_renewals"] ?? 0) > 0;
   };
-  while (!settled() && performance.now() < endMs) await new Promise((resolve) => setTimeout(resolve, 20));
+  await poll(settled, { everyMs: 20, limitMs: FIRST_GRANT_TIMEOUT_MS });
 }
 
 /** Waits for the next renewal of the open gates, which the next grant triggers. Returns at once if none is open. */
@@ -208,7 +208,7 @@ async function untilRenewed({ loop }: Actuator, { subsystem }: VmSubsystemContro
   const isInFlight = () =>
     subsystem?.vmLoop.host.operations["gates"] !== undefined || Object.keys(loop.state.operations).length > 0;
   const before = renewals();
-  while (renewals() === before || isInFlight()) await new Promise((resolve) => setTimeout(resolve, 5));
+  await poll(() => renewals() !== before && !isInFlight(), { everyMs: 5, limitMs: Infinity });
 }
 
 /**

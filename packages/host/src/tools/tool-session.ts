@@ -1,5 +1,6 @@
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import type { Readable, Writable } from "node:stream";
+import { serialQueue } from "@quorate/contracts/jobs";
 import type { HostContext } from "./host-context.ts";
 import { toolCommand, toolEnvironment, toolFailed, toolMissing } from "./run-tool.ts";
 
@@ -64,7 +65,7 @@ export class ToolSession {
    * costs a busy host more than waiting.
    */
   #kills = 0;
-  #queueTail: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = serialQueue();
 
   constructor(context: HostContext, options: ToolSessionOptions) {
     this.#context = context;
@@ -87,9 +88,7 @@ export class ToolSession {
    */
   execute(line: string, timeoutMs: number): Promise<SessionAnswer> {
     if (line.includes("\n")) throw new Error("one line at a time");
-    const result = this.#queueTail.then(() => this.#executeNow(line, timeoutMs));
-    this.#queueTail = result.catch(() => undefined);
-    return result;
+    return this.#enqueue(() => this.#executeNow(line, timeoutMs));
   }
 
   /** Stops the tool. A line in progress is reported as `lost`. */

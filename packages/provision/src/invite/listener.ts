@@ -2,6 +2,7 @@
 import { timingSafeEqual, X509Certificate } from "node:crypto";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { QuorateError } from "@quorate/contracts";
+import { serialQueue } from "@quorate/contracts/jobs";
 import { createClusterCertificate } from "@quorate/runtime";
 import { type HostShell, type ShellResult, SSH_FAILED } from "../ssh/ssh.ts";
 import {
@@ -30,7 +31,7 @@ export class Invitee implements HostShell {
   readonly witness: WitnessDetails | null;
   readonly #socket: TLSSocket;
   readonly #lines: AsyncGenerator<InviteeMessage, void>;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = serialQueue();
 
   constructor(
     name: string,
@@ -48,10 +49,8 @@ export class Invitee implements HostShell {
    * Runs scripts one at a time. There is no input stream, because the invitee has Quorate installed and needs no
    * package.
    */
-  async run(script: string): Promise<ShellResult> {
-    const ended = this.#last.then(async () => await this.#run(script));
-    this.#last = ended;
-    return await ended;
+  run(script: string): Promise<ShellResult> {
+    return this.#enqueue(() => this.#run(script));
   }
 
   async #run(script: string): Promise<ShellResult> {

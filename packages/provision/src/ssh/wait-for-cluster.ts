@@ -1,4 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import type { Hosts } from "../plan/spec.ts";
 import type { HostSet } from "./host-set.ts";
 
@@ -14,17 +15,22 @@ export async function waitForCluster(
   names: readonly string[],
   set: HostSet,
 ): Promise<{ master: string; hosts: Hosts }> {
-  const endsAt = Date.now() + CLUSTER_READY_LIMIT_MS;
-  for (;;) {
-    const hosts = await set.inspect();
-    const master = names.find((host) => hosts.get(host)?.status?.holdsAddress === true);
-    const all = names.map((host) => hosts.get(host));
-    const allJoined = all.every((facts) => facts?.status?.members.length === names.length);
-    const isHeard = all.length === 1 || all.some((facts) => (facts?.claim ?? null) !== null);
-    if (master !== undefined && allJoined && isHeard) return { master, hosts };
-    if (Date.now() > endsAt) throw clusterNotReady(names, hosts);
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+  let hosts: Hosts = new Map();
+  const findMaster = async () => {
+    hosts = await set.inspect();
+    return masterIfReady(names, hosts);
+  };
+  const master = await poll(findMaster, { everyMs: POLL_MS, limitMs: CLUSTER_READY_LIMIT_MS });
+  if (master === null) throw clusterNotReady(names, hosts);
+  return { master, hosts };
+}
+
+function masterIfReady(names: readonly string[], hosts: Hosts): string | null {
+  const master = names.find((host) => hosts.get(host)?.status?.holdsAddress === true);
+  const all = names.map((host) => hosts.get(host));
+  const allJoined = all.every((facts) => facts?.status?.members.length === names.length);
+  const isHeard = all.length === 1 || all.some((facts) => (facts?.claim ?? null) !== null);
+  return master !== undefined && allJoined && isHeard ? master : null;
 }
 
 function clusterNotReady(names: readonly string[], hosts: Hosts): QuorateError {

@@ -14,7 +14,6 @@ import {
   statSync,
 } from "node:fs";
 import { join } from "node:path";
-import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import { findNode, parseConfiguration, takeSnapshot } from "@quorate/queries";
 import {
@@ -25,6 +24,7 @@ import {
   quorumOf,
   type WitnessConfig,
 } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { setWitness, witnessText } from "@quorate/corosync-conf";
 import { makeHostKey, writeStateFileSync } from "@quorate/runtime";
 import {
@@ -120,18 +120,15 @@ function refuseWitness({ nodes, witness }: ClusterConfig): void {
 async function untilItVotes(witness: WitnessConfig, before: ClusterConfig): Promise<CommandResult> {
   const witnessVotes = 1;
   const votes = before.nodes.reduce((sum, node) => sum + node.votes, witnessVotes);
-  const endsAt = performance.now() + VOTE_LIMIT_MS;
   const where = `${witness.address}, UDP port ${witness.port}`;
-  while (performance.now() < endsAt) {
-    const isMember = await withBus({}, async (bus, { nodeId }) => {
+  const isMember = () =>
+    withBus({}, async (bus, { nodeId }) => {
       const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, 1000);
       return quorum.view.members.some(({ node }) => node === witness.id);
     }).catch(() => false);
-    if (isMember) {
-      const text = `The witness votes (${where}). ${votes} votes in all, ${quorumOf(votes)} needed.\n`;
-      return { json: { witness, votes: true }, text };
-    }
-    await setTimeout(POLL_MS);
+  if (await poll(isMember, { everyMs: POLL_MS, limitMs: VOTE_LIMIT_MS })) {
+    const text = `The witness votes (${where}). ${votes} votes in all, ${quorumOf(votes)} needed.\n`;
+    return { json: { witness, votes: true }, text };
   }
   const text = `The witness is configured, but does not answer yet (${where}).\nCheck there that it runs and what it logs (systemctl status quorate-witness; without systemd: quorate witness run), and that no firewall blocks that port. It votes as soon as it answers.\n`;
   return { json: { witness, votes: false }, text, exit: EXIT_CODES.error };

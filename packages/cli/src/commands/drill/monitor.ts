@@ -1,6 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import type { HandOver } from "@quorate/queries";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { PROBE_EVERY_MS, PortProbe } from "./port-probe.ts";
 import type { ResponseLog } from "./response-log.ts";
 
@@ -70,10 +71,8 @@ export class DrillMonitor {
   async #isBackSince(sinceMs: number): Promise<boolean> {
     const service = this.#config.managedService;
     const limitMs = ANSWER_LIMIT_MS + (service.kind === "none" ? 0 : service.startTimeoutMs);
-    while (!this.#expected.every((one) => one.hasAnsweredSince(sinceMs))) {
-      if (performance.now() > sinceMs + limitMs) return false;
-      await setTimeout(POLL_MS);
-    }
-    return true;
+    const haveAnswered = () => this.#expected.every((one) => one.hasAnsweredSince(sinceMs));
+    const leftMs = sinceMs + limitMs - performance.now();
+    return (await poll(haveAnswered, { everyMs: POLL_MS, limitMs: leftMs })) !== null;
   }
 }

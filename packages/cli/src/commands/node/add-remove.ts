@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { findNode } from "@quorate/queries";
 import { type ClusterConfig, haveOwnKeys, HostNames, QuorateError } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import {
   acceptKeyScript,
   addressesFor,
@@ -278,18 +279,17 @@ async function keysFrom(shell: HostShell): Promise<SecretFile[]> {
 }
 
 async function untilJoined(shell: HostShell, node: number): Promise<ShellResult> {
-  const endsAt = Date.now() + JOIN_LIMIT_MS;
-  for (;;) {
+  let why = "";
+  const hasJoined = async () => {
     const { status } = await inspectHost(shell, { address: null, service: null });
-    if (status?.members.includes(node) === true) return { code: 0, stdout: "", stderr: "" };
-    if (Date.now() > endsAt) {
-      const why = status?.degraded.map(({ message }) => message).join(" ") ?? "it gives no reason";
-      throw new QuorateError(
-        "REQUEST_TIMEOUT",
-        `Node ${node} runs but has not joined after ${JOIN_LIMIT_MS / 1000} s. ${shell.name} reports: ${why}`,
-        `On that host: quorate status; journalctl -u quorate -n 50. Run this command again to go on waiting, or undo it: quorate node remove ${node}`,
-      );
-    }
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+    why = status?.degraded.map(({ message }) => message).join(" ") ?? "it gives no reason";
+    return status?.members.includes(node) === true;
+  };
+  if (await poll(hasJoined, { everyMs: POLL_MS, limitMs: JOIN_LIMIT_MS }))
+    return { code: 0, stdout: "", stderr: "" };
+  throw new QuorateError(
+    "REQUEST_TIMEOUT",
+    `Node ${node} runs but has not joined after ${JOIN_LIMIT_MS / 1000} s. ${shell.name} reports: ${why}`,
+    `On that host: quorate status; journalctl -u quorate -n 50. Run this command again to go on waiting, or undo it: quorate node remove ${node}`,
+  );
 }

@@ -1,3 +1,4 @@
+import { type SerialQueue, serialQueue } from "@quorate/contracts/jobs";
 import type { HostContext } from "../../tools/host-context.ts";
 import { runTool, toolFailed, type ToolResult } from "../../tools/run-tool.ts";
 
@@ -40,14 +41,11 @@ export async function runOnSanOrThrow(
 
 /** Runs the actions of one key one at a time. */
 export class KeyedQueue {
-  readonly #last = new Map<string, Promise<unknown>>();
+  readonly #queues = new Map<string, SerialQueue>();
 
   run<Result>(key: string, act: () => Promise<Result>): Promise<Result> {
-    const queued = (this.#last.get(key) ?? Promise.resolve()).then(act);
-    this.#last.set(
-      key,
-      queued.catch(() => undefined),
-    );
-    return queued;
+    const enqueue = this.#queues.get(key) ?? serialQueue();
+    this.#queues.set(key, enqueue);
+    return enqueue(act);
   }
 }
