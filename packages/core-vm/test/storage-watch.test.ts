@@ -27,7 +27,7 @@ class HostBench {
     this.gone = storagesGone(result.state);
     this.wakeAtUs = result.wakeAtUs;
     this.codes.push(...result.reasons.map(({ code }) => code));
-    for (const { name } of result.effects) {
+    for (const name of result.effects.flatMap(({ names }) => names)) {
       this.probes.push({ name, atUs: this.nowUs });
       const isSlow = this.results.get(name)?.kind === "silent";
       this.#due.push({ name, atUs: this.nowUs + (isSlow ? 1_200_000 : 1_000) });
@@ -44,7 +44,10 @@ class HostBench {
       this.#due = this.#due.filter((each) => each !== due);
       if (due === undefined) this.input({ kind: "tick" });
       else
-        this.input({ kind: "seen", name: due.name, look: this.results.get(due.name) ?? { kind: "answers" } });
+        this.input({
+          kind: "results",
+          results: [{ name: due.name, result: this.results.get(due.name) ?? { kind: "answers" } }],
+        });
     }
     this.nowUs = endUs;
   }
@@ -142,13 +145,15 @@ describe("a host that probes its storages", () => {
     expect(Object.keys(bench.state.storages)).toEqual([OTHER]);
   });
 
-  it("probes sixteen storages at once, and reaches all of them", () => {
+  it("gives each storage of a batch its own verdict", () => {
     const bench = new HostBench();
-    const names = Array.from({ length: 40 }, (_, index) => `10.0.8.${index}:10809`);
-    for (const name of names) bench.results.set(name, SILENT);
-    bench.watch(...names);
-    expect(bench.probes).toHaveLength(16);
-    bench.run(60_000_000);
-    expect(bench.gone).toEqual([...names].sort());
+    bench.watch(SAN, OTHER);
+    const results = [{ name: SAN, result: SILENT }, { name: OTHER, result: { kind: "answers" } } as const];
+    for (let round = 0; round < 3; round += 1) {
+      bench.input({ kind: "results", results });
+      bench.nowUs += 2_000_000;
+      bench.input({ kind: "tick" });
+    }
+    expect([bench.gone, bench.probes.length]).toEqual([[SAN], 8]);
   });
 });

@@ -2,8 +2,8 @@ import type { FailoverEvent, FailoverLoop } from "@quorate/core-failover";
 import { type VmsLoop, runsUnprotected } from "@quorate/core-vm";
 import type { Gate } from "@quorate/host";
 import { type Metrics, monotonicUs } from "@quorate/runtime";
-import type { VmComponents } from "./vm/components.ts";
-import { storagesSeenHere } from "./vm/storage/describe-storages.ts";
+import type { StorageWatcher } from "./vm/watchers/storage-watcher.ts";
+import { type StorageCatalogDeps, storagesSeenHere } from "./vm/storage/describe-storages.ts";
 
 /** Registers this service's Prometheus metrics. Their values are computed at each scrape. */
 export function exportMetrics(
@@ -78,19 +78,23 @@ export function eventMeter(metrics: Metrics): (event: FailoverEvent) => void {
   };
 }
 
-export function exportStorages(metrics: Metrics, components: () => VmComponents | undefined): void {
+interface StorageMetricsDeps extends StorageCatalogDeps {
+  readonly storages: Pick<StorageWatcher, "reached" | "probes">;
+}
+
+export function exportStorages(metrics: Metrics, deps: () => StorageMetricsDeps | undefined): void {
   metrics.gauge(
     "quorate_storage_reached",
     "0 while a storage that VMs need does not answer this host, else 1",
     ["storage"],
     (gauge) => {
       gauge.reset();
-      for (const [storage, answers] of components()?.storages.reached ?? [])
+      for (const [storage, answers] of deps()?.storages.reached ?? [])
         gauge.set({ storage }, answers ? 1 : 0);
     },
   );
   const storages = () => {
-    const found = components();
+    const found = deps();
     return found === undefined ? [] : storagesSeenHere(found);
   };
   metrics.gauge(
@@ -109,7 +113,7 @@ export function exportStorages(metrics: Metrics, components: () => VmComponents 
     ["storage", "kind"],
     (gauge) => {
       gauge.reset();
-      const { answering = [], failing = [] } = components()?.storages.probes ?? {};
+      const { answering = [], failing = [] } = deps()?.storages.probes ?? {};
       const [up, gone] = [
         new Set(answering),
         new Set(failing.flatMap(({ name, isGone }) => (isGone ? name : []))),

@@ -1,5 +1,5 @@
 import { assertNever, type ReceivedReason, type StepResult } from "@quorate/contracts";
-import { type StepError, copyEach, sortedKeys, sortedValues, backOffUs } from "@quorate/core-step";
+import { type StepError, backOffUs } from "@quorate/core-step";
 
 /**
  * The interval between probes of a storage that answers. Its loss is known some three seconds after the next probe
@@ -17,8 +17,6 @@ const BACK_OFF_FIRST_US = 500_000;
 const BACK_OFF_MOST_US = 5_000_000;
 /** Within this time every running host has noticed and reported that a storage is gone, or back. */
 export const STORAGE_KNOWN_US = 7_000_000;
-/** The limit on concurrent probes. On a host with more storages, the others queue. */
-const CONCURRENT_PROBES = 16;
 
 /**
  * The result of one probe. `unknown` means that the probe itself could not run, which says nothing about the storage.
@@ -39,7 +37,8 @@ export interface SeenStorage {
   probeAtUs: number;
 }
 
-type Storages = Record<string, SeenStorage>;
+/** An entry is replaced and never modified, so the states before and after a step share those that it leaves alone. */
+type Storages = Record<string, Readonly<SeenStorage>>;
 
 /** Tracks which of the VMs' storages answer this host. It is plain data. */
 export interface StorageWatchState {
@@ -50,10 +49,10 @@ export type StorageWatchInput =
   | { kind: "tick" }
   /** The names of all storages that VMs need. Any other storage is forgotten. */
   | { kind: "storages"; names: readonly string[] }
-  | { kind: "seen"; name: string; look: StorageProbeResult };
+  | { kind: "results"; results: readonly { name: string; result: StorageProbeResult }[] };
 
-/** Probes a storage now. The shell answers exactly once, with a `seen` input. */
-export type StorageWatchEffect = { kind: "look"; name: string };
+/** Probes these storages in this order. The shell answers each exactly once, in any of its `results` inputs. */
+export type StorageWatchEffect = { kind: "probe"; names: string[] };
 
 export function createStorageWatch(): StorageWatchState {
   return { storages: {} };
@@ -68,25 +67,27 @@ export function stepStorageWatch(
   input: StorageWatchInput,
   nowUs: number,
 ): StepResult<StorageWatchState, StorageWatchEffect> {
-  const storages = copyEach(before.storages);
+  const storages = { ...before.storages };
   const reasons: ReceivedReason[] = [];
   take(storages, input, nowUs, reasons);
-  const names = sortedKeys(storages);
-  const idle = sortedValues(storages).filter(({ probing }) => !probing);
-  const free = Math.max(0, CONCURRENT_PROBES - (names.length - idle.length));
-  // The storage that has waited longest goes first, or the first names would starve the others.
-  idle.sort((left, right) => left.probeAtUs - right.probeAtUs);
-  for (const seen of idle.slice(0, free)) seen.probing = seen.probeAtUs <= nowUs;
-  const wakeAtUs = idle.find(({ probeAtUs }) => probeAtUs > nowUs)?.probeAtUs ?? Number.MAX_SAFE_INTEGER;
-  const effects = names
-    .filter((name) => storages[name]?.probing === true && before.storages[name]?.probing !== true)
-    .map((name): StorageWatchEffect => ({ kind: "look", name }));
+  const idle = Object.entries(storages).filter(([, { probing }]) => !probing);
+  // The storage that has waited longest goes first, because the shell may have to queue the probes.
+  const due = idle
+    .filter(([, { probeAtUs }]) => probeAtUs <= nowUs)
+    .sort(([, left], [, right]) => left.probeAtUs - right.probeAtUs);
+  for (const [name, seen] of due) storages[name] = { ...seen, probing: true };
+  let wakeAtUs = Number.MAX_SAFE_INTEGER;
+  for (const [, { probeAtUs }] of idle) if (probeAtUs > nowUs) wakeAtUs = Math.min(wakeAtUs, probeAtUs);
+  const effects: StorageWatchEffect[] =
+    due.length === 0 ? [] : [{ kind: "probe", names: due.map(([name]) => name) }];
   return { state: { storages }, effects, reasons, wakeAtUs };
 }
 
 /** Returns the storages that do not answer this host, sorted. */
 export function storagesGone({ storages }: StorageWatchState): string[] {
-  return sortedKeys(storages).filter((name) => storages[name]?.gone === true);
+  return Object.keys(storages)
+    .filter((name) => storages[name]?.gone === true)
+    .sort();
 }
 
 function take(storages: Storages, input: StorageWatchInput, nowUs: number, reasons: ReceivedReason[]): void {
@@ -99,12 +100,15 @@ function take(storages: Storages, input: StorageWatchInput, nowUs: number, reaso
       for (const name of wanted) storages[name] ??= newStorage(nowUs);
       return;
     }
-    case "seen": {
-      const seen = storages[input.name];
-      if (seen?.probing !== true) return;
-      seen.probing = false;
-      return applyProbe(seen, input.name, input.look, nowUs, reasons);
-    }
+    case "results":
+      for (const { name, result } of input.results) {
+        const known = storages[name];
+        if (known?.probing !== true) continue;
+        const seen = { ...known, probing: false };
+        applyProbe(seen, name, result, nowUs, reasons);
+        storages[name] = seen;
+      }
+      return;
     default:
       assertNever(input);
   }

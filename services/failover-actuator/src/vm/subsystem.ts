@@ -1,4 +1,5 @@
 import type { ClusterConfig } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import type { VmsLoop } from "@quorate/core-vm";
 import type { BusSubscription } from "@quorate/runtime";
 import { subscribeComponents } from "./subscriptions.ts";
@@ -84,9 +85,10 @@ export class VmSubsystem {
    * Spawning other processes before then could delay the renewal.
    */
   async #untilGatesRenewed(): Promise<void> {
-    const endMs = performance.now() + RENEWAL_TIMEOUT_MS;
-    while (this.vmLoop.host.instancesSeenAtUs === null && performance.now() < endMs)
-      await new Promise((resolve) => setTimeout(resolve, 10));
+    await poll(() => this.vmLoop.host.instancesSeenAtUs !== null, {
+      everyMs: 10,
+      limitMs: RENEWAL_TIMEOUT_MS,
+    });
   }
 
   /** Starts the background tasks, which are less urgent than the gates. */

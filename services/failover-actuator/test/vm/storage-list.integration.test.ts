@@ -130,6 +130,32 @@ describe("the storages of definitions", () => {
 });
 
 describe("a storage's probe", () => {
+  it("runs beside at most fifteen others, and the results reach the core together", async () => {
+    const names = Array.from({ length: 200 }, (_, index) => `10.0.9.1:${index + 1}`);
+    const probes = { running: 0, most: 0 };
+    const check = async () => {
+      probes.running += 1;
+      probes.most = Math.max(probes.most, probes.running);
+      await Promise.resolve();
+      probes.running -= 1;
+      return { kind: "answers" } as const;
+    };
+    const watcher = new StorageWatcher({
+      node: 2,
+      names: () => names,
+      nowUs: () => 0,
+      probe: { check, close: async () => {} },
+      kinds: { canProbe: () => false, probe: check },
+      goneChanged: () => {},
+      onReasons: () => {},
+    });
+    watcher.start();
+    await until("all have answered", () => watcher.probes.answering.length === names.length);
+    expect(probes.most).toBe(16);
+    expect(watcher.recorder.steps).toBeLessThan(20);
+    await watcher.close();
+  });
+
   it("counts as an answer only when there is a recent one", async () => {
     let nowUs = 0;
     const pending = Promise.withResolvers<{ kind: "answers" }>();

@@ -1,8 +1,14 @@
 import type { FeatureInUse } from "@quorate/contracts";
 import { needsConfinement } from "@quorate/host";
-import type { VmComponents } from "../components.ts";
+import type { Inventory } from "@quorate/core-vm";
+import type { Definitions } from "../inventory/definitions.ts";
 
-export function webServersInUse({ inventory, definitions }: VmComponents): FeatureInUse[] {
+interface WebServersDeps {
+  readonly inventory: Pick<Inventory, "all">;
+  readonly definitions: Pick<Definitions, "peek">;
+}
+
+export function webServersInUse({ inventory, definitions }: WebServersDeps): FeatureInUse[] {
   const vms = inventory.all().flatMap(({ record: { vm, wanted, definition } }) => {
     const xml = wanted === "undefined" ? undefined : definitions.peek(definition)?.xml;
     return xml !== undefined && needsConfinement(xml) ? [vm] : [];

@@ -1,4 +1,3 @@
-import { setTimeout as delay } from "node:timers/promises";
 import {
   type ClusterConfig,
   type FirmwareClaim,
@@ -13,6 +12,7 @@ import {
   type Reason,
   type VmReport,
 } from "@quorate/contracts";
+import { coalesced, poll } from "@quorate/contracts/jobs";
 import {
   comparePlacements,
   FIRST_PLACEMENT,
@@ -89,9 +89,9 @@ export class FirmwareSync {
   #changes = 0;
   #own: KnownIndex | undefined;
   #timer: NodeJS.Timeout | undefined;
-  readonly #poll = serially(() => this.#pollOnce());
-  readonly #fetch = serially(() => this.#fetchNewer());
-  readonly #note = serially(() => this.#noteLeftovers());
+  readonly #poll = coalesced(() => this.#pollOnce());
+  readonly #fetch = coalesced(() => this.#fetchNewer());
+  readonly #note = coalesced(() => this.#noteLeftovers());
 
   constructor(options: FirmwareSyncOptions) {
     const { bus, disk, stateDir, logFailure } = options;
@@ -231,9 +231,8 @@ export class FirmwareSync {
     if (firmware === null) return;
     await this.#capture(firmware.uuid);
     // A stopping host waits for another host to fetch the state, because it cannot be asked once it is down.
-    const endMs = performance.now() + HANDOVER_LIMIT_MS;
     const isAwaited = () => this.#options.vmLoop.host.leaving !== null && this.#isOnlyHere(firmware.uuid);
-    while (isAwaited() && performance.now() < endMs) await delay(NOTICE_DELAY_MS);
+    await poll(() => !isAwaited(), { everyMs: NOTICE_DELAY_MS, limitMs: HANDOVER_LIMIT_MS });
   }
 
   /** Prepares for an incoming live migration. Throws QuorateError. */
@@ -474,22 +473,4 @@ function startsWithOlderState(vm: string, node: NodeId): QuorateError {
     `${vm} is started without the newest UEFI variables or TPM state, which node ${node} has.`,
     "If the guest asks for its recovery key: the host where it ran last still has libvirt's files.",
   );
-}
-
-/** Returns a function that runs `job` without overlap. Calls during a run cause one more run. */
-function serially(job: () => Promise<void>): () => Promise<void> {
-  let [isRunning, isDue] = [false, false];
-  return async () => {
-    isDue = true;
-    if (isRunning) return;
-    isRunning = true;
-    try {
-      while (isDue) {
-        isDue = false;
-        await job();
-      }
-    } finally {
-      isRunning = false;
-    }
-  };
 }

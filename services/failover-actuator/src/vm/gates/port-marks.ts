@@ -1,8 +1,20 @@
 /** Decides, when a VM is defined, which of its Open vSwitch ports are gated. */
-import { type FeatureInUse, hostsWithout } from "@quorate/contracts";
-import { markOpenVswitchPorts } from "@quorate/host";
-import type { VmComponents } from "../components.ts";
+import { type FeatureInUse, hostsWithout, type NodeId } from "@quorate/contracts";
+import { type Hypervisor, markOpenVswitchPorts } from "@quorate/host";
+import type { Inventory, VmsLoop } from "@quorate/core-vm";
+import type { Definitions } from "../inventory/definitions.ts";
 import { hasGatedPorts } from "./open-vswitch.ts";
+
+export interface PortMarksDeps {
+  readonly hypervisor: Pick<Hypervisor, "openVswitchBypass">;
+  readonly vmLoop: Pick<VmsLoop, "cluster">;
+  readonly otherNodes: () => NodeId[];
+}
+
+interface GatedPortsDeps {
+  readonly inventory: Pick<Inventory, "all">;
+  readonly definitions: Pick<Definitions, "peek">;
+}
 
 const FEATURE = "open-vswitch-gate";
 
@@ -13,7 +25,7 @@ const FEATURE = "open-vswitch-gate";
  */
 export function withGatedPorts(
   xml: string,
-  { hypervisor, vmLoop, otherNodes }: VmComponents,
+  { hypervisor, vmLoop, otherNodes }: PortMarksDeps,
   isRunning: boolean,
 ): Promise<string> {
   const mayGate = !isRunning && hostsWithout(FEATURE, otherNodes(), vmLoop.cluster.reports).length === 0;
@@ -23,7 +35,7 @@ export function withGatedPorts(
   );
 }
 
-export function gatedPortsInUse({ inventory, definitions }: VmComponents): FeatureInUse[] {
+export function gatedPortsInUse({ inventory, definitions }: GatedPortsDeps): FeatureInUse[] {
   const vms = inventory.all().flatMap(({ record: { vm, wanted, definition, started } }) => {
     const known = [definition, started?.definition ?? definition].flatMap(
       (digest) => definitions.peek(digest) ?? [],

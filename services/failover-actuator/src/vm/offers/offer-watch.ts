@@ -6,6 +6,7 @@ import {
   QuorateError,
   type VmReport,
 } from "@quorate/contracts";
+import { BackgroundJob } from "@quorate/contracts/jobs";
 import type { VmsLoop, Inventory, StoredRecord } from "@quorate/core-vm";
 import type { VmDefinition } from "@quorate/host";
 import { firmwareOf, type HostResources, requirementsOf, type VmFirmware } from "@quorate/host/resources";
@@ -75,7 +76,11 @@ export class OfferWatch {
   /** When each host's offer may be fetched again. */
   readonly #fetchAtMs = new Map<NodeId, number>();
   #timer: NodeJS.Timeout | undefined;
-  #isPolling = false;
+  readonly #job = new BackgroundJob(() =>
+    this.#poll().catch((error: unknown) => this.#options.logFailure(error)),
+  );
+  /** The records, and the shared mounts, for which all definitions were read. */
+  #complete: { all: unknown; sharedMounts: string } | undefined;
   /** The data from which the core's input was last computed, and that input. */
   #basis = "";
   #sent = JSON.stringify({ lacks: {} });
@@ -95,6 +100,7 @@ export class OfferWatch {
   close(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
+    void this.#job.close();
   }
 
   /** Fetches a host's offer if its report names a new one. */
@@ -202,25 +208,39 @@ export class OfferWatch {
   }
 
   #tick(): void {
-    const managed = this.#managed();
     // This comes first because a check may wait a minute for libvirt, and the master needs the other hosts' offers
     // meanwhile.
-    this.#informMaster(managed);
-    if (this.#isPolling) return;
-    this.#isPolling = true;
-    void this.#poll(managed)
-      .catch((error: unknown) => this.#options.logFailure(error))
-      .finally(() => (this.#isPolling = false));
+    this.#informMaster(this.#managed());
+    this.#job.run();
   }
 
-  async #poll(managed: readonly StoredRecord[]): Promise<void> {
+  async #poll(): Promise<void> {
+    const { inventory, vmLoop } = this.#options;
+    const [all, sharedMounts] = [inventory.all(vmLoop.cluster.replica), this.#sharedMounts];
+    let isChanged = false;
+    if (all !== this.#complete?.all || sharedMounts !== this.#complete.sharedMounts) {
+      isChanged = await this.#readDefinitions(this.#managed());
+      this.#complete = this.#missing.size === 0 ? { all, sharedMounts } : undefined;
+    }
+    if (this.#timer === undefined) return;
+    for (const [key, untilMs] of this.#asked)
+      if (performance.now() > untilMs && this.#asked.delete(key)) isChanged = true;
+    if (isChanged) this.own.keepOnly(new Set([...this.#asked.keys(), ...[...this.#keys.values()].flat()]));
+    if (!this.#takesVms) return;
+    await this.own.refresh();
+    if (all.some(({ record }) => record.wanted !== "undefined")) await this.starts.refresh();
+    this.own.setRefusals("starts", this.starts.refusals);
+  }
+
+  /** Reads the new definitions, and forgets those that no VM has any more. Returns whether it has forgotten one. */
+  async #readDefinitions(managed: readonly StoredRecord[]): Promise<boolean> {
     const recordHolders = new Map<string, NodeId>();
     for (const { node, record } of managed)
       for (const digest of [record.definition, record.started?.definition ?? record.definition])
         recordHolders.set(digest, node);
     let isChanged = false;
     for (const [digest, recordHolder] of recordHolders) {
-      if (this.#timer === undefined) return;
+      if (this.#timer === undefined) return false;
       if (this.notesOf(digest) === undefined && performance.now() >= (this.#missing.get(digest) ?? 0))
         await this.#read(digest, recordHolder);
     }
@@ -228,13 +248,7 @@ export class OfferWatch {
       for (const digest of byDigest.keys()) if (!recordHolders.has(digest)) byDigest.delete(digest);
     for (const digest of this.#keys.keys())
       if (!recordHolders.has(digest) && this.#keys.delete(digest)) isChanged = true;
-    for (const [key, untilMs] of this.#asked)
-      if (performance.now() > untilMs && this.#asked.delete(key)) isChanged = true;
-    if (isChanged) this.own.keepOnly(new Set([...this.#asked.keys(), ...[...this.#keys.values()].flat()]));
-    if (!this.#takesVms) return;
-    await this.own.refresh();
-    if (managed.length > 0) await this.starts.refresh();
-    this.own.setRefusals("starts", this.starts.refusals);
+    return isChanged;
   }
 
   async #read(digest: string, recordHolder: NodeId): Promise<void> {
@@ -266,6 +280,7 @@ export class OfferWatch {
       if (!(error instanceof QuorateError)) throw error;
     }
     if (this.notesOf(digest) === undefined) this.#missing.set(digest, performance.now() + FETCH_AGAIN_MS);
+    else this.#missing.delete(digest);
   }
 
   /** Sends the core what each host lacks. This runs on every host, so that a new master has the data at once. */

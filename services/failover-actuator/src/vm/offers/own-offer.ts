@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import type { HostOffer, HostRefusal } from "@quorate/contracts";
+import { coalesced } from "@quorate/contracts/jobs";
 import type { HostResources, Requirement, Verdict } from "@quorate/host/resources";
 
 /** The interval for checks that run virsh. `HostResources.mark` detects a change of libvirt's objects sooner. */
@@ -26,7 +27,7 @@ export class OwnOffer {
   readonly #refusals = new Map<string, readonly HostRefusal[]>();
   #offer = offerOf(this.#checked, []);
   #changeStamp: string | null = null;
-  #pending: Promise<void> = Promise.resolve();
+  readonly #check = coalesced(() => this.#checkDue());
 
   constructor(resources: HostResources) {
     this.#resources = resources;
@@ -78,9 +79,7 @@ export class OwnOffer {
       const checked = this.#checked.get(key);
       if (checked !== undefined && checked.verdict?.has !== true) checked.atMs = -Infinity;
     }
-    const queued = this.#pending.then(() => this.#checkDue());
-    this.#pending = queued.catch(() => undefined);
-    return queued;
+    return this.#check();
   }
 
   #update(): void {

@@ -1,23 +1,35 @@
 import { randomUUID } from "node:crypto";
 import type { NodeId } from "@quorate/contracts";
-import { completeDefinition, isHostLocalDisk } from "@quorate/host";
+import { completeDefinition, type Hypervisor, isHostLocalDisk } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import type { Bus, BusSubscription } from "@quorate/runtime";
-import type { VmComponents } from "../components.ts";
+import type { Inventory, VmsLoop } from "@quorate/core-vm";
+import type { Definitions } from "../inventory/definitions.ts";
+import type { VmStorage } from "../storage/vm-storage.ts";
+import type { OfferWatch } from "./offer-watch.ts";
 
-export function serveOffers(bus: Bus, components: VmComponents): BusSubscription[] {
+interface OffersDeps {
+  readonly hypervisor: Pick<Hypervisor, "resources">;
+  readonly definitions: Pick<Definitions, "read">;
+  readonly inventory: Pick<Inventory, "find" | "reports">;
+  readonly vmLoop: Pick<VmsLoop, "host">;
+  readonly offers: Pick<OfferWatch, "offerFor" | "summaryFor">;
+  readonly storage: Pick<VmStorage, "recognise">;
+}
+
+export function serveOffers(bus: Bus, deps: OffersDeps): BusSubscription[] {
   const service = "failover-actuator";
   return [
     bus.serve(service, "machine-offer", async ({ xml }) => ({
-      offer: await components.offers.offerFor(xml),
+      offer: await deps.offers.offerFor(xml),
     })),
-    bus.serve(service, "machine-needs", async ({ xml }) => ({ offers: await offersFor(components, xml) })),
+    bus.serve(service, "machine-needs", async ({ xml }) => ({ offers: await offersFor(deps, xml) })),
   ];
 }
 
 /** Which hosts could start a VM that is defined with this XML on this host. */
 async function offersFor(
-  { hypervisor, definitions, inventory, vmLoop, offers, storage }: VmComponents,
+  { hypervisor, definitions, inventory, vmLoop, offers, storage }: OffersDeps,
   asked: string,
 ) {
   const resolved = await resolveDefinition(asked, "the definition", hypervisor.resources);

@@ -1,6 +1,8 @@
+import { createHash } from "node:crypto";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { type ClusterConfig, HostNames, type NodeId, QuorateError } from "@quorate/contracts";
+import { type ClusterConfig, HostNames, isSameJson, type NodeId, QuorateError } from "@quorate/contracts";
+import { BackgroundJob } from "@quorate/contracts/jobs";
 import { isGivenUp, type VmsLoop, type Inventory, type StoredRecord } from "@quorate/core-vm";
 import {
   type DiskKeys,
@@ -41,8 +43,10 @@ export class GuardWatch {
   #sharedMounts = "";
   #basis = "";
   #repairAtMs = 0;
+  /** The records of the last poll, and their part of `#basis`. */
+  #guarded: { records: readonly StoredRecord[]; basis: string } = { records: [], basis: "" };
   #timer: NodeJS.Timeout | undefined;
-  #isPolling = false;
+  readonly #job = new BackgroundJob(() => this.#poll().catch((error: unknown) => this.#fail(error)));
   #writing: Promise<void> = Promise.resolve();
 
   constructor(options: GuardWatchOptions) {
@@ -68,6 +72,7 @@ export class GuardWatch {
   async close(): Promise<void> {
     clearInterval(this.#timer);
     this.#timer = undefined;
+    void this.#job.close();
     await this.#writing.catch(() => undefined);
   }
 
@@ -91,11 +96,7 @@ export class GuardWatch {
   review(): void {
     if (this.#timer === undefined) return;
     this.#followArrivals();
-    if (this.#isPolling) return;
-    this.#isPolling = true;
-    void this.#poll()
-      .catch((error: unknown) => this.#fail(error))
-      .finally(() => (this.#isPolling = false));
+    this.#job.run();
   }
 
   #followArrivals(): void {
@@ -116,7 +117,14 @@ export class GuardWatch {
     // A host has no capacity until its libvirt has answered.
     const hasLibvirt = vmLoop.host.config.memoryMib > 0;
     const isComplete = this.#knowsAllVms();
-    const basis = JSON.stringify([hasLibvirt, isComplete, guarded.map(basisOf)]);
+    if (!isSameJson(guarded, this.#guarded.records))
+      this.#guarded = {
+        records: guarded,
+        basis: createHash("sha256")
+          .update(JSON.stringify(guarded.map(basisOf)))
+          .digest("hex"),
+      };
+    const basis = [hasLibvirt, isComplete, this.#guarded.basis].join();
     const isRepairDue = performance.now() >= this.#repairAtMs;
     if (basis === this.#basis && !isRepairDue) return;
     this.#basis = basis;

@@ -7,6 +7,7 @@ import {
   QuorateError,
   type VmReport,
 } from "@quorate/contracts";
+import { BackgroundJob } from "@quorate/contracts/jobs";
 import type { Inventory } from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
 import type { GuardedVm, ListedDomain } from "@quorate/host/resources";
@@ -17,7 +18,7 @@ export interface LeftoverWatchOptions {
   readonly hypervisor: Pick<Hypervisor, "domains" | "persistentXml" | "onChange">;
   /** The managed VMs. It returns the same map until one of them changes. */
   vms(): ReadonlyMap<string, GuardedVm>;
-  readonly inventory: Pick<Inventory, "all">;
+  readonly inventory: Pick<Inventory, "find">;
   readonly definitions: Pick<Definitions, "read">;
   definition(digest: string, recordHolder: NodeId): Promise<string | null>;
   /** Called with the VMs that libvirt would refuse to start here. */
@@ -38,8 +39,7 @@ export class LeftoverWatch {
   #compared = new Map<string, string[]>();
   #seenVms: unknown;
   #dueAtMs = 0;
-  #timer: NodeJS.Timeout | undefined;
-  #isPolling = false;
+  readonly #job = new BackgroundJob(() => this.#tick(), { everyMs: TICK_MS });
 
   constructor(options: LeftoverWatchOptions) {
     this.#options = options;
@@ -53,25 +53,23 @@ export class LeftoverWatch {
     this.#options.hypervisor.onChange((what) => {
       if (what === "state") this.#dueAtMs = 0;
     });
-    this.#timer = setInterval(() => this.#tick(), TICK_MS);
+    this.#job.runLater();
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    void this.#job.close();
   }
 
-  #tick(): void {
+  async #tick(): Promise<void> {
     const vms = this.#options.vms();
-    if (this.#isPolling || (vms === this.#seenVms && performance.now() < this.#dueAtMs)) return;
-    this.#isPolling = true;
+    if (vms === this.#seenVms && performance.now() < this.#dueAtMs) return;
     this.#seenVms = vms;
     this.#dueAtMs = performance.now() + POLL_MS;
-    void this.#poll(vms)
+    await this.#poll(vms)
       // A libvirt that does not answer is reported elsewhere, and the last findings stay.
       .catch((error: unknown) =>
         error instanceof QuorateError ? undefined : this.#options.logFailure(error),
-      )
-      .finally(() => (this.#isPolling = false));
+      );
   }
 
   async #poll(vms: ReadonlyMap<string, GuardedVm>): Promise<void> {
@@ -84,11 +82,10 @@ export class LeftoverWatch {
   async #describe(domains: readonly ListedDomain[]): Promise<Leftover[]> {
     const { hypervisor, inventory } = this.#options;
     const texts = await hypervisor.persistentXml(domains.map(({ uuid }) => uuid));
-    const records = new Map(inventory.all().map((stored) => [stored.record.vm, stored]));
     const compared = new Map<string, string[]>();
     const leftovers = [];
     for (const domain of domains) {
-      const [xml, stored] = [texts.get(domain.uuid), records.get(domain.name)];
+      const [xml, stored] = [texts.get(domain.uuid), inventory.find(domain.name)];
       if (xml === undefined || stored === undefined || stored.record.wanted === "undefined") continue;
       const { definition } = stored.record;
       const key = createHash("sha256").update(definition).update(xml).digest("base64");

@@ -1,31 +1,41 @@
 import type { StorageCatalog, UsedStorage } from "@quorate/contracts";
-import type { VmComponents } from "../components.ts";
+import type { Inventory, VmsLoop } from "@quorate/core-vm";
+import type { Definitions } from "../inventory/definitions.ts";
+import type { OfferWatch } from "../offers/offer-watch.ts";
 import { groupByStorage, storageUsesOf, type VmUses } from "./storage-uses.ts";
 
+export interface StorageCatalogDeps {
+  readonly inventory: Pick<Inventory, "all" | "reports">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
+  readonly offers: Pick<OfferWatch, "notesOf">;
+  readonly definitions: Pick<Definitions, "peek" | "sharedMounts">;
+  configuredStorages(): string[];
+}
+
 /** Lists the storages of all hosts' VMs. It parses no definition, because this process renews the leases. */
-export function storageCatalog(components: VmComponents): StorageCatalog {
-  const { all, unreadVms } = usesOfVms(components);
-  const silent = components.vmLoop.cluster.silentHosts();
+export function storageCatalog(deps: StorageCatalogDeps): StorageCatalog {
+  const { all, unreadVms } = usesOfVms(deps);
+  const silent = deps.vmLoop.cluster.silentHosts();
   return {
-    storages: groupByStorage(all, components.configuredStorages()),
+    storages: groupByStorage(all, deps.configuredStorages()),
     unreadVms,
-    olderHosts: components.inventory.reports.flatMap(({ node, features, storageGone }) =>
+    olderHosts: deps.inventory.reports.flatMap(({ node, features, storageGone }) =>
       features !== undefined || silent.includes(node) ? [] : { node, gone: storageGone },
     ),
   };
 }
 
 /** Like the catalog's storages, but with only this host's VMs and local disks. */
-export function storagesSeenHere(components: VmComponents): UsedStorage[] {
-  const { node } = components.vmLoop.host.config;
-  const { all } = usesOfVms(components);
+export function storagesSeenHere(deps: StorageCatalogDeps): UsedStorage[] {
+  const { node } = deps.vmLoop.host.config;
+  const { all } = usesOfVms(deps);
   const own = new Set(all.flatMap((each) => (each.node === node ? each.vm : [])));
-  return groupByStorage(all, components.configuredStorages())
+  return groupByStorage(all, deps.configuredStorages())
     .filter((storage) => (storage.node ?? node) === node)
     .map((storage) => ({ ...storage, vms: storage.vms.filter((vm) => own.has(vm)) }));
 }
 
-function usesOfVms({ inventory, vmLoop, offers, definitions }: VmComponents) {
+function usesOfVms({ inventory, vmLoop, offers, definitions }: StorageCatalogDeps) {
   const usesOf = (digest: string) => {
     const noted = offers.notesOf(digest)?.storages;
     const parsed = definitions.peek(digest)?.parsed;

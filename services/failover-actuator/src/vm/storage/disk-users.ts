@@ -1,12 +1,21 @@
-import { QuorateError } from "@quorate/contracts";
-import { type DiskUser, imagePathsOf } from "@quorate/host";
+import { type NodeId, QuorateError } from "@quorate/contracts";
+import { type DiskUser, type Hypervisor, imagePathsOf } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
-import type { VmComponents } from "../components.ts";
+import type { Inventory, VmsLoop } from "@quorate/core-vm";
+import type { Definitions } from "../inventory/definitions.ts";
+
+export interface DiskUsersDeps {
+  readonly hypervisor: Pick<Hypervisor, "isAbsent" | "inspect" | "definitions" | "live" | "resources">;
+  readonly inventory: Pick<Inventory, "all">;
+  readonly definitions: Pick<Definitions, "find">;
+  readonly vmLoop: Pick<VmsLoop, "host">;
+  readonly otherNodes: () => NodeId[];
+}
 
 /** Lists the domains of this host's libvirt, and every managed VM, since a stopped one may start anywhere. */
-export async function diskUsers(components: VmComponents): Promise<DiskUser[]> {
-  const { inventory, definitions, vmLoop, otherNodes } = components;
-  const domains = await domainsOf(components);
+export async function diskUsers(deps: DiskUsersDeps): Promise<DiskUser[]> {
+  const { inventory, definitions, vmLoop, otherNodes } = deps;
+  const domains = await domainsOf(deps);
   const managed = inventory.all().flatMap(({ record }) => (record.wanted === "undefined" ? [] : record));
   const users = domains.filter(({ name }) => !managed.some(({ vm }) => vm === name));
   const imagesOf = async (digest: string) =>
@@ -24,7 +33,7 @@ export async function diskUsers(components: VmComponents): Promise<DiskUser[]> {
 }
 
 /** A disk that was attached to a running domain is only in its live XML. */
-async function domainsOf({ hypervisor, vmLoop }: VmComponents): Promise<DiskUser[]> {
+async function domainsOf({ hypervisor, vmLoop }: DiskUsersDeps): Promise<DiskUser[]> {
   const hasInstances = Object.values(vmLoop.host.vms).some(({ instance }) => instance !== null);
   if (!hasInstances && (await hypervisor.isAbsent())) return [];
   const active = (await hypervisor.inspect()).map(({ name }) => name);

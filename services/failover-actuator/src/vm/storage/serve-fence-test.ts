@@ -2,21 +2,27 @@
 import { QuorateError } from "@quorate/contracts";
 import type { StorageConfig } from "@quorate/host";
 import type { Bus, BusSubscription } from "@quorate/runtime";
-import type { VmComponents } from "../components.ts";
-import { diskUsers } from "./disk-users.ts";
+import type { Definitions } from "../inventory/definitions.ts";
+import type { VmStorage } from "./vm-storage.ts";
+import { diskUsers, type DiskUsersDeps } from "./disk-users.ts";
 
-export function serveFenceTest(bus: Bus, components: VmComponents): BusSubscription[] {
+interface FenceTestDeps extends DiskUsersDeps {
+  readonly storage: Pick<VmStorage, "host">;
+  readonly definitions: Pick<Definitions, "find" | "storageConfig">;
+}
+
+export function serveFenceTest(bus: Bus, deps: FenceTestDeps): BusSubscription[] {
   const service = "failover-actuator";
-  const { storage } = components;
+  const { storage } = deps;
   return [
     bus.serve(service, "storage-find", async ({ name, mustBeActive }) => ({
       place: await storage.host.fenceTest().find(name, mustBeActive),
     })),
     bus.serve(service, "storage-survey", async ({ luns, scratch }) => ({
-      survey: await storage.host.fenceTest().survey(luns, scratch, await diskUsers(components)),
+      survey: await storage.host.fenceTest().survey(luns, scratch, await diskUsers(deps)),
     })),
     bus.serve(service, "storage-test-step", async ({ scratch, step }) => {
-      refuseListed(components.definitions.storageConfig, scratch.luns);
+      refuseListed(deps.definitions.storageConfig, scratch.luns);
       return { result: await storage.host.fenceTest().run(scratch, step) };
     }),
   ];

@@ -1,5 +1,6 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type ImageUse, type NodeId, QuorateError, type VmRecord, type VmReport } from "@quorate/contracts";
+import { BackgroundJob } from "@quorate/contracts/jobs";
 import { runningDigests, type VmsLoop, type Inventory } from "@quorate/core-vm";
 import { diskUsesOf } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -13,7 +14,7 @@ export interface DefinitionImagesOptions {
 
 const POLL_MS = 1000;
 const FETCH_AGAIN_MS = 5000;
-/** Every input is a whole step of the master, so results are passed on together. */
+/** Every input copies all images, so results are passed on together. */
 const BATCH_MS = 100;
 
 /**
@@ -29,9 +30,13 @@ export class DefinitionImages {
   /** When each definition that no host has given may be fetched again. */
   readonly #missing = new Map<string, number>();
   #sharedMounts = "";
-  #timer: NodeJS.Timeout | undefined;
-  #isPolling = false;
-  #isPollDue = false;
+  /** The inventory of which all definitions were read. */
+  #complete: unknown;
+  #isStarted = false;
+  readonly #job = new BackgroundJob(
+    () => this.#poll().catch((error: unknown) => this.#options.logFailure(error)),
+    { everyMs: POLL_MS },
+  );
 
   constructor(options: DefinitionImagesOptions) {
     this.#options = options;
@@ -43,40 +48,26 @@ export class DefinitionImages {
   }
 
   start(): void {
-    this.#timer = setInterval(() => void this.#poll(), POLL_MS);
-    void this.#poll();
+    this.#isStarted = true;
+    this.#job.run();
   }
 
   close(): void {
-    clearInterval(this.#timer);
-    this.#timer = undefined;
+    this.#isStarted = false;
+    void this.#job.close();
   }
 
   onReport({ records }: Pick<VmReport, "records">): void {
     const isNew = (digest: string) => !this.#read.has(digest) && !this.#missing.has(digest);
-    if (records.some((record) => digestsOf(record).some(isNew))) void this.#poll();
+    if (this.#isStarted && records.some((record) => digestsOf(record).some(isNew))) this.#job.run();
   }
 
   async #poll(): Promise<void> {
-    this.#isPollDue = true;
-    if (this.#isPolling) return;
-    this.#isPolling = true;
-    try {
-      while (this.#isPollDue && this.#timer !== undefined) {
-        this.#isPollDue = false;
-        await this.#pollOnce();
-      }
-    } catch (error) {
-      this.#options.logFailure(error);
-    } finally {
-      this.#isPolling = false;
-    }
-  }
-
-  async #pollOnce(): Promise<void> {
-    const { vmLoop, definitions } = this.#options;
+    const { vmLoop, definitions, inventory } = this.#options;
     const sharedMounts = definitions.sharedMounts.join("\n");
+    const all = inventory.all(vmLoop.cluster.replica);
     if (sharedMounts !== this.#sharedMounts) this.#read.clear();
+    else if (all === this.#complete) return;
     this.#sharedMounts = sharedMounts;
     const holders = this.#holders();
     const removed = [...this.#sent].filter((digest) => !holders.has(digest));
@@ -91,7 +82,7 @@ export class DefinitionImages {
       sentAtMs = performance.now();
     };
     for (const [digest, node] of holders) {
-      if (this.#timer === undefined) return;
+      if (!this.#isStarted) return;
       if (this.#read.has(digest) || performance.now() < (this.#missing.get(digest) ?? 0)) continue;
       // A definition that was missing before may take seconds again.
       if (this.#missing.has(digest) || performance.now() > sentAtMs + BATCH_MS) send();
@@ -105,6 +96,7 @@ export class DefinitionImages {
       }
     }
     send();
+    this.#complete = this.#missing.size === 0 ? all : undefined;
   }
 
   /** Outdated records count too: the one of a fenced host says which disks its last writes went to. */

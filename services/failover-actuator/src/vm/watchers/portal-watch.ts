@@ -6,6 +6,7 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
+import { BackgroundJob } from "@quorate/contracts/jobs";
 import type { VmsLoop, Inventory } from "@quorate/core-vm";
 import { couldBePortal, type VmGate, usesIscsi, watchKernelPortals } from "@quorate/host";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -39,7 +40,7 @@ export class PortalWatch {
   /** The VMs with an iSCSI disk that run on hosts of an earlier version. */
   #unconfined: readonly { vm: string; node: NodeId }[] = [];
   #upgradedSinceMs = performance.now();
-  #timer: NodeJS.Timeout | undefined;
+  readonly #job = new BackgroundJob(() => this.poll(), { everyMs: POLL_MS });
   #isClosed = false;
 
   constructor(options: PortalWatchOptions) {
@@ -47,14 +48,12 @@ export class PortalWatch {
   }
 
   start(): void {
-    void this.poll().finally(() => {
-      if (!this.#isClosed) this.#timer = setTimeout(() => this.start(), POLL_MS);
-    });
+    this.#job.run();
   }
 
   close(): void {
     this.#isClosed = true;
-    clearTimeout(this.#timer);
+    void this.#job.close();
   }
 
   /** Starts no tool where no VM has an iSCSI disk. */

@@ -3,6 +3,7 @@ import {
   type ReceivedReason,
   type StepArguments,
   type NodeId,
+  isSameJson,
   QuorateError,
   type StorageProbes,
 } from "@quorate/contracts";
@@ -24,7 +25,7 @@ export interface StorageWatcherOptions {
   readonly probe: StorageProbe;
   /** Probes the storages whose names are no endpoints. */
   readonly kinds: Pick<HostStorage, "canProbe" | "probe">;
-  /** The names of the storages that VMs need. It is called at every tick. */
+  /** The names of the storages that VMs need. It is called every second. */
   names(): readonly string[];
   nowUs(): number;
   goneChanged(gone: readonly string[]): void;
@@ -35,6 +36,10 @@ export interface StorageWatcherOptions {
 const REFRESH_MS = 1000;
 /** An answer counts for this long. Probes queue when many storages are silent, so the last one can be much older. */
 const ANSWER_VALID_US = 15_000_000;
+/** A probe of some kinds of storage starts a process. */
+const CONCURRENT_PROBES = 16;
+/** A step of the core visits every storage, so a result waits this long for those of the probes that still run. */
+const BATCH_MS = 100;
 
 /**
  * The shell of the core that tracks which storages this host can reach. Local paths are not probed.
@@ -45,7 +50,14 @@ export class StorageWatcher {
   #state: StorageWatchState = createStorageWatch();
   /** The last probe of each storage. The core keeps only what decides whether a storage is gone. */
   readonly #latest = new Map<string, { result: StorageProbeResult; atUs: number }>();
+  #names: readonly string[] = [];
+  /** The probes that the core has ordered and that have not begun, oldest first. */
+  readonly #queue: string[] = [];
+  #runningProbes = 0;
+  #results: { name: string; result: StorageProbeResult }[] = [];
   #gone = "";
+  #namesTimer: NodeJS.Timeout | undefined;
+  #batchTimer: NodeJS.Timeout | undefined;
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
 
@@ -55,13 +67,20 @@ export class StorageWatcher {
   }
 
   start(): void {
-    for (const name of this.#latest.keys()) if (!(name in this.#state.storages)) this.#latest.delete(name);
+    this.#namesTimer = setInterval(() => this.#followNames(), REFRESH_MS);
+    this.#followNames();
+  }
+
+  #followNames(): void {
+    const { kinds } = this.#options;
+    const needed = this.#options.names();
+    if (isSameJson(needed, this.#names)) return;
+    this.#names = needed;
     this.#input({
       kind: "storages",
-      names: this.#options
-        .names()
-        .filter((name) => endpointOf(name) !== null || this.#options.kinds.canProbe(name)),
+      names: needed.filter((name) => endpointOf(name) !== null || kinds.canProbe(name)),
     });
+    for (const name of this.#latest.keys()) if (!(name in this.#state.storages)) this.#latest.delete(name);
   }
 
   get reached(): [storage: string, answers: boolean][] {
@@ -102,7 +121,7 @@ export class StorageWatcher {
 
   async close(): Promise<void> {
     this.#closed = true;
-    clearTimeout(this.#timer);
+    for (const timer of [this.#timer, this.#namesTimer, this.#batchTimer]) clearTimeout(timer);
     this.recorder.forget();
     await this.#options.probe.close();
   }
@@ -114,7 +133,8 @@ export class StorageWatcher {
       stepStorageWatch(this.#state, input, nowUs),
     );
     this.#state = state;
-    for (const { name } of effects) void this.#poll(name);
+    for (const { names } of effects) this.#queue.push(...names);
+    while (this.#runningProbes < CONCURRENT_PROBES && this.#queue.length > 0) void this.#probeQueued();
     if (reasons.length > 0) this.#options.onReasons(reasons);
     const gone = storagesGone(state);
     if (gone.join(" ") !== this.#gone) {
@@ -122,14 +142,31 @@ export class StorageWatcher {
       this.#options.goneChanged(gone);
     }
     clearTimeout(this.#timer);
-    const delayMs = Math.min(REFRESH_MS, Math.max(1, Math.ceil((wakeAtUs - nowUs) / 1000)));
-    this.#timer = setTimeout(() => this.start(), delayMs);
+    if (wakeAtUs === Number.MAX_SAFE_INTEGER) return;
+    const delayMs = Math.max(1, Math.ceil((wakeAtUs - nowUs) / 1000));
+    this.#timer = setTimeout(() => this.#input({ kind: "tick" }), delayMs);
   }
 
-  async #poll(name: string): Promise<void> {
-    const result = await this.#probe(name);
-    this.#latest.set(name, { result, atUs: this.#options.nowUs() });
-    this.#input({ kind: "seen", name, look: result });
+  /** Probes one storage after the other, until none is queued. */
+  async #probeQueued(): Promise<void> {
+    this.#runningProbes += 1;
+    for (let name = this.#queue.shift(); name !== undefined; name = this.#queue.shift()) {
+      const result = await this.#probe(name);
+      if (this.#closed) return;
+      this.#latest.set(name, { result, atUs: this.#options.nowUs() });
+      this.#results.push({ name, result });
+      this.#batchTimer ??= setTimeout(() => this.#passResults(), BATCH_MS);
+    }
+    this.#runningProbes -= 1;
+    if (this.#runningProbes === 0) this.#passResults();
+  }
+
+  #passResults(): void {
+    clearTimeout(this.#batchTimer);
+    this.#batchTimer = undefined;
+    const results = this.#results;
+    this.#results = [];
+    if (results.length > 0) this.#input({ kind: "results", results });
   }
 
   async #probe(name: string): Promise<StorageProbeResult> {
