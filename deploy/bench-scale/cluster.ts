@@ -20,6 +20,8 @@ export interface Case {
   readonly tokenMs: number;
   /** No host is played. */
   readonly allReal: boolean;
+  /** A real host keeps its state in memory, so that it never waits for the computer's disk. */
+  readonly tmpfs: boolean;
 }
 
 export interface Vm {
@@ -61,7 +63,13 @@ export function configurationOf(cluster: Case): string {
   );
   const withoutVms = clusterConf({ ...topologyOf(cluster), guests: 0 }, serviceCommand(process.execPath));
   const settings = `\tvcpu_percent: 10000\n\trelocate_after: ${RELOCATE_AFTER_MS}\n`;
-  return `${withoutVms}machines {\n${settings}${storages.join("")}}\n`;
+  // A master that is short of CPU time would otherwise hand over to a played host, which cannot take the role.
+  const oneCandidate = withoutVms.replaceAll(
+    /(nodeid: (\d+)\s+prio: )\d+/g,
+    (whole, head: string, id: string) =>
+      cluster.role === "master" && Number(id) !== MASTER ? `${head}0` : whole,
+  );
+  return `${oneCandidate}machines {\n${settings}${storages.join("")}}\n`;
 }
 
 export function vmsOf(cluster: Case): Vm[] {

@@ -41,6 +41,7 @@ const USAGE = `npm run bench:scale -- [options]
   --commands             as master, also times vm show, vm policy and vm start
   --deaths N             as master, also times the relocation of the VMs of N played hosts
   --all-real             plays no host, to check the generator against a real lab
+  --tmpfs                keeps the state of real hosts in memory, for a computer whose disk is busy
   --profile SERVICE      also writes a CPU profile of one service into .lab
   --run COMMAND          also runs a shell command on the real host
   --verbose              prints the hosts' logs and the figures of a case that has failed
@@ -81,6 +82,7 @@ function readOptions() {
       commands: flag,
       deaths: text("0"),
       "all-real": flag,
+      tmpfs: flag,
       profile: { type: "string" },
       run: { type: "string" },
       verbose: flag,
@@ -98,6 +100,7 @@ function readOptions() {
         storages: values["all-real"] ? 1 : numberOf(values.storages, 1),
         tokenMs: numberOf(values.token, 300, 60_000),
         allReal: values["all-real"],
+        tmpfs: values.tmpfs,
       }),
     ),
   );

@@ -44,11 +44,20 @@ const HALT_GUESTS = [
   `head -c 262144 /dev/zero | tr '\\0' '\\364' >/run/halt.bin && mount --bind /run/halt.bin ${BIOS}`,
 ];
 
+/** The logs stay on the disk, where the benchmark reads them. */
+const STATE_IN_MEMORY = [
+  "sh",
+  "-c",
+  `cd /var/lib/quorate && mkdir -p log && mount -t tmpfs -o mode=0700 tmpfs "$PWD" && mkdir "$PWD/log" &&
+   mount --no-canonicalize --bind log "$PWD/log"`,
+];
+
 /** The caller takes the lab down, also if this fails. */
 export async function startScaleLab(name: string, cluster: Case, release?: Release): Promise<ScaleLab> {
   const whole = quoratePlan(ROOT, name, topologyOf(cluster), configurationOf(cluster));
   const plan = { ...whole, hosts: whole.hosts.filter(({ id }) => isReal(cluster, id)) };
-  for (const { program } of plan.hosts) program.prepare.push(HALT_GUESTS);
+  for (const { program } of plan.hosts)
+    program.prepare.unshift(HALT_GUESTS, ...(cluster.tmpfs ? [STATE_IN_MEMORY] : []));
   const lab = await Lab.up(name, release === undefined ? plan : withRelease(plan, release), { own: true });
 
   const played = labNodes(cluster.hosts).filter(({ id }) => !isReal(cluster, id));

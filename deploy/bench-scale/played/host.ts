@@ -6,28 +6,43 @@ import type {
   VmOrder,
   VmRecord,
   VmReport,
+  VmTopic,
 } from "../../../packages/contracts/src/index.ts";
-import { comparePlacements, samePlacement, settingsAfter } from "../../../packages/core-vm/src/index.ts";
+import {
+  comparePlacements,
+  ReportSender,
+  samePlacement,
+  settingsAfter,
+} from "../../../packages/core-vm/src/index.ts";
+import { monotonicUs } from "../../../packages/runtime/src/index.ts";
 
 /** The fields in which a played host's report follows the real host's, so that it claims the same version and offer. */
 export type Likeness = Pick<VmReport, "features" | "offer" | "processor" | "watchdogUs">;
 
-export const INCARNATION = 1;
+export type Publish = (topic: VmTopic, message: object) => void;
+
+/** Whether the real host's version sends and reads repetitions without their body. */
+export function abridges({ features }: Pick<VmReport, "features">): boolean {
+  return features?.includes("unchanged-messages") === true;
+}
+
+const INCARNATION = 1;
 /** Played hosts are larger than the real one, so that a dead host's VMs go to them. */
 const CAPACITY = { memoryMib: 1024 * 1024, vcpus: 128 };
 
 export class PlayedHost {
   readonly node: number;
   readonly #records: Map<string, VmRecord>;
-  readonly #publish: (text: string) => void;
+  readonly #publish: Publish;
   #adopted: PlacementName = { term: 0, number: 0 };
   #view = { term: 0, number: 0 };
   #likeness: Likeness | undefined;
   #sequence = 0;
-  /** The report's text up to its sequence number, until something changes. */
-  #text: string | undefined;
+  readonly #sender = new ReportSender();
+  /** The report is built again only after a change. */
+  #built: Omit<VmReport, "sequence"> | undefined;
 
-  constructor(node: number, records: readonly VmRecord[], publish: (text: string) => void) {
+  constructor(node: number, records: readonly VmRecord[], publish: Publish) {
     this.node = node;
     this.#records = new Map(records.map((record) => [record.vm, record]));
     this.#publish = publish;
@@ -39,7 +54,7 @@ export class PlayedHost {
 
   resemble(likeness: Likeness): void {
     this.#likeness = likeness;
-    this.#text = undefined;
+    this.#built = undefined;
   }
 
   onAssignment({
@@ -64,13 +79,19 @@ export class PlayedHost {
 
   report(): void {
     if (this.#likeness === undefined) return;
-    this.#text ??= JSON.stringify(this.#body(this.#likeness)).slice(0, -1);
+    this.#built ??= this.#body(this.#likeness);
     this.#sequence += 1;
-    this.#publish(`${this.#text},"sequence":${this.#sequence}}`);
+    const report = { ...this.#built, sequence: this.#sequence };
+    const unchanged = this.#sender.abridge(report, abridges(report), monotonicUs());
+    this.#publish(unchanged === null ? "report" : "report-unchanged", unchanged ?? report);
+  }
+
+  onReportWanted(sequence: number | undefined): void {
+    if (this.#sender.want(sequence)) this.report();
   }
 
   #reportChange(): void {
-    this.#text = undefined;
+    this.#built = undefined;
     this.report();
   }
 

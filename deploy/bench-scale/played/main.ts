@@ -7,6 +7,7 @@ import {
   isSameJson,
   type RecordsRef,
   type RecordsSync,
+  type ReportWanted,
   requestSubject,
   type ServiceName,
   type VmAssignment,
@@ -30,7 +31,7 @@ import {
 } from "../cluster.ts";
 import { serve } from "../helper.ts";
 import { RecordsFollower } from "./follower.ts";
-import { type Likeness, PlayedHost } from "./host.ts";
+import { type Likeness, PlayedHost, type Publish } from "./host.ts";
 import { PlayedMaster } from "./master.ts";
 import { Route } from "./route.ts";
 import { entryOf, seedOf } from "./seed.ts";
@@ -74,6 +75,10 @@ function subjectOf(node: number, topic: VmTopic): string {
   return vmSubject(clusterName, node, topic);
 }
 
+function publisher(route: Route, node: number): Publish {
+  return (topic, message) => route.publish(subjectOf(node, topic), JSON.stringify(message));
+}
+
 function askRealHost<Answer>(route: Route, service: ServiceName, verb: string, body: object) {
   return route.request<Answer>(requestSubject(clusterName, realNode, service, verb), body);
 }
@@ -106,6 +111,9 @@ function serveRequests(route: Route, node: number, follower: RecordsFollower): v
     }),
     "machine-definition": ({ digest }: { digest: string }) => ({ xml: definitions.get(digest) }),
     "machine-offer": () => ({ offer }),
+    inventory: () => ({
+      records: desired.flatMap((each) => (each.isConfirmed ? { node: each.node, record: each.record } : [])),
+    }),
   };
   const allRequests = requestSubject(clusterName, node, DISTRIBUTOR, "").replace(`${DISTRIBUTOR}.`, ">");
   route.subscribe(allRequests, (payload, subject, reply = "") => {
@@ -121,13 +129,18 @@ function serveRequests(route: Route, node: number, follower: RecordsFollower): v
 function play(node: number, address: string) {
   const route = new Route({ clusterName, node, address, port: config.routePort, tls });
   const records = desired.filter((each) => each.node === node).map(({ record }) => record);
-  const host = new PlayedHost(node, records, (text) => route.publish(subjectOf(node, "report"), text));
+  const host = new PlayedHost(node, records, publisher(route, node));
   const follower = new RecordsFollower(table.ref, (verb, since) =>
     askRealHost(route, DISTRIBUTOR, verb, { since }),
   );
   serveRequests(route, node, follower);
   // Every host gets the real one's report, though only the first reads it.
   route.subscribe(subjectOf(realNode, "report"), () => {});
+  route.subscribe(subjectOf(realNode, "report-unchanged"), () => {});
+  route.subscribe(subjectOf(node, "statement-unchanged"), () => {});
+  route.subscribe(subjectOf(node, "report-wanted"), (payload) =>
+    host.onReportWanted((JSON.parse(payload.toString()) as ReportWanted).sequence),
+  );
   route.subscribe(
     subjectOf(node, "statement"),
     whenChanged((assignment: VmAssignment) => {
@@ -152,7 +165,7 @@ function playMaster(route: Route): PlayedMaster {
     setTimeout(() => void syncRealHost(), (answer?.status ?? null) === null ? 100 : SYNC_MS);
   };
   void syncRealHost();
-  return new PlayedMaster((text) => route.publish(subjectOf(realNode, "statement"), text));
+  return new PlayedMaster(publisher(route, realNode));
 }
 
 const played = config.nodes.flatMap(({ id, addresses }) =>

@@ -6,19 +6,23 @@ import {
   type VmReport,
 } from "../../../packages/contracts/src/index.ts";
 import { MASTER } from "../cluster.ts";
+import { abridges, type Publish } from "./host.ts";
 import { PLAYED_VIEW } from "./voters.ts";
 
 export class PlayedMaster {
-  readonly #publish: (text: string) => void;
+  readonly #publish: Publish;
   readonly #placements = new Map<string, number>();
   #counter = 1;
+  #report: VmReport | undefined;
   #assignment: VmAssignment | undefined;
 
-  constructor(publish: (text: string) => void) {
+  constructor(publish: Publish) {
     this.#publish = publish;
   }
 
-  onReport({ node, incarnation, records }: VmReport): void {
+  onReport(report: VmReport): void {
+    const { node, incarnation, records } = report;
+    this.#report = report;
     const { term } = PLAYED_VIEW;
     const orders = records.map((record): VmOrder => {
       const number = this.#placements.getOrInsertComputed(record.vm, () => ++this.#counter);
@@ -31,6 +35,9 @@ export class PlayedMaster {
   }
 
   assign(): void {
-    if (this.#assignment !== undefined) this.#publish(JSON.stringify(this.#assignment));
+    if (this.#assignment === undefined || this.#report === undefined) return;
+    const { orders: _orders, ...head } = this.#assignment;
+    const hasBody = this.#report.adopted.number === head.number && abridges(this.#report);
+    this.#publish(hasBody ? "statement-unchanged" : "statement", hasBody ? head : this.#assignment);
   }
 }
