@@ -32,6 +32,17 @@ export type { Inventory } from "./cluster/inventory.ts";
 export { type VmMessage, type VmsDeps, VmsLoop } from "./loop.ts";
 export type { ClusterReader } from "./readers/cluster-reader.ts";
 export type { MasterReader } from "./readers/master-reader.ts";
+export {
+  type CommitKind,
+  type DesiredWrite,
+  type Mastership,
+  type RecordsBasis,
+  RecordsCache,
+  type RecordsCommit,
+} from "./records/cache.ts";
+export { correcting, correctionOf, isCorrectable } from "./records/corrections.ts";
+export { CommandApplier } from "./records/owner.ts";
+export { Upkeep } from "./records/upkeep.ts";
 export { ReportSender } from "./report-sender.ts";
 export type { VmsSettings } from "./settings.ts";
 export { failbackWaits } from "./master/balance/failback-waits.ts";

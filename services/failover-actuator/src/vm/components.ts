@@ -249,7 +249,13 @@ export function createComponents(
   });
   storageDrivers.set("replicated", replicated.driver);
   const desiredReconciler = new DesiredStateReconciler({
-    ...{ vmLoop, inventory, records, definitions, ruleset, hypervisor, otherNodes, logFailure },
+    vmLoop,
+    records,
+    definitions,
+    ruleset,
+    hypervisor,
+    otherNodes,
+    logFailure,
   });
   const firmware: FirmwareSync = new FirmwareSync({
     ...{ bus, vmLoop, config, stateDir: context.stateDir, unsavedUntil: firmwareUnsavedUntil },

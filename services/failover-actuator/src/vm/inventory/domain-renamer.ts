@@ -18,6 +18,8 @@ export class DomainRenamer {
   readonly #deps: Deps;
   /** The renames that this process has handled, from the new name to the old one. */
   readonly #done = new Map<VmId, VmId>();
+  /** The entries of the last call that left nothing to do. */
+  #followed: DesiredVms | null = null;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -26,6 +28,7 @@ export class DomainRenamer {
   /** Renames the domains of all renamed VMs. Returns false if a retry is needed. */
   async follow(desired: DesiredVms): Promise<boolean> {
     const { definitions, hypervisor, otherNodes, logFailure } = this.#deps;
+    if (desired === this.#followed) return true;
     let isAllDone = true;
     for (const [vm, { renamedFrom, record }] of Object.entries(desired)) {
       if (record.wanted === "undefined") this.#done.delete(vm);
@@ -47,6 +50,7 @@ export class DomainRenamer {
       }
       this.#done.set(vm, renamedFrom);
     }
+    if (isAllDone) this.#followed = desired;
     return isAllDone;
   }
 }

@@ -1,6 +1,6 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { featureOfStorage, type NodeId, type VmRecord, type VmAssignment } from "@quorate/contracts";
-import type { VmsLoop, VmHostState } from "@quorate/core-vm";
+import type { NodeId, VmRecord, VmAssignment } from "@quorate/contracts";
+import { correcting, correctionOf, isCorrectable, type VmsLoop, type VmHostState } from "@quorate/core-vm";
 import {
   type Definitions,
   addRecordToRuleset,
@@ -29,22 +29,14 @@ export function isActive({ vms, orders }: Readonly<VmHostState>, vm: string): bo
 }
 
 /**
- * An older version ignores storage marks. It records such a VM as not gated, and perhaps with other storages, but leaves
- * `started.gated` set for an instance that it has started without a fence.
- */
-function afterOlderVersion({ gated, started }: VmRecord, { parsed }: KnownDefinition): Partial<VmRecord> {
-  const storages = storagesOf(parsed);
-  if (gated || storages.every((storage) => featureOfStorage(storage) === null)) return {};
-  return started == null ? { storages } : { storages, started: { ...started, gated: false } };
-}
-
-/**
  * Keeps the gate's ruleset in line with this host's records, and the records in line with the current configuration.
  */
 export class RecordReconciler {
   readonly #options: RecordReconcilerOptions;
   /** The earliest time for the next update of the definitions. It is infinite while an update is running. */
   #nextUpdateAtMs = 0;
+  /** The records that were found to need no change under these storage settings. */
+  #checked: { config: object | null; records: WeakSet<VmRecord> } = { config: null, records: new WeakSet() };
 
   constructor(options: RecordReconcilerOptions) {
     this.#options = options;
@@ -88,17 +80,18 @@ export class RecordReconciler {
 
   /** Updates the records, because whether a VM's disks allow a failover also depends on the configuration. */
   review(): void {
+    const { vmLoop, definitions } = this.#options;
+    if (this.#checked.config !== definitions.storageConfig)
+      this.#checked = { config: definitions.storageConfig, records: new WeakSet() };
     for (const { record, known } of this.#own()) {
-      const { storage, gated, fencedByStorage } = record;
-      const relocatability = relocatabilityOf(known.parsed);
-      if (!this.#options.definitions.isConfigured(known)) void this.#reconfigure();
-      else if (
-        relocatability.storage !== storage ||
-        relocatability.gated !== gated ||
-        // An older host or master drops this field.
-        (relocatability.fencedByStorage === true && fencedByStorage !== true)
-      )
-        this.#define(record, { ...relocatability, ...afterOlderVersion(record, known) });
+      if (this.#checked.records.has(record)) continue;
+      if (!definitions.isConfigured(known)) {
+        void this.#reconfigure();
+        continue;
+      }
+      const change = correctionOf(record, relocatabilityOf(known.parsed), storagesOf(known.parsed));
+      if (change === null) this.#checked.records.add(record);
+      else vmLoop.toHost(correcting(record, change));
     }
   }
 
@@ -107,7 +100,7 @@ export class RecordReconciler {
    * yields before each one, because parsing blocks the event loop, which also renews the leases.
    */
   async #reconfigure(): Promise<void> {
-    const { definitions, logFailure } = this.#options;
+    const { vmLoop, definitions, logFailure } = this.#options;
     if (performance.now() < this.#nextUpdateAtMs) return;
     this.#nextUpdateAtMs = Number.POSITIVE_INFINITY;
     let hasFailed = false;
@@ -118,9 +111,9 @@ export class RecordReconciler {
         const xml = definitions.reconfigured(known);
         if (xml === null) continue;
         const { digest, parsed } = await definitions.add(xml);
-        const now = this.#own().find((each) => each.record.vm === record.vm)?.record;
-        if (now?.definition === known.digest)
-          this.#define(now, { ...relocatabilityOf(parsed), definition: digest });
+        const now = vmLoop.host.vms[record.vm]?.record ?? null;
+        if (now?.definition === known.digest && isCorrectable(now))
+          vmLoop.toHost(correcting(now, { ...relocatabilityOf(parsed), definition: digest }));
       } catch (error) {
         hasFailed = true;
         logFailure(error, `the definition of ${record.vm} does not have the current storage settings yet`);
@@ -134,15 +127,7 @@ export class RecordReconciler {
     const { vmLoop, definitions } = this.#options;
     return Object.values(vmLoop.host.vms).flatMap(({ record }) => {
       const known = record === null ? undefined : definitions.peek(record.definition);
-      if (record === null || known === undefined) return [];
-      // The VM was forgotten, or handed over to another host.
-      const isOver = record.wanted === "undefined" || (record.released?.to ?? null) !== null;
-      return isOver ? [] : [{ record, known }];
+      return record !== null && known !== undefined && isCorrectable(record) ? [{ record, known }] : [];
     });
-  }
-
-  #define(record: VmRecord, change: Partial<VmRecord>): void {
-    const { placement: _, revision: __, released: ___, ...settings } = record;
-    this.#options.vmLoop.toHost({ kind: "define", record: { ...settings, ...change } });
   }
 }

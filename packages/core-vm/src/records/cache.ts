@@ -1,0 +1,236 @@
+/** A host's copy of the committed cluster records, and the decisions that depend on it alone (ADR 51). */
+import {
+  type DesiredVm,
+  DesiredVmSchema,
+  type NodeId,
+  type RecordEntry,
+  type RecordsDelta,
+  type RecordsRef,
+  type RecordWrite,
+  type Replication,
+  ReplicationSchema,
+  type VmId,
+} from "@quorate/contracts";
+import type { DesiredVms } from "../cluster/cluster-vms.ts";
+import { desiredOf } from "../desired.ts";
+import type { VmsLoop } from "../loop.ts";
+
+/** A master retries quickly, because it starts no VM until it has read the records. */
+const MASTER_RETRY_MS = 100;
+const RETRY_MS = 2000;
+const VM_PREFIX = "vm/";
+const REPLICATION_PREFIX = "replication/";
+/**
+ * Every new definition also writes this key, so two definitions that were not checked against each other cannot both
+ * commit.
+ */
+const DEFINITIONS_KEY = "vm-definitions";
+const NO_VMS: DesiredVms = {};
+
+/** A new entry, with the text of its definition if the cluster's records do not have that yet. */
+export interface DesiredWrite {
+  readonly desired: DesiredVm;
+  readonly xml: string | null;
+  /** The next record of the VM's replicated disks, if it changes with the definition. */
+  readonly replication?: Replication;
+}
+
+/** A snapshot of the records' versions. A commit based on it fails if any key that it writes has changed since. */
+export type RecordsBasis = ReadonlyMap<string, Omit<RecordEntry, "value">>;
+
+export type CommitKind = "command" | "definition" | "upkeep";
+
+/** The body of the request `records-commit`. */
+export interface RecordsCommit {
+  writes: RecordWrite[];
+  texts: string[];
+  isOptional: boolean;
+}
+
+export interface Mastership {
+  readonly leader: NodeId | null;
+  readonly term: number;
+}
+
+export interface RecordsUpdate {
+  /** The entries with a new command. It is empty for the first read. */
+  readonly news: readonly DesiredVm[];
+  /** The entries that a later version has written. */
+  readonly unreadable: readonly { key: string; error: unknown }[];
+}
+
+/** The entries of VMs are kept in the loop's view of the cluster, and everything else here. */
+export class RecordsCache {
+  readonly #loop: Pick<VmsLoop, "cluster" | "toMaster">;
+  #entries: RecordsBasis = new Map();
+  #replications: ReadonlyMap<string, Replication> = new Map();
+  #ref: RecordsRef | null = null;
+  /** True if the local config-distributor is known to have records, even if no master has sent them to this process. */
+  #isStoredHere = false;
+
+  constructor(loop: Pick<VmsLoop, "cluster" | "toMaster">) {
+    this.#loop = loop;
+  }
+
+  /** It is another object after every answer, so a reader can tell that its own answer has been overtaken. */
+  get ref(): RecordsRef | null {
+    return this.#ref;
+  }
+
+  get desired(): DesiredVms {
+    return this.#loop.cluster.desired?.vms ?? NO_VMS;
+  }
+
+  /** It stays the same map until one of them changes. */
+  get replications(): ReadonlyMap<string, Replication> {
+    return this.#replications;
+  }
+
+  get basis(): RecordsBasis {
+    return this.#entries;
+  }
+
+  /**
+   * Whether commands go through the records. They do not while a host runs an earlier version, because such a host
+   * accepts commands only for its own VMs.
+   */
+  get isInUse(): boolean {
+    return (this.#ref !== null || this.#isStoredHere) && !this.hasOldHosts;
+  }
+
+  get hasOldHosts(): boolean {
+    const { nodes, reports } = this.#loop.cluster;
+    return nodes.some((node) => {
+      const report = reports[node];
+      return report !== undefined && report.features?.includes("cluster-records") !== true;
+    });
+  }
+
+  /** Whether there is any evidence that the cluster has records, even if no config-distributor answers. */
+  get mayExist(): boolean {
+    if (this.#ref !== null || this.#isStoredHere) return true;
+    const reports = Object.values(this.#loop.cluster.reports);
+    return reports.some(({ records }) => records.some(({ applied = 0 }) => applied > 0));
+  }
+
+  /** Whether the text of this definition is stored with the VM's entry. */
+  hasDefinition(vm: VmId, digest: string): boolean {
+    return this.#entries.get(VM_PREFIX + vm)?.documents.includes(digest) === true;
+  }
+
+  /** Whether the master's notice names a state other than the cached one. */
+  lacks({ term, version }: RecordsRef): boolean {
+    return version !== this.#ref?.version || term !== this.#ref.term;
+  }
+
+  /**
+   * Makes a master's core wait for the records before it places VMs. Call it before the core gets its first quorum
+   * status.
+   */
+  requireBeforePlacing(): void {
+    this.#loop.toMaster({ kind: "desired", changed: [], isComplete: true, term: 0 });
+  }
+
+  /** Notes that this host's config-distributor has refused a read. It does so only if it has records or has seen some. */
+  noteRefusedHere(): void {
+    this.#isStoredHere = true;
+  }
+
+  /** Takes the answer to a read since `ref`. Returns null if it changes nothing. */
+  take(delta: RecordsDelta | null, term: number): RecordsUpdate | null {
+    const knownTerm = this.#loop.cluster.desired?.term;
+    // A master that does not know yet that it was replaced may lack its successor's commits.
+    if (term < (knownTerm ?? 0)) return null;
+    const isComplete = (delta?.since ?? null) === null;
+    const changed = delta?.entries ?? [];
+    const wasFollowing = this.#ref !== null;
+    this.#ref = delta === null ? null : { ...delta.ref };
+    if (delta === null) this.#isStoredHere = false;
+    if (!isComplete && changed.length === 0 && knownTerm === term) return null;
+    const { vms, replications, unreadable } = parseEntries(changed);
+    const versions = changed.map(({ value: _value, ...entry }) => [entry.key, entry] as const);
+    this.#entries = updated(isComplete ? new Map() : this.#entries, versions);
+    this.#replications = updated(isComplete ? new Map() : this.#replications, replications);
+    const before = this.desired;
+    const isNews = ({ record, serial }: DesiredVm) => serial > (desiredOf(before, record.vm)?.serial ?? 0);
+    const news = wasFollowing ? vms.filter(isNews) : [];
+    this.#loop.toMaster({ kind: "desired", changed: vms, isComplete, term });
+    return { news, unreadable };
+  }
+
+  /** Returns when to read again after a read has ended, or null to wait for the next master or commit. */
+  afterRead({ leader, term }: Mastership, hasFailed: boolean): number | null {
+    if (leader === null) return null;
+    const { node, desired } = this.#loop.cluster;
+    // A new master may commit the same state as its predecessor, and then no notice causes another read.
+    if (!hasFailed && (desired?.term ?? term) >= term) return null;
+    if (leader !== node) return RETRY_MS;
+    if (!hasFailed || (this.mayExist && !this.hasOldHosts)) return MASTER_RETRY_MS;
+    // With hosts of an earlier version the records cannot be read, so the master proceeds without them. That loses
+    // nothing, because a downgrade is refused while an owner lacks a command.
+    this.#loop.toMaster({ kind: "desired", changed: [], isComplete: false, term });
+    return RETRY_MS;
+  }
+
+  commitOf(basis: RecordsBasis, changes: readonly DesiredWrite[], kind: CommitKind): RecordsCommit {
+    const writes = changes.flatMap(({ desired, xml, replication }) => {
+      const { vm, definition, wanted } = desired.record;
+      const storesDefinition = wanted !== "undefined" && (xml !== null || this.hasDefinition(vm, definition));
+      const entry = writeOf(basis, VM_PREFIX + vm, desired, storesDefinition ? [definition] : []);
+      return replication === undefined
+        ? [entry]
+        : [entry, writeOf(basis, REPLICATION_PREFIX + replication.id, replication)];
+    });
+    if (kind === "definition") writes.push(writeOf(basis, DEFINITIONS_KEY, null));
+    return { writes, texts: changes.flatMap(({ xml }) => xml ?? []), isOptional: kind === "upkeep" };
+  }
+
+  /**
+   * Returns null unless the cached record has the epoch before this one. With `definition`, the commit also conflicts
+   * with any new definition.
+   */
+  replicationCommitOf(record: Replication, kind: Exclude<CommitKind, "upkeep">): RecordsCommit | null {
+    if (this.#replications.get(record.id)?.epoch !== record.epoch - 1) return null;
+    const commit = this.commitOf(this.#entries, [], kind);
+    return {
+      ...commit,
+      writes: [writeOf(this.#entries, REPLICATION_PREFIX + record.id, record), ...commit.writes],
+    };
+  }
+}
+
+function parseEntries(entries: readonly RecordEntry[]) {
+  const vms: DesiredVm[] = [];
+  const replications: [string, Replication | null][] = [];
+  const unreadable: { key: string; error: unknown }[] = [];
+  for (const { key, value } of entries) {
+    const id = key.startsWith(REPLICATION_PREFIX) ? key.slice(REPLICATION_PREFIX.length) : null;
+    try {
+      if (key.startsWith(VM_PREFIX)) vms.push(DesiredVmSchema.parse(JSON.parse(value)));
+      else if (id !== null) replications.push([id, ReplicationSchema.parse(JSON.parse(value))]);
+    } catch (error) {
+      unreadable.push({ key, error });
+      // A record that cannot be read must not be overwritten from its predecessor.
+      if (id !== null) replications.push([id, null]);
+    }
+  }
+  return { vms, replications, unreadable };
+}
+
+/** Returns a copy with the changes, where null deletes a key. Without changes it returns the same map. */
+function updated<Value>(
+  map: ReadonlyMap<string, Value>,
+  changes: readonly (readonly [string, Value | null])[],
+): ReadonlyMap<string, Value> {
+  if (changes.length === 0) return map;
+  const next = new Map(map);
+  for (const [key, value] of changes) {
+    if (value === null) next.delete(key);
+    else next.set(key, value);
+  }
+  return next;
+}
+
+function writeOf(basis: RecordsBasis, key: string, value: unknown, documents: string[] = []): RecordWrite {
+  return { key, value: JSON.stringify(value), documents, expected: basis.get(key)?.version ?? 0 };
+}
