@@ -1,15 +1,52 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { type DesiredVm, type NodeId, QuorateError, type VmId } from "@quorate/contracts";
-import { desiredOf, isDone, withDesired, type StoredRecord } from "@quorate/core-vm";
-import type { DesiredWrite } from "../inventory/cluster-records.ts";
+import {
+  type DesiredVm,
+  type NodeId,
+  QuorateError,
+  type ReceivedReason,
+  type VmId,
+} from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
+import {
+  type ClusterReader,
+  desiredOf,
+  type Inventory,
+  isDone,
+  withDesired,
+  type StoredRecord,
+} from "@quorate/core-vm";
+import type { ClusterRecords, DesiredWrite } from "../inventory/cluster-records.ts";
 import { commandReason } from "../inventory/command-reason.ts";
-import type { VmComponents } from "../components.ts";
+import type { Replicas } from "../inventory/replicas.ts";
 
 /** How long a command is retried after conflicts with other commands. */
 const CONFLICT_LIMIT_MS = 5000;
+/** A slow attempt must not use up that time alone. */
+const MIN_ATTEMPTS = 3;
 /** How long a command waits for the VM's host to confirm it. */
 const CONFIRM_LIMIT_MS = 3000;
 const CONFIRM_POLL_MS = 20;
+
+export interface BasisDeps {
+  readonly inventory: Pick<Inventory, "ofVm">;
+  readonly records: Pick<ClusterRecords, "desired">;
+}
+
+export interface ReplicaDeps {
+  readonly vmLoop: { readonly cluster: Pick<ClusterReader, "nodes" | "reports"> };
+  readonly replicas: Pick<Replicas, "records">;
+}
+
+export interface ViewDeps {
+  readonly vmLoop: { readonly cluster: Pick<ClusterReader, "members"> };
+}
+
+export interface CommitDeps extends ViewDeps {
+  readonly records: Pick<ClusterRecords, "basis" | "commit">;
+  readonly logReason: (reason: ReceivedReason) => void;
+}
+
+export type ConfirmationDeps = ViewDeps & Pick<BasisDeps, "inventory">;
 
 /** What is known about a VM name when a command is evaluated. */
 export interface VmBasis {
@@ -21,7 +58,7 @@ export interface VmBasis {
 }
 
 export function basisOf(
-  { inventory, records }: VmComponents,
+  { inventory, records }: BasisDeps,
   vm: VmId,
   replica: readonly StoredRecord[],
 ): VmBasis {
@@ -30,10 +67,11 @@ export function basisOf(
   return { stored, desired, current: desired === undefined ? stored : withDesired(stored, desired) };
 }
 
-/** Fetches the replica, which is large, only if some host has not reported to this process. */
-export async function replicaIfNeeded({ vmLoop, replicas }: VmComponents): Promise<readonly StoredRecord[]> {
+/** Fetches the replica, which is large, only if some host has not reported to this process or has lost its records. */
+export async function replicaIfNeeded({ vmLoop, replicas }: ReplicaDeps): Promise<readonly StoredRecord[]> {
   const { nodes, reports } = vmLoop.cluster;
-  return nodes.every((node) => reports[node] !== undefined) ? [] : ((await replicas.records()) ?? []);
+  const isKnown = (node: NodeId) => reports[node] !== undefined && reports[node].recordsLost !== true;
+  return nodes.every(isKnown) ? [] : ((await replicas.records()) ?? []);
 }
 
 /** Throws QuorateError unless the cluster's records are in use, for commands that cannot work without them. */
@@ -46,7 +84,7 @@ export function requireRecords(isInUse: boolean): void {
   );
 }
 
-export function isInView({ vmLoop }: VmComponents, node: NodeId): boolean {
+export function isInView({ vmLoop }: ViewDeps, node: NodeId): boolean {
   return vmLoop.cluster.members?.includes(node) !== false;
 }
 
@@ -55,24 +93,32 @@ export function isInView({ vmLoop }: VmComponents, node: NodeId): boolean {
  * resolves, a quorum has stored the entries. Throws QuorateError.
  */
 export async function recordCommand(
-  components: VmComponents,
+  deps: CommitDeps,
   kind: "command" | "definition",
   decide: () => Promise<readonly [DesiredWrite, ...DesiredWrite[]]>,
 ): Promise<readonly [DesiredVm, ...DesiredVm[]]> {
+  const [first, ...others] = await recordWrites(deps, kind, decide);
+  return [first.desired, ...others.map(({ desired }) => desired)];
+}
+
+/** Like `recordCommand`, but `decide` may find nothing to write. Returns the writes that were committed. */
+export async function recordWrites<Writes extends readonly DesiredWrite[]>(
+  deps: CommitDeps,
+  kind: "command" | "definition",
+  decide: () => Promise<Writes>,
+): Promise<Writes> {
   const endMs = performance.now() + CONFLICT_LIMIT_MS;
-  do {
-    const { basis } = components.records;
-    const changes = await decide();
-    if (await components.records.commit(basis, changes, kind)) {
-      const [first, ...others] = changes;
-      const entries = [first.desired, ...others.map(({ desired }) => desired)] as const;
+  for (let attempts = 0; attempts < MIN_ATTEMPTS || performance.now() < endMs; attempts += 1) {
+    const { basis } = deps.records;
+    const writes = await decide();
+    if (writes.length === 0 || (await deps.records.commit(basis, writes, kind))) {
       // A host that is in the view logs the command itself, when it reads the entry.
-      for (const each of entries)
-        if (!isInView(components, each.node)) components.logReason(commandReason(each));
-      return entries;
+      for (const { desired } of writes)
+        if (!isInView(deps, desired.node)) deps.logReason(commandReason(desired));
+      return writes;
     }
     await delay(Math.random() * CONFIRM_POLL_MS);
-  } while (performance.now() < endMs);
+  }
   throw new QuorateError(
     "MACHINE_BUSY",
     "Other commands for VMs kept coming first. Nothing was changed.",
@@ -84,19 +130,19 @@ export async function recordCommand(
  * Waits until the VM's host has stored the command. It gives up after a timeout, or if that host is not in the view.
  */
 export async function confirmation(
-  components: VmComponents,
+  deps: ConfirmationDeps,
   desired: DesiredVm,
 ): Promise<{ node: NodeId; isDone: boolean }> {
-  const endMs = performance.now() + CONFIRM_LIMIT_MS;
-  for (;;) {
-    const stored = components.inventory.ofVm(desired.record.vm, "saved");
+  const storedNow = () => deps.inventory.ofVm(desired.record.vm, "saved");
+  const isSettled = () => {
+    const stored = storedNow();
     const { node, record } = withDesired(stored, desired);
-    if (isDone(stored, desired)) return { node, isDone: true };
     // The master gives a VM that should run to another host, which then confirms it.
     const mayGoElsewhere =
       record.wanted === "running" && record.storage === "shared" && record.released !== null;
-    if (performance.now() >= endMs || !(isInView(components, node) || mayGoElsewhere))
-      return { node, isDone: false };
-    await delay(CONFIRM_POLL_MS);
-  }
+    return isDone(stored, desired) || !(isInView(deps, node) || mayGoElsewhere);
+  };
+  await poll(isSettled, { everyMs: CONFIRM_POLL_MS, limitMs: CONFIRM_LIMIT_MS });
+  const stored = storedNow();
+  return { node: withDesired(stored, desired).node, isDone: isDone(stored, desired) };
 }
