@@ -1,10 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
-import { compareRecords, isGivenUp, type StoredRecord } from "@quorate/core-vm";
+import { poll } from "@quorate/contracts/jobs";
+import { compareRecords, type Inventory, isGivenUp, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
 import { type VmDefinition, vmNumber } from "@quorate/host";
 import { refuseBlanksTooEarly } from "../compat/blank-names.ts";
-import type { VmComponents } from "../components.ts";
-import { diskOfBoth } from "./disk-clash.ts";
+import { diskOfBoth, type Writer } from "./disk-clash.ts";
+import { type OtherVm, type OtherVmsDeps, readOtherVms, vmsNear } from "./other-vms.ts";
+import { isInView, type ViewDeps } from "./record-command.ts";
 
 /** How many times to poll for the record to reach the disk. That takes two tokens at most. */
 const DISK_POLLS = 40;
@@ -13,8 +15,17 @@ const DISK_POLLS = 40;
  */
 const MAX_POLL_MS = 100;
 const MAX_REPORT_WAIT_MS = 2000;
-const FETCH_CONCURRENCY = 8;
 const HINT = "Give it its own name and UUID, or remove the other VM: quorate vm list";
+
+export interface NameDeps {
+  readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
+  readonly inventory: Pick<Inventory, "all" | "find" | "reports">;
+}
+
+export type RivalDeps = NameDeps & {
+  readonly vmLoop: Pick<VmsLoop, "toHost">;
+  readonly otherNodes: () => NodeId[];
+};
 
 /**
  * Throws MACHINE_EXISTS if another VM, stopped or running, has the name, the UUID, a MAC address or a disk. Returns the
@@ -22,32 +33,25 @@ const HINT = "Give it its own name and UUID, or remove the other VM: quorate vm 
  * have not reported to this process.
  */
 export async function refuseClash(
-  components: VmComponents,
+  deps: NameDeps & OtherVmsDeps,
   parsed: VmDefinition,
   replica: readonly StoredRecord[],
 ): Promise<VmRecord | null> {
   const vm = parsed.name;
-  refuseUnmanaged(components, vm);
-  const { node } = components.vmLoop.host.config;
-  const stored = components.inventory.all(replica);
-  const same = stored.find(({ record }) => record.vm === vm);
+  refuseUnmanaged(deps, vm);
+  const { node } = deps.vmLoop.host.config;
+  const same = deps.inventory.find(vm, replica);
   const after = same === undefined || same.node === node ? null : requireForgotten(same);
-  const others = stored.filter(({ record }) => record.vm !== vm && !isGivenUp(record));
-  await refuseOthers(components, { node, parsed }, others);
+  for (const other of vmsNear(await readOtherVms(deps, replica), parsed))
+    refuseCommon(deps, { node, parsed }, other);
   return after;
 }
 
-/** A definition, and the host on which its local disks are. */
-interface Candidate {
-  readonly node: NodeId;
-  readonly parsed: VmDefinition;
-}
-
 /** Throws QuorateError if a host cannot accept the name, or another one runs an unmanaged VM under it. */
-export function refuseUnmanaged(components: VmComponents, vm: string): void {
-  refuseBlanksTooEarly(vm, components.vmLoop.cluster, components.inventory);
-  const own = components.vmLoop.host.config.node;
-  for (const { node, copies } of components.inventory.reports) {
+export function refuseUnmanaged(deps: NameDeps, vm: string): void {
+  refuseBlanksTooEarly(vm, deps.vmLoop.cluster, deps.inventory);
+  const own = deps.vmLoop.host.config.node;
+  for (const { node, copies } of deps.inventory.reports) {
     if (node === own || !copies.some((instance) => instance.vm === vm && instance.placement === null))
       continue;
     const message = `A VM with the name ${vm} already runs on node ${node}, and Quorate does not manage it.`;
@@ -56,33 +60,14 @@ export function refuseUnmanaged(components: VmComponents, vm: string): void {
   }
 }
 
-/** Throws QuorateError if one of these VMs has the UUID, a MAC address or a disk of the definition. */
-export async function refuseOthers(
-  components: VmComponents,
-  candidate: Candidate,
-  others: readonly StoredRecord[],
-) {
-  // Definitions are fetched a few at a time, because parsing blocks the event loop, which also renews the leases.
-  for (let at = 0; at < others.length; at += FETCH_CONCURRENCY) {
-    await Promise.all(
-      others.slice(at, at + FETCH_CONCURRENCY).map((other) => refuseCommon(components, candidate, other)),
-    );
-  }
-}
-
-/** Checks against the other VM's next definition and its running one. An unavailable definition is skipped. */
-export async function refuseCommon(components: VmComponents, candidate: Candidate, other: StoredRecord) {
-  const { parsed } = candidate;
-  const { node, record } = other;
-  const digests = new Set([record.definition, record.started?.definition ?? record.definition]);
-  for (const digest of digests) {
-    const known = await components.definitions.get(digest, [node]).catch(() => null);
-    if (known === null) continue;
-    if (record.wanted !== "undefined") {
-      refuseNumber(parsed, other, known.parsed);
-      refuseMac(parsed, other, known.parsed);
+/** Throws QuorateError if the other VM has the UUID, a MAC address or a disk of the definition. */
+export function refuseCommon(deps: ViewDeps, candidate: Writer, other: OtherVm): void {
+  for (const theirs of other.definitions) {
+    if (other.record.wanted !== "undefined") {
+      refuseNumber(candidate.parsed, other, theirs);
+      refuseMac(candidate.parsed, other, theirs);
     }
-    refuseDisk(components, candidate, other, known.parsed);
+    refuseDisk(deps, candidate, other, theirs);
   }
 }
 
@@ -107,15 +92,10 @@ function refuseMac(parsed: VmDefinition, { node, record }: StoredRecord, other: 
 }
 
 /** Most clones start as a copy of the XML, which still names the original's disk. */
-function refuseDisk(
-  components: VmComponents,
-  candidate: Candidate,
-  { node, record }: StoredRecord,
-  other: VmDefinition,
-) {
+function refuseDisk(deps: ViewDeps, candidate: Writer, { node, record }: StoredRecord, other: VmDefinition) {
   const clash = diskOfBoth(candidate, { node, parsed: other });
   // If the host with the overlay file is lost, the operator may define a new VM on the base image.
-  if (clash === null || (clash.above === "other" && isOut(components, node))) return;
+  if (clash === null || (clash.above === "other" && !isInView(deps, node))) return;
   const { source, target, above } = clash;
   const [name, whose] = [`${record.vm} of node ${node}`, `${candidate.parsed.name}'s ${target}`];
   const what =
@@ -140,11 +120,6 @@ function refuseDisk(
       );
 }
 
-function isOut({ vmLoop }: VmComponents, node: NodeId): boolean {
-  const members = vmLoop.cluster.members;
-  return members !== undefined && !members.includes(node);
-}
-
 /**
  * Returns the record if the other node has forgotten the VM and its instance has ended. Otherwise it throws
  * QuorateError.
@@ -167,9 +142,9 @@ function requireForgotten({ node, record }: StoredRecord): VmRecord {
 }
 
 /** Throws MACHINE_EXISTS if another node took the new VM's name while this definition was being processed. */
-export function refuseLateName(components: VmComponents, vm: string): void {
-  const same = components.inventory.find(vm);
-  if (same !== undefined && same.node !== components.vmLoop.host.config.node) requireForgotten(same);
+export function refuseLateName(deps: NameDeps, vm: string): void {
+  const same = deps.inventory.find(vm);
+  if (same !== undefined && same.node !== deps.vmLoop.host.config.node) requireForgotten(same);
 }
 
 /**
@@ -177,16 +152,16 @@ export function refuseLateName(components: VmComponents, vm: string): void {
  * on disk and reports have had half a token to arrive, both nodes see both records. As on the master, the newer record
  * wins, and a tie goes to the lower node id. The loser withdraws its record and throws MACHINE_EXISTS.
  */
-export async function refuseRival(components: VmComponents, vm: string, definition: string): Promise<void> {
-  if (components.otherNodes().length === 0) return;
-  const { tokenUs } = components.vmLoop.host.config;
-  const isSaved = () => components.vmLoop.host.vms[vm]?.saved?.definition === definition;
-  for (let polls = 0; !isSaved() && polls < DISK_POLLS; polls += 1)
-    await delay(Math.min(tokenUs / 20_000, MAX_POLL_MS));
+export async function refuseRival(deps: RivalDeps, vm: string, definition: string): Promise<void> {
+  if (deps.otherNodes().length === 0) return;
+  const { tokenUs } = deps.vmLoop.host.config;
+  const isSaved = () => deps.vmLoop.host.vms[vm]?.saved?.definition === definition;
+  const everyMs = Math.min(tokenUs / 20_000, MAX_POLL_MS);
+  await poll(isSaved, { everyMs, limitMs: DISK_POLLS * everyMs });
   await delay(Math.min(tokenUs / 2000, MAX_REPORT_WAIT_MS));
-  const rival = rivalOf(components, vm, definition);
+  const rival = rivalOf(deps, vm, definition);
   if (rival === null) return;
-  components.vmLoop.toHost({ kind: "withdraw", vm, definition });
+  deps.vmLoop.toHost({ kind: "withdraw", vm, definition });
   throw new QuorateError(
     "MACHINE_EXISTS",
     `${vm} was defined on node ${rival.node} at the same time, with different content. That definition is used, not this one.`,
@@ -194,11 +169,11 @@ export async function refuseRival(components: VmComponents, vm: string, definiti
   );
 }
 
-function rivalOf(components: VmComponents, vm: string, definition: string): StoredRecord | null {
-  const { host } = components.vmLoop;
+function rivalOf(deps: NameDeps, vm: string, definition: string): StoredRecord | null {
+  const { host } = deps.vmLoop;
   const { node } = host.config;
   const own = { node, records: [host.vms[vm]?.record ?? []].flat() };
-  const others = components.inventory.reports.filter((report) => report.node !== node);
+  const others = deps.inventory.reports.filter((report) => report.node !== node);
   const [newest] = [own, ...others]
     .flatMap(({ node: recordHolder, records }) => records.map((record) => ({ node: recordHolder, record })))
     .filter(({ record }) => record.vm === vm && !isGivenUp(record))

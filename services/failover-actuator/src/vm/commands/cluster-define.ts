@@ -10,19 +10,31 @@ import {
   afterCommand,
   afterCreation,
   followingRecord,
-  isGivenUp,
-  shadowedRecords,
   waitingSuccessors,
   type StoredRecord,
 } from "@quorate/core-vm";
 import type { VmDefinition } from "@quorate/host";
-import type { DesiredWrite } from "../inventory/cluster-records.ts";
-import { type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
+import type { ClusterRecords, DesiredWrite } from "../inventory/cluster-records.ts";
+import { type Definitions, type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
 import { missingText } from "../inventory/desired-state-reconciler.ts";
-import type { VmComponents } from "../components.ts";
-import { basisOf, isInView, recordCommand } from "./record-command.ts";
-import { refuseCommon, refuseOthers, refuseUnmanaged } from "./clashes.ts";
-import { diskOfBoth } from "./disk-clash.ts";
+import {
+  type BasisDeps,
+  basisOf,
+  type CommitDeps,
+  isInView,
+  recordCommand,
+  type ViewDeps,
+} from "./record-command.ts";
+import { type NameDeps, refuseCommon, refuseUnmanaged } from "./clashes.ts";
+import { diskOfBoth, type Writer } from "./disk-clash.ts";
+import { type OtherVm, type OtherVms, vmsNear } from "./other-vms.ts";
+
+export type DecideDeps = NameDeps & BasisDeps & { readonly definitions: Pick<Definitions, "get"> };
+export type AdoptDeps = BasisDeps &
+  CommitDeps & {
+    readonly records: Pick<ClusterRecords, "hasDefinition">;
+    readonly definitions: Pick<Definitions, "text">;
+  };
 
 export interface DefinitionCommand {
   /** The XML as the operator supplied it. */
@@ -38,18 +50,18 @@ export interface DefinitionCommand {
 
 /** Computes the cluster record for a `vm define` of a new or existing VM, issued on any host. Throws QuorateError. */
 export async function decideDefinition(
-  components: VmComponents,
+  deps: DecideDeps,
   request: DefinitionCommand,
   known: KnownDefinition,
-  replica: readonly StoredRecord[],
+  others: OtherVms,
 ): Promise<DesiredWrite> {
   const { xml, parsed } = known;
   const { name: vm } = parsed;
-  const { stored, desired, current } = basisOf(components, vm, replica);
+  const { stored, desired, current } = basisOf(deps, vm, others.replica);
   const { prio, wanted, restored, by = null } = request;
-  const node = request.node ?? components.vmLoop.host.config.node;
+  const node = request.node ?? deps.vmLoop.host.config.node;
   if (current === undefined || current.record.wanted === "undefined") {
-    const replaces = await refuseTaken(components, parsed, node, replica);
+    const replaces = refuseTaken(deps, parsed, node, others);
     const policies = { prio: prio ?? 0, wanted: wanted ?? ("running" as const), ...restored };
     const firstNode = request.anywhere === true ? undefined : node;
     const settings = { vm, ...settingsOfDefinition(known), ...policies, firstNode };
@@ -57,9 +69,9 @@ export async function decideDefinition(
   }
   if (restored !== undefined)
     throw new QuorateError("MACHINE_EXISTS", `Quorate manages ${vm} already.`, "It was left as it is.");
-  refuseUnmanaged(components, vm);
-  if (current.node !== node) await refuseAnotherVm(components, request.xml, parsed, current);
-  const replaces = await refuseResources(components, parsed, current.node, replica);
+  refuseUnmanaged(deps, vm);
+  if (current.node !== node) await refuseAnotherVm(deps, request.xml, parsed, current);
+  const replaces = refuseResources(deps, { node: current.node, parsed }, others);
   const settings = {
     ...settingsOfDefinition(known),
     ...(prio === null ? {} : { prio }),
@@ -70,14 +82,14 @@ export async function decideDefinition(
 }
 
 /** Commits to a quorum the record that this host has just written for an adopted, running VM. Throws QuorateError. */
-export async function recordAdopted(components: VmComponents, vm: VmId): Promise<void> {
+export async function recordAdopted(deps: AdoptDeps, vm: VmId): Promise<void> {
   try {
-    await recordCommand(components, "definition", async () => {
-      const { stored, desired: before } = basisOf(components, vm, []);
+    await recordCommand(deps, "definition", async () => {
+      const { stored, desired: before } = basisOf(deps, vm, []);
       const desired = (stored === undefined ? null : followingRecord(stored, before, () => true)) ?? before;
       if (desired === undefined)
         throw new QuorateError("DISK_FULL", "This host has not written its record.", "");
-      return [{ desired, xml: (await missingText(components, desired)) ?? null }];
+      return [{ desired, xml: (await missingText(deps, desired)) ?? null }];
     });
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
@@ -95,82 +107,63 @@ export async function recordAdopted(components: VmComponents, vm: VmId): Promise
  * Refuses a new VM whose name, UUID, MAC address or disk is in use. Returns the forgotten VMs that it replaces. For a
  * rename, `renamed` is the VM's old name.
  */
-export async function refuseTaken(
-  components: VmComponents,
+export function refuseTaken(
+  deps: DecideDeps,
   parsed: VmDefinition,
   node: NodeId,
-  replica: readonly StoredRecord[],
+  others: OtherVms,
   renamed?: VmId,
-): Promise<VmId[]> {
+): VmId[] {
   const { name: vm } = parsed;
-  refuseUnmanaged(components, vm);
-  const { current } = basisOf(components, vm, replica);
+  refuseUnmanaged(deps, vm);
+  const { current } = basisOf(deps, vm, others.replica);
   if (current !== undefined && current.record.wanted !== "undefined") {
     const hint = "Choose another name: quorate vm list";
     throw new QuorateError("MACHINE_EXISTS", `Quorate manages a VM ${vm} already.`, hint);
   }
-  if (current !== undefined && isShuttingDown(components, current)) {
+  if (current !== undefined && isShuttingDown(deps, current)) {
     const message = `${vm} is being removed from node ${current.node}, which has not finished yet.`;
     throw new QuorateError("MACHINE_BUSY", message, "Try again in a moment.");
   }
-  const successors = current === undefined ? [] : waitingSuccessors(current, components.records.desired);
+  const successors = current === undefined ? [] : waitingSuccessors(current, deps.records.desired);
   const successor = successors.find((each) => each !== renamed);
   if (successor !== undefined) {
     const message = `The earlier VM ${vm} may still run on node ${current?.node}, and ${successor} has its UUID or a disk of it.`;
     throw new QuorateError("MACHINE_BUSY", message, "Choose another name, or bring that host back first.");
   }
-  return await refuseResources(components, parsed, node, replica, renamed);
+  return refuseResources(deps, { node, parsed }, others, renamed);
 }
 
 /** Whether the VM's host is in the view and has not yet reported that the VM has ended. */
-export function isShuttingDown(components: VmComponents, { node, record }: StoredRecord): boolean {
-  return record.released?.to !== null && isInView(components, node);
+export function isShuttingDown(deps: ViewDeps, { node, record }: StoredRecord): boolean {
+  return record.released?.to !== null && isInView(deps, node);
 }
 
 /**
  * Refuses a clash with another VM, and returns the VMs to replace. A forgotten VM on an unreachable host gives up its
  * UUID and disks, because the master prevents the old and the new VM from running at the same time.
  */
-async function refuseResources(
-  components: VmComponents,
-  parsed: VmDefinition,
-  node: NodeId,
-  replica: readonly StoredRecord[],
-  renamed?: VmId,
-): Promise<VmId[]> {
-  const others = components.inventory
-    .all(replica)
-    .filter(({ record }) => record.vm !== parsed.name && record.vm !== renamed && !isGivenUp(record));
-  const isAbandoned = (other: StoredRecord) =>
-    other.record.wanted === "undefined" && !isInView(components, other.node);
-  await refuseOthers(
-    components,
-    { node, parsed },
-    others.filter((other) => !isAbandoned(other)),
-  );
-  const ofHosts = components.inventory.ofHosts("saved", replica).values();
-  for (const other of shadowedRecords(ofHosts, components.records.desired)) {
-    if (other.record.vm === parsed.name) continue;
-    await refuseCommon(
-      components,
-      { node, parsed },
-      { ...other, record: { ...other.record, wanted: "stopped" } },
-    );
-  }
-  const replaces: VmId[] = [];
-  for (const other of others.filter(isAbandoned)) {
-    const asManaged = { ...other, record: { ...other.record, wanted: "stopped" as const } };
-    const clashes = await refuseCommon(components, { node, parsed }, asManaged).then(
+function refuseResources(deps: ViewDeps, candidate: Writer, others: OtherVms, renamed?: VmId): VmId[] {
+  const near = vmsNear(others, candidate.parsed, renamed);
+  const isAbandoned = ({ node, record }: OtherVm) => record.wanted === "undefined" && !isInView(deps, node);
+  for (const other of near) if (!isAbandoned(other)) refuseCommon(deps, candidate, other);
+  for (const other of others.shadowed)
+    if (other.record.vm !== candidate.parsed.name) refuseCommon(deps, candidate, asManaged(other));
+  const clashes = (other: OtherVm) => {
+    try {
+      refuseCommon(deps, candidate, asManaged(other));
       // If its definition is unavailable, nothing proves that its disks differ, so it counts as a clash.
-      () => components.definitions.peek(other.record.definition) === undefined,
-      (error: unknown) => {
-        if (error instanceof QuorateError) return true;
-        throw error;
-      },
-    );
-    if (clashes) replaces.push(other.record.vm);
-  }
-  return replaces;
+      return other.isUnknown;
+    } catch (error) {
+      if (error instanceof QuorateError) return true;
+      throw error;
+    }
+  };
+  return near.filter((other) => isAbandoned(other) && clashes(other)).map(({ record }) => record.vm);
+}
+
+function asManaged(other: OtherVm): OtherVm {
+  return { ...other, record: { ...other.record, wanted: "stopped" } };
 }
 
 /**
@@ -178,18 +171,15 @@ async function refuseResources(
  * that VM's UUID or one of its disks.
  */
 async function refuseAnotherVm(
-  components: VmComponents,
+  deps: DecideDeps,
   given: string,
   parsed: VmDefinition,
   { node, record }: StoredRecord,
 ) {
-  const known = await components.definitions.get(record.definition, [node]).catch(() => null);
+  const known = await deps.definitions.get(record.definition, [node]).catch(() => null);
   if (known?.parsed.uuid === parsed.uuid) {
     if (given.toLowerCase().includes(parsed.uuid.toLowerCase())) return;
-    if (
-      diskOfBoth({ node: components.vmLoop.host.config.node, parsed }, { node, parsed: known.parsed }) !==
-      null
-    )
+    if (diskOfBoth({ node: deps.vmLoop.host.config.node, parsed }, { node, parsed: known.parsed }) !== null)
       return;
   }
   const name = quotedForShell(record.vm);

@@ -1,10 +1,17 @@
-import { type DefinitionChange, QuorateError, type VmId } from "@quorate/contracts";
-import { isDone, settingsAfter, type StoredRecord } from "@quorate/core-vm";
+import { type DefinitionChange, type NodeId, QuorateError, type VmId } from "@quorate/contracts";
+import { isDone, settingsAfter, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
 import { isSameDefinition } from "@quorate/host";
-import type { VmComponents } from "../components.ts";
-import type { KnownDefinition } from "../inventory/definitions.ts";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
+import type { Definitions, KnownDefinition } from "../inventory/definitions.ts";
 import type { DefinitionCommand } from "./cluster-define.ts";
-import { basisOf } from "./record-command.ts";
+import { type BasisDeps, basisOf } from "./record-command.ts";
+
+export interface ChangesDeps extends BasisDeps {
+  readonly vmLoop: Pick<VmsLoop, "host">;
+  readonly records: Pick<ClusterRecords, "desired" | "hasDefinition">;
+  readonly definitions: Pick<Definitions, "find">;
+  readonly otherNodes: () => NodeId[];
+}
 
 export interface DefinitionContext {
   /** Whether commands go through the cluster's records. */
@@ -16,17 +23,17 @@ export interface DefinitionContext {
 
 /** Lists what a `vm define` would change. If the list is empty, the command must write nothing. */
 export async function changesOf(
-  components: VmComponents,
+  deps: ChangesDeps,
   { prio, wanted }: DefinitionCommand,
   known: KnownDefinition,
   context: DefinitionContext,
 ): Promise<DefinitionChange[]> {
   const { name: vm } = known.parsed;
-  const record = commandedRecord(components, vm, context);
+  const record = commandedRecord(deps, vm, context);
   if (record === null || record.wanted === "undefined") return ["new"];
   // Defining a VM again is the remedy for a lost text, so the records must get it even if its digest is known.
-  const isStored = !context.isShared || components.records.hasDefinition(vm, record.definition);
-  const isSame = isStored && (await hasSameText(components, record.definition, known));
+  const isStored = !context.isShared || deps.records.hasDefinition(vm, record.definition);
+  const isSame = isStored && (await hasSameText(deps, record.definition, known));
   return [
     ...(isSame ? [] : (["definition"] as const)),
     ...(prio === null || prio === record.prio ? [] : (["prio"] as const)),
@@ -36,25 +43,22 @@ export async function changesOf(
 }
 
 /** The VM's record as it will be once its host has carried out all commands. */
-function commandedRecord(components: VmComponents, vm: VmId, { isShared, replica }: DefinitionContext) {
+function commandedRecord(deps: ChangesDeps, vm: VmId, { isShared, replica }: DefinitionContext) {
   if (!isShared) {
     // Without the cluster's records, only the VM's own host knows its last command.
-    const newest = components.inventory.ofVm(vm, "record", replica);
-    return newest?.node === components.vmLoop.host.config.node ? newest.record : null;
+    const newest = deps.inventory.ofVm(vm, "record", replica);
+    return newest?.node === deps.vmLoop.host.config.node ? newest.record : null;
   }
-  const { stored, desired, current } = basisOf(components, vm, replica);
+  const { stored, desired, current } = basisOf(deps, vm, replica);
   if (current === undefined) return null;
   if (desired === undefined || isDone(stored, desired)) return current.record;
   return { ...current.record, ...settingsAfter(stored?.record.applied ?? 0, desired) };
 }
 
-async function hasSameText(components: VmComponents, digest: string, known: KnownDefinition) {
+async function hasSameText(deps: ChangesDeps, digest: string, known: KnownDefinition) {
   if (digest === known.digest) return true;
   try {
-    return isSameDefinition(
-      (await components.definitions.find(digest, components.otherNodes())).xml,
-      known.xml,
-    );
+    return isSameDefinition((await deps.definitions.find(digest, deps.otherNodes())).xml, known.xml);
   } catch (error) {
     // A definition that is lost or damaged is replaced.
     if (error instanceof QuorateError) return false;

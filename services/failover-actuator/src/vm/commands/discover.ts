@@ -1,19 +1,32 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { QuorateError, quotedForShell } from "@quorate/contracts";
+import type { Inventory } from "@quorate/core-vm";
 import {
   completeDefinition,
   hostProcessor,
+  type Hypervisor,
   liveObstacles,
   needsSameProcessor,
   snapshotObstacle,
 } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
-import { storagesOf } from "../inventory/definitions.ts";
+import { type Definitions, storagesOf } from "../inventory/definitions.ts";
 import { matchDomains } from "../outside/leftovers.ts";
-import type { VmComponents } from "../components.ts";
+import type { Replicas } from "../inventory/replicas.ts";
+import type { GuardWatch } from "../outside/guard-watch.ts";
+import type { VmStorage } from "../storage/vm-storage.ts";
 
 /** How long the next domain waits for one whose storage is slow to examine. */
 const STAGGER_MS = 50;
+
+export interface DiscoverDeps {
+  readonly hypervisor: Pick<Hypervisor, "definitions" | "inspect" | "live" | "snapshots" | "resources">;
+  readonly replicas: Pick<Replicas, "records">;
+  readonly inventory: Pick<Inventory, "find">;
+  readonly definitions: Pick<Definitions, "read" | "withConfig">;
+  readonly storage: Pick<VmStorage, "recognise">;
+  readonly guard: Pick<GuardWatch, "vms">;
+}
 
 /** A domain's XML as `vm define` would store it, or as it is if its storage could not be examined. */
 interface Resolved {
@@ -22,41 +35,38 @@ interface Resolved {
 }
 
 /** Lists the unmanaged domains of this host's libvirt, sorted by name. Throws QuorateError HYPERVISOR_DOWN. */
-export async function discover(components: VmComponents) {
+export async function discover(deps: DiscoverDeps) {
   const [known, seen, replica] = await Promise.all([
-    components.hypervisor.definitions(),
-    components.hypervisor.inspect(),
-    components.replicas.records(),
+    deps.hypervisor.definitions(),
+    deps.hypervisor.inspect(),
+    deps.replicas.records(),
   ]);
-  const stored = components.inventory.all(replica ?? []);
-  const managed = new Set(stored.flatMap(({ record }) => (record.wanted === "undefined" ? [] : record.vm)));
-  const outside = known.filter(({ name }) => !managed.has(name)).map(({ name }) => name);
-  const running = seen.flatMap(({ name, state }) =>
-    state === "running" && outside.includes(name) ? name : [],
+  const outside = known.filter(
+    ({ name }) =>
+      (deps.inventory.find(name, replica ?? undefined)?.record.wanted ?? "undefined") === "undefined",
   );
-  const resolve = resolver(components);
+  const states = new Map(seen.map(({ name, state }) => [name, state]));
+  const running = outside.flatMap(({ name }) => (states.get(name) === "running" ? name : []));
+  const resolve = resolver(deps);
   const [resolved, live] = await Promise.all([
-    resolveAll(
-      known.filter(({ name }) => !managed.has(name)),
-      resolve,
-    ),
-    components.hypervisor.live(running).then((found) => resolveAll(found, resolve)),
+    resolveAll(outside, resolve),
+    deps.hypervisor.live(running).then((found) => resolveAll(found, resolve)),
   ]);
   const leaving = new Map<string, Awaited<ReturnType<typeof migrationNeedsOf>>>();
-  for (const [name, each] of live) leaving.set(name, await migrationNeedsOf(components, name, each));
-  const domains = known
-    .filter(({ name }) => !managed.has(name))
-    .sort((left, right) => (left.name < right.name ? -1 : 1))
+  for (const [name, each] of live) leaving.set(name, await migrationNeedsOf(deps, name, each));
+  const domains = outside
+    .toSorted((left, right) => (left.name < right.name ? -1 : 1))
     .map((domain) => ({
       ...domain,
-      state: seen.find(({ name }) => name === domain.name)?.state ?? "off",
-      ...summaryOf(components, domain.name, resolved.get(domain.name) ?? domain),
+      state: states.get(domain.name) ?? "off",
+      ...summaryOf(deps, domain.name, resolved.get(domain.name) ?? domain),
       ...(domain.hasSavedState ? { problem: savedStateProblem(domain.name) } : {}),
       ...(leaving.has(domain.name) ? { leaving: leaving.get(domain.name) } : {}),
     }));
-  const { refusals } = matchDomains(known, components.guard.vms.values());
+  const { refusals } = matchDomains(known, deps.guard.vms.values());
   return {
-    ...{ domains, processor: (await hostProcessor()).name },
+    domains,
+    processor: (await hostProcessor()).name,
     ...(refusals.length === 0 ? {} : { clashes: refusals.map(({ what, remedy }) => ({ what, remedy })) }),
   };
 }
@@ -85,7 +95,7 @@ function resolver({
   hypervisor: { resources },
   storage,
   definitions,
-}: VmComponents): (xml: string, name: string) => Promise<Resolved> {
+}: DiscoverDeps): (xml: string, name: string) => Promise<Resolved> {
   const once = (ask: (name: string) => Promise<string | null>) => {
     const answers = new Map<string, Promise<string | null>>();
     return (name: string) => {
@@ -113,15 +123,11 @@ function resolver({
 }
 
 /** Derives from a domain's live XML what a live migration away from this host requires, and what prevents it. */
-async function migrationNeedsOf(
-  components: VmComponents,
-  name: string,
-  { xml: live, error: failure }: Resolved,
-) {
+async function migrationNeedsOf(deps: DiscoverDeps, name: string, { xml: live, error: failure }: Resolved) {
   try {
     if (failure !== undefined) throw failure;
-    const parsed = components.definitions.read(live, name);
-    const snapshots = await components.hypervisor.snapshots(name);
+    const parsed = deps.definitions.read(live, name);
+    const snapshots = await deps.hypervisor.snapshots(name);
     const obstacles = liveObstacles(live, parsed);
     if (snapshots.length > 0) obstacles.push(snapshotObstacle(name, snapshots));
     return { obstacles, sameProcessor: needsSameProcessor(live), storages: storagesOf(parsed) };
@@ -132,10 +138,10 @@ async function migrationNeedsOf(
   }
 }
 
-function summaryOf(components: VmComponents, name: string, { xml, error: failure }: Resolved) {
+function summaryOf(deps: DiscoverDeps, name: string, { xml, error: failure }: Resolved) {
   try {
     if (failure !== undefined) throw failure;
-    const { memoryMib, vcpus, disks, obstacles } = components.definitions.read(xml, name);
+    const { memoryMib, vcpus, disks, obstacles } = deps.definitions.read(xml, name);
     const shown = disks.map(({ target, kind, source }) => ({ target, kind, source }));
     return { meaning: { memoryMib, vcpus, disks: shown, obstacles: [...obstacles] }, problem: null };
   } catch (error) {

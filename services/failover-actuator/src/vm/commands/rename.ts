@@ -1,47 +1,65 @@
-import { type Issuer, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
+import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
 import { afterCommand, afterCreation, type StoredRecord } from "@quorate/core-vm";
 import { renameDefinition } from "@quorate/host";
-import { isShuttingDown, refuseTaken } from "./cluster-define.ts";
-import { settingsOfDefinition } from "../inventory/definitions.ts";
+import { type DecideDeps, isShuttingDown, refuseTaken } from "./cluster-define.ts";
+import { type Definitions, settingsOfDefinition } from "../inventory/definitions.ts";
 import { canMoveVariables } from "../firmware/commands.ts";
-import type { VmComponents } from "../components.ts";
-import { basisOf, confirmation, recordCommand, replicaIfNeeded, requireRecords } from "./record-command.ts";
+import type { FirmwareSync } from "../firmware/firmware-sync.ts";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
+import { type OtherVmsDeps, readOtherVms } from "./other-vms.ts";
+import {
+  basisOf,
+  type CommitDeps,
+  confirmation,
+  recordCommand,
+  type ReplicaDeps,
+  replicaIfNeeded,
+  requireRecords,
+} from "./record-command.ts";
 import { definitionDigest } from "../inventory/record-store.ts";
 import { unknownVm } from "./desired-state.ts";
 
+export type RenameDeps = DecideDeps &
+  OtherVmsDeps &
+  CommitDeps &
+  ReplicaDeps & {
+    readonly records: Pick<ClusterRecords, "prepare">;
+    readonly definitions: Pick<Definitions, "read">;
+    readonly firmware: FirmwareSync;
+    readonly otherNodes: () => NodeId[];
+  };
+
 /** Forgets the old name and defines the new one in a single commit, so that no interruption leaves both or neither. */
-export async function renameVm(
-  components: VmComponents,
-  request: { vm: VmId; to: VmId; by?: Issuer | undefined },
-) {
+export async function renameVm(deps: RenameDeps, request: { vm: VmId; to: VmId; by?: Issuer | undefined }) {
   const { vm, to, by = null } = request;
-  requireRecords(await components.records.prepare());
-  const replica = await replicaIfNeeded(components);
+  requireRecords(await deps.records.prepare());
+  const replica = await replicaIfNeeded(deps);
   const isGone = (name: VmId) =>
-    (basisOf(components, name, replica).current?.record.wanted ?? "undefined") === "undefined";
-  const earlier = basisOf(components, to, replica).desired;
+    (basisOf(deps, name, replica).current?.record.wanted ?? "undefined") === "undefined";
+  const earlier = basisOf(deps, to, replica).desired;
   if (earlier?.renamedFrom === vm && isGone(vm) && !isGone(to))
-    return { recorded: await confirmation(components, earlier), isRepeated: true };
-  const [entry] = await recordCommand(components, "definition", async () => {
-    const old = basisOf(components, vm, replica);
+    return { recorded: await confirmation(deps, earlier), isRepeated: true };
+  const [entry] = await recordCommand(deps, "definition", async () => {
+    const others = await readOtherVms(deps, replica);
+    const old = basisOf(deps, vm, replica);
     if (old.current === undefined || isGone(vm)) throw unknownVm(vm);
     const { node, record } = old.current;
-    refuseRunning(components, old.current);
-    const before = await components.definitions.get(record.definition, [node, ...components.otherNodes()]);
-    const movesVariables = await canMoveVariables(components.firmware, before.xml);
+    refuseRunning(deps, old.current);
+    const before = await deps.definitions.get(record.definition, [node, ...deps.otherNodes()]);
+    const movesVariables = await canMoveVariables(deps.firmware, before.xml);
     const xml = renameDefinition(before.xml, to, { movesVariables });
-    const parsed = components.definitions.read(xml, `the definition of ${to}`);
-    if ((components.vmLoop.host.vms[to]?.instance ?? null) !== null && isGone(to))
+    const parsed = deps.definitions.read(xml, `the definition of ${to}`);
+    if ((deps.vmLoop.host.vms[to]?.instance ?? null) !== null && isGone(to))
       throw new QuorateError(
         "MACHINE_EXISTS",
         `A VM with the name ${to} runs on this host.`,
         "Choose another name.",
       );
-    const replaces = [vm, ...(await refuseTaken(components, parsed, node, replica, vm))];
+    const replaces = [vm, ...refuseTaken(deps, parsed, node, others, vm)];
     const { prio, move, relocateAfterMs } = record;
     const derived = settingsOfDefinition({ digest: definitionDigest(xml), xml, parsed });
     const settings = { vm: to, ...derived, wanted: "stopped" as const, prio, move, relocateAfterMs };
-    const { stored, desired } = basisOf(components, to, replica);
+    const { stored, desired } = basisOf(deps, to, replica);
     return [
       { desired: afterCreation(stored, desired, { by, settings, node, replaces, renamedFrom: vm }), xml },
       {
@@ -50,21 +68,21 @@ export async function renameVm(
       },
     ];
   });
-  return { recorded: await confirmation(components, entry), isRepeated: false };
+  return { recorded: await confirmation(deps, entry), isRepeated: false };
 }
 
-function refuseRunning(components: VmComponents, stored: StoredRecord): void {
+function refuseRunning(deps: DecideDeps, stored: StoredRecord): void {
   const { vm, wanted } = stored.record;
   const name = quotedForShell(vm);
   if (wanted === "running")
     throw new QuorateError("MACHINE_BUSY", `${vm} is not stopped.`, `Stop it first: quorate vm stop ${name}`);
-  if (isShuttingDown(components, stored))
+  if (isShuttingDown(deps, stored))
     throw new QuorateError(
       "MACHINE_BUSY",
       `${vm} is still shutting down.`,
       `Try again when it has: quorate vm show ${name}`,
     );
-  const stray = components.inventory.reports.find(({ copies }) =>
+  const stray = deps.inventory.reports.find(({ copies }) =>
     copies.some((instance) => instance.vm === vm && instance.placement === null),
   );
   if (stray === undefined) return;
