@@ -98,4 +98,4 @@ export { allAddresses, allAddressesSync, type HostAddress } from "./host-address
 export { issuerOfProcess, issuerFromEnvironment, responsibleUser, processFacts } from "./process/issuer.ts";
 export { hostAddresses } from "./host-addresses.ts";
 export { checkClusterKeys, createClusterKeys, newClusterKeys } from "./pki/cluster-keys.ts";
-export { commandText, issuer, person, withCommandLine } from "./process/command-issuer.ts";
+export { commandText, issuer, issuerForEach, person, withCommandLine } from "./process/command-issuer.ts";

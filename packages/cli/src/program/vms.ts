@@ -3,6 +3,7 @@ import { type Command, Option } from "commander";
 import { wholeNumber } from "../argument-types.ts";
 import { forgetVm } from "../commands/rules/forget.ts";
 import { adoptVms } from "../commands/vm/adopt.ts";
+import { withProgressBar } from "../progress-bar.ts";
 import { defineVms } from "../commands/vm/define.ts";
 import { dumpDefinition } from "../commands/vm/dumpxml.ts";
 import { discoverVms, listVms, planVms, showVm } from "../commands/vm/vms.ts";
@@ -45,8 +46,14 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     .addOption(new Option("--anywhere", "first start: on the host that the master chooses").conflicts("node"))
     .option("--dry-run", "show what would be changed, and change nothing");
   setAction(defining, (options) =>
-    withToleranceWarning(options, () =>
-      defineVms(options, defining.args, { ...defining.opts(), onName: (name) => output.keep([name]) }),
+    withProgressBar(output, options, (onProgress) =>
+      withToleranceWarning(options, () =>
+        defineVms(options, defining.args, {
+          ...defining.opts(),
+          onName: (name) => output.keep([name]),
+          onProgress,
+        }),
+      ),
     ),
   );
   const discovering = withNodeOptions(vm.command("discover"))

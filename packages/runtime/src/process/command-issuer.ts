@@ -26,6 +26,23 @@ export function issuer(environment: NodeJS.ProcessEnv = process.env): Issuer {
   return issuerOf({ user: person(environment), host: hostname(), command });
 }
 
+/**
+ * For a command that acts on each of many operands. If its line is too long to be recorded whole, each action gets the
+ * options and its own operand, instead of the first operands.
+ */
+export function issuerForEach(
+  operands: readonly string[],
+  environment: NodeJS.ProcessEnv = process.env,
+): (operand: string) => Issuer {
+  const whole = issuer(environment);
+  const args = commandLine.getStore() ?? [];
+  if (issuerFromEnvironment(environment) !== null || whole.command === commandText(args)) return () => whole;
+  const omitted = new Set(operands);
+  const rest = commandText(args.filter((arg) => !omitted.has(arg)));
+  return (operand) =>
+    issuerOf({ ...whole, command: `${rest} ${quotedForShell(operand)} and ${operands.length - 1} more` });
+}
+
 export function person(environment: NodeJS.ProcessEnv = process.env): string {
   const { login = null, account = "?" } = processFacts("self") ?? {};
   return responsibleUser({ environment, login, account });

@@ -1,6 +1,13 @@
 import type { NodeDirs } from "@quorate/queries";
-import { type DefinitionChange, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
-import { type Bus, issuer } from "@quorate/runtime";
+import {
+  type DefinitionChange,
+  type Issuer,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+} from "@quorate/contracts";
+import { coalesced } from "@quorate/contracts/jobs";
+import { type Bus, issuer, issuerForEach } from "@quorate/runtime";
 import { changesText, checkDefinitions } from "./definition-changes.ts";
 import {
   readDefinitionFile,
@@ -18,6 +25,8 @@ import {
   UNKNOWN,
 } from "./first-start.ts";
 import type { CommandResult } from "../../output.ts";
+import type { ShowProgress } from "../../progress-bar.ts";
+import { sendInWindow } from "./request-window.ts";
 import { repeatIfUnanswered, retryTransient } from "../../retry.ts";
 import { asFailure, failuresExit, failuresJson, failuresText, isNodeFailure } from "./outcomes.ts";
 import { type DefinitionNotes, notesText } from "./definition-notes.ts";
@@ -28,8 +37,6 @@ import { vmNameIn, watchReplacement } from "./replacement-warning.ts";
 
 /** The node needs this time to validate the definition, install the VM's nftables rules and disable its autostart. */
 export const DEFINE_LIMIT_MS = 15_000;
-/** The limit on concurrent requests. The node validates one definition at a time, so a longer queue could time out. */
-const MAX_CONCURRENT_REQUESTS = 16;
 
 export interface DefineOptions {
   readonly prio?: number;
@@ -41,9 +48,15 @@ export interface DefineOptions {
   readonly dryRun?: boolean;
   /** Called with each VM's name before anything is printed about it. */
   readonly onName?: (vm: string) => void;
+  /** Called only for several files. */
+  readonly onProgress?: ShowProgress;
 }
 
 interface Sending extends DefineOptions {
+  readonly by: Issuer;
+  /** The node that gets the request. */
+  readonly via: NodeId;
+  readonly undefine?: boolean;
   /** Called when a request has got no answer and is sent again. */
   readonly onRepeat?: () => void;
 }
@@ -104,7 +117,8 @@ export async function defineVms(
     if (options.dryRun === true) return await checkDefinitions(bus, node, [{ name: source, xml }], options);
     // The definition of a VM that was managed already may hold an edit, so it stays.
     const undefine = domain !== undefined && note === "";
-    const defined = await define(bus, node, source, xml, { ...options, undefine }, options.anywhere);
+    const via = await nodeToAsk(bus, nodeId, node);
+    const defined = await define(bus, node, source, xml, { ...options, by: issuer(), via, undefine });
     const start = (await startsOf(bus, [defined], options))(defined);
     return {
       json: withStart(defined, start),
@@ -124,30 +138,28 @@ function askedFor({ node, changes }: DefinedVm, { runsOn }: FirstStart, { anywhe
  */
 async function defineEach(bus: Bus, node: NodeId, files: readonly string[], options: DefineOptions) {
   const results = new Map<number, DefinedVm | QuorateError>();
-  const remaining = files.entries();
-  let senders = MAX_CONCURRENT_REQUESTS;
+  const issuerFor = issuerForEach(files);
+  const chooseNode = coalesced(() => nodeToAsk(bus, bus.nodeId, node));
   let hasAnswered = false;
-  let isNodeLost = false;
-  const takeNext = async () => {
-    for (const [index, file] of remaining) {
-      if (isNodeLost) return;
-      let wasRepeated = false;
-      const sending = { ...options, onRepeat: () => (wasRepeated = true) };
-      const send = async () =>
-        define(bus, node, file, readDefinitionFile(file), sending, options.node === undefined);
-      // A node that has answered before is waited for, or a lost connection would fail all remaining files at once.
-      const result = await retryTransient(send, hasAnswered ? ["BUS_UNREACHABLE"] : []).catch(asFailure);
-      results.set(index, result);
-      if (result instanceof QuorateError) isNodeLost ||= isNodeFailure(result);
-      else hasAnswered = true;
-      // The requests wait too long for each other, so fewer are sent at a time.
-      if (wasRepeated && senders > 1) {
-        senders -= 1;
-        return;
-      }
-    }
-  };
-  await Promise.all(Array.from({ length: senders }, takeNext));
+  options.onProgress?.(0, files.length);
+  await sendInWindow(files.entries(), async ([index, file]) => {
+    let wasRepeated = false;
+    const sending = {
+      ...options,
+      anywhere: options.node === undefined,
+      by: issuerFor(file),
+      onRepeat: () => (wasRepeated = true),
+    };
+    const send = async () =>
+      define(bus, node, file, readDefinitionFile(file), { ...sending, via: await chooseNode() });
+    // A node that has answered before is waited for, or a lost connection would fail all remaining files at once.
+    const result = await retryTransient(send, hasAnswered ? ["BUS_UNREACHABLE"] : []).catch(asFailure);
+    results.set(index, result);
+    options.onProgress?.(results.size, files.length);
+    if (!(result instanceof QuorateError)) hasAnswered = true;
+    else if (isNodeFailure(result)) return "stop";
+    return wasRepeated ? "repeated" : "answered";
+  });
   return files.map((name, index) => ({ name, result: results.get(index) }));
 }
 
@@ -208,13 +220,11 @@ async function define(
   node: NodeId,
   name: string,
   xml: string,
-  { prio, stopped, onName, onRepeat, undefine }: Sending & { undefine?: boolean },
-  anywhere = false,
+  { prio, stopped, anywhere = false, by, via, onName, onRepeat, undefine }: Sending,
 ): Promise<DefinedVm> {
   onName?.(vmNameIn(xml));
   const wanted = stopped === true ? ("stopped" as const) : null;
-  const body = { xml, prio: prio ?? null, wanted, anywhere, by: issuer() };
-  const via = await nodeToAsk(bus, bus.nodeId, node);
+  const body = { xml, prio: prio ?? null, wanted, anywhere, by };
   const findLostParts = await watchReplacement(bus, via, xml);
   const targetNode = via === node ? { undefine } : { node };
   const asked = repeatIfUnanswered(async (isRepeated) => {

@@ -2,6 +2,7 @@
 import { type DefinitionChange, type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
+import type { ShowProgress } from "../../progress-bar.ts";
 import { withDefinitionSource } from "./definition-file.ts";
 import { notesText } from "./definition-notes.ts";
 import { COMMAND_LIMIT_MS, nodeToAsk } from "./pending.ts";
@@ -24,7 +25,12 @@ export async function checkDefinitions(
   bus: Bus,
   node: NodeId,
   sources: readonly { readonly name: string; readonly xml: string }[],
-  options: { readonly prio?: number; readonly stopped?: boolean; readonly onName?: (vm: string) => void },
+  options: {
+    readonly prio?: number;
+    readonly stopped?: boolean;
+    readonly onName?: (vm: string) => void;
+    readonly onProgress?: ShowProgress;
+  },
 ): Promise<CommandResult> {
   const via = await nodeToAsk(bus, bus.nodeId, node);
   const settings = {
@@ -34,6 +40,7 @@ export async function checkDefinitions(
   };
   const machines = [];
   for (const { name, xml } of sources) {
+    if (sources.length > 1) options.onProgress?.(machines.length, sources.length);
     const asked = bus.request(
       "failover-actuator",
       "machine-define-check",
