@@ -1,8 +1,8 @@
 import { type VoterState, compareViews, type NodeId, type Reason } from "@quorate/contracts";
 import { quorumValue } from "./quorum.ts";
 import {
+  absentNodes,
   electoratesOf,
-  listedNodes,
   promiseTiming,
   type Fencing,
   type QuorumState,
@@ -79,11 +79,6 @@ export function nextFenceUs(state: QuorumState): number {
   for (const { fencedAtUs } of state.fencing.values())
     if (fencedAtUs === null) return promiseTiming(state).heartbeatUs;
   return Number.POSITIVE_INFINITY;
-}
-
-export function absentNodes(state: QuorumState): NodeId[] {
-  const members = state.durable.view.members;
-  return listedNodes(state).filter((node) => !members.some((member) => member.node === node));
 }
 
 function changeFencing(state: QuorumState, node: NodeId, change: Partial<Fencing>): void {

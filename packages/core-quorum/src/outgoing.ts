@@ -13,14 +13,13 @@ import type {
 } from "@quorate/contracts";
 import { compareConfigRefs, compareViews, isSameJson } from "@quorate/contracts";
 import { mayVote, ownEligibility } from "./election.ts";
-import { absentNodes } from "./fencing.ts";
 import { DRAINED } from "./health.ts";
 import { activePromise } from "./promise.ts";
 import { countVotes } from "./quorum.ts";
 import { absenceOf } from "./removals.ts";
 import { rollbackReason } from "./witness-rollback.ts";
 import { missingVotesProblem, unhealthyHosts } from "./unhealthy-hosts.ts";
-import { leaseElectoratesOf, listedNodes, promiseTiming, type QuorumState } from "./state.ts";
+import { absentNodes, leaseElectoratesOf, listedNodes, promiseTiming, type QuorumState } from "./state.ts";
 import { otherHostField } from "./two-hosts.ts";
 import { isClean, quarantines } from "./view.ts";
 

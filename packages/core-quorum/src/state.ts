@@ -425,6 +425,15 @@ export function listedNodes({ durable }: QuorumState): readonly NodeId[] {
   return termsOf(durable).nodes;
 }
 
+const absentOf = memoized((durable: EvaluatorState) =>
+  termsOf(durable).nodes.filter((node) => !durable.view.members.some((member) => member.node === node)),
+);
+
+/** The listed nodes outside the view, sorted. A master needs them in every step. */
+export function absentNodes({ durable }: QuorumState): readonly NodeId[] {
+  return absentOf(durable);
+}
+
 export function votersEntry(
   voters: Voters,
   node: NodeId,

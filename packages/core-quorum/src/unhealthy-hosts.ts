@@ -40,8 +40,8 @@ function electors(state: QuorumState, nowUs: number): { id: NodeId; votes: numbe
 
 /** Whether the nodes that can persist a vote form a quorum. The others can follow a master but cannot elect one. */
 export function isElectionPossible(state: QuorumState, nowUs: number): boolean {
-  const writable = electors(state, nowUs);
-  return isQuorum(electoratesOf(state), (node) => writable.some(({ id }) => id === node));
+  const writable = new Set(electors(state, nowUs).map(({ id }) => id));
+  return isQuorum(electoratesOf(state), (node) => writable.has(node));
 }
 
 /** Reports the hosts that cannot write, and how many more hosts may fail. Null when every present host can write. */

@@ -9,7 +9,14 @@ import {
 } from "@quorate/contracts";
 import { mayPromise } from "./health.ts";
 import { noteRemovals } from "./removals.ts";
-import { listedNodes, promiseTiming, type QuorumState, updateDurable, withEntry } from "./state.ts";
+import {
+  absentNodes,
+  listedNodes,
+  promiseTiming,
+  type QuorumState,
+  updateDurable,
+  withEntry,
+} from "./state.ts";
 import { removalWithoutActuator } from "./without-actuator.ts";
 
 /**
@@ -95,8 +102,7 @@ export function reviseView(state: QuorumState, nowUs: number, drainedUs: number)
       noteFlap(state, member.node, nowUs);
     }
   }
-  for (const node of nodes) {
-    if (durable.view.members.some((member) => member.node === node)) continue;
+  for (const node of absentNodes(state)) {
     const bootId = readmissibleBoot(state, node, nowUs);
     if (bootId === null) continue;
     members.push({ node, bootId });
@@ -180,9 +186,8 @@ function removalReason(state: QuorumState, member: ViewMember, readUntilUs: numb
 /** On the master, how long each node outside the view must have been joined before it may return. */
 export function quarantines(state: QuorumState, nowUs: number): NonNullable<QuorumMessage["quarantines"]> {
   const { durable, peerStates } = state;
-  const present = durable.view.members.map(({ node }) => node);
-  return listedNodes(state)
-    .filter((node) => node !== durable.node && !present.includes(node))
+  return absentNodes(state)
+    .filter((node) => node !== durable.node)
     .map((node) => {
       const membership = peerStates.get(node);
       const waitUs = readmissionDelayUs(state, node, nowUs);
