@@ -94,6 +94,8 @@ export class TestCluster {
   unknown: NodeId[] = [];
   /** Whether a voter state is lost in transit. */
   loses: (from: NodeId, to: NodeId) => boolean = () => false;
+  /** What a node receives of a voter state. */
+  delivers: (voterState: VoterState, to: NodeId) => VoterState = (voterState) => voterState;
   private readonly mail: { atUs: number; to: NodeId; ballot: VoterState }[] = [];
 
   constructor(nodes: readonly { id: NodeId; prio: number; votes?: number }[]) {
@@ -196,7 +198,11 @@ export class TestCluster {
       for (const letter of this.mail.splice(0)) {
         if (letter.atUs > this.nowUs || this.isBusy(this.member(letter.to))) this.mail.push(letter);
         else if (!this.member(letter.to).deafTo.has(letter.ballot.node)) {
-          this.give(letter.to, { kind: "heard", ballot: letter.ballot, receivedAtUs: this.nowUs });
+          this.give(letter.to, {
+            kind: "heard",
+            ballot: this.delivers(letter.ballot, letter.to),
+            receivedAtUs: this.nowUs,
+          });
         }
       }
       for (const member of this.members.values()) {

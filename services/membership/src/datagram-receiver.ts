@@ -6,6 +6,7 @@ import type { KeyTable } from "./wire/key-table.ts";
 
 export interface DatagramReceiverOptions {
   readonly clusterName: string;
+  readonly self: NodeId;
   readonly keys: KeyTable;
   /** Returns the core's current state, against which headers are checked before decryption. */
   readonly state: () => MembershipState;

@@ -94,6 +94,7 @@ export class Heartbeats {
     this.#sealer = this.#newSealer(incarnation);
     this.#receiver = new DatagramReceiver({
       clusterName: config.clusterName,
+      self,
       keys,
       state: () => this.#loop.state,
       onHeartbeat: (envelope, heartbeat, receivedAtUs) =>

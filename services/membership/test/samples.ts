@@ -65,9 +65,9 @@ export function sealerOf(node: NodeId, incarnation: number, more: { clusterName?
 }
 
 /** An opener that accepts any sender with this key. */
-export function openerOf(key: ClusterKey = KEY): Opener {
+export function openerOf(key: ClusterKey = KEY, more: { self?: NodeId } = {}): Opener {
   const keys = { find: (_: NodeId, id: number) => (id === key.id ? key : undefined), heard: () => undefined };
-  return new Opener({ clusterName: CLUSTER, keys });
+  return new Opener({ clusterName: CLUSTER, keys, ...more });
 }
 
 /** Seals one datagram, on ring 0 by default. */

@@ -1,7 +1,7 @@
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { deflateRawSync } from "node:zlib";
-import { QuorateError } from "@quorate/contracts";
+import { QuorateError, readVoterState } from "@quorate/contracts";
 import type { Heartbeat } from "@quorate/core-membership";
 import { seededBytes, temporaryDirectory } from "@quorate/testing";
 import fc from "fast-check";
@@ -42,6 +42,13 @@ describe("the datagram format", () => {
         },
       ),
     );
+  });
+
+  it("passes on only the echoes that its receiver reads", () => {
+    const heartbeat = heartbeatOf(4, 9, { ballot: voterStateOf(4, 123_456) });
+    const opened = openerOf(KEY, { self: 8 }).open(sealed(sealerOf(4, 9), heartbeat), 0, pass);
+    if (!opened.ok || opened.heartbeat.ballot === null) throw new Error("no voter state");
+    expect(readVoterState(opened.heartbeat.ballot)?.echoes.map(({ node }) => node)).toEqual([8]);
   });
 
   it("fits an Ethernet frame with the voter states of three and of eight nodes", () => {

@@ -136,7 +136,7 @@ export const VoterStateSchema = z.object({
    * none.
    */
   jointWith: z.array(VotersSchema).optional(),
-  /** Sorted by node. */
+  /** Sorted by node. A receiver gets only its own and those of the nodes outside `view` (`narrowEchoes`). */
   echoes: z.array(EchoSchema),
 });
 export type VoterState = z.infer<typeof VoterStateSchema>;

@@ -20,8 +20,8 @@ const IncarnationSchema = z.int().min(1).max(INCARNATION_MAX);
 
 /**
  * A datagram's content is one line of JSON, followed by the text of the voter state if there is one. This service does
- * not parse that text. The voter state's node, boot id and stored revision are not repeated: they are the heartbeat's
- * `node`, `bootId` and `config`.
+ * not parse that text, and only shortens it with `narrowEchoes`. The voter state's node, boot id and stored revision
+ * are not repeated: they are the heartbeat's `node`, `bootId` and `config`.
  */
 const HeadSchema = z.object({
   cluster: z.string().min(1).max(64),

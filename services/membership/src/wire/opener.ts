@@ -1,5 +1,5 @@
 import { inflateRawSync } from "node:zlib";
-import type { NodeId } from "@quorate/contracts";
+import { narrowEchoes, type NodeId } from "@quorate/contracts";
 import type { CounterName, Envelope, Heartbeat } from "@quorate/core-membership";
 import { deriveKey, openContent } from "./cipher.ts";
 import {
@@ -40,6 +40,13 @@ interface KnownKey {
   readonly newest: { readonly content: Buffer; readonly parsed: HeartbeatContent } | null;
 }
 
+interface OpenerOptions {
+  readonly clusterName: string;
+  readonly keys: Pick<KeyTable, "find" | "heard">;
+  /** If set, voter states keep only the echoes that this node reads. */
+  readonly self?: NodeId;
+}
+
 /**
  * Authenticates and decrypts datagrams, with the cheapest checks first. A sender without a node's key can cause no more
  * than one key derivation and one failed decryption per datagram, and nothing is stored about it.
@@ -48,12 +55,14 @@ export class Opener {
   readonly #clusterName: string;
   readonly #clusterHash: Buffer;
   readonly #keys: Pick<KeyTable, "find" | "heard">;
+  readonly #self: NodeId | undefined;
   readonly #known = new Map<NodeId, KnownKey>();
 
-  constructor(options: { clusterName: string; keys: Pick<KeyTable, "find" | "heard"> }) {
+  constructor(options: OpenerOptions) {
     this.#clusterName = options.clusterName;
     this.#clusterHash = clusterHashOf(options.clusterName);
     this.#keys = options.keys;
+    this.#self = options.self;
   }
 
   /**
@@ -145,6 +154,10 @@ export class Opener {
       heartbeat.cluster === this.#clusterName &&
       heartbeat.node === envelope.node &&
       heartbeat.incarnation === envelope.incarnation;
-    return consistent ? parsed : null;
+    if (!consistent) return null;
+    const { ballot: voterState } = heartbeat;
+    if (voterState === null || this.#self === undefined) return parsed;
+    const narrowed = { ...voterState, text: narrowEchoes(voterState.text, this.#self) };
+    return { ...parsed, heartbeat: { ...heartbeat, ballot: narrowed } };
   }
 }

@@ -108,6 +108,7 @@ export class WitnessOfCluster {
     );
     this.#receiver = new DatagramReceiver({
       clusterName,
+      self: node,
       keys,
       state: () => this.#loop.membership,
       onHeartbeat: (envelope, heartbeat, receivedAtUs) => {
