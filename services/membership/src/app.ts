@@ -37,6 +37,7 @@ import { Heartbeats } from "./heartbeats.ts";
 import { IncarnationFile } from "./incarnation-file.ts";
 import { LinkLoss } from "./link-loss.ts";
 import { exportMetrics } from "./metrics.ts";
+import { Outbox } from "./outbox.ts";
 import { membershipProblems } from "./problems.ts";
 import { readClusterKey } from "./wire/key-file.ts";
 import { KeyTable } from "./wire/key-table.ts";
@@ -80,6 +81,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
       decisions: context.decisions,
     }),
   );
+  const outbox = new Outbox(bus);
   const losses = new LinkLoss();
   const stalls = new StallWatch((reason) => context.decisions?.record({ reason }));
   let current = { text: firstText, config };
@@ -88,10 +90,10 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   const perform = (effect: MembershipNotice): void => {
     switch (effect.kind) {
       case "publish-heard":
-        bus.publishLocal("heard", effect.message);
+        outbox.heard(effect.message);
         break;
       case "publish-peers":
-        bus.publishLocal("peers", withAnnouncedKeys(effect.message, keys));
+        outbox.peers(withAnnouncedKeys(effect.message, keys));
         for (const reason of losses.update(effect.message, current.config.tokenMs * 1000))
           context.decisions?.record({ reason });
         break;
