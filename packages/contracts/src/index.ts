@@ -31,6 +31,7 @@ export * from "./vm/devices.ts";
 export * from "./vm/disks.ts";
 export * from "./vm/features.ts";
 export * from "./vm/fence-test.ts";
+export * from "./vm/filter.ts";
 export * from "./vm/firmware.ts";
 export * from "./vm/health.ts";
 export * from "./vm/leftovers.ts";

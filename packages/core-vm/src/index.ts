@@ -26,11 +26,12 @@ export {
   settingsAfter,
   withDesired,
 } from "./desired.ts";
-export { forgottenVms, shadowedRecords, waitingSuccessors } from "./forgotten.ts";
+export { shadowedRecords, waitingSuccessors } from "./forgotten.ts";
 export type { DesiredVms, StoredRecord } from "./cluster/cluster-vms.ts";
 export type { Inventory } from "./cluster/inventory.ts";
 export { type VmMessage, type VmsDeps, VmsLoop } from "./loop.ts";
 export type { ClusterReader } from "./readers/cluster-reader.ts";
+export { describeVms } from "./readers/describe-vms.ts";
 export type { MasterReader } from "./readers/master-reader.ts";
 export {
   type CommitKind,
@@ -47,7 +48,6 @@ export { ReportSender } from "./report-sender.ts";
 export type { VmsSettings } from "./settings.ts";
 export { failbackWaits } from "./master/balance/failback-waits.ts";
 export { type MoveGoal, planMoves } from "./master/balance/plan-moves.ts";
-export { diskConflicts } from "./master/disk-conflicts.ts";
 export { runningDigests } from "./master/open-disks.ts";
 export { vmsNotRunning } from "./master/not-running.ts";
 export { isOffWanted } from "./master/power-device.ts";
@@ -63,7 +63,6 @@ export {
 } from "./master/state.ts";
 export { destinationOf, migrationOf, restartOf } from "./master/vm-state.ts";
 export { comparePlacements, compareRecords, FIRST_PLACEMENT, isGivenUp, samePlacement } from "./placement.ts";
-export { vmsWithoutOtherHost } from "./planner/other-hosts.ts";
 export { type Arrival, planArrival } from "./planner/plan-arrival.ts";
 export { planCutOff } from "./planner/plan-cut-off.ts";
 export { planWithout } from "./planner/plan-without.ts";

@@ -1,9 +1,10 @@
 import type { ImageUse, VmRecord } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
-import { diskConflicts, planWithout, vmsWithoutOtherHost } from "../src/index.ts";
+import { planWithout } from "../src/index.ts";
 import { withUnmanagedElsewhere } from "../src/master/unmanaged-disks.ts";
 import { instance, MasterBench, OLD, record, SETTLE_US } from "./support/master-bench.ts";
+import { described } from "./support/readers.ts";
 
 const DATA: ImageUse = { target: "sda", source: "nbd:data", access: "alone", ids: ["nbd:data@san"] };
 const ATTACHED = { ...DATA, target: "sdb" };
@@ -36,7 +37,7 @@ function withUnmanaged(images: ImageUse[] | undefined, options: Parameters<typeo
 }
 
 const reasonOf = ({ state }: MasterBench) => state.blocked["a"]?.message;
-const conflictsOf = ({ state, nowUs }: MasterBench) => diskConflicts(state, nowUs);
+const conflictsOf = (master: MasterBench) => described(master).diskConflicts;
 const RUNNING = record({ started: { definition: "a-", gated: true } });
 
 describe("a VM whose disk another VM has open", () => {
@@ -195,7 +196,7 @@ describe("a running VM whose next start would wait", () => {
         remedy: mentioning("detach-disk b sdb"),
       },
     ]);
-    expect(vmsWithoutOtherHost(master.state, master.nowUs)).toMatchObject([{ vms: ["a"] }]);
+    expect(described(master).noOtherHost).toMatchObject([{ vms: ["a"] }]);
     const { placed, left } = planWithout(master.state, [2], master.nowUs);
     expect([placed, left]).toMatchObject([[], [{ vm: "a", reason: { code: "VM_DISK_IN_USE" } }]]);
   });

@@ -1,20 +1,15 @@
 import type { VmRecord, VmReport } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
-import {
-  afterCommand,
-  forgottenVms,
-  OPEN_POLICY,
-  planWithout,
-  vmsNotRunning,
-  vmsWithoutOtherHost,
-} from "../src/index.ts";
+import { forgottenVms } from "../src/forgotten.ts";
+import { afterCommand, OPEN_POLICY, planWithout, vmsNotRunning } from "../src/index.ts";
 import { instance, type MasterBench, record, withRunningVm } from "./support/master-bench.ts";
+import { described } from "./support/readers.ts";
 
 const ALL = [1, 2, 3];
 const STORAGE = "10.0.0.9:10809";
 
-const stuck = (master: MasterBench) => vmsWithoutOtherHost(master.state, master.nowUs);
+const stuck = (master: MasterBench) => described(master).noOtherHost;
 
 /** Returns a cluster in which node 2 runs the VM, and nodes 1 and 3 send these reports. */
 function beside(
@@ -81,7 +76,7 @@ describe("a VM has no other host", () => {
     const master = withRunningVm();
     master.input({ kind: "lacks", lacks: { a: [{ what: "br0", nodes: [1, 3] }] } });
     expect(stuck(master)).toMatchObject([{ vms: ["a"] }]);
-    expect(vmsWithoutOtherHost(master.state, master.nowUs, () => false)).toEqual([]);
+    expect(described(master, () => false).noOtherHost).toEqual([]);
   });
 
   it("not because of its together group, which fails over with it", () => {

@@ -7,7 +7,7 @@ import {
   queryJournal,
   snapshotOver,
   statusOf,
-  vmLines,
+  linesOf,
   whyOf,
 } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
@@ -44,7 +44,7 @@ export async function viewOf(
     status: statusOf(snapshot),
     hosts: hostNamesOf(snapshot),
     tokenMs: snapshot.config?.tokenMs ?? 0,
-    vms: known === null ? [] : vmLines(known.own, known.master),
+    vms: known === null ? [] : linesOf(known),
     lastVms: new Map(lastVms),
     neverHeard: peers.flatMap(({ node, lastHeardUs }) => (lastHeardUs === null ? node : [])),
     rows: journal?.rows ?? [],

@@ -1,9 +1,10 @@
 /** Collects what `HostNames` needs: the hosts' names, and the VM names that it must leave alone. */
 import { HostNames, QuorateError } from "@quorate/contracts";
-import { ASK_LIMIT_MS, openBus } from "./bus-client.ts";
+import { openBus } from "./bus-client.ts";
 import { runningConfiguration } from "./configuration-file.ts";
 import { locateNode, type NodeDirs, type Snapshot } from "./status/snapshot.ts";
 import type { KnownVms } from "./vm/lines.ts";
+import { NO_VMS, requestVms } from "./vm/requests.ts";
 
 export function hostNamesOf({ config, machines }: Pick<Snapshot, "config" | "machines">): HostNames {
   const known = [machines?.value?.own, machines?.value?.master];
@@ -24,8 +25,8 @@ export async function readHostNames(paths: NodeDirs): Promise<HostNames> {
     if (config.machines === undefined) return hosts;
     const bus = await openBus(where);
     try {
-      const known = await bus.request("failover-actuator", "machines", where.nodeId, {}, ASK_LIMIT_MS);
-      return hosts.keeping(vmNamesIn(known));
+      const known = await requestVms(bus, where.nodeId, NO_VMS);
+      return hosts.keeping(known.filtered?.namesLikeHosts ?? vmNamesIn(known));
     } finally {
       await bus.close();
     }

@@ -35,6 +35,8 @@ export {
   aboutVm,
   type KnownVms,
   forgottenNote,
+  linesOf,
+  type VmKnowledge,
   vmLines,
   vmTable,
   noOtherHostNotes,
@@ -113,7 +115,10 @@ export { type ListedIncident, listedIncidents } from "./why/incident-list.ts";
 export { nextMasterOf } from "./status/losses.ts";
 export {
   downNode,
+  fetchNamedVms,
   fetchVmKnowledge,
+  NO_VMS,
+  requestVms,
   vmList,
   lostNetwork,
   type NetworkPlan,

@@ -23,6 +23,11 @@ interface NamedNode {
   readonly name?: string | null | undefined;
 }
 
+/** Whether a text could be mistaken for the mention of a host, as the VM name "k8s node 2" could. */
+export function readsAsHost(text: string): boolean {
+  return /nodes? \d/i.test(text);
+}
+
 export class HostNames {
   readonly #nodes: readonly NamedNode[];
   readonly #names = new Map<number, string>();
@@ -40,7 +45,7 @@ export class HostNames {
       if (nodes.every((other) => other.id === id || other.name !== name))
         this.#names.set(id, printable(name));
     }
-    this.#userTexts = [...new Set(userTexts.filter((text) => /nodes? \d/i.test(text)))];
+    this.#userTexts = [...new Set(userTexts.filter(readsAsHost))];
   }
 
   /** Returns the same names, with more texts that `inText` must not change. */

@@ -1,24 +1,17 @@
-/** The master's part of the answer to the request `machines`. */
-import { vmsWithoutOtherHost } from "../planner/other-hosts.ts";
+/** What the answer to the request `machines` takes from the master's state. It depends on the time, and is never cached. */
 import { failbackWaits } from "./balance/failback-waits.ts";
-import { diskConflicts } from "./disk-conflicts.ts";
+import { entriesAmong, type VmSelection } from "./query-context.ts";
 import { vmsDownWithHost } from "./silent-hosts.ts";
 import type { RelocatorState } from "./state.ts";
 import { destinationOf } from "./vm-state.ts";
 
-export function describeMaster(
-  state: RelocatorState,
-  nowUs: number,
-  isObstacle: (lack: { what: string }) => boolean,
-) {
+export function describeMaster(state: RelocatorState, nowUs: number, vms: VmSelection) {
   const { refusals = {}, proofs = {}, attempts = {} } = state.masterState ?? {};
   return {
-    down: vmsDownWithHost(state, nowUs),
-    noOtherHost: vmsWithoutOtherHost(state, nowUs, isObstacle),
-    diskConflicts: diskConflicts(state, nowUs),
-    table: describeTable(state, nowUs),
-    blocked: Object.entries(state.blocked).map(([vm, reason]) => ({ vm, reason })),
-    refusedMoves: Object.entries(refusals).map(([vm, { to, why }]) => ({ vm, to, why })),
+    down: vmsDownWithHost(state, nowUs, vms),
+    table: describeTable(state, nowUs, vms),
+    blocked: entriesAmong(state.blocked, vms).map(([vm, reason]) => ({ vm, reason })),
+    refusedMoves: entriesAmong(refusals, vms).map(([vm, { to, why }]) => ({ vm, to, why })),
     offProofs: Object.entries(proofs).map(([node, { source, atUs }]) => ({
       node: Number(node),
       witness: source,
@@ -30,9 +23,9 @@ export function describeMaster(
   };
 }
 
-function describeTable(relocator: RelocatorState, nowUs: number) {
-  const failbacks = failbackWaits(relocator, nowUs);
-  return Object.values(relocator.masterState?.table ?? {}).map((entry) => {
+function describeTable(relocator: RelocatorState, nowUs: number, vms: VmSelection) {
+  const failbacks = failbackWaits(relocator, nowUs, vms);
+  return entriesAmong(relocator.masterState?.table ?? {}, vms).map(([, entry]) => {
     const { vm, state, placement, moveFailure, ends, restartHold } = entry;
     const restarts = entry.restarts?.atUs.length ?? 0;
     const to = destinationOf(state);

@@ -1,16 +1,13 @@
 /** Describes for people which VM has another's disk open, and what ends that. */
 import { type DiskConflict, isSameImage, quotedForShell, type VmId } from "@quorate/contracts";
 import { imagesOf, isInDefinition, type OpenOverlap, openOverlapsOf, runningDigests } from "./open-disks.ts";
-import { forecastContext, managedVms } from "./queries.ts";
-import type { RelocatorContext, RelocatorState } from "./state.ts";
+import { managedAmong, type VmSelection } from "./query-context.ts";
+import type { RelocatorContext } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 
-/** Returns each managed VM of which another VM has a disk open. Undefined on a node that is not master. */
-export function diskConflicts(state: RelocatorState, nowUs: number): DiskConflict[] | undefined {
-  const { masterState, quorumStatus } = state;
-  if (masterState === null || quorumStatus === null) return undefined;
-  const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
-  return managedVms(context).flatMap(({ newest }) =>
+/** Returns each managed VM of which another VM has a disk open. */
+export function diskConflicts(context: RelocatorContext, vms: VmSelection): DiskConflict[] {
+  return managedAmong(context, vms).flatMap(({ newest }) =>
     newest.record.wanted === "undefined" ? [] : (conflictOf(context, newest) ?? []),
   );
 }

@@ -1,16 +1,17 @@
 import type { NodeId, VmId } from "@quorate/contracts";
 import type { RelocatorState } from "./state.ts";
 import { silentHosts } from "./silent-hosts.ts";
-import { managedVms, forecastContext } from "./queries.ts";
+import { managedVms } from "./queries.ts";
+import { queryContext } from "./query-context.ts";
 
 /**
  * Returns the VMs that should run and are not known to: they wait for a host, have crashed, are paused or cut off, or
  * their host does not report. Only the master knows this.
  */
 export function vmsNotRunning(state: RelocatorState, nowUs: number): VmId[] {
-  const { masterState, quorumStatus, blocked } = state;
-  if (masterState === null || quorumStatus === null) return Object.keys(blocked);
-  const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
+  const { blocked } = state;
+  const context = queryContext(state, nowUs);
+  if (context === null) return Object.keys(blocked);
   const silent = new Set(silentHosts(state, true, nowUs));
   const isCurrent = (node: NodeId) =>
     !silent.has(node) && state.cluster.reports[node]?.hypervisorSilent !== true;

@@ -191,16 +191,16 @@ export function fixedVms(context: RelocatorContext, waiting: readonly PlanVm[]):
 
 /**
  * Describes a VM for the planner. `isRestart` means that it will be restarted even if its policy allows a live
- * migration.
+ * migration. The description holds only for `nodes`.
  */
 export function planVmOf(
   context: RelocatorContext,
   entry: VmEntry,
   newest: StoredRecord,
   isRestart = false,
+  nodes = context.nodes,
 ): PlanVm {
   const { record } = newest;
-  const { nodes } = context;
   const reach = nodes.filter(
     (node) =>
       !lacksStorage(context, node, record) &&

@@ -5,7 +5,9 @@
 import type { NodeId, VmId } from "@quorate/contracts";
 import { isHostAwaited } from "./relocate-after.ts";
 import type { RelocatorState } from "./state.ts";
-import { isFencedFor, forecastContext } from "./queries.ts";
+import { isFencedFor, newestRecord } from "./queries.ts";
+import { queryContext, type VmSelection } from "./query-context.ts";
+import { entryNamed } from "./readiness.ts";
 import { isAwaited } from "./wait-reasons.ts";
 
 /** A busy member may be late with a few reports. */
@@ -28,14 +30,16 @@ export function silentHosts(state: RelocatorState, hasLease: boolean, nowUs: num
  * Returns the VMs that are certainly down with their host: it is fenced for them, and is no longer expected back with
  * their memory. Only the master knows this.
  */
-export function vmsDownWithHost(state: RelocatorState, nowUs: number): VmId[] {
-  const { masterState, quorumStatus } = state;
-  if (masterState === null || quorumStatus === null) return [];
-  const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
-  return [...context.known.newest].flatMap(([vm, { node: holder, record }]) => {
-    const node = masterState.table[vm]?.state.owner ?? (record.released === null ? holder : null);
-    if (node === null || !isFencedFor(context, node, record)) return [];
-    const isOff = masterState.proofs[node] !== undefined;
-    return isOff || !(isAwaited(context, { node, record }) || isHostAwaited(context, node, record)) ? vm : [];
+export function vmsDownWithHost(state: RelocatorState, nowUs: number, vms?: VmSelection): VmId[] {
+  const context = queryContext(state, nowUs);
+  if (context === null) return [];
+  return [...(vms ?? context.known.names)].filter((vm) => {
+    const stored = newestRecord(context, vm);
+    if (stored === null) return false;
+    const { record } = stored;
+    const node = entryNamed(context, vm)?.state.owner ?? (record.released === null ? stored.node : null);
+    if (node === null || !isFencedFor(context, node, record)) return false;
+    const isOff = context.masterState.proofs[node] !== undefined;
+    return isOff || !(isAwaited(context, { node, record }) || isHostAwaited(context, node, record));
   });
 }

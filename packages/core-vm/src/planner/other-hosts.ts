@@ -2,45 +2,81 @@
 import type { NodeId, VmId, VmRecord } from "@quorate/contracts";
 import { lacksCopy } from "../master/disk-copies.ts";
 import { candidateNodes, fixedVms, lacksStorage, lacksWatchdog, planVmOf } from "../master/place.ts";
-import { objectionsWithoutOwnHost } from "./planner.ts";
-import type { RelocatorState, RelocatorContext } from "../master/state.ts";
-import { isTooOld, managedVms, forecastContext } from "../master/queries.ts";
+import { objectionsWithoutOwnHost, type PlanNode, type PlanVm } from "./planner.ts";
+import type { RelocatorContext } from "../master/state.ts";
+import { isTooOld, managedVms } from "../master/queries.ts";
+import { managedAmong, type VmSelection } from "../master/query-context.ts";
+
+const HOSTS_TRIED_FIRST = 3;
+
+type Managed = ReturnType<typeof managedVms>[number];
+
+/** Whether something that a host lacks prevents a start there. */
+export type ObstacleTest = (lack: { what: string }) => boolean;
 
 /**
  * Returns the VMs that no host but their own could start, grouped by the obstacles on the other hosts. Each VM is tried
- * alone, beside all running VMs, whereas `planWithout` tries all VMs of a host together. Undefined on a node that is
- * not master.
+ * alone, beside all running VMs, whereas `planWithout` tries all VMs of a host together.
  */
 export function vmsWithoutOtherHost(
-  state: RelocatorState,
-  nowUs: number,
-  isObstacle: (lack: { what: string }) => boolean = () => true,
-): { why: string; vms: VmId[] }[] | undefined {
-  const { masterState, quorumStatus, config } = state;
-  if (masterState === null || quorumStatus === null) return undefined;
-  const context = forecastContext({ ...state, masterState, quorumStatus }, nowUs);
-  // A VM that is migrating has another host already.
-  const asked = managedVms(context).flatMap(({ entry, newest }) => {
-    const { record, node } = newest;
-    if (record.wanted === "undefined" || record.storage === "local" || entry.state.name === "migrating")
-      return [];
-    const { lacks = [], ...vm } = planVmOf(context, entry, newest, true);
-    return { vm: { ...vm, lacks: lacks.filter(isObstacle) }, host: entry.state.owner ?? node, record };
-  });
-  const refused = objectionsWithoutOwnHost(
-    candidateNodes(context),
-    fixedVms(context, []),
-    asked,
-    config.policy,
-  );
-  const found = asked.flatMap(({ vm: { vm }, host, record }) => {
-    const objections = refused.get(vm);
-    return objections === undefined ? [] : { vm, why: whyText(context, host, record, objections) };
-  });
+  context: RelocatorContext,
+  isObstacle: ObstacleTest,
+  vms: VmSelection,
+): { why: string; vms: VmId[] }[] {
+  const selected = managedAmong(context, vms).filter(isChecked);
+  if (selected.length === 0) return [];
+  const [candidates, fixed] = [candidateNodes(context), fixedVms(context, [])];
+  const checked = vms === undefined ? selected : managedVms(context).filter(isChecked);
+  const refusedBy = (nodes: readonly PlanNode[], tried: readonly Managed[]) => {
+    const [ids, hosts] = [nodes.map(({ node }) => node), new Set(tried.map(hostOf))];
+    const names = new Set(tried.map(({ entry }) => entry.vm));
+    // The other VMs of a VM's host fail over with it, which matters for its groups. Their own results are not used.
+    const asked = checked
+      .filter((each) => hosts.has(hostOf(each)))
+      .map((each) => {
+        const isTried = names.has(each.entry.vm);
+        const vm = planVmOf(context, each.entry, each.newest, true, isTried ? ids : []);
+        return { vm: { ...vm, lacks: (vm.lacks ?? []).filter(isObstacle) }, host: hostOf(each) };
+      });
+    const refused = objectionsWithoutOwnHost(nodes, fixed, asked, context.state.config.policy);
+    return tried.flatMap((each) => {
+      const objections = refused.get(each.entry.vm);
+      return objections === undefined ? [] : { ...each, objections };
+    });
+  };
+  // Describing every VM for every host is slow, and nearly all VMs fit on one of the emptiest.
+  const doubtful = refusedBy(emptiest(context, candidates, fixed), selected);
+  const found = (doubtful.length === 0 ? [] : refusedBy(candidates, doubtful)).map((each) => ({
+    vm: each.entry.vm,
+    why: whyText(context, hostOf(each), each.newest.record, each.objections),
+  }));
   return [...Map.groupBy(found, ({ why }) => why)].map(([why, group]) => ({
     why,
     vms: group.map(({ vm }) => vm),
   }));
+}
+
+/** A VM that is migrating has another host already. */
+function isChecked({ entry, newest: { record } }: Managed): boolean {
+  return record.wanted !== "undefined" && record.storage !== "local" && entry.state.name !== "migrating";
+}
+
+function hostOf({ entry, newest }: Managed): NodeId {
+  return entry.state.owner ?? newest.node;
+}
+
+function emptiest(
+  context: RelocatorContext,
+  nodes: readonly PlanNode[],
+  fixed: readonly PlanVm[],
+): PlanNode[] {
+  const usedMib = new Map<NodeId | null, number>();
+  for (const { at, memoryMib } of fixed) usedMib.set(at, (usedMib.get(at) ?? 0) + memoryMib);
+  const freeMib = ({ node, memoryMib }: PlanNode) => memoryMib - (usedMib.get(node) ?? 0);
+  return nodes
+    .filter(({ node }) => !context.state.config.policy.blocked.includes(node))
+    .sort((left, right) => freeMib(right) - freeMib(left))
+    .slice(0, HOSTS_TRIED_FIRST);
 }
 
 /** Formats the objections, for example `nodes 2, 4: not enough memory; node 8: drained`. */

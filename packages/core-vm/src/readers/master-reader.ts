@@ -3,16 +3,20 @@ import { type MoveGoal, planMoves } from "../master/balance/plan-moves.ts";
 import { describeMaster } from "../master/describe.ts";
 import { vmsNotRunning } from "../master/not-running.ts";
 import { whyNotOff } from "../master/power-off-proofs.ts";
+import type { VmSelection } from "../master/query-context.ts";
 import type { RelocatorState } from "../master/state.ts";
 import type { VmState } from "../master/vm-state.ts";
+import type { ObstacleTest } from "../planner/other-hosts.ts";
 import { type Arrival, planArrival } from "../planner/plan-arrival.ts";
 import { planCutOff, type SupposedLoss } from "../planner/plan-cut-off.ts";
 import { planWithout } from "../planner/plan-without.ts";
 import type { LoopStates } from "./cluster-reader.ts";
+import { StartChecks } from "./start-checks.ts";
 
 /** What commands and queries may ask the master. Nothing here changes its state. On other hosts the answers are empty. */
 export class MasterReader {
   readonly #states: LoopStates;
+  readonly #startChecks = new StartChecks();
 
   constructor(states: LoopStates) {
     this.#states = states;
@@ -54,8 +58,18 @@ export class MasterReader {
     return vmsNotRunning(this.#states.relocator(), this.#states.nowUs());
   }
 
-  describe(isObstacle: (lack: { what: string }) => boolean) {
-    return describeMaster(this.#states.relocator(), this.#states.nowUs(), isObstacle);
+  vmsOwnedBy(node: NodeId): VmId[] {
+    const entries = Object.values(this.#states.relocator().masterState?.table ?? {});
+    return entries.filter(({ state }) => state.owner === node).map(({ vm }) => vm);
+  }
+
+  /** The master's part of the answer to `machines`. `isObstacle` is part of a cache key, so it should be a constant. */
+  describe(isObstacle: ObstacleTest, vms?: VmSelection) {
+    const [state, nowUs] = [this.#states.relocator(), this.#states.nowUs()];
+    return {
+      ...describeMaster(state, nowUs, vms),
+      ...this.#startChecks.check(state, nowUs, isObstacle, vms),
+    };
   }
 
   planWithout(down: readonly NodeId[]) {

@@ -7,10 +7,10 @@ import {
   type PlanPolicy,
   type PlanVm,
   planWithout,
-  vmsWithoutOtherHost,
 } from "../../src/index.ts";
 import { masterOf } from "../support/layouts.ts";
 import type { MasterBench } from "../support/master-bench.ts";
+import { described } from "../support/readers.ts";
 
 const NODES = [1, 2, 3].map((node) => ({ node, memoryMib: 1000, vcpus: 100 }));
 const HOSTS = [1000, 1000, 1000];
@@ -51,9 +51,7 @@ describe("the rule `hosts`", () => {
     const master = masterOf({ hosts: HOSTS, vms, policy: { ...only(2), blocked: [2] } });
     expect(moves(master)).toEqual([]);
     expect(master.state.blocked["a"]?.message).toContain("`hosts`");
-    expect(vmsWithoutOtherHost(master.state, master.nowUs)).toEqual([
-      { vms: ["a"], why: mentioning("`hosts`") },
-    ]);
+    expect(described(master).noOtherHost).toEqual([{ vms: ["a"], why: mentioning("`hosts`") }]);
   });
 
   it("leads the first VM of an affinity group to a host on which the others may start later", () => {

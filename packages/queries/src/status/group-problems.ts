@@ -1,14 +1,13 @@
 import { quotedForShell } from "@quorate/contracts";
 import { type BrokenGroup, brokenGroups } from "../vm/broken-groups.ts";
-import { vmLines } from "../vm/lines.ts";
-import type { VmKnowledge } from "./snapshot.ts";
+import { linesOf, type VmKnowledge } from "../vm/lines.ts";
 
 /** The broken group rules, as `status` lists them. */
 export function groupProblems(knowledge: VmKnowledge | null) {
   const groups = knowledge?.own.groups;
   if (knowledge === null || groups === undefined || groups.together.length + groups.apart.length === 0)
     return [];
-  return brokenGroups(groups, vmLines(knowledge.own, knowledge.master)).map(problemOf);
+  return brokenGroups(groups, linesOf(knowledge)).map(problemOf);
 }
 
 function problemOf({ placement, vms }: BrokenGroup) {

@@ -1,12 +1,11 @@
 /** What `status` says about the VMs' placement rules. Strict groups are in group-problems.ts. */
 import type { Reason } from "@quorate/contracts";
 import { unmetSoftRules, vmsOutsideHosts } from "../vm/broken-rules.ts";
-import { vmLines } from "../vm/lines.ts";
-import type { VmKnowledge } from "./snapshot.ts";
+import { linesOf, type VmKnowledge } from "../vm/lines.ts";
 
 export function hostRuleProblems(knowledge: VmKnowledge | null): Reason[] {
   if (knowledge?.own.rules?.some(({ hosts }) => hosts !== undefined) !== true) return [];
-  return vmsOutsideHosts(vmLines(knowledge.own, knowledge.master));
+  return vmsOutsideHosts(linesOf(knowledge));
 }
 
 export function softRuleNotes(knowledge: VmKnowledge | null): Reason[] {
@@ -14,5 +13,5 @@ export function softRuleNotes(knowledge: VmKnowledge | null): Reason[] {
   const { groups, rules = [] } = knowledge.own;
   const softGroups = (groups?.softApart?.length ?? 0) + (groups?.softTogether?.length ?? 0);
   if (softGroups === 0 && rules.every(({ prefer }) => prefer === undefined)) return [];
-  return unmetSoftRules(groups, vmLines(knowledge.own, knowledge.master));
+  return unmetSoftRules(groups, linesOf(knowledge));
 }

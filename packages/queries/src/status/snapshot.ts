@@ -35,17 +35,11 @@ import { parseConfiguration } from "../configuration-file.ts";
 import { readNotifyProblems } from "../notify-problems.ts";
 import { readRollingRestartProblem, type RollingRestartProblem } from "../rolling-restart-problem.ts";
 import { askJournal, type JournalAnswer } from "../journal-source.ts";
-import type { KnownVms } from "../vm/lines.ts";
+import type { VmKnowledge } from "../vm/lines.ts";
 
 export interface NodeDirs {
   runDir?: string | undefined;
   stateDir?: string | undefined;
-}
-
-/** What this node knows about the VMs, and what the master knows if it answered. */
-export interface VmKnowledge {
-  readonly own: KnownVms;
-  readonly master: KnownVms | null;
 }
 
 /** A service's reply, or the reason why there is none. */

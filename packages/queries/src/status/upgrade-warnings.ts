@@ -3,7 +3,7 @@
  * only this version detects are therefore reported as warnings until the upgrade is over.
  */
 import type { ReceivedReason } from "@quorate/contracts";
-import type { VmKnowledge } from "./snapshot.ts";
+import type { VmKnowledge } from "../vm/lines.ts";
 import { VmStates } from "../vm/state.ts";
 
 const NEW_CODES: ReadonlySet<string> = new Set([

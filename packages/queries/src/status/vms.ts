@@ -7,8 +7,16 @@ import { healthProblems } from "../vm/health.ts";
 import { leftoverProblems } from "../vm/leftovers.ts";
 import { replicateCommand } from "../vm/replicate-hint.ts";
 import type { VmLine } from "../vm/schema.ts";
-import { aboutVm, forgottenNote, type KnownVms, vmLines, proofNeeded, unprotectedOf } from "../vm/lines.ts";
-import type { VmKnowledge, ServiceReply } from "./snapshot.ts";
+import {
+  aboutVm,
+  forgottenNote,
+  type KnownVms,
+  linesOf,
+  proofNeeded,
+  unprotectedOf,
+  type VmKnowledge,
+} from "../vm/lines.ts";
+import type { ServiceReply } from "./snapshot.ts";
 import { lostStorages } from "./storages.ts";
 import { lackedEverywhere, lackProblems, lackText } from "../vm/offers.ts";
 import { stateText, VmStates } from "../vm/state.ts";
@@ -19,7 +27,7 @@ type Guarantee = Status["guarantees"][number];
 export function vmsStatus(reply: ServiceReply<VmKnowledge> | null): VmsStatus | null {
   const knowledge = reply?.value ?? null;
   if (knowledge === null) return null;
-  const lines = vmLines(knowledge.own, knowledge.master);
+  const lines = linesOf(knowledge);
   const wanted = lines.filter((line) => line.wanted === "running");
   const running = wanted.filter((line) => line.state === "running" || line.state === "migrating");
   const unprotected = unprotectedOf(knowledge.master ?? knowledge.own);
@@ -131,7 +139,7 @@ export function waitingVms(reply: ServiceReply<VmKnowledge> | null, vms: VmsStat
   const knowledge = reply?.value ?? null;
   if (knowledge === null || vms === null || vms.waiting.length === 0) return [];
   const reasons = new Map(knowledge.master?.blocked.map(({ vm, reason }) => [vm, reason]));
-  const lines = new Map(vmLines(knowledge.own, knowledge.master).map((line) => [line.vm, line]));
+  const lines = new Map(linesOf(knowledge).map((line) => [line.vm, line]));
   const conflicts = new Map(knowledge.master?.diskConflicts?.map((each) => [each.vm, each]));
   return vms.waiting.map(({ vm, why }) => {
     const reason = reasons.get(vm);
@@ -168,7 +176,7 @@ export function degradedReplications(reply: ServiceReply<VmKnowledge> | null): P
   const waiting = new Set(
     master?.blocked.flatMap(({ vm, reason }) => (reason.code === "VM_NO_CURRENT_COPY" ? vm : [])),
   );
-  return vmLines(own, master).flatMap((line) => {
+  return linesOf(knowledge).flatMap((line) => {
     const lack = waiting.has(line.vm) ? null : copyProblemOf(line);
     const problems = [
       lack && { code: "replication_degraded" as const, ...lack },
@@ -201,7 +209,7 @@ export function unhealthyVms(reply: ServiceReply<VmKnowledge> | null): Problem[]
     (master ?? own).reports.some(({ copies }) =>
       copies.some(({ health, resets }) => health?.state === "failed" || resets !== undefined),
     );
-  return isAny ? healthProblems(vmLines(own, master)) : [];
+  return isAny ? healthProblems(linesOf(knowledge)) : [];
 }
 
 export function hostsThatLack(reply: ServiceReply<VmKnowledge> | null): Problem[] {
@@ -209,7 +217,7 @@ export function hostsThatLack(reply: ServiceReply<VmKnowledge> | null): Problem[
   if (knowledge === null) return [];
   const { offers } = knowledge.master ?? knowledge.own;
   if (offers === undefined || offers.lacking.length === 0) return [];
-  return lackProblems(vmLines(knowledge.own, knowledge.master));
+  return lackProblems(linesOf(knowledge));
 }
 
 export function leftoverDefinitions(reply: ServiceReply<VmKnowledge> | null): Problem[] {

@@ -4,7 +4,7 @@ import type { Bus } from "@quorate/runtime";
 import { z } from "zod";
 import { DevicesAnswerSchema, fetchDevices } from "./devices.ts";
 import { groupLines, GroupLineSchema } from "./groups.ts";
-import { vmLines } from "./lines.ts";
+import { linesOf } from "./lines.ts";
 import { fetchVmKnowledge } from "./requests.ts";
 
 export const VmDetailsSchema = DevicesAnswerSchema.extend({
@@ -15,9 +15,9 @@ export type VmDetails = z.infer<typeof VmDetailsSchema>;
 
 /** Throws QuorateError MACHINE_UNKNOWN. */
 export async function fetchVmDetails(bus: Bus, nodeId: NodeId, vm: string): Promise<VmDetails> {
-  const { own, master } = await fetchVmKnowledge(bus, nodeId);
-  if (!vmLines(own, master).some((line) => line.vm === vm))
+  const known = await fetchVmKnowledge(bus, nodeId, { vms: [vm] });
+  if (!linesOf(known).some((line) => line.vm === vm))
     throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
-  const groups = groupLines(own.groups).filter(({ members }) => members.includes(vm));
+  const groups = groupLines(known.own.groups).filter(({ members }) => members.includes(vm));
   return { vm, groups, ...(await fetchDevices(bus, nodeId, vm)) };
 }

@@ -26,6 +26,21 @@ export type DesiredState = VmRecord["wanted"];
 /** What one node knows about the cluster's VMs. */
 export type KnownVms = Extract<Answer<"failover-actuator", "machines">, { ok: true }>;
 
+/** What this node knows about the VMs, and what the master knows if it answered. */
+export interface VmKnowledge {
+  readonly own: KnownVms;
+  readonly master: KnownVms | null;
+}
+
+const LINES = new WeakMap<VmKnowledge, readonly VmLine[]>();
+
+/** Like `vmLines`, but computed once for all who read the same answers, as the parts of `status` do. */
+export function linesOf(known: VmKnowledge): readonly VmLine[] {
+  const lines = LINES.get(known) ?? vmLines(known.own, known.master);
+  LINES.set(known, lines);
+  return lines;
+}
+
 /** Returns all managed VMs, sorted by name. */
 export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
   const reports = (master ?? own).reports;
@@ -166,6 +181,7 @@ function byName<Of extends { vm: string }>(all: readonly Of[] = []): ReadonlyMap
   return new Map(all.map((each) => [each.vm, each]));
 }
 
+/** The answer has no merged records, because older hosts send, and older clients read, only the reports. */
 function newestOf(reports: readonly VmReport[]): ReadonlyMap<string, { node: NodeId; record: VmRecord }> {
   const newest = new Map<string, { node: NodeId; record: VmRecord }>();
   for (const { node, records } of reports) {

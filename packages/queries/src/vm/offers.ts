@@ -12,7 +12,9 @@ export function offersByVm(
   summary: OfferSummary | undefined,
 ): (vm: string, node: NodeId) => VmOffers | undefined {
   const lacks = new Map<string, UnmetRequirement[]>();
-  for (const { vms, ...lack } of summary?.lacking ?? [])
+  // The summary's order depends on which other VMs it covers.
+  const sorted = summary?.lacking.toSorted((left, right) => left.what.localeCompare(right.what, "en")) ?? [];
+  for (const { vms, ...lack } of sorted)
     for (const vm of vms) lacks.set(vm, [...(lacks.get(vm) ?? []), lack]);
   const unknown = new Map(summary?.unchecked.flatMap(({ nodes, vms }) => vms.map((vm) => [vm, nodes])));
   return (vm, node) => {

@@ -1,9 +1,9 @@
-import { EXIT_CODES, type NodeId, QuorateError } from "@quorate/contracts";
+import { EXIT_CODES, type NodeId, QuorateError, type VmFilter } from "@quorate/contracts";
 import type { Answer, Bus } from "@quorate/runtime";
 import { ASK_LIMIT_MS } from "../bus-client.ts";
 import { parseConfiguration } from "../configuration-file.ts";
 import type { VmList, VmPlan } from "./schema.ts";
-import { type KnownVms, vmLines } from "./lines.ts";
+import { type KnownVms, linesOf, type VmKnowledge } from "./lines.ts";
 
 /**
  * Runs `act`, and turns "unreachable" into MACHINES_OFF if VM management is off. No service answers VM requests then,
@@ -41,33 +41,55 @@ async function managesVms(bus: Bus, nodeId: NodeId): Promise<boolean> {
   }
 }
 
-async function requestVms(bus: Bus, node: NodeId): Promise<KnownVms> {
-  return await bus.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS);
+/** The filter for a caller that needs only what the hosts report about themselves. */
+export const NO_VMS: VmFilter = { vms: [] };
+
+/** Asks one node. An older version ignores the filter, so the answer may hold all VMs. */
+export async function requestVms(bus: Bus, node: NodeId, filter?: VmFilter): Promise<KnownVms> {
+  const request = filter === undefined ? {} : { filter };
+  return await bus.request("failover-actuator", "machines", node, request, ASK_LIMIT_MS);
 }
 
-/** Fetches this node's knowledge of the VMs, and the master's too if there is a master and it answers. */
-export async function fetchVmKnowledge(
-  bus: Bus,
-  nodeId: NodeId,
-): Promise<{ own: KnownVms; master: KnownVms | null }> {
-  const own = await requestVms(bus, nodeId);
+/**
+ * Fetches this node's knowledge of the VMs, and the master's too if there is a master and it answers. With a filter,
+ * only the lines of the VMs that it asks for are complete.
+ */
+export async function fetchVmKnowledge(bus: Bus, nodeId: NodeId, filter?: VmFilter): Promise<VmKnowledge> {
+  const own = await requestVms(bus, nodeId, filter);
   const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
   if (quorum.leader === null) return { own, master: null };
   if (quorum.leader === nodeId) return { own, master: own };
   try {
-    return { own, master: await requestVms(bus, quorum.leader) };
+    return { own, master: await requestVms(bus, quorum.leader, filter) };
   } catch (error) {
     if (error instanceof QuorateError) return { own, master: null };
     throw error;
   }
 }
 
-export function vmList({ own, master }: { own: KnownVms; master: KnownVms | null }): VmList {
+/**
+ * Like `fetchVmKnowledge`, for names that a user has typed. Unless each is the exact name of a VM, all VMs are fetched,
+ * so that the caller can match another spelling or suggest a similar name. `others` are fetched too, and need not exist.
+ */
+export async function fetchNamedVms(
+  bus: Bus,
+  nodeId: NodeId,
+  names: readonly string[],
+  others: readonly string[] = [],
+): Promise<VmKnowledge> {
+  const known = await fetchVmKnowledge(bus, nodeId, { vms: [...names, ...others] });
+  if (known.own.filtered === undefined && known.master?.filtered === undefined) return known;
+  const found = new Set(linesOf(known).map(({ vm }) => vm));
+  return names.every((name) => found.has(name)) ? known : fetchVmKnowledge(bus, nodeId);
+}
+
+export function vmList(known: VmKnowledge): VmList {
+  const { own, master } = known;
   const hosts = (master ?? own).reports.map(({ node, memoryMib, vcpus }) => ({ node, memoryMib, vcpus }));
   const { forgotten = [] } = master ?? own;
   return {
     ...(forgotten.length === 0 ? {} : { forgotten }),
-    machines: vmLines(own, master),
+    machines: [...linesOf(known)],
     hosts: hosts.toSorted((left, right) => left.node - right.node),
     masterKnown: master !== null,
   };

@@ -4,7 +4,7 @@ import { runningConfiguration } from "../configuration-file.ts";
 import { queryJournal } from "../journal-source.ts";
 import { type locateNode, takeSnapshot } from "../status/snapshot.ts";
 import { statusOf } from "../status/status.ts";
-import { vmLines } from "../vm/lines.ts";
+import { linesOf } from "../vm/lines.ts";
 import { advise, hostsInvolved } from "./accounts.ts";
 import { asJournal, type PeerLog, peerLogs, type TimeSpan } from "./peer-logs.ts";
 import { choose } from "./choose.ts";
@@ -76,7 +76,7 @@ export async function whyOf(
   const status = statusOf(snapshot);
   const { vm, host } = answer.subject;
   const known = snapshot.machines?.value;
-  const line = known == null ? undefined : vmLines(known.own, known.master).find((each) => each.vm === vm);
+  const line = known == null ? undefined : linesOf(known).find((each) => each.vm === vm);
   const now = line === undefined ? clusterNowText(status, host) : vmNowText(line);
   const wrongNow = about === undefined ? status.degraded.map(({ message }) => message) : [];
   return { ...answer, summary: { ...answer.summary, now }, wrongNow };

@@ -252,7 +252,7 @@ async function restoreVm(
     } catch (error) {
       // The node refuses to restore a VM twice, so the list shows whether the first request has restored it.
       if (!isRepeated) throw error;
-      const { own, master } = await fetchVmKnowledge(bus, bus.nodeId);
+      const { own, master } = await fetchVmKnowledge(bus, bus.nodeId, { vms: [vm] });
       const line = vmLines(own, master).find((each) => each.vm === vm);
       if (line === undefined) throw error;
       return { pending: line.pending === true, notes: "" };

@@ -8,7 +8,7 @@ import {
   type PlannedMove,
   QuorateError,
 } from "@quorate/contracts";
-import { failureJson, fetchVmKnowledge, type NodeDirs } from "@quorate/queries";
+import { failureJson, fetchVmKnowledge, NO_VMS, type NodeDirs } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { type CommandResult, failureText } from "../../output.ts";
 import { masterOf, moveVm } from "../vm/move.ts";
@@ -23,7 +23,7 @@ type Goal = { cause: "rebalance"; limit: number } | { cause: "undrain"; node: No
 
 /** Throws QuorateError if a host runs a version that neither plans such moves nor records why a VM has moved. */
 export async function refuseOlderHosts(bus: Bus, nodeId: NodeId): Promise<void> {
-  const { own } = await fetchVmKnowledge(bus, nodeId);
+  const { own } = await fetchVmKnowledge(bus, nodeId, NO_VMS);
   const reports = Object.fromEntries(own.reports.map((report) => [report.node, report]));
   const heard = own.reports.map(({ node }) => node).filter((node) => own.silent?.includes(node) !== true);
   const older = hostsWithout("vm-rules", heard, reports);

@@ -87,7 +87,9 @@ function hostAsTyped(nodeArg: string): string {
  */
 async function movesInProgressText(paths: NodeDirs, node: NodeId): Promise<string> {
   try {
-    const { own, master } = await withBus(paths, (bus, { nodeId }) => fetchVmKnowledge(bus, nodeId));
+    const { own, master } = await withBus(paths, (bus, { nodeId }) =>
+      fetchVmKnowledge(bus, nodeId, { vms: [], node }),
+    );
     const moving = vmLines(own, master).filter((line) => line.node === node && line.movingTo !== null);
     const sentences = moving.map(({ vm, movingTo, state }) => {
       const cancel = state === "migrating" ? ` To cancel it: quorate vm cancel ${quotedForShell(vm)}` : "";
@@ -142,7 +144,7 @@ async function waitUntilEmpty(
     let hasPrintedHint = false;
     const advised = new Set<string>();
     while (Date.now() < untilMs) {
-      const { own, master } = await fetchVmKnowledge(bus, nodeId);
+      const { own, master } = await fetchVmKnowledge(bus, nodeId, { vms: log.vms, node });
       const lines = vmLines(own, master);
       const failures = new Map(master?.table.map(({ vm, moveFailure }) => [vm, moveFailure]));
       for (const line of lines.filter((each) => log.has(each.vm) || isHere(each, node))) {

@@ -1,7 +1,7 @@
 /** What the commands for replicated disks share: the bus, their output, and the confirmation. */
 import { setTimeout as delay } from "node:timers/promises";
 import { type NodeId, printable, QuorateError } from "@quorate/contracts";
-import { fetchVmKnowledge, type NodeDirs, type VmLine, vmLines } from "@quorate/queries";
+import { fetchNamedVms, type NodeDirs, type VmLine, vmLines } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import type { CommandResult, Output } from "../../output.ts";
 import { terminalPrompt } from "../../prompt.ts";
@@ -47,8 +47,9 @@ export function linesText(lines: readonly string[]): string {
   return printable(lines.map((line) => `${line}\n`).join(""));
 }
 
-export async function fetchLines({ bus, nodeId }: Dialogue): Promise<VmLine[]> {
-  const { own, master } = await fetchVmKnowledge(bus, nodeId);
+/** The result may lack the lines of other VMs. */
+export async function fetchLines({ bus, nodeId }: Dialogue, names: readonly string[]): Promise<VmLine[]> {
+  const { own, master } = await fetchNamedVms(bus, nodeId, names);
   return vmLines(own, master);
 }
 
@@ -58,7 +59,7 @@ export async function forEachVm<Result>(
   names: readonly string[],
   act: (vm: string) => Promise<Result>,
 ): Promise<Result[]> {
-  const lines = await fetchLines(dialogue);
+  const lines = await fetchLines(dialogue, names);
   const vms = [...new Set(names.map((name) => lineOf(lines, name).vm))];
   const results: Result[] = [];
   for (const vm of vms) {

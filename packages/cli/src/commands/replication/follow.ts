@@ -17,10 +17,11 @@ export interface Followed {
 /** Throws QuorateError REQUEST_TIMEOUT once each VM is either complete or has stopped making progress. */
 export async function followCopies(dialogue: Dialogue, vms: readonly Followed[]): Promise<void> {
   const open = new Set(vms);
+  const names = vms.map(({ vm }) => vm);
   const beganMs = dialogue.nowMs();
   let lines: VmLine[] | null = null;
   for (; open.size > 0; await dialogue.sleep(open.size > 0 ? POLL_MS : 0)) {
-    lines = await fetchLines(dialogue).catch(unlessUnanswered);
+    lines = await fetchLines(dialogue, names).catch(unlessUnanswered);
     const nowMs = dialogue.nowMs();
     for (const each of open) {
       const line = lineIn(lines, each.vm);

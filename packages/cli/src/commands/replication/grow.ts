@@ -12,7 +12,7 @@ export async function growDisk(
   sizeBytes: number,
 ): Promise<CommandResult> {
   const { bus, nodeId } = dialogue;
-  const { vm } = lineOf(await fetchLines(dialogue), name);
+  const { vm } = lineOf(await fetchLines(dialogue, [name]), name);
   const request = (isDryRun: boolean) =>
     bus.request(
       "failover-actuator",

@@ -19,7 +19,7 @@ export async function restartVm(dialogue: Dialogue, vm: string, log: CopyLog): P
   let waits: string | null = null;
   for (const endMs = dialogue.nowMs() + RESTART_LIMIT_MS; dialogue.nowMs() < endMs; ) {
     await dialogue.sleep(POLL_MS);
-    const known = await fetchVmKnowledge(bus, nodeId).catch(unlessUnanswered);
+    const known = await fetchVmKnowledge(bus, nodeId, { vms: [vm] }).catch(unlessUnanswered);
     if (known === null) continue;
     const line = lineIn(vmLines(known.own, known.master), vm);
     if (line === undefined) continue;

@@ -7,7 +7,7 @@ import { type Dialogue, fetchLines, linesText, REPLICATION_LIMIT_MS } from "./di
 
 export async function useCopy(dialogue: Dialogue, name: string, host: string): Promise<CommandResult> {
   const { bus, nodeId } = dialogue;
-  const { vm, wanted } = lineOf(await fetchLines(dialogue), name);
+  const { vm, wanted } = lineOf(await fetchLines(dialogue, [name]), name);
   const node = await nodeNamed(bus, nodeId, host);
   const request = (isDryRun: boolean) =>
     bus.request(

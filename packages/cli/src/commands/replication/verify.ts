@@ -30,7 +30,7 @@ export async function verifyCopies(
   name: string,
   { wait }: { wait: boolean },
 ): Promise<CommandResult> {
-  const line = lineOf(await fetchLines(dialogue), name);
+  const line = lineOf(await fetchLines(dialogue, [name]), name);
   const { vm } = line;
   const worker = await dialogue.bus.request(
     SERVICE,
@@ -54,7 +54,7 @@ export async function verifyCopies(
 }
 
 export async function cancelVerification(dialogue: Dialogue, name: string): Promise<CommandResult> {
-  const { vm, replication } = lineOf(await fetchLines(dialogue), name);
+  const { vm, replication } = lineOf(await fetchLines(dialogue, [name]), name);
   const id = replicationOfStorage(replication?.storage ?? "");
   const hosts = (replication?.copies ?? []).filter(
     ({ node, state }) => state !== null && replication?.verification?.olderHosts?.includes(node) !== true,
@@ -74,7 +74,7 @@ export async function cancelVerification(dialogue: Dialogue, name: string): Prom
 
 export async function repairCopies(dialogue: Dialogue, name: string, host: string): Promise<CommandResult> {
   const { bus, nodeId } = dialogue;
-  const line = lineOf(await fetchLines(dialogue), name);
+  const line = lineOf(await fetchLines(dialogue, [name]), name);
   const { vm } = line;
   const keep = await nodeNamed(bus, nodeId, host);
   const request = (isDryRun: boolean) =>

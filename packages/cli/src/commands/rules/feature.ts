@@ -5,7 +5,7 @@ import {
   QuorateError,
   vmRuleSettings,
 } from "@quorate/contracts";
-import { fetchVmKnowledge, hostVersions } from "@quorate/queries";
+import { fetchVmKnowledge, hostVersions, NO_VMS } from "@quorate/queries";
 import { type Bus, QUORATE_VERSION } from "@quorate/runtime";
 
 /**
@@ -20,7 +20,7 @@ export async function requireVmRules(
   const inUse = new Set(rulesIn(before));
   if (rulesIn(after).every((rule) => inUse.has(rule))) return;
   const nodes = after.nodes.map(({ id }) => id).filter((node) => before.nodes.some(({ id }) => id === node));
-  const known = before.machines === undefined ? null : await fetchVmKnowledge(bus, nodeId);
+  const known = before.machines === undefined ? null : await fetchVmKnowledge(bus, nodeId, NO_VMS);
   // This node's copies count first, because an older master drops the features from the reports of newer hosts.
   const all = [...(known?.master?.reports ?? []), ...(known?.own.reports ?? [])];
   const reports = Object.fromEntries(all.map((report) => [report.node, report]));

@@ -1,6 +1,6 @@
 import { QuorateError, quotedForShell } from "@quorate/contracts";
 import { removeVmRules, vmsWithSection } from "@quorate/corosync-conf";
-import { fetchVmKnowledge, type NodeDirs, vmLines, groupLines } from "@quorate/queries";
+import { fetchNamedVms, type NodeDirs, vmLines, groupLines } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { configurationInForce } from "../config/change.ts";
 import { forgetRecord, vmNamed, withVms } from "../vm/vms.ts";
@@ -13,7 +13,7 @@ import { someNames } from "./rule-rows.ts";
  */
 export async function forgetVm(paths: NodeDirs, name: string): Promise<CommandResult> {
   const { vms, document, config } = await withVms(paths, async (bus, { nodeId }) => {
-    const { own, master } = await fetchVmKnowledge(bus, nodeId);
+    const { own, master } = await fetchNamedVms(bus, nodeId, [name]);
     return { vms: vmLines(own, master).map(({ vm }) => vm), ...(await configurationInForce(bus, nodeId)) };
   });
   const declared = vmsWithSection(document);

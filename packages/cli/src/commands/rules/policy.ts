@@ -2,19 +2,26 @@
 import { isDeepStrictEqual } from "node:util";
 import { type HostNames, type NodeId, QuorateError, quotedForShell, rulesOf } from "@quorate/contracts";
 import { vmsWithSection } from "@quorate/corosync-conf";
-import { fetchVmKnowledge, type KnownVms, type NodeDirs, type VmLine, vmLines } from "@quorate/queries";
+import {
+  fetchNamedVms,
+  fetchVmKnowledge,
+  type KnownVms,
+  type NodeDirs,
+  type VmLine,
+  vmLines,
+} from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { formatTable } from "../../table.ts";
 import { configurationInForce } from "../config/change.ts";
 import { pendingJson, pendingText, type Recorded } from "../vm/pending.ts";
-import { type Policies, policiesText, recordChange, vmNamed, withVms } from "../vm/vms.ts";
+import { type Policies, policiesText, prepareCommand, vmNamed, withVms } from "../vm/vms.ts";
 import { type ChangedRules, editRules, type RulesEdit, warningLines } from "./change-rules.ts";
 import { requireVmRules } from "./feature.ts";
 import { dryRunResult, policiesOf, policyChanges, ruleChanges } from "./policy-changes.ts";
 import { commitPolicy } from "./policy-commit.ts";
 import { rulesEdit } from "./policy-edit.ts";
-import type { RulesRequest } from "./rule-flags.ts";
+import { namesOtherVms, type RulesRequest } from "./rule-flags.ts";
 import { ruleRows } from "./rule-rows.ts";
 
 export interface PolicyRequest extends Pick<RulesRequest, "typed" | "clears"> {
@@ -71,7 +78,9 @@ async function planPolicy(
 ): Promise<Plan> {
   const setsPolicies = Object.keys(policies).length > 0;
   const setsRules = clears || Object.keys(typed).length > 0;
-  const known = await fetchVmKnowledge(bus, nodeId);
+  const known = await (namesOtherVms(typed)
+    ? fetchVmKnowledge(bus, nodeId)
+    : fetchNamedVms(bus, nodeId, [name]));
   const lines = vmLines(known.own, known.master);
   const vms = lines.map((line) => line.vm);
   // The configuration may have rules for a VM that does not exist. They can be changed and removed too.
@@ -84,7 +93,7 @@ async function planPolicy(
           line,
           policies,
           differs: !isInRecord(known, vm, policies),
-          commit: recordChange(bus, nodeId, known, line, policies),
+          commit: prepareCommand(bus, nodeId, known, line, policies),
         }
       : null;
   const edit = setsRules ? rulesEdit({ vm, typed, clears, vms }, line) : null;

@@ -25,6 +25,11 @@ export interface RulesRequest {
   readonly vms: readonly string[];
 }
 
+/** Whether a flag that takes the names of other VMs was given. */
+export function namesOtherVms(typed: TypedRules): boolean {
+  return VM_RULE_LIST.some(({ key, type }) => type.kind === "vms" && typed[key] !== undefined);
+}
+
 /** Throws QuorateError USAGE, MACHINE_UNKNOWN or NODE_UNKNOWN. */
 export function keyChangesOf(request: RulesRequest, config: ClusterConfig): KeyChanges {
   const changes: Record<string, string | null> = {};

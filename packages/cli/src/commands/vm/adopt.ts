@@ -15,6 +15,7 @@ import {
   QuorateError,
   quotedForShell,
 } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { type Answer, type Bus, issuer } from "@quorate/runtime";
 import type { NamingOutput } from "../../naming-output.ts";
 import type { Output, CommandResult } from "../../output.ts";
@@ -346,7 +347,7 @@ async function migrateAway(
   await until(
     `the master does not manage ${vm} yet`,
     async () => {
-      const { master } = await fetchVmKnowledge(bus, nodeId);
+      const { master } = await fetchVmKnowledge(bus, nodeId, { vms: [vm] });
       const entry = master?.table.find((each) => each.vm === vm);
       owner = entry?.owner ?? nodeId;
       const report = master?.reports.find(({ node }) => node === owner);
@@ -358,7 +359,7 @@ async function migrateAway(
   if (owner !== nodeId) return owner;
   await retryTransient(() => moveVm(paths, vm, String(step.to), print), ["MACHINE_UNKNOWN", "NOT_MASTER"]);
   await until(`${vm} runs on node ${step.to}, but Quorate cannot cut it off there yet`, async () => {
-    const { own, master } = await fetchVmKnowledge(bus, nodeId);
+    const { own, master } = await fetchVmKnowledge(bus, nodeId, { vms: [vm] });
     const line = vmLines(own, master).find((each) => each.vm === vm);
     const records = (master ?? own).reports.flatMap((report) =>
       report.node === step.to ? report.records : [],
@@ -370,14 +371,10 @@ async function migrateAway(
 }
 
 async function until(what: string, isDone: () => Promise<boolean>, limitMs = SETTLE_LIMIT_MS): Promise<void> {
-  const giveUpMs = performance.now() + limitMs;
-  while (!(await isDone())) {
-    if (performance.now() >= giveUpMs)
-      throw new QuorateError(
-        "REQUEST_TIMEOUT",
-        `${what}.`,
-        "Look at `quorate vm list`, then run this command again.",
-      );
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+  if (await poll(isDone, { everyMs: POLL_MS, limitMs })) return;
+  throw new QuorateError(
+    "REQUEST_TIMEOUT",
+    `${what}.`,
+    "Look at `quorate vm list`, then run this command again.",
+  );
 }

@@ -1,4 +1,4 @@
-import { fetchVmKnowledge, vmLines, type NodeDirs } from "@quorate/queries";
+import { fetchNamedVms, vmLines, type NodeDirs } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
 import { lineOf, withVms } from "./vms.ts";
@@ -6,7 +6,7 @@ import { lineOf, withVms } from "./vms.ts";
 /** Prints the definition from which the VM starts next, in a form that `vm define` accepts again. */
 export async function dumpDefinition(paths: NodeDirs, name: string): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
-    const { own, master } = await fetchVmKnowledge(bus, nodeId);
+    const { own, master } = await fetchNamedVms(bus, nodeId, [name]);
     const { vm } = lineOf(vmLines(own, master), name);
     const { xml } = await bus.request("failover-actuator", "machine-export", nodeId, { vm }, DEFINE_LIMIT_MS);
     return { json: { vm, xml }, text: xml.endsWith("\n") ? xml : `${xml}\n` };

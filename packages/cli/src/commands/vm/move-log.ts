@@ -19,6 +19,11 @@ export class MoveLog {
     this.#beganMs = beganMs;
   }
 
+  /** The VMs about which something was printed. */
+  get vms(): string[] {
+    return [...this.#printed.keys()];
+  }
+
   has(vm: string): boolean {
     return this.#printed.has(vm);
   }

@@ -3,7 +3,7 @@ import {
   ASK_LIMIT_MS,
   groupWarnings,
   type KnownVms,
-  fetchVmKnowledge,
+  fetchNamedVms,
   stateText,
   type VmLine,
   vmLines,
@@ -39,7 +39,7 @@ export async function moveVm(
 ): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
     const to = await nodeNamed(bus, nodeId, wanted);
-    const known = await fetchVmKnowledge(bus, nodeId);
+    const known = await fetchNamedVms(bus, nodeId, [name]);
     const lines = vmLines(known.own, known.master);
     const { vm, node: from } = lineOf(lines, name);
     refuseWithoutHost(lineOf(lines, name), known.master);
@@ -61,7 +61,7 @@ export async function moveVm(
     const show = `See: quorate vm show ${quotedForShell(vm)}`;
     let [begun, activeMs] = [false, began];
     for (; performance.now() - activeMs < IDLE_LIMIT_MS; await delay(POLL_MS)) {
-      const { own, master } = await fetchVmKnowledge(bus, nodeId);
+      const { own, master } = await fetchNamedVms(bus, nodeId, [vm]);
       const line = lineOf(vmLines(own, master), vm);
       const entry = master?.table.find((each) => each.vm === vm);
       const nowMs = performance.now();
@@ -133,7 +133,7 @@ function refuseWithoutHost({ vm, wanted, blocked }: VmLine, master: KnownVms | n
 /** Cancels a VM's live migration, and waits until it is known on which host the VM continues. */
 export async function cancelMove(paths: NodeDirs, name: string): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
-    const known = await fetchVmKnowledge(bus, nodeId);
+    const known = await fetchNamedVms(bus, nodeId, [name]);
     const { vm, node } = lineOf(vmLines(known.own, known.master), name);
     const quotedName = quotedForShell(vm);
     const leader = (await masterOf(bus, nodeId)).node;
@@ -151,7 +151,7 @@ export async function cancelMove(paths: NodeDirs, name: string): Promise<Command
       ASK_LIMIT_MS,
     );
     for (const endMs = performance.now() + CANCEL_LIMIT_MS; performance.now() < endMs; await delay(POLL_MS)) {
-      const { own, master } = await fetchVmKnowledge(bus, nodeId);
+      const { own, master } = await fetchNamedVms(bus, nodeId, [vm]);
       const line = lineOf(vmLines(own, master), vm);
       if (line.movingTo !== null || master?.table.some((each) => each.vm === vm) !== true) continue;
       if (line.node === to) {

@@ -1,4 +1,4 @@
-import { ASK_LIMIT_MS } from "@quorate/queries";
+import { ASK_LIMIT_MS, NO_VMS, requestVms } from "@quorate/queries";
 import type { NodeId } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
@@ -29,6 +29,6 @@ export async function nodeToAsk(bus: Bus, own: NodeId, node: NodeId): Promise<No
   if (node === own) return own;
   const { quorum } = await bus.request("quorum-evaluator", "status", own, {}, ASK_LIMIT_MS);
   if (quorum.leader !== null && quorum.view.members.some((member) => member.node === node)) return node;
-  const { recorded } = await bus.request("failover-actuator", "machines", own, {}, ASK_LIMIT_MS);
+  const { recorded } = await requestVms(bus, own, NO_VMS);
   return recorded === undefined ? node : own;
 }

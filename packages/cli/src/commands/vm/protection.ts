@@ -1,5 +1,14 @@
-import { ASK_LIMIT_MS, fetchVmKnowledge, vmLines, type NodeDirs, unprotectedOf } from "@quorate/queries";
+import {
+  ASK_LIMIT_MS,
+  fetchNamedVms,
+  fetchVmKnowledge,
+  requestVms,
+  vmLines,
+  type NodeDirs,
+  unprotectedOf,
+} from "@quorate/queries";
 import { isOutcomeUnknown, type NodeId, QuorateError } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { type Bus, issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { lineOf, withVms } from "./vms.ts";
@@ -32,7 +41,7 @@ export async function protectVms(
   const hint = `For example: quorate vm ${isWanted ? "protect" : "unprotect"} web1`;
   if (all === names.length > 0) throw new QuorateError("USAGE", "Name VMs, or say --all.", hint);
   return withVms(paths, async (bus, { nodeId }) => {
-    const { own, master } = await fetchVmKnowledge(bus, nodeId);
+    const { own, master } = await (all ? fetchVmKnowledge(bus, nodeId) : fetchNamedVms(bus, nodeId, names));
     const lines = vmLines(own, master);
     const named = all
       ? lines.filter(({ state }) => state !== "stopped")
@@ -130,15 +139,16 @@ async function awaitHost(
   vms: readonly string[],
   isWanted: boolean,
 ): Promise<string[]> {
-  const endMs = performance.now() + LIMIT_MS;
-  for (;;) {
-    const { report } = await bus.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS);
+  let left = vms;
+  const isDone = async () => {
+    const { report } = await requestVms(bus, node, { vms });
     const reached = isWanted
       ? report?.records.filter(({ unprotected }) => unprotected === undefined)
       : report?.copies.filter(({ unprotected }) => unprotected === true);
     const done = new Set(reached?.map(({ vm }) => vm));
-    const left = vms.filter((vm) => !done.has(vm));
-    if (left.length === 0 || performance.now() >= endMs) return left;
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+    left = vms.filter((vm) => !done.has(vm));
+    return left.length === 0;
+  };
+  await poll(isDone, { everyMs: POLL_MS, limitMs: LIMIT_MS });
+  return [...left];
 }

@@ -1,4 +1,4 @@
-import { fetchVmKnowledge, vmLines, matchName, type NodeDirs, groupLines } from "@quorate/queries";
+import { fetchNamedVms, vmLines, matchName, type NodeDirs, groupLines } from "@quorate/queries";
 import { QuorateError, quotedForShell, type Reason, VmIdSchema } from "@quorate/contracts";
 import { renameVmInRules, vmsWithSection } from "@quorate/corosync-conf";
 import { issuer } from "@quorate/runtime";
@@ -21,7 +21,7 @@ export async function renameVm(paths: NodeDirs, name: string, to: string): Promi
   const { vm, recorded, isRepeated, isInGroups, isInRules } = await withVms(
     paths,
     async (bus, { nodeId }) => {
-      const { own, master } = await fetchVmKnowledge(bus, nodeId);
+      const { own, master } = await fetchNamedVms(bus, nodeId, [name], [to]);
       const lines = vmLines(own, master);
       const names = lines.map((line) => line.vm);
       // After an interrupted rename only the new name is left.

@@ -1,7 +1,7 @@
 /** What `vm start` and `vm stop` print. They return once the command is stored, so it says what will happen. */
 import { type DiskConflict, type NodeId, quotedForShell, VM_RULE_DEFAULTS } from "@quorate/contracts";
 import { durationText } from "@quorate/corosync-conf";
-import { type KnownVms, type VmLine, vmLines } from "@quorate/queries";
+import { linesOf, type VmKnowledge, type VmLine, vmLines } from "@quorate/queries";
 import { linesText } from "../replication/dialogue.ts";
 import { pendingText } from "./pending.ts";
 
@@ -15,12 +15,13 @@ interface Sent {
 
 /** `known` is from before the commands were sent. */
 export function startStopText(
-  { own, master }: { own: KnownVms; master: KnownVms | null },
+  known: VmKnowledge,
   sent: readonly Sent[],
   { wanted, isSingle }: { wanted: Wanted; isSingle: boolean },
 ): string {
   if (sent.length === 0) return "Quorate manages no VMs.\n";
-  const lines = new Map(vmLines(own, master).map((line) => [line.vm, line]));
+  const { own, master } = known;
+  const lines = new Map(linesOf(known).map((line) => [line.vm, line]));
   // Either this node or the master may be the first to learn of an earlier command.
   const wantedHere = new Map(vmLines(own, null).map((line) => [line.vm, line.wanted]));
   const isDone = ({ vm }: Sent) =>

@@ -1,11 +1,11 @@
 /** `quorate vm start` and `quorate vm stop`. */
 import { QuorateError } from "@quorate/contracts";
-import { fetchVmKnowledge, type NodeDirs, type VmLine, vmLines } from "@quorate/queries";
+import { fetchNamedVms, fetchVmKnowledge, linesOf, type NodeDirs, type VmLine } from "@quorate/queries";
 import type { CommandResult } from "../../output.ts";
 import { stoppedAt } from "./outcomes.ts";
 import { pendingJson } from "./pending.ts";
 import { startStopText, type Wanted } from "./start-stop-text.ts";
-import { lineOf, recordChange, withVms } from "./vms.ts";
+import { lineOf, prepareCommand, withVms } from "./vms.ts";
 
 type Ordered = Pick<VmLine, "vm" | "prio" | "rules">;
 
@@ -20,15 +20,15 @@ export async function startOrStop(
     throw new QuorateError("USAGE", message, `Run quorate vm ${verb} NAME, or quorate vm ${verb} --all`);
   }
   return withVms(paths, async (bus, { nodeId }) => {
-    const known = await fetchVmKnowledge(bus, nodeId);
-    const lines = vmLines(known.own, known.master);
+    const known = await (all ? fetchVmKnowledge(bus, nodeId) : fetchNamedVms(bus, nodeId, names));
+    const lines = linesOf(known);
     const inOrder = inStartOrder(all ? lines : [...new Set(names.map((name) => lineOf(lines, name)))]);
     // The master holds a VM back only for those whose command it already has.
     const chosen = wanted === "running" ? inOrder : inOrder.toReversed();
     const machines: { vm: string; node: number; wanted: Wanted; pending?: true }[] = [];
     const commands = chosen.map((line) => ({
       ...line,
-      send: recordChange(bus, nodeId, known, line, { wanted }),
+      send: prepareCommand(bus, nodeId, known, line, { wanted }),
     }));
     // A VM that is as wanted gets the command too, because that clears its count of restarts.
     for (const { vm, keeper, send } of commands) {

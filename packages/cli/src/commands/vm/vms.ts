@@ -5,10 +5,11 @@ import {
   forgottenNote,
   failbackText,
   fetchDevices,
+  fetchNamedVms,
   fetchVmKnowledge,
   healthText,
   keptCopiesNotes,
-  type KnownVms,
+  type VmKnowledge,
   lostNetwork,
   type VmLine,
   vmLines,
@@ -87,7 +88,7 @@ export async function listVms(paths: NodeDirs, hosts: HostNames): Promise<Comman
 
 export async function showVm(paths: NodeDirs, wanted: string, hosts: HostNames): Promise<CommandResult> {
   return withVms(paths, async (bus, { nodeId }) => {
-    const { own, master } = await fetchVmKnowledge(bus, nodeId);
+    const { own, master } = await fetchNamedVms(bus, nodeId, [wanted]);
     const line = lineOf(vmLines(own, master), wanted);
     const instances = new VmStates(own, master).instancesOf(line.vm, (master ?? own).reports);
     const groups = groupLines(own.groups).filter(({ members }) => members.includes(line.vm));
@@ -197,15 +198,15 @@ export interface Policies {
 }
 
 /**
- * Checks a change of a VM's record, and returns the function that makes it: through the cluster's records, or else at
- * the VM's host.
+ * Checks a command for a VM, and returns the function that sends it: to this node if the cluster's records are in use,
+ * or else to the VM's host. On the bus, a command has the released name `machine-wish`.
  */
-export function recordChange(
+export function prepareCommand(
   bus: Bus,
   nodeId: NodeId,
-  { own, master }: { own: KnownVms; master: KnownVms | null },
+  { own, master }: VmKnowledge,
   { vm, node: owner, keeper: recordHolder }: VmLine,
-  desired: Policies & { wanted?: DesiredState },
+  command: Policies & { wanted?: DesiredState },
 ): () => Promise<Recorded> {
   const asked = own.recorded === undefined ? recordHolder : nodeId;
   if (own.recorded === undefined && owner !== null && owner !== recordHolder) {
@@ -215,7 +216,7 @@ export function recordChange(
       `Try again when it has arrived: quorate vm show ${quotedForShell(vm)}`,
     );
   }
-  const { wanted = null, prio = null, move = null, relocateAfterMs } = desired;
+  const { wanted = null, prio = null, move = null, relocateAfterMs } = command;
   if (typeof relocateAfterMs === "number") requireRelocateAfter((master ?? own).reports);
   const body = { vm, wanted, prio, move, relocateAfterMs, by: issuer() };
   const send = async (isRepeated: boolean) => {
@@ -243,10 +244,10 @@ export function policiesText({ prio, move, relocateAfterMs }: Policies): string 
 /** Shuts a VM down and stops managing it. The text says what will happen, because only the command is awaited. */
 export async function forgetRecord(paths: NodeDirs, name: string): Promise<CommandResult & { json: object }> {
   return withVms(paths, async (bus, { nodeId }) => {
-    const known = await fetchVmKnowledge(bus, nodeId);
+    const known = await fetchNamedVms(bus, nodeId, [name]);
     const line = lineOf(vmLines(known.own, known.master), name);
     const wanted = "undefined";
-    const recorded = await recordChange(bus, nodeId, known, line, { wanted })();
+    const recorded = await prepareCommand(bus, nodeId, known, line, { wanted })();
     const { vm } = line;
     const node = recorded?.node ?? line.keeper;
     const kept = keptCopiesNotes(line);

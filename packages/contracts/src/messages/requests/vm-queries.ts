@@ -14,6 +14,7 @@ import { FailbackWaitSchema, MovePlanSchema, REBALANCE_MOVES_MAXIMUM } from "../
 import { VmDevicesSchema } from "../../vm/devices.ts";
 import { DiskConflictSchema } from "../../vm/disks.ts";
 import { FeatureInUseSchema } from "../../vm/features.ts";
+import { VmFilterSchema } from "../../vm/filter.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { OfferSummarySchema } from "../../vm/offers.ts";
 import { FencingNoteSchema } from "../../vm/portals.ts";
@@ -26,6 +27,11 @@ import { answer, verb } from "./verb.ts";
 const RelocationNotesSchema = z.array(z.object({ vm: VmIdSchema, notes: z.array(z.string()) })).optional();
 
 const vmsShape = () => ({
+  /**
+   * Set if the request's filter was applied; older versions ignore it. `problems` is then empty, and `watchdog`,
+   * `featuresInUse` and `startGuardGap` are missing. `namesLikeHosts` are the names of all VMs that `readsAsHost`.
+   */
+  filtered: z.object({ namesLikeHosts: z.array(z.string()) }).optional(),
   /** Versions that do not compare VMs' needs with hosts' offers omit this. */
   offers: OfferSummarySchema.optional(),
   /**
@@ -114,8 +120,11 @@ const vmsShape = () => ({
 });
 
 export const VM_QUERIES = {
-  /** Returns all that this node knows about VMs. It fails with MACHINES_OFF if there is no `machines` section. */
-  machines: verb(() => ({ request: z.object({}), answer: answer(vmsShape()) })),
+  /** Returns what this node knows about VMs. It fails with MACHINES_OFF if there is no `machines` section. */
+  machines: verb(() => ({
+    request: z.object({ filter: VmFilterSchema.optional() }),
+    answer: answer(vmsShape()),
+  })),
   /** Lists the domains in this host's libvirt that Quorate does not manage. */
   "machine-discover": verb(() => ({
     request: z.object({}),

@@ -1,6 +1,7 @@
 /** Explains why VMs with `failback` are not on a host that they prefer. It changes nothing. */
 import { type FailbackWait, type NodeId, quotedForShell, type VmId } from "@quorate/contracts";
 import { forecastContext, newestRecord } from "../queries.ts";
+import type { VmSelection } from "../query-context.ts";
 import { entryNamed } from "../readiness.ts";
 import {
   type Balancing,
@@ -12,10 +13,16 @@ import {
 import { failbackDelay, isPlacedByOperator, retryAtUs } from "./delays.ts";
 import { healthyHosts, unsettledVm, whyNoPlan, whyStays } from "./optional-moves.ts";
 
-export function failbackWaits(state: RelocatorState, nowUs: number): Map<VmId, FailbackWait> {
+export function failbackWaits(
+  state: RelocatorState,
+  nowUs: number,
+  vms?: VmSelection,
+): Map<VmId, FailbackWait> {
   const { masterState, quorumStatus } = state;
   const waits = new Map<VmId, FailbackWait>();
-  const rules = state.config.policy.rules?.filter(({ failback }) => failback === true) ?? [];
+  const rules =
+    state.config.policy.rules?.filter(({ vm, failback }) => failback === true && vms?.has(vm) !== false) ??
+    [];
   const balancing = masterState?.balancing;
   if (masterState === null || quorumStatus === null || balancing === undefined || rules.length === 0)
     return waits;

@@ -1,15 +1,18 @@
 import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
-import { migrationOf, restartOf } from "@quorate/core-vm";
+import { migrationOf, restartOf, type VmsLoop } from "@quorate/core-vm";
 import { masterTerm } from "./confirm-off.ts";
-import type { VmComponents } from "../components.ts";
+
+interface CancelDeps {
+  readonly vmLoop: Pick<VmsLoop, "master" | "cluster" | "toMaster">;
+}
 
 /** Cancels a VM's live migration, or a pending request for one. This runs on the master. */
 export function cancelMigration(
-  components: VmComponents,
+  deps: CancelDeps,
   { vm, by }: { vm: VmId; by?: Issuer | undefined },
 ): { from: NodeId; to: NodeId } {
-  masterTerm(components);
-  const { master, cluster } = components.vmLoop;
+  masterTerm(deps);
+  const { master, cluster } = deps.vmLoop;
   const state = master.stateOf(vm);
   const from = state?.owner ?? null;
   const to = migrationOf(state)?.to ?? master.requestedTargetOf(vm);
@@ -27,6 +30,6 @@ export function cancelMigration(
       `Let the migration go on, or shut the VM down: quorate vm stop ${quotedForShell(vm)}`,
     );
   }
-  components.vmLoop.toMaster({ kind: "cancel-move", vm, by });
+  deps.vmLoop.toMaster({ kind: "cancel-move", vm, by });
   return { from, to };
 }

@@ -1,12 +1,22 @@
 import { type Issuer, type NodeId, QuorateError } from "@quorate/contracts";
+import type { MasterReader, VmsLoop } from "@quorate/core-vm";
 import type { Bus } from "@quorate/runtime";
-import type { VmComponents } from "../components.ts";
 
 /** How long to wait for each other host to say whether it still receives the node's heartbeats. */
 const REQUEST_TIMEOUT_MS = 800;
 
-export function masterTerm(components: VmComponents): number {
-  const { term } = components.vmLoop.master;
+interface MasterDeps {
+  readonly vmLoop: { readonly master: Pick<MasterReader, "term"> };
+}
+
+interface ConfirmOffDeps {
+  readonly vmLoop: Pick<VmsLoop, "master" | "toMaster">;
+  otherNodes(): NodeId[];
+}
+
+/** Throws QuorateError NOT_MASTER. */
+export function masterTerm(deps: MasterDeps): number {
+  const { term } = deps.vmLoop.master;
   if (term !== null) return term;
   throw new QuorateError("NOT_MASTER", "This node is not the master.", "Ask the master: quorate nodes");
 }
@@ -17,20 +27,18 @@ export function masterTerm(components: VmComponents): number {
  */
 export async function confirmOff(
   bus: Bus,
-  components: VmComponents,
+  deps: ConfirmOffDeps,
   { node, by }: { node: NodeId; by?: Issuer | undefined },
 ) {
-  const term = masterTerm(components);
-  refuseUnlessOff(components, node);
-  await refuseIfHeard(bus, components, node);
+  const term = masterTerm(deps);
+  refuseUnlessOff(deps, node);
+  await refuseIfHeard(bus, deps, node);
   // During those requests this node may have lost the mastership, or received a heartbeat from the host.
-  if (masterTerm(components) !== term) throw mayBeOn(node, "Another node became master meanwhile.");
-  refuseUnlessOff(components, node);
-  const waited = Object.entries(components.vmLoop.master.blocked).filter(([, reason]) =>
-    isAbout(reason, node),
-  );
-  components.vmLoop.toMaster({ kind: "confirm-off", node, by });
-  const { master } = components.vmLoop;
+  if (masterTerm(deps) !== term) throw mayBeOn(node, "Another node became master meanwhile.");
+  refuseUnlessOff(deps, node);
+  const waited = Object.entries(deps.vmLoop.master.blocked).filter(([, reason]) => isAbout(reason, node));
+  deps.vmLoop.toMaster({ kind: "confirm-off", node, by });
+  const { master } = deps.vmLoop;
   const { blocked } = master;
   const placed: { vm: string; to: NodeId }[] = [];
   const left: { vm: string; reason: NonNullable<(typeof blocked)[string]> }[] = [];
@@ -47,8 +55,8 @@ function isAbout({ facts }: { facts?: Record<string, unknown> | undefined }, nod
   return facts?.["node"] === node;
 }
 
-function refuseUnlessOff(components: VmComponents, node: NodeId): void {
-  const why = components.vmLoop.master.whyNotOff(node);
+function refuseUnlessOff(deps: ConfirmOffDeps, node: NodeId): void {
+  const why = deps.vmLoop.master.whyNotOff(node);
   if (why !== null) throw mayBeOn(node, why);
 }
 
@@ -56,9 +64,9 @@ function refuseUnlessOff(components: VmComponents, node: NodeId): void {
  * Refuses if the node answers, or if any other host receives its heartbeats: it may be cut off from the master only.
  * Silence proves nothing, so in that case the operator's confirmation decides.
  */
-async function refuseIfHeard(bus: Bus, components: VmComponents, node: NodeId): Promise<void> {
+async function refuseIfHeard(bus: Bus, deps: ConfirmOffDeps, node: NodeId): Promise<void> {
   await Promise.all(
-    components.otherNodes().map(async (other) => {
+    deps.otherNodes().map(async (other) => {
       const peers = await bus
         .request("membership", "status", other, {}, REQUEST_TIMEOUT_MS)
         .then((answer) => answer.peers.peers)

@@ -1,10 +1,29 @@
 import { type Issuer, QuorateError, quotedForShell, type VmId, type VmRecord } from "@quorate/contracts";
-import { afterCommand } from "@quorate/core-vm";
+import { afterCommand, type Inventory, type VmsLoop } from "@quorate/core-vm";
 import { missingText } from "../inventory/desired-state-reconciler.ts";
-import type { VmComponents } from "../components.ts";
-import { basisOf, confirmation, recordCommand, replicaIfNeeded } from "./record-command.ts";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
+import type { Definitions } from "../inventory/definitions.ts";
+import {
+  type BasisDeps,
+  basisOf,
+  type CommitDeps,
+  confirmation,
+  recordCommand,
+  type ReplicaDeps,
+  replicaIfNeeded,
+} from "./record-command.ts";
 
-interface VmChanges {
+type CommandDeps = BasisDeps &
+  ReplicaDeps &
+  CommitDeps & {
+    readonly vmLoop: Pick<VmsLoop, "host" | "toHost">;
+    readonly inventory: Pick<Inventory, "find" | "reports">;
+    readonly records: Pick<ClusterRecords, "prepare" | "hasDefinition">;
+    readonly definitions: Pick<Definitions, "text">;
+  };
+
+/** The body of the request `machine-wish`. Null leaves a field as it is. */
+interface Command {
   readonly wanted: VmRecord["wanted"] | null;
   readonly prio: number | null;
   readonly move: VmRecord["move"] | null;
@@ -13,44 +32,44 @@ interface VmChanges {
 }
 
 /**
- * Starts, stops or forgets a VM, or sets its policies. Without the cluster's records, this works only on the VM's own
- * host.
+ * Stores a command that starts, stops or forgets a VM, or sets its policies.
+ * Without the cluster's records, this works only on the VM's own host.
  */
-export async function changeDesiredState(components: VmComponents, vm: VmId, changes: VmChanges) {
-  const { wanted, prio, move, relocateAfterMs, by = null } = changes;
+export async function acceptCommand(deps: CommandDeps, vm: VmId, command: Command) {
+  const { wanted, prio, move, relocateAfterMs, by = null } = command;
   const settings = {
     ...(wanted === null ? {} : { wanted }),
     ...(prio === null ? {} : { prio }),
     ...(move === null ? {} : { move }),
     ...(relocateAfterMs === undefined ? {} : { relocateAfterMs }),
   };
-  if (!(await components.records.prepare())) {
+  if (!(await deps.records.prepare())) {
     const {
       placement: _placement,
       revision: _revision,
       released: _released,
       ...stored
-    } = ownRecord(components, vm);
-    refuseSecondInstance(components, stored, wanted);
-    components.vmLoop.toHost({ kind: "define", record: { ...stored, ...settings }, by });
+    } = ownRecord(deps, vm);
+    refuseSecondInstance(deps, stored, wanted);
+    deps.vmLoop.toHost({ kind: "define", record: { ...stored, ...settings }, by });
     return {};
   }
-  const replica = await replicaIfNeeded(components);
-  const [entry] = await recordCommand(components, "command", async () => {
-    const { stored, desired: before, current } = basisOf(components, vm, replica);
+  const replica = await replicaIfNeeded(deps);
+  const [entry] = await recordCommand(deps, "command", async () => {
+    const { stored, desired: before, current } = basisOf(deps, vm, replica);
     if (current === undefined || current.record.wanted === "undefined") throw unknownVm(vm);
-    refuseSecondInstance(components, current.record, wanted);
+    refuseSecondInstance(deps, current.record, wanted);
     const desired = afterCommand(stored, before, { by, settings });
-    return [{ desired, xml: (await missingText(components, desired)) ?? null }] as const;
+    return [{ desired, xml: (await missingText(deps, desired)) ?? null }] as const;
   });
-  return { recorded: await confirmation(components, entry) };
+  return { recorded: await confirmation(deps, entry) };
 }
 
 export function unknownVm(vm: VmId): QuorateError {
   return new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
 }
 
-function ownRecord({ inventory, vmLoop: { host } }: VmComponents, vm: VmId): VmRecord {
+function ownRecord({ inventory, vmLoop: { host } }: CommandDeps, vm: VmId): VmRecord {
   const found = inventory.find(vm);
   const record = host.vms[vm]?.record ?? null;
   if (found === undefined || found.record.wanted === "undefined") throw unknownVm(vm);
@@ -60,12 +79,12 @@ function ownRecord({ inventory, vmLoop: { host } }: VmComponents, vm: VmId): VmR
 }
 
 function refuseSecondInstance(
-  components: VmComponents,
+  deps: CommandDeps,
   record: Pick<VmRecord, "vm" | "wanted">,
-  wanted: VmChanges["wanted"],
+  wanted: Command["wanted"],
 ): void {
   const { vm } = record;
-  const past = components.inventory.reports.find(({ copies }) =>
+  const past = deps.inventory.reports.find(({ copies }) =>
     copies.some((instance) => instance.vm === vm && instance.placement === null),
   );
   if (past === undefined || wanted !== "running" || record.wanted !== "stopped") return;

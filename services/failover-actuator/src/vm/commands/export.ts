@@ -1,26 +1,35 @@
-import { QuorateError, type VmId } from "@quorate/contracts";
+import { type NodeId, QuorateError, type VmId } from "@quorate/contracts";
+import type { Inventory } from "@quorate/core-vm";
 import type { VmDefinition } from "@quorate/host";
 import { withLibvirtNetworks } from "@quorate/host/resources";
 import { exportFirmware } from "../firmware/commands.ts";
-import type { VmComponents } from "../components.ts";
-import { replicaIfNeeded } from "./record-command.ts";
+import type { FirmwareSync } from "../firmware/firmware-sync.ts";
+import type { Definitions } from "../inventory/definitions.ts";
+import { type ReplicaDeps, replicaIfNeeded } from "./record-command.ts";
+
+type ExportDeps = ReplicaDeps & {
+  readonly inventory: Pick<Inventory, "find">;
+  readonly definitions: Pick<Definitions, "find">;
+  readonly firmware: FirmwareSync;
+  otherNodes(): NodeId[];
+};
 
 /** Returns a VM's newest record and the text of its definition, from any owner, even one that has failed. */
-export async function exportVm(components: VmComponents, vm: VmId, withFirmware?: "newest" | "stored") {
-  const replica = await replicaIfNeeded(components);
-  const stored = components.inventory.find(vm, replica);
+export async function exportVm(deps: ExportDeps, vm: VmId, withFirmware?: "newest" | "stored") {
+  const replica = await replicaIfNeeded(deps);
+  const stored = deps.inventory.find(vm, replica);
   if (stored === undefined || stored.record.wanted === "undefined")
     throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
   const { node, record } = stored;
-  const { xml, parsed } = await components.definitions.find(record.definition, [
-    ...new Set([node, ...components.otherNodes()]),
+  const { xml, parsed } = await deps.definitions.find(record.definition, [
+    ...new Set([node, ...deps.otherNodes()]),
   ]);
   return {
     node,
     record,
     xml: withLibvirtNetworks(xml),
     ...(withFirmware !== undefined && parsed !== null
-      ? { firmware: await exportFirmware(components.firmware, xml, withFirmware) }
+      ? { firmware: await exportFirmware(deps.firmware, xml, withFirmware) }
       : {}),
     ...(parsed === null ? {} : { parts: partsOf(parsed) }),
   };

@@ -1,12 +1,15 @@
 import { setImmediate } from "node:timers/promises";
-import type { MoveGoal } from "@quorate/core-vm";
-import type { VmComponents } from "../components.ts";
+import type { MasterReader, MoveGoal } from "@quorate/core-vm";
 import { masterTerm } from "./confirm-off.ts";
 
+interface PlanMovesDeps {
+  readonly vmLoop: { readonly master: Pick<MasterReader, "term" | "planMoves"> };
+}
+
 /** Answers `machine-plan-moves`. This process renews leases, so it handles its other events after each planned move. */
-export async function answerPlanMoves(components: VmComponents, goal: MoveGoal) {
-  masterTerm(components);
-  const planning = components.vmLoop.master.planMoves(goal);
+export async function answerPlanMoves(deps: PlanMovesDeps, goal: MoveGoal) {
+  masterTerm(deps);
+  const planning = deps.vmLoop.master.planMoves(goal);
   for (;;) {
     const step = planning.next();
     if (step.done === true) return { plan: step.value };

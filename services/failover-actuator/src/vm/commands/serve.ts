@@ -1,4 +1,10 @@
-import { type Issuer, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import {
+  type FeatureInUse,
+  type Issuer,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+} from "@quorate/contracts";
 import { refusalsToUnprotect } from "@quorate/core-vm";
 import { type Bus, type BusSubscription, monotonicUs } from "@quorate/runtime";
 import { confirmOff, masterTerm } from "./confirm-off.ts";
@@ -7,7 +13,15 @@ import { describe } from "./describe.ts";
 import { describeDevices } from "./describe-devices.ts";
 import { discover } from "./discover.ts";
 import { exportVm } from "./export.ts";
-import { serveFirmware } from "../firmware/commands.ts";
+import { recordsInUse } from "./records-in-use.ts";
+import { namesWithSpacesInUse } from "../compat/blank-names.ts";
+import { vmRulesInUse } from "../compat/vm-rules.ts";
+import { webServersInUse } from "../compat/web-servers.ts";
+import { gatedPortsInUse } from "../gates/port-marks.ts";
+import { replicatedVms } from "../replication/describe-replications.ts";
+import { reservedLunsInUse } from "../storage/reserved-luns.ts";
+import { storageKindsInUse } from "../storage/vm-storage.ts";
+import { firmwareInUse, serveFirmware } from "../firmware/commands.ts";
 import type { VmComponents } from "../components.ts";
 import { serveFenceTest } from "../storage/serve-fence-test.ts";
 import { serveOffers } from "../offers/serve-offers.ts";
@@ -17,15 +31,20 @@ import { serveVerification } from "../verification/serve-verification.ts";
 import { storageCatalog } from "../storage/describe-storages.ts";
 import { answerPlanMoves } from "./plan-moves.ts";
 import { renameVm } from "./rename.ts";
-import { changeDesiredState } from "./desired-state.ts";
+import { acceptCommand } from "./desired-state.ts";
 import { cancelMigration } from "./cancel-migration.ts";
 
 /** Serves the VM requests of operators and of other nodes. */
 export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] {
   const service = "failover-actuator";
   const definer = new Definer(components);
+  const described = {
+    ...components,
+    replicatedVms: () => replicatedVms(components),
+    featuresInUse: () => featuresInUse(components),
+  };
   return [
-    bus.serve(service, "machines", () => describe(components)),
+    bus.serve(service, "machines", ({ filter }) => describe(described, filter)),
     bus.serve(service, "machine-storages", ({ withCatalog }) => ({
       probes: components.storages.probes,
       ...(withCatalog ? { catalog: storageCatalog(components) } : {}),
@@ -45,7 +64,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
       return kept.length === 0 ? answer : { ...answer, warnings: [...(answer.warnings ?? []), ...kept] };
     }),
     bus.serve(service, "machine-define-check", (request) => definer.check(request)),
-    bus.serve(service, "machine-wish", ({ vm, ...changes }) => changeDesiredState(components, vm, changes)),
+    bus.serve(service, "machine-wish", ({ vm, ...command }) => acceptCommand(components, vm, command)),
     bus.serve(service, "machine-protection", (request) => protect(components, request)),
     bus.serve(service, "machine-move", (request) => move(components, request)),
     bus.serve(service, "machine-rename", (request) => renameVm(components, request)),
@@ -63,6 +82,21 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     }),
     bus.serve(service, "machine-plan-moves", ({ goal }) => answerPlanMoves(components, goal)),
     bus.serve(service, "machine-plan-network", (loss) => planForNetwork(components, loss)),
+  ];
+}
+
+/** What an earlier version could not handle, and therefore prevents a downgrade. */
+function featuresInUse(components: VmComponents): FeatureInUse[] {
+  const { inventory, definitions } = components;
+  return [
+    ...namesWithSpacesInUse(inventory),
+    ...recordsInUse(components.vmLoop.cluster, inventory),
+    ...gatedPortsInUse(components),
+    ...webServersInUse(components),
+    ...reservedLunsInUse(definitions.storageConfig),
+    ...storageKindsInUse(inventory, definitions),
+    ...vmRulesInUse(components.config().machines),
+    ...firmwareInUse(components.firmware, inventory),
   ];
 }
 

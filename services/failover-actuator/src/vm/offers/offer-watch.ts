@@ -138,13 +138,15 @@ export class OfferWatch {
     return summariseOffers([{ ...needs, keys }], this.#hostOffers());
   }
 
-  /** Which hosts could start each managed VM by its newest definition. */
-  summary(): OfferSummary {
-    const needs = this.#managed().map((stored) => ({
+  /** Which hosts could start each managed VM, or each of `vms`, by its newest definition. */
+  summary(vms?: ReadonlySet<string>): OfferSummary {
+    const selected = this.#managed().filter(({ record }) => vms?.has(record.vm) !== false);
+    const needs = selected.map((stored) => ({
       ...this.#needsOf(stored, stored.record.definition),
       isUnsaved: !this.#options.firmware.isSaved(stored),
     }));
     const offers = this.#hostOffers();
+    if (vms !== undefined) return summariseOffers(needs, offers);
     // The summary is cached, because the console and monitoring ask every few seconds and it rarely changes.
     const basis = basisOf(offers, needs);
     if (this.#summary?.basis !== basis) this.#summary = { basis, value: summariseOffers(needs, offers) };

@@ -1,27 +1,17 @@
 import type { FeatureInUse } from "@quorate/contracts";
-import { isDone, withDesired } from "@quorate/core-vm";
-import type { VmComponents } from "../components.ts";
-
-/** The VMs that the cluster's records show differently from the hosts' reports. Undefined: the records are not in use. */
-export function recordedVms({ records, inventory }: VmComponents) {
-  if (!records.isInUse) return undefined;
-  const all = inventory.ofHosts("saved");
-  return Object.entries(records.desired).flatMap(([vm, desired]) => {
-    const stored = all.get(vm);
-    const current = withDesired(stored, desired);
-    return current === stored ? [] : [{ ...current, isDone: isDone(stored, desired) }];
-  });
-}
+import { type ClusterReader, type Inventory, withDesired } from "@quorate/core-vm";
 
 /**
  * Lists what prevents a downgrade. An earlier version reads only the hosts' own records, so it would lose the commands
  * that they lack. A command that is applied but unconfirmed would be applied again after the next upgrade, and
  * overwrite later changes.
  */
-export function recordsInUse({ records, inventory, vmLoop }: VmComponents): FeatureInUse[] {
+export function recordsInUse(
+  { nodes, desired: records }: Pick<ClusterReader, "nodes" | "desired">,
+  inventory: Pick<Inventory, "ofHosts">,
+): FeatureInUse[] {
   const all = inventory.ofHosts("saved");
-  const { nodes } = vmLoop.cluster;
-  const open = Object.entries(records.desired).flatMap(([vm, desired]) => {
+  const open = Object.entries(records?.vms ?? {}).flatMap(([vm, desired]) => {
     const stored = all.get(vm);
     // A host that was removed never confirms anything, and an earlier version does not start the VMs that it alone can run.
     const isWaiting = !desired.isConfirmed && nodes.includes(withDesired(stored, desired).node);

@@ -1,0 +1,98 @@
+/** The part of the answer to the request `machines` that is about this host. */
+import type { Reason, ReceivedReason } from "@quorate/contracts";
+import type { VmsLoop } from "@quorate/core-vm";
+import type { ConfiguredWatchdog } from "../fencing/configured-watchdog.ts";
+import type { PowerDevices } from "../fencing/power-devices.ts";
+import type { GuardWatch } from "../outside/guard-watch.ts";
+import type { PortalWatch } from "../watchers/portal-watch.ts";
+import type { RunningWatch } from "../watchers/running-watch.ts";
+
+interface ProblemSource {
+  readonly problems: readonly ReceivedReason[];
+}
+
+export interface HostDeps {
+  readonly vmLoop: Pick<VmsLoop, "host">;
+  readonly watchdog: Pick<ConfiguredWatchdog, "timeoutMs" | "problem">;
+  readonly devices: Pick<PowerDevices, "configured" | "problemOf">;
+  readonly guard: Pick<GuardWatch, "gap">;
+  readonly running: Pick<RunningWatch, "problem" | "portProblems">;
+  readonly portals: Pick<PortalWatch, "problems">;
+  readonly storages: ProblemSource;
+  readonly storage: ProblemSource;
+  readonly firmware: ProblemSource;
+  readonly replicated: { readonly drbdWatch: ProblemSource };
+}
+
+export function describeHost(deps: HostDeps) {
+  return {
+    watchdog: watchdogOf(deps),
+    startGuardGap: deps.guard.gap,
+    problems: [
+      ...problemsOf(deps),
+      ...watchdogProblems(deps),
+      ...deps.storages.problems,
+      ...deps.firmware.problems,
+      ...deps.portals.problems(),
+      ...runningProblems(deps),
+      ...deps.running.portProblems,
+      ...deps.storage.problems,
+      ...deps.replicated.drbdWatch.problems,
+      ...deviceProblems(deps),
+    ],
+  };
+}
+
+function watchdogOf({ vmLoop: { host }, watchdog }: HostDeps) {
+  const { timeoutMs } = watchdog;
+  if (host.watchdog === null && timeoutMs !== null && watchdog.problem() !== null)
+    return { timeoutMs, state: "missing" as const };
+  const timeoutUs = host.watchdog?.timeoutUs ?? host.config.watchdogUs;
+  if (timeoutUs === null) return null;
+  const state = host.starving ? ("starving" as const) : ("armed" as const);
+  return { timeoutMs: timeoutUs / 1000, state: host.watchdog === null ? ("idle" as const) : state };
+}
+
+function watchdogProblems({ watchdog, vmLoop: { host } }: HostDeps): Reason[] {
+  const problem = watchdog.problem();
+  // If arming was attempted, the failed operation already reports the problem.
+  const isTried = Object.keys(host.failedSteps).some((name) => name.startsWith("watchdog/"));
+  if (problem === null || isTried) return [];
+  return [
+    { code: problem.code, message: `${problem.message} ${problem.hint}`, facts: { subject: "watchdog" } },
+  ];
+}
+
+/** While this problem lasts, a new snapshot goes unnoticed, and a restart could roll the VM's disk back. */
+function runningProblems({ running: { problem } }: HostDeps): Reason[] {
+  if (problem === null || problem.code === "HYPERVISOR_DOWN") return [];
+  const message = `It is not known which VMs run here: ${problem.message} ${problem.hint}`;
+  return [{ code: problem.code, message, facts: { subject: "running" } }];
+}
+
+/** The operations that are currently failing, sorted by key. */
+function problemsOf(deps: HostDeps): ReceivedReason[] {
+  return Object.entries(deps.vmLoop.host.failedSteps)
+    .sort(([left], [right]) => (left < right ? -1 : 1))
+    .map(([subject, { error, failures }]) => ({
+      code: error.code,
+      message: `${vmOf(subject)}${error.message} ${error.hint}`,
+      facts: { subject, failures },
+    }));
+}
+
+/** Returns the name of the VM in an operation's key as a message prefix, or an empty string. */
+function vmOf(subject: string): string {
+  const vm = /^(?:copy|storage|cancel|probe|reboot|clock):([^/]+)\//.exec(subject)?.[1];
+  return vm === undefined ? "" : `${vm}: `;
+}
+
+/** The power devices that this host could not use as master. They are reported before a host has to be fenced. */
+function deviceProblems(deps: HostDeps): Reason[] {
+  return deps.devices.configured.flatMap((device) => {
+    const error = deps.devices.problemOf(device);
+    if (error === null) return [];
+    const message = `The power device of node ${device.node} cannot be used from here: ${error.message} ${error.hint}`;
+    return [{ code: error.code, message, facts: { subject: `power-device/${device.node}` } }];
+  });
+}
