@@ -12,12 +12,18 @@ services:
     network_mode: host
     # The supervisor signals and identifies processes by pid, so exited processes must be reaped.
     init: true
+    environment:
+      # Real-time scheduling and locked programs for the processes that renew leases.
+      QUORATE_REAL_TIME: "${QUORATE_REAL_TIME:-yes}"
     cap_drop: [ALL]
     cap_add:
       # Needed for addresses, nftables and resetting the sockets of a dead route.
       - NET_ADMIN
       # ARP and NDP use raw sockets.
       - NET_RAW
+      # Needed for QUORATE_REAL_TIME.
+      - SYS_NICE
+      - IPC_LOCK
       # The rest are for a managed service's ports below 1024, files of other users, and signals to a service that has
       # changed its user.
       - NET_BIND_SERVICE

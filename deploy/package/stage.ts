@@ -47,6 +47,10 @@ export async function stage({ root, tree, node, architecture, release }: Plan): 
   for (const name of ["quorate.service", "quorate-gates.service", "quorate-witness.service"]) {
     save(`usr/lib/systemd/system/${name}`, readFileSync(join(units, name)));
   }
+  save(
+    "usr/lib/systemd/system/system.slice.d/10-quorate.conf",
+    readFileSync(join(units, "system-slice.conf")),
+  );
   save("usr/share/bash-completion/completions/quorate", await cliOutput("completion", "bash"));
   save("usr/share/zsh/vendor-completions/_quorate", await cliOutput("completion", "zsh"));
   save("usr/share/fish/vendor_completions.d/quorate.fish", await cliOutput("completion", "fish"));

@@ -96,6 +96,7 @@ export function snapshot(parts: Partial<Snapshot> = {}): Snapshot {
     journal: { answers: true, problem: null },
     crashes: [],
     renewal: null,
+    renewalGuarantees: [],
     notifyProblems: [],
     config: parseConfiguration(CLUSTER_CONF, "cluster.conf").config,
     configText: CLUSTER_CONF,

@@ -63,6 +63,9 @@ init() { # the arguments of boot
       "  address $address/24" '  bridge_ports eth0' '  bridge_stp off' '  bridge_fd 0' > etc/network/interfaces
     # There is no console to log in at.
     ln -s /dev/null etc/systemd/system/console-getty.service
+    # Several nodes with real-time priority would starve the computer that they share. A test can ask for it in node.env.
+    mkdir etc/systemd/system/quorate.service.d
+    printf '%s\n' '[Service]' 'Environment=QUORATE_REAL_TIME=no' > etc/systemd/system/quorate.service.d/lab.conf
   fi
   mount -t proc proc proc
   # /proc/sys is read-only except for /proc/sys/net, which shows the settings of the reader's own network namespace.

@@ -83,6 +83,8 @@ export async function bootHost(record: LabRecord, host: HostRecord, runDir: stri
       env: {
         PATH: hostPath(record.root),
         LANG: "C.UTF-8",
+        // Several nodes with real-time priority could starve the computer that they share.
+        QUORATE_REAL_TIME: process.env["QUORATE_LAB_REAL_TIME"] ?? "no",
         LAB_HOST_DIR: directory,
         LAB_HOST_NAME: host.name,
         LAB_ROOT: record.root,

@@ -154,6 +154,14 @@ describe("the check of a running cluster", () => {
     expect(checkCluster(checked)).toMatchObject([{ host: "b", remedy: startGuardGap, isFatal: false }]);
   });
 
+  it("notes a host whose renewals are not protected", () => {
+    const renewalGaps = [{ name: "protected memory", detail: "Set MemoryMin." }];
+    const checked = checkedAfter(
+      edited("b", ({ status }) => ({ status: status && { ...status, renewalGaps } })),
+    );
+    expect(checkCluster(checked)).toMatchObject([{ host: "b", remedy: "Set MemoryMin.", isFatal: false }]);
+  });
+
   it("counts what could not be checked as a fault", () => {
     const unreached = checkCluster(checkedAfter((hosts) => hosts.delete("c")));
     expect(unreached).toMatchObject([{ code: "HOST_UNREACHABLE", host: "10.0.0.3", isFatal: true }]);

@@ -73,6 +73,7 @@ export { replicateNotes } from "./vm/replicate-hint.ts";
 export { lackText, lackWithRemedy, offerNotes } from "./vm/offers.ts";
 export { parseDuration, parseMoment } from "./parse-time.ts";
 export { storeNotifyProblems } from "./notify-problems.ts";
+export { type RealTimeState, storeRealTimeState } from "./real-time-state.ts";
 export { storeRollingRestartProblem } from "./rolling-restart-problem.ts";
 export {
   snapshotOver,

@@ -1,6 +1,12 @@
 import { accessSync, constants, existsSync, readdirSync, readFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
-import { type NodeId, QuorateError, SERVICES, type ServiceName } from "@quorate/contracts";
+import {
+  type NodeId,
+  QuorateError,
+  REAL_TIME_PRIORITIES,
+  SERVICES,
+  type ServiceName,
+} from "@quorate/contracts";
 import { installedVersion } from "@quorate/runtime";
 import { type NodeSettings, readNodeSettings } from "./node-flags.ts";
 
@@ -12,6 +18,8 @@ export interface Program {
   environment: Record<string, string>;
   /** Whether leases and gates depend on the process. It then gets priority when the CPUs are busy. */
   urgent: boolean;
+  /** The priority of an urgent process, if real-time scheduling is on. */
+  realTimePriority?: number;
   /** How much the kernel may delay the process's timers. Incoming I/O still wakes it at once. */
   timerSlackUs?: number;
   /** True for Quorate's own services, whose successor can load while the old process still works. */
@@ -94,6 +102,7 @@ export function nodePrograms(paths: ProgramPaths): Program[] {
     // By default Go lets 4 MB of garbage accumulate. With this GOGC it is 1 MB.
     environment: { GOMAXPROCS: "1", GOGC: "25", GOMEMLIMIT: "64MiB" },
     urgent: true,
+    realTimePriority: REAL_TIME_PRIORITIES.leases,
     // After each message Go's monitor thread polls every 20 us, which caused half of the server's wake-ups.
     timerSlackUs: 5000,
     hasSuccessors: false,
@@ -104,6 +113,7 @@ export function nodePrograms(paths: ProgramPaths): Program[] {
     const entry = serviceEntry(service);
     const urgent = !BACKGROUND_SERVICES.includes(service);
     const { flags, environment } = nodeSettings({ urgent });
+    const realTimePriority = REAL_TIME_PRIORITIES[service === "failover-actuator" ? "gates" : "leases"];
     return {
       name: service,
       command: process.execPath,
@@ -115,6 +125,7 @@ export function nodePrograms(paths: ProgramPaths): Program[] {
         ...environment,
       },
       urgent,
+      ...(urgent ? { realTimePriority } : {}),
       hasSuccessors: true,
       // A service whose bundle is unchanged is replaced too, because it would keep reporting the previous version.
       content: () => [installedVersion(), process.env["QUORATE_LOG_LEVEL"] ?? "", ...programFiles(entry)],

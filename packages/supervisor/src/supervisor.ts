@@ -18,6 +18,7 @@ import {
 import { evacuate } from "./evacuate.ts";
 import { rotateLogs } from "./log-file.ts";
 import { type NodeRunOptions, preflight, runFiles, writeRunFiles } from "./preflight.ts";
+import { protectRenewals, type RenewalProtection } from "./renewal-protection.ts";
 import { restartOutdated } from "./restart-outdated.ts";
 import { keepStandby } from "./standby.ts";
 import { waitForStopRequest } from "./stop-request.ts";
@@ -64,10 +65,12 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   const decisions = new DecisionRecorder({ service: "supervisor", node, runDir });
   const events = new EventPublisher({ bus, service: "supervisor", runDir, logger, decisions });
   const ends = new Map<string, string>();
+  let protection: RenewalProtection | null = null;
   const supervised = programs.map(
     (program) =>
       new SupervisedProcess(program, options, {
         started(name, identity, previous) {
+          protection?.refresh();
           const facts = { process: name };
           if (previous === null) {
             const reason: Reason = { code: "node_start", message: `${name} started (pid ${identity.pid}).` };
@@ -85,6 +88,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
           events.publish("node", "process_adopted", { old: pid, new: pid, reason, facts: { process: name } });
         },
         renewed(name, { pid }, previous) {
+          protection?.refresh();
           const message = `${name} (pid ${previous}) was replaced by a new process (pid ${pid}) without an interruption.`;
           const reason: Reason = { code: "process_renewed", message };
           const facts = { process: name };
@@ -123,6 +127,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
     logger.info({ code: reason.code }, reason.message);
     decisions.record({ reason });
   };
+  protection = protectRenewals(supervised, runDir, recordReason);
   const adopted = supervised.filter((one) => running.has(one.program.name));
   const { clusterName, tokenMs } = config;
   const restartControl = new AbortController();
@@ -148,6 +153,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
     decisions.close();
     clearInterval(poll);
     await bus.close();
+    protection.end();
     return;
   }
   events.publish("node", "node_stopped", {
@@ -163,6 +169,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   standbyControl.abort();
   await leave(bus, options, request.issuer, logger);
   await stopAll(supervised);
+  protection.end();
   decisions.close();
   await stopJournal(supervised);
   clearInterval(poll);

@@ -56,6 +56,11 @@ export const SUPERVISOR_DECISIONS = {
     rule: "A process that exits is restarted at once, and with increasing delays if it keeps exiting.",
     otherwise: "If the process had not exited, it would not have been restarted.",
   },
+  real_time_limit: {
+    weight: "notable",
+    rule: "A process that renews leases runs before any guest, but only while it uses at most half a core, and an eighth of the host.",
+    otherwise: "If it had used less CPU time, it would have kept its real-time priority.",
+  },
   signal: {
     weight: "important",
     rule: "A clean stop: the node hands over the master role, leaves the cluster, tells the other nodes and ends.",

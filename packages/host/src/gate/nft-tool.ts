@@ -30,8 +30,18 @@ export class NftTool {
   constructor(context: HostContext, answerTimeoutMs: number) {
     this.#context = context;
     this.#answerTimeoutMs = answerTimeoutMs;
-    this.#session = new ToolSession(context, { tool: "nft", arguments: ["-i"], findMarkerError });
-    this.#terse = new ToolSession(context, { tool: "nft", arguments: ["-t", "-i"], findMarkerError });
+    this.#session = new ToolSession(context, {
+      tool: "nft",
+      arguments: ["-i"],
+      isUrgent: true,
+      findMarkerError,
+    });
+    this.#terse = new ToolSession(context, {
+      tool: "nft",
+      arguments: ["-t", "-i"],
+      isUrgent: true,
+      findMarkerError,
+    });
   }
 
   get starts(): number {

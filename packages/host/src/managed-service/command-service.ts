@@ -1,7 +1,6 @@
 import { spawn } from "node:child_process";
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
-import { getPriority } from "node:os";
 import path from "node:path";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { QuorateError } from "@quorate/contracts";
@@ -104,9 +103,7 @@ class CommandService implements ManagedService {
       throw startFailed(command, `its log ${logFile ?? "/dev/null"} cannot be opened`, error);
     });
     try {
-      // Quorate's raised scheduling priority is meant for failovers, so the service must not inherit it.
-      const nicer = String(Math.max(0, -getPriority()));
-      const script = ["sh", "-c", START_SERVICE_SCRIPT, "sh", pidFile, command, nicer];
+      const script = ["sh", "-c", START_SERVICE_SCRIPT, "sh", pidFile, command];
       const [file, rest] = toolCommand(this.#context, script);
       const child = spawn(file, rest, {
         detached: true,

@@ -23,6 +23,7 @@ export function createIpTool(context: HostContext, options: readonly string[] = 
   const session = new ToolSession(context, {
     tool: "ip",
     arguments: [...options, "-j", "-force", "-batch", "-"],
+    isUrgent: true,
     findMarkerError(text, mark) {
       const start = text.lastIndexOf(`Object "${mark}" is unknown`);
       const whole = start >= 0 && /^[^\n]*\nCommand failed [^\n]*\n$/.test(text.slice(start));

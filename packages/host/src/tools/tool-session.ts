@@ -1,5 +1,6 @@
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import type { Readable, Writable } from "node:stream";
+import { REAL_TIME_PRIORITIES, REAL_TIME_VARIABLE } from "@quorate/contracts";
 import { serialQueue } from "@quorate/contracts/jobs";
 import type { HostContext } from "./host-context.ts";
 import { toolCommand, toolEnvironment, toolFailed, toolMissing } from "./run-tool.ts";
@@ -13,6 +14,8 @@ export type SessionAnswer =
 export interface ToolSessionOptions {
   readonly tool: string;
   readonly arguments: readonly string[];
+  /** Set for a tool that a renewal or a takeover waits for. It gets the failover-actuator's real-time priority. */
+  readonly isUrgent?: true;
   /**
    * Returns the offset at which the tool's error about the unknown command `mark` begins, at the very end of the
    * output, or undefined if that error is incomplete. Use a plain search: compiling a regular expression per line would
@@ -43,6 +46,12 @@ const LINES_PER_PROCESS = 500;
  * while it is still starting, and no line would ever be answered.
  */
 const START_MS = 2_000;
+
+/**
+ * No child inherits real-time scheduling, so the tool's shell asks for it. The tool also runs if that is refused. It
+ * needs no CPU allowance, because it is killed when it does not answer in time.
+ */
+const TAKE_REAL_TIME = `chrt --rr --reset-on-fork --pid ${REAL_TIME_PRIORITIES.gates} $$ 2>/dev/null; `;
 
 /**
  * A long-lived tool that reads commands line by line from a pipe, so that a command needs no process start.
@@ -146,8 +155,9 @@ export class ToolSession {
     this.#starts += 1;
     this.#linesOfProcess = 0;
     const tool = this.#options.tool;
+    const isRealTime = this.#options.isUrgent === true && process.env[REAL_TIME_VARIABLE] === "yes";
     // Errors and listings share one pipe, so that they arrive in the order in which the tool wrote them.
-    const script = 'exec "$0" "$@" 2>&1';
+    const script = `${isRealTime ? TAKE_REAL_TIME : ""}exec "$0" "$@" 2>&1`;
     const [file, rest] = toolCommand(this.#context, ["sh", "-c", script, tool, ...this.#options.arguments]);
     // HOME cannot be a directory, so the tool writes no history file.
     const environment = { ...toolEnvironment(), HOME: "/dev/null" };

@@ -19,6 +19,8 @@ const LIMIT_MS = 400_000;
 const LOGIN = [
   ...["env", "-i", "HOME=/root", "USER=root", "LANG=C.UTF-8", "TERM=dumb", "SHELL=/bin/sh"],
   "PATH=/run/typed:/usr/sbin:/usr/bin:/sbin:/bin",
+  // Several nodes with real-time priority would starve the computer that they share.
+  "QUORATE_REAL_TIME=no",
 ];
 
 export class DockerHost extends ShellHost {

@@ -26,7 +26,7 @@ export async function moveIntoContainer(
   await host.run(`cd /root
 cp quorate/deploy/compose/compose.yaml quorate/deploy/compose/compose.${rights}.yaml .
 echo "${OVERRIDE}" > compose.override.yaml
-printf '%s\\n' QUORATE_NODE_ID=${host.id} COMPOSE_FILE=compose.yaml:compose.${rights}.yaml:compose.override.yaml > .env
+printf '%s\\n' QUORATE_NODE_ID=${host.id} QUORATE_REAL_TIME=no COMPOSE_FILE=compose.yaml:compose.${rights}.yaml:compose.override.yaml > .env
 systemctl stop quorate
 docker-compose up -d`);
 }

@@ -47,6 +47,9 @@ const MEMORY_MIB = 4096;
 const CHECKOUT = "/root/quorate";
 /** The address of eth1 in the image. Only QEMU's own network stack reaches it. */
 const LOGIN_ADDRESS = "192.0.2.15";
+/** Under emulation the node needs much of the host's only CPU. A test can ask for real-time priority in node.env. */
+const NO_REAL_TIME = `mkdir /etc/systemd/system/quorate.service.d
+printf '[Service]\\nEnvironment=QUORATE_REAL_TIME=no\\n' > /etc/systemd/system/quorate.service.d/lab.conf`;
 
 export type EmulatedHostPlan = {
   /** A number up to 999 that no other host of the test bed has. */
@@ -242,6 +245,7 @@ echo InitiatorName=iqn.2026-01.com.example:${name} > /etc/iscsi/initiatorname.is
 echo 'checkout ${CHECKOUT} 9p ro,trans=virtio,msize=512000,cache=mmap 0 0' >> /etc/fstab
 mount ${CHECKOUT}
 ln -s ${CHECKOUT}/${node} /usr/local/bin/node
+${NO_REAL_TIME}
 cat > /etc/network/interfaces.d/vmbr0 <<END
 auto vmbr0
 iface vmbr0 inet static

@@ -36,6 +36,7 @@ import { readNotifyProblems } from "../notify-problems.ts";
 import { readRollingRestartProblem, type RollingRestartProblem } from "../rolling-restart-problem.ts";
 import { askJournal, type JournalAnswer } from "../journal-source.ts";
 import type { VmKnowledge } from "../vm/lines.ts";
+import { readRenewalGuarantees } from "./renewal-guarantees.ts";
 
 export interface NodeDirs {
   runDir?: string | undefined;
@@ -89,6 +90,8 @@ export interface Snapshot {
   crashes: CrashRecording[];
   /** Why a rolling restart left old processes running, or null if it did not. */
   renewal: RollingRestartProblem | null;
+  /** Whether busy CPUs or a shortage of memory can delay a renewal. */
+  renewalGuarantees: ReportMessage["guarantees"];
   /** Why notifications are not delivered. */
   notifyProblems: ReceivedReason[];
   journal: Pick<JournalAnswer, "answers" | "problem">;
@@ -213,6 +216,7 @@ export async function snapshotOver(
     stateFreeBytes: freeSpaceBytes(stateDir),
     crashes: crashRecordings(stateDir),
     renewal: readRollingRestartProblem(runDir),
+    renewalGuarantees: readRenewalGuarantees(runDir),
     // What a journal that has ended left behind may no longer be so.
     notifyProblems: journal.answers ? readNotifyProblems(runDir) : [],
     journal: { answers: journal.answers, problem: journal.problem },

@@ -110,7 +110,11 @@ export function statusOf(snapshot: Snapshot): Status {
     machines: vmsStatus(snapshot.machines),
     disarmedUntil: quorum?.disarmedUntil ?? config?.disarmedUntil ?? null,
     degraded: [],
-    guarantees: [...(report?.guarantees ?? []), ...vmGuarantees(snapshot.machines)],
+    guarantees: [
+      ...(report?.guarantees ?? []),
+      ...vmGuarantees(snapshot.machines),
+      ...snapshot.renewalGuarantees,
+    ],
     reason: quorum?.reason ?? null,
     ages: {
       quorum: snapshot.quorum.ageMs,

@@ -47,6 +47,8 @@ export function findHost(
   }
   if (facts.status?.startGuardGap !== undefined)
     note("STATE_MISSING", host, "has no start guard in force", facts.status.startGuardGap);
+  for (const { name, detail } of facts.status?.renewalGaps ?? [])
+    note("STATE_MISSING", host, `has no ${name} in force`, detail);
   if (facts.drbdModule?.startsWith("8.4.") === false) {
     const what = `has the module of DRBD ${facts.drbdModule} installed: after a boot, its copies of replicated disks do not attach`;
     fault("TOOL_MISSING", host, what, "Quorate needs the kernel's own DRBD 8.4: apt-get remove drbd-dkms");

@@ -21,6 +21,8 @@ const InterfacesSchema = z.array(
   }),
 );
 
+const RENEWAL_GUARANTEES = ["real-time scheduling", "protected memory"];
+
 const StatusSchema = z.object({
   summary: z.string(),
   cluster: z.string(),
@@ -171,6 +173,9 @@ function readStatus(text: string): ClusterStatus | null {
     ],
     fencingNotes: status.machines?.fencingNotes ?? [],
     startGuardGap: status.guarantees?.find(({ name, inForce }) => name === "start guard" && !inForce)?.detail,
+    renewalGaps: (status.guarantees ?? []).filter(
+      ({ name, inForce }) => RENEWAL_GUARANTEES.includes(name) && !inForce,
+    ),
     degraded: status.degraded.map(({ code, message, facts }) => {
       const about = typeof facts?.node === "number" ? { node: facts.node } : {};
       return { code, message, remedy: facts?.remedy ?? null, ...about };
