@@ -10,6 +10,7 @@ import {
   type Replication,
   ReplicationSchema,
   type VmId,
+  type VmRecord,
 } from "@quorate/contracts";
 import type { DesiredVms } from "../cluster/cluster-vms.ts";
 import { desiredOf } from "../desired.ts";
@@ -109,8 +110,10 @@ export class RecordsCache {
   /** Whether there is any evidence that the cluster has records, even if no config-distributor answers. */
   get mayExist(): boolean {
     if (this.#ref !== null || this.#isStoredHere) return true;
-    const reports = Object.values(this.#loop.cluster.reports);
-    return reports.some(({ records }) => records.some(({ applied = 0 }) => applied > 0));
+    const { reports, replica } = this.#loop.cluster;
+    const wasCommanded = ({ applied = 0 }: VmRecord) => applied > 0;
+    if (replica.some(({ record }) => wasCommanded(record))) return true;
+    return Object.values(reports).some(({ records }) => records.some(wasCommanded));
   }
 
   /** Whether the text of this definition is stored with the VM's entry. */
@@ -161,11 +164,13 @@ export class RecordsCache {
   /** Returns when to read again after a read has ended, or null to wait for the next master or commit. */
   afterRead({ leader, term }: Mastership, hasFailed: boolean): number | null {
     if (leader === null) return null;
-    const { node, desired } = this.#loop.cluster;
+    const { node, desired, members = [node], reports } = this.#loop.cluster;
     // A new master may commit the same state as its predecessor, and then no notice causes another read.
     if (!hasFailed && (desired?.term ?? term) >= term) return null;
     if (leader !== node) return RETRY_MS;
-    if (!hasFailed || (this.mayExist && !this.hasOldHosts)) return MASTER_RETRY_MS;
+    // A read fails at once if the config-distributor is down, before any report could show that there are records.
+    const isUnknown = members.some((member) => reports[member] === undefined);
+    if (!hasFailed || ((this.mayExist || isUnknown) && !this.hasOldHosts)) return MASTER_RETRY_MS;
     // With hosts of an earlier version the records cannot be read, so the master proceeds without them. That loses
     // nothing, because a downgrade is refused while an owner lacks a command.
     this.#loop.toMaster({ kind: "desired", changed: [], isComplete: false, term });
