@@ -35,7 +35,8 @@ export {
   type WriteOutcome,
 } from "./records/state.ts";
 export { stepRecords } from "./records/step.ts";
-export { compareRecordsRefs, deltaSince } from "./records/table.ts";
+export { compareRecordsRefs, deltaSince, withDelta } from "./records/table.ts";
+export { barrierProposal, ConfigForRecords } from "./records/with-config.ts";
 export { chooseRings, type RouteRings } from "./route-rings.ts";
 export {
   createConfigStore,

@@ -55,6 +55,7 @@ export type Invariant =
   | "INV-5"
   | "INV-6"
   | "INV-7"
+  | "INV-9"
   | "LIVENESS"
   /** The simulated code threw an exception. */
   | "CRASH";

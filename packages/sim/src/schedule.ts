@@ -31,6 +31,9 @@ export type Target = { node: NodeRef; process: ProcessName | "all" };
  */
 export type TrapPoint = { effect: string; side: "before" | "after"; skip: number };
 
+/** `define` changes the definition of a managed VM, and otherwise makes a new VM with that name. */
+export type VmCommand = "start" | "stop" | "forget" | "define";
+
 export type FaultKind =
   /** Sends SIGKILL. The supervisor restarts the process after `downUs`. */
   | ({ kind: "crash"; downUs: number } & Target)
@@ -123,6 +126,8 @@ export type FaultKind =
   | { kind: "vm-pause"; vm: string; forUs: number }
   /** The operator lets a VM run without a lease, or makes it require one again. */
   | { kind: "vm-protection"; vm: string; protected: boolean }
+  /** The operator issues a command on node `via`, once. The VM `vm1-next` has the disk of `vm1`. */
+  | { kind: "vm-command"; vm: string; command: VmCommand; via: NodeRef }
   /** The operator live-migrates a VM. */
   | { kind: "vm-move"; vm: string; to: NodeRef; cancelAfterUs?: number }
   /**
@@ -197,6 +202,8 @@ export type Schedule = {
   noise: Noise;
   /** The number of VMs, all on shared storage. The default is 0. */
   machines?: number;
+  /** The hosts keep the cluster's records, which `vm-command` needs. By default they do not, as in a mixed cluster. */
+  records?: true;
   /** The VMs are on these kinds of storage, in turn. The default is NBD. */
   storageKinds?: StorageKind[];
   /** The setting `machines.relocate_after`. The default is 0. */

@@ -1,13 +1,17 @@
-import type { NodeId, VmAssignment } from "@quorate/contracts";
+import { type NodeId, quorumOf, type VmAssignment } from "@quorate/contracts";
 import type { VmStep } from "@quorate/core-vm";
 import type { Checker } from "./checker.ts";
+import type { CommandChecker, PlacingMaster } from "./command-checker.ts";
+import { otherNameOf } from "../vm/storage.ts";
 import type { Host } from "../host/host.ts";
+import { configOf, newestRevision } from "../world/config.ts";
 import type { Timeline } from "../world/timeline.ts";
 
 type CheckedWorld = Timeline & {
   readonly hosts: ReadonlyMap<NodeId, Host>;
   readonly vmNames: readonly string[];
   readonly checker: Checker;
+  readonly commandChecker: CommandChecker | null;
 };
 
 /**
@@ -33,7 +37,13 @@ export class VmChecker {
    */
   noteActing(host: Host, vm: string): void {
     if (!this.mayAct(host, vm)) return;
+    const twin = otherNameOf(vm);
     for (const other of this.world.hosts.values()) {
+      if (other.serves(twin) && host.serves(vm))
+        this.world.checker.violate(
+          "INV-3",
+          `${vm} on node ${host.id} and ${twin} on node ${other.id} run on one disk`,
+        );
       if (other === host || !this.mayAct(other, vm)) continue;
       this.world.checker.violate("INV-3", `the gates of ${vm} are open on nodes ${other.id} and ${host.id}`);
     }
@@ -65,13 +75,15 @@ export class VmChecker {
   }
 
   /** Checks INV-4 when a master places a VM: every other host has no instance of it, or no lease. */
-  noteAssignment(master: Host, assignment: VmAssignment): void {
+  noteAssignment(master: Host, assignment: VmAssignment, knowledgeOf: (vm: string) => PlacingMaster): void {
     for (const order of assignment.orders) {
       if (order.kind !== "run" && order.kind !== "incoming") continue;
       const { term, number } = order.placement;
       const key = `${order.vm} ${term}.${number} ${assignment.to}`;
       if (this.given.has(key)) continue;
       this.given.add(key);
+      if (order.kind === "run" && term === assignment.term)
+        this.world.commandChecker?.notePlaced(order.record, knowledgeOf(order.vm));
       const exempt: NodeId[] = order.kind === "incoming" ? [assignment.to, order.from] : [assignment.to];
       for (const other of this.world.hosts.values()) {
         const instance =
@@ -113,11 +125,28 @@ export class VmChecker {
       );
   }
 
-  /** Describes each VM that does not run on exactly one host. */
+  /** Describes each VM that should run and does not run on exactly one host, or should not and has an instance. */
   missing(): string[] {
-    return this.world.vmNames.flatMap((vm) => {
-      const at = [...this.world.hosts.values()].filter((host) => host.serves(vm));
+    const { vmNames, commandChecker } = this.world;
+    const hosts = [...this.world.hosts.values()];
+    const wrong = (vm: string, isInitial: boolean) => {
+      const wanted = commandChecker?.wantedOf(vm) ?? (isInitial ? "running" : "undefined");
+      if (wanted !== "running") {
+        const at = hosts.find(({ up, vmKernel }) => up && vmKernel?.instances.has(vm));
+        return at === undefined ? [] : [`${vm} is ${wanted}, but node ${at.id} has an instance`];
+      }
+      const at = hosts.filter((host) => host.serves(vm));
       return at.length === 1 ? [] : [`${vm} runs on ${at.length} nodes`];
-    });
+    };
+    const ofVms = vmNames.flatMap((vm) => [...wrong(vm, true), ...wrong(otherNameOf(vm), false)]);
+    // A confirmation is not worth a barrier, so it waits for as long as a quorum needs the witness.
+    const { nodes, totalVotes } = configOf(newestRevision(hosts).text);
+    const votes = nodes.reduce(
+      (sum, node) => sum + (this.world.hosts.get(node.id)?.up === true ? node.votes : 0),
+      0,
+    );
+    return commandChecker === null || votes < quorumOf(totalVotes)
+      ? ofVms
+      : [...ofVms, ...commandChecker.unconfirmed()];
   }
 }

@@ -1,4 +1,5 @@
 import type { Random } from "../random.ts";
+import { commandGenerators } from "./commands.ts";
 import { directed } from "./directed.ts";
 import type { Generator } from "./generator.ts";
 import { vmGenerators } from "./vms.ts";
@@ -23,6 +24,7 @@ export const GENERATORS: readonly Generator[] = [
   ...storageGenerators,
   ...slowSteps,
   ...olderHosts,
+  ...commandGenerators,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

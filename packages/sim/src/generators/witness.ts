@@ -5,7 +5,7 @@ import { inRounds } from "./rounds.ts";
 /** The ids that `clusterOf` gives to two hosts and a witness. */
 const [FIRST, SECOND, WITNESS] = [1, 2, 3];
 
-const mixedWithWitness: Generator = {
+export const mixedWithWitness: Generator = {
   name: "witness-mixed",
   about: "every kind of fault at random instants, on two hosts and a witness",
   weight: 2,

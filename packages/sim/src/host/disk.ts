@@ -1,6 +1,6 @@
 import type { EvaluatorState, NodeId, VmInventory, VmRecord } from "@quorate/contracts";
 import type { FileName, FileState, GrantName } from "@quorate/core-failover";
-import type { StoredRevision } from "@quorate/core-config";
+import type { StoredRecords, StoredRevision } from "@quorate/core-config";
 import type { BootState } from "@quorate/core-quorum";
 import type { Random } from "../random.ts";
 
@@ -20,6 +20,8 @@ export class Disk {
   vmInventory: VmInventory = { records: [] };
   readonly vmReplica = new Map<NodeId, readonly VmRecord[]>();
   vmIncarnation = 0;
+  /** This host's copy of the cluster's records. */
+  records: StoredRecords = { table: null, isCommitted: false, isComplete: false };
   isFull = false;
   /** The maximum extra duration of a write. */
   slowUpToUs = 0;

@@ -11,6 +11,8 @@ import { EvaluatorProcess } from "../processes/evaluator-process.ts";
 import { MembershipProcess } from "../processes/membership-process.ts";
 import { WitnessProcess } from "../processes/witness-process.ts";
 import { PROCESS_NAMES, type ProcessName } from "../schedule.ts";
+import type { CommandChecker } from "../checkers/command-checker.ts";
+import type { RecordsDeps } from "../records/service.ts";
 import type { VmChecker } from "../checkers/vm-checker.ts";
 
 type NodeWorld = HostWorld &
@@ -18,6 +20,7 @@ type NodeWorld = HostWorld &
     readonly hosts: ReadonlyMap<NodeId, Node>;
     readonly network: Network;
     readonly vmChecker: VmChecker | null;
+    readonly commandChecker: CommandChecker | null;
   };
 
 /** A host with Quorate installed. It runs either the four services or the witness. */
@@ -49,11 +52,20 @@ export class Node extends Host {
   /** Creates a node in the state that `quorate init` leaves, with `text` as its configuration. */
   constructor(world: NodeWorld, id: NodeId, text: string) {
     super(world, id, firstRevision(text));
-    const { checker, network } = world;
+    const { checker, commandChecker, network } = world;
     this.membership = new MembershipProcess(this, network, (networks) => this.actuator.onNetworks(networks));
     this.evaluator = new EvaluatorProcess(this, checker, (message) => this.actuator.onQuorum(message));
-    this.actuator = new ActuatorProcess(this, world, (node) => world.hosts.get(node)?.actuator);
-    this.distributor = new DistributorProcess(this, checker, (node) => world.hosts.get(node)?.distributor);
+    const find: RecordsDeps["find"] = (node) => world.hosts.get(node)?.distributor.records ?? null;
+    const notice: RecordsDeps["notice"] = (node, ref) =>
+      world.hosts.get(node)?.actuator.deliverToVms(({ records }) => records?.onNotice(ref));
+    const recordsDeps = commandChecker === null ? null : { checker: commandChecker, find, notice };
+    this.actuator = new ActuatorProcess(this, world, (node) => world.hosts.get(node)?.actuator, find);
+    this.distributor = new DistributorProcess(
+      this,
+      checker,
+      (node) => world.hosts.get(node)?.distributor,
+      recordsDeps,
+    );
     this.witness = id === world.cluster.witness ? new WitnessProcess(this, checker, network) : null;
   }
 

@@ -1,3 +1,4 @@
+import { COMMAND_GUARDS } from "./commands.ts";
 import { DISKS } from "./disks.ts";
 import { GATES } from "./gates.ts";
 import { HEARTBEATS } from "./heartbeats.ts";
@@ -13,6 +14,7 @@ import { REPLICATION_GUARDS } from "./replication.ts";
 import { SLOW_STEP_GUARDS } from "./slow-steps.ts";
 import { STORAGE_GUARDS } from "./storage.ts";
 import { TWO_HOSTS_GUARDS } from "./two-hosts.ts";
+import { UNCHANGED_MESSAGE_GUARDS } from "./unchanged-messages.ts";
 import { UNPROTECTED } from "./unprotected.ts";
 import { VIEWS } from "./views.ts";
 
@@ -32,6 +34,8 @@ export const MUTATIONS: readonly Mutation[] = [
   ...STORAGE_GUARDS,
   ...SLOW_STEP_GUARDS,
   ...OLDER_HOST_GUARDS,
+  ...COMMAND_GUARDS,
+  ...UNCHANGED_MESSAGE_GUARDS,
   ...REPLICATION_GUARDS,
   ...LOST_CACHE_GUARDS,
 ];

@@ -7,6 +7,7 @@ import type { RunOptions } from "../options.ts";
 import { MUTATIONS } from "./index.ts";
 import { loadMutated } from "./load-mutated.ts";
 import { isReplicationWorld, runReplication } from "./replication-test-world.ts";
+import { isSmallWorld, runSmallWorld } from "./small-worlds.ts";
 import { isVmWorld, runVms } from "./vm-test-world.ts";
 import { type Attempt, isCatch, type Mutation } from "./mutation.ts";
 
@@ -51,11 +52,12 @@ function lengths(mutation: Mutation, tokenMs: number) {
 }
 
 /**
- * Runs a seed in the full simulator or in a test world of core-vm. The import is dynamic so that it follows `loadMutated`.
+ * Runs a seed in the full simulator or in a test world of a core. The import is dynamic so that it follows `loadMutated`.
  */
 async function run(options: RunOptions & { generator: string }) {
   if (isVmWorld(options.generator)) return runVms(options.seed, options.generator);
   if (isReplicationWorld(options.generator)) return runReplication(options.seed, options.generator);
+  if (isSmallWorld(options.generator)) return runSmallWorld(options.seed, options.generator);
   const { runSeed } = await import("../run.ts");
   return (await runSeed(options)).violations[0] ?? null;
 }

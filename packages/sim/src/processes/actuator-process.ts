@@ -20,8 +20,10 @@ import { LeaseGate } from "@quorate/host";
 import { CLUSTER_IP, configOf } from "../world/config.ts";
 import type { Host } from "../host/host.ts";
 import { SimulatedFilter } from "../host/kernel.ts";
+import type { RecordsService } from "../records/service.ts";
 import { VmActor } from "../vm/actor.ts";
 import type { HypervisorWorld } from "../vm/hypervisor.ts";
+import { otherNameOf } from "../vm/storage.ts";
 import { executeStep, type StepWorld } from "./actuator-steps.ts";
 import { LoopProcess } from "./loop-process.ts";
 
@@ -34,6 +36,7 @@ export class ActuatorProcess extends LoopProcess {
   readonly world: ActuatorWorld;
   /** The actuator of another host. */
   readonly peer: (node: NodeId) => ActuatorProcess | undefined;
+  readonly findRecords: (node: NodeId) => RecordsService | null;
   /** The real gate, on the simulated kernel. Each incarnation creates its own. */
   gate: LeaseGate | null = null;
   private loop: FailoverLoop | null = null;
@@ -43,10 +46,16 @@ export class ActuatorProcess extends LoopProcess {
   /** The lost networks that were last reported to the VM core. */
   private networksGone = "";
 
-  constructor(host: Host, world: ActuatorWorld, peer: (node: NodeId) => ActuatorProcess | undefined) {
+  constructor(
+    host: Host,
+    world: ActuatorWorld,
+    peer: (node: NodeId) => ActuatorProcess | undefined,
+    findRecords: (node: NodeId) => RecordsService | null,
+  ) {
     super("actuator", host);
     this.world = world;
     this.peer = peer;
+    this.findRecords = findRecords;
   }
 
   get state(): Readonly<FailoverState> | null {
@@ -128,7 +137,11 @@ export class ActuatorProcess extends LoopProcess {
     const { host } = this;
     if (host.vmKernel === null || !host.bus.isConnected("evaluator")) return;
     host.world.after(host.random("machines").between(100, 900), () => {
-      if (host.bus.isConnected(this.name)) this.deliver(() => this.actor?.loop.onQuorum(message));
+      if (!host.bus.isConnected(this.name)) return;
+      this.deliverToVms(({ loop, records }) => {
+        loop.onQuorum(message);
+        records?.onQuorum(message);
+      });
     });
   }
 
@@ -144,7 +157,7 @@ export class ActuatorProcess extends LoopProcess {
     );
     if (gone.join() === this.networksGone) return;
     this.networksGone = gone.join();
-    const cutOff = Object.fromEntries(host.world.vmNames.map((vm) => [vm, gone]));
+    const cutOff = Object.fromEntries(this.vmNames.map((vm) => [vm, gone]));
     this.deliverToVms((actor) => actor.loop.toHost({ kind: "network", gone, cutOff }));
   }
 
@@ -163,7 +176,7 @@ export class ActuatorProcess extends LoopProcess {
   storageChanged(): void {
     const { storageGone, world } = this.host;
     const gone = storageGone === null ? [] : world.storage.names;
-    const vms = storageGone === "silent" ? world.vmNames : [];
+    const vms = storageGone === "silent" ? this.vmNames : [];
     this.deliverToVms((actor) => {
       actor.loop.toHost({ kind: "storage", gone });
       actor.loop.toHost({ kind: "unserved", vms });
@@ -181,6 +194,12 @@ export class ActuatorProcess extends LoopProcess {
 
   cleanChanged(): void {
     this.loop?.repeatReport();
+  }
+
+  /** The names of all VMs that may exist. */
+  private get vmNames(): readonly string[] {
+    const { vmNames } = this.host.world;
+    return this.world.commandChecker === null ? vmNames : [...vmNames, ...vmNames.map(otherNameOf)];
   }
 
   private read(text: string): FailoverConfig {

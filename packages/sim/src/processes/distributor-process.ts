@@ -1,4 +1,4 @@
-import type { ConfigRef, NodeId, PeersMessage, QuorumMessage } from "@quorate/contracts";
+import type { ConfigRef, NodeId, PeersMessage, QuorumMessage, RecordsRef } from "@quorate/contracts";
 import {
   type FetchResult,
   type ProposalRequest,
@@ -12,21 +12,36 @@ import {
 import type { Checker } from "../checkers/checker.ts";
 import { configOf, documentTools } from "../world/config.ts";
 import type { Host } from "../host/host.ts";
+import { type RecordsDeps, RecordsService } from "../records/service.ts";
 import { LoopProcess } from "./loop-process.ts";
+
+/** A revision, with the state of the records that the asking host must have before it stores it. */
+type Fetched = FetchResult & { records?: RecordsRef | null };
+
+const BEFORE_STORING_LIMIT_MS = 1000;
 
 /** Runs the loop of services/config-distributor on a simulated bus and disk. */
 export class DistributorProcess extends LoopProcess {
   private readonly checker: Checker;
   /** The distributor of another host. */
   private readonly peer: (node: NodeId) => DistributorProcess | undefined;
+  /** Null in a run without the cluster's records. */
+  private readonly recordsDeps: RecordsDeps | null;
+  records: RecordsService | null = null;
   private loop: ConfigStoreLoop | null = null;
   /** The revision that is being written to disk. */
   private writingRevision: StoredRevision | null = null;
 
-  constructor(host: Host, checker: Checker, peer: (node: NodeId) => DistributorProcess | undefined) {
+  constructor(
+    host: Host,
+    checker: Checker,
+    peer: (node: NodeId) => DistributorProcess | undefined,
+    recordsDeps: RecordsDeps | null,
+  ) {
     super("distributor", host);
     this.checker = checker;
     this.peer = peer;
+    this.recordsDeps = recordsDeps;
   }
 
   get state(): ConfigStoreState | null {
@@ -37,6 +52,7 @@ export class DistributorProcess extends LoopProcess {
     const { host } = this;
     const { revision } = host.disk;
     this.loop = new ConfigStoreLoop(host.id, revision, configOf(revision.text), this.configStoreWorld());
+    if (this.recordsDeps !== null) this.records = new RecordsService(this, this.loop, this.recordsDeps);
     host.bus.join(this.name);
     this.loop.start();
   }
@@ -45,6 +61,7 @@ export class DistributorProcess extends LoopProcess {
     if (this.writingRevision !== null && this.host.disk.chance(0.5)) this.store(this.writingRevision);
     this.writingRevision = null;
     this.loop = null;
+    this.records = null;
     this.host.bus.leave(this.name);
   }
 
@@ -67,13 +84,15 @@ export class DistributorProcess extends LoopProcess {
   }
 
   /** Serves another node's request for the stored revision. */
-  get(term: number, ref: ConfigRef, answer: (result: FetchResult) => void): void {
+  get(term: number, ref: ConfigRef, answer: (result: Fetched) => void): void {
     this.deliver(() => {
       const { loop } = this;
       if (loop === null) return;
       const refusal = loop.refusalToGet(term, ref);
       const { stored } = loop.state;
-      if (refusal === null) answer({ ok: true, ref: stored.ref, text: stored.text, reason: stored.reason });
+      const records = this.records?.ref ?? null;
+      if (refusal === null)
+        answer({ ok: true, ref: stored.ref, text: stored.text, reason: stored.reason, records });
       else answer({ ok: false, reason: { code: refusal, message: "What it has may be old." } });
     });
   }
@@ -84,7 +103,7 @@ export class DistributorProcess extends LoopProcess {
       ...this.loopWorld(),
       recorder: host.world.recorderOf("config-distributor", host.id),
       tools: documentTools,
-      write: (revision, answer) => this.act("persist", () => this.write(revision, answer)),
+      write: (revision, answer) => this.persist(revision, answer),
       announce: ({ ref, text, from }) =>
         this.act("announce", () => {
           this.checker.noteAnnounced(host, ref);
@@ -92,13 +111,7 @@ export class DistributorProcess extends LoopProcess {
           host.bus.publish(name, "stored", { stampUs, ref, from, text });
           host.bus.publish(name, "config", { stampUs, ref, text });
         }),
-      fetch: ({ from, term, ref }, limitMs, answer) =>
-        this.act("fetch", () =>
-          this.request<FetchResult>(from, limitMs, (target, then) => target.get(term, ref, then), answer, {
-            ok: false,
-            reason: { code: "REQUEST_TIMEOUT", message: `Node ${from} did not answer.` },
-          }),
-        ),
+      fetch: ({ from, term, ref }, limitMs, answer) => this.fetch(from, { term, ref }, limitMs, answer),
       forward: (to, request, limitMs, answer) =>
         this.act("forward", () =>
           this.request<ProposalResult>(to, limitMs, (target, then) => target.propose(request, then), answer, {
@@ -109,8 +122,38 @@ export class DistributorProcess extends LoopProcess {
           }),
         ),
       publishEvent: (_event, reason) => this.act("event", () => host.logReason(name, reason)),
-      stepped: () => {},
+      stepped: () => this.records?.followConfig(),
     };
+  }
+
+  /** Fetches a revision, and catches up with the records of its source before it answers. */
+  private fetch(
+    from: NodeId,
+    { term, ref }: { term: number; ref: ConfigRef },
+    limitMs: number,
+    answer: (result: FetchResult) => void,
+  ): void {
+    const tooLate: Fetched = {
+      ok: false,
+      reason: { code: "REQUEST_TIMEOUT", message: `Node ${from} did not answer.` },
+    };
+    const take = (result: Fetched) => {
+      if (!result.ok || this.records === null) return answer(result);
+      this.records.catchUp(from, result.records ?? null, (has) => answer(has ? result : tooLate));
+    };
+    this.act("fetch", () =>
+      this.request<Fetched>(from, limitMs, (target, then) => target.get(term, ref, then), take, tooLate),
+    );
+  }
+
+  private persist(revision: StoredRevision, answer: (result: WriteResult) => void): void {
+    const write = () => this.act("persist", () => this.write(revision, answer));
+    const { ref } = revision;
+    const from = this.records?.sourceBeforeStoring(revision) ?? null;
+    if (from === null) return write();
+    this.fetch(from, { term: ref.term, ref }, BEFORE_STORING_LIMIT_MS, (result) =>
+      result.ok ? write() : answer({ ok: false, surelyAbsent: true, reason: result.reason }),
+    );
   }
 
   /** Writes asynchronously while the loop continues. A write that a crash interrupts may or may not reach the disk. */

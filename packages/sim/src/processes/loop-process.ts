@@ -53,6 +53,11 @@ export abstract class LoopProcess extends Process {
     if (this.running) this.perform({ name, run, costUs });
   }
 
+  /** Delays the effects that follow, as a synchronous call does. */
+  block(name: string, costUs: () => number): void {
+    this.act(name, () => {}, costUs);
+  }
+
   /** Runs deferred low-priority work in order, after a random delay within the limit that the real service allows. */
   protected later(work: () => void): void {
     this.deferred.push(work);

@@ -47,6 +47,7 @@ export async function runScenario(
       noise: script.noise,
       actions: [],
       machines: script.machines,
+      records: true,
       relocateAfterUs: script.relocateAfter,
     },
     noiseSeed: script.seed,

@@ -1,6 +1,7 @@
-import type { NodeId, PlacementName } from "@quorate/contracts";
+import type { NodeId, PlacementName, VmAssignment } from "@quorate/contracts";
 import {
   type Departure,
+  desiredOf,
   VmsLoop,
   type VmsSettings,
   type VmsDeps,
@@ -13,6 +14,11 @@ import { configOf } from "../world/config.ts";
 import type { Host } from "../host/host.ts";
 import type { LoopProcess } from "../processes/loop-process.ts";
 import { Hypervisor, type HypervisorWorld } from "./hypervisor.ts";
+import { RecordsClient } from "../records/client.ts";
+import { issueCommand } from "../records/commands.ts";
+import type { RecordsService } from "../records/service.ts";
+import type { VmCommand } from "../schedule.ts";
+import { replicaOf } from "./initial-records.ts";
 import type { VmKernel } from "./kernel.ts";
 import { executeVmStep } from "./steps.ts";
 
@@ -27,6 +33,7 @@ export const STORAGE_TIMEOUT_US = 2_500_000;
 /** The actuator process that hosts the VM loop. */
 type Actuator = LoopProcess & {
   cleanChanged(): void;
+  readonly findRecords: (node: NodeId) => RecordsService | null;
   /** The actuator of another host. */
   peer(node: NodeId): { deliverToVms(take: (actor: VmActor) => void): void } | undefined;
 };
@@ -38,6 +45,9 @@ export class VmActor {
   private readonly world: HypervisorWorld;
   private readonly hypervisor: Hypervisor;
   readonly loop: VmsLoop;
+  /** Null in a run without the cluster's records. */
+  readonly records: RecordsClient | null;
+  private readonly startedAtUs: number;
   /** The newest assignment that the host adopted, and the real time at which it did. The INV-7 check needs both. */
   private lastAdopted: { adopted: PlacementName; atUs: number };
 
@@ -61,6 +71,15 @@ export class VmActor {
     };
     this.loop = new VmsLoop(start, this.vmsWorld(loopWorld));
     this.lastAdopted = { adopted: this.loop.host.adopted, atUs: Number.NEGATIVE_INFINITY };
+    this.startedAtUs = host.nowUs();
+    this.records =
+      world.commandChecker === null ? null : new RecordsClient(actuator, this.loop, actuator.findRecords);
+  }
+
+  command(vm: string, command: VmCommand): void {
+    const { host, loop, records } = this;
+    const checker = this.world.commandChecker;
+    if (records !== null && checker !== null) issueCommand({ host, loop, records, checker }, vm, command);
   }
 
   leave(leftUs: number, keepsVms: boolean): Departure {
@@ -74,7 +93,8 @@ export class VmActor {
   private receive({ topic, body }: VmMessage): void {
     if (topic === "report") {
       this.host.disk.vmReplica.set(body.node, body.records);
-      return this.loop.toMaster({ kind: "report", report: body });
+      this.loop.toMaster({ kind: "report", report: body });
+      return this.records?.review();
     }
     if (topic === "statement") return this.onAssignment({ kind: topic, assignment: body });
     // An older version does not subscribe to the other topics.
@@ -113,7 +133,7 @@ export class VmActor {
       begin: (step, answer) => this.begin(step, answer),
       completeReport: (report) => (host.isOlder ? { ...report, features: undefined } : report),
       publish: (message) => {
-        if (message.topic === "statement") this.world.vmChecker?.noteAssignment(host, message.body);
+        if (message.topic === "statement") this.checkAssignment(message.body);
         const effect = message.topic.startsWith("statement") ? "vm-statement" : "vm-report";
         actuator.performIfAlive(incarnation, effect, () => this.publish(message));
       },
@@ -124,9 +144,7 @@ export class VmActor {
       loadReplica: (answer) => {
         const loaded = actuator.asInput(answer);
         host.world.after(host.random("machines").between(2000, 30_000), () =>
-          loaded(
-            [...host.disk.vmReplica].flatMap(([node, list]) => list.map((record) => ({ node, record }))),
-          ),
+          loaded(replicaOf(host.disk.vmReplica)),
         );
       },
       // The VM loop is simulated without power devices.
@@ -143,6 +161,14 @@ export class VmActor {
     this.world.vmChecker?.noteStep(host, step, this.lastAdopted);
     const isFirstListing = this.loop.host.instancesSeenAtUs === null;
     executeVmStep(this.actuator, this.hypervisor, step, isFirstListing, this.actuator.asInput(answer));
+  }
+
+  private checkAssignment(assignment: VmAssignment): void {
+    this.world.vmChecker?.noteAssignment(this.host, assignment, (vm) => ({
+      term: assignment.term,
+      startedAtUs: this.startedAtUs,
+      readSerial: desiredOf(this.records?.cache.desired ?? {}, vm)?.serial ?? 0,
+    }));
   }
 
   private noteAdopted(): void {

@@ -52,6 +52,12 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
         host.actuator.deliverToVms((actor) => actor.loop.toHost(input));
       return true;
     }
+    case "vm-command": {
+      const host = resolve(action.via);
+      if (host === null || !host.actuator.running || world.commandChecker === null) return false;
+      host.actuator.deliverToVms((actor) => actor.command(action.vm, action.command));
+      return true;
+    }
     case "vm-move": {
       const target = resolve(action.to);
       if (target === null) return false;

@@ -4,6 +4,7 @@ import type { Host } from "../host/host.ts";
 import type { Network } from "../world/network.ts";
 import type { ClusterSetup } from "../options.ts";
 import type { Timeline } from "../world/timeline.ts";
+import type { CommandChecker } from "../checkers/command-checker.ts";
 import type { VmChecker } from "../checkers/vm-checker.ts";
 import type { VmKernel } from "./kernel.ts";
 import type { SharedStorage } from "./storage.ts";
@@ -21,6 +22,7 @@ export type HypervisorWorld = Timeline & {
   readonly network: Network;
   readonly storage: SharedStorage;
   readonly vmChecker: VmChecker | null;
+  readonly commandChecker: CommandChecker | null;
   readonly relocateAfterUs: number;
   readonly shutdownGraceUs: number;
 };

@@ -1,34 +1,50 @@
-import type { VmRecord } from "@quorate/contracts";
+import type { NodeId, VmRecord } from "@quorate/contracts";
+import type { StoredRecord } from "@quorate/core-vm";
 import type { SharedStorage } from "./storage.ts";
 
 export function vmNames(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `vm${index + 1}`);
 }
 
-/** The VM records that the host with this index has at the start of a run. VMs are distributed round robin. */
+/** The settings of a newly defined VM. */
+export function settingsOf(vm: string, storage: SharedStorage) {
+  return {
+    vm,
+    definition: vm,
+    memoryMib: 512,
+    vcpus: 1,
+    prio: 0,
+    wanted: "running" as const,
+    storage: "shared" as const,
+    storages: [storage.nameOf(vm)],
+    // vm3 is relocated by a shutdown and a restart, while the others are live-migrated.
+    ...(vm.endsWith("3") ? { move: "restart" as const } : {}),
+    gated: true,
+    ...(storage.kindOf(vm) === "san" ? { fencedByStorage: true } : {}),
+  };
+}
+
+/**
+ * The VM records that the host with this index has at the start of a run. VMs are distributed round robin. With the
+ * cluster's records, vm1 was defined by a command, and the others date from an earlier version.
+ */
 export function firstRecords(
   names: readonly string[],
-  index: number,
-  hosts: number,
+  { index, hosts, usesRecords }: { index: number; hosts: number; usesRecords: boolean },
   storage: SharedStorage,
 ): VmRecord[] {
   return names
     .filter((_, position) => position % hosts === index)
     .map((vm, position) => ({
-      vm,
+      ...settingsOf(vm, storage),
       placement: { term: 0, number: 0 },
       revision: 1,
-      definition: vm,
-      memoryMib: 512,
-      vcpus: 1,
       prio: position,
-      wanted: "running",
-      storage: "shared",
-      storages: [storage.nameOf(vm)],
-      // vm3 is relocated by a shutdown and a restart, while the others are live-migrated.
-      ...(vm.endsWith("3") ? { move: "restart" as const } : {}),
-      gated: true,
-      ...(storage.kindOf(vm) === "san" ? { fencedByStorage: true } : {}),
       released: null,
+      ...(usesRecords && vm === "vm1" ? { applied: 1 } : {}),
     }));
+}
+
+export function replicaOf(byHost: ReadonlyMap<NodeId, readonly VmRecord[]>): StoredRecord[] {
+  return [...byHost].flatMap(([node, list]) => list.map((record) => ({ node, record })));
 }

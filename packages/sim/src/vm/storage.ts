@@ -11,6 +11,17 @@ export type Execution = { vm: string; id: number };
 /** The master tells from a storage's name which version a host needs to fence it. */
 const NAMES: Record<StorageKind, string> = { nbd: "san", nfs: "10.0.9.1:/vms", san: `naa.${"1".repeat(32)}` };
 
+const NEXT = "-next";
+
+/** Each disk can belong to two VMs in turn, such as `vm1` and `vm1-next`. Returns the other name. */
+export function otherNameOf(vm: string): string {
+  return vm.endsWith(NEXT) ? diskOf(vm) : vm + NEXT;
+}
+
+function diskOf(vm: string): string {
+  return vm.endsWith(NEXT) ? vm.slice(0, -NEXT.length) : vm;
+}
+
 /**
  * The storage array that all hosts share. It knows nothing about leases and applies every write that arrives. A write
  * from a superseded execution would therefore corrupt the disk, and is reported as a violation of INV-3.
@@ -31,7 +42,7 @@ export class SharedStorage {
   }
 
   kindOf(vm: string): StorageKind {
-    return this.kinds.get(vm) ?? "nbd";
+    return this.kinds.get(diskOf(vm)) ?? "nbd";
   }
 
   /** The name of the VM's storage in its record. */
@@ -49,12 +60,12 @@ export class SharedStorage {
 
   /** The execution that the VM's disk belongs to. */
   currentOf(vm: string): Execution {
-    return { vm, id: this.current.get(vm) ?? 0 };
+    return { vm, id: this.current.get(diskOf(vm)) ?? 0 };
   }
 
   /** A start takes over the VM's NFS client names. An older client that reaches the server takes them back. */
   connect({ vm, id }: Execution, from: string): void {
-    if (this.current.get(vm) !== id)
+    if (this.current.get(diskOf(vm)) !== id)
       this.violate(
         "INV-3",
         `the NFS client of execution ${id} of ${vm}, on ${from}, takes its successor's locks`,
@@ -67,15 +78,15 @@ export class SharedStorage {
    */
   begin(vm: string, nowUs: number, orderedAtUs: number): Execution {
     const id = this.nextId++;
-    if (orderedAtUs < (this.orderedAtUs.get(vm) ?? 0)) return { vm, id };
-    this.orderedAtUs.set(vm, orderedAtUs);
+    if (orderedAtUs < (this.orderedAtUs.get(diskOf(vm)) ?? 0)) return { vm, id };
+    this.orderedAtUs.set(diskOf(vm), orderedAtUs);
     this.starts.set(vm, [...(this.starts.get(vm) ?? []), nowUs]);
-    this.current.set(vm, id);
+    this.current.set(diskOf(vm), id);
     return { vm, id };
   }
 
   arrive(execution: Execution, from: string): void {
-    const current = this.current.get(execution.vm);
+    const current = this.current.get(diskOf(execution.vm));
     if (current === execution.id) return;
     this.violate(
       "INV-3",

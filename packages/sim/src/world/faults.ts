@@ -137,6 +137,7 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "vm-pause":
     case "vm-protection":
     case "vm-move":
+    case "vm-command":
     case "storage-gone":
     case "vm-idle":
     case "array-slow":

@@ -55,8 +55,7 @@ export class Routes {
     });
   }
 
-  carry(from: NodeId, to: NodeId, arrive: () => void): void {
-    const { random } = this.deps;
+  carry(from: NodeId, to: NodeId, arrive: () => void, random = this.deps.random): void {
     const crossUs = random.between(CROSS_MIN_US, CROSS_MAX_US);
     if (!this.carries(from, to)) return;
     this.time.after(crossUs, () => {

@@ -1,5 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import { Checker } from "../checkers/checker.ts";
+import { CommandChecker } from "../checkers/command-checker.ts";
 import { CLUSTER_IP, formatConfig } from "./config.ts";
 import type { Host } from "../host/host.ts";
 import { Neighbours } from "./routers.ts";
@@ -40,6 +41,8 @@ export class World extends Timeline {
   readonly relocateAfterUs: number;
   readonly shutdownGraceUs: number;
   readonly vmChecker: VmChecker | null;
+  /** Null if the run has no VMs, or runs them without the cluster's records. */
+  readonly commandChecker: CommandChecker | null;
   readonly storage: SharedStorage;
   /** The period in which a computer outside the cluster answers for the cluster address. */
   foreignSinceUs = BEFORE_START_US;
@@ -62,6 +65,10 @@ export class World extends Timeline {
     this.vmNames = vmNames(schedule.machines ?? 0);
     this.relocateAfterUs = schedule.relocateAfterUs ?? 0;
     this.shutdownGraceUs = schedule.shutdownGraceUs ?? 1_000_000;
+    const usesRecords = this.vmNames.length > 0 && schedule.records === true;
+    this.commandChecker = usesRecords
+      ? new CommandChecker(this, (invariant, message) => this.checker.violate(invariant, message))
+      : null;
     this.vmChecker = this.vmNames.length > 0 ? new VmChecker(this) : null;
     const { storageKinds = ["nbd"] } = schedule;
     const kinds = this.vmNames.map(
@@ -89,7 +96,11 @@ export class World extends Timeline {
     for (const [index, { id }] of cluster.nodes.entries()) {
       const host = this.addHost(id, firstText);
       host.disk.vmInventory = {
-        records: firstRecords(this.vmNames, index, cluster.nodes.length, this.storage),
+        records: firstRecords(
+          this.vmNames,
+          { index, hosts: cluster.nodes.length, usesRecords },
+          this.storage,
+        ),
       };
       host.powerOn();
     }

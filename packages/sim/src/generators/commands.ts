@@ -1,0 +1,99 @@
+/** An operator who starts, stops, forgets and defines VMs through the cluster's records, amid faults. */
+import type { NodeId } from "@quorate/contracts";
+import type { FaultAction, VmCommand } from "../schedule.ts";
+import { otherNameOf } from "../vm/storage.ts";
+import { sorted } from "./draw.ts";
+import type { Generator } from "./generator.ts";
+import { mixed } from "./mixed.ts";
+import { inRounds, type Round, VMS } from "./rounds.ts";
+import { gather } from "./storage-case.ts";
+import { withVms } from "./vms.ts";
+import { mixedWithWitness } from "./witness.ts";
+
+const CALM_TOKENS = 6;
+const COMMANDS: readonly VmCommand[] = ["start", "start", "stop", "stop", "forget", "define", "define"];
+
+function withCommands(base: Generator, name: string): Generator {
+  return {
+    ...base,
+    name,
+    about: `${base.about}, and that an operator starts, stops, forgets and defines`,
+    generate(input) {
+      const { random, tokenUs, faultUs, cluster } = input;
+      const schedule = base.generate(input);
+      const own: FaultAction[] = [];
+      for (let atUs = 3 * tokenUs; atUs < faultUs; atUs += Math.round(0.6 * tokenUs * random.next())) {
+        const first = random.pick(VMS);
+        const vm = random.chance(0.3) ? otherNameOf(first) : first;
+        const via = random.pick(cluster.nodes).id;
+        own.push({ atUs, kind: "vm-command", vm, command: random.pick(COMMANDS), via });
+      }
+      // The first records need an answer from every host, which early faults often prevent for the whole run.
+      const calmUs = random.chance(0.9) ? CALM_TOKENS * tokenUs : 0;
+      const faults = schedule.actions.filter(({ atUs }) => atUs >= calmUs);
+      return { ...schedule, records: true, actions: sorted([...faults, ...own]) };
+    },
+  };
+}
+
+/** When the faults of a case begin, in tokens. All VMs have been moved to one host by then. */
+const AT = 8;
+
+function commandCase(name: string, about: string, play: (round: Round) => void): Generator {
+  const base = inRounds({ name: `commands-${name}`, about, tokens: 40, vms: VMS.length, play });
+  return { ...base, generate: (input) => ({ ...base.generate(input), records: true }) };
+}
+
+function command(round: Round, at: number, via: NodeId, command: VmCommand, vm: string): void {
+  round.at(at, { kind: "vm-command", vm, command, via });
+}
+
+const deadOwner = commandCase(
+  "dead-owner",
+  "VMs are stopped, forgotten and redefined just after their host has died. The master's actuator then starts before its distributor.",
+  (round) => {
+    const { host, master, other } = gather(round);
+    round.powerCut(AT, host, 16);
+    command(round, AT + 0.1, master, "stop", "vm1");
+    command(round, AT + 0.1, other, "forget", "vm2");
+    command(round, AT + 0.1, other, "define", "vm3");
+    round.crash(AT + round.between(0.4, 0.6), master, "actuator", 0.1);
+    round.crash(AT + 0.4, master, "distributor", 5);
+    command(round, AT + 22, host, "start", "vm1");
+  },
+);
+
+const successor = commandCase(
+  "successor",
+  "The VMs of a host that is cut off are forgotten, and new ones get their disks or a name. One of the old ones is unprotected.",
+  (round) => {
+    const { host, master, other } = gather(round);
+    round.at(AT - 2, { kind: "vm-protection", vm: "vm1", protected: false });
+    round.isolate(AT, host, 9);
+    for (const vm of VMS) command(round, AT + 0.1, master, "forget", vm);
+    command(round, AT + 3, other, "define", otherNameOf("vm1"));
+    command(round, AT + 3.3, master, "define", otherNameOf("vm2"));
+    command(round, AT + 3.6, other, "define", "vm3");
+  },
+);
+
+const race = commandCase(
+  "race",
+  "Commands for one VM are issued on two hosts at the same moment.",
+  (round) => {
+    const { master, others } = round.assignRoles();
+    for (const [index, vm] of VMS.entries()) {
+      command(round, 3 + index, master, "define", vm);
+      command(round, 3 + index, others[0], "define", vm);
+    }
+    command(round, AT, others[1], "stop", "vm1");
+  },
+);
+
+export const commandGenerators: readonly Generator[] = [
+  withCommands(withVms(mixed), "commands-mixed"),
+  withCommands(withVms(mixedWithWitness), "commands-witness"),
+  deadOwner,
+  successor,
+  race,
+];

@@ -1,0 +1,104 @@
+import { edit, guards, seedsOf } from "./mutation.ts";
+
+const LEADING = "packages/core-config/src/records/leading.ts";
+const STEP = "packages/core-config/src/records/step.ts";
+const DESIRED = "packages/core-vm/src/desired.ts";
+const HOLDS = "packages/core-vm/src/master/desired-holds.ts";
+const RECORDS = "packages/core-vm/src/records";
+
+const MODEL = [seedsOf("records", 600)];
+const DEAD_OWNER = [seedsOf("commands-dead-owner", 5)];
+const SUCCESSOR = [seedsOf("commands-successor", 5)];
+
+/** The guards of the cluster's records, and of the commands that they carry (ADR 51). */
+export const COMMAND_GUARDS = guards({
+  "records-commit-by-quorum": {
+    rule: "A write to the records is committed only when a quorum has it on disk.",
+    edits: edit(LEADING, "cluster.isSettled && stored >= cluster.quorumVotes", "cluster.isSettled"),
+    attempts: MODEL,
+  },
+  "records-read-by-quorum": {
+    rule: "A new master reads hosts until the unread ones are no quorum.",
+    edits: edit(
+      LEADING,
+      "status?.isComplete !== true) >= cluster.quorumVotes",
+      "status?.isComplete !== true) < 0",
+    ),
+    attempts: MODEL,
+  },
+  "records-lost-file-is-unread": {
+    rule: "A host that has lost its records does not count as read.",
+    edits: edit(LEADING, "status?.isComplete !== true)", "status === null)"),
+    attempts: MODEL,
+  },
+  "records-newest-is-fetched": {
+    rule: "A new master fetches the newest records that it has heard of.",
+    edits: edit(LEADING, "newest !== undefined && compareRecordsRefs(newest.ref, own) > 0", "false"),
+    attempts: MODEL,
+  },
+  "records-own-term-only": {
+    rule: "A host acknowledges records only to the master of its own term.",
+    edits: edit(
+      STEP,
+      "if (state.cluster?.term !== term) return null;",
+      "if (state.cluster === null) return null;",
+    ),
+    attempts: MODEL,
+  },
+  "records-barrier": {
+    rule: "A write that needs the witness's vote is committed through a config revision.",
+    edits: edit(STEP, 'input.term === leading.term ? "done" : "none"', '"done"'),
+    attempts: [seedsOf("records-witness", 600)],
+  },
+  "records-compare-and-swap": {
+    rule: "A write fails if its entry has changed since it was read.",
+    edits: edit(LEADING, "?.version ?? 0) !== expected", "?.version ?? 0) < expected"),
+    attempts: [seedsOf("commands-race", 5)],
+  },
+  "master-reads-records-first": {
+    rule: "A master starts no VM before it has read the records in its term.",
+    edits: edit(HOLDS, "state.cluster.desired.term >= masterState.term", "true"),
+    attempts: DEAD_OWNER,
+  },
+  "no-records-only-after-all-reports": {
+    rule: "† A master that cannot read the records assumes that there are none only after every member has reported.",
+    edits: edit(`${RECORDS}/cache.ts`, "(this.mayExist || isUnknown)", "this.mayExist"),
+    attempts: DEAD_OWNER,
+  },
+  "replica-shows-records": {
+    rule: "† A commanded VM in the replica shows that the cluster has records.",
+    edits: edit(`${RECORDS}/cache.ts`, "replica.some(({ record }) => wasCommanded(record))", "false"),
+    attempts: DEAD_OWNER,
+  },
+  "commands-hold-without-the-owner": {
+    rule: "The master applies the commands that the owner's record lacks.",
+    edits: edit(DESIRED, "if (!lacksCommands(record, desired)) return stored;", "return stored;"),
+    attempts: DEAD_OWNER,
+  },
+  "confirmation-needs-the-commands": {
+    rule: "An entry follows the owner's record only if that has all commands.",
+    edits: edit(DESIRED, "lacksCommands(record, before) || ", ""),
+    attempts: DEAD_OWNER,
+  },
+  "successor-waits": {
+    rule: "A VM with the disk of a forgotten one starts only when that is fenced or gone.",
+    edits: edit(HOLDS, "if (node === undefined) continue;", "continue;"),
+    attempts: SUCCESSOR,
+  },
+  "replaced-vm-is-destroyed": {
+    rule: "A forgotten VM whose disk another has is destroyed, and not resumed for a shutdown.",
+    edits: edit(HOLDS, "if (entry !== undefined) dropOwner(context, entry);", ""),
+    attempts: SUCCESSOR,
+  },
+  "replaced-vm-is-remembered": {
+    rule: "An entry names the VM that it replaces for as long as that may run.",
+    edits: edit(`${RECORDS}/upkeep.ts`, "return isForgotten && (", "return false && ("),
+    attempts: SUCCESSOR,
+  },
+  "changed-entry-is-applied": {
+    rule: "A host looks at a VM again when its entry has changed.",
+    edits: edit(`${RECORDS}/changed-vms.ts`, ", ...this.#takeDesired()]", "]"),
+    breaks: "liveness",
+    attempts: [seedsOf("commands-race", 5)],
+  },
+});

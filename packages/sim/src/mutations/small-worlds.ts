@@ -1,0 +1,40 @@
+/** The test worlds of the cluster's records and of unchanged messages. A package does not export its tests, so they are imported by path. */
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { Random } from "../random.ts";
+import { ROOT } from "./load-mutated.ts";
+
+type RecordsSchedule = {
+  playRecords(hosts: number, hasWitness: boolean, steps: [number, number][]): { violation: string | null };
+};
+type MessageCases = { runMessageCase(seed: number): string | null };
+
+const RECORDS_SCHEDULE = "packages/core-config/test/records-schedule.ts";
+const MESSAGE_CASES = "packages/core-vm/test/support/message-cases.ts";
+const RECORDS_STEPS = 400;
+
+export function isSmallWorld(name: string): boolean {
+  return ["records", "records-witness", "message-cases"].includes(name);
+}
+
+const load = (file: string): Promise<unknown> => import(pathToFileURL(join(ROOT, file)).href);
+
+export async function runSmallWorld(
+  seed: number,
+  name: string,
+): Promise<{ invariant: string; message: string; atUs: number } | null> {
+  if (name === "message-cases") {
+    const message = ((await load(MESSAGE_CASES)) as MessageCases).runMessageCase(seed);
+    return message === null ? null : { invariant: "CASE", message, atUs: 0 };
+  }
+  const random = Random.forked(seed, name);
+  const steps = Array.from({ length: RECORDS_STEPS }, (): [number, number] => [
+    random.between(0, 99),
+    random.between(0, 1023),
+  ]);
+  const schedule = (await load(RECORDS_SCHEDULE)) as RecordsSchedule;
+  const { violation } =
+    name === "records" ? schedule.playRecords(3, false, steps) : schedule.playRecords(2, true, steps);
+  if (violation === null) return null;
+  return { invariant: violation.startsWith("INV-9") ? "INV-9" : "LIVENESS", message: violation, atUs: 0 };
+}
