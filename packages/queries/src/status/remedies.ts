@@ -25,7 +25,7 @@ const ROWS = [
   },
   {
     codes: ["VM_MASTER_FAILED"],
-    remedy: "Please report it, with the file that `quorate record` saves on that host.",
+    remedy: "Please report it, with the error that `quorate log failover-actuator` shows on that host.",
   },
   { codes: ["SILENT", "STARTING"], remedy: "Wait a few seconds." },
   {
