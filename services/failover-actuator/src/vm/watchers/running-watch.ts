@@ -1,5 +1,6 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type NodeId, QuorateError, type Reason, type VmRecord } from "@quorate/contracts";
+import { BackgroundJob } from "@quorate/contracts/jobs";
 import type { RunningVm, VmHostState } from "@quorate/core-vm";
 import {
   followDisks,
@@ -46,9 +47,7 @@ interface Comparison {
 export class RunningWatch {
   readonly #options: RunningWatchOptions;
   readonly #compared = new Map<string, Comparison>();
-  #timer: NodeJS.Timeout | undefined;
-  #pending: Promise<void> | null = null;
-  #isPollDue = false;
+  readonly #job = new BackgroundJob(() => this.#pass(), { everyMs: POLL_MS });
   /** Why the running VMs cannot be compared at present, or null if they can. */
   #problem: QuorateError | null = null;
   /** The problems of individual VMs, which do not affect the others. */
@@ -65,7 +64,6 @@ export class RunningWatch {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.poll(), POLL_MS);
     this.poll();
   }
 
@@ -83,11 +81,7 @@ export class RunningWatch {
 
   /** Requests a poll. Polls never overlap, and a request during one causes another. */
   poll(): void {
-    this.#isPollDue = true;
-    if (this.#closed || this.#pending !== null) return;
-    this.#pending = this.#pollUntilSettled().finally(() => {
-      this.#pending = null;
-    });
+    this.#job.run();
   }
 
   /** Called when the kernel reports a change of this host's links. */
@@ -99,25 +93,21 @@ export class RunningWatch {
 
   async close(): Promise<void> {
     this.#closed = true;
-    clearInterval(this.#timer);
-    await this.#pending;
+    await this.#job.close();
   }
 
-  async #pollUntilSettled(): Promise<void> {
-    while (this.#isPollDue && !this.#closed) {
-      this.#isPollDue = false;
-      try {
-        await this.#pollOnce();
-        void this.#confine();
-        await this.#replug();
-        this.#problem = null;
-      } catch (error) {
-        // The VMs are not marked as compared, so the next poll tries again.
-        const problem = error instanceof QuorateError ? error : null;
-        const isKnown = problem !== null && problem.message === this.#problem?.message;
-        this.#problem = problem;
-        if (!this.#closed && !isKnown) this.#options.logFailure(error);
-      }
+  async #pass(): Promise<void> {
+    try {
+      await this.#pollOnce();
+      void this.#confine();
+      await this.#replug();
+      this.#problem = null;
+    } catch (error) {
+      // The VMs are not marked as compared, so the next poll tries again.
+      const problem = error instanceof QuorateError ? error : null;
+      const isKnown = problem !== null && problem.message === this.#problem?.message;
+      this.#problem = problem;
+      if (!this.#closed && !isKnown) this.#options.logFailure(error);
     }
   }
 

@@ -1,5 +1,6 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type ImageUse, QuorateError } from "@quorate/contracts";
+import { BackgroundJob } from "@quorate/contracts/jobs";
 import type { VmHostState, VmsLoop } from "@quorate/core-vm";
 import { completeDefinition, diskUsesOf, type Hypervisor } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
@@ -29,8 +30,7 @@ export class UnmanagedWatch {
   readonly #options: UnmanagedWatchOptions;
   readonly #domains = new Map<string, Domain>();
   #sent = "[]";
-  #isPolling = false;
-  #isPollDue = false;
+  readonly #job = new BackgroundJob(() => this.#pass());
   #closed = false;
 
   constructor(options: UnmanagedWatchOptions) {
@@ -49,25 +49,20 @@ export class UnmanagedWatch {
 
   /** Polls never overlap, and a request during one causes another. */
   poll(): void {
-    this.#isPollDue = true;
-    if (this.#isPolling) return;
-    this.#isPolling = true;
-    void this.#pollUntilSettled().finally(() => (this.#isPolling = false));
+    this.#job.run();
   }
 
   close(): void {
     this.#closed = true;
+    void this.#job.close();
   }
 
-  async #pollUntilSettled(): Promise<void> {
-    while (this.#isPollDue && !this.#closed) {
-      this.#isPollDue = false;
-      // What was read last stays reported, and the next inspection tries again.
-      await this.#pollOnce().catch((error: unknown) => {
-        const isReported = error instanceof QuorateError && error.code === "HYPERVISOR_DOWN";
-        if (!isReported && !this.#closed) this.#options.logFailure(error);
-      });
-    }
+  async #pass(): Promise<void> {
+    // What was read last stays reported, and the next inspection tries again.
+    await this.#pollOnce().catch((error: unknown) => {
+      const isReported = error instanceof QuorateError && error.code === "HYPERVISOR_DOWN";
+      if (!isReported && !this.#closed) this.#options.logFailure(error);
+    });
   }
 
   async #pollOnce(): Promise<void> {
