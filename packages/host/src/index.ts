@@ -33,7 +33,6 @@ export { createRealVmGate } from "./vm-gate/real-vm-gate.ts";
 export { type BridgeFilter, type BridgeDrop, createBridgeFilter } from "./bridge-filter/bridge-filter.ts";
 export type { StorageProbe } from "./storage-probe/storage-probe.ts";
 export { createRealStorageProbe } from "./storage-probe/real-storage-probe.ts";
-export { coalesced } from "@quorate/contracts/jobs";
 export { isWithin } from "./tools/subnets.ts";
 
 // VM definitions: parsing, preparing them for any host, and comparing them with the running VM.

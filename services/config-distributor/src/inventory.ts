@@ -28,7 +28,8 @@ export class Inventory {
   /** The newest report of each host that is not stored completely. An unchanged report is not sent again soon. */
   readonly #incomplete = new Map<NodeId, VmReport>();
   #retry: NodeJS.Timeout | undefined;
-  readonly #fetching = new Set<string>();
+  /** The hosts from which definitions are being fetched. */
+  readonly #fetching = new Set<NodeId>();
   /** The record lists that are stored with all their definitions. A repeated report carries the same list object. */
   #complete = new WeakSet<VmReport["records"]>();
   readonly #sweeper: NodeJS.Timeout;
@@ -116,7 +117,7 @@ export class Inventory {
     this.#incomplete.set(node, report);
     if (this.#write("an inventory could not be copied", { node }, () => store.applyReport(report))) {
       const missing = report.records.filter(({ definition }) => !store.hasDefinition(definition));
-      for (const { definition } of missing) void this.#fetch(definition, node);
+      void this.#fetchAll(missing, node);
       if (missing.length === 0) {
         this.#complete.add(report.records);
         this.#incomplete.delete(node);
@@ -140,9 +141,16 @@ export class Inventory {
     }
   }
 
+  /** A new host lacks thousands of definitions. Requested at once, their answers would overflow its connection to the bus. */
+  async #fetchAll(records: VmReport["records"], node: NodeId): Promise<void> {
+    if (records.length === 0 || this.#fetching.has(node)) return;
+    this.#fetching.add(node);
+    for (const { definition } of records)
+      if (this.#store?.hasDefinition(definition) === false) await this.#fetch(definition, node);
+    this.#fetching.delete(node);
+  }
+
   async #fetch(digest: string, node: NodeId): Promise<void> {
-    if (this.#fetching.has(digest)) return;
-    this.#fetching.add(digest);
     try {
       const answer = await this.#bus.request(
         "failover-actuator",
@@ -158,8 +166,6 @@ export class Inventory {
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       // The report is incomplete, and so is applied again.
-    } finally {
-      this.#fetching.delete(digest);
     }
   }
 }

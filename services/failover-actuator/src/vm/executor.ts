@@ -80,7 +80,9 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       const domains = hasNone ? [] : await hypervisor.inspect();
       deps.inspected(domains.map(({ name }) => name));
       // A domain whose name no managed VM can have would make this host's whole report invalid.
-      const seen = domains.filter(({ name }) => VmIdSchema.safeParse(name).success);
+      const seen = domains.filter(
+        ({ name }) => VmIdSchema.safeParse(name).success && !(name in Object.prototype),
+      );
       const gone = step.vms.filter((vm) => !seen.some(({ name }) => name === vm));
       const ends = await endsOf(gone, hypervisor);
       const copies = seen.map(({ name, state, held, pausedBy, condition }) => {
