@@ -37,7 +37,7 @@ const USAGE = `npm run bench:scale -- [options]
   --windows 4            how often each figure is taken
   --seconds 5            the length of a window
   --warm-up 10           seconds between the start of the last VM and the first window
-  --limit 120            seconds after which a cluster that has not formed is given up
+  --limit 300            seconds after which a cluster that has not formed is given up
   --commands             as master, also times vm show, vm policy and vm start
   --deaths N             as master, also times the relocation of the VMs of N played hosts
   --all-real             plays no host, to check the generator against a real lab
@@ -78,7 +78,7 @@ function readOptions() {
       windows: text("4"),
       seconds: text("5"),
       "warm-up": text("10"),
-      limit: text("120"),
+      limit: text("300"),
       commands: flag,
       deaths: text("0"),
       "all-real": flag,

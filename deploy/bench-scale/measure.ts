@@ -22,6 +22,8 @@ export interface Windows {
 const LEASE_SERVICES: readonly ServiceName[] = ["membership", "quorum-evaluator", "failover-actuator"];
 /** The question about VMs is itself a load on a large cluster. */
 const POLL_MS = 2000;
+/** A stall or a renewal that had to be repeated. If a lease or a gate lapses as a result, that has a code of its own. */
+const DELAYS = /^(PROCESS_.*|GATE_LATE|TOOL_FAILED)$/;
 const COMMAND_REPETITIONS = 5;
 
 async function quorumFault({ probe, cluster }: ScaleLab): Promise<string | null> {
@@ -68,8 +70,7 @@ export async function disturbanceDuring(
   const log = new DecisionLog(scale.lab);
   const messages = new Map<string, string>();
   log.listen(({ host, code, message }) => {
-    // A stall is a figure of its own, unless it has consequences.
-    if (host === scale.node && !code.startsWith("PROCESS_")) messages.set(code, message);
+    if (host === scale.node && !DELAYS.test(code)) messages.set(code, message);
   });
   await measure().finally(() => log.stop());
   const [first] = messages.values();
