@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { chmodSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
-import { DatabaseSync } from "node:sqlite";
+import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { type NodeId, type VmRecord, VmRecordSchema, type VmReport } from "@quorate/contracts";
 import { isCorruption } from "@quorate/journal-file";
 
@@ -15,7 +15,8 @@ class FailedCheck extends Error {}
 interface Seen {
   readonly incarnation: number;
   readonly sequence: number;
-  readonly records: string;
+  /** The rows of the node, by VM. */
+  readonly bodies: ReadonlyMap<string, string>;
 }
 
 /**
@@ -25,10 +26,13 @@ interface Seen {
  */
 export class InventoryStore {
   readonly #database: DatabaseSync;
+  /** Prepared once, because it runs for every record of every changed report. */
+  readonly #findDefinition: StatementSync;
   readonly #seen = new Map<NodeId, Seen>();
 
   private constructor(database: DatabaseSync) {
     this.#database = database;
+    this.#findDefinition = database.prepare("SELECT 1 FROM definition WHERE digest = ?");
   }
 
   /**
@@ -76,12 +80,11 @@ export class InventoryStore {
         incarnation < known.incarnation || (incarnation === known.incarnation && sequence <= known.sequence);
       if (older) return false;
     }
-    const records = JSON.stringify([report.records, report.recordsLost === true]);
-    const changed = records !== known?.records;
     // When a host has lost its records, the replicas are the only remaining source, so earlier records are retained.
-    if (changed)
-      this.#replace(node, report.recordsLost === true ? this.#withEarlierRecords(report) : report.records);
-    this.#seen.set(node, { incarnation, sequence, records });
+    const records = report.recordsLost === true ? this.#withEarlierRecords(report) : report.records;
+    const bodies = new Map(records.map((record) => [record.vm, JSON.stringify(record)]));
+    const changed = this.#replace(node, known?.bodies, bodies);
+    this.#seen.set(node, { incarnation, sequence, bodies });
     return changed;
   }
 
@@ -91,13 +94,20 @@ export class InventoryStore {
     return [...records, ...earlier.map(({ record }) => record)];
   }
 
-  #replace(node: NodeId, records: readonly VmRecord[]): void {
-    const insert = this.#database.prepare("INSERT INTO record (node, vm, body) VALUES (?, ?, ?)");
+  /** Writes only the rows that differ from `before`, or all if that is unknown. Returns whether it wrote any. */
+  #replace(node: NodeId, before: Seen["bodies"] | undefined, bodies: Seen["bodies"]): boolean {
+    const changed = [...bodies].filter(([vm, body]) => before?.get(vm) !== body);
+    const removed = [...(before?.keys() ?? [])].filter((vm) => !bodies.has(vm));
+    if (before !== undefined && changed.length + removed.length === 0) return false;
+    const insert = this.#database.prepare("INSERT OR REPLACE INTO record (node, vm, body) VALUES (?, ?, ?)");
+    const remove = this.#database.prepare("DELETE FROM record WHERE node = ? AND vm = ?");
     this.#database.exec("BEGIN IMMEDIATE");
     try {
-      this.#database.prepare("DELETE FROM record WHERE node = ?").run(node);
-      for (const record of records) insert.run(node, record.vm, JSON.stringify(record));
+      if (before === undefined) this.#database.prepare("DELETE FROM record WHERE node = ?").run(node);
+      for (const vm of removed) remove.run(node, vm);
+      for (const [vm, body] of changed) insert.run(node, vm, body);
       this.#database.exec("COMMIT");
+      return true;
     } catch (error) {
       this.#database.exec("ROLLBACK");
       throw error;
@@ -120,7 +130,7 @@ export class InventoryStore {
   }
 
   hasDefinition(digest: string): boolean {
-    return this.#database.prepare("SELECT 1 FROM definition WHERE digest = ?").get(digest) !== undefined;
+    return this.#findDefinition.get(digest) !== undefined;
   }
 
   definition(digest: string): string | null {
