@@ -1,4 +1,3 @@
-export { diskUseOf } from "./agent/disk-use.ts";
 export type { RunningVm } from "./agent/live-changes.ts";
 export { refusalsToUnprotect } from "./agent/protection.ts";
 export type { GateOpening, InstanceEnd, SeenInstance, VmOutcome, VmStep } from "./agent/operations.ts";
@@ -66,11 +65,33 @@ export { comparePlacements, compareRecords, FIRST_PLACEMENT, isGivenUp, samePlac
 export { type Arrival, planArrival } from "./planner/plan-arrival.ts";
 export { planCutOff } from "./planner/plan-cut-off.ts";
 export { planWithout } from "./planner/plan-without.ts";
+export { bestHost, candidateHosts, type ClusterHosts, surveyedHost } from "./replication/choose-host.ts";
+export { growableDisk, planGrowth, requireTwoCurrentCopies } from "./replication/commands/grow.ts";
+export {
+  blankCopy,
+  firstRecord,
+  freePort,
+  planSecondCopy,
+  sourceCopy,
+  type SwitchPlan,
+  withSecondCopy,
+} from "./replication/commands/replicate.ts";
+export { type CommandSubject, seeVm } from "./replication/commands/subject.ts";
+export { copyToKeep, isSingle, withEnding, withPlainDisks } from "./replication/commands/unreplicate.ts";
+export { chooseCopy } from "./replication/commands/use-copy.ts";
 export { accessTo, isReleased, maySwitch } from "./replication/current.ts";
 export { outdatedDiskWarnings } from "./replication/outdated-disks.ts";
 export { type RebuildView, whyRebuild } from "./replication/rebuild.ts";
-export { copyOn, nextEpoch, otherCopy, withChosenCopy, withEnd } from "./replication/records.ts";
+export { copyOn, otherCopy, withEnd, withReplacementOrder } from "./replication/records.ts";
 export { copyReports } from "./replication/report.ts";
+export {
+  hasPrimary,
+  type HostReports,
+  peerCopies,
+  reportedCopies,
+  reportOfCopy,
+} from "./replication/reported-copies.ts";
+export { lackOfRoom } from "./replication/room.ts";
 export {
   type CopyStep,
   createReplicationState,
@@ -81,6 +102,8 @@ export {
 } from "./replication/state.ts";
 export { type ReplicationInput, stepReplication } from "./replication/step.ts";
 export { remainingMsOf, type Sample, withSample } from "./replication/time-left.ts";
+export { useOfCopy, type UseSources } from "./replication/use.ts";
+export { isUnused, vmOfReplication } from "./replication/users.ts";
 export {
   BLOCK_BYTES,
   type CompareAnswer,

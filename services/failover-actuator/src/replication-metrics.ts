@@ -1,7 +1,7 @@
 import type { NodeId, ReplicatedVm } from "@quorate/contracts";
+import type { VmsLoop } from "@quorate/core-vm";
 import type { Metrics } from "@quorate/runtime";
-import type { VmComponents } from "./vm/components.ts";
-import { replicatedVms } from "./vm/replication/describe-replications.ts";
+import { replicatedVms, type ReplicatedVmsDeps } from "./vm/replication/describe-replications.ts";
 
 export interface SeenReplications {
   readonly node: NodeId;
@@ -10,9 +10,13 @@ export interface SeenReplications {
   readonly silent: readonly NodeId[];
 }
 
-export function seenReplications(components: VmComponents): SeenReplications {
-  const { cluster } = components.vmLoop;
-  return { node: cluster.node, vms: replicatedVms(components), silent: cluster.silentHosts() };
+type MetricsDeps = ReplicatedVmsDeps & {
+  readonly vmLoop: { readonly cluster: Pick<VmsLoop["cluster"], "node" | "silentHosts"> };
+};
+
+export function seenReplications(deps: MetricsDeps): SeenReplications {
+  const { cluster } = deps.vmLoop;
+  return { node: cluster.node, vms: replicatedVms(deps), silent: cluster.silentHosts() };
 }
 
 /** Only the hosts of a VM's copies export its series, so their number does not grow with the cluster. */

@@ -13,7 +13,7 @@ export function mayPeerLackWrites(copy: OwnCopy): boolean {
   return seen.hasDifferences && !seen.isSuspect && peer?.hasDifferences !== true;
 }
 
-/** Copies every block from a copy that is known to be current to one that is in doubt. */
+/** Resyncs every block from a copy that is known to be current to one that is in doubt. */
 export function fullResync(copy: OwnCopy): CopyStep | null {
   const { facts, seen, other, peer } = copy;
   if (!isInSync(seen) || other === undefined || peer === undefined) return null;

@@ -34,6 +34,15 @@ export function withOnlyCurrent(record: Replication, own: DiskCopy, stamp: strin
   });
 }
 
+/** Asks the host of `kept` to replace the other copy by `copy`, or to drop it. */
+export function withReplacementOrder(
+  record: Replication,
+  kept: DiskCopy,
+  copy: DiskCopy | null,
+): Replication {
+  return nextEpoch(record, { replacement: { keep: kept.id, copy } });
+}
+
 /** Carries out the replacement that keeps `own`. */
 export function withReplacement(record: Replication, own: DiskCopy): Replication {
   const { replacement, ...rest } = record;

@@ -24,7 +24,9 @@ export function copyReportOf(state: ReplicationState, facts: CopyFacts): CopyRep
   const isInDoubt = seen?.isSuspect === true && copyState === "unverified";
   const failure = failed?.[1].error.message ?? (isInDoubt ? IN_DOUBT : undefined);
   return {
-    ...{ replication: facts.id, copy: own.id, state: copyState },
+    replication: facts.id,
+    copy: own.id,
+    state: copyState,
     isUsable: own.stage === "source" || (copy !== null && own.stage === "created" && isKnownCurrent(copy)),
     stamp: seen === undefined ? null : confirmableStamp(seen),
     isPrimary: seen?.isPrimary ?? false,

@@ -162,8 +162,8 @@ export function createReplicationState(config: ReplicationConfig): ReplicationSt
   return { config, copies: {}, peers: {}, inspectAtUs: 0, hasInspected: false, ...emptyStepLedger() };
 }
 
-/** Copies the parts that a step modifies in place. */
-export function copyReplicationState(state: ReplicationState): ReplicationState {
+/** Clones the parts that a step modifies in place. */
+export function cloneReplicationState(state: ReplicationState): ReplicationState {
   const { operations, failedSteps, copies } = state;
   return {
     ...state,
@@ -175,8 +175,16 @@ export function copyReplicationState(state: ReplicationState): ReplicationState 
 
 export function factsOf(state: ReplicationState, id: string): CopyFacts {
   state.copies[id] ??= {
-    ...{ id, record: null, seen: null, freshness: "stale", use: null, aloneIn: null, hasCommitted: false },
-    ...{ attachAtUs: 0, connectAtUs: 0, aloneAtUs: 0 },
+    id,
+    record: null,
+    seen: null,
+    freshness: "stale",
+    use: null,
+    aloneIn: null,
+    hasCommitted: false,
+    attachAtUs: 0,
+    connectAtUs: 0,
+    aloneAtUs: 0,
   };
   return state.copies[id];
 }

@@ -21,7 +21,7 @@ import { explainCommit, explainFullResync, explainInspection } from "./reasons.t
 import { copyOn, isOnlyCurrent } from "./records.ts";
 import {
   type CopyStep,
-  copyReplicationState,
+  cloneReplicationState,
   type DiskUse,
   factsOf,
   keyOf,
@@ -66,7 +66,7 @@ export function stepReplication(
   input: ReplicationInput,
   nowUs: number,
 ): StepResult<ReplicationState, OrderedStep<ReplicationStep>> {
-  const context: ReplicationContext = new StepContext(copyReplicationState(before), nowUs);
+  const context: ReplicationContext = new StepContext(cloneReplicationState(before), nowUs);
   take(context, input);
   planCopies(context);
   planInspection(context);

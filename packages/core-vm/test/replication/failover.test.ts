@@ -158,7 +158,7 @@ describe("after a blackout", () => {
     expect(world.vm.owner).toBeNull();
     const chosen = world.copyOf(owner);
     if (chosen === undefined) throw new Error("the record lists no copy on the first host");
-    world.choose(chosen);
+    world.chooseAndAcceptLoss(chosen);
     wait(5);
     expect(world.vm.owner?.node).toBe(owner.node);
     expect(isWriting()).toBe(true);

@@ -1,6 +1,6 @@
 import { seriesLength } from "@quorate/testing";
 import { expect, it } from "vitest";
-import { runReplicationScenario, runReplicationSchedule } from "./support/schedule.ts";
+import { runReplicationCommand, runReplicationScenario, runReplicationSchedule } from "./support/schedule.ts";
 
 const SEEDS = seriesLength({ short: 400, long: 3000 });
 
@@ -29,4 +29,9 @@ it(`a VM on replicated disks loses no acknowledged write under random faults (IN
 it("it also does so in the sequences of faults that random runs rarely produce", () => {
   for (let seed = 1; seed <= SEEDS / 5; seed += 1)
     expect(runReplicationScenario(seed).violations, `seed ${seed}`).toEqual([]);
+});
+
+it("an operator's commands lose no acknowledged write at the worst moments, and work when they should", () => {
+  for (let seed = 1; seed <= SEEDS / 10; seed += 1)
+    expect(runReplicationCommand(seed).violations, `seed ${seed}`).toEqual([]);
 });

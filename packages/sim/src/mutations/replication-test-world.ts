@@ -6,6 +6,7 @@ import { ROOT } from "./load-mutated.ts";
 const RUNS = {
   "replicated-disks": "runReplicationSchedule",
   "replicated-disks-scenarios": "runReplicationScenario",
+  "replicated-disks-commands": "runReplicationCommand",
   "replicated-disks-cases": "runReplicationCase",
 } as const;
 type Name = keyof typeof RUNS;

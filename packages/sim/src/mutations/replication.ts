@@ -5,6 +5,9 @@ const CURRENT = `${CORE}/current.ts`;
 const PLAN = `${CORE}/plan.ts`;
 const RECORDS = `${CORE}/records.ts`;
 const STEP = `${CORE}/step.ts`;
+const USE = `${CORE}/use.ts`;
+const USE_COPY = `${CORE}/commands/use-copy.ts`;
+const COMMANDS = [seedsOf("replicated-disks-commands", 140)];
 
 /** The cases feed the core by hand, one for each seed. */
 export const CASES = [seedsOf("replicated-disks-cases", 9)];
@@ -306,5 +309,48 @@ export const REPLICATION_GUARDS = guards({
     attempts: [seedsOf("replicated-disks", 3000)],
     settled:
       "The next instance gets access only when I/O is no longer suspended, and the old writes have completed by then.",
+  },
+  "direct-use-is-noticed": {
+    rule: "An instance that was started without the replication counts as bypassing DRBD.",
+    edits: edit(USE, "if (!opened.includes(id)) {", "if (false) {"),
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "aborted-instance-frees-its-copy": {
+    rule: "An instance that is being destroyed no longer uses its copy.",
+    edits: edit(USE, 'if (instance.isAborted) return "none";', ""),
+    breaks: "any",
+    attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "source-consents-to-the-migration": {
+    rule: "An owner counts as the source of a live migration as soon as the other host reports that it is the target.",
+    edits: edit(USE, 'use === "owner" && isAwaited ? "outgoing" : use', "use"),
+    breaks: "liveness",
+    attempts: COMMANDS,
+  },
+  "absent-host-reports-no-copy": {
+    rule: "The last report of a host that is out of the view says nothing about its copy.",
+    edits: edit(`${CORE}/reported-copies.ts`, "members?.includes(node) === true ?", "true ?"),
+    breaks: "liveness",
+    attempts: COMMANDS,
+  },
+  "plain-disks-only-from-a-single-copy": {
+    rule: "`vm unreplicate` ends the replication only after the kept copy's host has given up the other copy.",
+    edits: edit(`${CORE}/commands/unreplicate.ts`, "if (!isSingle(record, kept))", "if (false)"),
+    attempts: COMMANDS,
+  },
+  "kept-copy-carries-out-the-move": {
+    rule: "Once replication has begun, `vm replicate` only asks the kept copy's host to replace the other copy.",
+    edits: edit(`${CORE}/commands/replicate.ts`, 'if (kept.stage === "source") return', "if (true) return"),
+    attempts: COMMANDS,
+  },
+  "no-choice-beside-a-current-copy": {
+    rule: "`vm use-copy` is refused while a copy is known to be current.",
+    edits: edit(USE_COPY, "if (usable !== undefined)", "if (false)"),
+    attempts: COMMANDS,
+  },
+  "no-choice-of-a-blank-copy": {
+    rule: "`vm use-copy` is refused for a copy that has never received data.",
+    edits: edit(USE_COPY, 'if (chosen.stage !== "created")', "if (false)"),
+    attempts: COMMANDS,
   },
 });

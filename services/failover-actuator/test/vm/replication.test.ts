@@ -1,7 +1,6 @@
 import { setImmediate as settle } from "node:timers/promises";
-import type { DiskCopy, ReplicatedVm } from "@quorate/contracts";
+import type { ReplicatedVm } from "@quorate/contracts";
 import { expect, it } from "vitest";
-import { reportOfCopy } from "../../src/vm/replication/describe-replications.ts";
 import { RedundancyEvents } from "../../src/vm/replication/redundancy-events.ts";
 import { ResyncLimits } from "../../src/vm/replication/resync-limits.ts";
 
@@ -39,14 +38,4 @@ it("the resyncs that a host receives share its bandwidth, and a limit is set onl
   expect(await follow({ a: null, b: "target" })).toEqual(["b 2048"]);
   limits.follow([{ replication: "b", resync: "target", targetVolumes: 4 }], 2);
   expect(given).toEqual(["b 512"]);
-});
-
-it("a copy that the record has left behind is out of date, although its host still reports it as current", () => {
-  const reports = { 4: { diskCopies: [{ copy: "a", state: "current", isUsable: true }] } };
-  const components = { vmLoop: { cluster: { reports, members: [4] } } } as never;
-  const shown = (isCurrent: boolean) => reportOfCopy(components, { id: "a", node: 4, isCurrent } as DiskCopy);
-  expect([shown(true), shown(false)]).toMatchObject([
-    { state: "current", isUsable: true },
-    { state: "outdated", isUsable: false },
-  ]);
 });

@@ -204,3 +204,15 @@ it("vm grow says that the new size stays recorded if a copy cannot be extended",
   await first.components.records.prepare();
   expect(first.components.replicated.active).toMatchObject([{ disks: [{ sizeBytes: 2 * DISK_BYTES }] }]);
 });
+
+it("a VM with two current copies needs no other copy and no choice, and can go back to plain disks", async () => {
+  const request = { vm: "vm1", isDryRun: false };
+  const { plan } = await first.bus.request(SERVICE, "machine-replicate", 2, request, LIMIT_MS);
+  expect(plan).toMatchObject({ action: "none", from: 2, to: 4 });
+  const choice = first.bus.request(SERVICE, "machine-use-copy", 2, { ...request, node: 4 }, LIMIT_MS);
+  await expect(choice).rejects.toMatchObject({ code: "UNSAFE" });
+  const unreplicate = () => first.bus.request(SERVICE, "machine-unreplicate", 2, request, LIMIT_MS);
+  const paths = plan.disks.map(({ path }) => path);
+  expect(await unreplicate()).toMatchObject({ node: 2, paths, dropped: { node: 4, isDeleted: true } });
+  expect(await unreplicate()).toMatchObject({ paths, isRepeated: true });
+});

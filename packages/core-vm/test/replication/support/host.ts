@@ -39,6 +39,8 @@ export class Host {
   /** It is cut off from the quorum. Its replication link is a separate matter. */
   isIsolated = false;
   report: CopyReport | undefined;
+  /** Other hosts keep this when the process ends. */
+  lastReported: readonly CopyReport[] = [];
   readonly reasons: ReceivedReason[] = [];
   readonly counts = { steps: 0, inspections: 0 };
   readonly node: NodeId;
@@ -155,7 +157,8 @@ export class Host {
         if (this.#wakeAtUs === wakeAtUs) this.take({ kind: "tick" });
       });
     }
-    [this.report] = copyReports(state);
+    this.lastReported = copyReports(state);
+    [this.report] = this.lastReported;
     const text = JSON.stringify(this.report ?? null);
     if (text === this.#reportText) return;
     this.#reportText = text;

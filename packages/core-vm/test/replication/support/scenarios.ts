@@ -3,17 +3,17 @@ import type { Host } from "./host.ts";
 import { invalidate } from "./resync.ts";
 import type { World } from "./world.ts";
 
-type Scenario = (world: World, a: Host, b: Host) => void;
+export type Scenario = (world: World, a: Host, b: Host) => void;
 
-function wait({ sim }: World, seconds: number): void {
+export function wait({ sim }: World, seconds: number): void {
   sim.runFor(seconds * 1_000_000);
 }
 
-function waitUntil(world: World, isReached: () => boolean, everySeconds = 0.005): void {
+export function waitUntil(world: World, isReached: () => boolean, everySeconds = 0.005): void {
   for (let round = 0; round < 4000 && !isReached(); round += 1) wait(world, everySeconds);
 }
 
-function stopVm(world: World): void {
+export function stopVm(world: World): void {
   world.vm.isWanted = false;
   world.vm.stop();
   wait(world, 1);

@@ -1,8 +1,12 @@
 /** One seeded run: random faults, then a period without any in which everything must recover. */
+import type { DiskCopy } from "@quorate/contracts";
+import { type RebuildView, whyRebuild } from "../../../src/replication/rebuild.ts";
+import { reportOfCopy, usableCopies } from "../../../src/replication/reported-copies.ts";
 import { CASES, Violation } from "./cases.ts";
+import { COMMANDS, isAccepted } from "./commands.ts";
 import { FAULTS } from "./faults.ts";
 import { hasSplitBrain } from "./handshake.ts";
-import { SCENARIOS } from "./scenarios.ts";
+import { type Scenario, SCENARIOS } from "./scenarios.ts";
 import { World } from "./world.ts";
 
 const SECOND_US = 1_000_000;
@@ -30,9 +34,17 @@ export function runReplicationSchedule(seed: number, hasLog = false): World {
 
 /** The seed chooses the scenario and its timing. */
 export function runReplicationScenario(seed: number, hasLog = false): World {
+  return runOneOf(Object.values(SCENARIOS), seed, hasLog);
+}
+
+/** The seed chooses the scenario with an operator's command, and its timing. */
+export function runReplicationCommand(seed: number, hasLog = false): World {
+  return runOneOf(Object.values(COMMANDS), seed, hasLog);
+}
+
+function runOneOf(scenarios: readonly Scenario[], seed: number, hasLog: boolean): World {
   const world = new World(seed, { hasLog });
   const { sim, hosts, store } = world;
-  const scenarios = Object.values(SCENARIOS);
   sim.runFor(10 * SECOND_US);
   scenarios[seed % scenarios.length]?.(world, hosts[0], hosts[1]);
   sim.hasFaults = false;
@@ -113,7 +125,10 @@ function recover(world: World): string | null {
     // A replacement waits while the VM runs on the copy that is to be replaced.
     const { replacement } = store.latest;
     if (replacement !== undefined && vm.owner?.drbd.meta?.copy !== replacement.keep) vm.migrate();
-    if (second % 10 === 0 && store.latest.end === undefined) repair(world);
+    if (second % 10 === 0 && store.latest.end === undefined) {
+      rebuild(world);
+      chooseIfStuck(world);
+    }
     sim.runFor(SECOND_US);
   }
   if (!isQuiet()) return "the cores do not go quiet";
@@ -142,29 +157,34 @@ function isUndecided(world: World): boolean {
   return a !== undefined && b !== undefined && hasSplitBrain(a.drbd, b.drbd);
 }
 
-/**
- * The only situations in which an operator acts:
- * - one copy is usable, and the other is lost or was dropped: the operator asks for a new second copy;
- * - no copy is usable, and one is lost, both disks have failed or the two are undecided: the operator chooses one.
- */
-function repair(world: World): void {
+/** The upkeep of each host that has a copy. Any other host may get the new one. */
+function rebuild(world: World): void {
+  const { hosts, store, sim, reports, counts } = world;
+  const view: RebuildView = {
+    nodes: hosts.map(({ node }) => node),
+    rebuildAfterMs: Infinity,
+    awayMs: () => 0,
+    stateOf: (copy) => reportOfCopy(reports, copy)?.state,
+  };
+  const keep = store.latest.copies.find((own) => whyRebuild(store.latest, own, view) !== null);
+  if (keep === undefined) return;
+  counts.rebuilds += 1;
+  world.replace(keep, sim.pick(hosts.filter(({ node }) => node !== keep.node)) ?? null);
+}
+
+/** An operator acts only if no copy is usable, and one is lost, both disks have failed or the two are undecided. */
+function chooseIfStuck(world: World): void {
   const { hosts, store, data, counts } = world;
-  const { copies, replacement } = store.latest;
-  const lost = copies.filter(
+  const { copies } = store.latest;
+  if (usableCopies(world.reports, store.latest).length > 0) return;
+  const isLost = copies.some(
     ({ id, stage }) => stage === "created" && hosts.every(({ drbd }) => drbd.meta?.copy !== id),
   );
   const areBothSuspect = hosts.filter((host) => world.copyOf(host) && host.drbd.isSuspect).length === 2;
-  const usable = hosts.find(({ report }) => report?.isUsable === true);
-  const keep = usable === undefined ? undefined : world.copyOf(usable);
-  if (keep !== undefined) {
-    if ((copies.length === 2 && lost.length === 0) || replacement?.keep === keep.id) return;
-    counts.rebuilds += 1;
-    world.replace(keep, world.sim.pick(hosts.filter((host) => host !== usable)) ?? null);
-  } else if (lost.length > 0 || isUndecided(world) || areBothSuspect) {
-    const chosen =
-      copies.find(({ paths }) => data.filesOf(paths).every((file) => data.isComplete(file))) ?? copies[0];
-    counts[lost.length > 0 ? "choices" : areBothSuspect ? "doubleFailures" : "splitBrains"] += 1;
-    world.vm.stop();
-    if (chosen !== undefined) world.choose(chosen);
-  }
+  if (!isLost && !isUndecided(world) && !areBothSuspect) return;
+  const isComplete = ({ paths }: DiskCopy) => data.filesOf(paths).every((file) => data.isComplete(file));
+  counts[isLost ? "choices" : areBothSuspect ? "doubleFailures" : "splitBrains"] += 1;
+  world.vm.stop();
+  for (const copy of [...copies.filter(isComplete), ...copies])
+    if (isAccepted(() => world.chooseAndAcceptLoss(copy))) return;
 }

@@ -1,6 +1,7 @@
 /** A correct VM core and master, reduced to what decides `DiskUse`. */
 import { accessTo, isReleased, maySwitch } from "../../../src/replication/current.ts";
 import type { DiskUse } from "../../../src/replication/state.ts";
+import { type InstanceOfCopy, useByInstance } from "../../../src/replication/use.ts";
 import type { DataFile, Guest } from "./data.ts";
 import type { Cluster, Host } from "./host.ts";
 import { REPLICATION, VM_NUMBER } from "./shell.ts";
@@ -8,6 +9,7 @@ import { REPLICATION, VM_NUMBER } from "./shell.ts";
 /** The master gives the VM to another host after its owner has been out of the view for this long. */
 const LEASE_US = 1_500_000;
 const START_TIMEOUT_US = 15_000_000;
+const EARLIER_REPLICATION = "0000dcba";
 
 export interface Instance {
   readonly host: Host;
@@ -52,11 +54,25 @@ export class Vm {
 
   useOn(host: Host): DiskUse {
     const instance = this.instances.get(host);
-    if (instance?.directFiles !== undefined && instance.guest?.isAlive === true)
-      return instance.canSwitch === true && this.#world.store.latest.end !== "ended" ? "switching" : "direct";
-    if (instance === undefined || instance.phase === "ending") return "none";
+    if (instance === undefined || host.state === null) return "none";
+    const isDirect = instance.directFiles !== undefined && instance.guest?.isAlive === true;
+    const openedInstead = instance.canSwitch === true ? [] : [EARLIER_REPLICATION];
+    return useByInstance(host.state, REPLICATION, {
+      use: this.#useOfVmCore(instance),
+      opened: isDirect ? openedInstead : [REPLICATION],
+      isNextUser: () => true,
+      // Here a switch takes no time, and the files are closed at the moment when the guest ends.
+      isSwitching: false,
+      isDestroyed: false,
+      isAborted: instance.phase === "ending",
+    });
+  }
+
+  #useOfVmCore(instance: Instance): InstanceOfCopy["use"] {
     if (instance.phase === "incoming") return "incoming";
-    if (host.isInView && this.#isOwner(instance)) return instance.target === undefined ? "owner" : "outgoing";
+    // The master orders the source to migrate only once the target has its disks.
+    const isMigrating = instance.target?.guest != null;
+    if (instance.host.isInView && this.#isOwner(instance)) return isMigrating ? "outgoing" : "owner";
     return instance.guest === null ? "none" : "unconfirmed";
   }
 

@@ -1,6 +1,14 @@
 /** Three hosts, one VM with replicated disks, and what an operator can do to it. */
 import type { DiskCopy, NodeId, Replication } from "@quorate/contracts";
-import { copyOn, nextEpoch, withChosenCopy } from "../../../src/replication/records.ts";
+import {
+  blankCopy,
+  firstRecord,
+  sourceCopy,
+  withSecondCopy,
+} from "../../../src/replication/commands/replicate.ts";
+import { chooseCopy } from "../../../src/replication/commands/use-copy.ts";
+import { copyOn, withReplacementOrder } from "../../../src/replication/records.ts";
+import type { HostReports } from "../../../src/replication/reported-copies.ts";
 import { Data } from "./data.ts";
 import { meet } from "./handshake.ts";
 import { type Cluster, Host } from "./host.ts";
@@ -9,6 +17,7 @@ import { Simulation } from "./simulation.ts";
 import { describeRecord, Store } from "./store.ts";
 import { Vm } from "./vm.ts";
 
+export const VM = "db";
 const TICK_US = 250_000;
 
 export class World implements Cluster {
@@ -33,12 +42,14 @@ export class World implements Cluster {
     this.suspendsForDisklessPeer = this.sim.chance(0.5);
     this.vm = new Vm(this);
     this.hosts = [new Host(this, 1), new Host(this, 2), new Host(this, 3)];
-    const source: DiskCopy = { ...this.#blankCopy(1), stage: "source", hasOwnFiles: false };
-    const record: Replication = {
-      ...{ id: REPLICATION, epoch: 1, vmNumber: VM_NUMBER, port: 17_400, secret: "secret", spared: [] },
-      disks: source.paths.map((path, volume) => ({ target: `vd${volume}`, path, sizeBytes: 1 })),
-      copies: [source, this.#blankCopy(2)],
-    };
+    const source = sourceCopy(REPLICATION, 1, this.#pathsOf(1, this.#newId()));
+    const disks = source.paths.map((path, volume) => ({ target: `vd${volume}`, path, sizeBytes: 1 }));
+    const record = firstRecord(source, this.blankCopy(2), {
+      vmNumber: VM_NUMBER,
+      port: 17_400,
+      secret: "secret",
+      disks,
+    });
     this.store = new Store(this.sim, record, () => {
       for (const host of this.hosts) host.fetchRecord();
     });
@@ -53,6 +64,17 @@ export class World implements Cluster {
 
   get nowUs(): number {
     return this.sim.nowUs;
+  }
+
+  /** What a command knows of the hosts. */
+  get reports(): HostReports {
+    const reports = this.hosts.map(
+      ({ node, lastReported }) => [node, { node, diskCopies: lastReported }] as const,
+    );
+    return {
+      members: this.hosts.filter((host) => host.isInView).map(({ node }) => node),
+      reports: Object.fromEntries(reports),
+    };
   }
 
   copyOf(host: Host): DiskCopy | undefined {
@@ -73,13 +95,24 @@ export class World implements Cluster {
 
   /** Asks `keep` to replace the other copy by a new one on `host`, or to drop it. */
   replace(keep: DiskCopy, host: Host | null): void {
-    const copy = host === null ? null : this.#blankCopy(host.node);
-    this.change((record) => nextEpoch(record, { replacement: { keep: keep.id, copy } }));
+    if (host === null) return this.change((record) => withReplacementOrder(record, keep, null));
+    this.change((record) => withSecondCopy(record, keep, this.blankCopy(host.node)));
   }
 
-  choose(copy: DiskCopy): void {
-    for (const file of this.data.filesOf(copy.paths)) this.data.acceptLoss(file);
-    this.change((record) => withChosenCopy(record, copy, this.#newId()));
+  /** Throws QuorateError. */
+  choose(node: NodeId): void {
+    this.change((record) => chooseCopy(this.reports, record, { vm: VM, node, newId: this.#newId() }).next);
+  }
+
+  /** Throws QuorateError. */
+  chooseAndAcceptLoss({ node, paths }: DiskCopy): void {
+    this.choose(node);
+    for (const file of this.data.filesOf(paths)) this.data.acceptLoss(file);
+  }
+
+  blankCopy(node: NodeId): DiskCopy {
+    const id = this.#newId();
+    return blankCopy(id, node, this.#pathsOf(node, id));
   }
 
   change(next: (record: Replication) => Replication): void {
@@ -114,10 +147,8 @@ export class World implements Cluster {
     return this.sim.nextNumber().toString(16).padStart(8, "0");
   }
 
-  #blankCopy(node: NodeId): DiskCopy {
-    const id = this.#newId();
-    const paths = Array.from({ length: this.volumeCount }, (_, volume) => `node${node}/${id}-${volume}`);
-    return { id, node, paths, hasOwnFiles: true, stage: "blank", isCurrent: false, stamp: null };
+  #pathsOf(node: NodeId, id: string): string[] {
+    return Array.from({ length: this.volumeCount }, (_, volume) => `node${node}/${id}-${volume}`);
   }
 
   #tick(): void {

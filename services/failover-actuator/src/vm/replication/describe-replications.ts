@@ -1,46 +1,23 @@
-import {
-  type CopyReport,
-  type DiskCopy,
-  type ReplicatedVm,
-  type Replication,
-  replicatedStorage,
-} from "@quorate/contracts";
-import { type ReportedCopy, verificationOf } from "@quorate/core-vm";
-import type { VmComponents } from "../components.ts";
+import { type ReplicatedVm, type Replication, replicatedStorage } from "@quorate/contracts";
+import { type HostReports, reportedCopies, reportOfCopy, verificationOf } from "@quorate/core-vm";
+import type { ReplicatedDisks } from "./replicated-disks.ts";
 
-/** What the copy's host reports, if that host is in the view. */
-export function reportOfCopy(
-  { vmLoop }: Pick<VmComponents, "vmLoop">,
-  { id, node, isCurrent }: DiskCopy,
-): CopyReport | undefined {
-  const { reports, members } = vmLoop.cluster;
-  if (members?.includes(node) !== true) return undefined;
-  const report = reports[node]?.diskCopies?.find(({ copy }) => copy === id);
-  // A host that has just returned has not read the commit that left its copy behind.
-  return report?.state === "current" && !isCurrent
-    ? { ...report, state: "outdated", isUsable: false }
-    : report;
+export interface ReplicatedVmsDeps {
+  readonly vmLoop: { readonly cluster: HostReports };
+  readonly replicated: Pick<ReplicatedDisks, "active" | "vmOf">;
 }
 
-export function reportedCopies(
-  components: Pick<VmComponents, "vmLoop">,
-  { copies }: Replication,
-): ReportedCopy[] {
-  return copies.map((copy) => ({ id: copy.id, node: copy.node, report: reportOfCopy(components, copy) }));
-}
-
-export function replicatedVms(components: VmComponents): ReplicatedVm[] {
-  const { replicated } = components;
+export function replicatedVms({ vmLoop, replicated }: ReplicatedVmsDeps): ReplicatedVm[] {
   return replicated.active.flatMap((record) => {
     const vm = replicated.vmOf(record.id);
-    return vm === undefined ? [] : describe(components, vm, record);
+    return vm === undefined ? [] : describe(vmLoop.cluster, vm, record);
   });
 }
 
-function describe(components: VmComponents, vm: string, record: Replication): ReplicatedVm {
+function describe(hosts: HostReports, vm: string, record: Replication): ReplicatedVm {
   const { id, port, disks, replacement, end } = record;
   const copies = record.copies.map((copy) => {
-    const { state = null, percent, remainingMs, failure } = reportOfCopy(components, copy) ?? {};
+    const { state = null, percent, remainingMs, failure } = reportOfCopy(hosts, copy) ?? {};
     return {
       node: copy.node,
       paths: copy.paths,
@@ -52,8 +29,12 @@ function describe(components: VmComponents, vm: string, record: Replication): Re
     };
   });
   return {
-    ...{ vm, storage: replicatedStorage(id), port, disks, copies },
-    verification: verificationOf(reportedCopies(components, record)),
+    vm,
+    storage: replicatedStorage(id),
+    port,
+    disks,
+    copies,
+    verification: verificationOf(reportedCopies(hosts, record)),
     movingTo: replacement?.copy?.node,
     isEnding: end === "ending" || undefined,
   };

@@ -39,6 +39,11 @@ export class DiskSwitches {
     return this.#attempts.get(replication)?.running ?? null;
   }
 
+  /** The replications that have an attempt in progress. */
+  get inProgress(): string[] {
+    return [...this.#attempts].flatMap(([id, { running }]) => (running === null ? [] : id));
+  }
+
   reported(replication: string): Attempt["reported"] {
     return this.#attempts.get(replication)?.reported;
   }

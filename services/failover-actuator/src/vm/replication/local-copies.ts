@@ -81,7 +81,10 @@ export class LocalCopies {
     if (records.length > 0) this.input({ kind: "records", records });
   }
 
-  /** Passes on what has changed in this host's instances and in the other hosts' reports. */
+  /**
+   * Passes on what has changed in this host's instances and in the other hosts' reports. Each input does so first. A change
+   * that causes no input, such as a new view, waits for this host's next report, which is due twice per token.
+   */
   follow(): void {
     const { node, useOf, peers, tokenUs } = this.#options;
     const all = Object.values(this.#state.copies);
@@ -130,7 +133,10 @@ export class LocalCopies {
     });
   }
 
-  /** Runs `work` between two of the core's steps on a copy. To the core, the next step is merely slow. */
+  /**
+   * Runs `work` between two of the core's steps on a copy. To the core, the next step is merely slow. Unlike in a
+   * `serialQueue`, work on an idle copy begins at once, so steps and inspections begin in the core's order.
+   */
   exclusively<Result>(replication: string, work: () => Promise<Result>): Promise<Result> {
     const result = this.#queues.get(replication)?.then(work) ?? work();
     const end: Promise<unknown> = result

@@ -3,24 +3,42 @@ import { randomBytes } from "node:crypto";
 import { posix } from "node:path";
 import {
   type DiskCopy,
-  NEEDS_RESTART,
   hostsWithout,
   type Issuer,
   type NodeId,
   QuorateError,
   quotedForShell,
   type Replication,
-  REPLICATION_PORTS,
   type ReplicationPlan,
   type VmId,
 } from "@quorate/contracts";
-import { copyOn, nextEpoch, otherCopy } from "@quorate/core-vm";
+import {
+  firstRecord,
+  freePort,
+  planSecondCopy,
+  sourceCopy,
+  type SwitchPlan,
+  type VmsLoop,
+  withSecondCopy,
+} from "@quorate/core-vm";
 import { DISKS_MAXIMUM, localDisksOf, vmNumber, withReplication } from "@quorate/host";
 import type { Bus } from "@quorate/runtime";
-import type { VmComponents } from "../components.ts";
-import { reportOfCopy } from "./describe-replications.ts";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { newCopy, randomId, survey, SURVEY_TIMEOUT_MS } from "./new-copy.ts";
-import { changeReplication, commitWithDefinition, type Subject, subjectOf } from "./subject.ts";
+import type { ReplicatedDisks } from "./replicated-disks.ts";
+import {
+  changeReplication,
+  commitWithDefinition,
+  type Subject,
+  type SubjectDeps,
+  subjectOf,
+} from "./subject.ts";
+
+export type ReplicateDeps = SubjectDeps & {
+  readonly vmLoop: Pick<VmsLoop, "cluster">;
+  readonly records: Pick<ClusterRecords, "replications">;
+  readonly replicated: Pick<ReplicatedDisks, "settings">;
+};
 
 interface ReplicateRequest {
   readonly vm: VmId;
@@ -30,22 +48,20 @@ interface ReplicateRequest {
   readonly by?: Issuer | undefined;
 }
 
-type Beginning = Pick<ReplicationPlan, "needsSwitch" | "switchObstacle">;
-
-export async function replicate(bus: Bus, components: VmComponents, request: ReplicateRequest) {
-  const subject = await subjectOf(components, request.vm);
+export async function replicate(bus: Bus, deps: ReplicateDeps, request: ReplicateRequest) {
+  const subject = await subjectOf(deps, request.vm);
   const { replication } = subject;
   const plan =
     replication === undefined
-      ? await begin(bus, components, subject, request)
-      : await moveCopy(bus, components, subject, replication, request);
+      ? await begin(bus, deps, subject, request)
+      : await moveCopy(bus, deps, subject, replication, request);
   return { plan };
 }
 
-async function begin(bus: Bus, components: VmComponents, subject: Subject, request: ReplicateRequest) {
+async function begin(bus: Bus, deps: ReplicateDeps, subject: Subject, request: ReplicateRequest) {
   const { vm, to, directory, isDryRun, by } = request;
   const { node, known } = subject;
-  refuseOlderHosts(components);
+  refuseOlderHosts(deps);
   const local = localDisksOf(known.xml, vm);
   if (local.length === 0 || local.length > DISKS_MAXIMUM)
     throw new QuorateError(
@@ -66,77 +82,57 @@ async function begin(bus: Bus, components: VmComponents, subject: Subject, reque
       lacks.join(" "),
     );
   const disks = local.map(({ target, path }, index) => ({ target, path, sizeBytes: sizes[index] ?? 0 }));
-  const source: DiskCopy = {
-    ...{ id: randomId(), node, paths: disks.map(({ path }) => path), hasOwnFiles: false },
-    ...{ stage: "source", isCurrent: false, stamp: null },
-  };
-  const second = await newCopy(bus, components, { vm, disks, from: source, to, directory });
-  const draft = (): Replication => ({
-    ...{ id: source.id, epoch: 1, vmNumber: vmNumber(known.parsed.uuid), port: freePort(components) },
-    ...{ secret: randomBytes(32).toString("hex"), disks, copies: [source, second], spared: [] },
-  });
+  const source = sourceCopy(
+    randomId(),
+    node,
+    disks.map(({ path }) => path),
+  );
+  const second = await newCopy(bus, deps.vmLoop.cluster, { vm, disks, from: source, to, directory });
+  // After a conflict the port may be taken, so each attempt chooses it anew.
+  const draft = () =>
+    firstRecord(source, second, {
+      vmNumber: vmNumber(known.parsed.uuid),
+      port: freePort([...deps.records.replications.values()]),
+      secret: randomBytes(32).toString("hex"),
+      disks,
+    });
   let record = draft();
-  const begins = await beginning(bus, subject, disks);
+  const switchPlan = await planSwitch(bus, subject, disks);
   if (!isDryRun)
-    await commitWithDefinition(components, subject, by, () => {
+    await commitWithDefinition(deps, subject, by, () => {
       record = draft();
       return { replication: record, xml: withReplication(known.xml, record) };
     });
-  return planOf(components, "replicate", record, [source, second], begins);
+  return planOf(deps, "replicate", record, [source, second], switchPlan);
 }
 
 async function moveCopy(
   bus: Bus,
-  components: VmComponents,
+  deps: ReplicateDeps,
   subject: Subject,
   record: Replication,
   { vm, to, directory, isDryRun }: ReplicateRequest,
 ): Promise<ReplicationPlan> {
   refuseFurtherDisks(subject);
-  // The copy that the VM runs on is kept. While the VM waits for its host, any current one is.
-  const usable = record.copies.filter((copy) => reportOfCopy(components, copy)?.isUsable === true);
-  const kept = usable.find(({ node }) => node === subject.node) ?? usable[0] ?? copyOn(record, subject.node);
-  const { state, failure } = (kept && reportOfCopy(components, kept)) ?? {};
-  const begins: Beginning =
-    state === "awaiting-restart"
-      ? {
-          needsSwitch: true,
-          switchObstacle: failure ?? NEEDS_RESTART,
-        }
-      : { needsSwitch: subject.isRunning && (state === "switching" || kept?.stage === "source") };
-  if (kept !== undefined && record.end === undefined) {
-    const second = record.replacement?.copy ?? otherCopy(record, kept);
-    const isThere = to === undefined || to === kept.node || to === second?.node;
-    const isInDirectory = (path: string) =>
-      directory === undefined || posix.dirname(path) === posix.resolve(directory);
-    if (second !== undefined && isThere && second.paths.every(isInDirectory))
-      return planOf(components, "none", record, [kept, second], begins);
-  }
-  if (kept === undefined || !usable.includes(kept) || (subject.isRunning && kept.node !== subject.node))
-    throw new QuorateError(
-      "UNSAFE",
-      `The second copy of ${vm} cannot be replaced, because the first is not known to be current. Nothing was changed.`,
-      `See: quorate vm show ${quotedForShell(vm)}`,
-    );
-  if (to === kept.node)
-    throw new QuorateError("USAGE", `${vm} uses its copy on node ${to}.`, "Name another host.");
-  const before = otherCopy(record, kept);
-  const wanted = { vm, disks: record.disks, from: kept, to: to ?? before?.node, directory };
-  const copy = await newCopy(bus, components, wanted);
-  const { end: _resumed, ...open } = record;
-  // No write has been replicated yet, so no host needs to take part.
-  const change =
-    kept.stage === "source" ? { copies: [kept, copy] } : { replacement: { keep: kept.id, copy } };
-  if (!isDryRun) await changeReplication(components, vm, nextEpoch(open, change));
-  const plan = planOf(components, before === undefined ? "replicate" : "move", record, [kept, copy], begins);
-  return { ...plan, replaces: before?.node };
+  const { cluster } = deps.vmLoop;
+  const isInDirectory = (path: string) =>
+    directory === undefined || posix.dirname(path) === posix.resolve(directory);
+  const decided = planSecondCopy(cluster, subject, record, { to, isInDirectory });
+  const { kept, switchPlan } = decided;
+  if (decided.kind === "exists") return planOf(deps, "none", record, [kept, decided.second], switchPlan);
+  const { replaced } = decided;
+  const wanted = { vm, disks: record.disks, from: kept, to: to ?? replaced?.node, directory };
+  const copy = await newCopy(bus, cluster, wanted);
+  if (!isDryRun) await changeReplication(deps, vm, withSecondCopy(record, kept, copy));
+  const plan = planOf(deps, replaced === undefined ? "replicate" : "move", record, [kept, copy], switchPlan);
+  return { ...plan, replaces: replaced?.node };
 }
 
-async function beginning(
+async function planSwitch(
   bus: Bus,
   { vm, node, known, isRunning }: Subject,
   disks: Replication["disks"],
-): Promise<Beginning> {
+): Promise<SwitchPlan> {
   if (!isRunning) return { needsSwitch: false };
   const request = { vm, uuid: known.parsed.uuid, disks };
   const { obstacle } = await bus.request(
@@ -150,21 +146,19 @@ async function beginning(
 }
 
 function planOf(
-  { replicated }: VmComponents,
+  { replicated }: ReplicateDeps,
   action: ReplicationPlan["action"],
   { disks, port }: Replication,
   [from, to]: readonly [DiskCopy, DiskCopy],
-  begins: Beginning,
+  switchPlan: SwitchPlan,
 ): ReplicationPlan {
   return {
-    ...{
-      action,
-      from: from.node,
-      to: to.node,
-      port,
-      resyncMibPerS: replicated.settings.resyncMibPerS,
-      ...begins,
-    },
+    action,
+    from: from.node,
+    to: to.node,
+    port,
+    resyncMibPerS: replicated.settings.resyncMibPerS,
+    ...switchPlan,
     disks: disks.map((disk, index) => ({
       ...disk,
       path: from.paths[index] ?? "",
@@ -173,7 +167,7 @@ function planOf(
   };
 }
 
-function refuseOlderHosts({ vmLoop, otherNodes }: VmComponents): void {
+function refuseOlderHosts({ vmLoop, otherNodes }: ReplicateDeps): void {
   const older = hostsWithout("replicated-disks", otherNodes(), vmLoop.cluster.reports);
   if (older.length === 0) return;
   throw new QuorateError(
@@ -201,23 +195,5 @@ function refuseFurtherDisks({ vm, known }: Subject): void {
     "UNSAFE",
     `${vm} is replicated without its disk ${further.join(", ")}, which cannot be added to that.`,
     `Run this first: quorate vm unreplicate ${quotedForShell(vm)}`,
-  );
-}
-
-/** A port that was used before comes last, because a host that is away may still have that resource. */
-function freePort({ records }: VmComponents): number {
-  const { first, last } = REPLICATION_PORTS;
-  const all = [...records.replications.values()];
-  const ports = Array.from({ length: last - first + 1 }, (_, index) => first + index);
-  const without = (taken: readonly Replication[]) => {
-    const used = new Set(taken.map(({ port }) => port));
-    return ports.find((port) => !used.has(port));
-  };
-  const port = without(all) ?? without(all.filter(({ end }) => end !== "ended"));
-  if (port !== undefined) return port;
-  throw new QuorateError(
-    "UNSAFE",
-    `${ports.length} VMs are replicated, which is the limit.`,
-    "Use shared storage.",
   );
 }

@@ -8,17 +8,16 @@ import {
   type ReceivedReason,
   type Replication,
   REPLICATION_DEFAULTS,
-  replicatedStorage,
-  replicationOfStorage,
   type VmReport,
 } from "@quorate/contracts";
 import {
   accessTo,
-  copyOn,
-  type DiskUse,
-  diskUseOf,
   isReleased,
   mayFreeLeaks,
+  peerCopies,
+  useOfCopy,
+  type UseSources,
+  vmOfReplication,
   type VmsLoop,
 } from "@quorate/core-vm";
 import {
@@ -42,7 +41,7 @@ import { LocalCopies } from "./local-copies.ts";
 export interface ReplicatedDisksOptions {
   readonly node: NodeId;
   readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
-  readonly records: ClusterRecords;
+  readonly records: Pick<ClusterRecords, "desired" | "replications" | "commitReplication">;
   readonly definitions: Pick<Definitions, "peek">;
   readonly ruleset: Pick<GateRuleset, "numberOf">;
   readonly results: StoredResults;
@@ -68,26 +67,33 @@ export class ReplicatedDisks {
   readonly #switches: DiskSwitches;
   /** The numbers of the VMs whose instances are being destroyed. */
   readonly #aborted = new Set<number>();
-  #vms: { desired: object; byStorage: ReadonlyMap<string, string> } | undefined;
 
   constructor(options: ReplicatedDisksOptions) {
-    const { node, records, vmLoop, config } = options;
+    const { node, records, vmLoop, config, ruleset, definitions } = options;
     this.#options = options;
     this.results = options.results;
     this.jobs = new VerificationJobs(options.logFailure);
     this.drbd = options.drbd(() => this.copies.input({ kind: "changed" }));
+    const sources: UseSources = {
+      numberOf: (vm) => ruleset.numberOf(vm),
+      storagesOf: (digest) => {
+        const parsed = definitions.peek(digest)?.parsed;
+        return parsed === undefined ? undefined : storagesOf(parsed);
+      },
+      vmOf: (replication) => this.vmOf(replication),
+      isSwitching: (replication) => this.#switches.running(replication) !== null,
+      isAborted: (vmNumber) => this.#aborted.has(vmNumber),
+    };
     this.copies = new LocalCopies({
-      ...{ node, records, resources: this.drbd.resources },
+      node,
+      records,
+      resources: this.drbd.resources,
       tokenUs: () => vmLoop.host.config.tokenUs,
       // Both hosts must choose the same ring, and must keep it.
       addressOf: (wanted) => config().nodes.find(({ id }) => id === wanted)?.addresses[0] ?? null,
-      useOf: (replication, vmNumber) => this.#useOf(replication, vmNumber),
-      peers: () => {
-        const { reports, members } = vmLoop.cluster;
-        return Object.values(reports).flatMap(({ node: peer, diskCopies }) =>
-          peer === node ? [] : [[peer, members?.includes(peer) ? diskCopies : undefined] as const],
-        );
-      },
+      useOf: (id, vmNumber) =>
+        useOfCopy({ host: vmLoop.host, copies: this.copies.state }, { id, vmNumber }, sources, monotonicUs()),
+      peers: () => peerCopies(vmLoop.cluster, node),
       resyncMibPerS: () => this.settings.resyncMibPerS,
       onCreated: (replication, copy) => this.results.created({ replication, copy }),
       onReason: (reason, replication) => this.#logReason(reason, replication),
@@ -110,9 +116,9 @@ export class ReplicatedDisks {
 
   /** The switch of the VM's disks that is in progress. */
   switchOf(vm: string): Promise<unknown> | null {
-    const id = this.active.find(
-      (each) => this.#switches.running(each.id) !== null && this.vmOf(each.id) === vm,
-    )?.id;
+    const id = this.#switches.inProgress.find(
+      (each) => this.vmOf(each) === vm && this.active.some((record) => record.id === each),
+    );
     return id === undefined ? null : this.#switches.running(id);
   }
 
@@ -127,15 +133,7 @@ export class ReplicatedDisks {
 
   /** The managed VM whose next start uses the replication. */
   vmOf(replication: string): string | undefined {
-    const { desired } = this.#options.records;
-    if (this.#vms?.desired !== desired) {
-      const managed = Object.values(desired).filter(({ record }) => record.wanted !== "undefined");
-      const pairs = managed.flatMap(({ record }) =>
-        record.storages.map((name) => [name, record.vm] as const),
-      );
-      this.#vms = { desired, byStorage: new Map(pairs) };
-    }
-    return this.#vms.byStorage.get(replicatedStorage(replication));
+    return vmOfReplication(this.#options.records.desired, replication);
   }
 
   /** The replications that have not ended. */
@@ -248,46 +246,5 @@ export class ReplicatedDisks {
   #failureOf(id: string): string {
     const failure = this.copies.reports.find(({ replication }) => replication === id)?.failure;
     return failure === undefined ? "" : `: ${failure.replace(/\.$/, "")}`;
-  }
-
-  /** Whether the replication goes on, and this host has the disks from which it began. That copy has the replication's id. */
-  #isSource(replication: string): boolean {
-    const record = this.copies.state.copies[replication]?.record;
-    return record != null && record.end !== "ended" && copyOn(record, this.#options.node)?.id === record.id;
-  }
-
-  #useOf(replication: string, vmNumber: number): DiskUse | null {
-    const { vmLoop, ruleset, definitions } = this.#options;
-    const { host } = vmLoop;
-    if (host.instancesSeenAtUs === null) return null;
-    const present = Object.values(host.vms).filter(({ instance }) => instance !== null);
-    const facts = present.find(({ vm }) => ruleset.numberOf(vm) === vmNumber);
-    if (facts === undefined) {
-      const isUnknown = present.some(
-        ({ vm, instance }) => instance?.placement != null && ruleset.numberOf(vm) === undefined,
-      );
-      return isUnknown ? null : "none";
-    }
-    // An instance that Quorate did not start has the administrator's paths. It counts until it is certainly gone.
-    if (facts.instance?.placement === null) return "direct";
-    const use = diskUseOf(host, facts, monotonicUs());
-    const order = host.orders[facts.vm]?.order;
-    const record = order?.kind === "incoming" ? order.record : facts.record;
-    if (record === null) return use;
-    const parsed = definitions.peek(record.started?.definition ?? record.definition)?.parsed;
-    if (parsed === undefined) return use === "none" ? use : null;
-    const opened = storagesOf(parsed).flatMap((name) => replicationOfStorage(name) ?? []);
-    if (!opened.includes(replication)) {
-      if (facts.destroyed) return "none";
-      // The files of an instance that runs on an earlier replication still belong to that one.
-      const canSwitch =
-        opened.length === 0 && this.vmOf(replication) === facts.vm && this.#isSource(replication);
-      return canSwitch || this.#switches.running(replication) !== null ? "switching" : "direct";
-    }
-    if (this.#aborted.has(vmNumber)) return "none";
-    // The target of a live migration needs this host's consent before the master orders the migration here.
-    const { peers } = this.copies.state;
-    const isAwaited = Object.values(peers).some((copies) => copies[replication]?.isReceiving === true);
-    return use === "owner" && isAwaited ? "outgoing" : use;
   }
 }

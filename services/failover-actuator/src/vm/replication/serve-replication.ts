@@ -1,26 +1,35 @@
 /** Answers the requests for replicated disks. */
 import { type Issuer, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
+import type { VmsLoop } from "@quorate/core-vm";
 import { switchObstacle } from "@quorate/host";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import { masterTerm } from "../commands/confirm-off.ts";
-import type { VmComponents } from "../components.ts";
-import { grow } from "./grow.ts";
+import { grow, type GrowDeps } from "./grow.ts";
 import { copyFilesOn } from "./new-copy.ts";
-import { replicate } from "./replicate.ts";
-import { unreplicate } from "./unreplicate.ts";
-import { useCopy } from "./use-copy.ts";
+import { replicate, type ReplicateDeps } from "./replicate.ts";
+import type { ReplicatedDisks } from "./replicated-disks.ts";
+import { unreplicate, type UnreplicateDeps } from "./unreplicate.ts";
+import { useCopy, type UseCopyDeps } from "./use-copy.ts";
 
-export function serveReplication(bus: Bus, components: VmComponents): BusSubscription[] {
+export type ReplicationDeps = GrowDeps &
+  ReplicateDeps &
+  UnreplicateDeps &
+  UseCopyDeps & {
+    readonly vmLoop: Pick<VmsLoop, "host" | "master" | "toMaster">;
+    readonly replicated: Pick<ReplicatedDisks, "active" | "domain" | "drbd" | "hasStarted">;
+  };
+
+export function serveReplication(bus: Bus, deps: ReplicationDeps): BusSubscription[] {
   const service = "failover-actuator";
-  const { replicated } = components;
+  const { replicated } = deps;
   const { drbd } = replicated;
-  const ownFiles = () => copyFilesOn(replicated.active, components.vmLoop.host.config.node);
+  const ownFiles = () => copyFilesOn(replicated.active, deps.vmLoop.host.config.node);
   return [
-    bus.serve(service, "machine-replicate", (request) => replicate(bus, components, request)),
-    bus.serve(service, "machine-unreplicate", (request) => unreplicate(components, request)),
-    bus.serve(service, "machine-use-copy", (request) => useCopy(components, request)),
-    bus.serve(service, "machine-grow", (request) => grow(bus, components, request)),
-    bus.serve(service, "machine-restart", (request) => restart(components, request)),
+    bus.serve(service, "machine-replicate", (request) => replicate(bus, deps, request)),
+    bus.serve(service, "machine-unreplicate", (request) => unreplicate(deps, request)),
+    bus.serve(service, "machine-use-copy", (request) => useCopy(deps, request)),
+    bus.serve(service, "machine-grow", (request) => grow(bus, deps, request)),
+    bus.serve(service, "machine-restart", (request) => restart(deps, request)),
     bus.serve(service, "replication-survey", async ({ directory, disks }) => {
       const [lacks, isDirectory, freeBytes] = await Promise.all([
         drbd.lacks(),
@@ -52,9 +61,9 @@ export function serveReplication(bus: Bus, components: VmComponents): BusSubscri
   ];
 }
 
-function restart(components: VmComponents, { vm, by }: { vm: VmId; by?: Issuer | undefined }) {
-  masterTerm(components);
-  const state = components.vmLoop.master.stateOf(vm);
+function restart(deps: ReplicationDeps, { vm, by }: { vm: VmId; by?: Issuer | undefined }) {
+  masterTerm(deps);
+  const state = deps.vmLoop.master.stateOf(vm);
   if (state?.name === "restarting") return {};
   if (state?.name !== "placed")
     throw new QuorateError(
@@ -62,6 +71,6 @@ function restart(components: VmComponents, { vm, by }: { vm: VmId; by?: Issuer |
       `${vm} cannot be restarted now.`,
       `See: quorate vm show ${quotedForShell(vm)}`,
     );
-  components.vmLoop.toMaster({ kind: "move", vm, to: state.owner, isRestart: true, by });
+  deps.vmLoop.toMaster({ kind: "move", vm, to: state.owner, isRestart: true, by });
   return {};
 }

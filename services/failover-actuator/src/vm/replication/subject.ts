@@ -8,46 +8,56 @@ import {
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
-import { afterCommand, type StoredRecord } from "@quorate/core-vm";
+import { afterCommand, type CommandSubject, type StoredRecord } from "@quorate/core-vm";
 import { unknownVm } from "../commands/desired-state.ts";
 import {
+  type BasisDeps,
   basisOf,
+  type CommitDeps,
   confirmation,
   recordCommand,
+  type ReplicaDeps,
   replicaIfNeeded,
   requireRecords,
 } from "../commands/record-command.ts";
-import type { VmComponents } from "../components.ts";
-import { type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
+import { type Definitions, type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
 import { definitionDigest } from "../inventory/record-store.ts";
+import type { ReplicatedDisks } from "./replicated-disks.ts";
 
-export interface Subject {
-  readonly vm: VmId;
-  /** The host that runs the VM, or last did. */
-  readonly node: NodeId;
+export type SubjectDeps = BasisDeps &
+  CommitDeps &
+  ReplicaDeps & {
+    readonly records: Pick<ClusterRecords, "prepare" | "replications" | "commitReplication">;
+    readonly definitions: Pick<Definitions, "get" | "read">;
+    readonly replicated: Pick<ReplicatedDisks, "active">;
+    otherNodes(): NodeId[];
+  };
+
+export interface Subject extends CommandSubject {
   readonly record: VmRecord;
   readonly known: KnownDefinition;
-  readonly isRunning: boolean;
   readonly replication: Replication | undefined;
+  /** The VM records of the hosts that have not reported. It has nothing to do with disks. */
   readonly replica: readonly StoredRecord[];
 }
 
 /** Reads the cluster's records anew. Throws QuorateError. */
-export async function subjectOf(components: VmComponents, vm: VmId): Promise<Subject> {
-  requireRecords(await components.records.prepare());
-  const replica = await replicaIfNeeded(components);
-  const { current } = basisOf(components, vm, replica);
+export async function subjectOf(deps: SubjectDeps, vm: VmId): Promise<Subject> {
+  requireRecords(await deps.records.prepare());
+  const replica = await replicaIfNeeded(deps);
+  const { current } = basisOf(deps, vm, replica);
   if (current === undefined || current.record.wanted === "undefined") throw unknownVm(vm);
   const { node, record } = current;
-  const known = await components.definitions.get(record.definition, [node, ...components.otherNodes()]);
-  const replication = components.replicated.active.find(({ id }) =>
+  const known = await deps.definitions.get(record.definition, [node, ...deps.otherNodes()]);
+  const replication = deps.replicated.active.find(({ id }) =>
     record.storages.includes(replicatedStorage(id)),
   );
   return { vm, node, record, known, isRunning: record.released === null, replication, replica };
 }
 
 export async function changeReplication(
-  { records }: VmComponents,
+  { records }: { readonly records: Pick<ClusterRecords, "commitReplication"> },
   vm: VmId,
   next: Replication,
 ): Promise<void> {
@@ -56,24 +66,23 @@ export async function changeReplication(
 
 /** Commits a replication's record together with the VM's definition, unless the VM has changed or moved meanwhile. */
 export async function commitWithDefinition(
-  components: VmComponents,
+  deps: SubjectDeps,
   { vm, node, known, replica }: Subject,
   by: Issuer | undefined,
   decide: () => { replication: Replication; xml: string },
 ): Promise<void> {
-  const [entry] = await recordCommand(components, "definition", () => {
-    const { stored, desired, current } = basisOf(components, vm, replica);
+  const [entry] = await recordCommand(deps, "definition", () => {
+    const { stored, desired, current } = basisOf(deps, vm, replica);
     const { replication, xml } = decide();
-    const isNext =
-      (components.records.replications.get(replication.id)?.epoch ?? 0) === replication.epoch - 1;
+    const isNext = (deps.records.replications.get(replication.id)?.epoch ?? 0) === replication.epoch - 1;
     const isSame = current?.node === node && current.record.definition === known.digest;
     if (!isNext || !isSame || current.record.wanted === "undefined") throw changedMeanwhile(vm);
-    const parsed = components.definitions.read(xml, `the definition of ${vm}`);
+    const parsed = deps.definitions.read(xml, `the definition of ${vm}`);
     const settings = settingsOfDefinition({ digest: definitionDigest(xml), xml, parsed });
     const write = { desired: afterCommand(stored, desired, { by: by ?? null, settings }), xml, replication };
     return Promise.resolve([write] as const);
   });
-  await confirmation(components, entry);
+  await confirmation(deps, entry);
 }
 
 function changedMeanwhile(vm: VmId): QuorateError {

@@ -5,20 +5,31 @@ import {
   type Issuer,
   QuorateError,
   quotedForShell,
+  type ReceivedReason,
   type Replication,
   type VerificationResult,
 } from "@quorate/contracts";
-import { bytesOf, type DifferingBlock, isAbout, whyNotOverwritable } from "@quorate/core-vm";
+import {
+  bytesOf,
+  type DifferingBlock,
+  isAbout,
+  lackOfRoom,
+  reportOfCopy,
+  whyNotOverwritable,
+} from "@quorate/core-vm";
 import type { Bus } from "@quorate/runtime";
-import type { VmComponents } from "../components.ts";
-import { reportOfCopy } from "../replication/describe-replications.ts";
-import { lackOfRoom, RESERVE_BYTES } from "../replication/new-copy.ts";
+import { directoryOf } from "../replication/new-copy.ts";
+import type { ReplicatedDisks } from "../replication/replicated-disks.ts";
 import type { ComparisonRun } from "./comparison.ts";
 import { overwriteBlocks } from "./overwrite.ts";
-import { VerifiedPair } from "./verified-pair.ts";
+import { type PairDeps, VerifiedPair } from "./verified-pair.ts";
 
-const DEFAULT_DIRECTORY = "/var/lib/libvirt/images";
 const CANCEL_TIMEOUT_MS = 60_000;
+
+export type RepairDeps = PairDeps & {
+  readonly replicated: Pick<ReplicatedDisks, "copies" | "drbd" | "jobs" | "results" | "settings">;
+  logReason(reason: ReceivedReason): void;
+};
 
 interface Repair {
   readonly vm: string;
@@ -30,12 +41,12 @@ interface Repair {
 
 export async function repair(
   bus: Bus,
-  components: VmComponents,
+  deps: RepairDeps,
   record: Replication,
   { vm, isDryRun, by }: { vm: string; isDryRun: boolean; by?: Issuer | undefined },
 ) {
-  const { replicated } = components;
-  const pair = new VerifiedPair(bus, components, record);
+  const { replicated } = deps;
+  const pair = new VerifiedPair(bus, deps, record);
   const { own, other } = pair;
   const name = quotedForShell(vm);
   const found = replicated.results.of({ replication: record.id, copy: own.id }).result;
@@ -55,14 +66,10 @@ export async function repair(
         ? `The guest may have read the blocks that would change. Stop it, and then repeat the command: quorate vm stop ${name}`
         : `See: quorate vm show ${name}`,
     );
-  const file = own.paths.find((path) => !path.startsWith("/dev/"));
   const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
-  const savedIn = posix.join(
-    file === undefined ? DEFAULT_DIRECTORY : posix.dirname(file),
-    `${vm}-overwritten-${time}`.replaceAll(/[^\w.+-]/g, "_"),
-  );
+  const savedIn = posix.join(directoryOf(own), `${vm}-overwritten-${time}`.replaceAll(/[^\w.+-]/g, "_"));
   const planned = { vm, pair, found, savedIn, by };
-  await requireRoom(components, planned, found.differingBytes);
+  await requireRoom(deps, planned, found.differingBytes);
   const answer = { replication: record.id, node: own.node, found, savedIn };
   if (isDryRun) return answer;
   // A comparison that is under way would report the blocks that are about to be repaired.
@@ -70,33 +77,37 @@ export async function repair(
   for (const { node } of [other, own])
     await bus.request("failover-actuator", "replication-verification", node, cancel, CANCEL_TIMEOUT_MS);
   replicated.jobs.begin({ id: record.id, isRepair: true, pair }, (run, signal) =>
-    carryOut(components, planned, run, signal),
+    carryOut(deps, planned, run, signal),
   );
   return answer;
 }
 
 /** The blocks are compared anew before each is overwritten, and once more afterwards. */
 async function carryOut(
-  components: VmComponents,
+  deps: RepairDeps,
   planned: Repair,
   run: ComparisonRun,
   signal: AbortSignal,
 ): Promise<VerificationResult> {
-  const { replicated, logReason } = components;
+  const { replicated, logReason } = deps;
   const { vm, pair, found, savedIn, by } = planned;
   const { record, own, other } = pair;
   const facts = { vm, node: own.node, keep: other.node, savedIn };
   const message = `The blocks in which the copies of ${vm} differ are overwritten on node ${own.node} with those of node ${other.node}. Their old content is saved in ${savedIn}.`;
   logReason(issuedBy({ code: "COPY_REPAIRED", message, facts }, by));
   const overwrite = async (blocks: readonly DifferingBlock[]) => {
-    await requireRoom(components, planned, bytesOf(blocks));
+    await requireRoom(deps, planned, bytesOf(blocks));
     await overwriteBlocks(
       {
-        ...{ id: record.id, drbd: replicated.drbd, pair, signal, directory: savedIn },
+        id: record.id,
+        drbd: replicated.drbd,
+        pair,
+        signal,
+        directory: savedIn,
         targets: record.disks.map(({ target }) => target),
         untilReady: async () => {
           await run.untilComparable();
-          return reportOfCopy(components, other)?.stamp ?? "";
+          return reportOfCopy(deps.vmLoop.cluster, other)?.stamp ?? "";
         },
         exclusively: (work) => replicated.copies.exclusively(record.id, work),
         mibPerS: () => replicated.settings.resyncMibPerS,
@@ -112,13 +123,14 @@ async function carryOut(
   return result;
 }
 
-async function requireRoom({ replicated }: VmComponents, { pair, savedIn }: Repair, bytes: number) {
+async function requireRoom({ replicated }: RepairDeps, { pair, savedIn }: Repair, bytes: number) {
   // The holes of sparse copies count as free, or a host that is overcommitted could not repair a single block.
   const freeBytes = (await replicated.drbd.freeBytesIn(savedIn, [])) ?? 0;
-  if (freeBytes < bytes + RESERVE_BYTES)
+  const lack = lackOfRoom(freeBytes, bytes);
+  if (lack !== null)
     throw new QuorateError(
       "UNSAFE",
-      `The blocks that would be overwritten cannot be saved: ${posix.dirname(savedIn)} on node ${pair.own.node} ${lackOfRoom(freeBytes, bytes)}.`,
+      `The blocks that would be overwritten cannot be saved: ${posix.dirname(savedIn)} on node ${pair.own.node} ${lack}.`,
       "Free some space there, and repeat the command.",
     );
 }

@@ -5,10 +5,18 @@ import {
   type Replication,
   type VerificationResult,
 } from "@quorate/contracts";
-import { type Comparison, copyOn, isAbout, otherCopy, whyNotComparable } from "@quorate/core-vm";
+import {
+  type Comparison,
+  copyOn,
+  type HostReports,
+  isAbout,
+  otherCopy,
+  reportedCopies,
+  type VmsLoop,
+  whyNotComparable,
+} from "@quorate/core-vm";
 import type { Bus } from "@quorate/runtime";
-import type { VmComponents } from "../components.ts";
-import { reportedCopies } from "../replication/describe-replications.ts";
+import type { ReplicatedDisks } from "../replication/replicated-disks.ts";
 import type { ComparisonRun, CopyPair } from "./comparison.ts";
 
 const SERVICE = "failover-actuator";
@@ -16,27 +24,32 @@ const SERVICE = "failover-actuator";
 const READ_TIMEOUT_MS = 120_000;
 const STORE_TIMEOUT_MS = 30_000;
 
+export interface PairDeps {
+  readonly vmLoop: Pick<VmsLoop, "host"> & { readonly cluster: HostReports };
+  readonly replicated: Pick<ReplicatedDisks, "active">;
+}
+
 /** A replication of which this host has one of two copies. */
 export class VerifiedPair implements CopyPair {
   readonly record: Replication;
   readonly own: DiskCopy;
   readonly other: DiskCopy;
   readonly #bus: Bus;
-  readonly #components: VmComponents;
+  readonly #deps: PairDeps;
 
-  constructor(bus: Bus, components: VmComponents, record: Replication) {
-    const own = copyOn(record, components.vmLoop.host.config.node);
+  constructor(bus: Bus, deps: PairDeps, record: Replication) {
+    const own = copyOn(record, deps.vmLoop.host.config.node);
     const other = own === undefined ? undefined : otherCopy(record, own);
     if (own === undefined || other === undefined) throw replaced();
     [this.record, this.own, this.other] = [record, own, other];
-    [this.#bus, this.#components] = [bus, components];
+    [this.#bus, this.#deps] = [bus, deps];
   }
 
   isComparable(): boolean {
-    const record = this.#components.replicated.active.find(({ id }) => id === this.record.id);
+    const record = this.#deps.replicated.active.find(({ id }) => id === this.record.id);
     if (record === undefined || !isAbout({ copies: [this.own.id, this.other.id] }, record.copies))
       throw replaced();
-    const copies = reportedCopies(this.#components, record);
+    const copies = reportedCopies(this.#deps.vmLoop.cluster, record);
     // What has been compared so far says nothing once an earlier version manages a copy.
     if (copies.some(({ report }) => report !== undefined && report.verification === undefined))
       throw new QuorateError("MACHINE_BUSY", "A host runs an earlier version of Quorate.", "Upgrade it.");

@@ -14,6 +14,7 @@ const STEPS: Record<string, object> = {
   "set-stamp": { stamp: "stamp" },
   "clear-stamp": { stamp: null },
   promote: { isPrimary: true },
+  down: { isUp: false, wantsPeer: false },
 };
 
 export class MemoryDrbd {
@@ -75,6 +76,11 @@ export class MemoryDrbd {
       attach: async () => this.#change({ isUp: true }),
       connect: async () => this.#change({ wantsPeer: true, isAlone: false }),
       run: async (step: string) => this.#change(STEPS[step] ?? { wantsPeer: false }),
+      markAlone: async () => this.#change({ isAlone: true }),
+      remove: async () => {
+        this.#identity = undefined;
+        this.#onChange();
+      },
       extend: async () => {
         if (this.isFull) throw new QuorateError("TOOL_FAILED", "No space left on device.", "Free some.");
       },

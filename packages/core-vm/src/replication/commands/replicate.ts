@@ -1,0 +1,96 @@
+/** The decisions of `vm replicate`. A refusal is thrown as QuorateError. */
+import {
+  type DiskCopy,
+  NEEDS_RESTART,
+  type NodeId,
+  QuorateError,
+  type Replication,
+  REPLICATION_PORTS,
+  type ReplicationPlan,
+} from "@quorate/contracts";
+import { copyOn, nextEpoch, otherCopy, withReplacementOrder } from "../records.ts";
+import { type HostReports, reportOfCopy, usableCopies } from "../reported-copies.ts";
+import { type CommandSubject, seeVm } from "./subject.ts";
+
+export type SwitchPlan = Pick<ReplicationPlan, "needsSwitch" | "switchObstacle">;
+
+/** The administrator's own disks, whose data becomes that of the replication. */
+export function sourceCopy(id: string, node: NodeId, paths: string[]): DiskCopy {
+  return { id, node, paths, hasOwnFiles: false, stage: "source", isCurrent: false, stamp: null };
+}
+
+export function blankCopy(id: string, node: NodeId, paths: string[]): DiskCopy {
+  return { id, node, paths, hasOwnFiles: true, stage: "blank", isCurrent: false, stamp: null };
+}
+
+/** The replication gets the id of its source. */
+export function firstRecord(
+  source: DiskCopy,
+  second: DiskCopy,
+  { vmNumber, port, secret, disks }: Pick<Replication, "vmNumber" | "port" | "secret" | "disks">,
+): Replication {
+  return { id: source.id, epoch: 1, vmNumber, port, secret, disks, copies: [source, second], spared: [] };
+}
+
+/** A port that was used before comes last, because a host that is away may still have that resource. */
+export function freePort(all: readonly Pick<Replication, "port" | "end">[]): number {
+  const { first, last } = REPLICATION_PORTS;
+  const ports = Array.from({ length: last - first + 1 }, (_, index) => first + index);
+  const without = (taken: typeof all) => {
+    const used = new Set(taken.map(({ port }) => port));
+    return ports.find((port) => !used.has(port));
+  };
+  const port = without(all) ?? without(all.filter(({ end }) => end !== "ended"));
+  if (port !== undefined) return port;
+  throw new QuorateError(
+    "UNSAFE",
+    `${ports.length} VMs are replicated, which is the limit.`,
+    "Use shared storage.",
+  );
+}
+
+export type SecondCopyPlan = { readonly kept: DiskCopy; readonly switchPlan: SwitchPlan } & (
+  | { readonly kind: "exists"; readonly second: DiskCopy }
+  | { readonly kind: "new"; readonly replaced: DiskCopy | undefined }
+);
+
+/** Decides, for a VM that is replicated already, which copy is kept and whether it needs a new second one. */
+export function planSecondCopy(
+  hosts: HostReports,
+  subject: CommandSubject,
+  record: Replication,
+  { to, isInDirectory }: { to: NodeId | undefined; isInDirectory: (path: string) => boolean },
+): SecondCopyPlan {
+  const { vm } = subject;
+  // The copy that the VM runs on is kept. While the VM waits for its host, any current one is.
+  const usable = usableCopies(hosts, record);
+  const kept = usable.find(({ node }) => node === subject.node) ?? usable[0] ?? copyOn(record, subject.node);
+  const { state, failure } = (kept && reportOfCopy(hosts, kept)) ?? {};
+  const switchPlan: SwitchPlan =
+    state === "awaiting-restart"
+      ? { needsSwitch: true, switchObstacle: failure ?? NEEDS_RESTART }
+      : { needsSwitch: subject.isRunning && (state === "switching" || kept?.stage === "source") };
+  if (kept !== undefined && record.end === undefined) {
+    const second = record.replacement?.copy ?? otherCopy(record, kept);
+    const isThere = to === undefined || to === kept.node || to === second?.node;
+    if (second !== undefined && isThere && second.paths.every(isInDirectory))
+      return { kind: "exists", kept, second, switchPlan };
+  }
+  if (kept === undefined || !usable.includes(kept) || (subject.isRunning && kept.node !== subject.node))
+    throw new QuorateError(
+      "UNSAFE",
+      `The second copy of ${vm} cannot be replaced, because the first is not known to be current. Nothing was changed.`,
+      seeVm(vm),
+    );
+  if (to === kept.node)
+    throw new QuorateError("USAGE", `${vm} uses its copy on node ${to}.`, "Name another host.");
+  return { kind: "new", kept, replaced: otherCopy(record, kept), switchPlan };
+}
+
+/** Orders `copy` as the second one. That also withdraws a `vm unreplicate` that has not completed. */
+export function withSecondCopy(record: Replication, kept: DiskCopy, copy: DiskCopy): Replication {
+  const { end: _withdrawn, ...open } = record;
+  // No write has been replicated yet, so no host needs to take part.
+  if (kept.stage === "source") return nextEpoch(open, { copies: [kept, copy] });
+  return withReplacementOrder(open, kept, copy);
+}

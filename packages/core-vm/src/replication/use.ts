@@ -1,0 +1,95 @@
+/** Decides what this host's instances do with a copy. */
+import { type Replication, replicationOfStorage, type VmId } from "@quorate/contracts";
+import { diskUseOf } from "../agent/disk-use.ts";
+import type { VmFacts, VmHostState } from "../agent/state.ts";
+import { copyOn } from "./records.ts";
+import type { DiskUse, ReplicationState } from "./state.ts";
+
+/** What the shell knows beside the states of the two cores. */
+export interface UseSources {
+  /** The number that is derived from the VM's UUID, once its definition has been read. */
+  numberOf(vm: VmId): number | undefined;
+  /** The storages of a definition, once it has been read. */
+  storagesOf(definition: string): readonly string[] | undefined;
+  /** The managed VM whose next start uses the replication. */
+  vmOf(replication: Replication["id"]): VmId | undefined;
+  isSwitching(replication: Replication["id"]): boolean;
+  /** Whether the VM's instance is being destroyed. */
+  isAborted(vmNumber: number): boolean;
+}
+
+/** An instance of the VM to which a replication belongs. */
+export interface InstanceOfCopy {
+  /** Its use, provided that it was started with the replication. */
+  readonly use: ReturnType<typeof diskUseOf>;
+  /** The replications in the definition with which it was started. */
+  readonly opened: readonly string[];
+  /** Whether the VM's next start uses the replication. Finding that out may read the records of all VMs. */
+  isNextUser(): boolean;
+  readonly isSwitching: boolean;
+  readonly isAborted: boolean;
+  readonly isDestroyed: boolean;
+}
+
+const WITH_INSTANCE = new WeakMap<VmHostState, readonly VmFacts[]>();
+
+/** Each copy asks several times for each state, and a host may have many stopped VMs. */
+function vmsWithInstance(host: VmHostState): readonly VmFacts[] {
+  const vms = WITH_INSTANCE.get(host) ?? Object.values(host.vms).filter(({ instance }) => instance !== null);
+  WITH_INSTANCE.set(host, vms);
+  return vms;
+}
+
+/** Returns null while the use is not known. */
+export function useOfCopy(
+  { host, copies }: { host: VmHostState; copies: ReplicationState },
+  { id, vmNumber }: Pick<Replication, "id" | "vmNumber">,
+  sources: UseSources,
+  nowUs: number,
+): DiskUse | null {
+  if (host.instancesSeenAtUs === null) return null;
+  const present = vmsWithInstance(host);
+  const facts = present.find(({ vm }) => sources.numberOf(vm) === vmNumber);
+  if (facts === undefined) {
+    const isUnknown = present.some(
+      ({ vm, instance }) => instance?.placement != null && sources.numberOf(vm) === undefined,
+    );
+    return isUnknown ? null : "none";
+  }
+  // An instance that Quorate did not start has the administrator's paths. It counts until it is certainly gone.
+  if (facts.instance?.placement === null) return "direct";
+  const use = diskUseOf(host, facts, nowUs);
+  const order = host.orders[facts.vm]?.order;
+  const record = order?.kind === "incoming" ? order.record : facts.record;
+  if (record === null) return use;
+  const storages = sources.storagesOf(record.started?.definition ?? record.definition);
+  if (storages === undefined) return use === "none" ? use : null;
+  return useByInstance(copies, id, {
+    use,
+    opened: storages.flatMap((name) => replicationOfStorage(name) ?? []),
+    isNextUser: () => sources.vmOf(id) === facts.vm,
+    isSwitching: sources.isSwitching(id),
+    isAborted: sources.isAborted(vmNumber),
+    isDestroyed: facts.destroyed,
+  });
+}
+
+export function useByInstance(state: ReplicationState, id: string, instance: InstanceOfCopy): DiskUse {
+  const { use, opened } = instance;
+  if (!opened.includes(id)) {
+    if (instance.isDestroyed) return "none";
+    // The files of an instance that runs on an earlier replication still belong to that one.
+    const canSwitch = opened.length === 0 && instance.isNextUser() && isSource(state, id);
+    return canSwitch || instance.isSwitching ? "switching" : "direct";
+  }
+  if (instance.isAborted) return "none";
+  // The target of a live migration needs this host's consent before the master orders the migration here.
+  const isAwaited = Object.values(state.peers).some((copies) => copies[id]?.isReceiving === true);
+  return use === "owner" && isAwaited ? "outgoing" : use;
+}
+
+/** Whether the replication goes on, and this host has the disks from which it began. That copy has the replication's id. */
+function isSource(state: ReplicationState, id: string): boolean {
+  const record = state.copies[id]?.record;
+  return record != null && record.end !== "ended" && copyOn(record, state.config.node)?.id === record.id;
+}
