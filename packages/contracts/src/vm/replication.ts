@@ -160,7 +160,7 @@ export const ReplicationPlanSchema = z.object({
     z.object({ target: z.string(), path: z.string(), copyPath: z.string(), sizeBytes: z.int() }),
   ),
   port: z.int(),
-  /** The limit for the initial copy. */
+  /** The limit for the first resync. */
   resyncMibPerS: z.number(),
   /** An instance uses the disks directly. It is paused for a moment, and switched to the replicated ones. */
   needsSwitch: z.boolean(),

@@ -1,4 +1,7 @@
-/** The failover-actuator's requests for replicated disks. Any host serves the commands, and each can be repeated. */
+/**
+ * The failover-actuator's requests for replicated disks. A replication is the DRBD resource of one VM, and a copy is
+ * that VM's disks on one of its two hosts. Every request is safe to repeat.
+ */
 import { z } from "zod";
 import { NodeIdSchema } from "../../cluster-config.ts";
 import { ReplicationPlanSchema } from "../../vm/replication.ts";
@@ -7,34 +10,40 @@ import { answer, OptionalIssuerSchema, verb } from "./verb.ts";
 
 const path = () => z.string().max(4096).startsWith("/");
 
-export const VM_REPLICATION_REQUESTS = {
-  /** Gives a VM's local disks a second copy, or moves that copy. It never restarts the VM. */
+/** The operator's commands. Any host serves them, except for `machine-restart`. */
+const COMMANDS = {
+  /** `vm replicate`: gives a VM's local disks a second copy, or moves that copy. It never restarts the VM. */
   "machine-replicate": verb(() => ({
     request: z.object({
       vm: VmIdSchema,
-      /** Without it, the host with the most free space is chosen. */
+      /** The host of the second copy. The default is one that the VM prefers, or else the one with the most free space. */
       to: NodeIdSchema.optional(),
-      /** Where that host keeps its copy. */
+      /** The directory for the second copy's files. The default is that of the first copy. */
       directory: path().optional(),
       isDryRun: z.boolean(),
       by: OptionalIssuerSchema,
     }),
     answer: answer({ plan: ReplicationPlanSchema }),
   })),
-  /** Deletes the second copy, and leaves plain disks at `paths` on `node`. `isRepeated`: the VM is not replicated. */
+  /** `vm unreplicate`: gives up the second copy, and turns the first into plain local disks. */
   "machine-unreplicate": verb(() => ({
     request: z.object({ vm: VmIdSchema, isDryRun: z.boolean(), by: OptionalIssuerSchema }),
     answer: answer({
+      /** The host and the paths of the plain disks. */
       node: NodeIdSchema,
       paths: z.array(z.string()),
       /** The copy that is given up. Its files are deleted if Quorate has created them. */
       dropped: z
         .object({ node: NodeIdSchema, paths: z.array(z.string()), isDeleted: z.boolean() })
         .nullable(),
+      /** The VM was not replicated, so nothing was changed. */
       isRepeated: z.boolean(),
     }),
   })),
-  /** Makes the copy on `node` the VM's, although it may lack writes. It is refused while a copy is known to be current. */
+  /**
+   * `vm use-copy`: declares the copy on `node` current, although it may lack writes. It is refused while any copy is
+   * known to be current.
+   */
   "machine-use-copy": verb(() => ({
     request: z.object({
       vm: VmIdSchema,
@@ -42,63 +51,102 @@ export const VM_REPLICATION_REQUESTS = {
       isDryRun: z.boolean(),
       by: OptionalIssuerSchema,
     }),
-    /** `risk` says in sentences what may be lost. */
-    answer: answer({ risk: z.string() }),
+    answer: answer({
+      /** A text for the operator that says which data may be lost. */
+      risk: z.string(),
+    }),
   })),
-  /** Grows a replicated disk of a running VM, so that its guest sees `toBytes`. `addedBytes` is the cost on each host. */
+  /** `vm grow`: enlarges a replicated disk of a running VM. */
   "machine-grow": verb(() => ({
     request: z.object({
       vm: VmIdSchema,
+      /** The disk's name in the definition, such as `vda`. */
       target: z.string().max(64),
+      /** The size that the guest should see. */
       sizeBytes: z.int().min(1),
       isDryRun: z.boolean(),
       by: OptionalIssuerSchema,
     }),
-    answer: answer({ fromBytes: z.int(), toBytes: z.int(), addedBytes: z.int(), needsResync: z.boolean() }),
+    answer: answer({
+      /** The size that the guest sees before and afterwards. */
+      fromBytes: z.int(),
+      toBytes: z.int(),
+      /** The additional space that each copy takes. */
+      addedBytes: z.int(),
+      /** A copy is on a block device, whose added part may hold old data, so DRBD resyncs that part. */
+      needsResync: z.boolean(),
+    }),
   })),
-  /** Asks the master to shut a VM down and start it again on its host. It answers when it has accepted the order. */
+  /** Asks the master to shut a VM down and start it again on the same host. The answer does not wait for the restart. */
   "machine-restart": verb(() => ({
     request: z.object({ vm: VmIdSchema, by: OptionalIssuerSchema }),
     answer: answer({}),
   })),
-  /** Tells what this host lacks for a copy, its free space in `directory`, and the sizes that its `disks` need. */
+} as const;
+
+/** What the host that serves a command asks of the hosts that have the disks, or may get a copy. */
+const HOST_REQUESTS = {
+  /** Checks whether this host can hold a copy in `directory`, and measures its own `disks`. It changes nothing. */
   "replication-survey": verb(() => ({
     request: z.object({
       directory: path(),
       disks: z.array(z.object({ target: z.string(), path: path(), format: z.enum(["raw", "qcow2"]) })),
     }),
     answer: answer({
+      /** A sentence for each prerequisite of DRBD that this host does not meet. */
       lacks: z.array(z.string()),
+      /** Whether `directory` exists. */
       isDirectory: z.boolean(),
+      /** Other copies count with their full size. It is null if `directory` is not on a local disk. */
       freeBytes: z.number().nullable(),
+      /** The bytes that a copy of each of `disks` needs. It is empty unless `lacks` is. */
       sizes: z.array(z.int()),
     }),
   })),
-  /** Asks the VM's host why it could not switch these disks while the VM runs. */
+  /** Asks the VM's host whether the running VM can be switched from these disks to their DRBD devices. */
   "replication-switch-obstacle": verb(() => ({
     request: z.object({
       vm: VmIdSchema,
       uuid: z.guid(),
       disks: z.array(z.object({ target: z.string(), path: path() })),
     }),
-    answer: answer({ obstacle: z.string().nullable() }),
+    answer: answer({
+      /** Why the VM must be restarted instead, or null if it can be switched. */
+      obstacle: z.string().nullable(),
+    }),
   })),
-  /** Asks a copy's host about the room for a disk to grow. A block device has only its size. */
+  /** Asks a copy's host how far the file or block device at `path` can grow. */
   "replication-room": verb(() => ({
     request: z.object({ path: path() }),
-    answer: answer({ isDevice: z.boolean(), sizeBytes: z.int(), freeBytes: z.number() }),
+    answer: answer({
+      /** Only the administrator can enlarge a block device. */
+      isDevice: z.boolean(),
+      /** The present size. */
+      sizeBytes: z.int(),
+      /** The free space in a file's file system. */
+      freeBytes: z.number(),
+    }),
   })),
-  /** Asks the VM's host what size the guest sees, and what size the copies need for it to see `guestBytes`. */
+  /** Asks the VM's host what it takes for the guest to see a disk of `guestBytes`. It changes nothing. */
   "replication-growth": verb(() => ({
     request: z.object({ uuid: z.guid(), target: z.string(), path: path(), guestBytes: z.int() }),
-    answer: answer({ isRaw: z.boolean(), seenBytes: z.int(), neededBytes: z.int() }),
+    answer: answer({
+      /** The disk's format is raw, not qcow2. */
+      isRaw: z.boolean(),
+      /** The size that the guest sees now. */
+      seenBytes: z.int(),
+      /** The size that each copy needs, including the metadata of qcow2. */
+      neededBytes: z.int(),
+    }),
   })),
-  /** Extends this host's copy of a disk. With `guest`, the VM's host then also grows the device and tells the guest. */
+  /** Enlarges one disk of this host's copy to `sizeBytes`. */
   "replication-extend": verb(() => ({
     request: z.object({
       replication: z.string().regex(/^[\da-f]{8}$/),
+      /** The disk's index in the replication's `disks`. */
       volume: z.int().min(0),
       sizeBytes: z.int().min(1),
+      /** Only for the VM's host, which is asked last. It also resizes the DRBD device and then the guest's disk. */
       guest: z
         .object({ uuid: z.guid(), target: z.string(), sizeBytes: z.int(), needsResync: z.boolean() })
         .optional(),
@@ -106,3 +154,5 @@ export const VM_REPLICATION_REQUESTS = {
     answer: answer({}),
   })),
 } as const;
+
+export const VM_REPLICATION_REQUESTS = { ...COMMANDS, ...HOST_REQUESTS } as const;
