@@ -111,6 +111,12 @@ function serveRequests(route: Route, node: number, follower: RecordsFollower): v
     }),
     "machine-definition": ({ digest }: { digest: string }) => ({ xml: definitions.get(digest) }),
     "machine-offer": () => ({ offer }),
+    // A member that is slow to find its master fetches the configuration from any host.
+    get: ({ ref }: { ref: object }) => ({
+      ref,
+      text: configurationOf(cluster),
+      reason: { code: "RESTAMPED", message: "The master continues with the configuration unchanged." },
+    }),
     inventory: () => ({
       records: desired.flatMap((each) => (each.isConfirmed ? { node: each.node, record: each.record } : [])),
     }),
