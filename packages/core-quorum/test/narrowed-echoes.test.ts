@@ -14,7 +14,7 @@ function history(delivers: TestCluster["delivers"]) {
   }
   cluster.start(1, 5);
   cluster.run(3000);
-  const sent = [...cluster.members.values()].map(({ ballots, grants }) => ({ ballots, grants }));
+  const sent = [...cluster.members.values()].map((member) => [member.ballots, member.grants]);
   return { reasons: cluster.reasons, sent };
 }
 

@@ -103,4 +103,14 @@ describe("the cache of the cluster's records", () => {
     const retryIn = (term: number) => cache.afterRead({ leader: 1, term }, false);
     expect([retryIn(master.term), retryIn(master.term + 1)]).toEqual([null, 100]);
   });
+
+  it("does not let a master go on after a failed read, even if no host knows of a command", () => {
+    const reports = { 1: { features: ["cluster-records"], records: [] } };
+    const loop = {
+      cluster: { node: 1, nodes: [1], members: [1], reports, replica: [] },
+      toMaster: expect.unreachable,
+    };
+    const cache = new RecordsCache(loop as unknown as ConstructorParameters<typeof RecordsCache>[0]);
+    expect([cache.mayExist, cache.afterRead({ leader: 1, term: 2 }, true)]).toEqual([false, 100]);
+  });
 });

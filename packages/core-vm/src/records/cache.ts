@@ -164,13 +164,12 @@ export class RecordsCache {
   /** Returns when to read again after a read has ended, or null to wait for the next master or commit. */
   afterRead({ leader, term }: Mastership, hasFailed: boolean): number | null {
     if (leader === null) return null;
-    const { node, desired, members = [node], reports } = this.#loop.cluster;
+    const { node, desired } = this.#loop.cluster;
     // A new master may commit the same state as its predecessor, and then no notice causes another read.
     if (!hasFailed && (desired?.term ?? term) >= term) return null;
     if (leader !== node) return RETRY_MS;
-    // A read fails at once if the config-distributor is down, before any report could show that there are records.
-    const isUnknown = members.some((member) => reports[member] === undefined);
-    if (!hasFailed || ((this.mayExist || isUnknown) && !this.hasOldHosts)) return MASTER_RETRY_MS;
+    // No report can show that there are no records: the only command may be for a VM whose host is dead.
+    if (!hasFailed || !this.hasOldHosts) return MASTER_RETRY_MS;
     // With hosts of an earlier version the records cannot be read, so the master proceeds without them. That loses
     // nothing, because a downgrade is refused while an owner lacks a command.
     this.#loop.toMaster({ kind: "desired", changed: [], isComplete: false, term });

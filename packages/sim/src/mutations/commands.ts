@@ -60,14 +60,9 @@ export const COMMAND_GUARDS = guards({
     edits: edit(HOLDS, "state.cluster.desired.term >= masterState.term", "true"),
     attempts: DEAD_OWNER,
   },
-  "no-records-only-after-all-reports": {
-    rule: "† A master that cannot read the records assumes that there are none only after every member has reported.",
-    edits: edit(`${RECORDS}/cache.ts`, "(this.mayExist || isUnknown)", "this.mayExist"),
-    attempts: DEAD_OWNER,
-  },
-  "replica-shows-records": {
-    rule: "† A commanded VM in the replica shows that the cluster has records.",
-    edits: edit(`${RECORDS}/cache.ts`, "replica.some(({ record }) => wasCommanded(record))", "false"),
+  "unread-records-are-not-none": {
+    rule: "† A master that cannot read the records does not assume that there are none.",
+    edits: edit(`${RECORDS}/cache.ts`, "!hasFailed || !this.hasOldHosts", "!hasFailed"),
     attempts: DEAD_OWNER,
   },
   "commands-hold-without-the-owner": {

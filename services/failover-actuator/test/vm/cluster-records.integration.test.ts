@@ -17,15 +17,15 @@ async function startSlave(commitFailure?: QuorateError) {
   const config = configFor([2, 4]);
   const [slave, master] = [await site.host(2, config), await site.host(4, config)];
   const ref = { term: 1, version: 1, writer: "master" };
-  master.bus.serve("config-distributor", "records-read", () => ({
+  master.readRecords = () => ({
     term: 1,
     delta: { ref, origin: null, since: null, entries: [] },
-  }));
+  });
   if (commitFailure !== undefined)
     master.bus.serve("config-distributor", "records-commit", () => Promise.reject(commitFailure));
-  slave.bus.serve("config-distributor", "records-read", () => {
+  slave.readRecords = () => {
     throw new QuorateError("NOT_MASTER", "Node 2 is not the master.", "");
-  });
+  };
   // The server handles one connection's messages in order, so an answer proves that the subscription is in place.
   await master.bus.request("config-distributor", "records-read", 4, { since: null }, 20_000);
   return slave;

@@ -27,7 +27,7 @@ async function defineAtOnce(xmls: readonly string[], refuse = (_names: string[])
   let version = 1;
   let hasHeld = false;
   const isStale = ({ key, expected }: RecordWrite) => (entries.get(key)?.version ?? 0) !== expected;
-  master.bus.serve("config-distributor", "records-read", () => ({
+  master.readRecords = () => ({
     term: 1,
     delta: {
       ref: { term: 1, version, writer: "master" },
@@ -35,7 +35,7 @@ async function defineAtOnce(xmls: readonly string[], refuse = (_names: string[])
       since: null,
       entries: [...entries.values()],
     },
-  }));
+  });
   master.bus.serve("config-distributor", "records-commit", async ({ writes, texts }) => {
     if (!hasHeld) {
       await until("all definitions are staged", () => files().length === xmls.length);

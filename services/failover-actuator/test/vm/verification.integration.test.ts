@@ -23,10 +23,10 @@ function serveRecords(master: VmHost): void {
     texts: digests.flatMap((digest) => documents.get(digest) ?? []),
   }));
   const ref = { term: 1, version: 1, writer: "master" };
-  master.bus.serve("config-distributor", "records-read", () => ({
+  master.readRecords = () => ({
     term: 1,
     delta: { ref, origin: null, since: null, entries: [...entries.values()] },
-  }));
+  });
   master.bus.serve("config-distributor", "records-commit", ({ writes, texts }) => {
     for (const text of texts) documents.set(definitionDigest(text), text);
     const isConflict = writes.some(({ key, expected }) => (entries.get(key)?.version ?? 0) !== expected);

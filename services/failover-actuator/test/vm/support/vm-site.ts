@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
+  type RecordsDelta,
   type ClusterConfig,
   type GrantMessage,
   receivedCode,
@@ -177,6 +178,11 @@ export class VmHost {
   /** Without it, the host has the real driver and no copies. */
   drbd: MemoryDrbd | undefined;
   controller!: VmSubsystemController;
+  /** Plays this host's config-distributor, by default in a cluster that has no records yet. */
+  readRecords: () => { term: number; delta: RecordsDelta | null } = () => ({
+    term: this.#quorumState?.term ?? 0,
+    delta: null,
+  });
   #quorumState: QuorumState | null = null;
   #fencedAtUs = 0;
   #publisher: NodeJS.Timeout | undefined;
@@ -199,6 +205,7 @@ export class VmHost {
       name: "test",
       logger: createLogger({ service: "test", node: id, level: "silent" }),
     });
+    this.bus.serve("config-distributor", "records-read", () => this.readRecords());
   }
 
   /** Opens the subsystem, as at the start of the process. The fake host's state survives across calls. */
