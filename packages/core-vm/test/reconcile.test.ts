@@ -111,6 +111,6 @@ describe("the cache of the cluster's records", () => {
       toMaster: expect.unreachable,
     };
     const cache = new RecordsCache(loop as unknown as ConstructorParameters<typeof RecordsCache>[0]);
-    expect([cache.mayExist, cache.afterRead({ leader: 1, term: 2 }, true)]).toEqual([false, 100]);
+    expect(cache.afterRead({ leader: 1, term: 2 }, true)).toBe(100);
   });
 });

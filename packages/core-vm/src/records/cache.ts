@@ -10,7 +10,6 @@ import {
   type Replication,
   ReplicationSchema,
   type VmId,
-  type VmRecord,
 } from "@quorate/contracts";
 import type { DesiredVms } from "../cluster/cluster-vms.ts";
 import { desiredOf } from "../desired.ts";
@@ -105,15 +104,6 @@ export class RecordsCache {
       const report = reports[node];
       return report !== undefined && report.features?.includes("cluster-records") !== true;
     });
-  }
-
-  /** Whether there is any evidence that the cluster has records, even if no config-distributor answers. */
-  get mayExist(): boolean {
-    if (this.#ref !== null || this.#isStoredHere) return true;
-    const { reports, replica } = this.#loop.cluster;
-    const wasCommanded = ({ applied = 0 }: VmRecord) => applied > 0;
-    if (replica.some(({ record }) => wasCommanded(record))) return true;
-    return Object.values(reports).some(({ records }) => records.some(wasCommanded));
   }
 
   /** Whether the text of this definition is stored with the VM's entry. */

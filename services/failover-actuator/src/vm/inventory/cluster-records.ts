@@ -105,7 +105,6 @@ export class ClusterRecords {
       return this.#cache.ref !== null;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      if (!this.#cache.mayExist) return false;
       const { leader } = this.#quorum;
       if (error.code === "NOT_QUORATE") throw error;
       throw new QuorateError(
