@@ -15,6 +15,8 @@ const REQUEST_TIMEOUT_MS = 2000;
 const SWEEP_MS = 3600_000;
 const REOPEN_MS = 10_000;
 const RETRY_MS = 1000;
+/** A host that is up sends its whole report more often than this. */
+const RETRY_FOR_MS = 60_000;
 
 /**
  * Maintains the replica of all nodes' VM records while this node has `replication: on` and VM management is configured.
@@ -26,7 +28,8 @@ export class Inventory {
   #store: InventoryStore | null = null;
   #subscriptions: BusSubscription[] = [];
   /** The newest report of each host that is not stored completely. An unchanged report is not sent again soon. */
-  readonly #incomplete = new Map<NodeId, VmReport>();
+  readonly #incomplete = new Map<NodeId, { report: VmReport; receivedAtMs: number }>();
+  #nodes: readonly NodeId[] = [];
   #retry: NodeJS.Timeout | undefined;
   /** The hosts from which definitions are being fetched. */
   readonly #fetching = new Set<NodeId>();
@@ -59,6 +62,7 @@ export class Inventory {
   configure(config: ClusterConfig): void {
     const { machines, nodes, clusterName } = config;
     clearTimeout(this.#reopenTimer);
+    this.#nodes = nodes.map(({ id }) => id);
     const isReplicating =
       machines !== undefined && nodes.some(({ id, replication }) => id === this.#bus.nodeId && replication);
     if (!isReplicating) return this.#end();
@@ -73,7 +77,7 @@ export class Inventory {
       ),
       // A report may have changed while this process did not listen.
       this.#bus.onConnection((isConnected) => {
-        for (const { id } of isConnected ? nodes : [])
+        for (const id of isConnected ? this.#nodes : [])
           this.#bus.publish(vmSubject(clusterName, id, "report-wanted"), ReportWantedSchema, {});
       }),
     ];
@@ -110,11 +114,11 @@ export class Inventory {
     );
   }
 
-  #applyReport(report: VmReport): void {
+  #applyReport(report: VmReport, receivedAtMs = performance.now()): void {
     const store = this.#store;
     if (store === null || this.#complete.has(report.records)) return;
     const { node } = report;
-    this.#incomplete.set(node, report);
+    this.#incomplete.set(node, { report, receivedAtMs });
     if (this.#write("an inventory could not be copied", { node }, () => store.applyReport(report))) {
       const missing = report.records.filter(({ definition }) => !store.hasDefinition(definition));
       void this.#fetchAll(missing, node);
@@ -126,7 +130,10 @@ export class Inventory {
     }
     this.#retry ??= setTimeout(() => {
       this.#retry = undefined;
-      for (const each of this.#incomplete.values()) this.#applyReport(each);
+      for (const [host, each] of this.#incomplete) {
+        if (performance.now() > each.receivedAtMs + RETRY_FOR_MS) this.#incomplete.delete(host);
+        else this.#applyReport(each.report, each.receivedAtMs);
+      }
     }, RETRY_MS);
   }
 
