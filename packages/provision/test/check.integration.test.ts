@@ -155,11 +155,11 @@ describe("the check of a running cluster", () => {
   });
 
   it("notes a host whose renewals are not protected", () => {
-    const renewalGaps = [{ name: "protected memory", detail: "Set MemoryMin." }];
+    const renewalGaps = [{ name: "protected memory", detail: "Set MemoryLow." }];
     const checked = checkedAfter(
       edited("b", ({ status }) => ({ status: status && { ...status, renewalGaps } })),
     );
-    expect(checkCluster(checked)).toMatchObject([{ host: "b", remedy: "Set MemoryMin.", isFatal: false }]);
+    expect(checkCluster(checked)).toMatchObject([{ host: "b", remedy: "Set MemoryLow.", isFatal: false }]);
   });
 
   it("counts what could not be checked as a fault", () => {

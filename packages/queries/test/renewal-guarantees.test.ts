@@ -9,9 +9,9 @@ const PACKAGED: Readonly<Record<string, string>> = {
   "/proc/7/cgroup": "0::/system.slice/quorate.service\n",
   "/proc/swaps": `${NO_SWAP}/swap file 1024 0 -2\n`,
   "/sys/fs/cgroup/cgroup.controllers": "cpu io memory pids\n",
-  [`${SLICE}/memory.min`]: "536870912\n",
+  [`${SLICE}/memory.low`]: "536870912\n",
   [`${SLICE}/memory.swap.max`]: "max\n",
-  [`${UNIT}/memory.min`]: "536870912\n",
+  [`${UNIT}/memory.low`]: "536870912\n",
   [`${UNIT}/memory.swap.max`]: "0\n",
 };
 
@@ -44,7 +44,7 @@ describe("the guarantees for renewals", () => {
   });
 
   it.each([
-    [`${SLICE}/memory.min`, "0\n", "systemctl set-property system.slice MemoryMin=512M"],
+    [`${SLICE}/memory.low`, "0\n", "systemctl set-property system.slice MemoryLow=512M"],
     [`${UNIT}/memory.swap.max`, "max\n", "systemctl set-property quorate.service MemorySwapMax=0"],
     ["/sys/fs/cgroup/cgroup.controllers", "cpu\n", "cgroup_disable=memory"],
     ["/proc/7/cgroup", "0::/\n", "Debian package"],

@@ -6,7 +6,7 @@ const SYSTEM_CALLS = process.arch === "x64" ? ["9", "149"] : ["222", "228"];
 
 /**
  * Keeps the code of these programs in memory until the returned process is killed, or this one exits. The unit's
- * MemoryMin does not cover it: a file's pages belong to the control group that read them first, such as that of dpkg.
+ * MemoryLow does not cover it: a file's pages belong to the control group that read them first, such as that of dpkg.
  * `onResult` receives null once the programs are locked, and the cause whenever they are not.
  */
 export function lockPrograms(

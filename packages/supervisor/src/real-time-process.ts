@@ -8,6 +8,9 @@ const SCHED_RR = 2;
 const MS_PER_CLOCK_TICK = 10;
 /** A refusal rarely ends, and each attempt starts a process. */
 const RETRY_MS = 60_000;
+const LASTING_REFUSAL = /not permitted|ENOENT/;
+/** Any other failure may be a timeout on a busy host, or a thread that has just ended. */
+const FAILURE_RETRY_MS = 3000;
 const CHRT_LIMIT_MS = 2000;
 
 interface Sample {
@@ -57,7 +60,8 @@ export class RealTimeProcess {
     const isDue =
       this.#refusal === null
         ? sample.priority !== this.#priority || sample.threads !== last?.threads
-        : nowMs - this.#refusal.atMs >= RETRY_MS;
+        : nowMs - this.#refusal.atMs >=
+          (LASTING_REFUSAL.test(this.#refusal.message) ? RETRY_MS : FAILURE_RETRY_MS);
     if (!isDue) return;
     // With this flag no child inherits the priority. Neither does a new thread, which is why threads are counted.
     const message = chrt(["--rr", "--reset-on-fork"], this.#priority, pid);

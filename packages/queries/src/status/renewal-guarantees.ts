@@ -20,7 +20,7 @@ export interface RenewalFacts {
 }
 
 const CGROUPS = "/sys/fs/cgroup";
-/** The MemoryMin of the packaged unit and of its slice. */
+/** The MemoryLow of the packaged unit and of its slice. */
 const PROTECTED_MIB = 512;
 
 /** The list is empty while no supervisor runs, because nothing is known then. */
@@ -34,7 +34,7 @@ export function readRenewalGuarantees(runDir: string): Guarantee[] {
 
 export function renewalGuarantees(facts: RenewalFacts, read: ReadFile): Guarantee[] {
   const scheduling = schedulingGap(facts);
-  const memory = unitGap(facts, read) ?? lockGap(facts);
+  const memory = lockGap(facts) ?? unitGap(facts, read);
   return [
     {
       name: "real-time scheduling",
@@ -100,7 +100,7 @@ function unitGap({ supervisorPid }: RenewalFacts, read: ReadFile): Gap | null {
     return {
       why: "the node does not run as a service of systemd under cgroup v2",
       remedy:
-        "Only the Debian package's quorate.service has this protection. Without it, give the host no swap.",
+        "Only the Debian package's quorate.service has this protection. Without it, a host that has no swap is the least at risk.",
     };
   }
   if (!/\bmemory\b/.test(read(`${CGROUPS}/cgroup.controllers`))) {
@@ -113,9 +113,9 @@ function unitGap({ supervisorPid }: RenewalFacts, read: ReadFile): Gap | null {
     read([CGROUPS, ...units.slice(0, depth + 1), file].join("/")).trim();
   // A unit is protected only as far as each slice above it is.
   const missing = units.flatMap((unit, depth) => {
-    const minimum = setting(depth, "memory.min");
+    const minimum = setting(depth, "memory.low");
     const isEnough = minimum === "max" || Number(minimum) >= PROTECTED_MIB * 2 ** 20;
-    return isEnough ? [] : [{ unit, property: `MemoryMin=${PROTECTED_MIB}M` }];
+    return isEnough ? [] : [{ unit, property: `MemoryLow=${PROTECTED_MIB}M` }];
   });
   const hasSwap = read("/proc/swaps").trim().includes("\n");
   if (hasSwap && units.every((_, depth) => setting(depth, "memory.swap.max") !== "0"))
