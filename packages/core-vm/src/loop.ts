@@ -160,7 +160,7 @@ export class VmsLoop {
   #masterProblems(): ReportMessage["problems"] {
     const failure = this.#masterFailure;
     if (failure === null || this.#deps.nowUs() >= failure.atUs + FAILURE_SHOWN_US) return [];
-    const message = `Because of a bug in Quorate, this host has failed to process the cluster's VMs (${failure.why}). Running VMs are not affected, but starts and moves may wait.`;
+    const message = `Because of a bug in Quorate, this host has failed to process the cluster's VMs (${failure.why}). While that goes on, VMs are not started, moved or reconnected.`;
     return [{ code: "VM_MASTER_FAILED", message }];
   }
 

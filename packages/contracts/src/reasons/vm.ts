@@ -57,7 +57,7 @@ export const VM_DECISIONS = {
   },
   VM_MASTER_FAILED: {
     weight: "notable",
-    rule: "After an error in its own code, the master drops its plans and asks all hosts again. Leases are still renewed, so no VM is interrupted.",
+    rule: "After an error in its own code, the master drops its plans and asks all hosts again. Leases are still renewed.",
     otherwise: "The problem is listed for ten minutes after the last such error.",
   },
   VM_FOREIGN: {
