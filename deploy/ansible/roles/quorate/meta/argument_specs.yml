@@ -89,14 +89,14 @@ argument_specs:
             description: "How long after its start the guest counts as ready. Only for a VM without a probe. Such as 30s or 5m."
           on_failure:
             type: str
-            choices: ["report","restart"]
+            choices: ["report", "restart"]
             description: "What happens to a guest that has panicked, tripped its watchdog or failed its probe."
           max_restarts:
             type: int
             description: "How often within an hour the VM is restarted after a failure."
           on_shutdown:
             type: str
-            choices: ["restart","stay-off"]
+            choices: ["restart", "stay-off"]
             description: "What happens to a guest that shuts itself down."
           hosts:
             type: list
