@@ -77,7 +77,8 @@ export class Inventory {
       ),
       // A report may have changed while this process did not listen.
       this.#bus.onConnection((isConnected) => {
-        for (const id of isConnected ? this.#nodes : [])
+        if (!isConnected) return;
+        for (const id of this.#nodes)
           this.#bus.publish(vmSubject(clusterName, id, "report-wanted"), ReportWantedSchema, {});
       }),
     ];

@@ -34,7 +34,7 @@ function typeLines(type: VmRuleType): string[] {
     case "probe":
       return ["type: str"];
     case "word":
-      return ["type: str", `choices: ${JSON.stringify(type.words)}`];
+      return ["type: str", `choices: [${type.words.map((word) => JSON.stringify(word)).join(", ")}]`];
     case "vms":
     case "nodes":
       return ["type: list", "elements: str"];

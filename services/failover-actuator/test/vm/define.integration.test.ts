@@ -218,7 +218,7 @@ describe("a VM with another VM's disk", () => {
       refused(mentioning("vm3", "node 2", "nbd:vm3", "vm4's vda", "based")),
     );
     // Once the overlay's host is lost, the base image may be reused.
-    four.publishQuorum({ members: [4], leader: 8 });
+    four.publishQuorum({ members: [4], leader: 4 });
     await until("node 2 is out", () => four.components.vmLoop.cluster.members?.length === 1);
     await four.define("vm5", 5, definitionOf("vm5", 5).replace("name='vm5'", "name='vm1'"));
   });
