@@ -34,7 +34,11 @@ export class VmLoopShell {
     const { suspendedUs, completeReport, publish, masterFailed, reportChanged } = options;
     this.recorders = { host: recorderFor(node, "vm-host"), master: recorderFor(node, "vm-master") };
     this.deps = {
-      ...{ suspendedUs, completeReport, publish, masterFailed, reportChanged },
+      suspendedUs,
+      completeReport,
+      publish,
+      masterFailed,
+      reportChanged,
       recorders: this.recorders,
       nowUs: monotonicUs,
       wakeAfter: (core, delayUs, wake) => this.#clocks[core].wakeAfter(delayUs, wake),

@@ -9,7 +9,7 @@ import type { Departure } from "@quorate/core-vm";
 import type { BridgeFilter } from "@quorate/host";
 import type { BusSubscription } from "@quorate/runtime";
 import { BridgeFilterWatch } from "./watchers/bridge-filter-watch.ts";
-import type { VmSubsystemOptions } from "./components.ts";
+import type { VmSubsystemOptions } from "./wiring/basics.ts";
 import { VmSubsystem } from "./subsystem.ts";
 
 /** The delay before opening or removing the subsystem is retried, for example after a full disk. */

@@ -2,13 +2,18 @@ import type { ClusterConfig } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import type { VmsLoop } from "@quorate/core-vm";
 import type { BusSubscription } from "@quorate/runtime";
-import { subscribeComponents } from "./subscriptions.ts";
-import { learnCapacity } from "./offers/capacity.ts";
-import { createComponents, type VmComponents, type VmSubsystemOptions } from "./components.ts";
 import { RecordStore } from "./inventory/record-store.ts";
-import { serveVms } from "./commands/serve.ts";
-import { ReplicationUpkeep } from "./replication/upkeep.ts";
+import { learnCapacity } from "./offers/capacity.ts";
 import { settingsOf } from "./settings.ts";
+import type { VmSubsystemOptions } from "./wiring/basics.ts";
+import { createComponents, type VmComponents } from "./wiring/components.ts";
+import { closeHostParts, startHostParts } from "./wiring/host.ts";
+import { startPlacementChecks, stopPlacementChecks } from "./wiring/placement-checks.ts";
+import { stopRecordParts } from "./wiring/records.ts";
+import { startReplication, stopReplication } from "./wiring/replication.ts";
+import { serveVms } from "./wiring/requests.ts";
+import { subscribeComponents } from "./wiring/subscriptions.ts";
+import { closeWatchers, startWatchers, stopWatchers } from "./wiring/watchers.ts";
 
 const RENEWAL_TIMEOUT_MS = 1000;
 
@@ -20,7 +25,6 @@ export class VmSubsystem {
   readonly #stopping = new AbortController();
   #config: ClusterConfig;
   #subscriptions: BusSubscription[] = [];
-  #replicationUpkeep: ReplicationUpkeep | undefined;
   #gatesRenewed: Promise<void> = Promise.resolve();
 
   private constructor(config: ClusterConfig, assemble: (newest: () => ClusterConfig) => VmComponents) {
@@ -75,7 +79,6 @@ export class VmSubsystem {
       ...subscribeComponents(bus, here, this.components),
       ...serveVms(bus, this.components),
     ];
-    this.#replicationUpkeep = new ReplicationUpkeep(bus, this.components);
     this.#gatesRenewed = this.#untilGatesRenewed();
     void this.#gatesRenewed.then(() => this.#startBackgroundTasks());
   }
@@ -94,19 +97,12 @@ export class VmSubsystem {
   /** Starts the background tasks, which are less urgent than the gates. */
   #startBackgroundTasks(): void {
     if (this.#stopping.signal.aborted) return;
-    const { vmLoop, storages, running, devices, hypervisor, logFailure } = this.components;
-    storages.start();
-    this.components.offers.start();
-    this.components.guard.start();
-    this.components.leftovers.start();
-    this.components.images.start();
-    this.components.firmware.start();
-    running.start();
-    this.components.storage.start();
-    this.components.replicated.copies.input({ kind: "tick" });
-    this.#replicationUpkeep?.start();
-    this.components.portals.start();
-    devices.start();
+    const { components } = this;
+    startWatchers(components);
+    startPlacementChecks(components);
+    startHostParts(components);
+    startReplication(components);
+    const { vmLoop, hypervisor, logFailure } = components;
     void learnCapacity(
       hypervisor,
       (capacity) => vmLoop.onCapacity(capacity),
@@ -139,35 +135,26 @@ export class VmSubsystem {
   async #stopVms(): Promise<void> {
     this.vmLoop.stop();
     // A start may be waiting for its copy, and would delay the stop.
-    this.#replicationUpkeep?.close();
-    this.components.replicated.jobs.close();
-    this.components.replicated.copies.close();
+    stopReplication(this.components);
     await this.components.shell.end();
   }
 
   /** Stops without touching the VMs. Their gates close when the lease ends, unless a successor renews them. */
   async close(): Promise<void> {
-    const { settingsWatch, devices, served, tunnels, storages, running, watchdog, hypervisor, gate } =
-      this.components;
+    const { components } = this;
     this.#stopping.abort();
-    settingsWatch.close();
-    this.components.offers.close();
-    this.components.leftovers.close();
-    this.components.images.close();
-    this.components.unmanaged.close();
-    this.components.firmware.close();
     for (const each of this.#subscriptions.splice(0)) each.unsubscribe();
-    devices.close();
-    served.close();
-    this.components.portals.close();
-    this.components.records.close();
-    this.components.desiredReconciler.close();
+    components.settingsWatch.close();
+    components.devices.close();
+    stopPlacementChecks(components);
+    stopWatchers(components);
+    stopRecordParts(components);
     await this.#stopVms();
-    await this.components.replicated.copies.prepareShutdown(() => hypervisor.isHostStopping());
-    tunnels.close();
-    await Promise.all([this.components.guard.close(), storages.close(), running.close()]);
-    watchdog.close();
-    await Promise.allSettled([hypervisor.close(), gate.close(), this.components.storage.close()]);
+    // The steps in flight have ended, so what they use can be closed.
+    await components.replicated.copies.prepareShutdown(() => components.hypervisor.isHostStopping());
+    components.tunnels.close();
+    await Promise.all([components.guard.close(), closeWatchers(components)]);
+    await closeHostParts(components);
   }
 
   /**

@@ -79,7 +79,10 @@ export async function replicateVms(
       begun.filter(({ awaitsRestart }) => !awaitsRestart),
     );
   const machines = begun.map(({ vm, plan: { needsSwitch: _before, ...plan }, restarted, awaitsRestart }) => ({
-    ...{ vm, ...plan, restarted, awaitsRestart },
+    vm,
+    ...plan,
+    restarted,
+    awaitsRestart,
     confirmedCurrent: wait && !awaitsRestart,
   }));
   return { json: { machines }, text: linesText(begun.map((each) => resultText(each, wait))) };

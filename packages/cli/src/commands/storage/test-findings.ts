@@ -95,7 +95,8 @@ function reservationKey({ hasReservationKey }: LunBehaviour): Fact[] {
   if (!hasReservationKey) return [];
   return [
     {
-      ...{ setting: "reservation_key", isWarning: true },
+      setting: "reservation_key",
+      isWarning: true,
       message:
         "multipath has a reservation_key. If it applies to this storage, multipathd could register a fenced host again.",
       remedy:
@@ -146,7 +147,8 @@ function abortedCommands({ answersAborted, timeoutS }: LunBehaviour): Fact {
       message: `The array does not say whether it answers the commands that a fence aborts (TAS). If it does not, ${stall}`,
     };
   return {
-    ...{ setting: "tas", isWarning: true },
+    setting: "tas",
+    isWarning: true,
     message: `The array drops the commands that a fence aborts (TAS is 0). At each fence of a host, ${stall}`,
     remedy: "Switch on TAS (task aborted status) on the array. It is emulate_tas with LIO.",
   };

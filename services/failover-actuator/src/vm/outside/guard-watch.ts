@@ -135,7 +135,9 @@ export class GuardWatch {
     const known = new Set(all.map(({ record }) => record.vm));
     const entries = [
       ...guardEntries(guarded, {
-        ...{ node: vmLoop.host.config.node, hosts: new HostNames(config().nodes), before },
+        node: vmLoop.host.config.node,
+        hosts: new HostNames(config().nodes),
+        before,
         identityOf: (digest) => this.#identities.get(digest) ?? undefined,
         replications: records.replications.values(),
       }),

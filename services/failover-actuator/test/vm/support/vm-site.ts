@@ -36,7 +36,7 @@ import { FirmwareDisk, StartGuard } from "@quorate/host/resources";
 import { Bus, createLogger, type Logger, monotonicUs } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { memoryDirectory, until } from "@quorate/testing";
-import type { VmComponents } from "../../../src/vm/components.ts";
+import type { VmComponents } from "../../../src/vm/wiring/components.ts";
 import { VmSubsystemController } from "../../../src/vm/subsystem-controller.ts";
 import type { MemoryDrbd } from "./memory-drbd.ts";
 

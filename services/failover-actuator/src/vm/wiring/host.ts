@@ -1,0 +1,136 @@
+import type { VmsLoop, VmsSettings } from "@quorate/core-vm";
+import { HostStorage, type Hypervisor, type StorageProbe, type VmGate } from "@quorate/host";
+import { monotonicUs } from "@quorate/runtime";
+import type { VmDrivers } from "../../drivers.ts";
+import { heardHostsHave } from "../compat/heard-hosts.ts";
+import { ConfiguredWatchdog } from "../fencing/configured-watchdog.ts";
+import { PowerDevices } from "../fencing/power-devices.ts";
+import { GateRuleset } from "../gates/ruleset.ts";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
+import { Definitions } from "../inventory/definitions.ts";
+import { isActive } from "../inventory/record-reconciler.ts";
+import type { RecordStore } from "../inventory/record-store.ts";
+import { Replicas } from "../inventory/replicas.ts";
+import { Migrations } from "../migration/migrations.ts";
+import { MigrationTunnels } from "../migration/tunnel.ts";
+import { storageKindsInUse, VmStorage } from "../storage/vm-storage.ts";
+import type { Networks } from "../watchers/networks.ts";
+import type { Basics, VmSubsystemOptions } from "./basics.ts";
+
+/** What the loop's steps act on: libvirt, the packet filter, this host's files, the storages and the fencing devices. */
+export interface HostParts {
+  readonly hypervisor: Hypervisor;
+  readonly gate: VmGate;
+  readonly ruleset: GateRuleset;
+  readonly store: RecordStore;
+  readonly replicas: Replicas;
+  readonly definitions: Definitions;
+  readonly storageProbe: StorageProbe;
+  readonly storageDrivers: ReturnType<VmDrivers["storage"]>;
+  readonly storage: VmStorage;
+  readonly watchdog: ConfiguredWatchdog;
+  readonly devices: PowerDevices;
+  readonly tunnels: MigrationTunnels;
+  readonly migrations: Migrations;
+}
+
+interface Later {
+  readonly vmLoop: Pick<VmsLoop, "host" | "cluster" | "inventory" | "toHost">;
+  readonly records: Pick<ClusterRecords, "definition">;
+  readonly networks: Pick<Networks, "migrationTarget">;
+}
+
+export function createHostParts(
+  { context, bus, drivers, logger }: Pick<VmSubsystemOptions, "context" | "bus" | "drivers" | "logger">,
+  { settings, gate, store }: { settings: VmsSettings; gate: VmGate; store: RecordStore },
+  { config, otherNodes, logFailure }: Pick<Basics, "config" | "otherNodes" | "logFailure">,
+  later: () => Later,
+): HostParts {
+  const node = context.nodeId;
+  const hypervisor = drivers.hypervisor(settings.machines);
+  const ruleset = new GateRuleset(gate, (vm) => isActive(later().vmLoop.host, vm));
+  const replicas = new Replicas(bus, config, logFailure);
+  const definitions = new Definitions(
+    store,
+    async (digest, holder) => {
+      const recorded = holder === null ? await later().records.definition(digest) : null;
+      return recorded ?? (await replicas.definition(digest, holder));
+    },
+    () => heardHostsHave("confinement", otherNodes(), later().vmLoop.cluster),
+  );
+
+  const storageProbe = drivers.storageProbe();
+  const storageDrivers = drivers.storage({ node, clusterName: config().clusterName, probe: storageProbe });
+  const storage = new VmStorage({
+    host: new HostStorage(storageDrivers),
+    definitions,
+    ruleset,
+    otherNodes,
+    logFailure,
+    loop: () => later().vmLoop,
+    kindsInUse: () => storageKindsInUse(later().vmLoop.inventory, definitions),
+  });
+
+  const watchdog = new ConfiguredWatchdog(
+    () => config().watchdog,
+    (wanted) => drivers.watchdog(wanted),
+    { read: () => store.readArmedWatchdog(logger), write: (armed) => store.writeArmedWatchdog(armed) },
+  );
+  const devices = new PowerDevices({
+    own: node,
+    configured: () => config().powerDevices ?? [],
+    driver: (device) => drivers.powerDevice(device),
+    nowMs: () => monotonicUs() / 1000,
+  });
+
+  const tunnels = new MigrationTunnels(bus, context.runDir, (vm, from) => {
+    const order = later().vmLoop.host.orders[vm]?.order;
+    return order?.kind === "incoming" && order.from === from;
+  });
+  const migrations = new Migrations({
+    bus,
+    hypervisor,
+    definitions,
+    tunnels,
+    targetOf: (target) => later().networks.migrationTarget(target),
+    reportOf: (target) => later().vmLoop.cluster.reports[target],
+    recordOf: (vm) => later().vmLoop.host.vms[vm]?.record ?? null,
+    bandwidthMibPerS: () => config().machines?.migrationBandwidthMibPerS,
+    progressed: (vm, progress) => later().vmLoop.toHost({ kind: "migration", vm, progress }),
+  });
+
+  return {
+    hypervisor,
+    gate,
+    ruleset,
+    store,
+    replicas,
+    definitions,
+    storageProbe,
+    storageDrivers,
+    storage,
+    watchdog,
+    devices,
+    tunnels,
+    migrations,
+  };
+}
+
+export function applyStorageSettings(
+  { ruleset, definitions }: Pick<HostParts, "ruleset" | "definitions">,
+  { machines }: VmsSettings,
+): void {
+  ruleset.configure(machines.storage, machines.storageNetworks);
+  definitions.configure(machines);
+}
+
+export function startHostParts({ storage, devices }: HostParts): void {
+  storage.start();
+  devices.start();
+}
+
+/** Comes last, because all other components use these. */
+export async function closeHostParts({ watchdog, hypervisor, gate, storage }: HostParts): Promise<void> {
+  watchdog.close();
+  await Promise.allSettled([hypervisor.close(), gate.close(), storage.close()]);
+}

@@ -1,0 +1,153 @@
+import type { VmReport } from "@quorate/contracts";
+import { type Inventory, VmsLoop, type VmsSettings } from "@quorate/core-vm";
+import { BoottimeJumpDetector } from "@quorate/runtime";
+import { reportForAllHosts } from "../compat/blank-names.ts";
+import { heardHostsHave } from "../compat/heard-hosts.ts";
+import { UpgradeWatch } from "../compat/upgrade-watch.ts";
+import { executeVmStep, type VmDeps } from "../executor.ts";
+import type { FirmwareSync } from "../firmware/firmware-sync.ts";
+import type { RecordReconciler } from "../inventory/record-reconciler.ts";
+import { VmLoopShell } from "../loop-shell.ts";
+import { publishVmMessage } from "../messages.ts";
+import type { OfferWatch } from "../offers/offer-watch.ts";
+import type { GuardWatch } from "../outside/guard-watch.ts";
+import type { LeftoverWatch } from "../outside/leftover-watch.ts";
+import { OwnPauses } from "../pause-markers.ts";
+import type { ReplicatedDisks } from "../replication/replicated-disks.ts";
+import { SettingsWatch } from "../settings.ts";
+import type { PortalWatch } from "../watchers/portal-watch.ts";
+import type { UnmanagedWatch } from "../watchers/unmanaged-watch.ts";
+import type { Basics, VmSubsystemOptions } from "./basics.ts";
+import { applyStorageSettings, type HostParts } from "./host.ts";
+
+/** The loop of the two VM cores, with the shell that executes its steps and sends its reports. */
+export interface LoopParts {
+  readonly vmLoop: VmsLoop;
+  readonly inventory: Inventory;
+  readonly shell: VmLoopShell;
+  readonly settingsWatch: SettingsWatch;
+}
+
+type Options = Omit<VmSubsystemOptions, "drivers" | "publishEvent">;
+
+interface Later {
+  readonly vmLoop: VmsLoop;
+  readonly recordReconciler: Pick<RecordReconciler, "review">;
+  readonly replicated: Pick<ReplicatedDisks, "switchOf" | "reported">;
+  readonly firmware: FirmwareSync;
+  readonly guard: GuardWatch;
+  readonly offers: Pick<OfferWatch, "own" | "starts">;
+  readonly leftovers: Pick<LeftoverWatch, "reported">;
+  readonly portals: Pick<PortalWatch, "reported">;
+  readonly unmanaged: Pick<UnmanagedWatch, "onInspected">;
+}
+
+export function createLoopParts(
+  options: Options,
+  { settings, incarnation }: { settings: VmsSettings; incarnation: number },
+  basics: Basics,
+  host: HostParts,
+  later: () => Later,
+): LoopParts {
+  const { context, bus, logger } = options;
+  const { inventory: stored, lost: areRecordsLost } = host.store.readRecords(logger);
+  const stepDeps = createStepDeps(options, areRecordsLost, basics, host, later);
+  const boottime = new BoottimeJumpDetector();
+  const shell = new VmLoopShell(context.nodeId, {
+    suspendedUs: () => options.kernelPauseUs?.() ?? boottime.check(),
+    executeStep: async (step) => {
+      const outcome = await executeVmStep(step, stepDeps);
+      if (step.kind === "start-copy") later().offers.starts.onStart(outcome.kind !== "failed");
+      return outcome;
+    },
+    completeReport: reportCompleter(areRecordsLost, host, later),
+    publish: (message) => publishVmMessage(bus, message),
+    masterFailed: (error) =>
+      logger.error(
+        { code: "VM_MASTER_FAILED", stack: stackOf(error) },
+        "the cluster's VMs could not be processed",
+      ),
+    loadReplica: () => host.replicas.records(),
+    switchOff: (device, isWanted) => host.devices.switchOff(device, isWanted),
+    logReason: basics.logReason,
+    reportChanged: () => options.reportChanged(),
+  });
+
+  /** A watchdog that cannot be armed is reported as absent, so that no VM that needs one is placed here. */
+  const withWatchdog = (next: VmsSettings): VmsSettings =>
+    host.watchdog.problem() === null ? next : { ...next, watchdog: null };
+  // CLOCK_MONOTONIC starts at boot, so the boot time is 0.
+  const start = { settings: withWatchdog(settings), inventory: stored, incarnation, bootedAtUs: 0 };
+  const vmLoop = new VmsLoop(start, shell.deps);
+  const settingsWatch = new SettingsWatch(context.nodeId, (next) => {
+    applyStorageSettings(host, next);
+    vmLoop.configure(withWatchdog(next));
+    later().recordReconciler.review();
+  });
+  return { vmLoop, inventory: vmLoop.inventory, shell, settingsWatch };
+}
+
+function createStepDeps(
+  { context, logger }: Options,
+  areRecordsLost: boolean,
+  { otherNodes, logFailure }: Basics,
+  { hypervisor, gate, ruleset, store, definitions, watchdog, storage, migrations }: HostParts,
+  later: () => Later,
+): VmDeps {
+  return {
+    hypervisor,
+    gate,
+    ruleset,
+    store,
+    definitions,
+    watchdog,
+    storage,
+    migrations,
+    pauses: new OwnPauses(context.runDir),
+    firmware: () => later().firmware,
+    guard: () => later().guard,
+    diskSwitchOf: (vm) => later().replicated.switchOf(vm),
+    likelyHolders: otherNodes,
+    recordOf: (vm) => later().vmLoop.inventory.recordOf(vm),
+    inspected: (names) => later().unmanaged.onInspected(names),
+    mayHaveVms: () =>
+      areRecordsLost ||
+      Object.values(later().vmLoop.host.vms).some(
+        ({ instance, record }) => instance !== null || record?.released === null,
+      ),
+    allCopyBootFiles: () => heardHostsHave("boot-file-copies", otherNodes(), later().vmLoop.cluster),
+    logFailure,
+    unexpected: (step, error) =>
+      logger.error({ step: step.kind, stack: stackOf(error) }, "an operation failed unexpectedly"),
+  };
+}
+
+/** Returns a function that adds to the core's report what the other components know. */
+function reportCompleter(
+  areRecordsLost: boolean,
+  { migrations, storage }: HostParts,
+  later: () => Later,
+): (whole: VmReport) => VmReport {
+  const upgrade = new UpgradeWatch();
+  return (whole) => {
+    const { vmLoop, portals, leftovers, replicated, offers, firmware } = later();
+    const report = reportForAllHosts(whole, vmLoop.cluster, vmLoop.inventory);
+    // `sequence` must stay the last key, so that receivers can recognise a repeated report and parse it only once.
+    return {
+      ...migrations.reported(report),
+      ...(areRecordsLost ? { recordsLost: true } : {}),
+      ...portals.reported,
+      ...leftovers.reported,
+      ...storage.reported(report),
+      ...replicated.reported(),
+      ...upgrade.reported(vmLoop.cluster),
+      offer: offers.own.offer.digest,
+      firmware: firmware.revision,
+      ...report,
+    };
+  };
+}
+
+function stackOf(error: unknown): string | undefined {
+  return error instanceof Error ? error.stack : String(error);
+}

@@ -1,0 +1,102 @@
+import type { NodeId, PlacementName } from "@quorate/contracts";
+import type { VmsLoop } from "@quorate/core-vm";
+import { FirmwareSync } from "../firmware/firmware-sync.ts";
+import { OfferWatch } from "../offers/offer-watch.ts";
+import { askOffer } from "../offers/request-offer.ts";
+import { GuardWatch } from "../outside/guard-watch.ts";
+import { LeftoverWatch } from "../outside/leftover-watch.ts";
+import { DefinitionImages } from "../watchers/definition-images.ts";
+import type { Basics, VmSubsystemOptions } from "./basics.ts";
+import type { HostParts } from "./host.ts";
+import type { RecordParts } from "./records.ts";
+
+/** What finds out, for every VM of the cluster, where it can start, and keeps libvirt from starting it elsewhere. */
+export interface PlacementChecks {
+  readonly firmware: FirmwareSync;
+  readonly guard: GuardWatch;
+  readonly offers: OfferWatch;
+  readonly leftovers: LeftoverWatch;
+  readonly images: DefinitionImages;
+}
+
+export function createPlacementChecks(
+  { context, bus, drivers }: Pick<VmSubsystemOptions, "context" | "bus" | "drivers">,
+  { firmwareUnsavedUntil }: { firmwareUnsavedUntil: PlacementName },
+  { config, logFailure }: Pick<Basics, "config" | "logFailure">,
+  host: Pick<HostParts, "hypervisor" | "store" | "replicas" | "definitions">,
+  vmLoop: VmsLoop,
+  { records }: Pick<RecordParts, "records">,
+): PlacementChecks {
+  const { hypervisor, store, replicas, definitions } = host;
+  const { inventory } = vmLoop;
+  const definition = async (digest: string, recordHolder: NodeId): Promise<string | null> =>
+    definitions.peek(digest)?.xml ??
+    (await store.readDefinition(digest)) ??
+    (await records.definition(digest)) ??
+    (await replicas.definition(digest, null)) ??
+    (await replicas.definition(digest, recordHolder));
+
+  const firmware: FirmwareSync = new FirmwareSync({
+    bus,
+    vmLoop,
+    config,
+    stateDir: context.stateDir,
+    unsavedUntil: firmwareUnsavedUntil,
+    disk: drivers.firmwareDisk(),
+    definitions: () => offers.firmware,
+    logFailure: (error) => logFailure(error, "UEFI variables or TPM state could not be saved"),
+  });
+  const guard = new GuardWatch({
+    guard: drivers.startGuard(),
+    vmLoop,
+    inventory,
+    records,
+    definitions,
+    definition,
+    config,
+    logFailure: (error) => logFailure(error, "the start guard is not up to date"),
+  });
+  const offers = new OfferWatch({
+    vmLoop,
+    inventory,
+    definitions,
+    definition,
+    firmware,
+    resources: hypervisor.resources,
+    runDir: context.runDir,
+    ask: (node, xml) => askOffer(bus, node, xml),
+    logFailure: (error) => logFailure(error, "the hosts' offers are not known"),
+  });
+  const leftovers = new LeftoverWatch({
+    hypervisor,
+    inventory,
+    definitions,
+    definition,
+    vms: () => guard.vms,
+    refused: (refusals) => offers.own.setRefusals("leftovers", refusals),
+    logFailure: (error) => logFailure(error, "libvirt's own definitions are not known"),
+  });
+  const images = new DefinitionImages({
+    vmLoop,
+    inventory,
+    definitions,
+    logFailure: (error) => logFailure(error, "the disks of the VMs' definitions are not known"),
+  });
+  return { firmware, guard, offers, leftovers, images };
+}
+
+export function startPlacementChecks({ offers, guard, leftovers, images, firmware }: PlacementChecks): void {
+  offers.start();
+  guard.start();
+  leftovers.start();
+  images.start();
+  firmware.start();
+}
+
+/** Leaves the guard running, because a start that is in flight needs it. */
+export function stopPlacementChecks({ offers, leftovers, images, firmware }: PlacementChecks): void {
+  offers.close();
+  leftovers.close();
+  images.close();
+  firmware.close();
+}

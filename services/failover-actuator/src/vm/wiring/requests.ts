@@ -1,0 +1,97 @@
+import type { FeatureInUse } from "@quorate/contracts";
+import type { Bus, BusSubscription } from "@quorate/runtime";
+import { cancelMigration } from "../commands/cancel-migration.ts";
+import { confirmOff, masterTerm } from "../commands/confirm-off.ts";
+import { Definer } from "../commands/define.ts";
+import { describeDevices } from "../commands/describe-devices.ts";
+import { describe } from "../commands/describe.ts";
+import { acceptCommand } from "../commands/desired-state.ts";
+import { discover } from "../commands/discover.ts";
+import { exportVm } from "../commands/export.ts";
+import { move } from "../commands/move.ts";
+import { planFor, planForNetwork } from "../commands/plan-failures.ts";
+import { answerPlanMoves } from "../commands/plan-moves.ts";
+import { protect } from "../commands/protect.ts";
+import { recordsInUse } from "../commands/records-in-use.ts";
+import { renameVm } from "../commands/rename.ts";
+import { namesWithSpacesInUse } from "../compat/blank-names.ts";
+import { vmRulesInUse } from "../compat/vm-rules.ts";
+import { webServersInUse } from "../compat/web-servers.ts";
+import { firmwareInUse, serveFirmware } from "../firmware/commands.ts";
+import { gatedPortsInUse } from "../gates/port-marks.ts";
+import { serveOffers } from "../offers/serve-offers.ts";
+import { removeDefinition } from "../outside/remove-definition.ts";
+import { replicatedVms } from "../replication/describe-replications.ts";
+import { serveReplication } from "../replication/serve-replication.ts";
+import { storageCatalog } from "../storage/describe-storages.ts";
+import { reservedLunsInUse } from "../storage/reserved-luns.ts";
+import { serveFenceTest } from "../storage/serve-fence-test.ts";
+import { storageKindsInUse } from "../storage/vm-storage.ts";
+import { serveVerification } from "../verification/serve-verification.ts";
+import type { VmComponents } from "./components.ts";
+
+/** Serves the VM requests of operators and of other nodes. */
+export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] {
+  const service = "failover-actuator";
+  const definer = new Definer(components);
+  const described = {
+    ...components,
+    replicatedVms: () => replicatedVms(components),
+    featuresInUse: () => featuresInUse(components),
+  };
+  return [
+    bus.serve(service, "machines", ({ filter }) => describe(described, filter)),
+    bus.serve(service, "machine-storages", ({ withCatalog }) => ({
+      probes: components.storages.probes,
+      ...(withCatalog ? { catalog: storageCatalog(components) } : {}),
+    })),
+    bus.serve(service, "machine-devices", async ({ vm }) => ({
+      devices: await describeDevices(components, vm),
+    })),
+    ...serveOffers(bus, components),
+    ...serveFenceTest(bus, components),
+    ...serveReplication(bus, components),
+    ...serveVerification(bus, components),
+    ...serveFirmware(bus, components.firmware),
+    bus.serve(service, "machine-discover", () => discover(components)),
+    bus.serve(service, "machine-define", async (request) => {
+      const answer = await definer.define(request);
+      const kept = request.undefine === true ? await removeDefinition(components.hypervisor, answer.vm) : [];
+      return kept.length === 0 ? answer : { ...answer, warnings: [...(answer.warnings ?? []), ...kept] };
+    }),
+    bus.serve(service, "machine-define-check", (request) => definer.check(request)),
+    bus.serve(service, "machine-wish", ({ vm, ...command }) => acceptCommand(components, vm, command)),
+    bus.serve(service, "machine-protection", (request) => protect(components, request)),
+    bus.serve(service, "machine-move", (request) => move(components, request)),
+    bus.serve(service, "machine-rename", (request) => renameVm(components, request)),
+    bus.serve(service, "machine-export", ({ vm, withFirmware }) => exportVm(components, vm, withFirmware)),
+    bus.serve(service, "machine-cancel-move", (request) => cancelMigration(components, request)),
+    bus.serve(service, "machine-definition", async ({ digest }) => {
+      const { xml } = await components.definitions.get(digest, []);
+      return { xml };
+    }),
+    bus.serve(service, "machine-confirm-off", (request) => confirmOff(bus, components, request)),
+    bus.serve(service, "machine-plan", ({ down }) => planFor(components, down)),
+    bus.serve(service, "machine-plan-arrival", (arrival) => {
+      masterTerm(components);
+      return components.vmLoop.master.planArrival(arrival);
+    }),
+    bus.serve(service, "machine-plan-moves", ({ goal }) => answerPlanMoves(components, goal)),
+    bus.serve(service, "machine-plan-network", (loss) => planForNetwork(components, loss)),
+  ];
+}
+
+/** What an earlier version could not handle, and therefore prevents a downgrade. */
+function featuresInUse(components: VmComponents): FeatureInUse[] {
+  const { inventory, definitions } = components;
+  return [
+    ...namesWithSpacesInUse(inventory),
+    ...recordsInUse(components.vmLoop.cluster, inventory),
+    ...gatedPortsInUse(components),
+    ...webServersInUse(components),
+    ...reservedLunsInUse(definitions.storageConfig),
+    ...storageKindsInUse(inventory, definitions),
+    ...vmRulesInUse(components.config().machines),
+    ...firmwareInUse(components.firmware, inventory),
+  ];
+}

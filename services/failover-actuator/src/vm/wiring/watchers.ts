@@ -1,0 +1,130 @@
+import type { ReceivedReason } from "@quorate/contracts";
+import type { Inventory, VmsLoop } from "@quorate/core-vm";
+import { monotonicUs } from "@quorate/runtime";
+import { Networks } from "../watchers/networks.ts";
+import { PortalWatch } from "../watchers/portal-watch.ts";
+import { RunningWatch } from "../watchers/running-watch.ts";
+import { ServedWatch } from "../watchers/served-watch.ts";
+import { StorageWatcher } from "../watchers/storage-watcher.ts";
+import { UnmanagedWatch } from "../watchers/unmanaged-watch.ts";
+import type { Basics, VmSubsystemOptions } from "./basics.ts";
+import type { HostParts } from "./host.ts";
+import type { PlacementChecks } from "./placement-checks.ts";
+import type { ReplicationParts } from "./replication.ts";
+
+/** What observes this host's instances, networks and storages, and passes its findings to the loop. */
+export interface Watchers {
+  readonly networks: Networks;
+  readonly running: RunningWatch;
+  readonly unmanaged: UnmanagedWatch;
+  readonly portals: PortalWatch;
+  readonly served: ServedWatch;
+  readonly storages: StorageWatcher;
+  readonly configuredStorages: () => string[];
+}
+
+export function createWatchers(
+  options: Pick<VmSubsystemOptions, "context" | "bus" | "publishEvent">,
+  { config, otherNodes, logReason, logFailure }: Basics,
+  host: Pick<HostParts, "hypervisor" | "gate" | "ruleset" | "definitions" | "storage" | "storageProbe">,
+  vmLoop: VmsLoop,
+  { replicated }: Pick<ReplicationParts, "replicated">,
+  { offers }: Pick<PlacementChecks, "offers">,
+): Watchers {
+  const { hypervisor, gate, ruleset, definitions, storage } = host;
+  const { inventory } = vmLoop;
+  const networks = new Networks({
+    vmLoop,
+    definitions,
+    config,
+    bridgeOf: (network, node) => offers.bridgeOf(network, node),
+    watch: (devices) =>
+      options.bus.publishLocal("bridges", { stampUs: monotonicUs(), devices: [...devices] }),
+  });
+  const running = new RunningWatch({
+    hypervisor,
+    definitions,
+    ruleset,
+    storage,
+    likelyHolders: otherNodes,
+    logReason,
+    host: () => vmLoop.host,
+    isSwitching: (vm) => replicated.switchOf(vm) !== null,
+    found: (found) => vmLoop.toHost({ kind: "runs", running: found }),
+    logFailure: (error) => logFailure(error, "what runs here could not be compared with its records"),
+  });
+  const unmanaged = new UnmanagedWatch({
+    vmLoop,
+    hypervisor,
+    definitions,
+    storage,
+    logFailure: (error) => logFailure(error, "the disks of an unmanaged VM are not known"),
+  });
+  const portals = new PortalWatch({
+    vmLoop,
+    inventory,
+    definitions,
+    gate,
+    refreshRuleset: () =>
+      ruleset
+        .refresh()
+        .catch((error: unknown) => logFailure(error, "the packet filter for VMs is not up to date")),
+    logFailure: (error) => logFailure(error, "the iSCSI portals of the VMs here are not known"),
+  });
+  const served = new ServedWatch({
+    vmLoop,
+    gate,
+    ruleset,
+    kinds: storage.host,
+    logFailure: (error) => logFailure(error, "whether a storage serves its VMs is not known"),
+  });
+
+  const configuredStorages = (): string[] =>
+    (config().machines?.storage ?? []).map(({ address, port }) => `${address}:${port}`);
+  const announce = (reason: ReceivedReason): void => {
+    if (reason.code === "STORAGE_GONE")
+      options.publishEvent({ name: "problem_found", old: null, new: reason.code, reason });
+    else if (reason.code === "STORAGE_BACK")
+      options.publishEvent({ name: "problem_gone", old: "STORAGE_GONE", new: null, reason });
+    else logReason(reason);
+  };
+  const storages = new StorageWatcher({
+    node: options.context.nodeId,
+    probe: host.storageProbe,
+    kinds: storage.host,
+    names: () => storageNames(configuredStorages(), inventory),
+    nowUs: monotonicUs,
+    goneChanged: (gone) => {
+      vmLoop.toHost({ kind: "storage", gone });
+      served.follow(gone);
+    },
+    onReasons: (reasons) => reasons.forEach(announce),
+  });
+  return { networks, running, unmanaged, portals, served, storages, configuredStorages };
+}
+
+export function startWatchers({ storages, running, portals }: Watchers): void {
+  storages.start();
+  running.start();
+  portals.start();
+}
+
+/** Stops the watchers that need not be waited for. */
+export function stopWatchers({ unmanaged, served, portals }: Watchers): void {
+  unmanaged.close();
+  served.close();
+  portals.close();
+}
+
+/** Stops the others, and waits for them. */
+export async function closeWatchers({ storages, running }: Watchers): Promise<void> {
+  await Promise.all([storages.close(), running.close()]);
+}
+
+/** The storages of all VMs in the cluster, because a host must know what it can reach before it is given a VM. */
+function storageNames(configured: readonly string[], inventory: Inventory): string[] {
+  const needed = inventory
+    .all()
+    .flatMap(({ record }) => (record.wanted === "undefined" ? [] : record.storages));
+  return [...new Set([...configured, ...needed])];
+}
