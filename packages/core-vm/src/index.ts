@@ -35,6 +35,7 @@ export type { MasterReader } from "./readers/master-reader.ts";
 export {
   type CommitKind,
   type DesiredWrite,
+  type FailedRead,
   type Mastership,
   type RecordsBasis,
   RecordsCache,

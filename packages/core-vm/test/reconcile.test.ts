@@ -100,17 +100,33 @@ describe("the cache of the cluster's records", () => {
     const { master, cache, commit } = masterWith(0);
     const { ref } = cache;
     expect([commit([], master.term - 1), cache.ref]).toEqual([null, ref]);
-    const retryIn = (term: number) => cache.afterRead({ leader: 1, term }, false);
+    const retryIn = (term: number) => cache.afterRead({ leader: 1, term }, null);
     expect([retryIn(master.term), retryIn(master.term + 1)]).toEqual([null, 100]);
   });
 
-  it("does not let a master go on after a failed read, even if no host knows of a command", () => {
-    const reports = { 1: { features: ["cluster-records"], records: [] } };
-    const loop = {
-      cluster: { node: 1, nodes: [1], members: [1], reports, replica: [] },
-      toMaster: expect.unreachable,
-    };
+  const present = { leader: 1, term: 2 };
+  const refused = { asked: present, lacksQuorum: true };
+
+  it.each([
+    ["goes on if old members keep it from reading", [3], [1, 3], refused, true],
+    ["waits if all hosts are new, even if none knows of a command", [], [1, 3], refused, false],
+    ["waits if the old host is dead", [3], [1, 2], refused, false],
+    ["waits if its distributor is silent", [3], [1, 3], { ...refused, lacksQuorum: false }, false],
+    [
+      "waits if its predecessor has refused",
+      [3],
+      [1, 3],
+      { ...refused, asked: { leader: 2, term: 1 } },
+      false,
+    ],
+  ])("after a failed read, a master %s", (_name, old: number[], members, failure, goesOn) => {
+    const nodes = [1, 2, 3];
+    const reports = Object.fromEntries(
+      nodes.map((node) => [node, { features: old.includes(node) ? [] : ["cluster-records"] }]),
+    );
+    const inputs: unknown[] = [];
+    const loop = { cluster: { node: 1, nodes, members, reports }, toMaster: inputs.push.bind(inputs) };
     const cache = new RecordsCache(loop as unknown as ConstructorParameters<typeof RecordsCache>[0]);
-    expect(cache.afterRead({ leader: 1, term: 2 }, true)).toBe(100);
+    expect([cache.afterRead(present, failure), inputs.length]).toEqual(goesOn ? [2000, 1] : [100, 0]);
   });
 });

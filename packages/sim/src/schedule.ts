@@ -168,10 +168,11 @@ export type FaultKind =
   /** The host's guests keep running and writing after a request to shut down, until `forUs` has passed. */
   | { kind: "shutdown-slow"; node: NodeRef; forUs: number }
   /**
-   * From now on the host reports no features, and no gate holds the writes of its VMs on NFS, as if an older version had
-   * started them. It still runs the present code, so it must not be master.
+   * The host's distributor and actuator restart as an older version, for good or until `forUs` has passed. It reports no
+   * features and ignores the cluster's records, and no gate holds the writes of its VMs on NFS. Otherwise it runs the
+   * present code, so it must not be master of VMs on NFS.
    */
-  | { kind: "downgrade"; node: NodeRef }
+  | { kind: "downgrade"; node: NodeRef; forUs?: number }
   /** The SAN forgets the host's key. */
   | { kind: "key-lost"; node: NodeRef };
 
@@ -202,8 +203,6 @@ export type Schedule = {
   noise: Noise;
   /** The number of VMs, all on shared storage. The default is 0. */
   machines?: number;
-  /** The hosts keep the cluster's records, which `vm-command` needs. By default they do not, as in a mixed cluster. */
-  records?: true;
   /** The VMs are on these kinds of storage, in turn. The default is NBD. */
   storageKinds?: StorageKind[];
   /** The setting `machines.relocate_after`. The default is 0. */

@@ -52,6 +52,13 @@ export interface Mastership {
   readonly term: number;
 }
 
+export interface FailedRead {
+  /** The mastership under which the read began. */
+  readonly asked: Mastership;
+  /** The master's config-distributor has answered that too few hosts with the records reply to it. */
+  readonly lacksQuorum: boolean;
+}
+
 export interface RecordsUpdate {
   /** The entries with a new command. It is empty for the first read. */
   readonly news: readonly DesiredVm[];
@@ -92,18 +99,19 @@ export class RecordsCache {
 
   /**
    * Whether commands go through the records. They do not while a host runs an earlier version, because such a host
-   * accepts commands only for its own VMs.
+   * accepts commands only for its own VMs. A dead one counts too: it may return, become master and ignore the records.
    */
   get isInUse(): boolean {
     return (this.#ref !== null || this.#isStoredHere) && !this.hasOldHosts;
   }
 
   get hasOldHosts(): boolean {
-    const { nodes, reports } = this.#loop.cluster;
-    return nodes.some((node) => {
-      const report = reports[node];
-      return report !== undefined && report.features?.includes("cluster-records") !== true;
-    });
+    return this.#loop.cluster.nodes.some((node) => this.#isOld(node));
+  }
+
+  #isOld(node: NodeId): boolean {
+    const report = this.#loop.cluster.reports[node];
+    return report !== undefined && report.features?.includes("cluster-records") !== true;
   }
 
   /** Whether the text of this definition is stored with the VM's entry. */
@@ -152,16 +160,19 @@ export class RecordsCache {
   }
 
   /** Returns when to read again after a read has ended, or null to wait for the next master or commit. */
-  afterRead({ leader, term }: Mastership, hasFailed: boolean): number | null {
+  afterRead({ leader, term }: Mastership, failure: FailedRead | null): number | null {
     if (leader === null) return null;
-    const { node, desired } = this.#loop.cluster;
+    const { node, members = [], desired } = this.#loop.cluster;
     // A new master may commit the same state as its predecessor, and then no notice causes another read.
-    if (!hasFailed && (desired?.term ?? term) >= term) return null;
+    if (failure === null && (desired?.term ?? term) >= term) return null;
     if (leader !== node) return RETRY_MS;
     // No report can show that there are no records: the only command may be for a VM whose host is dead.
-    if (!hasFailed || !this.hasOldHosts) return MASTER_RETRY_MS;
-    // With hosts of an earlier version the records cannot be read, so the master proceeds without them. That loses
-    // nothing, because a downgrade is refused while an owner lacks a command.
+    const isUnreadable =
+      failure?.lacksQuorum === true && failure.asked.leader === node && failure.asked.term === term;
+    // A dead old host is no reason. The records are read without it, and a host that lacks its report commits commands.
+    if (!isUnreadable || !members.some((member) => this.#isOld(member))) return MASTER_RETRY_MS;
+    // Old members vote but do not answer, so the read may never succeed, and the master proceeds as they would in its
+    // place. A downgrade is refused while an owner lacks a command.
     this.#loop.toMaster({ kind: "desired", changed: [], isComplete: false, term });
     return RETRY_MS;
   }

@@ -31,7 +31,7 @@ function withCommands(base: Generator, name: string): Generator {
       // The first records need an answer from every host, which early faults often prevent for the whole run.
       const calmUs = random.chance(0.9) ? CALM_TOKENS * tokenUs : 0;
       const faults = schedule.actions.filter(({ atUs }) => atUs >= calmUs);
-      return { ...schedule, records: true, actions: sorted([...faults, ...own]) };
+      return { ...schedule, actions: sorted([...faults, ...own]) };
     },
   };
 }
@@ -40,8 +40,7 @@ function withCommands(base: Generator, name: string): Generator {
 const AT = 8;
 
 function commandCase(name: string, about: string, play: (round: Round) => void): Generator {
-  const base = inRounds({ name: `commands-${name}`, about, tokens: 40, vms: VMS.length, play });
-  return { ...base, generate: (input) => ({ ...base.generate(input), records: true }) };
+  return inRounds({ name: `commands-${name}`, about, tokens: 40, vms: VMS.length, play });
 }
 
 function command(round: Round, at: number, via: NodeId, command: VmCommand, vm: string): void {

@@ -3,6 +3,7 @@ import { commandGenerators } from "./commands.ts";
 import { directed } from "./directed.ts";
 import type { Generator } from "./generator.ts";
 import { vmGenerators } from "./vms.ts";
+import { mixedVersions } from "./mixed-versions.ts";
 import { mixed } from "./mixed.ts";
 import { narrow } from "./narrow/index.ts";
 import { olderHosts } from "./older-hosts.ts";
@@ -24,6 +25,7 @@ export const GENERATORS: readonly Generator[] = [
   ...storageGenerators,
   ...slowSteps,
   ...olderHosts,
+  ...mixedVersions,
   ...commandGenerators,
 ];
 

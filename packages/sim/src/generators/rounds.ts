@@ -13,7 +13,7 @@ import { drawTrap, sorted } from "./draw.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
 
 /** The first round starts after this many tokens, which is enough to elect a master and make its first commit. */
-const SETTLE_TOKENS = 4;
+export const SETTLE_TOKENS = 4;
 
 export const VMS: readonly string[] = ["vm1", "vm2", "vm3"];
 

@@ -5,6 +5,7 @@ const STEP = "packages/core-config/src/records/step.ts";
 const DESIRED = "packages/core-vm/src/desired.ts";
 const HOLDS = "packages/core-vm/src/master/desired-holds.ts";
 const RECORDS = "packages/core-vm/src/records";
+const OLD_MEMBER = "members.some((member) => this.#isOld(member))";
 
 const MODEL = [seedsOf("records", 600)];
 const DEAD_OWNER = [seedsOf("commands-dead-owner", 5)];
@@ -62,8 +63,24 @@ export const COMMAND_GUARDS = guards({
   },
   "unread-records-are-not-none": {
     rule: "† A master that cannot read the records does not assume that there are none.",
-    edits: edit(`${RECORDS}/cache.ts`, "!hasFailed || !this.hasOldHosts", "!hasFailed"),
+    edits: edit(`${RECORDS}/cache.ts`, `!isUnreadable || !${OLD_MEMBER}`, "failure === null"),
     attempts: DEAD_OWNER,
+  },
+  "dead-older-host-is-no-reason": {
+    rule: "† A master goes on without the records only if a host of an older version is in the view.",
+    edits: edit(`${RECORDS}/cache.ts`, OLD_MEMBER, "this.hasOldHosts"),
+    attempts: [seedsOf("versions-dead-host", 5)],
+  },
+  "silent-distributor-is-no-reason": {
+    rule: "† It does so only if its config-distributor has answered that too few hosts reply.",
+    edits: edit(`${RECORDS}/cache.ts`, "failure?.lacksQuorum === true", "failure !== null"),
+    attempts: [seedsOf("versions-returning-host", 5)],
+  },
+  "older-majority-stops-no-failover": {
+    rule: "A master whose older members keep it from reading the records goes on without them.",
+    edits: edit(`${RECORDS}/cache.ts`, OLD_MEMBER, "false"),
+    breaks: "liveness",
+    attempts: [seedsOf("versions-older-majority", 5)],
   },
   "commands-hold-without-the-owner": {
     rule: "The master applies the commands that the owner's record lacks.",

@@ -2,6 +2,7 @@ import type { NodeId, RecordsRef } from "@quorate/contracts";
 import type { WriteOutcome } from "@quorate/core-config";
 import {
   CommandApplier,
+  type FailedRead,
   type Mastership,
   RecordsCache,
   type RecordsCommit,
@@ -62,18 +63,20 @@ export class RecordsClient {
     for (const job of this.jobs) job.run();
   }
 
-  read(ended: (hasFailed: boolean) => void): void {
+  read(ended: (failure: FailedRead | null) => void): void {
     const { cache, process, find } = this;
-    const { leader } = this.quorum;
+    const asked = this.quorum;
+    const { leader } = asked;
     const node = leader ?? process.host.id;
     const since = cache.ref;
     const take = (answer: ReadAnswer | null) => {
-      if (answer === "refused" && node === process.host.id) cache.noteRefusedHere();
-      if (answer === null || answer === "refused") return ended(true);
+      if (typeof answer === "string" && node === process.host.id) cache.noteRefusedHere();
+      if (answer === null || typeof answer === "string")
+        return ended({ asked, lacksQuorum: answer === "no-quorum" });
       if (cache.ref !== since) return this.read(ended);
       const { delta, term } = answer;
       if ((delta !== null || leader !== null) && cache.take(delta, term) !== null) this.review();
-      ended(false);
+      ended(null);
     };
     request<RecordsService, ReadAnswer>(
       process,
@@ -100,8 +103,8 @@ export class RecordsClient {
 
   private refresh(ended = () => {}): void {
     this.retryId += 1;
-    this.read((hasFailed) => {
-      const retryMs = this.cache.afterRead(this.quorum, hasFailed);
+    this.read((failure) => {
+      const retryMs = this.cache.afterRead(this.quorum, failure);
       if (retryMs !== null) {
         const id = (this.retryId += 1);
         afterMs(this.process, retryMs, () => {

@@ -46,7 +46,9 @@ export function issueCommand(site: Site, vm: string, command: VmCommand): void {
       else answer(outcome);
     });
   };
-  records.read((hasFailed) => (hasFailed || cache.ref === null ? answer("refused") : attempt()));
+  // The real command then goes to the VM's owner, which is not simulated.
+  if (cache.hasOldHosts) return answer("refused");
+  records.read((failure) => (failure !== null || cache.ref === null ? answer("refused") : attempt()));
 }
 
 /** Returns null if the command is refused. */

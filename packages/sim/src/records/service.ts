@@ -41,7 +41,7 @@ export type RecordsDeps = {
   readonly notice: (node: NodeId, ref: RecordsRef) => void;
 };
 
-export type ReadAnswer = { term: number; delta: RecordsDelta | null } | "refused";
+export type ReadAnswer = { term: number; delta: RecordsDelta | null } | "not-master" | "no-quorum";
 
 /** Runs the core of the cluster's records for one incarnation of a distributor. Definitions have no texts here. */
 export class RecordsService {
@@ -92,9 +92,10 @@ export class RecordsService {
     const respond = () => {
       if (!this.reads.delete(respond)) return;
       const term = this.state.cluster?.term ?? 0;
-      const committed = this.state.leading?.committed ?? null;
-      if (committed !== null) answer({ term, delta: deltaSince(committed, since) });
-      else answer(this.canAnswerReads && this.ref === null ? { term, delta: null } : "refused");
+      const { leading } = this.state;
+      if (leading?.committed != null) answer({ term, delta: deltaSince(leading.committed, since) });
+      else if (this.canAnswerReads && this.ref === null) answer({ term, delta: null });
+      else answer(leading === null ? "not-master" : "no-quorum");
     };
     this.reads.add(respond);
     if (this.canAnswerReads) respond();

@@ -47,7 +47,6 @@ export async function runScenario(
       noise: script.noise,
       actions: [],
       machines: script.machines,
-      records: true,
       relocateAfterUs: script.relocateAfter,
     },
     noiseSeed: script.seed,

@@ -45,7 +45,7 @@ export class VmActor {
   private readonly world: HypervisorWorld;
   private readonly hypervisor: Hypervisor;
   readonly loop: VmsLoop;
-  /** Null in a run without the cluster's records. */
+  /** Null on a host of an older version. */
   readonly records: RecordsClient | null;
   private readonly startedAtUs: number;
   /** The newest assignment that the host adopted, and the real time at which it did. The INV-7 check needs both. */
@@ -72,8 +72,7 @@ export class VmActor {
     this.loop = new VmsLoop(start, this.vmsWorld(loopWorld));
     this.lastAdopted = { adopted: this.loop.host.adopted, atUs: Number.NEGATIVE_INFINITY };
     this.startedAtUs = host.nowUs();
-    this.records =
-      world.commandChecker === null ? null : new RecordsClient(actuator, this.loop, actuator.findRecords);
+    this.records = host.isOlder ? null : new RecordsClient(actuator, this.loop, actuator.findRecords);
   }
 
   command(vm: string, command: VmCommand): void {

@@ -20,6 +20,9 @@ type VmFault = Extract<
   }
 >;
 
+/** How long a process is down while another version replaces it. */
+const REPLACE_US = 50_000;
+
 /** Applies one VM action. Returns false if the run has no VMs or the action had no target. */
 export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeRef) => Node | null): boolean {
   if (world.vmChecker === null) return false;
@@ -54,7 +57,7 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     }
     case "vm-command": {
       const host = resolve(action.via);
-      if (host === null || !host.actuator.running || world.commandChecker === null) return false;
+      if (host === null || !host.actuator.running) return false;
       host.actuator.deliverToVms((actor) => actor.command(action.vm, action.command));
       return true;
     }
@@ -99,8 +102,10 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     }
     case "downgrade": {
       const host = resolve(action.node);
-      if (host !== null) host.isOlder = true;
-      return host !== null;
+      if (host === null) return false;
+      install(host, "older");
+      if (action.forUs !== undefined) world.after(action.forUs, () => install(host, "present"));
+      return true;
     }
     case "key-lost": {
       const host = resolve(action.node);
@@ -135,6 +140,11 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
 
 export function healVms(world: World): void {
   for (const host of world.hosts.values()) if (host.storageGone !== null) setStorage(host, null);
+}
+
+function install(host: Node, version: "older" | "present"): void {
+  host.isOlder = version === "older";
+  if (host.up) host.restart(["distributor", "actuator"], REPLACE_US);
 }
 
 function setStorage(host: Node, gone: Node["storageGone"]): void {

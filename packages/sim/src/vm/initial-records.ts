@@ -25,12 +25,12 @@ export function settingsOf(vm: string, storage: SharedStorage) {
 }
 
 /**
- * The VM records that the host with this index has at the start of a run. VMs are distributed round robin. With the
- * cluster's records, vm1 was defined by a command, and the others date from an earlier version.
+ * The VM records that the host with this index has at the start of a run. VMs are distributed round robin. vm1 was
+ * defined by a command, and the others date from an earlier version.
  */
 export function firstRecords(
   names: readonly string[],
-  { index, hosts, usesRecords }: { index: number; hosts: number; usesRecords: boolean },
+  { index, hosts }: { index: number; hosts: number },
   storage: SharedStorage,
 ): VmRecord[] {
   return names
@@ -41,7 +41,7 @@ export function firstRecords(
       revision: 1,
       prio: position,
       released: null,
-      ...(usesRecords && vm === "vm1" ? { applied: 1 } : {}),
+      ...(vm === "vm1" ? { applied: 1 } : {}),
     }));
 }
 

@@ -41,7 +41,7 @@ export class World extends Timeline {
   readonly relocateAfterUs: number;
   readonly shutdownGraceUs: number;
   readonly vmChecker: VmChecker | null;
-  /** Null if the run has no VMs, or runs them without the cluster's records. */
+  /** Null if the run has no VMs. The hosts then keep no records either. */
   readonly commandChecker: CommandChecker | null;
   readonly storage: SharedStorage;
   /** The period in which a computer outside the cluster answers for the cluster address. */
@@ -65,11 +65,11 @@ export class World extends Timeline {
     this.vmNames = vmNames(schedule.machines ?? 0);
     this.relocateAfterUs = schedule.relocateAfterUs ?? 0;
     this.shutdownGraceUs = schedule.shutdownGraceUs ?? 1_000_000;
-    const usesRecords = this.vmNames.length > 0 && schedule.records === true;
-    this.commandChecker = usesRecords
+    const hasVms = this.vmNames.length > 0;
+    this.commandChecker = hasVms
       ? new CommandChecker(this, (invariant, message) => this.checker.violate(invariant, message))
       : null;
-    this.vmChecker = this.vmNames.length > 0 ? new VmChecker(this) : null;
+    this.vmChecker = hasVms ? new VmChecker(this) : null;
     const { storageKinds = ["nbd"] } = schedule;
     const kinds = this.vmNames.map(
       (vm, index) => [vm, storageKinds[index % storageKinds.length] ?? "nbd"] as const,
@@ -96,11 +96,7 @@ export class World extends Timeline {
     for (const [index, { id }] of cluster.nodes.entries()) {
       const host = this.addHost(id, firstText);
       host.disk.vmInventory = {
-        records: firstRecords(
-          this.vmNames,
-          { index, hosts: cluster.nodes.length, usesRecords },
-          this.storage,
-        ),
+        records: firstRecords(this.vmNames, { index, hosts: cluster.nodes.length }, this.storage),
       };
       host.powerOn();
     }

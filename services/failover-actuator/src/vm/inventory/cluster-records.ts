@@ -12,6 +12,7 @@ import {
   type CommitKind,
   type DesiredVms,
   type DesiredWrite,
+  type FailedRead,
   type Mastership,
   type RecordsBasis,
   RecordsCache,
@@ -208,14 +209,15 @@ export class ClusterRecords {
 
   async #refresh(): Promise<void> {
     clearTimeout(this.#retry);
-    let hasFailed = false;
+    const asked = this.#quorum;
+    let failure: FailedRead | null = null;
     try {
       await this.#read();
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      hasFailed = true;
+      failure = { asked, lacksQuorum: error.code === "NOT_QUORATE" };
     }
-    const retryMs = this.#isClosed ? null : this.#cache.afterRead(this.#quorum, hasFailed);
+    const retryMs = this.#isClosed ? null : this.#cache.afterRead(this.#quorum, failure);
     if (retryMs === null) return;
     clearTimeout(this.#retry);
     this.#retry = setTimeout(() => void this.#refresh(), retryMs);
