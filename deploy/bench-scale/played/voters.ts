@@ -6,13 +6,20 @@ import { randomBytes, randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import {
   type ClusterConfig,
+  carryShortForm,
   carryVoterState,
+  compareViews,
   type Echo,
   idleHeartbeatUsOf,
+  readShortVoterState,
   readVoterState,
   type VoterState,
 } from "../../../packages/contracts/src/index.ts";
-import type { Heartbeat } from "../../../packages/core-membership/src/index.ts";
+import {
+  type Heartbeat,
+  type ShortHeartbeats,
+  timingOf,
+} from "../../../packages/core-membership/src/index.ts";
 import { monotonicUs } from "../../../packages/runtime/src/index.ts";
 import type { ClusterKey } from "../../../services/membership/src/wire/key-file.ts";
 import { Opener } from "../../../services/membership/src/wire/opener.ts";
@@ -64,6 +71,8 @@ export class PlayedVoters {
   readonly #port: number;
   #keyTable: string | null = null;
   #real: RealHost | undefined;
+  /** The view that the played hosts last reported. */
+  #agreedView: VoterState["view"] | undefined;
   #roundAtUs = 0;
   #isAnswering = false;
 
@@ -75,6 +84,7 @@ export class PlayedVoters {
     this.#realAddress = nodes.find(({ id }) => id === realNode)?.addresses[RING] ?? "";
     this.#opener = new Opener({
       clusterName,
+      self: nodes.find(({ id }) => id !== realNode)?.id ?? realNode,
       keys: { find: () => key, heard: (_node, _key, note) => (this.#keyTable = note.table) },
     });
     this.#voters = nodes
@@ -93,7 +103,7 @@ export class PlayedVoters {
           isDead: false,
         };
       });
-    // All played hosts get the same content, so only one copy is opened.
+    // All played hosts are told the same, so only the heartbeats to one of them are opened.
     this.#voters[0]?.socket.on("message", (datagram) => this.#receive(datagram));
     this.#intervalUs = idleHeartbeatUsOf(config.tokenMs * 1000);
     // Followers wait a little longer than their master, whose heartbeat normally triggers theirs.
@@ -115,7 +125,7 @@ export class PlayedVoters {
     const opened = this.#opener.open(datagram, RING, () => null);
     if (!opened.ok) throw new Error(`a heartbeat of the real host was refused: ${opened.refusal}`);
     const { heartbeat } = opened;
-    const state = heartbeat.ballot === null ? null : readVoterState(heartbeat.ballot);
+    const state = this.#voterStateIn(heartbeat);
     if (state === null) return;
     const { node, bootId, incarnation } = heartbeat;
     const nowUs = monotonicUs();
@@ -127,6 +137,16 @@ export class PlayedVoters {
     setImmediate(() => this.#round());
   }
 
+  #voterStateIn({ ballot: carried, echo }: Heartbeat): VoterState | null {
+    if (carried === null) return null;
+    if (echo === undefined) return readVoterState(carried);
+    const short = readShortVoterState(carried, echo);
+    const view = this.#agreedView;
+    return short === null || view === undefined || compareViews(short.view, view) !== 0
+      ? null
+      : { ...short, view };
+  }
+
   #round(): void {
     this.#isAnswering = false;
     if (this.#options.master === this.#options.realNode) this.#timer.refresh();
@@ -134,6 +154,7 @@ export class PlayedVoters {
     if (real === undefined) return;
     this.#roundAtUs = monotonicUs();
     const agreed = real.node === this.#options.master ? following(real.state) : this.#underPlayedMaster(real);
+    this.#agreedView = agreed.view;
     const all = [real, ...this.#voters].sort((left, right) => left.node - right.node);
     for (const voter of this.#voters) {
       if (voter.isDead) continue;
@@ -183,7 +204,10 @@ export class PlayedVoters {
       echoes,
     };
     const heartbeat: Heartbeat = {
-      ...real.heartbeat,
+      cluster: config.clusterName,
+      goodbye: false,
+      networks: real.heartbeat.networks,
+      readsShort: true,
       node,
       incarnation,
       bootId,
@@ -196,10 +220,30 @@ export class PlayedVoters {
       })),
       ballot: carryVoterState(state),
     };
-    const seal = voter.sealer.seal({ heartbeat, keys: { table: this.#keyTable, own: null } }, [RING]);
-    if (seal === null) throw new Error(`a heartbeat for ${config.nodes.length} hosts is too large`);
-    voter.socket.send(seal(RING, key), this.#port, this.#realAddress);
+    const keys = { table: this.#keyTable, own: null };
+    const short = shortHeartbeat(heartbeat, state, real, config.tokenMs);
+    const datagram = voter.sealer.seal({ heartbeat, keys, short }, [RING])(RING, key, real.node);
+    if (datagram === null) throw new Error(`a heartbeat for ${config.nodes.length} hosts is too large`);
+    voter.socket.send(datagram, this.#port, this.#realAddress);
   }
+}
+
+/** The short form of a played heartbeat, if the real host asks for it and has the same view. */
+function shortHeartbeat(
+  whole: Heartbeat,
+  state: VoterState,
+  real: RealHost,
+  tokenMs: number,
+): ShortHeartbeats | null {
+  if (real.heartbeat.readsShort !== true || compareViews(real.state.view, state.view) !== 0) return null;
+  const { text, isUrgent, echoes } = carryShortForm(state, [real.node]);
+  const [own, echo] = [whole.hears.find(({ node }) => node === real.node), echoes[0]?.text];
+  if (own === undefined || echo === undefined || whole.ballot === null) return null;
+  const { calmUs, onTimeUs } = timingOf(tokenMs);
+  const late = whole.hears.filter(({ links }) => links.some(({ ageUs }) => ageUs > onTimeUs));
+  const rest = { ageUs: calmUs, except: late.map(({ node }) => node) };
+  const shared = { ...whole, hears: late, ballot: { ...whole.ballot, text }, short: { isUrgent, rest } };
+  return { shared, parts: [{ hears: own, echo }] };
 }
 
 /** The voter state of a host that agrees to all that `real` asks for, and stores each of its revisions at once. */

@@ -1,5 +1,5 @@
 export * from "./messages/voter-state.ts";
-export * from "./messages/narrow-echoes.ts";
+export * from "./messages/short-voter-state.ts";
 export * from "./util/breaking-changes.ts";
 export * from "./cluster-config.ts";
 export * from "./cluster-route-text.ts";

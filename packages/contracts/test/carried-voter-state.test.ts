@@ -1,11 +1,11 @@
-import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type VoterState,
   VOTER_STATE_TEXT_MAX,
   CarriedVoterStateSchema,
   carryVoterState,
-  narrowEchoes,
+  carryShortForm,
+  readShortVoterState,
   readVoterState,
 } from "../src/index.ts";
 
@@ -60,55 +60,34 @@ describe("a carried voter state", () => {
   });
 });
 
-describe("narrowing the echoes", () => {
-  const nodes = fc.subarray([1, 2, 11, 12, 21, 4_294_967_295]);
-  const name = { bootId: "a1".repeat(8), atUs: 123_456 };
-  const echoOf = (node: number, isHeard = true) => ({
+describe("the short form of a voter state", () => {
+  const { name } = VOTER_STATE;
+  const echoOf = (node: number) => ({
     node,
-    received: isHeard ? { ...name, ageUs: 7 } : null,
-    granted: isHeard ? name : null,
+    received: { ...name, ageUs: 7 },
+    granted: name,
     sinceLastGrantUs: node,
   });
+  const whole: VoterState = {
+    ...VOTER_STATE,
+    view: { term: 3, number: 1, members: [1, 2, 4].map((node) => ({ node, bootId: name.bootId })) },
+    echoes: [1, 2, 3].map(echoOf),
+  };
+  const form = carryShortForm(whole, [2]);
+  const carried = { ...carryVoterState(whole), text: form.text };
 
-  it("keeps the receiver's and those of nodes outside the view, and changes nothing else", () => {
-    const imitation = `,"view":{"term":1,"number":1,"members":[]},"echoes":[${JSON.stringify(echoOf(1))}]`;
-    const messages = fc.constantFrom("", imitation, `${imitation},`, "\\", "$& ü");
-    fc.assert(
-      fc.property(
-        nodes,
-        nodes,
-        nodes,
-        fc.constantFrom(1, 12, 5),
-        messages,
-        (members, echoed, heard, receiver, message) => {
-          const whole: VoterState = {
-            ...VOTER_STATE,
-            view: {
-              term: 3,
-              number: 1,
-              members: members.map((node) => ({ node, bootId: heard.includes(node) ? name.bootId : null })),
-            },
-            able: { ...VOTER_STATE.able, message },
-            echoes: echoed.map((node) => echoOf(node, heard.includes(node))),
-            other: "met",
-          };
-          const carried = carryVoterState(whole);
-          const echoes = whole.echoes.filter(({ node }) => node === receiver || !members.includes(node));
-          expect(narrowEchoes(carried.text, receiver)).toBe(carryVoterState({ ...whole, echoes }).text);
-        },
-      ),
-    );
+  it("names the view, and has the echoes of its receiver and of the nodes outside the view", () => {
+    expect(form.echoes.map(({ node }) => node)).toEqual([2]);
+    expect(readShortVoterState(carried, form.echoes[0]?.text ?? "")).toEqual({
+      ...whole,
+      view: { term: 3, number: 1 },
+      echoes: [echoOf(3), echoOf(2)],
+    });
   });
 
-  it("leaves a text in another form whole", () => {
-    const { text } = carryVoterState({ ...VOTER_STATE, echoes: [echoOf(2), echoOf(4)] });
-    expect(narrowEchoes(text, 2)).not.toBe(text);
-    for (const other of [
-      "",
-      text.slice(0, -9),
-      text.replace('"sinceLastGrantUs":2', '"via":[1,{"node":4}],"sinceLastGrantUs":2'),
-      text.replace('"members":[{"node":4', '"members":[{"node":4,"site":"a"'),
-    ])
-      expect(narrowEchoes(other, 2)).toBe(other);
+  it("is rejected if one of its texts does not match the schema, and as a whole voter state", () => {
+    for (const echo of ["", "null", "{}"]) expect(readShortVoterState(carried, echo)).toBe(null);
+    expect(readShortVoterState({ ...carried, text: "{}" }, JSON.stringify(echoOf(2)))).toBe(null);
+    expect(readVoterState(carried)).toBe(null);
   });
 });

@@ -5,6 +5,7 @@ import { type Timing, timingOf } from "./timing.ts";
 export interface MembershipConfig {
   readonly clusterName: string;
   readonly timing: Timing;
+  readonly isMulticast: boolean;
   /** Every other node of the node list, sorted by id. */
   readonly peers: readonly { readonly node: NodeId; readonly rings: readonly number[] }[];
   /** The peer that is the witness. Null if there is none. */
@@ -40,6 +41,7 @@ export function membershipConfigOf(
   return {
     clusterName: config.clusterName,
     timing: timingOf(config.tokenMs),
+    isMulticast: config.transport === "udp",
     peers: peers.toSorted((left, right) => left.node - right.node),
     witness,
     networks: networksOf(config, bridges),

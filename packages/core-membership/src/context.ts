@@ -1,16 +1,24 @@
-import type { HeardMessage, NodeId, PeerState, PeersMessage, Reason } from "@quorate/contracts";
-import type { Heartbeat } from "./heartbeat.ts";
+import type {
+  HeardMessage,
+  HeardShortMessage,
+  NodeId,
+  PeerState,
+  PeersMessage,
+  Reason,
+} from "@quorate/contracts";
+import type { Heartbeat, ShortHeartbeats } from "./heartbeat.ts";
 import type { CounterName, MembershipState, PeerRecord } from "./state.ts";
 
 /** What the shell must do, in the order given. */
 export type MembershipEffect =
   /** The incarnation must be stored before any later effect is carried out. */
   | { readonly kind: "persist"; readonly incarnation: number }
-  /** The heartbeat is sealed and sent to every peer on every ring. */
-  | { readonly kind: "send"; readonly heartbeat: Heartbeat }
+  /** The heartbeat is sealed and sent to every peer on every ring, in the short form if there is one for the peer. */
+  | { readonly kind: "send"; readonly heartbeat: Heartbeat; readonly short: ShortHeartbeats | null }
   /** One probe is sealed for this network and sent to these addresses on it. */
   | { readonly kind: "probe"; readonly device: string; readonly addresses: readonly string[] }
   | { readonly kind: "publish-heard"; readonly message: HeardMessage }
+  | { readonly kind: "publish-heard-short"; readonly message: HeardShortMessage }
   | { readonly kind: "publish-peers"; readonly message: PeersMessage }
   | {
       readonly kind: "peer-changed";

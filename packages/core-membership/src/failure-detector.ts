@@ -1,4 +1,5 @@
 import type { NodeId, PeerState, Reason, ReasonCode } from "@quorate/contracts";
+import { ageInRest } from "./short-heartbeats.ts";
 import type { Instant, LinkState, MembershipState, PeerRecord } from "./state.ts";
 
 /**
@@ -242,12 +243,9 @@ function heardBy(state: MembershipState, node: NodeId, nowUs: number): NodeId[] 
   const limitUs = state.config.timing.suspectUs;
   return state.peers
     .filter((peer) => peer.node !== node && peer.state === "joined" && peer.lastHeardUs !== null)
-    .filter((peer) =>
-      peer.hears.some(
-        (hears) =>
-          hears.node === node &&
-          hears.links.some((link) => link.ageUs + (nowUs - (peer.lastHeardUs ?? 0)) <= limitUs),
-      ),
-    )
+    .filter((peer) => {
+      const ages = peer.hears.find((hears) => hears.node === node)?.links.map(({ ageUs }) => ageUs) ?? [];
+      return Math.min(ageInRest(peer.hearsRest, node), ...ages) + nowUs - (peer.lastHeardUs ?? 0) <= limitUs;
+    })
     .map((peer) => peer.node);
 }

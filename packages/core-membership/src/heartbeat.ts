@@ -9,6 +9,14 @@ export interface Hears {
   readonly links: readonly { readonly ring: number; readonly ageUs: number }[];
 }
 
+/** In a short heartbeat, replaces the entries of all peers that the sender has heard on time. */
+export interface HeardRest {
+  /** The highest of their ages. */
+  readonly ageUs: number;
+  /** The other peers. Those that were ever heard keep their entry. */
+  readonly except: readonly NodeId[];
+}
+
 /**
  * How a node learns which hosts it reaches on a network: from the heartbeats of the ring that runs over that interface,
  * or, where there is no ring, from probes that the others send to its address there.
@@ -22,6 +30,7 @@ export type Observation =
   | Extract<Observed, { ring: number }>
   | (Extract<Observed, { address: string }> & {
       readonly hears: readonly { readonly node: NodeId; readonly ageUs: number }[];
+      readonly rest?: HeardRest | undefined;
     });
 
 /** The excerpt of a config revision that is sent to the witness, which does not get the full text. */
@@ -40,7 +49,6 @@ export interface Heartbeat {
   readonly goodbye: boolean;
   /** The revision that the sender's evaluator reports as stored. Null until it has reported one. */
   readonly config: ConfigRef | null;
-  /** Sorted by node. */
   readonly hears: readonly Hears[];
   /** One entry for each network whose interface the sender has. Earlier releases omit the field. */
   readonly networks?: readonly Observation[] | undefined;
@@ -48,6 +56,24 @@ export interface Heartbeat {
   readonly note?: WitnessNote | undefined;
   /** A voter state that has not been sent before. Null when the evaluator has provided no new one. */
   readonly ballot: CarriedVoterState | null;
+  /** The sender's membership and evaluator both read short heartbeats. Earlier releases omit the field. */
+  readonly readsShort?: boolean | undefined;
+  /** Present in a short heartbeat, whose `ballot` has the text of the short form. */
+  readonly short?: { readonly isUrgent: boolean; readonly rest: HeardRest } | undefined;
+  /** The receiver's echo, in a short heartbeat that it has received. */
+  readonly echo?: string;
+}
+
+/** What a short heartbeat says to one receiver alone. */
+export interface OwnPart {
+  readonly hears: Hears;
+  readonly echo: string;
+}
+
+/** The short heartbeats that may replace a whole one. `hears.node` names the receiver of each part. */
+export interface ShortHeartbeats {
+  readonly shared: Heartbeat;
+  readonly parts: readonly OwnPart[];
 }
 
 /** The clear-text header of every datagram. All of it is authenticated, and none of it is trusted before that check. */

@@ -7,7 +7,7 @@ import {
   type StepResult,
 } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
-import type { Envelope, Heartbeat } from "./heartbeat.ts";
+import type { Envelope, Heartbeat, ShortHeartbeats } from "./heartbeat.ts";
 import type { MembershipEffect } from "./context.ts";
 import type { MembershipState } from "./state.ts";
 import { type MembershipInput, type StartOptions, startMembership, stepMembership } from "./step.ts";
@@ -28,8 +28,8 @@ export interface MembershipDeps extends LoopDeps {
   persist(incarnation: number): void;
   /** Retries a write that the disk refused. */
   retryPersist(): void;
-  /** Seals the heartbeat and sends it to every peer on every ring. */
-  send(heartbeat: Heartbeat): void;
+  /** Seals the heartbeat and sends it to every peer on every ring, in the short form if there is one for the peer. */
+  send(heartbeat: Heartbeat, short: ShortHeartbeats | null): void;
   /** Seals one probe for the network of this interface, and sends it to these addresses on it. */
   probe(device: string, addresses: readonly string[]): void;
   perform(notice: MembershipNotice): void;
@@ -81,11 +81,12 @@ export class MembershipLoop {
   }
 
   input(input: Exclude<MembershipInput, { kind: "tick" }>): void {
-    const { waitingVoterState, health, config } = this.#state;
+    const { waitingVoterState, batch, health, config } = this.#state;
     const nowUs = this.#deps.nowUs();
     this.#step(input, nowUs);
     const waits = waitingVoterState === null && this.#state.waitingVoterState !== null;
-    if (waits || this.#state.health.nextTickUs !== health.nextTickUs) this.#arm();
+    const isOtherBatch = this.#state.batch[0] !== batch[0];
+    if (waits || isOtherBatch || this.#state.health.nextTickUs !== health.nextTickUs) this.#arm();
     // A tick is cheap while the process is awake anyway. Just after its own voter state was sent is the best moment:
     // the tick delays nothing, and no heartbeat is due before the next voter state.
     if (input.kind === "ballot" && nowUs - health.lastTickUs >= config.timing.heartbeatUs)
@@ -139,12 +140,13 @@ export class MembershipLoop {
           this.#deps.persist(effect.incarnation);
           break;
         case "send":
-          this.#deps.send(effect.heartbeat);
+          this.#deps.send(effect.heartbeat, effect.short);
           break;
         case "probe":
           this.#deps.probe(effect.device, effect.addresses);
           break;
         case "publish-heard":
+        case "publish-heard-short":
         case "publish-peers":
         case "peer-changed":
         case "link-changed":

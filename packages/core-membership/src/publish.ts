@@ -1,5 +1,6 @@
 import { isSameJson, type Peer, type PeersMessage } from "@quorate/contracts";
 import { evaluateLink } from "./failure-detector.ts";
+import { publishBatch } from "./heard-batch.ts";
 import { lossPercent } from "./replay-window.ts";
 import type { MembershipState, PeerRecord } from "./state.ts";
 import type { StepContext } from "./context.ts";
@@ -60,7 +61,10 @@ export function hasChanged(state: MembershipState, peer: PeerRecord, nowUs: numb
 }
 
 /** Publishes the full membership status to the node's other services. */
-export function publish({ state, nowUs, effects }: StepContext): void {
+export function publish(context: StepContext): void {
+  const { state, nowUs, effects } = context;
+  // A status must not overtake a voter state, because the evaluator counts a peer's silence up to its stamp.
+  publishBatch(context);
   const peers = state.peers.map((peer) => ({ ...peer, published: peerOf(state, peer, nowUs) }));
   state.peers = peers;
   state.lastPublishedUs = nowUs;

@@ -1,6 +1,7 @@
 import { memoized, type Network, type NodeId, type Reason } from "@quorate/contracts";
 import type { Observation, Observed } from "./heartbeat.ts";
 import { silenceSince } from "./failure-detector.ts";
+import { ageInRest } from "./short-heartbeats.ts";
 import type { Instant, MembershipState, PeerRecord, PendingPartition } from "./state.ts";
 import type { StepContext } from "./context.ts";
 
@@ -141,7 +142,8 @@ function hearingOf(
       "ring" in theirs
         ? entryOf(peer.hears, node)?.links.find(({ ring }) => ring === theirs.ring)
         : entryOf(theirs.hears, node);
-    return reported !== undefined && reported.ageUs + reportAgeUs <= limitUs;
+    const ageUs = reported?.ageUs ?? ageInRest("ring" in theirs ? peer.hearsRest : theirs.rest, node);
+    return ageUs + reportAgeUs <= limitUs;
   };
 }
 

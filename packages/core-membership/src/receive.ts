@@ -1,5 +1,6 @@
 import type { CarriedVoterState, NodeId } from "@quorate/contracts";
 import type { Envelope, Hears, Heartbeat } from "./heartbeat.ts";
+import { addToBatch, publishBatch } from "./heard-batch.ts";
 import { raisedIncarnation } from "./incarnation.ts";
 import { earliestArrivalUs } from "./own-health.ts";
 import { publish } from "./publish.ts";
@@ -66,18 +67,29 @@ export function onDatagram(
   });
   replacePeer(state, peer);
   state.counters.heartbeats_accepted += 1;
+  if (heartbeat.short !== undefined) state.counters.heartbeats_accepted_short += 1;
   if (restarted && known.incarnation !== null) state.counters.peer_restarts += 1;
 
   // The evaluator needs to know since when the sender is joined, so a change of that is published before the voter
   // state.
   if (peer.sinceUs !== greeted.sinceUs) publish(context);
-  if (voterState !== null) {
-    const message = { stampUs: nowUs, receivedAtUs, from: peer.node, ballot: voterState };
-    context.effects.push({ kind: "publish-heard", message });
-  }
+  if (voterState !== null) passOn(context, heartbeat, voterState, receivedAtUs);
   if (about !== undefined && about.incarnation > state.incarnation)
     raiseIncarnationAbove(context, about.incarnation, heartbeat.node);
   if (restarted && !heartbeat.goodbye) answerAtOnce(context);
+}
+
+function passOn(
+  context: StepContext,
+  { node, short, echo }: Heartbeat,
+  voterState: CarriedVoterState,
+  receivedAtUs: number,
+): void {
+  if (short !== undefined && echo !== undefined)
+    return addToBatch(context, { receivedAtUs, ballot: voterState, echo }, short.isUrgent);
+  publishBatch(context);
+  const message = { stampUs: context.nowUs, receivedAtUs, from: node, ballot: voterState };
+  context.effects.push({ kind: "publish-heard", message });
 }
 
 function withNewIncarnation(
@@ -154,6 +166,8 @@ function withHeartbeat(
     newestVoterState: voterState?.name ?? peer.newestVoterState,
     config: heartbeat.config ?? peer.config,
     hears: heartbeat.hears,
+    hearsRest: heartbeat.short?.rest ?? null,
+    readsShort: heartbeat.readsShort === true,
     observes,
     observesSinceUs: sameMethods(peer.observes, observes) ? peer.observesSinceUs : receivedAtUs,
   };

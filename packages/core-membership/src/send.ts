@@ -1,6 +1,7 @@
-import type { VoterStateName, CarriedVoterState } from "@quorate/contracts";
+import type { VoterStateName, CarriedVoterState, VoterStateMessage } from "@quorate/contracts";
 import type { Hears, Heartbeat } from "./heartbeat.ts";
 import { observationsOf, probesDue } from "./probes.ts";
+import { readsShort, shortHeartbeatsOf } from "./short-heartbeats.ts";
 import type { MembershipState } from "./state.ts";
 import { SEND_BURST } from "./timing.ts";
 import type { StepContext } from "./context.ts";
@@ -45,20 +46,24 @@ function compose(
   if (networks.length > 0) heartbeat.networks = networks;
   const note = noteForWitness(state, nowUs);
   if (note !== null) heartbeat.note = note;
+  if (readsShort(state, nowUs)) heartbeat.readsShort = true;
   return heartbeat;
 }
 
 /** Sends a heartbeat even if the budget is used up. Callers check the budget where it applies. */
 function send(
   { state, nowUs, effects }: StepContext,
-  voterState: CarriedVoterState | null,
+  message: VoterStateMessage | null,
   goodbye = false,
 ): void {
-  effects.push({ kind: "send", heartbeat: compose(state, nowUs, voterState, goodbye) });
+  const heartbeat = compose(state, nowUs, message?.ballot ?? null, goodbye);
+  const short =
+    message?.short === undefined ? null : shortHeartbeatsOf(state, heartbeat, message.ballot, message.short);
+  effects.push({ kind: "send", heartbeat, short });
   state.counters.heartbeats_sent += 1;
   state.lastSentUs = nowUs;
   state.budget = { tokens: Math.max(0, state.budget.tokens - 1), filledAtUs: state.budget.filledAtUs };
-  if (voterState !== null) {
+  if (message !== null) {
     state.counters.ballots_sent += 1;
     state.waitingVoterState = null;
   }
@@ -87,25 +92,28 @@ export function answerAtOnce(context: StepContext): void {
 }
 
 /** Handles a voter state from the local evaluator. It is sent at once if the budget allows, and never twice. */
-export function onVoterState(context: StepContext, stampUs: number, voterState: CarriedVoterState): void {
+export function onVoterState(context: StepContext, message: VoterStateMessage): void {
   const { state, nowUs } = context;
+  const { stampUs, ballot: voterState } = message;
   const { counters } = state;
   if (voterState.node !== state.self || voterState.name.bootId !== state.bootId)
     counters.ballots_refused += 1;
   else if (Math.abs(nowUs - stampUs) > state.config.timing.staleUs) counters.ballots_dropped_stale += 1;
   else if (!isNewerVoterState(voterState.name, state.newestOwnVoterState)) counters.ballots_repeated += 1;
-  else if (!state.leaving) takeVoterState(context, stampUs, voterState);
+  else if (!state.leaving) takeVoterState(context, message);
 }
 
-function takeVoterState(context: StepContext, stampUs: number, voterState: CarriedVoterState): void {
+function takeVoterState(context: StepContext, message: VoterStateMessage): void {
   const { state, nowUs } = context;
+  const { ballot: voterState } = message;
   state.newestOwnVoterState = voterState.name;
   state.storedConfig = voterState.stored;
   state.lastVoterStateUs = nowUs;
   state.isEvaluatorLeaving = voterState.leaving;
+  state.isShortFormKnown = message.short !== undefined;
   refill(context);
-  if (state.budget.tokens > 0) return send(context, voterState);
-  state.waitingVoterState = { ballot: voterState, stampUs };
+  if (state.budget.tokens > 0) return send(context, message);
+  state.waitingVoterState = message;
   state.counters.sends_delayed += 1;
 }
 
@@ -118,8 +126,8 @@ export function sendByClock(context: StepContext): void {
   if (state.leaving) return;
   refill(context);
   if (state.waitingVoterState !== null && state.budget.tokens > 0) {
-    const { ballot: voterState, stampUs } = state.waitingVoterState;
-    if (nowUs - stampUs <= state.config.timing.staleUs) return send(context, voterState);
+    const waiting = state.waitingVoterState;
+    if (nowUs - waiting.stampUs <= state.config.timing.staleUs) return send(context, waiting);
     state.waitingVoterState = null;
     state.counters.ballots_dropped_stale += 1;
   } else if (nowUs >= sendDueUs(state)) send(context, null);

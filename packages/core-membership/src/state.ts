@@ -1,16 +1,17 @@
 import type {
   Problem,
   VoterStateName,
-  CarriedVoterState,
   ConfigRef,
+  HeardShortMessage,
   Network,
   NodeId,
   Peer,
   PeerState,
   Reason,
+  VoterStateMessage,
 } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
-import type { Hears, Observation, Observed, WitnessNote } from "./heartbeat.ts";
+import type { HeardRest, Hears, Observation, Observed, WitnessNote } from "./heartbeat.ts";
 import type { OwnHealth } from "./own-health.ts";
 import type { ReplayWindow } from "./replay-window.ts";
 
@@ -58,6 +59,9 @@ export interface PeerRecord {
   readonly config: ConfigRef | null;
   /** Which nodes the peer last reported to hear. It is used for reach and for hints in reasons. */
   readonly hears: readonly Hears[];
+  /** Completes `hears` after a short heartbeat. */
+  readonly hearsRest: HeardRest | null;
+  readonly readsShort: boolean;
   /** How the peer observes each network. Empty when it does not report that. */
   readonly observes: readonly Observation[];
   readonly observesSinceUs: number;
@@ -78,6 +82,8 @@ export interface PendingPartition {
   readonly device: string;
   readonly sinceUs: number;
 }
+
+export type HeardShort = HeardShortMessage["heard"][number];
 
 /** A token bucket that limits bursts of heartbeats. */
 export interface SendBudget {
@@ -107,11 +113,15 @@ export interface MembershipState {
    */
   readonly witnessNote: (WitnessNote & { readonly sinceUs: number }) | null;
   /** A voter state that is waiting for the send budget. Only the newest is kept. */
-  readonly waitingVoterState: { readonly ballot: CarriedVoterState; readonly stampUs: number } | null;
+  readonly waitingVoterState: VoterStateMessage | null;
   readonly newestOwnVoterState: VoterStateName | null;
   /** When the local evaluator's newest voter state arrived, and whether it shows this node as leaving. */
   readonly lastVoterStateUs: number | null;
   readonly isEvaluatorLeaving: boolean;
+  /** Whether the local evaluator is of a release that knows the short form. */
+  readonly isShortFormKnown: boolean;
+  /** The short voter states that have not been passed on to the evaluator yet, oldest first. */
+  readonly batch: readonly HeardShort[];
   readonly lastSentUs: number;
   readonly lastProbedUs: number;
   readonly lastPublishedUs: number;
@@ -129,6 +139,7 @@ export interface MembershipState {
 export const COUNTER_NAMES = [
   "heartbeats_sent",
   "heartbeats_accepted",
+  "heartbeats_accepted_short",
   "ballots_sent",
   "ballots_heard",
   "ballots_repeated",

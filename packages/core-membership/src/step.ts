@@ -1,8 +1,9 @@
-import type { CarriedVoterState, NodeId, Reason, ReasonCode, StepResult } from "@quorate/contracts";
+import type { NodeId, Reason, ReasonCode, StepResult, VoterStateMessage } from "@quorate/contracts";
 import { assertNever, compareConfigRefs } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
 import type { Envelope, Heartbeat, Observed, WitnessNote } from "./heartbeat.ts";
 import { isJoinedAsBefore, evaluateLink, type LinkVerdict, evaluatePeer } from "./failure-detector.ts";
+import { batchDueUs, publishBatch } from "./heard-batch.ts";
 import { nextTickUs } from "./next-tick.ts";
 import { healthyAt, type OwnHealth, tickHealth } from "./own-health.ts";
 import { hasChanged, publish } from "./publish.ts";
@@ -38,7 +39,7 @@ export type MembershipInput =
   /** A datagram that claims to come from `node` was refused. This is used only for hints in reasons. */
   | { readonly kind: "refused"; readonly node: NodeId; readonly code: string }
   /** A voter state from the local evaluator. */
-  | { readonly kind: "ballot"; readonly stampUs: number; readonly ballot: CarriedVoterState }
+  | ({ readonly kind: "ballot" } & VoterStateMessage)
   | { readonly kind: "configured"; readonly config: MembershipConfig }
   /** The excerpt for the witness of the revision that this node has. */
   | { readonly kind: "witness-note"; readonly note: WitnessNote }
@@ -77,6 +78,8 @@ export function startMembership(options: StartOptions): StepResult<MembershipSta
     newestOwnVoterState: null,
     lastVoterStateUs: null,
     isEvaluatorLeaving: false,
+    isShortFormKnown: false,
+    batch: [],
     lastSentUs: nowUs - config.timing.tokenUs,
     lastProbedUs: nowUs - config.timing.tokenUs,
     lastPublishedUs: nowUs,
@@ -115,8 +118,8 @@ function stepped({
 }: StepContext): StepResult<MembershipState, MembershipEffect> {
   const { health, waitingVoterState, config } = state;
   // A voter state that waits for the send budget may have arrived after the next tick was scheduled.
-  const wakeAtUs = waitingVoterState === null ? health.nextTickUs : nowUs + config.timing.refillUs;
-  return { state, effects, reasons, wakeAtUs };
+  const tickUs = waitingVoterState === null ? health.nextTickUs : nowUs + config.timing.refillUs;
+  return { state, effects, reasons, wakeAtUs: Math.min(tickUs, batchDueUs(state)) };
 }
 
 function take(context: StepContext, input: MembershipInput): void {
@@ -136,7 +139,7 @@ function take(context: StepContext, input: MembershipInput): void {
     case "refused":
       return onRefused(context, input.node, input.code);
     case "ballot":
-      return onVoterState(context, input.stampUs, input.ballot);
+      return onVoterState(context, input);
     case "configured":
       return onConfigured(context, input.config);
     case "witness-note":
@@ -180,6 +183,7 @@ function onTick(context: StepContext): void {
       },
     });
   }
+  publishBatch(context);
   forgetOld(context);
   sendByClock(context);
   evaluateAll(context);
@@ -250,6 +254,8 @@ function newPeerRecord(state: MembershipState, node: NodeId, nowUs: number): Pee
     newestVoterState: null,
     config: null,
     hears: [],
+    hearsRest: null,
+    readsShort: false,
     observes: [],
     observesSinceUs: nowUs,
     probes: [],

@@ -8,6 +8,13 @@ export interface Timing {
   readonly heartbeatUs: number;
   /** The interval between the evaluator's voter states while the cluster is at rest: T/4. */
   readonly calmUs: number;
+  /**
+   * The age up to which a heartbeat or voter state is on time: 0.35 T. With `suspectUs` it stays below `deadUs`, so an
+   * age that a joined peer reports as on time never counts as a failure.
+   */
+  readonly onTimeUs: number;
+  /** The longest time for which a voter state waits in a batch: T/100. */
+  readonly batchUs: number;
   /** The minimum interval between scheduled ticks, and the delay beyond which a tick counts as late: T/20. */
   readonly tickUs: number;
   /**
@@ -44,6 +51,8 @@ export function timingOf(tokenMs: number): Timing {
     tokenUs,
     heartbeatUs: heartbeatUsOf(tokenUs),
     calmUs: idleHeartbeatUsOf(tokenUs),
+    onTimeUs: Math.round(tokenUs * 0.35),
+    batchUs: Math.round(tokenUs / 100),
     tickUs: Math.round(tokenUs / 20),
     idleTickUs: Math.round(tokenUs * 0.3),
     suspectUs: Math.round(tokenUs * 0.6),

@@ -5,10 +5,11 @@ import { configOf, PROBES, T, World } from "./world.ts";
  * `way` is ring 0 or probes on the interface of the cluster address. Another ring keeps the hosts joined whatever
  * happens there.
  */
-function settled(way: number, silent: readonly number[] = [], nodes = [1, 2, 3]): World {
+function settled(way: number, isShort: boolean, silent: readonly number[] = [], nodes = [1, 2, 3]): World {
   const world = new World(nodes, way === PROBES ? [0] : [0, 1], true);
   const device = "vmbr0";
   for (const node of world.nodes) {
+    if (isShort) world.knowShortForm.add(node);
     const observed = way === PROBES ? { device, address: `fe80::${node}` } : { device, ring: way };
     if (!silent.includes(node)) world.input(node, { kind: "observes", observes: [observed] });
   }
@@ -23,9 +24,11 @@ function networkOf(world: World, node: number) {
 }
 
 describe.each([
-  { by: "the ring there", way: 0 },
-  { by: "probes", way: PROBES },
-])("reach on the network of the cluster address, by $by", ({ way }) => {
+  { by: "the ring there", way: 0, isShort: false },
+  { by: "probes", way: PROBES, isShort: false },
+  { by: "the ring there and short heartbeats", way: 0, isShort: true },
+  { by: "probes and short heartbeats", way: PROBES, isShort: true },
+])("reach on the network of the cluster address, by $by", ({ way, isShort }) => {
   const cutPort = (world: World, node: number, ways: readonly ("in" | "out")[]) => {
     for (const other of world.nodes) {
       if (ways.includes("out")) world.cut(node, other, way);
@@ -34,7 +37,7 @@ describe.each([
   };
 
   it("is known to every node", () => {
-    const world = settled(way);
+    const world = settled(way, isShort);
     for (const node of world.nodes)
       expect(networkOf(world, node)).toEqual({
         device: "vmbr0",
@@ -48,7 +51,7 @@ describe.each([
 
   it("detects that one host of twelve is cut off", () => {
     const others = [1, 2, 3, 4, 5, 6, 8, 9, 10, 11, 12];
-    const world = settled(way, [], others.toSpliced(6, 0, 7));
+    const world = settled(way, isShort, [], others.toSpliced(6, 0, 7));
     cutPort(world, 7, ["in"]);
     world.run(1.5 * T);
     for (const node of world.nodes) expect(networkOf(world, node).sides).toEqual([others, [7]]);
@@ -57,7 +60,7 @@ describe.each([
   it.each([{ ways: ["in", "out"] }, { ways: ["in"] }, { ways: ["out"] }] as const)(
     "parts a host whose port is silent ($ways) from the others within 1.5 T, and heals at once",
     ({ ways }) => {
-      const world = settled(way);
+      const world = settled(way, isShort);
       cutPort(world, 2, ways);
       world.run(0.8 * T);
       expect(networkOf(world, 1).sides).toEqual([[1, 2, 3]]);
@@ -74,7 +77,7 @@ describe.each([
   );
 
   it("never takes two hosts for a group while the hosts notice a dead switch one after the other", () => {
-    const world = settled(way);
+    const world = settled(way, isShort);
     for (const node of world.nodes) cutPort(world, node, ["in", "out"]);
     world.run(4 * T);
     for (const node of world.nodes)
@@ -82,7 +85,7 @@ describe.each([
   });
 
   it("leaves out hosts that are gone", () => {
-    const world = settled(way);
+    const world = settled(way, isShort);
     world.kill(3);
     world.run(3 * T);
     expect(networkOf(world, 1).sides).toEqual([[1, 2]]);
@@ -90,7 +93,7 @@ describe.each([
   });
 
   it("is unknown, and never unreachable, for a host that does not report it, as in an earlier release", () => {
-    const world = settled(way, [3]);
+    const world = settled(way, isShort, [3]);
     cutPort(world, 3, ["in", "out"]);
     world.run(3 * T);
     expect(networkOf(world, 1)).toMatchObject({ sides: [[1, 2]], unknown: [3] });
@@ -98,7 +101,7 @@ describe.each([
   });
 
   it("connects two hosts that do not hear each other through a third", () => {
-    const world = settled(way);
+    const world = settled(way, isShort);
     world.cut(1, 2, way);
     world.run(3 * T);
     expect(networkOf(world, 1).sides).toEqual([[1, 2, 3]]);

@@ -16,6 +16,7 @@ import {
   startMembership,
   stepMembership,
   timingOf,
+  withOwnPart,
 } from "../src/index.ts";
 
 /** Several cores on one clock, with a network that a test can cut per direction and ring. */
@@ -32,6 +33,7 @@ export function configOf(
     clusterName: "test",
     timing: timingOf(TOKEN_MS),
     peers: nodes.filter((node) => node !== self).map((node) => ({ node, rings })),
+    isMulticast: false,
     witness: null,
     networks: [{ device: "vmbr0", addresses: ["10.0.0.100"] }],
   };
@@ -96,6 +98,8 @@ export class World {
   readonly nodes: readonly NodeId[];
   readonly rings: readonly number[];
   readonly ballots: boolean;
+  /** The nodes whose evaluator knows the short form. */
+  readonly knowShortForm = new Set<NodeId>();
 
   constructor(nodes: readonly NodeId[], rings: readonly number[] = [0], voterStates = false) {
     this.nodes = nodes;
@@ -205,7 +209,14 @@ export class World {
         this.wire.push(sent);
         for (const to of this.nodes) {
           if (to === node || this.cuts.has(`${node}>${to}@${ring}`) || !this.hosts.has(to)) continue;
-          this.deliver(to, sent);
+          const { short } = effect;
+          const part = short?.parts.find(({ hears }) => hears.node === to);
+          this.deliver(
+            to,
+            short === null || part === undefined
+              ? sent
+              : { ...sent, heartbeat: withOwnPart(short.shared, part) },
+          );
         }
       }
     }
@@ -222,6 +233,15 @@ export class World {
         this.input(to, { kind: "probe", receivedAtUs: this.nowUs, envelope, device });
   }
 
+  /** Gives a node a new voter state from its evaluator. */
+  vote(node: NodeId, isUrgent = false): void {
+    const echoes = this.nodes
+      .filter((each) => each !== node)
+      .map((each) => ({ node: each, text: `for ${each}` }));
+    const short = this.knowShortForm.has(node) ? { text: "short", isUrgent, echoes } : undefined;
+    this.input(node, { kind: "ballot", stampUs: this.nowUs, ballot: voterStateOf(node, this.nowUs), short });
+  }
+
   run(forUs: number): void {
     const endUs = this.nowUs + forUs;
     while (this.nowUs < endUs) {
@@ -229,9 +249,7 @@ export class World {
       for (const node of this.nodes) {
         const host = this.host(node);
         if (!host.alive || host.frozen) continue;
-        if (this.ballots && this.nowUs % (2 * TICK) === 0) {
-          this.input(node, { kind: "ballot", stampUs: this.nowUs, ballot: voterStateOf(node, this.nowUs) });
-        }
+        if (this.ballots && this.nowUs % (2 * TICK) === 0) this.vote(node);
         if (this.nowUs >= host.nextTickUs) {
           this.input(node, { kind: "tick" });
           host.nextTickUs = host.state.health.nextTickUs;

@@ -6,10 +6,12 @@ import {
   type EvaluatorState,
   type StepArguments,
   type HeardMessage,
+  type HeardShortMessage,
   type LeaseLoopDeps,
   type PeersMessage,
   type QuorumMessage,
   type ReportMessage,
+  type ShortVoterState,
   type StepRecorder,
   type StoredMessage,
   staleUsOf,
@@ -47,6 +49,7 @@ export interface QuorumDeps extends LeaseLoopDeps {
   barrier(answer: (reached: boolean) => void): void;
   /** Parses a voter state. Null when this version does not know its format. */
   readVoterState(carried: CarriedVoterState): VoterState | null;
+  readShortVoterState(carried: CarriedVoterState, echo: string): ShortVoterState | null;
   /**
    * Parses a revision. Null when it does not match its digest or is invalid. It is called repeatedly for the same
    * revision.
@@ -120,6 +123,15 @@ export class QuorumLoop {
     if (this.#isStale(stampUs)) return;
     const read = this.#deps.readVoterState(voterState);
     if (read !== null) this.step({ kind: "heard", ballot: read, receivedAtUs });
+  }
+
+  heardShort(message: HeardShortMessage): void {
+    if (this.#isStale(message.stampUs)) return;
+    const heard = message.heard.flatMap(({ ballot: carried, echo, receivedAtUs }) => {
+      const read = this.#deps.readShortVoterState(carried, echo);
+      return read === null ? [] : [{ ballot: read, receivedAtUs }];
+    });
+    if (heard.length > 0) this.step({ kind: "heard-short", heard });
   }
 
   peers({ stampUs, peers, patience, networks }: PeersMessage): void {

@@ -15,6 +15,7 @@ import {
   type QuorumMessage,
   type Reason,
   type ReportMessage,
+  type ShortVoterState,
   type Voters,
   votersOf,
 } from "@quorate/contracts";
@@ -197,6 +198,7 @@ export type StoredInput = {
 export type QuorumLoopInput =
   | { kind: "tick" }
   | { kind: "heard"; ballot: VoterState; receivedAtUs: number }
+  | { kind: "heard-short"; heard: readonly { ballot: ShortVoterState; receivedAtUs: number }[] }
   | {
       kind: "peers";
       stampUs: number;
@@ -226,7 +228,8 @@ export type QuorumInput = QuorumLoopInput & {
 /** Effects are carried out in the order persist, send, act. */
 export type QuorumEffect =
   | { kind: "persist"; state: EvaluatorState }
-  | { kind: "ballot"; ballot: VoterState }
+  /** The nodes in `shortFor` may get the short form. */
+  | { kind: "ballot"; ballot: VoterState; shortFor: readonly NodeId[] }
   | { kind: "grant"; grant: GrantMessage }
   | { kind: "quorum"; message: QuorumMessage }
   /** The operator's command in this step's input is refused. */

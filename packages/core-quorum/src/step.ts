@@ -49,6 +49,7 @@ import { isAnswerDue, missedAfterUs, nextVoterStateAtUs, noteUrgency, shouldSend
 import { activePromise, renewPromise } from "./promise.ts";
 import { considerProof } from "./prove-off.ts";
 import { learnCommitted, takeStored } from "./config-commit.ts";
+import { peersWithView, withView } from "./short-form.ts";
 import { isRolledBack, noteRollback } from "./witness-rollback.ts";
 import {
   leaseTiming,
@@ -91,6 +92,13 @@ export function stepQuorum(
       break;
     case "heard":
       answer = takeVoterState(state, input.ballot, input.receivedAtUs, nowUs, reasons);
+      break;
+    case "heard-short":
+      for (const { ballot: short, receivedAtUs } of input.heard) {
+        const voterState = withView(state, short);
+        if (voterState !== null && takeVoterState(state, voterState, receivedAtUs, nowUs, reasons))
+          answer = true;
+      }
       break;
     case "peers":
       if (input.stampUs < state.peersStampUs) break;
@@ -342,7 +350,7 @@ function outgoing(state: QuorumState, nowUs: number, answer: boolean, hasReasons
       state.lastVoterStateUs = nowUs;
       state.lastVoterStateTokenUs = leaseTiming(state).tokenUs;
       state.nextVoterStateUs = nextVoterStateAtUs(state, nowUs);
-      effects.push({ kind: "ballot", ballot: voterState });
+      effects.push({ kind: "ballot", ballot: voterState, shortFor: peersWithView(state) });
       renewLeases(state);
     }
     const grant = buildGrant(state, nowUs);

@@ -63,7 +63,7 @@ class WarmUpCluster {
   #nowUs = 10_000_000;
   #steps = 0;
   readonly #members: WarmUpNode[];
-  #inTransit: { to: NodeId; ballot: VoterState }[] = [];
+  #inTransit: { to: NodeId; ballot: VoterState; isShort: boolean }[] = [];
 
   readonly #onStatus: StatusListener;
 
@@ -90,8 +90,10 @@ class WarmUpCluster {
       this.#steps += 1;
       const inTransit = this.#inTransit;
       this.#inTransit = [];
-      for (const { to, ballot: voterState } of inTransit)
-        this.give(to, { kind: "heard", ballot: voterState, receivedAtUs: this.#nowUs });
+      for (const { to, ballot: voterState, isShort } of inTransit) {
+        const heard = { ballot: voterState, receivedAtUs: this.#nowUs };
+        this.give(to, isShort ? { kind: "heard-short", heard: [heard] } : { kind: "heard", ...heard });
+      }
       for (const member of this.#members) {
         if (this.#steps % OBSERVE_EVERY_STEPS === 0) this.#observe(member);
         if (this.#nowUs >= member.wakeAtUs) this.give(member.id, { kind: "tick" });
@@ -108,7 +110,9 @@ class WarmUpCluster {
     for (const { code } of result.reasons) this.codes.add(code);
     for (const effect of result.effects) {
       if (effect.kind === "ballot") {
-        for (const to of IDS) if (to !== id) this.#inTransit.push({ to, ballot: effect.ballot });
+        for (const to of IDS)
+          if (to !== id)
+            this.#inTransit.push({ to, ballot: effect.ballot, isShort: effect.shortFor.includes(to) });
       }
       if (effect.kind === "grant") {
         const { term, generation, close } = effect.grant;

@@ -49,6 +49,7 @@ const deps: QuorumDeps = {
   later: (work) => deferred.push(work),
   barrier: () => undefined,
   readVoterState: () => null,
+  readShortVoterState: () => null,
   readRevision: () => currentConfig,
 };
 

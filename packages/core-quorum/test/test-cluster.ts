@@ -8,6 +8,8 @@ import {
   type GrantMessage,
   type NodeId,
   type ReportMessage,
+  shortFormOf,
+  type ShortVoterState,
 } from "@quorate/contracts";
 import {
   initialState,
@@ -48,6 +50,11 @@ export function makeConfig(
 
 export function refOf(config: ClusterConfig, term: number): ConfigRef {
   return { term, version: config.configVersion, digest: config.configVersion.toString(16).padStart(64, "0") };
+}
+
+export function shortFormFor(voterState: VoterState, to: NodeId): ShortVoterState {
+  const shared = shortFormOf(voterState);
+  return { ...shared, echoes: [...shared.echoes, ...voterState.echoes.filter(({ node }) => node === to)] };
 }
 
 type GrantName = Pick<ReportMessage, "term" | "generation">;
@@ -94,9 +101,10 @@ export class TestCluster {
   unknown: NodeId[] = [];
   /** Whether a voter state is lost in transit. */
   loses: (from: NodeId, to: NodeId) => boolean = () => false;
-  /** What a node receives of a voter state. */
-  delivers: (voterState: VoterState, to: NodeId) => VoterState = (voterState) => voterState;
-  private readonly mail: { atUs: number; to: NodeId; ballot: VoterState }[] = [];
+  /** Whether voter states travel in the short form where the sender allows that. */
+  usesShortForm = true;
+  shortCount = 0;
+  private readonly mail: { atUs: number; to: NodeId; ballot: VoterState; isShort: boolean }[] = [];
 
   constructor(nodes: readonly { id: NodeId; prio: number; votes?: number }[]) {
     this.config = makeConfig(nodes);
@@ -172,7 +180,12 @@ export class TestCluster {
         member.ballots.push(effect.ballot);
         for (const to of this.members.keys())
           if (to !== id && !this.loses(id, to))
-            this.mail.push({ atUs: this.leavesAtUs(member) + DELAY_US, to, ballot: effect.ballot });
+            this.mail.push({
+              atUs: this.leavesAtUs(member) + DELAY_US,
+              to,
+              ballot: effect.ballot,
+              isShort: this.usesShortForm && effect.shortFor.includes(to),
+            });
       }
       if (effect.kind === "grant") {
         member.grants.push(effect.grant);
@@ -197,13 +210,8 @@ export class TestCluster {
       this.nowUs += 1000;
       for (const letter of this.mail.splice(0)) {
         if (letter.atUs > this.nowUs || this.isBusy(this.member(letter.to))) this.mail.push(letter);
-        else if (!this.member(letter.to).deafTo.has(letter.ballot.node)) {
-          this.give(letter.to, {
-            kind: "heard",
-            ballot: this.delivers(letter.ballot, letter.to),
-            receivedAtUs: this.nowUs,
-          });
-        }
+        else if (!this.member(letter.to).deafTo.has(letter.ballot.node))
+          this.deliver(letter.to, letter.ballot, letter.isShort);
       }
       for (const member of this.members.values()) {
         if (member.core === null || this.isBusy(member)) continue;
@@ -251,6 +259,14 @@ export class TestCluster {
       .slice(-20)
       .map(({ node, atUs, reason }) => `${atUs / 1000} node ${node} ${reason.code} ${reason.message}`)
       .join("\n");
+  }
+
+  private deliver(to: NodeId, voterState: VoterState, isShort: boolean): void {
+    const receivedAtUs = this.nowUs;
+    if (isShort) {
+      this.shortCount += 1;
+      this.give(to, { kind: "heard-short", heard: [{ ballot: shortFormFor(voterState, to), receivedAtUs }] });
+    } else this.give(to, { kind: "heard", ballot: voterState, receivedAtUs });
   }
 
   private isBusy(member: Member): boolean {

@@ -10,6 +10,7 @@ import {
   type LeaseLoopDeps,
   type NodeId,
   type ReportMessage,
+  type ShortVoterState,
   type StepRecorder,
 } from "@quorate/contracts";
 import {
@@ -40,6 +41,7 @@ export interface WitnessDeps extends LeaseLoopDeps {
   readNote(note: WitnessNote): ClusterConfig | null;
   carryVoterState(voterState: VoterState): CarriedVoterState;
   readVoterState(carried: CarriedVoterState): VoterState | null;
+  readShortVoterState(carried: CarriedVoterState, echo: string): ShortVoterState | null;
   /** Reports that a write has failed. Null reports a successful write of the state. */
   onDiskError(error: Error | null): void;
   logDecision(reasons: readonly ReceivedReason[]): void;
@@ -60,6 +62,9 @@ const ABLE: ReportMessage["able"] = {
   code: "WITNESS",
   message: "A witness votes, but never becomes master.",
 };
+
+/** The witness asks for short heartbeats, and sends whole ones, which are small in a cluster that needs a witness. */
+const NO_RECEIVERS = { text: "", isUrgent: false, echoes: [] };
 
 const DISK_RETRY_US = 250_000;
 
@@ -99,6 +104,8 @@ export class WitnessLoop {
         probe: () => {},
         perform: (notice) => {
           if (notice.kind === "publish-heard") this.#serially(() => this.#quorum.heard(notice.message));
+          else if (notice.kind === "publish-heard-short")
+            this.#serially(() => this.#quorum.heardShort(notice.message));
           else if (notice.kind === "publish-peers") this.#serially(() => this.#quorum.peers(notice.message));
         },
         logDecision: (reason) => deps.logDecision([reason]),
@@ -121,7 +128,12 @@ export class WitnessLoop {
         else {
           const voterState = deps.carryVoterState(effect.ballot);
           this.#serially(() =>
-            this.#membership.input({ kind: "ballot", stampUs: nowUs(), ballot: voterState }),
+            this.#membership.input({
+              kind: "ballot",
+              stampUs: nowUs(),
+              ballot: voterState,
+              short: NO_RECEIVERS,
+            }),
           );
         }
       },
@@ -131,6 +143,7 @@ export class WitnessLoop {
       later: (work) => this.#serially(work),
       barrier: (answer) => this.#serially(() => answer(true)),
       readVoterState: (carried) => deps.readVoterState(carried),
+      readShortVoterState: (carried, echo) => deps.readShortVoterState(carried, echo),
       readRevision: ({ ref, text }) => deps.readNote({ ref, text }),
     });
   }

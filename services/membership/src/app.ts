@@ -37,7 +37,6 @@ import { Heartbeats } from "./heartbeats.ts";
 import { IncarnationFile } from "./incarnation-file.ts";
 import { LinkLoss } from "./link-loss.ts";
 import { exportMetrics } from "./metrics.ts";
-import { Outbox } from "./outbox.ts";
 import { membershipProblems } from "./problems.ts";
 import { readClusterKey } from "./wire/key-file.ts";
 import { KeyTable } from "./wire/key-table.ts";
@@ -81,7 +80,6 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
       decisions: context.decisions,
     }),
   );
-  const outbox = new Outbox(bus);
   const losses = new LinkLoss();
   const stalls = new StallWatch((reason) => context.decisions?.record({ reason }));
   let current = { text: firstText, config };
@@ -90,10 +88,13 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   const perform = (effect: MembershipNotice): void => {
     switch (effect.kind) {
       case "publish-heard":
-        outbox.heard(effect.message);
+        bus.publishLocal("heard", effect.message);
+        break;
+      case "publish-heard-short":
+        bus.publishLocal("heard-short", effect.message);
         break;
       case "publish-peers":
-        outbox.peers(withAnnouncedKeys(effect.message, keys));
+        bus.publishLocal("peers", withAnnouncedKeys(effect.message, keys));
         for (const reason of losses.update(effect.message, current.config.tokenMs * 1000))
           context.decisions?.record({ reason });
         break;
@@ -151,9 +152,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   lifecycle.onStop("bus", () => bus.close());
   lifecycle.onStop("heartbeats", () => loop.leave());
 
-  bus.subscribeLocal("ballot", ({ stampUs, ballot: voterState }) =>
-    loop.input({ kind: "ballot", stampUs, ballot: voterState }),
-  );
+  bus.subscribeLocal("ballot", (message) => loop.input({ kind: "ballot", ...message }));
   bus.subscribeLocal("config", ({ ref, text }) => {
     if (text === current.text) return note(ref);
     const next = acceptConfig(text, current.config, logger);

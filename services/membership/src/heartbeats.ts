@@ -7,12 +7,14 @@ import {
   WITNESS_RING,
 } from "@quorate/contracts";
 import {
+  type Heartbeat,
   MembershipLoop,
   type MembershipInput,
   type MembershipNotice,
   type MembershipState,
   membershipConfigOf,
   peersMessage,
+  type ShortHeartbeats,
 } from "@quorate/core-membership";
 import { InputRecorder, type Logger, LoopClock, monotonicUs } from "@quorate/runtime";
 import { DatagramReceiver } from "./datagram-receiver.ts";
@@ -71,18 +73,7 @@ export class Heartbeats {
           this.#sealer = this.#newSealer(next);
         },
         retryPersist: () => incarnations.retry(),
-        send: (heartbeat) => {
-          const { rings } = this.#rings;
-          const { witness } = this.#witness;
-          const all = witness === undefined ? rings : [...rings, WITNESS_RING];
-          const seal = this.#sealer.seal({ heartbeat, keys: keys.note }, all);
-          if (seal === null) {
-            this.#oversized += 1;
-            return;
-          }
-          for (const ring of rings) this.#rings.send(ring, (node) => seal(ring, keys.keyFor(node)));
-          if (witness !== undefined) this.#witness.send(seal(WITNESS_RING, keys.keyFor(witness.id)));
-        },
+        send: (heartbeat, short) => this.#send(heartbeat, short),
         probe: (device, addresses) => this.#probe(device, addresses),
         perform: options.perform,
         logDecision: (reason) => {
@@ -195,6 +186,25 @@ export class Heartbeats {
   #newSealer(incarnation: number): Sealer {
     const { config, self } = this.#options;
     return new Sealer({ clusterName: config.clusterName, node: self, incarnation });
+  }
+
+  #send(heartbeat: Heartbeat, short: ShortHeartbeats | null): void {
+    const { keys } = this.#options;
+    const { rings } = this.#rings;
+    const { witness } = this.#witness;
+    const { isMulticast } = this.state.config;
+    const all = witness === undefined ? rings : [...rings, WITNESS_RING];
+    const seal = this.#sealer.seal({ heartbeat, keys: keys.note, short, isMulticast }, all);
+    let isOversized = false;
+    const datagramFor = (ring: number, node: NodeId) => {
+      const datagram = seal(ring, keys.keyFor(node), node);
+      isOversized ||= datagram === null;
+      return datagram;
+    };
+    for (const ring of rings) this.#rings.send(ring, (node) => datagramFor(ring, node));
+    const forWitness = witness === undefined ? null : datagramFor(WITNESS_RING, witness.id);
+    if (forWitness !== null) this.#witness.send(forWitness);
+    if (isOversized) this.#oversized += 1;
   }
 
   #probe(device: string, addresses: readonly string[]): void {

@@ -9,7 +9,7 @@ import { afterAll, describe, expect, it } from "vitest";
 import { clusterKeyOf } from "../src/wire/key-file.ts";
 import { KeyTable } from "../src/wire/key-table.ts";
 import { Opener } from "../src/wire/opener.ts";
-import { CLUSTER, heartbeatOf, KEY, sealerOf } from "./samples.ts";
+import { CLUSTER, heartbeatOf, KEY, orThrow, sealerOf } from "./samples.ts";
 
 const NODES = [1, 2, 3];
 /** At rest there are four heartbeats per token, and a peer that is silent for 0.6 tokens is suspect. */
@@ -60,7 +60,7 @@ class Host {
     const options = { self: this.node, common: KEY, own: this.own, nodes: this.list, nowMs: () => nowMs };
     this.table = new KeyTable(options);
     this.#sealer = sealerOf(this.node, this.#incarnation);
-    this.#opener = new Opener({ clusterName: CLUSTER, keys: this.table });
+    this.#opener = new Opener({ clusterName: CLUSTER, keys: this.table, self: this.node });
   }
 
   take(list: NodeConfig[]): void {
@@ -78,8 +78,7 @@ class Host {
   prepare(): (to: NodeId) => Buffer {
     const heartbeat = heartbeatOf(this.node, this.#incarnation);
     const seal = this.#sealer.seal({ heartbeat, keys: this.table.note }, [0]);
-    if (seal === null) throw new Error("too large");
-    return (to) => seal(0, this.table.keyFor(to));
+    return (to) => orThrow(seal(0, this.table.keyFor(to), to));
   }
 
   hears(datagram: Buffer): boolean {
@@ -185,8 +184,7 @@ describe("a change of the hosts' keys", () => {
     if (one === undefined || two === undefined || three === undefined) throw new Error("three hosts");
     const forged = (key = KEY) => {
       const seal = sealerOf(1, 99).seal({ heartbeat: heartbeatOf(1, 99), keys: one.table.note }, [0]);
-      if (seal === null) throw new Error("too large");
-      return seal(0, key);
+      return orThrow(seal(0, key, 2));
     };
     // The forgeries use the common key, the key between nodes 3 and 2, and a random key.
     for (const key of [KEY, three.table.keyFor(2), clusterKeyOf(seededBytes(128, "other key"))])

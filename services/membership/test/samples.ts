@@ -65,14 +65,18 @@ export function sealerOf(node: NodeId, incarnation: number, more: { clusterName?
 }
 
 /** An opener that accepts any sender with this key. */
-export function openerOf(key: ClusterKey = KEY, more: { self?: NodeId } = {}): Opener {
+export function openerOf(key: ClusterKey = KEY, self: NodeId = 2): Opener {
   const keys = { find: (_: NodeId, id: number) => (id === key.id ? key : undefined), heard: () => undefined };
-  return new Opener({ clusterName: CLUSTER, keys, ...more });
+  return new Opener({ clusterName: CLUSTER, keys, self });
 }
 
 /** Seals one datagram, on ring 0 by default. */
 export function sealed(sealer: Sealer, heartbeat: Heartbeat, ring = 0, key: ClusterKey = KEY): Buffer {
   const seal = sealer.seal({ heartbeat, keys: { table: "0123abcd", own: null } }, [ring]);
-  if (seal === null) throw new Error("too large");
-  return seal(ring, key);
+  return orThrow(seal(ring, key, 2));
+}
+
+export function orThrow(datagram: Buffer | null): Buffer {
+  if (datagram === null) throw new Error("too large");
+  return datagram;
 }

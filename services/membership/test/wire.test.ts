@@ -1,7 +1,7 @@
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { deflateRawSync } from "node:zlib";
-import { QuorateError, readVoterState } from "@quorate/contracts";
+import { QuorateError } from "@quorate/contracts";
 import type { Heartbeat } from "@quorate/core-membership";
 import { seededBytes, temporaryDirectory } from "@quorate/testing";
 import fc from "fast-check";
@@ -44,13 +44,6 @@ describe("the datagram format", () => {
     );
   });
 
-  it("passes on only the echoes that its receiver reads", () => {
-    const heartbeat = heartbeatOf(4, 9, { ballot: voterStateOf(4, 123_456) });
-    const opened = openerOf(KEY, { self: 8 }).open(sealed(sealerOf(4, 9), heartbeat), 0, pass);
-    if (!opened.ok || opened.heartbeat.ballot === null) throw new Error("no voter state");
-    expect(readVoterState(opened.heartbeat.ballot)?.echoes.map(({ node }) => node)).toEqual([8]);
-  });
-
   it("fits an Ethernet frame with the voter states of three and of eight nodes", () => {
     const eight = [1, 2, 3, 4, 5, 6, 7, 8];
     for (const voters of [[2, 4, 8], eight]) {
@@ -76,7 +69,7 @@ describe("the datagram format", () => {
       links: [{ ring: 0, ageUs: seededBytes(4, `age ${index}`).readUInt32BE(0) }],
     }));
     const keys = { table: null, own: null };
-    expect(sealerOf(4, 9).seal({ heartbeat: heartbeatOf(4, 9, { hears }), keys }, [0])).toBeNull();
+    expect(sealerOf(4, 9).seal({ heartbeat: heartbeatOf(4, 9, { hears }), keys }, [0])(0, KEY, 2)).toBeNull();
   });
 
   it("never uses a nonce twice: counters rise per ring, keys differ per session and incarnation", () => {
@@ -176,7 +169,10 @@ describe("the opener", () => {
   it("stops inflating at a limit", () => {
     const hash = clusterHashOf(CLUSTER);
     const who = { node: 4, incarnation: 9, session: 5n };
-    const header = writeEnvelope({ ...who, ring: 0, counter: 1, deflated: true, keyId: KEY.id }, hash);
+    const header = writeEnvelope(
+      { ...who, ring: 0, counter: 1, deflated: true, addressed: false, keyId: KEY.id },
+      hash,
+    );
     const bomb = deflateRawSync(Buffer.alloc(10_000_000, 0x20));
     const datagram = sealContent(deriveKey(KEY.bytes, hash, who), 0, 1, header, bomb);
     expect(datagram.length).toBeLessThan(DATAGRAM_BYTES_MAX);

@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { clusterKeyOf } from "../src/wire/key-file.ts";
 import { KeyTable } from "../src/wire/key-table.ts";
 import { Opener } from "../src/wire/opener.ts";
-import { CLUSTER, heartbeatOf, sealerOf } from "./samples.ts";
+import { CLUSTER, heartbeatOf, orThrow, sealerOf } from "./samples.ts";
 
 const MAIN = join(import.meta.dirname, "../src/witness/main.ts");
 const WITNESS = 9;
@@ -52,7 +52,7 @@ afterAll(() => {
 
 /** Waits for the next datagram that this host can open. */
 async function heard(socket: Socket, keys: KeyTable): Promise<number> {
-  const opener = new Opener({ clusterName: CLUSTER, keys });
+  const opener = new Opener({ clusterName: CLUSTER, keys, self: HOST });
   const signal = AbortSignal.timeout(LIMIT_MS);
   for (;;) {
     const [datagram] = (await once(socket, "message", { signal })) as [Buffer];
@@ -82,7 +82,7 @@ describe("the witness", () => {
     for (const [index, keys] of clusters.entries()) {
       const heartbeat = heartbeatOf(HOST, 5, { hears: [] });
       const seal = sealerOf(HOST, 5).seal({ heartbeat, keys: keys.note }, [RING]);
-      const datagram = seal?.(RING, keys.keyFor(WITNESS)) ?? Buffer.alloc(0);
+      const datagram = orThrow(seal(RING, keys.keyFor(WITNESS), WITNESS));
       const forged = Buffer.from(datagram);
       forged[forged.length - 1] = (forged.at(-1) ?? 0) ^ 1;
       stranger.send(forged, port, "127.0.0.1");

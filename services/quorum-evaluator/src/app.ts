@@ -6,7 +6,9 @@ import {
   type ClusterConfig,
   QuorateError,
   type StoredMessage,
+  carryShortForm,
   carryVoterState,
+  readShortVoterState,
   readVoterState,
 } from "@quorate/contracts";
 import { decodeText, encodeText, hostConfig, readSentRevision } from "@quorate/corosync-conf";
@@ -102,6 +104,10 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
   const readRevision = revisionReader(context);
   let diskError: Error | null = null;
   let unreadable = 0;
+  const countUnreadable = <Read>(voterState: Read | null): Read | null => {
+    if (voterState === null) unreadable += 1;
+    return voterState;
+  };
   const seed = createHash("sha256").update(`${nodeId} ${bootId} ${monotonicUs()}`).digest().readUInt32BE(0);
   const loop = new QuorumLoop(startQuorum(durable, { nowUs: monotonicUs(), bootId, seed }), running.config, {
     recorder,
@@ -126,7 +132,11 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
     },
     send(effect) {
       if (effect.kind === "ballot")
-        bus.publishLocal("ballot", { stampUs: monotonicUs(), ballot: carryVoterState(effect.ballot) });
+        bus.publishLocal("ballot", {
+          stampUs: monotonicUs(),
+          ballot: carryVoterState(effect.ballot),
+          short: carryShortForm(effect.ballot, effect.shortFor),
+        });
       else bus.publishLocal("grant", effect.grant);
     },
     publish: (message) => bus.publishLocal("quorum", message),
@@ -150,11 +160,8 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
     soon: setImmediate,
     later: (work) => reports.add(work),
     barrier: (answer) => void bus.barrier().then(answer),
-    readVoterState(carried) {
-      const voterState = readVoterState(carried);
-      if (voterState === null) unreadable += 1;
-      return voterState;
-    },
+    readVoterState: (carried) => countUnreadable(readVoterState(carried)),
+    readShortVoterState: (carried, echo) => countUnreadable(readShortVoterState(carried, echo)),
     readRevision,
   });
   lifecycle.onStop("loop", () => {
@@ -163,6 +170,7 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
   });
 
   bus.subscribeLocal("heard", (message) => loop.heard(message));
+  bus.subscribeLocal("heard-short", (message) => loop.heardShort(message));
   bus.subscribeLocal("peers", (message) => loop.peers(message));
   bus.subscribeLocal("report", (message) => {
     loop.report(message);

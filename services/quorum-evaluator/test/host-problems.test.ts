@@ -54,6 +54,7 @@ function loopOn(path: string): { loop: QuorumLoop; diskError: () => Error | null
     later: () => undefined,
     barrier: () => undefined,
     readVoterState: () => null,
+    readShortVoterState: () => null,
     readRevision: () => config,
   });
   return { loop, diskError: () => diskError };

@@ -13,6 +13,7 @@ import {
   TermSchema,
   ViewSchema,
 } from "./voter-state.ts";
+import { CarriedShortFormSchema, EchoTextSchema } from "./short-voter-state.ts";
 import { ReasonSchema, ReceivedCodeSchema } from "./reason.ts";
 import { type NodeId, NodeIdSchema } from "../cluster-config.ts";
 
@@ -24,6 +25,8 @@ export const VoterStateMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
   /** The voter state. */
   ballot: CarriedVoterStateSchema,
+  /** Present if this evaluator also reads the short form. Earlier releases omit it. */
+  short: CarriedShortFormSchema.optional(),
 });
 export type VoterStateMessage = z.infer<typeof VoterStateMessageSchema>;
 
@@ -39,6 +42,15 @@ export const HeardMessageSchema = z.object({
   ballot: CarriedVoterStateSchema,
 });
 export type HeardMessage = z.infer<typeof HeardMessageSchema>;
+
+/** The same for voter states in the short form, several at a time and in the order of their receipt. */
+export const HeardShortMessageSchema = z.object({
+  stampUs: MicrosecondsSchema,
+  heard: z.array(
+    z.object({ receivedAtUs: MicrosecondsSchema, ballot: CarriedVoterStateSchema, echo: EchoTextSchema }),
+  ),
+});
+export type HeardShortMessage = z.infer<typeof HeardShortMessageSchema>;
 
 export const PEER_STATES = ["joined", "suspect", "one-way", "failed", "left"] as const;
 export const PeerStateSchema = z.enum(PEER_STATES);

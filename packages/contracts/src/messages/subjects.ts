@@ -27,6 +27,7 @@ export const LOCAL_TOPICS = [
   "ballot",
   "bridges",
   "heard",
+  "heard-short",
   "peers",
   "grant",
   "report",

@@ -136,10 +136,14 @@ export const VoterStateSchema = z.object({
    * none.
    */
   jointWith: z.array(VotersSchema).optional(),
-  /** Sorted by node. A receiver gets only its own and those of the nodes outside `view` (`narrowEchoes`). */
+  /** One for each other node. The short form has only the receiver's and those of the nodes outside `view`. */
   echoes: z.array(EchoSchema),
 });
 export type VoterState = z.infer<typeof VoterStateSchema>;
+
+/** The short form names the view without its members. See `short-voter-state.ts`. */
+export const ShortVoterStateSchema = VoterStateSchema.extend({ view: ViewSchema.omit({ members: true }) });
+export type ShortVoterState = z.infer<typeof ShortVoterStateSchema>;
 
 /** This is more than a cluster of 64 nodes needs. A longer text is rejected. */
 export const VOTER_STATE_TEXT_MAX = 64 * 1024;
@@ -157,7 +161,7 @@ export const CarriedVoterStateSchema = z.object({
 });
 export type CarriedVoterState = z.infer<typeof CarriedVoterStateSchema>;
 
-export function carryVoterState(voterState: VoterState): CarriedVoterState {
+export function carryVoterState(voterState: VoterState | ShortVoterState): CarriedVoterState {
   const { node, name, leaving, stored } = voterState;
   // JSON.stringify omits undefined fields. A rest pattern would be slower: V8 copies it field by field, outside
   // compiled code.
@@ -167,14 +171,22 @@ export function carryVoterState(voterState: VoterState): CarriedVoterState {
 
 /** Returns null if the text does not match the schema. */
 export function readVoterState(carried: CarriedVoterState): VoterState | null {
-  const { node, name, leaving, stored, text } = carried;
-  let rest: unknown;
+  const parsed = compiled(VoterStateSchema).safeParse(parseCarried(carried));
+  return parsed.success ? parsed.data : null;
+}
+
+/** Joins the text and the clear fields, without validating them. The clear fields win. */
+export function parseCarried({ node, name, leaving, stored, text }: CarriedVoterState): unknown {
+  const rest = parseJsonOrNull(text);
+  return typeof rest === "object" && rest !== null
+    ? Object.assign(rest, { node, name, leaving, stored })
+    : null;
+}
+
+export function parseJsonOrNull(text: string): unknown {
   try {
-    rest = JSON.parse(text);
+    return JSON.parse(text);
   } catch {
     return null;
   }
-  if (typeof rest !== "object" || rest === null) return null;
-  const parsed = compiled(VoterStateSchema).safeParse(Object.assign(rest, { node, name, leaving, stored }));
-  return parsed.success ? parsed.data : null;
 }

@@ -3,6 +3,7 @@ import type {
   ConfigMessage,
   GrantMessage,
   HeardMessage,
+  HeardShortMessage,
   PeersMessage,
   QuorumMessage,
   ReportMessage,
@@ -15,6 +16,7 @@ import type { Time } from "../world/timeline.ts";
 type LocalMessages = {
   ballot: VoterStateMessage;
   heard: HeardMessage;
+  "heard-short": HeardShortMessage;
   peers: PeersMessage;
   grant: GrantMessage;
   quorum: QuorumMessage;

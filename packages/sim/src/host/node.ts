@@ -35,6 +35,7 @@ export class Node extends Host {
   protected readonly subscribers: Subscribers = {
     ballot: [["membership", (message) => this.membership.onVoterState(message)]],
     heard: [["evaluator", (message) => this.evaluator.heard(message)]],
+    "heard-short": [["evaluator", (message) => this.evaluator.heardShort(message)]],
     peers: [
       ["evaluator", (message) => this.evaluator.peers(message)],
       ["distributor", (message) => this.distributor.peers(message)],

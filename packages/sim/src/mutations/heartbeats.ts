@@ -1,4 +1,4 @@
-import { guards, seedsOf } from "./mutation.ts";
+import { edit, guards, seedsOf } from "./mutation.ts";
 
 const FAILURE_DETECTOR = "packages/core-membership/src/failure-detector.ts";
 
@@ -31,6 +31,26 @@ export const HEARTBEATS = guards({
     attempts: [seedsOf("mixed", 15)],
     settled:
       "Standing, voting and coming back ask for voter states that answer, which one direction does not give: a node that counts too many as joined asks in vain. Availability while a way is one-way.",
+  },
+  "whole-heartbeat-with-a-new-view": {
+    rule: "Only a peer that has reported the sender's view gets a voter state without the view's members.",
+    edits: edit(
+      "packages/core-quorum/src/short-form.ts",
+      "if (compareViews(voterState.view, durable.view) === 0) nodes.push(node);",
+      "if (voterState.view.term === durable.view.term) nodes.push(node);",
+    ),
+    breaks: "liveness",
+    attempts: [seedsOf("mixed", 15)],
+  },
+  "short-heartbeat-echoes-absent-nodes": {
+    rule: "A short voter state has the echoes of the nodes outside the view, by which the master fences them.",
+    edits: edit(
+      "packages/contracts/src/messages/short-voter-state.ts",
+      "filter(({ node }) => !inView.has(node));",
+      "filter(() => inView.size < 0);",
+    ),
+    breaks: "liveness",
+    attempts: [seedsOf("machines-lost-host", 15)],
   },
   lifeguard: {
     rule: "When its own loop was late a node blames itself first and stretches its failure timeout.",

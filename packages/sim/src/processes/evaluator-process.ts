@@ -2,6 +2,7 @@ import {
   type ReceivedReason,
   type StepArguments,
   type HeardMessage,
+  type HeardShortMessage,
   type PeersMessage,
   type QuorumMessage,
   type ReportMessage,
@@ -17,7 +18,7 @@ import {
   type QuorumDeps,
   startQuorum,
 } from "@quorate/core-quorum";
-import { carryUnencoded, readCarried } from "./voter-state-codec.ts";
+import { carryShortUnencoded, carryUnencoded, readCarried, readCarriedShort } from "./voter-state-codec.ts";
 import type { Checker } from "../checkers/checker.ts";
 import { configOf, refOf } from "../world/config.ts";
 import type { Host } from "../host/host.ts";
@@ -101,6 +102,10 @@ export class EvaluatorProcess extends LoopProcess {
     this.deliver(() => this.loop?.heard(message));
   }
 
+  heardShort(message: HeardShortMessage): void {
+    this.deliver(() => this.loop?.heardShort(message));
+  }
+
   peers(message: PeersMessage): void {
     this.deliver(() => this.loop?.peers(message));
   }
@@ -159,7 +164,11 @@ export class EvaluatorProcess extends LoopProcess {
         this.act(effect.kind, () => {
           if (effect.kind === "ballot") {
             checker.noteVoterState(host, effect.ballot);
-            bus.publish(name, "ballot", { stampUs: host.localUs(), ballot: carryUnencoded(effect.ballot) });
+            bus.publish(name, "ballot", {
+              stampUs: host.localUs(),
+              ballot: carryUnencoded(effect.ballot),
+              short: carryShortUnencoded(effect.ballot, effect.shortFor),
+            });
           } else {
             checker.noteGrant(host, effect.grant);
             bus.publish(name, "grant", effect.grant);
@@ -177,6 +186,7 @@ export class EvaluatorProcess extends LoopProcess {
       later: (work) => this.later(work),
       barrier: (answer) => bus.barrier(name, this.asInput(answer)),
       readVoterState: readCarried,
+      readShortVoterState: readCarriedShort,
       readRevision: ({ text }) => configOf(text),
     };
   }

@@ -14,10 +14,11 @@ import {
   MembershipLoop,
   type MembershipNotice,
   nextIncarnation,
+  type ShortHeartbeats,
 } from "@quorate/core-membership";
 import { CLUSTER_IP, configOf } from "../world/config.ts";
 import type { Host } from "../host/host.ts";
-import type { Datagram, Network } from "../world/network.ts";
+import { type Datagram, heartbeatFor, type Network } from "../world/network.ts";
 import { LoopProcess } from "./loop-process.ts";
 
 const GOODBYES = 3;
@@ -69,7 +70,7 @@ export class MembershipProcess extends LoopProcess {
       retryPersist: () => {
         if (this.unwritten !== null) this.write(this.unwritten);
       },
-      send: (heartbeat) => this.act("send", () => this.send(heartbeat)),
+      send: (heartbeat, short) => this.act("send", () => this.send(heartbeat, short)),
       probe: (_device, addresses) => this.act("probe", () => this.probe(addresses)),
       perform: (notice) => this.notify(notice),
       logDecision: (reason) => this.logReasons([reason]),
@@ -87,7 +88,9 @@ export class MembershipProcess extends LoopProcess {
     this.host.bus.leave(this.name);
   }
 
-  datagram({ envelope, heartbeat }: Datagram): void {
+  datagram(datagram: Datagram): void {
+    const { envelope } = datagram;
+    const heartbeat = heartbeatFor(datagram, this.host.id);
     this.deliver(() => {
       const { loop } = this;
       const receivedAtUs = this.host.localUs();
@@ -101,8 +104,8 @@ export class MembershipProcess extends LoopProcess {
     });
   }
 
-  onVoterState({ stampUs, ballot: voterState }: VoterStateMessage): void {
-    this.deliver(() => this.loop?.input({ kind: "ballot", stampUs, ballot: voterState }));
+  onVoterState(message: VoterStateMessage): void {
+    this.deliver(() => this.loop?.input({ kind: "ballot", ...message }));
   }
 
   configure({ ref, text }: ConfigMessage): void {
@@ -125,6 +128,8 @@ export class MembershipProcess extends LoopProcess {
     switch (notice.kind) {
       case "publish-heard":
         return this.act("heard", () => host.bus.publish(name, "heard", notice.message));
+      case "publish-heard-short":
+        return this.act("heard", () => host.bus.publish(name, "heard-short", notice.message));
       case "publish-peers":
         return this.act("peers", () => {
           host.bus.publish(name, "peers", notice.message);
@@ -138,15 +143,15 @@ export class MembershipProcess extends LoopProcess {
   }
 
   /** Sends the heartbeat with one envelope per ring, which all peers on that ring share. */
-  private send(heartbeat: Heartbeat): void {
+  private send(heartbeat: Heartbeat, short: ShortHeartbeats | null): void {
     const { config, host } = this;
     for (const { ring } of config.rings) {
       const envelope = this.envelope(heartbeat.incarnation, ring);
-      this.network.send(host.id, { envelope, heartbeat }, config);
+      this.network.send(host.id, { envelope, heartbeat, short }, config);
     }
     if (config.witness === undefined) return;
     const envelope = this.envelope(heartbeat.incarnation, WITNESS_RING);
-    this.network.sendTo(host.id, { envelope, heartbeat }, [config.witness.id]);
+    this.network.sendTo(host.id, { envelope, heartbeat, short }, [config.witness.id]);
   }
 
   private probe(addresses: readonly string[]): void {

@@ -1,4 +1,13 @@
-import type { VoterState, CarriedVoterState } from "@quorate/contracts";
+import {
+  type CarriedShortForm,
+  type CarriedVoterState,
+  isUrgentVoterState,
+  memoized,
+  type NodeId,
+  shortFormOf,
+  type ShortVoterState,
+  type VoterState,
+} from "@quorate/contracts";
 
 /** Carries the voter state as an object instead of as text, which saves the simulator from encoding and parsing it. */
 type WithVoterState = CarriedVoterState & { readonly ballot?: VoterState };
@@ -13,4 +22,22 @@ export function carryUnencoded(voterState: VoterState): WithVoterState {
 export function readCarried({ ballot: voterState }: WithVoterState): VoterState {
   if (voterState === undefined) throw new Error("a carried voter state has lost what it says on its way");
   return voterState;
+}
+
+/** Replaces the product's `carryShortForm`. The text of an echo is the id of its node. */
+export function carryShortUnencoded(voterState: VoterState, receivers: readonly NodeId[]): CarriedShortForm {
+  const echoes = voterState.echoes.flatMap(({ node }) =>
+    receivers.includes(node) ? [{ node, text: `${node}` }] : [],
+  );
+  return { text: "", isUrgent: isUrgentVoterState(voterState), echoes };
+}
+
+const sharedPartOf = memoized(shortFormOf);
+
+/** Replaces the product's `readShortVoterState`. */
+export function readCarriedShort(carried: WithVoterState, echo: string): ShortVoterState {
+  const whole = readCarried(carried);
+  const shared = sharedPartOf(whole);
+  const own = whole.echoes.filter(({ node }) => node === Number(echo));
+  return { ...shared, echoes: [...shared.echoes, ...own] };
 }

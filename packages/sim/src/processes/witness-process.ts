@@ -2,11 +2,11 @@ import { receivedCode, WITNESS_RING } from "@quorate/contracts";
 import { INCARNATION_MAX, evaluateEnvelope, nextIncarnation } from "@quorate/core-membership";
 import { amnesicState } from "@quorate/core-quorum";
 import { type WitnessDeps, WitnessLoop } from "@quorate/core-witness";
-import { carryUnencoded, readCarried } from "./voter-state-codec.ts";
+import { carryUnencoded, readCarried, readCarriedShort } from "./voter-state-codec.ts";
 import type { Checker } from "../checkers/checker.ts";
 import { configOf, refOf } from "../world/config.ts";
 import type { Host } from "../host/host.ts";
-import type { Datagram, Network } from "../world/network.ts";
+import { type Datagram, heartbeatFor, type Network } from "../world/network.ts";
 import { LoopProcess } from "./loop-process.ts";
 
 /** Runs the loop of the witness on simulated sockets and disk. */
@@ -47,7 +47,9 @@ export class WitnessProcess extends LoopProcess {
     this.loop = null;
   }
 
-  datagram({ envelope, heartbeat }: Datagram): void {
+  datagram(datagram: Datagram): void {
+    const { envelope } = datagram;
+    const heartbeat = heartbeatFor(datagram, this.host.id);
     this.deliver(() => {
       const { loop } = this;
       if (loop === null || heartbeat === null || evaluateEnvelope(loop.membership, envelope) !== null) return;
@@ -110,6 +112,7 @@ export class WitnessProcess extends LoopProcess {
         return carryUnencoded(voterState);
       },
       readVoterState: readCarried,
+      readShortVoterState: readCarriedShort,
       onDiskError: () => {},
       logDecision: (reasons) => this.logReasons(reasons),
     };

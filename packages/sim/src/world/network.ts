@@ -1,5 +1,5 @@
 import { type ClusterConfig, type NodeId, WITNESS_RING } from "@quorate/contracts";
-import type { Envelope, Heartbeat } from "@quorate/core-membership";
+import { type Envelope, type Heartbeat, type ShortHeartbeats, withOwnPart } from "@quorate/core-membership";
 import type { ClusterSetup } from "../options.ts";
 import { Random } from "../random.ts";
 import type { Noise } from "../schedule.ts";
@@ -12,7 +12,13 @@ const DELAY_MAX_US = 700;
 const RINGS = WITNESS_RING + 1;
 
 /** `heartbeat` is null for a probe on the network of the cluster address. */
-export type Datagram = { envelope: Envelope; heartbeat: Heartbeat | null };
+export type Datagram = { envelope: Envelope; heartbeat: Heartbeat | null; short?: ShortHeartbeats | null };
+
+/** The form of the heartbeat that was sealed for `node`. */
+export function heartbeatFor({ heartbeat, short }: Datagram, node: NodeId): Heartbeat | null {
+  const part = short?.parts.find(({ hears }) => hears.node === node);
+  return short == null || part === undefined ? heartbeat : withOwnPart(short.shared, part);
+}
 
 /** The parts of a host that the network uses. */
 type Endpoint = {

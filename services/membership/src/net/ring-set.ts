@@ -96,7 +96,7 @@ export class RingSet {
    * Sends each peer its datagram. If all peers get the same one, it goes to the ring's multicast group where there is
    * one.
    */
-  send(ring: number, datagramFor: (node: NodeId) => Buffer): void {
+  send(ring: number, datagramFor: (node: NodeId) => Buffer | null): void {
     const socket = this.#open.get(ring);
     if (socket === undefined) return;
     const addresses = new Map<Buffer, string[]>();
@@ -104,7 +104,7 @@ export class RingSet {
       const address = node.addresses[ring];
       if (node.id === this.#options.self || address === undefined) continue;
       const datagram = datagramFor(node.id);
-      addresses.set(datagram, [...(addresses.get(datagram) ?? []), address]);
+      if (datagram !== null) addresses.set(datagram, [...(addresses.get(datagram) ?? []), address]);
     }
     for (const [datagram, each] of addresses) {
       if (addresses.size === 1) socket.send(datagram, each);

@@ -7,13 +7,17 @@ const CIPHER = "aes-256-gcm";
 /**
  * Derives the key of one sender in one incarnation. The session is random in every process. It keeps keys distinct, and
  * so prevents nonce reuse, even if an incarnation is used twice after a disk was restored or refused a write.
+ *
+ * Content for one `receiver` has a key of its own, because other content is sent to the others under the same counter.
  */
 export function deriveKey(
   clusterKey: Buffer,
   clusterHash: Buffer,
   who: { node: NodeId; incarnation: number; session: bigint },
+  receiver: NodeId | null = null,
 ): Buffer {
-  const info = `quorate heartbeat 1 node ${who.node} incarnation ${who.incarnation} session ${who.session}`;
+  const to = receiver === null ? "" : ` to ${receiver}`;
+  const info = `quorate heartbeat 1 node ${who.node} incarnation ${who.incarnation} session ${who.session}${to}`;
   return Buffer.from(hkdfSync("sha256", clusterKey, clusterHash, info, 32));
 }
 

@@ -6,7 +6,7 @@ import type { Envelope } from "@quorate/core-membership";
  *    0  4  "QRTE"
  *    4  1  protocol version
  *    5  1  ring
- *    6  1  flags: 1 = the content is deflated
+ *    6  1  flags: 1 = the content is deflated, 2 = it is for one receiver, and sealed with a key derived for it
  *    7  1  zero
  *    8  8  SHA-256 of the cluster's name, its first 8 bytes
  *   16  4  key id
@@ -22,7 +22,8 @@ export const HEADER_BYTES = 48;
 export const TAG_BYTES = 16;
 /** Larger datagrams are dropped before any work is spent on them. 64 nodes with full voter states need about 6 kB. */
 export const DATAGRAM_BYTES_MAX = 16 * 1024;
-export const FLAG_DEFLATED = 1;
+const FLAG_DEFLATED = 1;
+const FLAG_ADDRESSED = 2;
 /** The ring number in probes, which travel where there is no ring. Real rings are 0 to 7. */
 export const PROBE_RING = 8;
 
@@ -30,6 +31,7 @@ const MAGIC = Buffer.from("QRTE", "latin1");
 
 export interface WireEnvelope extends Envelope {
   readonly deflated: boolean;
+  readonly addressed: boolean;
   readonly keyId: number;
   readonly session: bigint;
 }
@@ -43,7 +45,7 @@ export function writeEnvelope(envelope: WireEnvelope, clusterHash: Buffer): Buff
   MAGIC.copy(header, 0);
   header.writeUInt8(PROTOCOL_VERSION, 4);
   header.writeUInt8(envelope.ring, 5);
-  header.writeUInt8(envelope.deflated ? FLAG_DEFLATED : 0, 6);
+  header.writeUInt8((envelope.deflated ? FLAG_DEFLATED : 0) | (envelope.addressed ? FLAG_ADDRESSED : 0), 6);
   clusterHash.copy(header, 8);
   header.writeUInt32BE(envelope.keyId, 16);
   header.writeUInt32BE(envelope.node, 20);
@@ -71,11 +73,12 @@ export function readEnvelope(datagram: Buffer, clusterHash: Buffer): WireEnvelop
   const flags = datagram.readUInt8(6);
   const incarnation = Number(datagram.readBigUInt64BE(24));
   const counter = Number(datagram.readBigUInt64BE(40));
-  if (flags > FLAG_DEFLATED || datagram.readUInt8(7) !== 0) return "refused_version";
+  if (flags > (FLAG_DEFLATED | FLAG_ADDRESSED) || datagram.readUInt8(7) !== 0) return "refused_version";
   if (!Number.isSafeInteger(incarnation) || !Number.isSafeInteger(counter)) return "refused_no_heartbeat";
   return {
     ring: datagram.readUInt8(5),
-    deflated: flags === FLAG_DEFLATED,
+    deflated: (flags & FLAG_DEFLATED) !== 0,
+    addressed: (flags & FLAG_ADDRESSED) !== 0,
     keyId: datagram.readUInt32BE(16),
     node: datagram.readUInt32BE(20),
     incarnation,

@@ -3,10 +3,13 @@ import {
   BootIdSchema,
   compiled,
   ConfigRefSchema,
+  EchoTextSchema,
   MicrosecondsSchema,
+  type NodeId,
   NodeIdSchema,
+  parseJsonOrNull,
 } from "@quorate/contracts";
-import { type Heartbeat, INCARNATION_MAX } from "@quorate/core-membership";
+import { type Heartbeat, INCARNATION_MAX, type ShortHeartbeats, withOwnPart } from "@quorate/core-membership";
 import { z } from "zod";
 import type { KeyNote } from "./key-table.ts";
 
@@ -18,10 +21,21 @@ const DeviceSchema = z.string().min(1).max(15);
 
 const IncarnationSchema = z.int().min(1).max(INCARNATION_MAX);
 
+const HearsSchema = z.object({
+  node: NodeIdSchema,
+  incarnation: IncarnationSchema,
+  links: z.array(z.object({ ring: z.int().min(0).max(7), ageUs: z.int().min(0) })).max(8),
+});
+
+const RestSchema = z.object({ ageUs: z.int().min(0), except: z.array(NodeIdSchema).max(1024) });
+
+const OwnPartSchema = z.object({ hears: HearsSchema, echo: EchoTextSchema });
+type OwnPart = ShortHeartbeats["parts"][number];
+
 /**
  * A datagram's content is one line of JSON, followed by the text of the voter state if there is one. This service does
- * not parse that text, and only shortens it with `narrowEchoes`. The voter state's node, boot id and stored revision
- * are not repeated: they are the heartbeat's `node`, `bootId` and `config`.
+ * not parse that text. The voter state's node, boot id and stored revision are not repeated: they are the heartbeat's
+ * `node`, `bootId` and `config`. A short heartbeat then has one line for each receiver: its id, a tab, and its part.
  */
 const HeadSchema = z.object({
   cluster: z.string().min(1).max(64),
@@ -30,15 +44,7 @@ const HeadSchema = z.object({
   bootId: BootIdSchema,
   goodbye: z.boolean(),
   config: ConfigRefSchema.nullable(),
-  hears: z
-    .array(
-      z.object({
-        node: NodeIdSchema,
-        incarnation: IncarnationSchema,
-        links: z.array(z.object({ ring: z.int().min(0).max(7), ageUs: z.int().min(0) })).max(8),
-      }),
-    )
-    .max(1024),
+  hears: z.array(HearsSchema).max(1024),
   // A later release may change this field. It then counts as unknown, and the rest of the heartbeat is still accepted.
   networks: z
     .array(
@@ -48,6 +54,7 @@ const HeadSchema = z.object({
           device: DeviceSchema,
           address: z.union([z.ipv4(), z.ipv6()]),
           hears: z.array(z.object({ node: NodeIdSchema, ageUs: z.int().min(0) })).max(1024),
+          rest: RestSchema.optional(),
         }),
       ]),
     )
@@ -59,6 +66,8 @@ const HeadSchema = z.object({
     .optional()
     .catch(undefined),
   ballot: z.object({ atUs: MicrosecondsSchema, leaving: z.boolean() }).nullable(),
+  readsShort: z.boolean().optional().catch(undefined),
+  short: z.object({ isUrgent: z.boolean(), rest: RestSchema }).optional(),
   table: z.string().max(16).nullable().default(null).catch(null),
   key: z.string().max(64).nullable().default(null).catch(null),
 });
@@ -68,41 +77,54 @@ export interface HeartbeatContent {
   readonly keys: KeyNote;
 }
 
-export function writeHeartbeat({ heartbeat, keys }: HeartbeatContent): Buffer {
+export function writeHeartbeat({ heartbeat, keys }: HeartbeatContent): string {
   const { ballot: voterState, ...own } = heartbeat;
   const note = {
     ...(keys.table === null ? {} : { table: keys.table }),
     ...(keys.own === null ? {} : { key: keys.own }),
   };
   const head = { ...own, ...note };
-  if (voterState === null) return Buffer.from(JSON.stringify({ ...head, ballot: voterState }));
+  if (voterState === null) return JSON.stringify({ ...head, ballot: voterState });
   const open = { atUs: voterState.name.atUs, leaving: voterState.leaving };
-  return Buffer.from(
-    `${JSON.stringify({ ...head, config: voterState.stored, ballot: open })}\n${voterState.text}`,
-  );
+  return `${JSON.stringify({ ...head, config: voterState.stored, ballot: open })}\n${voterState.text}`;
 }
 
-/** Parses and validates decrypted content. Null when it is malformed. */
-export function readHeartbeat(content: Buffer): HeartbeatContent | null {
-  const end = content.indexOf(10);
-  let value: unknown;
-  try {
-    value = JSON.parse(content.toString("utf8", 0, end === -1 ? content.length : end));
-  } catch {
-    return null;
-  }
-  const parsed = compiled(HeadSchema).safeParse(value);
+export function writeOwnPart(part: OwnPart): string {
+  return `\n${part.hears.node}\t${JSON.stringify(part)}`;
+}
+
+/** Parses and validates decrypted content. Null when it is malformed, or a short heartbeat without a part for `self`. */
+export function readHeartbeat(content: Buffer, self: NodeId): HeartbeatContent | null {
+  const headLine = lineAt(content, 0);
+  const parsed = compiled(HeadSchema).safeParse(parseJsonOrNull(headLine.text));
   if (!parsed.success) return null;
   const { ballot: voterState, table, key, ...head } = parsed.data;
   const keys = { table, own: key };
-  if (voterState === null) return end === -1 ? { heartbeat: { ...head, ballot: voterState }, keys } : null;
-  if (end === -1 || head.config === null || content.length - end > VOTER_STATE_TEXT_MAX) return null;
-  const carried = {
-    node: head.node,
-    name: { bootId: head.bootId, atUs: voterState.atUs },
-    leaving: voterState.leaving,
-    stored: head.config,
-    text: content.toString("utf8", end + 1),
-  };
-  return { heartbeat: { ...head, ballot: carried }, keys };
+  const hasText = headLine.end < content.length;
+  if (voterState === null)
+    return hasText || head.short !== undefined ? null : { heartbeat: { ...head, ballot: null }, keys };
+  if (!hasText || head.config === null) return null;
+  const { text, end } = lineAt(content, headLine.end + 1);
+  if (text.length > VOTER_STATE_TEXT_MAX) return null;
+  const name = { bootId: head.bootId, atUs: voterState.atUs };
+  const carried = { node: head.node, name, leaving: voterState.leaving, stored: head.config, text };
+  const heartbeat = { ...head, ballot: carried };
+  if (head.short === undefined) return { heartbeat, keys };
+  const part = readOwnPart(content, end, self);
+  return part === null ? null : { heartbeat: withOwnPart(heartbeat, part), keys };
+}
+
+function readOwnPart(content: Buffer, from: number, self: NodeId): OwnPart | null {
+  const prefix = `\n${self}\t`;
+  const start = content.indexOf(prefix, from);
+  if (start === -1) return null;
+  const { text } = lineAt(content, start + prefix.length);
+  const parsed = compiled(OwnPartSchema).safeParse(parseJsonOrNull(text));
+  return parsed.success && parsed.data.hears.node === self ? parsed.data : null;
+}
+
+function lineAt(content: Buffer, start: number): { text: string; end: number } {
+  const newline = content.indexOf(10, start);
+  const end = newline === -1 ? content.length : newline;
+  return { text: content.toString("utf8", start, end), end };
 }

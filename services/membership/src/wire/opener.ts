@@ -1,5 +1,5 @@
 import { inflateRawSync } from "node:zlib";
-import { narrowEchoes, type NodeId } from "@quorate/contracts";
+import type { NodeId } from "@quorate/contracts";
 import type { CounterName, Envelope, Heartbeat } from "@quorate/core-membership";
 import { deriveKey, openContent } from "./cipher.ts";
 import {
@@ -36,6 +36,8 @@ interface KnownKey {
   readonly incarnation: number;
   readonly session: bigint;
   readonly key: Buffer;
+  /** The key of content that is for this node alone. */
+  readonly addressedKey: Buffer;
   /** The newest content and its parsed form. The same content arrives on every ring and is parsed only once. */
   readonly newest: { readonly content: Buffer; readonly parsed: HeartbeatContent } | null;
 }
@@ -43,19 +45,18 @@ interface KnownKey {
 interface OpenerOptions {
   readonly clusterName: string;
   readonly keys: Pick<KeyTable, "find" | "heard">;
-  /** If set, voter states keep only the echoes that this node reads. */
-  readonly self?: NodeId;
+  readonly self: NodeId;
 }
 
 /**
  * Authenticates and decrypts datagrams, with the cheapest checks first. A sender without a node's key can cause no more
- * than one key derivation and one failed decryption per datagram, and nothing is stored about it.
+ * than two key derivations and one failed decryption per datagram, and nothing is stored about it.
  */
 export class Opener {
   readonly #clusterName: string;
   readonly #clusterHash: Buffer;
   readonly #keys: Pick<KeyTable, "find" | "heard">;
-  readonly #self: NodeId | undefined;
+  readonly #self: NodeId;
   readonly #known = new Map<NodeId, KnownKey>();
 
   constructor(options: OpenerOptions) {
@@ -109,7 +110,7 @@ export class Opener {
     const known = this.#keyOf(envelope, source);
     if (known === null) return refuse("refused_stale_incarnation");
     const content = openContent(
-      known.key,
+      envelope.addressed ? known.addressedKey : known.key,
       ring,
       envelope.counter,
       datagram.subarray(0, HEADER_BYTES),
@@ -134,8 +135,10 @@ export class Opener {
       if (known.session !== session) return null;
       if (known.source === source) return known;
     }
-    const key = deriveKey(source.bytes, this.#clusterHash, { node, incarnation, session });
-    return { source, incarnation, session, key, newest: null };
+    const who = { node, incarnation, session };
+    const key = deriveKey(source.bytes, this.#clusterHash, who);
+    const addressedKey = deriveKey(source.bytes, this.#clusterHash, who, this.#self);
+    return { source, incarnation, session, key, addressedKey, newest: null };
   }
 
   #read(content: Buffer, envelope: WireEnvelope): HeartbeatContent | null {
@@ -147,17 +150,13 @@ export class Opener {
         return null;
       }
     }
-    const parsed = readHeartbeat(plain);
+    const parsed = readHeartbeat(plain, this.#self);
     if (parsed === null) return null;
     const { heartbeat } = parsed;
     const consistent =
       heartbeat.cluster === this.#clusterName &&
       heartbeat.node === envelope.node &&
       heartbeat.incarnation === envelope.incarnation;
-    if (!consistent) return null;
-    const { ballot: voterState } = heartbeat;
-    if (voterState === null || this.#self === undefined) return parsed;
-    const narrowed = { ...voterState, text: narrowEchoes(voterState.text, this.#self) };
-    return { ...parsed, heartbeat: { ...heartbeat, ballot: narrowed } };
+    return consistent ? parsed : null;
   }
 }

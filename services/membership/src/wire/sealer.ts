@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { deflateRawSync } from "node:zlib";
 import { invariant, type NodeId } from "@quorate/contracts";
+import type { ShortHeartbeats } from "@quorate/core-membership";
 import { deriveKey, sealContent } from "./cipher.ts";
 import {
   clusterHashOf,
@@ -10,7 +11,7 @@ import {
   TAG_BYTES,
   writeEnvelope,
 } from "./envelope.ts";
-import { type HeartbeatContent, writeHeartbeat } from "./heartbeat-schema.ts";
+import { type HeartbeatContent, writeHeartbeat, writeOwnPart } from "./heartbeat-schema.ts";
 import type { ClusterKey } from "./key-file.ts";
 
 /**
@@ -26,16 +27,32 @@ const DEFLATE_ABOVE_BYTES = 1380;
 const SMALL = { windowBits: 12, memLevel: 5, chunkSize: 4096 };
 const SMALL_BYTES = 3800;
 
-/** Seals one content for a ring with a key. Peers that share a key get the same datagram. */
-export type Seal = (ring: number, key: ClusterKey) => Buffer;
+/**
+ * Seals a heartbeat for one peer on a ring. Peers with the same key and content get the same datagram. Null when it is
+ * too large to send.
+ */
+export type Seal = (ring: number, key: ClusterKey, node: NodeId) => Buffer | null;
+
+export interface Outgoing extends HeartbeatContent {
+  readonly short?: ShortHeartbeats | null;
+  /** All peers get the same content, so a short heartbeat has the parts for all of them. */
+  readonly isMulticast?: boolean;
+}
+
+interface Content {
+  readonly bytes: Buffer;
+  readonly deflated: boolean;
+  /** Null for the one content that all other peers get. */
+  readonly receiver: NodeId | null;
+}
 
 /** Seals the heartbeats of one node in one incarnation. It owns the counters, so that no nonce is used twice. */
 export class Sealer {
   readonly incarnation: number;
   readonly #node: NodeId;
   readonly #clusterHash: Buffer;
-  /** The derived key for each key in use, computed once. */
-  readonly #keys = new WeakMap<ClusterKey, Buffer>();
+  /** The derived keys for each key in use, by receiver. Each is computed once. */
+  readonly #keys = new WeakMap<ClusterKey, Map<NodeId | null, Buffer>>();
   readonly #session: bigint;
   readonly #counters: number[] = new Array<number>(PROBE_RING + 1).fill(0);
 
@@ -47,57 +64,85 @@ export class Sealer {
     this.#clusterHash = clusterHashOf(options.clusterName);
   }
 
-  /** Prepares the same content for each ring, under that ring's own counter. Null when it is too large to send. */
-  seal(message: HeartbeatContent, rings: readonly number[]): Seal | null {
+  /**
+   * Prepares a heartbeat for these rings, under each ring's own counter. All keys and receivers share that counter, so
+   * no peer sees gaps from datagrams to others.
+   */
+  seal(message: Outgoing, rings: readonly number[]): Seal {
     invariant(
       message.heartbeat.incarnation === this.incarnation,
       "the heartbeat is of the sealed incarnation",
     );
-    const plain = writeHeartbeat(message);
-    const deflated = plain.length > DEFLATE_ABOVE_BYTES;
-    const content = deflated ? deflateRawSync(plain, plain.length <= SMALL_BYTES ? SMALL : {}) : plain;
-    if (content.length > DATAGRAM_BYTES_MAX - HEADER_BYTES - TAG_BYTES) return null;
-    return this.#prepare(rings, content, deflated);
-  }
-
-  /** Prepares a probe. Its content is the interface's name, so that it cannot be replayed on another network. */
-  sealProbe(device: string): (key: ClusterKey) => Buffer {
-    const seal = this.#prepare([PROBE_RING], Buffer.from(device), false);
-    return (key) => seal(PROBE_RING, key);
-  }
-
-  /**
-   * All keys share one counter value per ring. It never repeats under any key, and no peer sees gaps from datagrams to
-   * others.
-   */
-  #prepare(rings: readonly number[], content: Buffer, deflated: boolean): Seal {
+    const contentFor = contentsOf(message);
     const counters = new Map(
-      rings.map((ring) => {
-        const counter = (this.#counters[ring] ?? 0) + 1;
-        this.#counters[ring] = counter;
-        return [ring, { counter, sealed: new Map<ClusterKey, Buffer>() }];
-      }),
+      rings.map((ring) => [
+        ring,
+        { counter: this.#nextCounter(ring), sealed: new Map<ClusterKey, Buffer>() },
+      ]),
     );
-    return (ring, key) => {
+    return (ring, key, node) => {
       const one = counters.get(ring);
       invariant(one !== undefined, "the ring was asked for");
-      let datagram = one.sealed.get(key);
-      if (datagram === undefined) {
-        datagram = this.#seal(ring, one.counter, key, content, deflated);
-        one.sealed.set(key, datagram);
-      }
+      const content = contentFor(node);
+      if (content.bytes.length > DATAGRAM_BYTES_MAX - HEADER_BYTES - TAG_BYTES) return null;
+      if (content.receiver !== null) return this.#seal(ring, one.counter, key, content);
+      const datagram = one.sealed.get(key) ?? this.#seal(ring, one.counter, key, content);
+      one.sealed.set(key, datagram);
       return datagram;
     };
   }
 
-  #seal(ring: number, counter: number, key: ClusterKey, content: Buffer, deflated: boolean): Buffer {
-    const who = { node: this.#node, incarnation: this.incarnation, session: this.#session };
-    const header = writeEnvelope({ ring, deflated, keyId: key.id, counter, ...who }, this.#clusterHash);
-    let derived = this.#keys.get(key);
-    if (derived === undefined) {
-      derived = deriveKey(key.bytes, this.#clusterHash, who);
-      this.#keys.set(key, derived);
-    }
-    return sealContent(derived, ring, counter, header, content);
+  /** Prepares a probe. Its content is the interface's name, so that it cannot be replayed on another network. */
+  sealProbe(device: string): (key: ClusterKey) => Buffer {
+    const counter = this.#nextCounter(PROBE_RING);
+    const content = { bytes: Buffer.from(device), deflated: false, receiver: null };
+    const sealed = new Map<ClusterKey, Buffer>();
+    return (key) => {
+      const datagram = sealed.get(key) ?? this.#seal(PROBE_RING, counter, key, content);
+      sealed.set(key, datagram);
+      return datagram;
+    };
   }
+
+  #nextCounter(ring: number): number {
+    const counter = (this.#counters[ring] ?? 0) + 1;
+    this.#counters[ring] = counter;
+    return counter;
+  }
+
+  #seal(ring: number, counter: number, key: ClusterKey, { bytes, deflated, receiver }: Content): Buffer {
+    const who = { node: this.#node, incarnation: this.incarnation, session: this.#session };
+    const envelope = { ring, deflated, addressed: receiver !== null, keyId: key.id, counter, ...who };
+    let keys = this.#keys.get(key);
+    if (keys === undefined) this.#keys.set(key, (keys = new Map<NodeId | null, Buffer>()));
+    const derived = keys.get(receiver) ?? deriveKey(key.bytes, this.#clusterHash, who, receiver);
+    keys.set(receiver, derived);
+    return sealContent(derived, ring, counter, writeEnvelope(envelope, this.#clusterHash), bytes);
+  }
+}
+
+/**
+ * The content for each peer. There is only one without a receiver, or two would be sealed under one nonce. It is
+ * written on demand, because at rest no peer gets the whole heartbeat.
+ */
+function contentsOf({ heartbeat, keys, short = null, isMulticast }: Outgoing): (node: NodeId) => Content {
+  const shared = short === null ? "" : writeHeartbeat({ heartbeat: short.shared, keys });
+  const parts = new Map(short?.parts.map((part) => [part.hears.node, writeOwnPart(part)]));
+  if (short !== null && isMulticast === true) {
+    const forAll = pack(shared + [...parts.values()].join(""), null);
+    return () => forAll;
+  }
+  let whole: Content | undefined;
+  return (node) => {
+    const part = parts.get(node);
+    if (part !== undefined) return pack(shared + part, node);
+    return (whole ??= pack(writeHeartbeat({ heartbeat, keys }), null));
+  };
+}
+
+function pack(text: string, receiver: NodeId | null): Content {
+  const plain = Buffer.from(text);
+  const deflated = plain.length > DEFLATE_ABOVE_BYTES;
+  const bytes = deflated ? deflateRawSync(plain, plain.length <= SMALL_BYTES ? SMALL : {}) : plain;
+  return { bytes, deflated, receiver };
 }

@@ -4,6 +4,7 @@ import {
   type ClusterConfig,
   carryVoterState,
   type NodeId,
+  readShortVoterState,
   readVoterState,
   heartbeatSendersOf,
   WITNESS_RING,
@@ -80,9 +81,10 @@ export class WitnessOfCluster {
         retryIncarnation: () => incarnations.retry(),
         send: (heartbeat) => {
           const seal = sealer.seal({ heartbeat, keys: keys.note }, [WITNESS_RING]);
-          if (seal === null) return;
-          for (const [host, { port, address }] of this.#hostAddresses)
-            send(seal(WITNESS_RING, keys.keyFor(host)), port, address);
+          for (const [host, { port, address }] of this.#hostAddresses) {
+            const datagram = seal(WITNESS_RING, keys.keyFor(host), host);
+            if (datagram !== null) send(datagram, port, address);
+          }
         },
         persist: (state) => store.persist(state),
         persistNote: (note) => {
@@ -93,6 +95,7 @@ export class WitnessOfCluster {
         readNote,
         carryVoterState,
         readVoterState,
+        readShortVoterState,
         onDiskError: (error) => {
           if (error !== null && diskError === null)
             logger.error(
