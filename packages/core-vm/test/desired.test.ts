@@ -1,9 +1,7 @@
-import { type DesiredVm, VM_FEATURES, type VmRecord } from "@quorate/contracts";
+import type { DesiredVm, VmRecord } from "@quorate/contracts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
-  afterCommand,
-  afterCreation,
   followingRecord,
   isDone,
   isOfPredecessor,
@@ -12,41 +10,8 @@ import {
   waitingSuccessors,
   withDesired,
 } from "../src/index.ts";
-import { instance, MasterBench, OLD, record, withRunningVm } from "./support/master-bench.ts";
-
-const at = (node: number, change: Partial<VmRecord> = {}) => ({ node, record: record(change) });
-const command = (settings: Partial<VmRecord>, stored = at(2), before?: DesiredVm) =>
-  afterCommand(stored, before, { by: null, settings });
-const writer = (node: number) => ({ node, nodes: [1, 2, 3], isMaster: node === 1 });
-
-function created(
-  change: Partial<VmRecord>,
-  replaces: string[],
-  stored?: ReturnType<typeof at>,
-  before?: DesiredVm,
-) {
-  const { placement: _p, revision: _r, released: _e, ...settings } = record(change);
-  return afterCreation(stored, before, { by: null, settings, node: 1, replaces });
-}
-
-function give(master: MasterBench, ...changed: DesiredVm[]): void {
-  master.input({ kind: "desired", changed, isComplete: false, term: master.term });
-}
-
-/** Returns the record of the host that starts the VM after its record holder, node 2, has died. */
-function placedAfterFailover(stored: ReturnType<typeof at>, entry: DesiredVm | undefined) {
-  const master = new MasterBench();
-  for (const node of [1, 3])
-    master.hosts.set(node, { copies: [], records: [], change: { features: [...VM_FEATURES] } });
-  master.fence(2);
-  master.replica([stored]);
-  give(master, ...(entry === undefined ? [] : [entry]));
-  master.advance([1, 3], 2_000_000);
-  const [node = 0] = master.runsAt();
-  const order = master.orderTo(node);
-  if (order?.kind !== "run") throw new Error("the VM was not started");
-  return { node, record: { ...order.record, placement: order.placement } };
-}
+import { at, command, created, give, writer } from "./support/commands.ts";
+import { instance, MasterBench, record, withRunningVm } from "./support/master-bench.ts";
 
 describe("the master", () => {
   it("starts nothing before it has read the records of its term, and then obeys a stop that the owner never received", () => {
@@ -99,26 +64,6 @@ describe("the master", () => {
     give(master, created({ wanted: "stopped" }, [], at(2), command({ wanted: "undefined" })));
     master.advance([1, 2, 3]);
     expect(master.orderTo(2)?.kind).toBe("destroy");
-  });
-
-  it.each([
-    ["has no entry yet", false],
-    ["has an entry", true],
-  ])("places a VM of an earlier version that %s so that it cannot undo a later stop", (_, hasEntry) => {
-    const taken = followingRecord(at(2), undefined, () => false) ?? undefined;
-    const entry = hasEntry ? taken : undefined;
-    const unheard = placedAfterFailover(at(2), entry);
-    // The old host is back and confirms the stop, while the host with the newer placement is not heard.
-    const done = at(2, { applied: 1, revision: 2, wanted: "stopped" });
-    const stop = followingRecord(done, command({ wanted: "stopped" }, at(2), entry), () => false);
-    expect(stop?.isConfirmed).toBe(true);
-    expect(stop && withDesired(unheard, stop).record.wanted).toBe("stopped");
-  });
-
-  it("places a VM so that an earlier version's changes since the last command are retained", () => {
-    const entry = followingRecord(at(2, { applied: 1, prio: 3 }), command({ prio: 3 }), () => false);
-    const placed = placedAfterFailover(at(2, { revision: 5, prio: 9 }), entry ?? undefined);
-    expect(entry && withDesired(placed, entry).record.prio).toBe(9);
   });
 
   it("leaves a running VM alone whose record an earlier version has written since", () => {
@@ -177,19 +122,6 @@ describe("a record", () => {
   it("stays ungated for the running instance when the next definition is gated", () => {
     const desired = command({ definition: "new", gated: true }, at(2, { gated: false }));
     expect(withDesired(at(2, { gated: false }), desired).record.started?.gated).toBe(false);
-  });
-
-  it("is changed only by its holder, or by the master once the holder has left the cluster", () => {
-    const desired = command({ wanted: "stopped" });
-    expect([1, 2, 3].map((node) => recordChange(at(2), desired, writer(node)) !== null)).toEqual([
-      false,
-      true,
-      false,
-    ]);
-    const without = { node: 1, nodes: [1, 3], isMaster: true };
-    expect(recordChange(at(2), desired, without)).toMatchObject({ after: { placement: OLD } });
-    const ungated = at(2, { gated: false });
-    expect(recordChange(ungated, command({ wanted: "stopped" }, ungated), without)).toBeNull();
   });
 
   it("shows the last command for each field, however commands, confirmations, failovers and old replicas interleave", () => {

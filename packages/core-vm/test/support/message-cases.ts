@@ -15,7 +15,7 @@ function abridges(heard: number[], upgraded: number[], hasLease = true): boolean
 
 const ALL = [1, 2, 3];
 
-export const MESSAGE_CASES: Record<string, () => boolean> = {
+export const CASES: Record<string, () => boolean> = {
   "the repetition of a missed report does not make the older one current": () => {
     const master = withRunningVm();
     const known = master.state.sequences[2] ?? 0;
@@ -50,9 +50,3 @@ export const MESSAGE_CASES: Record<string, () => boolean> = {
     return !causesPass(2) && causesPass(3);
   },
 };
-
-/** Runs case number `seed`, counted from 1, and returns its rule if that did not hold. */
-export function runMessageCase(seed: number): string | null {
-  const [rule, holds] = Object.entries(MESSAGE_CASES)[seed - 1] ?? [];
-  return rule === undefined || holds?.() === true ? null : rule;
-}

@@ -5,6 +5,7 @@ import { HEARTBEATS } from "./heartbeats.ts";
 import { VM_GUARDS } from "./vms.ts";
 import type { Mutation } from "./mutation.ts";
 import { OLDER_HOST_GUARDS } from "./older-hosts.ts";
+import { OWNER_GUARDS } from "./owners.ts";
 import { PROMISES } from "./promises.ts";
 import { REACH } from "./reachability.ts";
 import { CONFIG_STORE_GUARDS } from "./config-store.ts";
@@ -35,6 +36,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...SLOW_STEP_GUARDS,
   ...OLDER_HOST_GUARDS,
   ...COMMAND_GUARDS,
+  ...OWNER_GUARDS,
   ...UNCHANGED_MESSAGE_GUARDS,
   ...REPLICATION_GUARDS,
   ...LOST_CACHE_GUARDS,

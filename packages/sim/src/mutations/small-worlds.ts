@@ -7,14 +7,14 @@ import { ROOT } from "./load-mutated.ts";
 type RecordsSchedule = {
   playRecords(hosts: number, hasWitness: boolean, steps: [number, number][]): { violation: string | null };
 };
-type MessageCases = { runMessageCase(seed: number): string | null };
+type Cases = { CASES: Record<string, () => boolean> };
 
 const RECORDS_SCHEDULE = "packages/core-config/test/records-schedule.ts";
-const MESSAGE_CASES = "packages/core-vm/test/support/message-cases.ts";
+const CASES_DIRECTORY = "packages/core-vm/test/support";
 const RECORDS_STEPS = 400;
 
 export function isSmallWorld(name: string): boolean {
-  return ["records", "records-witness", "message-cases"].includes(name);
+  return ["records", "records-witness", "message-cases", "record-cases"].includes(name);
 }
 
 const load = (file: string): Promise<unknown> => import(pathToFileURL(join(ROOT, file)).href);
@@ -23,9 +23,11 @@ export async function runSmallWorld(
   seed: number,
   name: string,
 ): Promise<{ invariant: string; message: string; atUs: number } | null> {
-  if (name === "message-cases") {
-    const message = ((await load(MESSAGE_CASES)) as MessageCases).runMessageCase(seed);
-    return message === null ? null : { invariant: "CASE", message, atUs: 0 };
+  if (name.endsWith("-cases")) {
+    // The seed is the number of the case, counted from 1.
+    const { CASES } = (await load(`${CASES_DIRECTORY}/${name}.ts`)) as Cases;
+    const [rule, holds] = Object.entries(CASES)[seed - 1] ?? [];
+    return rule === undefined || holds?.() === true ? null : { invariant: "CASE", message: rule, atUs: 0 };
   }
   const random = Random.forked(seed, name);
   const steps = Array.from({ length: RECORDS_STEPS }, (): [number, number] => [
