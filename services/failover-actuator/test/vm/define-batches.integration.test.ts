@@ -16,7 +16,10 @@ afterEach(() => site.remove());
  * Sends all definitions to node 2 at once. Node 4 plays the master's config-distributor. It answers the first commit
  * with a conflict once all have arrived, so that the next attempt finds them waiting. `refuse` may fail a commit.
  */
-async function defineAtOnce(xmls: readonly string[], refuse = (_names: string[]): Error | null => null) {
+async function defineAtOnce(
+  xmls: readonly string[],
+  refuse = (_names: string[]): Error | "conflict" | null => null,
+) {
   const config = configFor([2, 4]);
   const [host, master] = [await site.host(2, config), await site.host(4, config)];
   const entries = new Map<string, RecordEntry>();
@@ -45,6 +48,7 @@ async function defineAtOnce(xmls: readonly string[], refuse = (_names: string[])
     if (writes.some(isStale)) return { isConflict: true };
     const names = writes.flatMap(({ key }) => /^vm\/(.*)/.exec(key)?.[1] ?? []);
     const error = refuse(names);
+    if (error === "conflict") return { isConflict: true };
     if (error !== null) throw error;
     version += 1;
     for (const { key, value, documents } of writes) entries.set(key, { key, value, documents, version });
@@ -103,6 +107,13 @@ it("a definition is not refused for a clash with one whose commit fails", async 
   expect(errors).toMatchObject([{ code: "NOT_QUORATE" }]);
   expect([failed ?? [], ...commits].flat().toSorted()).toEqual(["vm1", "vm2"]);
   expect(files).toHaveLength(1);
+});
+
+it("batches shrink until they get in between other hosts' commits", async () => {
+  const xmls = Array.from({ length: 12 }, (_, index) => definitionOf(`vm${index + 1}`, index + 1));
+  // Another host commits a definition in the time that it takes to check three.
+  const { commits, errors } = await defineAtOnce(xmls, (names) => (names.length > 2 ? "conflict" : null));
+  expect([errors, commits.flat().length]).toEqual([[], 12]);
 });
 
 it("two definitions of one VM are committed one after the other, and it keeps its UUID", async () => {

@@ -62,6 +62,11 @@ export class DefinitionBatches {
   /** In the order of arrival. */
   readonly #waiting = new Set<Waiting>();
   #isQueued = false;
+  /**
+   * The most definitions in a batch. Any definition that another host commits while a batch is checked makes it conflict,
+   * so a conflict halves this, and a commit doubles it.
+   */
+  #sizeLimit = Number.POSITIVE_INFINITY;
 
   /** `enqueue` keeps other definitions from being checked meanwhile. `gather` resolves when a batch should begin. */
   constructor(deps: BatchDeps, enqueue: SerialQueue, gather: () => Promise<unknown>) {
@@ -88,6 +93,7 @@ export class DefinitionBatches {
     void this.#enqueue(async () => {
       await this.#gather();
       await this.#commitBatch();
+      this.#sizeLimit = this.#waiting.size === 0 ? Number.POSITIVE_INFINITY : this.#sizeLimit * 2;
       this.#isQueued = false;
       this.#queueBatch();
     });
@@ -99,6 +105,8 @@ export class DefinitionBatches {
     let committed: readonly Accepted[];
     try {
       committed = await recordWrites(deps, "definition", async () => {
+        // The previous attempt, if there was one, has conflicted.
+        if (affected.length > 1) this.#sizeLimit = Math.floor(affected.length / 2);
         affected = [...this.#waiting];
         const accepted = await this.#fillBatch(affected);
         affected = accepted.map(({ waiting }) => waiting);
@@ -125,7 +133,7 @@ export class DefinitionBatches {
     const batch = new Batch(await readOtherVms(deps, candidates.at(-1)?.replica ?? []));
     let loading: Promise<void> | undefined;
     for (const waiting of candidates) {
-      if (batch.isFull) break;
+      if (batch.isFull || batch.accepted.length >= this.#sizeLimit) break;
       // This thread also renews the leases.
       await yieldToEventLoop();
       try {
