@@ -8,6 +8,7 @@ export {
 } from "./definition/resolve-definition.ts";
 export { FirmwareDisk, firmwareFileError } from "./firmware/firmware-disk.ts";
 export { firmwareOf, type VmFirmware, withoutSharedFiles } from "./firmware/firmware-files.ts";
+export { definitionNeeds } from "./offers/definition-needs.ts";
 export { requirementsOf } from "./offers/requirements.ts";
 export type { Requirement, Verdict } from "./offers/types.ts";
 

@@ -1,7 +1,7 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
-import { type Element, XMLSerializer } from "@xmldom/xmldom";
-import { parseDomain } from "./parse-domain.ts";
+import type { Element } from "@xmldom/xmldom";
+import { domainText, parseDomain } from "./parse-domain.ts";
 import { child, children, isOnWebServer } from "./disk-layers.ts";
 import { usesWebServer } from "../storage/iscsi/portals.ts";
 
@@ -26,9 +26,18 @@ export async function completeDefinition(
   // Most definitions are complete, and need not be parsed.
   if (/<uuid>\s*[^<\s]/.test(xml) && !hasNames && !hasWebServers) return xml;
   const domain = parseDomain(xml, fileName);
+  return (await completeDomain(domain, uuidOf, hasWebServers)) ? domainText(domain) : xml;
+}
+
+/** Like `completeDefinition`, in place. Returns false if the domain was complete. */
+export async function completeDomain(
+  domain: Element,
+  uuidOf: (name: string) => Promise<string>,
+  hasWebServers = false,
+): Promise<boolean> {
   const hasUuid = (child(domain, "uuid")?.textContent?.trim() ?? "") !== "";
   const hosts = namedStorageHosts(domain, hasWebServers);
-  if (hasUuid && hosts.length === 0 && !hasWebServers) return xml;
+  if (hasUuid && hosts.length === 0 && !hasWebServers) return false;
   for (const { source, host } of hasWebServers ? webHosts(domain) : [])
     if (!host.hasAttribute("port"))
       host.setAttribute("port", WEB_PORTS[source.getAttribute("protocol") ?? ""] ?? "");
@@ -51,7 +60,7 @@ export async function completeDefinition(
     const isTls = source.getAttribute("protocol") === "nbd" && source.getAttribute("tls") === "yes";
     if (isTls && !source.getAttribute("tlsHostname")) source.setAttribute("tlsHostname", name);
   }
-  return new XMLSerializer().serializeToString(domain);
+  return true;
 }
 
 /** Whether the definition names a web or FTP server in a way that versions without confinement cannot read. */

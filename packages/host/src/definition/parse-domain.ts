@@ -6,7 +6,7 @@ import {
   printable,
   QuorateError,
 } from "@quorate/contracts";
-import { DOMParser, type Document, type Element } from "@xmldom/xmldom";
+import { DOMParser, type Document, type Element, XMLSerializer } from "@xmldom/xmldom";
 import { child } from "./disk-layers.ts";
 
 const PARSER_MESSAGE_LIMIT = 120;
@@ -55,6 +55,10 @@ export function parseDomain(xml: string, fileName: string): Element {
     );
   }
   return domain;
+}
+
+export function domainText(domain: Element): string {
+  return new XMLSerializer().serializeToString(domain);
 }
 
 /** Parsing time grows with the square of the nesting depth, so XML beyond these limits never reaches the parser. */

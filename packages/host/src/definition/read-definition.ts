@@ -23,7 +23,11 @@ export function readDefinition(
   fileName: string,
   sharedMounts: readonly string[] = [],
 ): VmDefinition {
-  const domain = parseDomain(xml, fileName);
+  return readDomain(parseDomain(xml, fileName), fileName, sharedMounts);
+}
+
+/** Like `readDefinition`, for XML that is parsed already. */
+export function readDomain(domain: Element, fileName: string, sharedMounts: readonly string[]): VmDefinition {
   const name = textOf(domain, "name") ?? "";
   if (!VmIdSchema.safeParse(name).success) {
     throw definitionError(

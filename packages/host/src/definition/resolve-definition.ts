@@ -1,6 +1,6 @@
 import { printable, QuorateError } from "@quorate/contracts";
-import { XMLSerializer } from "@xmldom/xmldom";
-import { parseDomain } from "./parse-domain.ts";
+import type { Element } from "@xmldom/xmldom";
+import { domainText, parseDomain } from "./parse-domain.ts";
 import type { LibvirtObjects } from "../hypervisor/host-resources.ts";
 import type { VmNic } from "../hypervisor/hypervisor.ts";
 import { hasBridge, networkOfNic, readNetwork, resolveNic, restoreNics } from "./libvirt-networks.ts";
@@ -22,6 +22,11 @@ export async function resolveDefinition(
 ): Promise<string> {
   if (!/\s(network|pool)\s*=/.test(xml)) return xml;
   const domain = parseDomain(xml, fileName);
+  return (await resolveDomain(domain, resources)) ? domainText(domain) : xml;
+}
+
+/** Like `resolveDefinition`, in place. Returns whether it has changed anything. */
+export async function resolveDomain(domain: Element, resources: LibvirtObjects): Promise<boolean> {
   let isChanged = false;
   for (const nic of devicesOf(domain, "interface")) {
     const network = networkOfNic(nic);
@@ -37,7 +42,7 @@ export async function resolveDefinition(
     if (resolveVolume(layer, source, pool)) continue;
     resolveVolumeByPath(layer, source, pool, (await resources.volumePath(volume.pool, volume.name)) ?? "");
   }
-  return isChanged ? new XMLSerializer().serializeToString(domain) : xml;
+  return isChanged;
 }
 
 /** Returns a stored definition with its NICs on libvirt networks restored to what the user wrote. */
@@ -45,7 +50,7 @@ export function withLibvirtNetworks(xml: string): string {
   if (!RESOLVED_NIC.test(xml)) return xml;
   const domain = parseDomain(xml, "the definition");
   restoreNics(domain);
-  return new XMLSerializer().serializeToString(domain);
+  return domainText(domain);
 }
 
 /**

@@ -27,7 +27,10 @@ export function requirementKey(requirement: Requirement): string {
 
 /** Returns the distinct requirements of a stored definition, by key. Throws QuorateError DEFINITION_BROKEN. */
 export function requirementsOf(xml: string): Map<string, Requirement> {
-  const domain = parseDomain(xml, "the definition");
+  return requirementsOfDomain(parseDomain(xml, "the definition"));
+}
+
+export function requirementsOfDomain(domain: Element): Map<string, Requirement> {
   const all = [
     platform,
     nics,

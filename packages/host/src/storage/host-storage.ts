@@ -1,7 +1,7 @@
 import { QuorateError, type StorageFence, type VmFeature } from "@quorate/contracts";
-import { type Element, XMLSerializer } from "@xmldom/xmldom";
+import type { Element } from "@xmldom/xmldom";
 import { otherWrittenFilesOf } from "../definition/other-files.ts";
-import { parseDomain } from "../definition/parse-domain.ts";
+import { domainText, parseDomain } from "../definition/parse-domain.ts";
 import { readUuid } from "../definition/read-definition.ts";
 import { hostImagesOf } from "../definition/read-disks.ts";
 import { vmNumber } from "../definition/vm-number.ts";
@@ -46,9 +46,19 @@ export class HostStorage {
   async recognise(
     xml: string,
     allHave: (feature: VmFeature) => boolean,
-    { before = "", marksOnly = false } = {},
+    options: { before?: string; marksOnly?: boolean } = {},
   ) {
     const domain = parseDomain(xml, "the definition");
+    const { isChanged, warnings } = await this.mark(domain, allHave, options);
+    return { xml: isChanged ? domainText(domain) : xml, warnings };
+  }
+
+  /** Like `recognise`, in place. */
+  async mark(
+    domain: Element,
+    allHave: (feature: VmFeature) => boolean,
+    { before = "", marksOnly = false } = {},
+  ) {
     const earlier = mayHaveMarks(before) ? parseDomain(before, "the VM's definition") : null;
     const options = { otherFiles: otherWrittenFilesOf(domain), marksOnly };
     const [images, warnings] = [hostImagesOf(domain), [] as string[]];
@@ -69,7 +79,7 @@ export class HostStorage {
       isChanged = true;
     }
     if (earlier !== null) refuseLostMarks(earlier, domain, warnings);
-    return { xml: isChanged ? new XMLSerializer().serializeToString(domain) : xml, warnings };
+    return { isChanged, warnings };
   }
 
   async join(

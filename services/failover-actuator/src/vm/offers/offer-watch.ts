@@ -9,7 +9,13 @@ import {
 import { BackgroundJob } from "@quorate/contracts/jobs";
 import type { VmsLoop, Inventory, StoredRecord } from "@quorate/core-vm";
 import type { VmDefinition } from "@quorate/host";
-import { firmwareOf, type HostResources, requirementsOf, type VmFirmware } from "@quorate/host/resources";
+import {
+  firmwareOf,
+  type HostResources,
+  type Requirement,
+  requirementsOf,
+  type VmFirmware,
+} from "@quorate/host/resources";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import { type StorageUse, storageUsesOf } from "../storage/storage-uses.ts";
@@ -123,13 +129,18 @@ export class OfferWatch {
 
   /** Returns this host's offer, after checking the requirements of `xml`. Throws QuorateError DEFINITION_BROKEN. */
   async offerFor(xml: string | undefined): Promise<HostOffer> {
-    if (xml !== undefined && this.#takesVms) await this.own.refresh(this.#watchForAWhile(xml));
+    if (xml !== undefined && this.#takesVms)
+      await this.own.refresh(this.#watchForAWhile(requirementsOf(xml)));
     return this.own.offer;
   }
 
   /** Which hosts could start a definition that need not be managed yet. Throws QuorateError DEFINITION_BROKEN. */
-  async summaryFor(xml: string, needs: Omit<VmNeeds, "keys">): Promise<OfferSummary> {
-    const keys = this.#watchForAWhile(xml);
+  async summaryFor(
+    xml: string,
+    requirements: Map<string, Requirement>,
+    needs: Omit<VmNeeds, "keys">,
+  ): Promise<OfferSummary> {
+    const keys = this.#watchForAWhile(requirements);
     const { reports } = this.#options.vmLoop.cluster;
     const open = [...this.#hostOffers()].flatMap(([node, offer]) =>
       reports[node]?.offer === undefined || keys.every((key) => offer?.has.has(key)) ? [] : node,
@@ -190,8 +201,7 @@ export class OfferWatch {
     return new Map(hosts.map((node) => [node, this.#offers.get(node)]));
   }
 
-  #watchForAWhile(xml: string): string[] {
-    const requirements = requirementsOf(xml);
+  #watchForAWhile(requirements: Map<string, Requirement>): string[] {
     this.own.add(requirements);
     for (const key of requirements.keys()) this.#asked.set(key, performance.now() + ASKED_FOR_MS);
     return [...requirements.keys()];

@@ -1,7 +1,6 @@
-import { randomUUID } from "node:crypto";
 import type { NodeId } from "@quorate/contracts";
-import { completeDefinition, type Hypervisor, isHostLocalDisk } from "@quorate/host";
-import { resolveDefinition } from "@quorate/host/resources";
+import { type Hypervisor, isHostLocalDisk } from "@quorate/host";
+import { definitionNeeds } from "@quorate/host/resources";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import type { Inventory, VmsLoop } from "@quorate/core-vm";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -10,11 +9,11 @@ import type { OfferWatch } from "./offer-watch.ts";
 
 interface OffersDeps {
   readonly hypervisor: Pick<Hypervisor, "resources">;
-  readonly definitions: Pick<Definitions, "read">;
+  readonly definitions: Pick<Definitions, "sharedMounts">;
   readonly inventory: Pick<Inventory, "find" | "reports">;
   readonly vmLoop: Pick<VmsLoop, "host">;
   readonly offers: Pick<OfferWatch, "offerFor" | "summaryFor">;
-  readonly storage: Pick<VmStorage, "recognise">;
+  readonly storage: Pick<VmStorage, "mark">;
 }
 
 export function serveOffers(bus: Bus, deps: OffersDeps): BusSubscription[] {
@@ -32,14 +31,15 @@ async function offersFor(
   { hypervisor, definitions, inventory, vmLoop, offers, storage }: OffersDeps,
   asked: string,
 ) {
-  const resolved = await resolveDefinition(asked, "the definition", hypervisor.resources);
-  const complete = await completeDefinition(resolved, "the definition", () => Promise.resolve(randomUUID()));
-  // The marks tell which disks are shared, and which exist only once the VM starts.
-  const { xml } = await storage.recognise(complete, { marksOnly: true });
-  const { name: vm, disks } = definitions.read(xml, "the definition");
+  const { xml, parsed, requirements } = await definitionNeeds(asked, {
+    resources: hypervisor.resources,
+    sharedMounts: definitions.sharedMounts,
+    mark: (domain) => storage.mark(domain),
+  });
+  const { name: vm, disks } = parsed;
   const node: NodeId = inventory.find(vm)?.node ?? vmLoop.host.config.node;
   const runs = inventory.reports.find(({ copies }) => copies.some((instance) => instance.vm === vm));
-  return await offers.summaryFor(xml, {
+  return await offers.summaryFor(xml, requirements, {
     vm,
     home: disks.some(isHostLocalDisk) ? node : null,
     runsOn: runs?.node ?? null,

@@ -90,6 +90,11 @@ export class VmStorage {
     return this.host.recognise(xml, (feature) => this.#allHave(feature), options);
   }
 
+  /** Sets the marks of a parsed definition, and checks nothing else. */
+  mark(domain: Parameters<HostStorage["mark"]>[0]) {
+    return this.host.mark(domain, (feature) => this.#allHave(feature), { marksOnly: true });
+  }
+
   /** A host that is silent has a feature which is in use, because it had it then. If it has lost it, the master notices. */
   #allHave(feature: VmFeature): boolean {
     const { loop, otherNodes, kindsInUse } = this.#options;
