@@ -11,6 +11,7 @@ import {
   readShortVoterState,
   readVoterState,
 } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { decodeText, encodeText, hostConfig, readSentRevision } from "@quorate/corosync-conf";
 import {
   QuorumLoop,
@@ -248,9 +249,7 @@ function serveRequests(bus: Bus, loop: QuorumLoop, diff: EventDiff, diskError: (
 }
 
 async function drained(loop: QuorumLoop, limitUs: number): Promise<void> {
-  const limitAtUs = monotonicUs() + limitUs;
-  while (!loop.isDrained && monotonicUs() < limitAtUs)
-    await new Promise((resolve) => setTimeout(resolve, 10));
+  await poll(() => loop.isDrained, { everyMs: 10, limitMs: limitUs / 1000 });
 }
 
 function readMemory(): string {

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
+import { poll } from "@quorate/contracts/jobs";
 import type { HostContext } from "../tools/host-context.ts";
 import { toolCommand, toolEnvironment, toolFailed, toolMissing } from "../tools/run-tool.ts";
 import type { LinkEvent, LinkMonitor } from "./link-monitor.ts";
@@ -86,15 +87,14 @@ class RealLinkMonitor implements LinkMonitor {
 
   /** Resolves when the process's netlink socket has joined its groups: from then on the kernel queues events for it. */
   async #listening(pid: number | undefined): Promise<void> {
-    const endUs = this.#context.nowUs() + START_TIMEOUT_MS * 1_000;
-    while (this.#context.nowUs() < endUs) {
+    const hasJoined = async () => {
       const table = await readFile(`/proc/${pid ?? 0}/net/netlink`, "utf8").catch(() => "");
-      for (const line of table.split("\n")) {
+      return table.split("\n").some((line) => {
         const [, protocol, portId, groups] = line.trim().split(/\s+/);
-        if (protocol === "0" && portId === String(pid) && Number.parseInt(groups ?? "0", 16) !== 0) return;
-      }
-      await new Promise((resolve) => setTimeout(resolve, START_POLL_MS));
-    }
+        return protocol === "0" && portId === String(pid) && Number.parseInt(groups ?? "0", 16) !== 0;
+      });
+    };
+    if (await poll(hasJoined, { everyMs: START_POLL_MS, limitMs: START_TIMEOUT_MS })) return;
     throw toolFailed("ip", `monitor did not start listening within ${START_TIMEOUT_MS} ms`);
   }
 

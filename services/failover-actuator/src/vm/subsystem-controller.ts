@@ -5,6 +5,7 @@ import {
   type QuorumMessage,
   type ReportMessage,
 } from "@quorate/contracts";
+import { serialQueue } from "@quorate/contracts/jobs";
 import type { Departure } from "@quorate/core-vm";
 import type { BridgeFilter } from "@quorate/host";
 import type { BusSubscription } from "@quorate/runtime";
@@ -37,7 +38,7 @@ export class VmSubsystemController {
   #retry: NodeJS.Timeout | undefined;
   #closed = false;
   /** Serialises the configuration changes. */
-  #last: Promise<void> = Promise.resolve();
+  readonly #enqueue = serialQueue();
 
   constructor(options: VmSubsystemOptions, config: ClusterConfig, filter: BridgeFilter) {
     this.#options = options;
@@ -72,8 +73,7 @@ export class VmSubsystemController {
   /** Resolves when the subsystem matches the newest configuration, or when that failed and a retry is scheduled. */
   configure(config: ClusterConfig): Promise<void> {
     this.#config = config;
-    this.#last = this.#last.then(() => this.#reconcile());
-    return this.#last;
+    return this.#enqueue(() => this.#reconcile());
   }
 
   /** Asks this host to move its VMs away before it stops. Without VM management, it may stop at once. */
@@ -117,8 +117,7 @@ export class VmSubsystemController {
     this.#filterWatch.close();
     clearTimeout(this.#retry);
     this.#unsubscribe();
-    await this.#last;
-    await this.#subsystem?.close();
+    await this.#enqueue(() => this.#subsystem?.close());
   }
 
   async #reconcile(): Promise<void> {

@@ -1,4 +1,5 @@
 import type { ClusterConfig, NodeId } from "@quorate/contracts";
+import { serialQueue } from "@quorate/contracts/jobs";
 import { isSameJson, QuorateError } from "@quorate/contracts";
 import type { Observed } from "@quorate/core-membership";
 import { allAddresses, type HostAddress, type Logger } from "@quorate/runtime";
@@ -43,7 +44,7 @@ export class RingSet {
   #config: ClusterConfig;
   #bridges: readonly string[] = [];
   #timer: NodeJS.Timeout | undefined;
-  #working: Promise<void> = Promise.resolve();
+  readonly #enqueue = serialQueue();
   #closed = false;
   #lastReported = "";
   #sendErrors = 0;
@@ -118,8 +119,7 @@ export class RingSet {
 
   /** Reconciles the sockets. Calls run one at a time. */
   reconcile(): Promise<void> {
-    this.#working = this.#working.then(() => this.#reconcile());
-    return this.#working;
+    return this.#enqueue(() => this.#reconcile());
   }
 
   close(): void {

@@ -304,18 +304,12 @@ async function planArrival(
   const { leader } = quorum;
   // The request is retried for a while, so that the command also works just after VM management was enabled or a master
   // was elected.
-  const giveUpMs = performance.now() + SETTLE_LIMIT_MS;
-  for (;;) {
-    const plan = await bus.request(
-      "failover-actuator",
-      "machine-plan-arrival",
-      leader,
-      arrival,
-      ASK_LIMIT_MS,
-    );
-    if (plan.silent === undefined || performance.now() >= giveUpMs) return plan;
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+  const ask = () => bus.request("failover-actuator", "machine-plan-arrival", leader, arrival, ASK_LIMIT_MS);
+  const settled = async () => {
+    const plan = await ask();
+    return plan.silent === undefined && plan;
+  };
+  return (await poll(settled, { everyMs: POLL_MS, limitMs: SETTLE_LIMIT_MS })) ?? (await ask());
 }
 
 /**

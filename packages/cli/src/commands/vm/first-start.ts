@@ -1,7 +1,7 @@
 /** The master decides where a VM starts, so `vm define` names a node only after it has seen the VM run there. */
-import { setTimeout as delay } from "node:timers/promises";
 import { fetchVmKnowledge, type VmLine, vmLines } from "@quorate/queries";
 import { type NodeId, QuorateError } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import type { Bus } from "@quorate/runtime";
 
 /** A start takes a second or two. A slow one is no reason to keep the administrator waiting. */
@@ -31,13 +31,13 @@ export async function firstStarts(
 ): Promise<ReadonlyMap<string, FirstStart>> {
   const starts = new Map<string, FirstStart>();
   let open = new Set(vms);
-  for (const endMs = performance.now() + START_LIMIT_MS; open.size > 0 && performance.now() < endMs; ) {
+  const areSettled = async () => {
     const around = await fetchVmKnowledge(bus, nodeId).catch((error: unknown) => {
       // The definitions are stored, so the command must not fail now.
       if (error instanceof QuorateError) return null;
       throw error;
     });
-    if (around?.master == null) break;
+    if (around?.master == null) return true;
     for (const line of vmLines(around.own, around.master)) {
       const start = open.has(line.vm) ? startOf(line) : null;
       if (start === null) continue;
@@ -45,8 +45,9 @@ export async function firstStarts(
       open.delete(line.vm);
     }
     open = new Set(awaited.filter((vm) => open.has(vm)));
-    if (open.size > 0) await delay(POLL_MS);
-  }
+    return open.size === 0;
+  };
+  if (open.size > 0) await poll(areSettled, { everyMs: POLL_MS, limitMs: START_LIMIT_MS });
   return starts;
 }
 

@@ -10,6 +10,7 @@ import {
   FirmwareStateSchema,
   QuorateError,
 } from "@quorate/contracts";
+import { serialQueue } from "@quorate/contracts/jobs";
 import { readStateFile, sweepTemporaries, writeStateFile } from "@quorate/runtime";
 import { isNewer } from "./rules.ts";
 
@@ -29,7 +30,7 @@ export class FirmwareStore {
   readonly #headers = new Map<string, Header>();
   readonly #claims = new Map<string, FirmwareClaim>();
   #loaded: Promise<void> | undefined;
-  #writing: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = serialQueue();
 
   constructor(stateDir: string, changed: () => void, logFailure: (error: unknown) => void) {
     this.#directory = join(stateDir, "machines", "firmware");
@@ -153,11 +154,5 @@ export class FirmwareStore {
 
   #writeOrRemove(name: string, content: FirmwareState | FirmwareClaim | null): Promise<void> {
     return content === null ? rm(join(this.#directory, name), { force: true }) : this.#write(name, content);
-  }
-
-  #enqueue(write: () => Promise<void>): Promise<void> {
-    const queued = this.#writing.then(write);
-    this.#writing = queued.catch(() => null);
-    return queued;
   }
 }

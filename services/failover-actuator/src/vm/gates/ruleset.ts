@@ -1,4 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
+import { serialQueue } from "@quorate/contracts/jobs";
 import {
   checkVms,
   type GatedVm,
@@ -47,11 +48,11 @@ export class GateRuleset {
   /** The VMs with such ports at the last attempt to hook them, as JSON. It is empty when another attempt is due. */
   #hookedLast = "";
   #unhooked: ReadonlyMap<string, QuorateError> = new Map();
-  #hooking: Promise<void> = Promise.resolve();
+  readonly #enqueueHooking = serialQueue();
   /** The VMs of the last successful load, or null if the tables may have been deleted. */
   #inKernel: ReadonlyMap<string, GatedVm> | null = null;
   #found: { readonly open: OpenGates; readonly atMs: number } | null = null;
-  #loading: Promise<void> = Promise.resolve();
+  readonly #enqueueLoad = serialQueue();
 
   /** A VM for which `isInUse` is false gives up its number to another VM that needs it, for example after a rename. */
   constructor(gate: VmGate, isInUse: (vm: string) => boolean) {
@@ -165,9 +166,12 @@ export class GateRuleset {
   }
 
   #hook(): Promise<void> {
-    const queued = this.#hooking.then(() => this.#hookNow());
-    this.#hooking = queued.catch(() => this.recheckPorts());
-    return queued;
+    return this.#enqueueHooking(() =>
+      this.#hookNow().catch((error: unknown) => {
+        this.recheckPorts();
+        throw error;
+      }),
+    );
   }
 
   async #hookNow(): Promise<void> {
@@ -208,8 +212,7 @@ export class GateRuleset {
    * afterwards, so that no renewal or start waits for the port of another VM.
    */
   load(): Promise<void> {
-    const queued = this.#loading.then(() => this.#loadNow());
-    this.#loading = queued.catch(() => undefined);
+    const queued = this.#enqueueLoad(() => this.#loadNow());
     if (this.#hooked.size > 0) void queued.then(() => this.#hook()).catch(() => undefined);
     return queued;
   }
