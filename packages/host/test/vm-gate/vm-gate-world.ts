@@ -160,7 +160,8 @@ export class RealVmWorld implements VmWorld {
 
   connects(user: number, { address, port }: StorageEndpoint): Promise<boolean> {
     const script = `exec 3<>/dev/tcp/${address}/${port}`;
-    return succeeds([...this.asUser(user), "timeout", "5", "bash", "-c", script]);
+    // Bash takes Node's pipe for a network connection, and would then run root's .bashrc within the time limit.
+    return succeeds([...this.asUser(user), "timeout", "5", "bash", "--norc", "-c", script]);
   }
 
   asUser(user: number): readonly string[] {
