@@ -6,6 +6,7 @@ import {
   labNodes,
   serviceCommand,
 } from "../../packages/lab/src/configuration.ts";
+import { devicesXml, nbdDiskXml } from "../../packages/lab/src/guest/devices-xml.ts";
 
 export interface Case {
   readonly hosts: number;
@@ -86,6 +87,7 @@ export function vmsOf(cluster: Case): Vm[] {
 
 export function domainXml({ name, number, storagePort }: Vm): string {
   const digits = number.toString(16).padStart(4, "0");
+  const mac = `52:54:00:52:${digits.slice(0, 2)}:${digits.slice(2)}`;
   return `<domain type='qemu'>
   <name>${name}</name>
   <uuid>51554f52-4154-4500-b000-00000000${digits}</uuid>
@@ -97,25 +99,7 @@ export function domainXml({ name, number, storagePort }: Vm): string {
   <features>
     <tcg><tb-cache unit='MiB'>1</tb-cache></tcg>
   </features>
-  <devices>
-    <emulator>/usr/bin/qemu-system-x86_64</emulator>
-    <disk type='network' device='disk'>
-      <driver name='qemu' type='raw' cache='none'/>
-      <source protocol='nbd' name='${name}'>
-        <host name='${STORAGE_ADDRESS}' port='${storagePort}'/>
-      </source>
-      <target dev='vda' bus='virtio'/>
-    </disk>
-    <interface type='bridge'>
-      <mac address='52:54:00:52:${digits.slice(0, 2)}:${digits.slice(2)}'/>
-      <source bridge='vmbr0'/>
-      <model type='virtio'/>
-      <rom enabled='no'/>
-    </interface>
-    <controller type='usb' model='none'/>
-    <video><model type='none'/></video>
-    <memballoon model='none'/>
-  </devices>
+${devicesXml(nbdDiskXml(name, STORAGE_ADDRESS, storagePort), mac)}
 </domain>
 `;
 }

@@ -1,4 +1,5 @@
 /** The names, addresses and libvirt definitions of the lab's VMs. */
+import { devicesXml, nbdDiskXml } from "./devices-xml.ts";
 import { INITRD_FILE, KERNEL_FILE } from "./image.ts";
 
 export const STORAGE_ADDRESS = "172.31.223.250";
@@ -98,6 +99,11 @@ export function kernelArguments({ name, address }: Guest): string {
 /** An ordinary definition for `quorate vm define`, with nothing specific to Quorate in it. */
 export function domainXml(guest: Guest): string {
   const { name, uuid, mac, diskPort } = guest;
+  const serial = `    <serial type='file'>
+      <source path='${CONSOLE_DIRECTORY}/${name}.log' append='on'/>
+      <target port='0'/>
+    </serial>
+`;
   return `<domain type='qemu'>
   <name>${name}</name>
   <uuid>${uuid}</uuid>
@@ -122,29 +128,7 @@ export function domainXml(guest: Guest): string {
   <on_poweroff>destroy</on_poweroff>
   <on_reboot>destroy</on_reboot>
   <on_crash>destroy</on_crash>
-  <devices>
-    <emulator>/usr/bin/qemu-system-x86_64</emulator>
-    <disk type='network' device='disk'>
-      <driver name='qemu' type='raw' cache='none'/>
-      <source protocol='nbd' name='${name}'>
-        <host name='${STORAGE_ADDRESS}' port='${diskPort}'/>
-      </source>
-      <target dev='vda' bus='virtio'/>
-    </disk>
-    <interface type='bridge'>
-      <mac address='${mac}'/>
-      <source bridge='vmbr0'/>
-      <model type='virtio'/>
-      <rom enabled='no'/>
-    </interface>
-    <serial type='file'>
-      <source path='${CONSOLE_DIRECTORY}/${name}.log' append='on'/>
-      <target port='0'/>
-    </serial>
-    <controller type='usb' model='none'/>
-    <video><model type='none'/></video>
-    <memballoon model='none'/>
-  </devices>
+${devicesXml(nbdDiskXml(name, STORAGE_ADDRESS, diskPort), mac, serial)}
 </domain>
 `;
 }
@@ -155,6 +139,12 @@ export function domainXml(guest: Guest): string {
  */
 export function tinyDomainXml(name: string, index: number): string {
   const digits = index.toString(16).padStart(2, "0");
+  const disk = `    <disk type='file' device='disk'>
+      <driver name='qemu' type='raw'/>
+      <source file='${DEFINITION_DIRECTORY}/${name}.raw'/>
+      <target dev='vda' bus='virtio'/>
+    </disk>
+`;
   return `<domain type='qemu'>
   <name>${name}</name>
   <uuid>51554f52-4154-4500-a000-0000000000${digits}</uuid>
@@ -173,23 +163,7 @@ export function tinyDomainXml(name: string, index: number): string {
   <on_poweroff>destroy</on_poweroff>
   <on_reboot>destroy</on_reboot>
   <on_crash>destroy</on_crash>
-  <devices>
-    <emulator>/usr/bin/qemu-system-x86_64</emulator>
-    <disk type='file' device='disk'>
-      <driver name='qemu' type='raw'/>
-      <source file='${DEFINITION_DIRECTORY}/${name}.raw'/>
-      <target dev='vda' bus='virtio'/>
-    </disk>
-    <interface type='bridge'>
-      <mac address='52:54:00:51:56:${digits}'/>
-      <source bridge='vmbr0'/>
-      <model type='virtio'/>
-      <rom enabled='no'/>
-    </interface>
-    <controller type='usb' model='none'/>
-    <video><model type='none'/></video>
-    <memballoon model='none'/>
-  </devices>
+${devicesXml(disk, `52:54:00:51:56:${digits}`)}
 </domain>
 `;
 }
