@@ -24,8 +24,9 @@ export async function freeLeakedClusters(host: HostContext, device: string): Pro
   // Each leaked cluster gets a line, so only the end of the output is kept.
   const script = 'set -o pipefail; qemu-img check -q -f qcow2 -T none "$@" 2>&1 | tail -n 3';
   const options = { timeoutMs: TIME_LIMIT_MS, ownGroup: true, isLowPriority: true } as const;
+  // Bash takes Node's pipe for a network connection, and would then run root's .bashrc.
   const check = (...flags: string[]) =>
-    runTool(host, ["bash", "-c", script, "check", ...flags, device], options);
+    runTool(host, ["bash", "--norc", "-c", script, "check", ...flags, device], options);
   const found = await check();
   if (found.exitCode === 0) return false;
   const { exitCode, output } = found.exitCode === ONLY_LEAKS ? await check("-r", "leaks") : found;
