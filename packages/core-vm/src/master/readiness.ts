@@ -13,7 +13,7 @@ export function currentInstance(
   return isSameInstance(instance, entry.placement) && instance.confirmed ? instance : null;
 }
 
-/** A VM may be called `constructor`. */
+/** A rule may name `constructor`, although no VM can have that name. */
 export function entryNamed({ masterState: { table } }: RelocatorContext, vm: VmId): VmEntry | undefined {
   return Object.hasOwn(table, vm) ? table[vm] : undefined;
 }
