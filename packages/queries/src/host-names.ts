@@ -4,7 +4,7 @@ import { openBus } from "./bus-client.ts";
 import { runningConfiguration } from "./configuration-file.ts";
 import { locateNode, type NodeDirs, type Snapshot } from "./status/snapshot.ts";
 import type { KnownVms } from "./vm/lines.ts";
-import { NO_VMS, requestVms } from "./vm/requests.ts";
+import { requestVms } from "./vm/requests.ts";
 
 export function hostNamesOf({ config, machines }: Pick<Snapshot, "config" | "machines">): HostNames {
   const known = [machines?.value?.own, machines?.value?.master];
@@ -25,7 +25,7 @@ export async function readHostNames(paths: NodeDirs): Promise<HostNames> {
     if (config.machines === undefined) return hosts;
     const bus = await openBus(where);
     try {
-      const known = await requestVms(bus, where.nodeId, NO_VMS);
+      const known = await requestVms(bus, where.nodeId, { vms: [], withoutReports: true });
       return hosts.keeping(known.filtered?.namesLikeHosts ?? vmNamesIn(known));
     } finally {
       await bus.close();

@@ -131,7 +131,8 @@ describe("the answer about some VMs", () => {
   });
 
   it("names the VMs that must not be taken for hosts", () => {
-    const { filtered } = ask(clusterOf(1), { vms: [] }).own;
+    const { filtered, reports } = ask(clusterOf(1), { vms: [], withoutReports: true }).own;
+    expect(reports).toEqual([]);
     const hosts = new HostNames([{ id: 2, name: "h2" }], filtered?.namesLikeHosts);
     expect(hosts.inText("k8s node 2 is on node 2")).toBe("k8s node 2 is on h2");
   });

@@ -10,5 +10,7 @@ export const VmFilterSchema = z.object({
   vms: z.array(z.string()).readonly(),
   /** Adds the VMs that run, or may run, on this host. */
   node: NodeIdSchema.optional(),
+  /** Leaves out the hosts' reports, which are most of an answer about few VMs. */
+  withoutReports: z.boolean().optional(),
 });
 export type VmFilter = z.infer<typeof VmFilterSchema>;

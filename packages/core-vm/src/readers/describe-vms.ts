@@ -25,7 +25,7 @@ export function describeVms(readers: VmReaders, { filter, usesRecords, isObstacl
   const answer = {
     ...master.describe(isObstacle, vms),
     silent: cluster.silentHosts(),
-    reports: reportsAbout(readers, vms, newest),
+    reports: filter?.withoutReports === true ? [] : reportsAbout(readers, vms, newest),
     recorded: usesRecords ? recordedVms(desired, saved) : undefined,
     forgotten: forgottenVms(desired, saved, cluster.nodes),
     groups: groupsOf(readers, asked),

@@ -49,13 +49,21 @@ export function withRelatedVms(readers: VmReaders, asked: ReadonlySet<VmId>): Re
   return new Set([...asked, ...members, ...awaited, ...unprotected]);
 }
 
-/** Returns what a report says about its host, these VMs and the copies of their storages. */
+/**
+ * Returns what a report says about its host, these VMs and the copies of their storages. The processor is left out,
+ * because its flags are larger than all the rest.
+ */
 export function reportAbout(
   whole: VmReport,
   vms: ReadonlySet<VmId>,
   storages: ReadonlySet<string>,
 ): VmReport {
-  const { unmanaged: _unmanaged, unmanagedElsewhere: _unmanagedElsewhere, ...report } = whole;
+  const {
+    unmanaged: _unmanaged,
+    unmanagedElsewhere: _unmanagedElsewhere,
+    processor: _processor,
+    ...report
+  } = whole;
   const isSelected = ({ vm }: { vm: string }) => vms.has(vm);
   return {
     ...report,

@@ -29,7 +29,8 @@ const RelocationNotesSchema = z.array(z.object({ vm: VmIdSchema, notes: z.array(
 const vmsShape = () => ({
   /**
    * Set if the request's filter was applied; older versions ignore it. `problems` is then empty, and `watchdog`,
-   * `featuresInUse` and `startGuardGap` are missing. `namesLikeHosts` are the names of all VMs that `readsAsHost`.
+   * `featuresInUse`, `startGuardGap` and the reports' `processor` are missing. `namesLikeHosts` are the names of all VMs
+   * that `readsAsHost`.
    */
   filtered: z.object({ namesLikeHosts: z.array(z.string()) }).optional(),
   /** Versions that do not compare VMs' needs with hosts' offers omit this. */
