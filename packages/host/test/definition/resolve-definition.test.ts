@@ -7,6 +7,7 @@ import {
   withLibvirtNetworks,
 } from "../../src/definition/resolve-definition.ts";
 import { followDisks, prepareDefinition, readDefinition, runningDisks, tapName } from "../../src/index.ts";
+import { definitionNeeds, requirementsOf } from "../../src/resources.ts";
 import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
 
 const NETWORKS = {
@@ -157,4 +158,19 @@ describe("a volume", () => {
     expect([runningDisks(stored, live), followDisks(stored, live, stored)]).toEqual([null, null]);
     expect(runningDisks(stored, onVolume("iscsi-direct", "unit:0:0:4"))).not.toBeNull();
   });
+});
+
+it.each([
+  ["a network", onNetwork("network='lan' portgroup='web'")],
+  ...Object.keys(POOLS).map((pool) => [`a pool of the type ${pool}`, onVolume(pool, "unit:0:0:1")]),
+])("what a definition with %s needs is what its stored text needs", async (_what, given) => {
+  const { xml, parsed, requirements } = await definitionNeeds(given.replace(/<uuid>.*<.uuid>/, ""), {
+    resources: host(),
+    sharedMounts: [],
+    mark: () => Promise.resolve(),
+  });
+  expect(xml.replace(/<uuid>[^<]*<.uuid>/, "")).toBe(
+    (await resolved(given)).replace(/<uuid>[^<]*<.uuid>/, ""),
+  );
+  expect([parsed, requirements]).toEqual([readDefinition(xml, "a.xml"), requirementsOf(xml)]);
 });
