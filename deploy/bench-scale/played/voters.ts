@@ -73,6 +73,7 @@ export class PlayedVoters {
   #real: RealHost | undefined;
   /** The view that the played hosts last reported. */
   #agreedView: VoterState["view"] | undefined;
+  #agreedContent = "";
   #roundAtUs = 0;
   #isAnswering = false;
 
@@ -154,7 +155,11 @@ export class PlayedVoters {
     if (real === undefined) return;
     this.#roundAtUs = monotonicUs();
     const agreed = real.node === this.#options.master ? following(real.state) : this.#underPlayedMaster(real);
-    this.#agreedView = agreed.view;
+    const { term, follows, preVoteFor, view, stored } = agreed;
+    const content = JSON.stringify([term, follows, preVoteFor, view.term, view.number, stored]);
+    agreed.changed = content !== this.#agreedContent;
+    this.#agreedContent = content;
+    this.#agreedView = view;
     const all = [real, ...this.#voters].sort((left, right) => left.node - right.node);
     for (const voter of this.#voters) {
       if (voter.isDead) continue;
@@ -241,7 +246,7 @@ function shortHeartbeat(
   if (own === undefined || echo === undefined || whole.ballot === null) return null;
   const { calmUs, onTimeUs } = timingOf(tokenMs);
   const late = whole.hears.filter(({ links }) => links.some(({ ageUs }) => ageUs > onTimeUs));
-  const rest = { ageUs: calmUs, except: late.map(({ node }) => node) };
+  const rest = [{ ring: RING, ageUs: calmUs, except: late.map(({ node }) => node) }];
   const shared = { ...whole, hears: late, ballot: { ...whole.ballot, text }, short: { isUrgent, rest } };
   return { shared, parts: [{ hears: own, echo }] };
 }

@@ -1,10 +1,11 @@
-import { type ClusterConfig, type NodeId, WITNESS_RING } from "@quorate/contracts";
+import { type ClusterConfig, COMMON_KEY, type NodeId, WITNESS_RING } from "@quorate/contracts";
 import { type Timing, timingOf } from "./timing.ts";
 
 /** The part of the cluster's configuration that membership needs. */
 export interface MembershipConfig {
   readonly clusterName: string;
   readonly timing: Timing;
+  /** Whether one datagram may have to serve all peers. Hosts with keys of their own use unicast anyway. */
   readonly isMulticast: boolean;
   /** Every other node of the node list, sorted by id. */
   readonly peers: readonly { readonly node: NodeId; readonly rings: readonly number[] }[];
@@ -41,7 +42,8 @@ export function membershipConfigOf(
   return {
     clusterName: config.clusterName,
     timing: timingOf(config.tokenMs),
-    isMulticast: config.transport === "udp",
+    isMulticast:
+      config.transport === "udp" && config.nodes.some(({ keys }) => keys?.includes(COMMON_KEY) ?? true),
     peers: peers.toSorted((left, right) => left.node - right.node),
     witness,
     networks: networksOf(config, bridges),

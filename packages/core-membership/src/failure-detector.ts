@@ -245,7 +245,12 @@ function heardBy(state: MembershipState, node: NodeId, nowUs: number): NodeId[] 
     .filter((peer) => peer.node !== node && peer.state === "joined" && peer.lastHeardUs !== null)
     .filter((peer) => {
       const ages = peer.hears.find((hears) => hears.node === node)?.links.map(({ ageUs }) => ageUs) ?? [];
-      return Math.min(ageInRest(peer.hearsRest, node), ...ages) + nowUs - (peer.lastHeardUs ?? 0) <= limitUs;
+      return (
+        Math.min(...ages, ...peer.hearsRest.map((rest) => ageInRest(rest, node))) +
+          nowUs -
+          (peer.lastHeardUs ?? 0) <=
+        limitUs
+      );
     })
     .map((peer) => peer.node);
 }

@@ -9,13 +9,15 @@ export interface Hears {
   readonly links: readonly { readonly ring: number; readonly ageUs: number }[];
 }
 
-/** In a short heartbeat, replaces the entries of all peers that the sender has heard on time. */
+/** In a short heartbeat, replaces the entries of all peers that the sender has heard on time on one network. */
 export interface HeardRest {
   /** The highest of their ages. */
   readonly ageUs: number;
-  /** The other peers. Those that were ever heard keep their entry. */
+  /** The other peers. They keep their entry for as long as its age can matter. */
   readonly except: readonly NodeId[];
 }
+
+export type RingRest = HeardRest & { readonly ring: number };
 
 /**
  * How a node learns which hosts it reaches on a network: from the heartbeats of the ring that runs over that interface,
@@ -59,7 +61,7 @@ export interface Heartbeat {
   /** The sender's membership and evaluator both read short heartbeats. Earlier releases omit the field. */
   readonly readsShort?: boolean | undefined;
   /** Present in a short heartbeat, whose `ballot` has the text of the short form. */
-  readonly short?: { readonly isUrgent: boolean; readonly rest: HeardRest } | undefined;
+  readonly short?: { readonly isUrgent: boolean; readonly rest: readonly RingRest[] } | undefined;
   /** The receiver's echo, in a short heartbeat that it has received. */
   readonly echo?: string;
 }

@@ -137,13 +137,13 @@ function hearingOf(
   let reportAgeUs = Infinity;
   for (const { heard } of peer.links)
     if (heard !== null) reportAgeUs = Math.min(reportAgeUs, silenceSince(heard, nowUs, state));
+  const rest = "ring" in theirs ? peer.hearsRest.find(({ ring }) => ring === theirs.ring) : theirs.rest;
   return (node) => {
     const reported =
       "ring" in theirs
         ? entryOf(peer.hears, node)?.links.find(({ ring }) => ring === theirs.ring)
         : entryOf(theirs.hears, node);
-    const ageUs = reported?.ageUs ?? ageInRest("ring" in theirs ? peer.hearsRest : theirs.rest, node);
-    return ageUs + reportAgeUs <= limitUs;
+    return (reported?.ageUs ?? ageInRest(rest, node)) + reportAgeUs <= limitUs;
   };
 }
 

@@ -166,7 +166,7 @@ function withHeartbeat(
     newestVoterState: voterState?.name ?? peer.newestVoterState,
     config: heartbeat.config ?? peer.config,
     hears: heartbeat.hears,
-    hearsRest: heartbeat.short?.rest ?? null,
+    hearsRest: heartbeat.short?.rest ?? [],
     readsShort: heartbeat.readsShort === true,
     observes,
     observesSinceUs: sameMethods(peer.observes, observes) ? peer.observesSinceUs : receivedAtUs,

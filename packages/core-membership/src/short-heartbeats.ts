@@ -1,6 +1,7 @@
-/** Short heartbeats, whose size and cost do not grow with the cluster (ADR 72). */
+/** Short heartbeats, which leave out what their receiver knows or does not read (ADR 72). */
 import type { CarriedShortForm, CarriedVoterState, NodeId } from "@quorate/contracts";
 import type { HeardRest, Heartbeat, Observation, OwnPart, ShortHeartbeats } from "./heartbeat.ts";
+import { TIMEOUT_MULTIPLIER_MAX } from "./own-health.ts";
 import type { MembershipState } from "./state.ts";
 
 /**
@@ -30,13 +31,17 @@ export function shortHeartbeatsOf(
   }
   // A multicast datagram reaches all peers, so all must be able to read it.
   if (parts.length === 0 || (config.isMulticast && parts.length < peers.length)) return null;
-  const rest = restOf(state, (node, linkCount) => {
-    const links = hearsOf.get(node)?.links ?? [];
-    return links.length < linkCount ? Infinity : Math.max(0, ...links.map(({ ageUs }) => ageUs));
+  const rings = new Set(whole.hears.flatMap(({ links }) => links.map(({ ring }) => ring)));
+  const rest = [...rings].map((ring) => {
+    const ageOf = (node: NodeId) => hearsOf.get(node)?.links.find((link) => link.ring === ring)?.ageUs;
+    return { ring, ...restOf(state, ageOf) };
   });
+  const isLate = lateTest(state);
   const shared: Heartbeat = {
     ...whole,
-    hears: whole.hears.filter(({ node }) => rest.except.includes(node)),
+    hears: whole.hears
+      .filter(({ links }) => links.some(isLate))
+      .map((hears) => ({ ...hears, links: hears.links.filter(isLate) })),
     networks: whole.networks?.map((observation) => shortObservation(state, observation)),
     ballot: { ...voterState, text: form.text },
     short: { isUrgent: form.isUrgent, rest },
@@ -47,15 +52,20 @@ export function shortHeartbeatsOf(
 function shortObservation(state: MembershipState, observation: Observation): Observation {
   if ("ring" in observation) return observation;
   const ages = new Map(observation.hears.map(({ node, ageUs }) => [node, ageUs]));
-  const rest = restOf(state, (node) => ages.get(node) ?? Infinity);
-  return { ...observation, hears: observation.hears.filter(({ node }) => rest.except.includes(node)), rest };
+  const rest = restOf(state, (node) => ages.get(node));
+  return { ...observation, hears: observation.hears.filter(lateTest(state)), rest };
 }
 
-function restOf(state: MembershipState, ageOf: (node: NodeId, linkCount: number) => number): HeardRest {
+/** Tests whether an age is neither on time nor beyond the longest timeout of any receiver. */
+function lateTest({ config: { timing } }: MembershipState): (entry: { ageUs: number }) => boolean {
+  return ({ ageUs }) => ageUs > timing.onTimeUs && ageUs <= timing.deadUs * TIMEOUT_MULTIPLIER_MAX;
+}
+
+function restOf(state: MembershipState, ageOf: (node: NodeId) => number | undefined): HeardRest {
   const except: NodeId[] = [];
   let oldestUs = 0;
-  for (const { node, links } of state.peers) {
-    const ageUs = ageOf(node, links.length);
+  for (const { node } of state.peers) {
+    const ageUs = ageOf(node) ?? Infinity;
     if (ageUs > state.config.timing.onTimeUs) except.push(node);
     else oldestUs = Math.max(oldestUs, ageUs);
   }
@@ -68,6 +78,6 @@ export function withOwnPart(shared: Heartbeat, { hears, echo }: OwnPart): Heartb
 }
 
 /** How long ago, at most, the sender of a short heartbeat heard a node for which it has no entry. */
-export function ageInRest(rest: HeardRest | null | undefined, node: NodeId): number {
-  return rest == null || rest.except.includes(node) ? Infinity : rest.ageUs;
+export function ageInRest(rest: HeardRest | undefined, node: NodeId): number {
+  return rest === undefined || rest.except.includes(node) ? Infinity : rest.ageUs;
 }

@@ -11,7 +11,7 @@ import type {
   VoterStateMessage,
 } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
-import type { HeardRest, Hears, Observation, Observed, WitnessNote } from "./heartbeat.ts";
+import type { Hears, Observation, Observed, RingRest, WitnessNote } from "./heartbeat.ts";
 import type { OwnHealth } from "./own-health.ts";
 import type { ReplayWindow } from "./replay-window.ts";
 
@@ -60,7 +60,7 @@ export interface PeerRecord {
   /** Which nodes the peer last reported to hear. It is used for reach and for hints in reasons. */
   readonly hears: readonly Hears[];
   /** Completes `hears` after a short heartbeat. */
-  readonly hearsRest: HeardRest | null;
+  readonly hearsRest: readonly RingRest[];
   readonly readsShort: boolean;
   /** How the peer observes each network. Empty when it does not report that. */
   readonly observes: readonly Observation[];

@@ -110,15 +110,10 @@ export function stepMembership(
   return stepped(context);
 }
 
-function stepped({
-  state,
-  nowUs,
-  effects,
-  reasons,
-}: StepContext): StepResult<MembershipState, MembershipEffect> {
-  const { health, waitingVoterState, config } = state;
+function stepped({ state, effects, reasons }: StepContext): StepResult<MembershipState, MembershipEffect> {
+  const { health, waitingVoterState, budget, config } = state;
   // A voter state that waits for the send budget may have arrived after the next tick was scheduled.
-  const tickUs = waitingVoterState === null ? health.nextTickUs : nowUs + config.timing.refillUs;
+  const tickUs = waitingVoterState === null ? health.nextTickUs : budget.filledAtUs + config.timing.refillUs;
   return { state, effects, reasons, wakeAtUs: Math.min(tickUs, batchDueUs(state)) };
 }
 
@@ -254,7 +249,7 @@ function newPeerRecord(state: MembershipState, node: NodeId, nowUs: number): Pee
     newestVoterState: null,
     config: null,
     hears: [],
-    hearsRest: null,
+    hearsRest: [],
     readsShort: false,
     observes: [],
     observesSinceUs: nowUs,

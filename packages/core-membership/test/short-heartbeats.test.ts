@@ -28,6 +28,19 @@ describe("short heartbeats", () => {
     for (const node of world.nodes) expect(world.states(node)).not.toMatch(/suspect|failed|one-way/);
   });
 
+  it("list no entry for a ring that has long been silent", () => {
+    const world = new World([1, 2, 3], [0, 1], true);
+    for (const node of world.nodes) world.knowShortForm.add(node);
+    world.run(T);
+    for (const from of [2, 3]) world.cut(from, 1, 1);
+    const shared = () => world.effectsOf(1, "send").at(-1)?.short?.shared;
+    world.run(T);
+    expect(shared()?.hears).toMatchObject([2, 3].map((node) => ({ node, links: [{ ring: 1 }] })));
+    world.run(3 * T);
+    expect(shared()?.hears).toEqual([]);
+    expect(shared()?.short?.rest.map(({ except }) => except)).toEqual([[], [2, 3]]);
+  });
+
   it("are used with multicast only while all peers ask for them", () => {
     const world = atRest(3, [3]);
     world.input(1, { kind: "configured", config: { ...configOf(1, world.nodes), isMulticast: true } });

@@ -8,7 +8,7 @@ const pass = (): null => null;
 const hearsOf = (node: number) => ({ node, incarnation: 70 + node, links: [{ ring: 0, ageUs: node }] });
 
 /** A heartbeat of a cluster of `hosts`, whose short form is for `receivers`. */
-function prepare(receivers: readonly number[], { hosts = 30, isMulticast = false } = {}) {
+function prepare(receivers: readonly number[], { hosts = 30, isMulticast = false, text = "{}" } = {}) {
   const nodes = Array.from({ length: hosts }, (_, index) => index + 1);
   const voterState = voterStateOf(SENDER, 123_456, nodes);
   const heartbeat = heartbeatOf(SENDER, 9, { hears: nodes.map(hearsOf), ballot: voterState });
@@ -16,8 +16,8 @@ function prepare(receivers: readonly number[], { hosts = 30, isMulticast = false
     shared: {
       ...heartbeat,
       hears: [hearsOf(7)],
-      ballot: { ...voterState, text: "{}" },
-      short: { isUrgent: false, rest: { ageUs: 5, except: [7] } },
+      ballot: { ...voterState, text },
+      short: { isUrgent: false, rest: [{ ring: 0, ageUs: 5, except: [7] }] },
     },
     parts: receivers.map((node) => ({ hears: hearsOf(node), echo: `{"for":${node}}` })),
   };
@@ -46,9 +46,11 @@ describe.each([{ isMulticast: false }, { isMulticast: true }])(
         });
     });
 
-    it("is refused by a host that it is not for", () => {
-      const refusal = options.isMulticast ? "refused_content" : "refused_unauthentic";
-      expect(openedBy(1, prepare([2, 12, 21], options).datagramFor(21))).toBe(refusal);
+    it("is deflated if it would not fit an Ethernet frame", () => {
+      const text = JSON.stringify({ long: "an echo ".repeat(300) });
+      const datagram = prepare([2, 12], { ...options, text }).datagramFor(12);
+      expect(datagram.length).toBeLessThan(1400);
+      expect(openedBy(12, datagram)).toMatchObject({ ballot: { text }, echo: '{"for":12}' });
     });
   },
 );
@@ -58,6 +60,12 @@ describe("short heartbeats", () => {
     const { heartbeat, datagramFor } = prepare([2]);
     expect(openedBy(3, datagramFor(3))).toEqual(heartbeat);
     expect(datagramFor(3).readUInt8(6)).toBeLessThanOrEqual(1);
+  });
+
+  it("cannot be opened by another host, or with multicast give it no voter state", () => {
+    expect(openedBy(1, prepare([2, 21]).datagramFor(21))).toBe("refused_unauthentic");
+    const forAll = prepare([2, 21], { isMulticast: true }).datagramFor(21);
+    expect(openedBy(1, forAll)).toMatchObject({ node: SENDER, ballot: null, short: undefined });
   });
 
   it("have the same size in a cluster of 3 and of 50", () => {
@@ -71,11 +79,11 @@ describe("short heartbeats", () => {
   });
 
   it("share no key stream, although they share the cluster's key and the counter", () => {
-    const { datagramFor } = prepare([2, 3], { hosts: 1 });
-    // All three contents begin with the same text.
-    const starts = [1, 2, 3].map((node) =>
-      datagramFor(node).toString("hex", HEADER_BYTES, HEADER_BYTES + 16),
+    const { datagramFor } = prepare([2, 3]);
+    // The two contents have the same text after their first byte.
+    const [two, three] = [2, 3].map((node) =>
+      datagramFor(node).toString("hex", HEADER_BYTES + 1, HEADER_BYTES + 16),
     );
-    expect(new Set(starts).size).toBe(3);
+    expect(two).not.toBe(three);
   });
 });

@@ -1,5 +1,5 @@
 /**
- * The short form of a voter state, whose size does not grow with the cluster (ADR 72). It names the view without its
+ * The short form of a voter state (ADR 72). It names the view without its
  * members, and has only the echoes that its receiver reads: its own, and those of the nodes outside the view, which a
  * master needs to fence them.
  */

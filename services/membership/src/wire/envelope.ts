@@ -14,7 +14,7 @@ import type { Envelope } from "@quorate/core-membership";
  *   24  8  incarnation (at most 48 bits of it are used)
  *   32  8  session: random, per process and incarnation
  *   40  8  counter: per incarnation and ring, from 1
- *   48  …  content, AES-256-GCM; its 16 byte tag last
+ *   48  …  content, AES-256-GCM; its 16 byte tag last. With flag 2 its last line comes first, and is never deflated
  * The 48 bytes of the header are authenticated with the content.
  */
 export const PROTOCOL_VERSION = 2;

@@ -67,7 +67,9 @@ const HeadSchema = z.object({
     .catch(undefined),
   ballot: z.object({ atUs: MicrosecondsSchema, leaving: z.boolean() }).nullable(),
   readsShort: z.boolean().optional().catch(undefined),
-  short: z.object({ isUrgent: z.boolean(), rest: RestSchema }).optional(),
+  short: z
+    .object({ isUrgent: z.boolean(), rest: z.array(RestSchema.extend({ ring: z.int().min(0) })).max(9) })
+    .optional(),
   table: z.string().max(16).nullable().default(null).catch(null),
   key: z.string().max(64).nullable().default(null).catch(null),
 });
@@ -90,10 +92,10 @@ export function writeHeartbeat({ heartbeat, keys }: HeartbeatContent): string {
 }
 
 export function writeOwnPart(part: OwnPart): string {
-  return `\n${part.hears.node}\t${JSON.stringify(part)}`;
+  return `${part.hears.node}\t${JSON.stringify(part)}`;
 }
 
-/** Parses and validates decrypted content. Null when it is malformed, or a short heartbeat without a part for `self`. */
+/** Parses and validates decrypted content. Null when it is malformed. */
 export function readHeartbeat(content: Buffer, self: NodeId): HeartbeatContent | null {
   const headLine = lineAt(content, 0);
   const parsed = compiled(HeadSchema).safeParse(parseJsonOrNull(headLine.text));
@@ -111,7 +113,9 @@ export function readHeartbeat(content: Buffer, self: NodeId): HeartbeatContent |
   const heartbeat = { ...head, ballot: carried };
   if (head.short === undefined) return { heartbeat, keys };
   const part = readOwnPart(content, end, self);
-  return part === null ? null : { heartbeat: withOwnPart(heartbeat, part), keys };
+  // By multicast, a host that the sender does not list gets no part. It still learns that the sender does not hear it.
+  if (part === null) return { heartbeat: { ...head, short: undefined, ballot: null }, keys };
+  return { heartbeat: withOwnPart(heartbeat, part), keys };
 }
 
 function readOwnPart(content: Buffer, from: number, self: NodeId): OwnPart | null {

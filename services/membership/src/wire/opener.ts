@@ -17,6 +17,8 @@ import type { KeyTable } from "./key-table.ts";
 /** The size limit for inflated content. Content is inflated only after it has been authenticated. */
 export const CONTENT_BYTES_MAX = 256 * 1024;
 
+const NEWLINE = Buffer.from("\n");
+
 export type Refusal =
   | EnvelopeRefusal
   | CounterName
@@ -142,14 +144,16 @@ export class Opener {
   }
 
   #read(content: Buffer, envelope: WireEnvelope): HeartbeatContent | null {
-    let plain = content;
+    const partBytes = envelope.addressed ? content.indexOf(NEWLINE) + 1 : 0;
+    let plain = content.subarray(partBytes);
     if (envelope.deflated) {
       try {
-        plain = inflateRawSync(content, { maxOutputLength: CONTENT_BYTES_MAX });
+        plain = inflateRawSync(plain, { maxOutputLength: CONTENT_BYTES_MAX });
       } catch {
         return null;
       }
     }
+    if (partBytes > 0) plain = Buffer.concat([plain, NEWLINE, content.subarray(0, partBytes - 1)]);
     const parsed = readHeartbeat(plain, this.#self);
     if (parsed === null) return null;
     const { heartbeat } = parsed;

@@ -126,23 +126,30 @@ export class Sealer {
  * written on demand, because at rest no peer gets the whole heartbeat.
  */
 function contentsOf({ heartbeat, keys, short = null, isMulticast }: Outgoing): (node: NodeId) => Content {
-  const shared = short === null ? "" : writeHeartbeat({ heartbeat: short.shared, keys });
-  const parts = new Map(short?.parts.map((part) => [part.hears.node, writeOwnPart(part)]));
-  if (short !== null && isMulticast === true) {
-    const forAll = pack(shared + [...parts.values()].join(""), null);
-    return () => forAll;
-  }
-  let whole: Content | undefined;
+  if (short === null) return onDemand(() => writeHeartbeat({ heartbeat, keys }));
+  const shared = writeHeartbeat({ heartbeat: short.shared, keys });
+  const parts = new Map(short.parts.map((part) => [part.hears.node, writeOwnPart(part)]));
+  if (isMulticast === true) return onDemand(() => [shared, ...parts.values()].join("\n"));
+  const whole = onDemand(() => writeHeartbeat({ heartbeat, keys }));
+  // What all receivers share is deflated only once.
+  const { bytes, deflated } = pack(shared, Math.max(...[...parts.values()].map(({ length }) => length + 1)));
   return (node) => {
     const part = parts.get(node);
-    if (part !== undefined) return pack(shared + part, node);
-    return (whole ??= pack(writeHeartbeat({ heartbeat, keys }), null));
+    if (part === undefined) return whole();
+    return { bytes: Buffer.concat([Buffer.from(`${part}\n`), bytes]), deflated, receiver: node };
   };
 }
 
-function pack(text: string, receiver: NodeId | null): Content {
+function onDemand(write: () => string): () => Content {
+  let content: Content | undefined;
+  return () => (content ??= { ...pack(write(), 0), receiver: null });
+}
+
+function pack(text: string, moreBytes: number): Omit<Content, "receiver"> {
   const plain = Buffer.from(text);
-  const deflated = plain.length > DEFLATE_ABOVE_BYTES;
-  const bytes = deflated ? deflateRawSync(plain, plain.length <= SMALL_BYTES ? SMALL : {}) : plain;
-  return { bytes, deflated, receiver };
+  const deflated = plain.length + moreBytes > DEFLATE_ABOVE_BYTES;
+  return {
+    bytes: deflated ? deflateRawSync(plain, plain.length <= SMALL_BYTES ? SMALL : {}) : plain,
+    deflated,
+  };
 }
