@@ -42,6 +42,7 @@ export async function startCluster(
   bed: StorageBed,
   print: (line: string) => void,
   server: "witness" | "host" = "witness",
+  { hasRealTime = false } = {},
 ): Promise<void> {
   await Promise.all(
     [...bed.hosts, bed.server].map(async (computer) => {
@@ -49,6 +50,7 @@ export async function startCluster(
       print(`${computer.name} has booted.`);
       // Installing its package would have started it. For the first 50 s it grants no lock, so no VM could start.
       if (computer === bed.server) await computer.run("systemctl start nfs-server");
+      if (hasRealTime) await computer.run("rm /etc/systemd/system/quorate.service.d/lab.conf");
       await installPackage(computer);
     }),
   );

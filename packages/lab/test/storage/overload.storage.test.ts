@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { question } from "../../src/cluster/query.ts";
-import { recentLogs, startCluster, untilWhole } from "../../src/emulated/cluster.ts";
+import { recentLogs, startCluster } from "../../src/emulated/cluster.ts";
 import { type EmulatedHost, LIMIT_MS } from "../../src/emulated/emulated-host.ts";
 import { hostOf, startWriters, survive } from "../../src/emulated/failover.ts";
 import { startOverload, stopOverload } from "../../src/emulated/overload.ts";
@@ -14,9 +14,6 @@ import type { WriterVm } from "../../src/emulated/writer-vm.ts";
 import { ROOT } from "../stand-in-plan.ts";
 
 const LENGTH_MS = 60_000 * z.coerce.number().positive().default(1).parse(process.env["QUORATE_TEST_MINUTES"]);
-
-const TURN_REAL_TIME_ON = `echo QUORATE_REAL_TIME=yes >> /etc/quorate/node.env; systemctl restart quorate
-until grep -qs processes_renewed <(journalctl -u quorate); do sleep 2; done`;
 
 const StatusSchema = z.object({ guarantees: z.array(z.object({ name: z.string(), inForce: z.boolean() })) });
 
@@ -38,9 +35,7 @@ describe.runIf(process.arch === "x64")("overloaded hosts", () => {
 
   beforeAll(async () => {
     bed = await StorageBed.build(ROOT);
-    await startCluster(bed, print);
-    for (const host of bed.hosts) await host.run(TURN_REAL_TIME_ON);
-    await untilWhole(bed);
+    await startCluster(bed, print, "witness", { hasRealTime: true });
     vms = await startWriters(bed, [NBD], { hasAppArmor: false }, print);
   });
   afterAll(() => bed?.[Symbol.asyncDispose]());
