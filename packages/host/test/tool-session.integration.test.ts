@@ -1,10 +1,13 @@
-import { mentioning } from "@quorate/testing";
+import { mentioning, until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 import { ToolSession } from "../src/tools/tool-session.ts";
 
 /** A tool that starts slowly and echoes each line. It does not answer the line `wait`. */
 const SLOW = `sleep 0.3; while read -r line; do [ "$line" != wait ] || exec sleep 60; echo "$line"; done`;
+
+const findMarkerError = (text: string, mark: string) =>
+  text.endsWith(`${mark}\n`) ? text.length - mark.length - 1 : undefined;
 
 let session: ToolSession;
 
@@ -14,8 +17,7 @@ beforeEach(() => {
     {
       tool: "sh",
       arguments: ["-c", SLOW],
-      findMarkerError: (text, mark) =>
-        text.endsWith(`${mark}\n`) ? text.length - mark.length - 1 : undefined,
+      findMarkerError,
     },
   );
 });
@@ -39,4 +41,26 @@ it("does not kill a tool whose answer arrived while this process was stalled", a
   await new Promise((resolve) => setImmediate(resolve));
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
   expect(await answer).toEqual({ kind: "answered", text: "second\n" });
+});
+
+it("replaces an urgent tool only when its successor is running", async () => {
+  session = new ToolSession(
+    { nowUs: monotonicNowUs },
+    { tool: "sh", arguments: ["-c", SLOW], isUrgent: true, findMarkerError },
+  );
+  const echo = async () =>
+    expect(await session.execute("line", 5000)).toEqual({ kind: "answered", text: "line\n" });
+  for (let line = 0; line < 500; line++) await echo();
+  const { pid } = session;
+  await until("the successor is started", () => session.starts === 2);
+  expect(session.pid).toBe(pid);
+  await until(
+    "the successor has taken over",
+    async () => {
+      await echo();
+      return session.pid !== pid;
+    },
+    { intervalMs: 50 },
+  );
+  expect(session.starts).toBe(2);
 });

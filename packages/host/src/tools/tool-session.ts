@@ -36,10 +36,15 @@ const OUTPUT_LIMIT_CHARACTERS = 4_194_304;
 
 /**
  * `nft -i` keeps every line that it has read (220 bytes each, 380 MB a day at the renewal rate) and walks through all
- * of them for each new one. After 5,000 lines that is half of its work, and more with cold caches. So the idle tool is
- * stopped after this many lines, and the next line restarts it (about 5 ms, every two minutes).
+ * of them for each new one. After 5,000 lines that is half of its work, and more with cold caches. So the tool is
+ * replaced after this many lines, about every two minutes. An urgent tool goes on until its successor answers, for at most
+ * as many lines again. Any other is stopped, and the next line restarts it.
  */
 const LINES_PER_PROCESS = 500;
+
+/** A successor is started after this long without a line, because starting it blocks this thread for about 5 ms. */
+const IDLE_MS = 10;
+const READY_MARK = "quorate_ready";
 
 /**
  * The minimum timeout for a process's first line. On a busy or slow host, a shorter one would kill every new process
@@ -64,6 +69,8 @@ export class ToolSession {
   readonly #context: HostContext;
   readonly #options: ToolSessionOptions;
   #child: Child | undefined;
+  #successor: { readonly child: Child; text: string } | undefined;
+  #idleTimer: NodeJS.Timeout | undefined;
   #pending: Pending | undefined;
   #text = "";
   #sequence = 0;
@@ -102,6 +109,7 @@ export class ToolSession {
 
   /** Stops the tool. A line in progress is reported as `lost`. */
   async close(): Promise<void> {
+    this.#dropSuccessor();
     const child = this.#child;
     if (child === undefined) return;
     const gone = new Promise<void>((resolve) => child.once("close", () => resolve()));
@@ -111,7 +119,8 @@ export class ToolSession {
 
   #executeNow(line: string, timeoutMs: number): Promise<SessionAnswer> {
     return new Promise((resolve, reject) => {
-      const child = this.#child ?? this.#start();
+      clearTimeout(this.#idleTimer);
+      const child = this.#nextChild();
       this.#sequence += 1;
       this.#linesOfProcess += 1;
       const mark = `quorate_end_${this.#sequence}`;
@@ -151,9 +160,36 @@ export class ToolSession {
     });
   }
 
+  #nextChild(): Child {
+    const successor = this.#successor;
+    const isReady =
+      successor !== undefined && this.#options.findMarkerError(successor.text, READY_MARK) !== undefined;
+    if (this.#child !== undefined && !isReady) return this.#child;
+    if (this.#child !== undefined) this.#retire(this.#child);
+    this.#successor = undefined;
+    this.#linesOfProcess = 0;
+    if (!isReady) successor?.child.kill("SIGKILL");
+    this.#child = isReady ? successor.child : this.#start();
+    return this.#child;
+  }
+
+  #startSuccessor(): void {
+    try {
+      this.#successor = { child: this.#start(), text: "" };
+      this.#successor.child.stdin.write(`${READY_MARK}\n`);
+    } catch {
+      // A host that is out of memory cannot fork. The next pause between two lines brings another attempt.
+    }
+  }
+
+  #dropSuccessor(): void {
+    clearTimeout(this.#idleTimer);
+    this.#successor?.child.kill("SIGKILL");
+    this.#successor = undefined;
+  }
+
   #start(): Child {
     this.#starts += 1;
-    this.#linesOfProcess = 0;
     const tool = this.#options.tool;
     const isRealTime = this.#options.isUrgent === true && process.env[REAL_TIME_VARIABLE] === "yes";
     // Errors and listings share one pipe, so that they arrive in the order in which the tool wrote them.
@@ -162,17 +198,19 @@ export class ToolSession {
     // HOME cannot be a directory, so the tool writes no history file.
     const environment = { ...toolEnvironment(), HOME: "/dev/null" };
     const child = spawn(file, rest, { stdio: ["pipe", "pipe", "ignore"], env: environment });
-    this.#child = child;
-    child.stdin.on("error", () => {});
-    child.stdout.setEncoding("utf8").on("data", (text: string) => this.#receive(child, text));
+    // This comes first, because a child that could not be started may have no streams.
     child.once("error", (error: NodeJS.ErrnoException) => {
+      if (child === this.#successor?.child) this.#successor = undefined;
       if (child !== this.#child) return;
       this.#child = undefined;
       this.#pending?.fail(
         error.code === "ENOENT" ? toolMissing(file, error) : toolFailed(tool, error.message),
       );
     });
+    child.stdin.on("error", () => {});
+    child.stdout.setEncoding("utf8").on("data", (text: string) => this.#receive(child, text));
     child.once("close", (exitCode) => {
+      if (child === this.#successor?.child) this.#successor = undefined;
       if (child !== this.#child) return;
       if (exitCode === 127) {
         this.#child = undefined;
@@ -186,6 +224,7 @@ export class ToolSession {
   }
 
   #receive(child: Child, text: string): void {
+    if (child === this.#successor?.child) this.#successor.text += text;
     const pending = this.#pending;
     if (child !== this.#child || pending === undefined) return;
     this.#text += text;
@@ -198,7 +237,10 @@ export class ToolSession {
     if (at === undefined) return;
     const answer = this.#text.slice(0, at);
     this.#text = "";
-    if (this.#linesOfProcess >= LINES_PER_PROCESS) this.#retire(child);
+    const limit = (this.#options.isUrgent === true ? 2 : 1) * LINES_PER_PROCESS;
+    if (this.#linesOfProcess >= limit) this.#retire(child);
+    else if (this.#linesOfProcess >= LINES_PER_PROCESS && this.#successor === undefined)
+      this.#idleTimer = setTimeout(() => this.#startSuccessor(), IDLE_MS);
     pending.settle({ kind: "answered", text: answer });
   }
 
