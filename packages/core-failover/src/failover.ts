@@ -7,6 +7,7 @@ import {
 } from "@quorate/contracts";
 import { takeOutcome, emitForeignClaim } from "./apply.ts";
 import { CLAIM_MEMORY_US, type FailoverConfig } from "./config.ts";
+import { takeExtensions } from "./extensions.ts";
 import { capLease, isUneventful, evaluateGrant, takeGrant, type Verdict } from "./grant.ts";
 import { planAddresses } from "./plan-address.ts";
 import { isServiceGone, planFiles } from "./plan-files.ts";
@@ -27,11 +28,12 @@ import {
   FailoverContext,
 } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
-import { count, isEmpty, sortedValues, wakeAt } from "@quorate/core-step";
+import { count, type Extension, isEmpty, sortedValues, wakeAt } from "@quorate/core-step";
 
 export type FailoverInput =
   | { kind: "tick" }
   | { kind: "grant"; grant: GrantMessage }
+  | { kind: "extended"; extensions: readonly Extension<string>[] }
   | { kind: "done"; id: number; outcome: StepOutcome }
   /** A hint that something may have changed. It triggers an inspection and is not trusted by itself. */
   | { kind: "changed"; what: "address"; address: string; change: "added" | "removed" }
@@ -102,6 +104,8 @@ function take(context: FailoverContext, input: FailoverInput): void {
       return;
     case "grant":
       return takeGrant(context, input.grant);
+    case "extended":
+      return takeExtensions(context, input.extensions);
     case "done":
       return takeOutcome(context, input.id, input.outcome, evaluateGrant(state, nowUs));
     case "changed":

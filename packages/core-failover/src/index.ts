@@ -1,4 +1,6 @@
 export { type FailoverConfig, failoverConfigOf } from "./config.ts";
+export type { Extendable, Extension, ExtensionPort } from "@quorate/core-step";
+export { GateExtender, type GateKind } from "./extender.ts";
 export { type FailoverInput, isTakenDown, step } from "./failover.ts";
 export { evaluateGrant } from "./grant.ts";
 export { FailoverLoop, type FailoverDeps } from "./loop.ts";

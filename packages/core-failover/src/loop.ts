@@ -6,6 +6,8 @@ import {
   type ReportMessage,
   type StepRecorder,
 } from "@quorate/contracts";
+import type { ExtensionPort } from "@quorate/core-step";
+import { extendableAddresses } from "./extensions.ts";
 import { type FailoverInput, step } from "./failover.ts";
 import { repeatReportUs } from "./report.ts";
 import type { FailoverEvent, FailoverState } from "./state.ts";
@@ -13,6 +15,8 @@ import type { Step, StepOutcome } from "./step.ts";
 
 export interface FailoverDeps extends LeaseLoopDeps {
   readonly recorder: StepRecorder<FailoverState, StepArguments<FailoverInput>>;
+  /** Absent where no extension thread runs. */
+  readonly extensions?: ExtensionPort<string> | undefined;
   /** Starts a step, and calls `answer` with its outcome or its failure. */
   begin(step: Step, answer: (outcome: StepOutcome) => void): void;
   publish(report: ReportMessage): void;
@@ -57,9 +61,12 @@ export class FailoverLoop {
     if (nowUs >= this.#suspendedCheckUs) {
       this.#suspendedCheckUs = nowUs + SUSPENDED_CHECK_US;
       const jumpUs = this.#deps.suspendedUs();
-      if (jumpUs > 0) this.#step({ kind: "clock-jumped", jumpUs });
+      if (jumpUs > 0) this.#step({ kind: "clock-jumped", jumpUs }, this.#deps.nowUs());
     }
-    this.#step(input);
+    const stepUs = this.#deps.nowUs();
+    const extensions = this.#deps.extensions?.take() ?? [];
+    if (extensions.length > 0) this.#step({ kind: "extended", extensions }, stepUs);
+    this.#step(input, stepUs);
   }
 
   /** Publishes the report again, after the bus has reconnected or when the caller has something to add to it. */
@@ -71,15 +78,16 @@ export class FailoverLoop {
   /** Stops calling the core. The kernel's state is left as it is. */
   stop(): void {
     this.#isStopped = true;
+    this.#deps.extensions?.allow(null);
   }
 
-  #step(input: FailoverInput): void {
-    const nowUs = this.#deps.nowUs();
+  #step(input: FailoverInput, nowUs: number): void {
     const result = this.#deps.recorder.run(this.#state, { input, nowUs }, () =>
       step(this.#state, input, nowUs),
     );
     const isSame = result.state.last === this.#state.last;
     this.#state = result.state;
+    this.#deps.extensions?.allow(extendableAddresses(result.state));
     const events: FailoverEvent[] = [];
     for (const effect of result.effects) {
       if (effect.kind === "event") events.push(effect.event);

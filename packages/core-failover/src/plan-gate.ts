@@ -4,6 +4,7 @@ import {
   type AddressFacts,
   addressKey,
   type FailoverState,
+  type GateFacts,
   guardedIps,
   ipsKey,
   isConfigured,
@@ -20,6 +21,7 @@ export function gateNow(state: FailoverState, nowUs: number): "unknown" | "shut"
   if (isEmpty(state.addresses)) return "shut";
   if (state.gate.tables !== "intact") return "unknown";
   const lapsed = state.gate.open === "open" && nowUs > state.gate.openUntilUs;
+  if (lapsed && nowUs <= state.gate.extendedUntilUs) return "unknown";
   const known = lapsed ? "shut" : state.gate.open;
   // A renewal in flight may already have been committed.
   const operation = state.operations["gate"];
@@ -92,12 +94,16 @@ export function planGate(context: FailoverContext, verdict: Verdict): void {
   confirmClose(context);
   if (isPollDue(context, gate.inspectedAtUs, timing.inspectGateUs))
     orderStep(context, "gate", { kind: "inspect-gate" });
-  if (gate.open === "open") wakeAt(context, gate.openUntilUs + 1);
+  if (gate.open === "open") wakeAt(context, closesByUs(gate) + 1);
+}
+
+function closesByUs({ openUntilUs, extendedUntilUs }: GateFacts): number {
+  return Math.max(openUntilUs, extendedUntilUs);
 }
 
 function noteLapse(context: FailoverContext, verdict: Verdict): void {
   const { gate } = context.state;
-  if (gate.open !== "open" || context.nowUs <= gate.openUntilUs || gate.tables !== "intact") return;
+  if (gate.open !== "open" || context.nowUs <= closesByUs(gate) || gate.tables !== "intact") return;
   gate.open = "shut";
   gate.openAddresses = [];
   const message =

@@ -28,8 +28,10 @@ export interface GateFacts {
   /** The addresses that the tables were loaded for, as `ipsKey` joins them. */
   loadedFor: string;
   open: "unknown" | "shut" | "open";
-  /** The kernel closes the gate by this time, whatever happens to this process. */
+  /** The kernel closes the gate by this time, whatever happens to this process, unless it is extended. */
   openUntilUs: number;
+  /** The latest end that the extension thread has announced. The gate may be open until then. */
+  extendedUntilUs: number;
   openAddresses: string[];
   inspectedAtUs: number | null;
   /** A renewal found nothing to renew, so the tables must be inspected: they are gone, or its permit expired. */
@@ -201,6 +203,7 @@ export function createFailoverState(
       loadedFor: "",
       open: "unknown",
       openUntilUs: 0,
+      extendedUntilUs: 0,
       openAddresses: [],
       inspectedAtUs: null,
       suspect: false,

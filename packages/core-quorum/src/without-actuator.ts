@@ -17,9 +17,8 @@ export function silentActuatorSinceUs(
 }
 
 /**
- * On the master, the reason to remove a node that still votes while no actuator manages its VMs. Their gates have
- * closed, and they can start elsewhere only once the host is out of the view. No node is removed while the master's own
- * actuator is silent too.
+ * On the master, the reason to remove a node that still votes while no actuator manages its VMs. They can start
+ * elsewhere only once the host is out of the view. No node is removed while the master's own actuator is silent too.
  */
 export function removalWithoutActuator(state: QuorumState, node: NodeId): Reason | null {
   const { managesVms, disarmed, report } = state;

@@ -20,4 +20,5 @@ export {
   waitsUntil,
   wakeAt,
 } from "./step-context.ts";
+export type { Extendable, Extension, ExtensionPort } from "./extension.ts";
 export { backOffUs, renewalOf, repeatUs, SECOND_US, type Timing, timingOf } from "./timing.ts";

@@ -39,6 +39,8 @@ function derive(tokenUs: number) {
      * restarting.
      */
     renewUrgentBelowUs: Math.round(tokenUs / 2),
+    /** How long the extension thread leaves a renewal to the main thread. A follower's gates have about 0.4 T left then. */
+    extendAfterUs: Math.round(tokenUs / 10),
     /** The longest time by which the duplicate address probe may delay a takeover. */
     // A neighbour answers within a millisecond or two. The protocol allows T/20.
     probeWaitUs: Math.min(20_000, Math.max(5_000, Math.round(tokenUs / 100))),

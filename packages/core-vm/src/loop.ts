@@ -17,7 +17,7 @@ import type {
 } from "@quorate/contracts";
 import { type Departure, departureOf } from "./departure.ts";
 import { stepVmHost, type VmHostInput } from "./agent/step.ts";
-import type { VmOutcome, VmStep } from "./agent/operations.ts";
+import type { GateOpening, VmOutcome, VmStep } from "./agent/operations.ts";
 import { createVmHostState, type VmHostState } from "./agent/state.ts";
 import { isOffWanted } from "./master/power-device.ts";
 import { Inventory } from "./cluster/inventory.ts";
@@ -25,6 +25,8 @@ import { lacksBody, type RelocatorInput } from "./master/inputs.ts";
 import { stepRelocator } from "./master/relocator.ts";
 import { ClusterReader } from "./readers/cluster-reader.ts";
 import { MasterReader } from "./readers/master-reader.ts";
+import type { ExtensionPort } from "@quorate/core-step";
+import { extendableGates } from "./agent/extensions.ts";
 import { mayAbridgeReport, ReportSender } from "./report-sender.ts";
 import { hostConfigOf, relocatorConfigOf, type VmsSettings } from "./settings.ts";
 import { createRelocatorState, type Fence, type RelocatorState } from "./master/state.ts";
@@ -48,6 +50,8 @@ export interface VmsDeps extends Pick<LeaseLoopDeps, "nowUs" | "suspendedUs"> {
   };
   /** Like `wakeAfter` of the other loops, but each of the two cores has its own timer. */
   wakeAfter(core: "host" | "master", delayUs: number, wake: () => void): void;
+  /** Absent where no extension thread runs. */
+  readonly extensions?: ExtensionPort<GateOpening> | undefined;
   /** Starts a step, and calls `answer` with its outcome or its failure. */
   begin(step: VmStep, answer: (outcome: VmOutcome) => void): void;
   /** Adds what the shell knows about the host. `sequence` must stay the last key. */
@@ -219,18 +223,21 @@ export class VmsLoop {
       this.#suspendedCheckUs = nowUs + SUSPENDED_CHECK_US;
       // Leases are measured on a clock that stops during a suspend, so all are voided before any other input is
       // handled.
-      if (this.#deps.suspendedUs() > 0) this.#stepHost({ kind: "clock-jumped" });
+      if (this.#deps.suspendedUs() > 0) this.#stepHost({ kind: "clock-jumped" }, this.#deps.nowUs());
     }
-    this.#stepHost(input);
+    const stepUs = this.#deps.nowUs();
+    const extensions = this.#deps.extensions?.take() ?? [];
+    if (extensions.length > 0) this.#stepHost({ kind: "extended", extensions }, stepUs);
+    this.#stepHost(input, stepUs);
   }
 
-  #stepHost(input: VmHostInput): void {
-    const nowUs = this.#deps.nowUs();
+  #stepHost(input: VmHostInput, nowUs: number): void {
     const result = this.#deps.recorders.host.run(this.#host, { input, nowUs }, () =>
       stepVmHost(this.#host, input, nowUs),
     );
     const clean = this.#host.cleanUnderTerm;
     this.#host = result.state;
+    this.#deps.extensions?.allow(extendableGates(result.state, nowUs));
     if (result.state.cleanUnderTerm !== clean) this.#deps.reportChanged();
     for (const effect of result.effects) {
       if (effect.kind === "step") {
@@ -308,6 +315,7 @@ export class VmsLoop {
   /** Stops calling the cores. Running VMs are not touched. */
   stop(): void {
     this.#stopped = true;
+    this.#deps.extensions?.allow(null);
     this.#notifyRelocated(Number.POSITIVE_INFINITY);
   }
 

@@ -5,6 +5,7 @@ export { NO_ROUTING_CHANGES, type Routing } from "./routing/routing.ts";
 export { createRealRouting } from "./routing/real-routing.ts";
 export type { Gate, GateVip } from "./gate/gate.ts";
 export type { FilterAnswer, FilterReading, KernelFilter, NewPermit } from "./gate/kernel-filter.ts";
+export type { GateElements, OnRenewed } from "./gate/nft-extension.ts";
 export { LeaseGate } from "./gate/lease-gate.ts";
 export { createRealGate } from "./gate/real-gate.ts";
 export type { Announcer } from "./announcer/announcer.ts";

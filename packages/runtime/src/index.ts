@@ -22,6 +22,7 @@ export { installedVersion, QUORATE_VERSION } from "./version.ts";
 
 // The bus: the connection to the local nats-server, its credentials, and events.
 export { Bus, type BusSubscription } from "./bus/bus.ts";
+export { type BusAccess, followGrants } from "./bus/follow-grants.ts";
 export type { Answer } from "./bus/requests.ts";
 export { BusCredentialsSchema, readBusCredentials } from "./bus/credentials.ts";
 export { breakRoute } from "./bus/break-route.ts";

@@ -39,6 +39,11 @@ export type FaultKind =
   | ({ kind: "crash"; downUs: number } & Target)
   /** Sends SIGSTOP, and SIGCONT after `forUs`. */
   | ({ kind: "pause"; forUs: number } & Target)
+  /**
+   * Blocks the actuator's main thread, while its extension thread goes on. With `isHarmless`, LIVENESS is violated if the
+   * host stops serving a VM or the address.
+   */
+  | { kind: "stall"; node: NodeRef; forUs: number; isHarmless?: true }
   /** Every input takes `eachUs` longer to handle. */
   | ({ kind: "slow"; forUs: number; eachUs: number } & Target)
   /**

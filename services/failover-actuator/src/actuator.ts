@@ -83,6 +83,7 @@ export class Actuator {
       nowUs: options.nowUs,
       wakeAfter: (delayUs, wake) => this.#clock.wakeAfter(delayUs, wake),
       suspendedUs: options.kernelPauseUs,
+      extensions: drivers.extensionThread?.address,
       begin: (step, answer) => {
         const work = executeStep(step, deps).then(answer);
         this.#inFlight.add(work);

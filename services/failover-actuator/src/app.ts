@@ -1,4 +1,4 @@
-import { QuorateError, ROUTES_FEATURE, type Reason } from "@quorate/contracts";
+import { QuorateError, ROUTES_FEATURE, type Reason, type ReportMessage } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { decodeText, encodeText, hostConfig } from "@quorate/corosync-conf";
 import { type FailoverEvent, warmUpTakeOvers } from "@quorate/core-failover";
@@ -84,9 +84,15 @@ export async function startFailoverActuator(
     relocate: (term) => vmController.relocated(term),
     onReason: (reason) => decisions?.record({ reason }),
     onTimerFired: (dueUs) => stalls.onTimerFired(dueUs),
-    publishReport: (report) => void bus.publishLocal("report", vmController.withVms(report)),
+    publishReport: (report) => void bus.publishLocal("report", complete(report)),
     publishEvent,
   });
+  const { extensionThread } = drivers;
+  function complete(report: ReportMessage): ReportMessage {
+    const whole = vmController.withVms(report);
+    if (extensionThread === undefined) return whole;
+    return { ...whole, guarantees: [...whole.guarantees, ...extensionThread.guarantees] };
+  }
   function publishEvent(event: FailoverEvent): void {
     meter(event);
     events.publish("failover", event.name, eventBody(event));
@@ -119,6 +125,7 @@ export async function startFailoverActuator(
     if (isRelevant) components?.offers.own.linksChanged();
     if (event.kind !== "address") components?.running.onLinksChanged({ mayBeNewBridge: isRelevant });
   });
+  lifecycle.onStop("extension thread", async () => await extensionThread?.close());
   lifecycle.onStop("machines", async () => {
     unlisten();
     await vmController.close();
@@ -151,7 +158,7 @@ export async function startFailoverActuator(
   });
   bus.serve("failover-actuator", "status", () => {
     const { report } = actuator.loop;
-    if (report !== null) return { report: vmController.withVms(report), features: [ROUTES_FEATURE] };
+    if (report !== null) return { report: complete(report), features: [ROUTES_FEATURE] };
     throw new QuorateError(
       "REQUEST_TIMEOUT",
       "The failover-actuator has just started and cannot answer yet.",
@@ -178,6 +185,11 @@ export async function startFailoverActuator(
   // recurs and is reported when the address is needed.
   await Promise.allSettled(config.clusterIps.map((ip) => drivers.address.prepare(ip)));
   await actuator.findLeftoverRoutes();
+  // Loading the thread takes CPU time that the first renewal must not wait for.
+  extensionThread?.start(
+    { credentials: context.credentials, clusterName: config.clusterName, nodeId },
+    logger,
+  );
   const health = serveHealth(context, {
     metrics,
     readiness: () => readiness(bus, actuator),

@@ -26,11 +26,13 @@ import type {
   Watchdog,
 } from "@quorate/host";
 import type { FirmwareDisk, StartGuard } from "@quorate/host/resources";
+import type { ExtensionThread } from "./extension/thread.ts";
 
 /** Factories for the VM drivers, which are created only on hosts with VM management. */
 export interface VmDrivers {
   hypervisor(config: VmsConfig): Hypervisor;
   gate(): VmGate;
+  extensions?: ExtensionThread["vms"];
   firmwareDisk(): FirmwareDisk;
   startGuard(): StartGuard;
   powerDevice(config: PowerDeviceConfig): PowerDevice;
@@ -52,6 +54,8 @@ export interface ServiceDrivers {
 /** All the system tools that this service uses. */
 export interface Drivers {
   gate: Gate;
+  /** Only the gates of a real kernel have one. */
+  extensionThread?: ExtensionThread;
   address: Address;
   routing: Routing;
   carrier: Carrier;

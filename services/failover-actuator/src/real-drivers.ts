@@ -28,6 +28,7 @@ import {
 import { FirmwareDisk, StartGuard } from "@quorate/host/resources";
 import { monotonicUs } from "@quorate/runtime";
 import type { Drivers } from "./drivers.ts";
+import { ExtensionThread } from "./extension/thread.ts";
 
 export interface RealDriversOptions {
   nodeId: number;
@@ -38,12 +39,17 @@ export interface RealDriversOptions {
 /**
  * Creates the drivers for this host's kernel, files and service manager. `vmGate` is a warmed-up VM gate to use first.
  */
-export function createRealDrivers(options: RealDriversOptions, vmGate?: VmGate): Drivers {
+export function createRealDrivers(
+  options: RealDriversOptions,
+  extensionThread = new ExtensionThread(),
+  vmGate?: VmGate,
+): Drivers {
   const context: HostContext = { nowUs: monotonicUs };
   const ipTool = createIpTool(context);
   let ready = vmGate;
   return {
-    gate: createRealGate(context),
+    gate: createRealGate(context, extensionThread.address.gateOptions),
+    extensionThread,
     address: createRealAddress(ipTool),
     routing: createRealRouting(context),
     carrier: createRealCarrier(ipTool),
@@ -54,10 +60,11 @@ export function createRealDrivers(options: RealDriversOptions, vmGate?: VmGate):
     vm: {
       hypervisor: ({ hypervisor }) => createRealHypervisor(context, { uri: hypervisor }),
       gate: () => {
-        const gate = ready ?? createRealVmGate(context);
+        const gate = ready ?? createRealVmGate(context, extensionThread.vms.gateOptions);
         ready = undefined;
         return gate;
       },
+      extensions: extensionThread.vms,
       powerDevice: (config) => createFenceAgent(context, config),
       firmwareDisk: () => new FirmwareDisk(context),
       startGuard: () => new StartGuard(context, options),
@@ -82,8 +89,12 @@ export async function createReadyDrivers(
   options: RealDriversOptions,
   config: ClusterConfig,
 ): Promise<Drivers> {
-  const vmGate = config.machines === undefined ? undefined : createRealVmGate({ nowUs: monotonicUs });
-  const drivers = createRealDrivers(options, vmGate);
+  const thread = new ExtensionThread();
+  const vmGate =
+    config.machines === undefined
+      ? undefined
+      : createRealVmGate({ nowUs: monotonicUs }, thread.vms.gateOptions);
+  const drivers = createRealDrivers(options, thread, vmGate);
   // A failure is ignored here, because it recurs and is reported when the tool is needed.
   await Promise.allSettled([
     drivers.gate.warmUp(),

@@ -178,6 +178,8 @@ export const GrantMessageSchema = z.object({
   reason: ReasonSchema,
 });
 export type GrantMessage = z.infer<typeof GrantMessageSchema>;
+/** The fields of a grant that define its two leases. */
+export type GrantLeases = Omit<GrantMessage, "standing" | "disarmed" | "proveOff" | "reason">;
 
 /**
  * From the failover-actuator to all local services: the host's actual state. It is sent on every change, in step with

@@ -235,6 +235,11 @@ export const FAILOVER_DECISIONS = {
     rule: "After a minute without a failure of the managed service the node can serve again.",
     otherwise: "If the service had failed again, the node would still be unable to serve.",
   },
+  GATE_EXTENDED: {
+    weight: "notable",
+    rule: "While the failover-actuator is held up, a second thread keeps open gates open for as long as this host has its lease.",
+    otherwise: "Without that thread, the gates would have closed until the failover-actuator went on.",
+  },
   GATE_LATE: {
     weight: "notable",
     rule: "The kernel refuses to keep the cluster address open if the renewal comes too late. It is tried again at once.",

@@ -59,7 +59,7 @@ export function noteLapses(context: VmContext): void {
  * master's confirmation of the placement, for the instance of that placement, with the record on disk and all older
  * connections reset. The target of a live migration may read its storage before it has a record.
  */
-function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening {
+export function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening {
   const { vm, record, instance } = facts;
   const closed = { vm, network: false, storage: false };
   if (wantsEndless(state, facts)) return { vm, network: true, storage: true, endless: true };

@@ -11,13 +11,14 @@ import {
   type VmAssignment,
 } from "@quorate/contracts";
 import { takeVmOutcome } from "./apply.ts";
+import { takeExtensions } from "./extensions.ts";
 import { planInspection } from "./inspection.ts";
 import { planInstances } from "./instances.ts";
 import { noteLapses, planGates } from "./gates.ts";
 import type { GuestEvent } from "./guest-facts.ts";
 import { planHealth, takeGuestEvent } from "./guest-health.ts";
 import { cleanUnderTerm, planReport } from "./report.ts";
-import type { VmOutcome } from "./operations.ts";
+import type { GateOpening, VmOutcome } from "./operations.ts";
 import {
   copyHostState,
   ENDLESS_US,
@@ -43,7 +44,7 @@ import {
   shorterGuarantee,
   samePlacement,
 } from "../placement.ts";
-import { forgetOldFailures, StepContext, count, wakeAt } from "@quorate/core-step";
+import { type Extension, forgetOldFailures, StepContext, count, wakeAt } from "@quorate/core-step";
 import { retainedIncomingOrders, takeProgress } from "./migration.ts";
 
 /**
@@ -63,6 +64,7 @@ interface Definition {
 export type VmHostInput =
   | { kind: "tick" }
   | { kind: "grant"; grant: VmGrant }
+  | { kind: "extended"; extensions: readonly Extension<GateOpening>[] }
   | { kind: "statement"; assignment: VmAssignment }
   | { kind: "statement-unchanged"; assignment: UnchangedAssignment }
   /** Another host needs this one's report now. */
@@ -110,7 +112,8 @@ export function stepVmHost(
   nowUs: number,
 ): StepResult<VmHostState, VmHostEffect> {
   const context: VmContext = new StepContext(copyHostState(before), nowUs);
-  noteLapses(context);
+  // A lease or a gate that was extended in time has not lapsed, however late the core learns of it.
+  if (input.kind !== "extended") noteLapses(context);
   take(context, input);
   noteLapses(context);
   endLeaving(context);
@@ -135,6 +138,8 @@ function take(context: VmContext, input: VmHostInput): void {
       return;
     case "grant":
       return takeGrant(context, input.grant);
+    case "extended":
+      return takeExtensions(context, input.extensions);
     case "statement":
       return takeAssignment(context, input.assignment);
     case "statement-unchanged":

@@ -23,6 +23,8 @@ export interface LeaseGateOptions {
   beforeCommit?(): Promise<void> | void;
   /** The start of the permit numbering; random by default. The simulator sets it to make its runs repeatable. */
   readonly firstPermit?: number;
+  /** The latest lease end that the extension thread has announced (ADR 75). */
+  extendedUntilUs?(): number;
 }
 
 /** Replaces nft's own error message, which would quote the whole transaction. */
@@ -65,6 +67,7 @@ export class LeaseRule<Gated, Opening, Reading extends { readonly differences: r
   readonly #stillOpen: (reading: Reading, names?: readonly string[]) => string | undefined;
   readonly #tickUs: number;
   readonly #beforeCommit: () => Promise<void> | void;
+  readonly #extendedUntilUs: () => number;
   #gated: Gated | undefined;
   /**
    * Starts at random, to avoid reusing a permit number of a previous process. If it collides anyway, adding the permit
@@ -92,6 +95,7 @@ export class LeaseRule<Gated, Opening, Reading extends { readonly differences: r
     this.#stillOpen = stillOpen;
     this.#tickUs = options.tickUs ?? KERNEL_TICK_US;
     this.#beforeCommit = options.beforeCommit ?? ((): void => {});
+    this.#extendedUntilUs = options.extendedUntilUs ?? (() => 0);
     this.#permitNumber = options.firstPermit ?? randomInt(1, 0x7fff_ffff);
   }
 
@@ -247,7 +251,8 @@ export class LeaseRule<Gated, Opening, Reading extends { readonly differences: r
         : null;
     const committed = await this.#filter.commit(permit.number, openings, timeoutMs, next);
     const acknowledgedUs = this.#context.nowUs();
-    if (acknowledgedUs >= request.leaseEndUs) {
+    // If the lease has gone on while this thread was held up, there is nothing to close, and the next renewal follows at once.
+    if (acknowledgedUs >= request.leaseEndUs && acknowledgedUs >= this.#extendedUntilUs()) {
       this.#lateAcknowledgements += 1;
       await this.#closeNow(request.closeIfLate);
       return refused(

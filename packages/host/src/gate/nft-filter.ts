@@ -3,6 +3,7 @@ import type { HostContext } from "../tools/host-context.ts";
 import { normaliseAddress } from "@quorate/contracts/addresses";
 import type { GateVip } from "./gate.ts";
 import type { FilterAnswer, FilterReading, KernelFilter, NewPermit } from "./kernel-filter.ts";
+import type { GateElements, OnRenewed } from "./nft-extension.ts";
 import { parseTableListing, type TableListing } from "./nft-listing.ts";
 import {
   checkVips,
@@ -22,8 +23,10 @@ export class NftFilter implements KernelFilter {
   readonly #nft: NftTool;
   #vips: readonly GateVip[] = [];
   readonly #verifier: TableVerifier<TableFamily>;
+  readonly #onRenewed: OnRenewed<string> | undefined;
 
-  constructor(context: HostContext, answerTimeoutMs: number) {
+  constructor(context: HostContext, answerTimeoutMs: number, onRenewed?: OnRenewed<string>) {
+    this.#onRenewed = onRenewed;
     this.#nft = new NftTool(context, answerTimeoutMs);
     this.#verifier = new TableVerifier(this.#nft, "quorate", expectedTable);
   }
@@ -64,7 +67,7 @@ export class NftFilter implements KernelFilter {
     return this.#nft.transact([createPermit(permit)]);
   }
 
-  commit(
+  async commit(
     permitNumber: number,
     vips: readonly GateVip[],
     timeoutMs: number,
@@ -78,7 +81,10 @@ export class NftFilter implements KernelFilter {
         .map((vip) => `${vip.address} timeout ${timeoutMs}ms`);
       if (elements.length > 0) lines.push(`add element ${table} quorate lease { ${elements.join(", ")} }`);
     }
-    return this.#nft.transact(lines);
+    const answer = await this.#nft.transact(lines);
+    if (answer.kind === "done")
+      this.#onRenewed?.((addresses) => elementsOf(vips.filter(({ address }) => addresses.includes(address))));
+    return answer;
   }
 
   closeGate(): Promise<FilterAnswer> {
@@ -185,6 +191,14 @@ export class NftFilter implements KernelFilter {
   #configuredNotation(address: string): string {
     return this.#vips.find((vip) => normaliseAddress(vip.address) === address)?.address ?? address;
   }
+}
+
+function elementsOf(vips: readonly GateVip[]): GateElements {
+  const sets = TABLES.map((table) => ({
+    set: `${table} quorate lease`,
+    keys: vips.filter((vip) => leaseTables(vip.family).includes(table)).map(({ address }) => address),
+  }));
+  return { permitSet: "arp quorate permit", sets };
 }
 
 function createPermit({ number, timeoutMs }: NewPermit): string {

@@ -1,6 +1,7 @@
 import type { QuorateError } from "@quorate/contracts";
 import type { FilterAnswer, NewPermit } from "../gate/kernel-filter.ts";
 import { isVmUser } from "../definition/vm-number.ts";
+import type { GateElements, OnRenewed } from "../gate/nft-extension.ts";
 import { type ListedElement, splitListing } from "../gate/nft-listing.ts";
 import { NftTool } from "../gate/nft-tool.ts";
 import { TableVerifier } from "../gate/table-verifier.ts";
@@ -46,6 +47,7 @@ import {
   splitLibvirtUser,
 } from "./network-ruleset.ts";
 import { PortHooks } from "./port-hooks.ts";
+import type { VmOpening } from "./vm-gate.ts";
 
 const FLUSH_ALL = ["flush set bridge quorate_machines tap", "flush set inet quorate_machines user"];
 /**
@@ -69,8 +71,10 @@ export class NftVmFilter implements VmFilter {
   #found: VmReading["open"] | null = null;
   #isDamaged = false;
   readonly #verifiers: Readonly<Record<TableVersion, TableVerifier<VmTable>>>;
+  readonly #onRenewed: OnRenewed<VmOpening> | undefined;
 
-  constructor(context: HostContext, answerTimeoutMs: number) {
+  constructor(context: HostContext, answerTimeoutMs: number, onRenewed?: OnRenewed<VmOpening>) {
+    this.#onRenewed = onRenewed;
     this.#nft = new NftTool(context, answerTimeoutMs);
     this.#hooks = new PortHooks(context, this.#nft);
     const verifierFor = (version: TableVersion) =>
@@ -155,7 +159,7 @@ export class NftVmFilter implements VmFilter {
     return this.#nft.transact([createPermit(permit)]);
   }
 
-  commit(
+  async commit(
     permitNumber: number,
     openings: readonly SelectedOpening[],
     timeoutMs: number,
@@ -170,8 +174,12 @@ export class NftVmFilter implements VmFilter {
         ...this.#hooks.open(taps, timeout),
       ];
     };
-    return this.#nft.transact([
+    const leased = openings.filter(({ endless }) => !endless);
+    const hooked = this.#hooks.elements(leased.flatMap(({ gatedVm }) => tapsOf(gatedVm)));
+    const answer = await this.#nft.transact([
       `delete element bridge quorate_machines permit { ${permitNumber} }`,
+      // An extension in flight would give an end to an opening that has just become endless.
+      ...(leased.length < openings.length ? [REVOKE_PERMITS] : []),
       ...(next === null ? [] : [createPermit(next)]),
       ...FLUSH_ALL,
       ...this.#hooks.flush(),
@@ -179,6 +187,8 @@ export class NftVmFilter implements VmFilter {
       ...open(true, `${ENDLESS_DAYS}d`),
       ...this.#allowUnmanaged(),
     ]);
+    if (answer.kind === "done") this.#onRenewed?.((wanted) => elementsOf(wanted, leased, hooked));
+    return answer;
   }
 
   closeGate(vmNames?: readonly string[]): Promise<FilterAnswer> {
@@ -280,6 +290,27 @@ export class NftVmFilter implements VmFilter {
       ? undefined
       : { ...splitLibvirtUser(content.lines.join("\n")), sets: content.sets };
   }
+}
+
+/** Returns the elements of the `wanted` openings, as far as a renewal has added them. */
+function elementsOf(
+  wanted: readonly VmOpening[],
+  renewed: readonly SelectedOpening[],
+  hooked: GateElements["sets"][number],
+): GateElements {
+  const byName = new Map(wanted.map((opening) => [opening.vm, opening]));
+  const vmsWith = (part: "network" | "storage") =>
+    renewed.filter((each) => each[part] && byName.get(each.gatedVm.vm)?.[part]).map(({ gatedVm }) => gatedVm);
+  const taps = quoted(vmsWith("network").flatMap(tapsOf));
+  const withStorage = vmsWith("storage");
+  return {
+    permitSet: "bridge quorate_machines permit",
+    sets: [
+      { set: "bridge quorate_machines tap", keys: [...taps, ...quoted(withStorage.map(storageLinkOf))] },
+      { set: "inet quorate_machines user", keys: withStorage.map(userOf) },
+      { set: hooked.set, keys: hooked.keys.filter((tap) => taps.includes(tap)) },
+    ],
+  };
 }
 
 function createPermit({ number, timeoutMs }: NewPermit): string {

@@ -98,6 +98,11 @@ export class PortHooks {
     return elements.length === 0 ? [] : [`add element ${TABLE} tap { ${elements.join(", ")} }`];
   }
 
+  /** The elements that `open` adds for these taps at present. */
+  elements(taps: readonly string[]): { set: string; keys: string[] } {
+    return { set: `${TABLE} tap`, keys: this.#among(taps) };
+  }
+
   /** nft cannot delete an element that may have expired, so it is added first. */
   close(taps: readonly string[]): string[] {
     const elements = this.#among(taps);

@@ -15,7 +15,10 @@ test("the address and the VM fail over when the master loses its power", {
     if (task.result?.state === "fail") process.stderr.write(`${product.logTails()}\n`);
     await product.down();
   });
-  await product.converged();
+  const { master } = await product.converged();
+  await product.until(master, ({ guarantees }) =>
+    guarantees.some(({ name, inForce }) => name === "extension thread" && inForce),
+  );
   const timeline: string[] = [];
   const result = await runDrill(product.lab, (line) => timeline.push(line));
   expect(drillSucceeded(result), timeline.join("\n")).toBe(true);

@@ -8,7 +8,7 @@ export interface ConnectionOptions {
   credentials: BusCredentials;
   /** The name under which this process appears in the server's monitoring. */
   name: string;
-  logger: Logger;
+  logger: Pick<Logger, "info" | "warn">;
   counters: BusCounters;
   /** Called for each new client, which has no subscriptions yet. */
   onClient(client: NatsConnection): void;

@@ -9,6 +9,7 @@ import { narrow } from "./narrow/index.ts";
 import { olderHosts } from "./older-hosts.ts";
 import { relocateAfter } from "./relocate-after.ts";
 import { slowSteps } from "./slow-steps.ts";
+import { stalls } from "./stalls.ts";
 import { storageGenerators } from "./storage.ts";
 import { twoHosts } from "./two-hosts.ts";
 import { witness } from "./witness.ts";
@@ -27,6 +28,7 @@ export const GENERATORS: readonly Generator[] = [
   ...olderHosts,
   ...mixedVersions,
   ...commandGenerators,
+  ...stalls,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

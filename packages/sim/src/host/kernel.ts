@@ -123,6 +123,15 @@ export class Kernel {
     return { kind: "done" };
   }
 
+  /** Fails as a whole unless the permit is valid and the gate is open. */
+  extend(permitNumber: number, timeoutMs: number): boolean {
+    if (!this.isPermitValid(permitNumber) || this.remainingUs === 0) return false;
+    this.permits.delete(permitNumber);
+    this.leaseUntilUs = this.untilUs(timeoutMs);
+    this.deps.changed();
+    return true;
+  }
+
   closeGates(): FilterAnswer {
     if (this.guardedAddresses === null) return NO_ENTRY;
     this.leaseUntilUs = Number.NEGATIVE_INFINITY;

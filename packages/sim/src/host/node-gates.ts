@@ -43,6 +43,15 @@ export class NodeGates {
     this.newest = null;
   }
 
+  /** Applies a grant that the actuator's main thread learns of through the extension thread. */
+  onExtension({ stampUs, term, leaseEndUs }: { stampUs: number; term: number; leaseEndUs: number }): void {
+    const { newest } = this;
+    this.grantedUntilUs = Math.max(this.grantedUntilUs, leaseEndUs);
+    if (newest !== null && stampUs <= newest.stampUs) return;
+    this.newest = { term, generation: newest?.term === term ? newest.generation : 0, stampUs };
+    this.openUntilUs = leaseEndUs;
+  }
+
   /**
    * Applies a grant as the actuator would, with `tokenUs` as its token. Stale, replayed and superseded grants are
    * ignored. Returns whether the gates were opened or renewed.

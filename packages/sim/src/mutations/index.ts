@@ -1,5 +1,6 @@
 import { COMMAND_GUARDS } from "./commands.ts";
 import { DISKS } from "./disks.ts";
+import { EXTENSION_GUARDS } from "./extensions.ts";
 import { GATES } from "./gates.ts";
 import { HEARTBEATS } from "./heartbeats.ts";
 import { VM_GUARDS } from "./vms.ts";
@@ -25,6 +26,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...VIEWS,
   ...CONFIG_STORE_GUARDS,
   ...GATES,
+  ...EXTENSION_GUARDS,
   ...HEARTBEATS,
   ...REACH,
   ...DISKS,

@@ -1,4 +1,4 @@
-/** The test worlds of the cluster's records and of unchanged messages. A package does not export its tests, so they are imported by path. */
+/** The test worlds of the cluster's records, and the scripted cases. A package does not export its tests, so they are imported by path. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Random } from "../random.ts";
@@ -10,11 +10,15 @@ type RecordsSchedule = {
 type Cases = { CASES: Record<string, () => boolean> };
 
 const RECORDS_SCHEDULE = "packages/core-config/test/records-schedule.ts";
-const CASES_DIRECTORY = "packages/core-vm/test/support";
+const CASE_FILES: Record<string, string> = {
+  "message-cases": "packages/core-vm/test/support/message-cases.ts",
+  "record-cases": "packages/core-vm/test/support/record-cases.ts",
+  "extension-cases": "packages/core-failover/test/extension-cases.ts",
+};
 const RECORDS_STEPS = 400;
 
 export function isSmallWorld(name: string): boolean {
-  return ["records", "records-witness", "message-cases", "record-cases"].includes(name);
+  return ["records", "records-witness", ...Object.keys(CASE_FILES)].includes(name);
 }
 
 const load = (file: string): Promise<unknown> => import(pathToFileURL(join(ROOT, file)).href);
@@ -23,9 +27,10 @@ export async function runSmallWorld(
   seed: number,
   name: string,
 ): Promise<{ invariant: string; message: string; atUs: number } | null> {
-  if (name.endsWith("-cases")) {
+  const casesFile = CASE_FILES[name];
+  if (casesFile !== undefined) {
     // The seed is the number of the case, counted from 1.
-    const { CASES } = (await load(`${CASES_DIRECTORY}/${name}.ts`)) as Cases;
+    const { CASES } = (await load(casesFile)) as Cases;
     const [rule, holds] = Object.entries(CASES)[seed - 1] ?? [];
     return rule === undefined || holds?.() === true ? null : { invariant: "CASE", message: rule, atUs: 0 };
   }

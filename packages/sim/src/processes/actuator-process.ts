@@ -17,6 +17,7 @@ import {
 } from "@quorate/core-failover";
 import type { Departure } from "@quorate/core-vm";
 import { LeaseGate } from "@quorate/host";
+import { ExtensionChecker } from "../checkers/extension-checker.ts";
 import { CLUSTER_IP, configOf } from "../world/config.ts";
 import type { Host } from "../host/host.ts";
 import { SimulatedFilter } from "../host/kernel.ts";
@@ -25,6 +26,7 @@ import { VmActor } from "../vm/actor.ts";
 import type { HypervisorWorld } from "../vm/hypervisor.ts";
 import { otherNameOf } from "../vm/storage.ts";
 import { executeStep, type StepWorld } from "./actuator-steps.ts";
+import { ExtensionThread } from "./extension-thread.ts";
 import { LoopProcess } from "./loop-process.ts";
 
 const CAPACITY = { memoryMib: 8192, vcpus: 16 };
@@ -42,6 +44,8 @@ export class ActuatorProcess extends LoopProcess {
   private loop: FailoverLoop | null = null;
   /** Null in a run without VMs. */
   private actor: VmActor | null = null;
+  private readonly extensionChecker: ExtensionChecker;
+  private readonly thread: ExtensionThread;
   private configText = "";
   /** The lost networks that were last reported to the VM core. */
   private networksGone = "";
@@ -56,6 +60,28 @@ export class ActuatorProcess extends LoopProcess {
     this.world = world;
     this.peer = peer;
     this.findRecords = findRecords;
+    this.extensionChecker = new ExtensionChecker(host, world, {
+      address: () => this.state,
+      vms: () => this.actor?.loop.host ?? null,
+    });
+    this.thread = new ExtensionThread(host, this.extensionChecker);
+  }
+
+  /** Blocks the main thread alone. */
+  stall(forUs: number, isHarmless = false): void {
+    this.thread.isInForce = true;
+    if (isHarmless) this.extensionChecker.expectNoBreak(forUs + this.host.world.tokenUs);
+    super.pause(forUs);
+  }
+
+  override pause(forUs: number): void {
+    super.pause(forUs);
+    if (this.thread.isInForce) this.thread.pause(forUs);
+  }
+
+  override clearFaults(): void {
+    super.clearFaults();
+    if (this.thread.isInForce) this.thread.clearFaults();
   }
 
   get state(): Readonly<FailoverState> | null {
@@ -67,6 +93,8 @@ export class ActuatorProcess extends LoopProcess {
     this.configText = host.disk.revision.text;
     this.networksGone = "";
     host.nodeGates.forgetGrants();
+    this.thread.start();
+    const { address, vms } = this.thread;
     this.gate = new LeaseGate(
       { nowUs: () => host.localUs() },
       new SimulatedFilter(host.kernel, {
@@ -77,11 +105,15 @@ export class ActuatorProcess extends LoopProcess {
             host.world.drainMicrotasks();
           }),
       }),
-      { firstPermit: host.random("actuator").between(1, 2 ** 30) },
+      {
+        firstPermit: host.random("actuator").between(1, 2 ** 30),
+        extendedUntilUs: () => address.extendedUntilUs,
+      },
     );
     const state = createFailoverState(this.read(this.configText), host.localUs(), host.runDirectory.closed);
     this.loop = new FailoverLoop(state, {
       ...this.loopWorld(),
+      extensions: address,
       recorder: host.world.recorderOf("failover-actuator", host.id),
       begin: (step, answer) => executeStep(this, step, this.asInput(answer)),
       publish: (plain) => {
@@ -96,12 +128,13 @@ export class ActuatorProcess extends LoopProcess {
     host.bus.join(this.name);
     this.loop.input({ kind: "changed", what: "everything" });
     if (host.vmKernel === null) return;
-    this.actor = new VmActor(this, host.vmKernel, this.loopWorld(), this.world);
+    this.actor = new VmActor(this, host.vmKernel, { ...this.loopWorld(), extensions: vms }, this.world);
     this.actor.loop.onCapacity(CAPACITY);
     if (host.storageGone !== null) this.storageChanged();
   }
 
   protected override onEnd(): void {
+    this.thread.kill();
     this.loop = null;
     this.gate = null;
     this.actor = null;
@@ -110,6 +143,7 @@ export class ActuatorProcess extends LoopProcess {
   }
 
   grant(grant: GrantMessage): void {
+    this.thread.grant(grant);
     this.deliver(() => {
       const { loop } = this;
       if (loop === null) return;

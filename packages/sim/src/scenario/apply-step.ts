@@ -48,6 +48,7 @@ export function doStep(world: World, { node, nodes }: StepTargets, step: ScriptS
     case "switch-down":
     case "foreign-claim":
       return fault({ kind: step.do, forUs });
+    case "stall":
     case "suspend-host":
     case "disk-full":
     case "no-carrier":

@@ -55,6 +55,7 @@ const stepSchema = z.discriminatedUnion(
       strike: z.enum(["crash", "pause"]),
       ...lasting,
     }),
+    defineStep("stall", { node, ...lasting }),
     defineStep("suspend-host", { node, ...lasting }),
     defineStep("cut", {
       node,

@@ -27,6 +27,7 @@ const SENTENCES: { [Name in keyof Steps]: (parts: SentenceParts, step: Steps[Nam
   crash: ({ name, span }, { process }) =>
     `${processesOf(process)} of ${name} killed (SIGKILL), and started again after ${span}.`,
   pause: ({ name, span }, { process }) => `${processesOf(process)} of ${name} frozen (SIGSTOP) for ${span}.`,
+  stall: ({ name, span }) => `The main thread of the actuator of ${name} is blocked for ${span}.`,
   slow: ({ name, span }, { process, each }) =>
     `${processesOf(process)} of ${name} slow for ${span}: ${formatDuration(each)} more for each input.`,
   trap: ({ name, span }, { process, strike: applyStep, side, effect }) => {

@@ -54,7 +54,7 @@ export class VmActor {
   constructor(
     actuator: Actuator,
     kernel: VmKernel,
-    loopWorld: Pick<VmsDeps, "nowUs" | "suspendedUs">,
+    loopWorld: Pick<VmsDeps, "nowUs" | "suspendedUs" | "extensions">,
     world: HypervisorWorld,
   ) {
     const { host } = actuator;
@@ -111,7 +111,7 @@ export class VmActor {
     if (adopted !== before && assignment !== null) this.world.vmChecker?.noteAccepted(this.host, assignment);
   }
 
-  private vmsWorld(loopWorld: Pick<VmsDeps, "nowUs" | "suspendedUs">): VmsDeps {
+  private vmsWorld(loopWorld: Pick<VmsDeps, "nowUs" | "suspendedUs" | "extensions">): VmsDeps {
     const { host, actuator } = this;
     const { incarnation } = actuator;
     const wakes = { host: 0, master: 0 };

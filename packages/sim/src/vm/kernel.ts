@@ -73,10 +73,26 @@ export class VmKernel {
     const untilUs = this.permits.get(number);
     if (untilUs === undefined || this.deps.localUs() >= untilUs) return false;
     this.permits.delete(number);
+    if (open.some(({ endless }) => endless === true)) this.permits.clear();
     this.gates.clear();
     const endUs = this.deps.localUs() + timeoutUs + this.deps.tickUs();
     for (const { vm, network, storage, endless } of open) {
       this.gates.set(vm, { network, storage, untilUs: endless === true ? endUs + CENTURY_US : endUs });
+      this.deps.opened(vm);
+    }
+    return true;
+  }
+
+  /** Fails as a whole unless the permit is valid and all of these gates are open. */
+  extend(number: number, openings: readonly GateOpening[], timeoutUs: number): boolean {
+    const nowUs = this.deps.localUs();
+    const isClosed = ({ vm, network, storage }: GateOpening) =>
+      (network && !this.isOpen(vm, "network")) || (storage && !this.isOpen(vm, "storage"));
+    if (nowUs >= (this.permits.get(number) ?? nowUs) || openings.some(isClosed)) return false;
+    this.permits.delete(number);
+    const untilUs = nowUs + timeoutUs + this.deps.tickUs();
+    for (const { vm, network, storage } of openings) {
+      this.gates.set(vm, { network, storage, untilUs });
       this.deps.opened(vm);
     }
     return true;

@@ -22,6 +22,8 @@ export function applyFault(world: World, action: FaultKind): boolean {
       return onProcesses(world, action, (host, name) => host.restart([name], action.downUs));
     case "pause":
       return onProcesses(world, action, (host, name) => host.process(name).pause(action.forUs));
+    case "stall":
+      return onHost(world, action.node, (host) => host.actuator.stall(action.forUs, action.isHarmless));
     case "slow":
       return onProcesses(world, action, (host, name) =>
         host.process(name).setSlow(action.eachUs, action.forUs),

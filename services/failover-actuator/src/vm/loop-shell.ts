@@ -13,6 +13,7 @@ import { recorderFor } from "./recorder.ts";
 
 export interface VmLoopShellOptions
   extends Pick<VmsDeps, "suspendedUs" | "completeReport" | "publish" | "masterFailed" | "reportChanged"> {
+  extensions?: VmsDeps["extensions"];
   executeStep(step: VmStep): Promise<VmOutcome>;
   loadReplica(): Promise<{ node: NodeId; record: VmRecord }[] | null>;
   switchOff(node: NodeId, isWanted: () => boolean): Promise<string | null>;
@@ -40,6 +41,7 @@ export class VmLoopShell {
       masterFailed,
       reportChanged,
       recorders: this.recorders,
+      extensions: options.extensions,
       nowUs: monotonicUs,
       wakeAfter: (core, delayUs, wake) => this.#clocks[core].wakeAfter(delayUs, wake),
       begin: (step, answer) => this.#track(options.executeStep(step), answer),

@@ -21,7 +21,7 @@ const InterfacesSchema = z.array(
   }),
 );
 
-const RENEWAL_GUARANTEES = ["real-time scheduling", "protected memory"];
+const RENEWAL_GUARANTEES = ["real-time scheduling", "protected memory", "extension thread"];
 
 const StatusSchema = z.object({
   summary: z.string(),

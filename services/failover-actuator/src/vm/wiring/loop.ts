@@ -28,7 +28,7 @@ export interface LoopParts {
   readonly settingsWatch: SettingsWatch;
 }
 
-type Options = Omit<VmSubsystemOptions, "drivers" | "publishEvent">;
+type Options = Omit<VmSubsystemOptions, "publishEvent">;
 
 interface Later {
   readonly vmLoop: VmsLoop;
@@ -55,6 +55,7 @@ export function createLoopParts(
   const boottime = new BoottimeJumpDetector();
   const shell = new VmLoopShell(context.nodeId, {
     suspendedUs: () => options.kernelPauseUs?.() ?? boottime.check(),
+    extensions: options.drivers.extensions,
     executeStep: async (step) => {
       const outcome = await executeVmStep(step, stepDeps);
       if (step.kind === "start-copy") later().offers.starts.onStart(outcome.kind !== "failed");
