@@ -133,7 +133,7 @@ export class VmActor {
       completeReport: (report) => (host.isOlder ? { ...report, features: undefined } : report),
       publish: (message) => {
         if (message.topic === "statement") this.checkAssignment(message.body);
-        const effect = message.topic.startsWith("statement") ? "vm-statement" : "vm-report";
+        const effect = message.topic.startsWith("statement") ? `vm-${message.topic}` : "vm-report";
         actuator.performIfAlive(incarnation, effect, () => this.publish(message));
       },
       // The simulator reports an exception in a core as a violation.
