@@ -29,7 +29,7 @@ export const STORAGE_GUARDS = guards({
       ...edit(INSTANCES, "facts.instance === null && facts.wasFoundOpen &&", "false &&"),
       ...edit(REPORT, "return facts.wasFoundOpen ?", "return false ?"),
     ],
-    attempts: [seedsOf("nfs-crash", 100)],
+    attempts: [seedsOf("nfs-crash", 400)],
     note: "The same rule for a gate that was found open without a record is removed with it.",
   },
   "gate-before-the-target-mounts": {

@@ -233,7 +233,7 @@ export class ActuatorProcess extends LoopProcess {
   /** The names of all VMs that may exist. */
   private get vmNames(): readonly string[] {
     const { vmNames } = this.host.world;
-    return this.world.commandChecker === null ? vmNames : [...vmNames, ...vmNames.map(otherNameOf)];
+    return [...vmNames, ...vmNames.map(otherNameOf)];
   }
 
   private read(text: string): FailoverConfig {
