@@ -71,6 +71,7 @@ export function applyRenewal(
   count(context, "gate_refusals");
   switch (outcome.refusal) {
     case "overtaken":
+    case "extended":
     case "lease-too-short":
       return;
     case "lease-passed":

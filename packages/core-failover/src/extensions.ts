@@ -5,7 +5,8 @@ import { type FailoverContext, type FailoverState, isConfigured } from "./state.
 /** The addresses whose gate is open and is meant to stay open. */
 export function extendableAddresses(state: FailoverState): Extendable<string> | null {
   const { grant, gate } = state;
-  if (state.holding === null || grant === null || gate.open !== "open") return null;
+  if (state.holding === null || grant === null || gate.tables !== "intact" || gate.open !== "open")
+    return null;
   const openings = gate.openAddresses.filter(
     (address) => state.addresses[address]?.taken === true && isConfigured(state, address),
   );

@@ -63,6 +63,7 @@ export type FileState =
 export type GateRefusal =
   | "permit-expired"
   | "lease-too-short"
+  | "extended"
   | "lease-passed"
   | "not-loaded"
   /** The gate was closed or reloaded while the renewal was in flight. */

@@ -134,12 +134,13 @@ test("an extension in flight gives no end to a gate that has become endless", as
 
 test("a renewal that is acknowledged after its lease closes nothing if the lease was extended", async () => {
   let skewUs = 0;
-  let extendedUntilUs = Number.MAX_SAFE_INTEGER;
+  let isExtended = true;
   const context = { ...cable.context, nowUs: () => cable.context.nowUs() + skewUs };
   const gate = createRealVmGate(context, {
     answerTimeoutMs: 2000,
     onRenewed: () => (skewUs += 2 * MINUTE_MS * 1000),
-    extendedUntilUs: () => extendedUntilUs,
+    // The extension is announced while the answer to the first renewal waits.
+    extendedUntilUs: () => (isExtended && skewUs > 0 ? Number.MAX_SAFE_INTEGER : 0),
   });
   closers.push(() => gate.close());
   await gate.load([ALPHA], STORAGE);
@@ -147,7 +148,20 @@ test("a renewal that is acknowledged after its lease closes nothing if the lease
     gate.renew({ open: [whole("alpha")], leaseEndUs: context.nowUs() + MINUTE_MS * 1000, permitUs });
   expect(await renew()).toMatchObject({ outcome: "open" });
   expect((await gate.inspect()).open).toHaveLength(1);
-  extendedUntilUs = 0;
+  isExtended = false;
   expect(await renew()).toMatchObject({ refusal: "lease-passed" });
   expect((await gate.inspect()).open).toEqual([]);
+});
+
+test("a renewal that would shorten an extension is refused, but only once", async () => {
+  const gate = createRealVmGate(cable.context, {
+    answerTimeoutMs: 2000,
+    extendedUntilUs: () => Number.MAX_SAFE_INTEGER,
+  });
+  closers.push(() => gate.close());
+  await gate.load([ALPHA], STORAGE);
+  const renew = () => gate.renew({ open: [whole("alpha")], ...lease(MINUTE_MS) });
+  expect(await renew()).toMatchObject({ refusal: "extended" });
+  expect((await gate.inspect()).open).toEqual([]);
+  expect(await renew()).toMatchObject({ outcome: "open" });
 });

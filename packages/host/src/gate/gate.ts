@@ -29,6 +29,8 @@ export type GateRefusal =
   | "permit-expired"
   /** Too little of the lease is left to open the gate: less than one kernel tick after all deductions. */
   | "lease-too-short"
+  /** The extension thread has gone beyond this lease meanwhile. The renewal would shorten the opening. */
+  | "extended"
   /**
    * The lease had ended when the acknowledgement arrived. The gate was closed at once, and `lateAcknowledgements`
    * incremented.

@@ -68,6 +68,7 @@ export class LeaseRule<Gated, Opening, Reading extends { readonly differences: r
   readonly #tickUs: number;
   readonly #beforeCommit: () => Promise<void> | void;
   readonly #extendedUntilUs: () => number;
+  #refusedForUs = 0;
   #gated: Gated | undefined;
   /**
    * Starts at random, to avoid reusing a permit number of a previous process. If it collides anyway, adding the permit
@@ -240,6 +241,8 @@ export class LeaseRule<Gated, Opening, Reading extends { readonly differences: r
     if (timeoutMs * 1_000 < this.#tickUs) return tooShort(request, this.#context.nowUs());
     await this.#beforeCommit();
     if (this.#epoch !== epoch) return refused("overtaken", "the gate was shut or loaded in between");
+    if (this.#isNewlyExtendedBeyond(request.leaseEndUs))
+      return refused("extended", "a newer lease is in force");
 
     // The spare permit must expire before the opening that it will renew. So there is none on the first renewal, when
     // the interval is unknown, or after a freeze. The interval is measured from start to start.
@@ -251,7 +254,7 @@ export class LeaseRule<Gated, Opening, Reading extends { readonly differences: r
         : null;
     const committed = await this.#filter.commit(permit.number, openings, timeoutMs, next);
     const acknowledgedUs = this.#context.nowUs();
-    // If the lease has gone on while this thread was held up, there is nothing to close, and the next renewal follows at once.
+    // If the lease has gone on while this thread was held up, there is nothing to close.
     if (acknowledgedUs >= request.leaseEndUs && acknowledgedUs >= this.#extendedUntilUs()) {
       this.#lateAcknowledgements += 1;
       await this.#closeNow(request.closeIfLate);
@@ -265,6 +268,14 @@ export class LeaseRule<Gated, Opening, Reading extends { readonly differences: r
     if (next !== null)
       this.#sparePermit = { number: next.number, endUs: acknowledgedUs + next.timeoutMs * 1_000 };
     return { outcome: "open", leaseEndUs: request.leaseEndUs, tookUs: acknowledgedUs - startedUs };
+  }
+
+  /** Each extension refuses one renewal only, because a lowered token can make every later lease end before it. */
+  #isNewlyExtendedBeyond(leaseEndUs: number): boolean {
+    const extendedUntilUs = this.#extendedUntilUs();
+    if (extendedUntilUs <= Math.max(leaseEndUs, this.#refusedForUs)) return false;
+    this.#refusedForUs = extendedUntilUs;
+    return true;
   }
 
   async #closeNow(names?: readonly string[]): Promise<GateClosing> {

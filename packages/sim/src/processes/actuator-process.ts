@@ -69,19 +69,18 @@ export class ActuatorProcess extends LoopProcess {
 
   /** Blocks the main thread alone. */
   stall(forUs: number, isHarmless = false): void {
-    this.thread.isInForce = true;
     if (isHarmless) this.extensionChecker.expectNoBreak(forUs + this.host.world.tokenUs);
     super.pause(forUs);
   }
 
   override pause(forUs: number): void {
     super.pause(forUs);
-    if (this.thread.isInForce) this.thread.pause(forUs);
+    this.thread.pause(forUs);
   }
 
   override clearFaults(): void {
     super.clearFaults();
-    if (this.thread.isInForce) this.thread.clearFaults();
+    this.thread.clearFaults();
   }
 
   get state(): Readonly<FailoverState> | null {

@@ -40,10 +40,9 @@ class Link<Opening> implements ExtensionPort<Opening> {
 
 /**
  * Runs the actuator's extension thread (ADR 75). It starts, stops and is killed with the actuator, and goes on while only
- * the main thread is stalled. It gets grants from a host's first `stall` on. Until then the host runs as one whose thread has failed.
+ * the main thread is stalled.
  */
 export class ExtensionThread extends LoopProcess {
-  isInForce = false;
   address: Link<string> = new Link(() => {});
   vms: Link<GateOpening> = new Link(() => {});
   private readonly checker: ExtensionChecker;
@@ -55,7 +54,6 @@ export class ExtensionThread extends LoopProcess {
   }
 
   grant(grant: GrantMessage): void {
-    if (!this.isInForce) return;
     this.checker.noteGrant(grant);
     this.deliver(() => {
       for (const extender of this.extenders) extender.onGrant(grant);

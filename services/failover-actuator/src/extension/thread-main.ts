@@ -35,7 +35,13 @@ function extenderOf(kind: GateKind): GateExtender<Allowed> {
 }
 
 const extenders = [extenderOf("address"), extenderOf("vms")];
-await nft.warmUp();
+try {
+  await nft.warmUp();
+} catch (error) {
+  // Nothing reaps the children of a thread that has ended.
+  await nft.close();
+  throw error;
+}
 followGrants(access, {
   name: "extension thread of failover-actuator",
   onGrant: (grant) => {

@@ -13,6 +13,7 @@ import { MESSAGES_VERSION, type ThreadData } from "./messages.ts";
  */
 const RESTART_FIRST_MS = 2000;
 const RESTART_MOST_MS = 60_000;
+const START_LIMIT_MS = 10_000;
 
 /** Keeps the extension thread running (ADR 75). Gates are renewed without it too, but not while the main thread is held up. */
 export class ExtensionThread {
@@ -22,11 +23,13 @@ export class ExtensionThread {
   #restart: NodeJS.Timeout | undefined;
   #restartMs = RESTART_FIRST_MS;
   #isClosed = false;
+  #startedAtMs = Infinity;
   /** Why the thread is not in force, null if it is, and undefined until the first start has shown which. */
   #gap: string | null | undefined;
 
   get guarantees(): ReportMessage["guarantees"] {
-    const gap = this.#gap;
+    const isLate = performance.now() > this.#startedAtMs + START_LIMIT_MS;
+    const gap = this.#gap === undefined && isLate ? "has not reached the local bus yet." : this.#gap;
     if (gap === undefined) return [];
     return [
       {
@@ -42,6 +45,7 @@ export class ExtensionThread {
 
   start(access: BusAccess, logger: Logger): void {
     if (this.#isClosed) return;
+    this.#startedAtMs = performance.now();
     const ports = { address: this.address.connect(), vms: this.vms.connect() };
     const workerData: ThreadData = { ...access, version: MESSAGES_VERSION, ports };
     const source = join(import.meta.dirname, "thread-main.ts");

@@ -241,6 +241,7 @@ async function renew(step: VmStep & { kind: "renew-gates" }, deps: VmDeps): Prom
     deps.storage.opened(open.flatMap(({ vm, storage }) => (storage ? vm : [])));
     return { kind: "renewed", leaseEndUs: renewal.leaseEndUs };
   }
+  if (renewal.refusal === "extended") return { kind: "done" };
   if (renewal.refusal === "not-loaded" || renewal.refusal === "tool-failed") ruleset.invalidate();
   const message = `The network and storage of the VMs here could not be kept open: ${renewal.message}`;
   return failed("TOOL_FAILED", message, "It is tried again automatically.");
