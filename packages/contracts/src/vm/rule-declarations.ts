@@ -1,6 +1,6 @@
 /**
  * Every per-VM setting in the configuration (a "rule"), declared once. To add one, add an entry to `VM_RULES`, run
- * `node deploy/checks/generated.ts --write`, and read it with `rulesOf(config.rules, vm)?.field` where it takes effect.
+ * `node deploy/checks/generated.ts --write`, and read it with `rulesOf` and `VM_RULE_DEFAULTS` where it takes effect.
  * Its key, validation, flag, API field, console field, row in `vm show`, Ansible option and reference follow (ADR 74).
  *
  * An earlier version ignores a key that it does not know. If that is unsafe, the rule also needs a feature in
