@@ -180,8 +180,14 @@ export const VIEWS = guards({
         find: "if (voterState.amnesic || compareViews(voterState.view, durable.view) !== 0) return;",
         replace: "if (voterState.amnesic) return;",
       },
+      {
+        file: "packages/contracts/src/messages/short-voter-state.ts",
+        find: "filter(({ node }) => !inView.has(node));",
+        replace: "filter(() => inView.size >= 0);",
+      },
     ],
     attempts: [seedsOf("half-adopted", 20)],
+    note: "A short voter state has no echo of a node in its own view, so that is removed too.",
   },
   "forgotten-grants-count-from-the-restart": {
     rule: "A voter that forgot its last grant reports 0, counting up from the restart.",
