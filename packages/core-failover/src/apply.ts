@@ -393,6 +393,11 @@ function applyCarrierSeen(context: FailoverContext, device: string, carrier: Car
   for (const address of Object.values(state.addresses)) {
     if (address.ip.device !== device) continue;
     if (was !== "unknown") address.stale = true;
+    // No other computer could answer a probe while the link was down.
+    if (was === "down" && carrier === "up" && address.seen === "absent") {
+      address.taken = false;
+      address.probedAtUs = null;
+    }
     // An address that is absent from this host is announced later, when its gate opens.
     if (carrier !== "up" || address.seen === "absent") continue;
     if (address.announce === null || isRepeating(context, address))

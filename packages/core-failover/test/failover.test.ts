@@ -113,6 +113,24 @@ describe("becoming master", () => {
   });
 });
 
+test("a probe that was made without a carrier is repeated before the address is taken", () => {
+  const world = new World();
+  const setCarrier = (carrier: "up" | "down") => {
+    world.carrier = carrier;
+    world.input({ kind: "changed", what: "link", device: VIP.device });
+    world.run(50_000);
+  };
+  setCarrier("down");
+  const standing = { role: "slave", standing: true, masterLeaseEndUs: 0 } as const;
+  world.input({ kind: "grant", grant: { ...grantOf(world.nowUs), ...standing } });
+  world.run(50_000);
+  expect(world.log.map(({ kind }) => kind)).toContain("probe-address");
+  world.foreign = true;
+  setCarrier("up");
+  granting(world, 300_000);
+  expect(world.log.map(({ kind }) => kind)).not.toContain("add-address");
+});
+
 test("an address that an earlier incarnation may have left in service stays while its gate is unknown, despite a foreign claim", () => {
   let state = createFailoverState(CONFIG, 0, null);
   const ordered: OrderedStep<Step>[] = [];

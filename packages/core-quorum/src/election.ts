@@ -13,6 +13,7 @@ import { compareRank, countVotes, isQuorum } from "./quorum.ts";
 import { apartFrom, notReached } from "./reach.ts";
 import {
   electoratesOf,
+  listedNodes,
   type PeerRecord,
   promiseTiming,
   type QuorumState,
@@ -473,6 +474,21 @@ export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reas
   });
   const view = publishFirstView(state, votes);
   return view === null ? [elected] : [elected, view];
+}
+
+/**
+ * Creates the first view of a master whose disk refused it in the step in which it won. Until then it removes no node.
+ * Its voters have adopted no view since, so theirs are as good as at the election.
+ */
+export function repeatFirstView(state: QuorumState, nowUs: number): Reason | null {
+  const { node, term, view } = state.durable;
+  if (state.wonTerm !== term || view.term === term) return null;
+  const votes = listedNodes(state).flatMap((id) => {
+    const voterState = freshPeer(state, id, nowUs)?.ballot;
+    return voterState?.term === term && voterState.follows === node ? [voterState] : [];
+  });
+  const hasVoted = (id: NodeId) => id === node || votes.some((vote) => vote.node === id);
+  return isQuorum(electoratesOf(state), hasVoted) ? publishFirstView(state, votes) : null;
 }
 
 /** The nodes that were ineligible as master in the chain of handovers that led to this node. */

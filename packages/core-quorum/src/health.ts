@@ -1,4 +1,5 @@
 import { compareConfigRefs, type EvaluatorState, type Reason } from "@quorate/contracts";
+import { isMember } from "./lease.ts";
 import type { HostProblem, QuorumState } from "./state.ts";
 
 /**
@@ -71,6 +72,8 @@ export function rollBack(state: QuorumState, saved: EvaluatorState): void {
     state.wonTerm = null;
     state.masterLeaseEndUs = 0;
   }
+  // This node may have granted itself a lease under the undone view. The step computes it anew from the others' grants.
+  if (!isMember(state, saved.node, state.bootId)) state.nodeLeaseEndUs = 0;
   // The commit may date from the failed step: a master that is a quorum alone commits a revision in the step that
   // stores it, and one of two hosts commits in the step in which it learns that it may decide alone.
   const wasAlone = other?.is !== saved.other?.is;

@@ -19,7 +19,10 @@ export function considerProof(state: QuorumState, nowUs: number, drainedUs: numb
   }
   // A host that stalled itself restarts the wait, because the other host may have been sending all the time.
   const wasAwake = before !== null && nowUs - before.checkedAtUs < tokenUs;
-  const sinceUs = wasAwake ? before.sinceUs : nowUs;
+  // So does the other host's return, because after a boot it sends no voter state for a token.
+  const membership = state.peerStates.get(other.node);
+  const returnedAtUs = membership?.state === "joined" && before?.cut !== true ? membership.sinceUs : 0;
+  const sinceUs = wasAwake ? Math.max(before.sinceUs, returnedAtUs) : nowUs;
   const timeoutUs = (POWER_CUT_TOKENS - 1) * tokenUs * state.timeoutMultiplier + holdBackUs(state);
   const cut = nowUs - sinceUs >= timeoutUs && ownEligibility(state, nowUs).ok;
   state.proveOff = { node: other.node, cut, sinceUs, checkedAtUs: nowUs };

@@ -14,6 +14,7 @@ import {
   considerPreVote,
   expireCandidacy,
   mayVote,
+  repeatFirstView,
   tryStand,
   tryWin,
 } from "./election.ts";
@@ -157,6 +158,7 @@ export function stepQuorum(
 
   noteAll(reasons, expireMastership(state, nowUs));
   noteAll(reasons, tryWin(state, nowUs));
+  note(reasons, repeatFirstView(state, nowUs));
   renewLeases(state);
   note(reasons, raiseTermAboveActuator(state, nowUs));
   note(reasons, learnCommitted(state, nowUs));

@@ -26,6 +26,12 @@ describe("the whole cluster under faults", () => {
   test("a master whose evaluator resumes, crashes before its first grant and resumes again keeps its term", () =>
     mustHold({ seed: 1_226_004_864, nodes: 3 }));
 
+  test("a master whose disk refuses its first view has no node lease from that view", () =>
+    mustHold({ seed: 1_230_001_005, nodes: 3 }));
+
+  test("one of two hosts is not switched off again while it is silent after its boot", () =>
+    mustHold({ seed: 1_230_006_378, nodes: 3 }));
+
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {
     for (let seed = SEED; seed < SEED + SEEDS; seed += 1) await mustHold({ seed });
   });

@@ -249,7 +249,9 @@ export class Checker {
   noteAddressAddition({ id, kernel }: Host): void {
     const { foreignSinceUs, foreignUntilUs, nowUs, tokenUs } = this.world;
     const isForeign = nowUs < foreignUntilUs && nowUs - foreignSinceUs > FOREIGN_DETECTION_TOKENS * tokenUs;
-    if (isForeign && kernel.carrier && !kernel.hasAddress)
+    // A probe without a carrier gets no answer, and the node learns of the carrier's return a moment later.
+    const couldHear = kernel.carrier && nowUs - kernel.carrierSinceUs > tokenUs / 10;
+    if (isForeign && couldHear && !kernel.hasAddress)
       this.violate("INV-1", `node ${id} takes an address that another computer answers for`);
   }
 

@@ -22,6 +22,8 @@ const SECOND_US = 1_000_000;
  */
 export class Kernel {
   carrier = true;
+  /** When the carrier last changed, in true time. */
+  carrierSinceUs = Number.NEGATIVE_INFINITY;
   service: "stopped" | "running" | "failed" = "stopped";
   serviceStartedLocalUs = 0;
   readonly routing = new FakeRoutingTables({

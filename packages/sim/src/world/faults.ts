@@ -363,6 +363,7 @@ function cutPairs(world: World, pairs: readonly Pair[], forUs: number): boolean 
 
 function setCarrier(world: World, host: Node, carrier: boolean): void {
   host.kernel.carrier = carrier;
+  host.kernel.carrierSinceUs = world.nowUs;
   world.routes.refresh();
   world.checker.noteAnswering(host);
   host.actuator.notify({ kind: "changed", what: "link", device: "vmbr0" });
