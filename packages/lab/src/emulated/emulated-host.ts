@@ -47,7 +47,7 @@ const MEMORY_MIB = 4096;
 const CHECKOUT = "/root/quorate";
 /** The address of eth1 in the image. Only QEMU's own network stack reaches it. */
 const LOGIN_ADDRESS = "192.0.2.15";
-/** Under emulation the node needs much of the host's only CPU. A test can ask for real-time priority in node.env. */
+/** Under emulation the node needs much of the host's only CPU. `startCluster` can turn real-time priority on. */
 const NO_REAL_TIME = `mkdir /etc/systemd/system/quorate.service.d
 printf '[Service]\\nEnvironment=QUORATE_REAL_TIME=no\\n' > /etc/systemd/system/quorate.service.d/lab.conf`;
 
