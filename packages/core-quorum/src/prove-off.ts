@@ -7,6 +7,8 @@ import { promiseTiming, type QuorumState, votersEntry } from "./state.ts";
 /** Tokens of silence before power may be cut, so that a restarting switch port or a busy host does not cause it. */
 const POWER_CUT_TOKENS = 3;
 
+type ProofWait = NonNullable<QuorumState["proveOff"]>;
+
 /** Decides whether the other of two hosts must be proved off, and whether its power may be cut for that. */
 export function considerProof(state: QuorumState, nowUs: number, drainedUs: number): Reason | null {
   const before = state.proveOff;
@@ -19,13 +21,10 @@ export function considerProof(state: QuorumState, nowUs: number, drainedUs: numb
   }
   // A host that stalled itself restarts the wait, because the other host may have been sending all the time.
   const wasAwake = before !== null && nowUs - before.checkedAtUs < tokenUs;
-  // So does the other host's return, because after a boot it sends no voter state for a token.
-  const membership = state.peerStates.get(other.node);
-  const returnedAtUs = membership?.state === "joined" && before?.cut !== true ? membership.sinceUs : 0;
-  const sinceUs = wasAwake ? Math.max(before.sinceUs, returnedAtUs) : nowUs;
+  const wait = wasAwake ? afterReturn(state, before) : { sinceUs: nowUs };
   const timeoutUs = (POWER_CUT_TOKENS - 1) * tokenUs * state.timeoutMultiplier + holdBackUs(state);
-  const cut = nowUs - sinceUs >= timeoutUs && ownEligibility(state, nowUs).ok;
-  state.proveOff = { node: other.node, cut, sinceUs, checkedAtUs: nowUs };
+  const cut = nowUs - wait.sinceUs >= timeoutUs && ownEligibility(state, nowUs).ok;
+  state.proveOff = { ...wait, node: other.node, cut, checkedAtUs: nowUs };
   if (!cut || before?.cut === true) return null;
   const seconds = (silentUs / 1_000_000).toFixed(1);
   return {
@@ -33,6 +32,18 @@ export function considerProof(state: QuorumState, nowUs: number, drainedUs: numb
     message: `Node ${other.node} has been silent for ${seconds} s. It is being switched off, so that this host can continue alone.`,
     facts: { node: other.node, silentUs },
   };
+}
+
+/**
+ * Restarts the wait when the other host joins again, because after a boot it sends no voter state for a token. This
+ * happens once, or a hung host whose heartbeats come and go would never be switched off.
+ */
+function afterReturn({ peerStates }: QuorumState, wait: ProofWait): ProofWait {
+  const membership = peerStates.get(wait.node);
+  if (wait.cut || wait.hasReturned === true || membership?.state !== "joined") return wait;
+  return membership.sinceUs > wait.sinceUs
+    ? { ...wait, sinceUs: membership.sinceUs, hasReturned: true }
+    : wait;
 }
 
 /**

@@ -110,7 +110,7 @@ export type QuorumState = {
   /**
    * Set while the other of two hosts must be proved off: whether its power may be cut, since when, and the last check.
    */
-  proveOff: { node: NodeId; cut: boolean; sinceUs: number; checkedAtUs: number } | null;
+  proveOff: { node: NodeId; cut: boolean; sinceUs: number; checkedAtUs: number; hasReturned?: true } | null;
   /**
    * When this process learnt that the other of two hosts had stopped. As master, that host held its node lease without
    * a grant from this one, so fencing it counts from this instant.

@@ -52,6 +52,18 @@ describe("two hosts without a third vote", () => {
     expect(proofRequest(cluster, 1)).toBeUndefined();
   });
 
+  it("a master that sends no voter state is switched off, however often its membership joins again", () => {
+    const cluster = pair();
+    cluster.loses = (from) => from === 1;
+    for (let second = 0; second < 12; second += 1) {
+      cluster.member(2).deafTo.add(1);
+      cluster.run(500);
+      cluster.member(2).deafTo.delete(1);
+      cluster.run(500);
+    }
+    expect(proofRequest(cluster, 2)).toEqual({ node: 1, cut: true });
+  });
+
   it("a commit that rests on a proof is rolled back when the disk refuses the proof", () => {
     const cluster = pair();
     cluster.kill(2);
