@@ -348,6 +348,9 @@ function applyProbed(
   const { address } = operation.step.ip;
   const facts = context.state.addresses[address];
   if (facts === undefined) return;
+  const { returnedAtUs = 0 } = context.state.carriers[facts.ip.device] ?? {};
+  // The probe may have been sent without a link, so it is repeated.
+  if (outcome.foreignMac === null && operation.startedAtUs < returnedAtUs) return;
   facts.probedAtUs = context.nowUs;
   if (outcome.foreignMac === null) {
     if (isOfCandidacy(context.state, operation)) facts.taken = true;
@@ -390,11 +393,13 @@ function applyCarrierSeen(context: FailoverContext, device: string, carrier: Car
   }
   // The filter is bound to the device that disappeared, so the tables must be reloaded for the new one.
   if (was === "missing") state.gate.loadedFor = "(device came back)";
+  const hasReturned = was === "down" && carrier === "up";
+  if (hasReturned) facts.returnedAtUs = nowUs;
   for (const address of Object.values(state.addresses)) {
     if (address.ip.device !== device) continue;
     if (was !== "unknown") address.stale = true;
     // No other computer could answer a probe while the link was down.
-    if (was === "down" && carrier === "up" && address.seen === "absent") {
+    if (hasReturned && address.seen === "absent") {
       address.taken = false;
       address.probedAtUs = null;
     }

@@ -64,6 +64,8 @@ export interface AddressFacts {
 
 export interface CarrierFacts {
   seen: "unknown" | Carrier;
+  /** When the link was last seen to come up again. */
+  returnedAtUs?: number;
   inspectedAtUs: number | null;
   stale: boolean;
 }

@@ -131,6 +131,26 @@ test("a probe that was made without a carrier is repeated before the address is 
   expect(world.log.map(({ kind }) => kind)).not.toContain("add-address");
 });
 
+test("a probe that is still unanswered when the carrier returns is repeated too", () => {
+  const world = new World();
+  const setCarrier = (carrier: "up" | "down") => {
+    world.carrier = carrier;
+    world.input({ kind: "changed", what: "link", device: VIP.device });
+    world.run(5000);
+  };
+  const probes = () => world.log.filter(({ kind }) => kind === "probe-address").length;
+  world.run(50_000);
+  setCarrier("down");
+  world.delayUs = () => 20_000;
+  const standing = { role: "slave", standing: true, masterLeaseEndUs: 0 } as const;
+  world.input({ kind: "grant", grant: { ...grantOf(world.nowUs), ...standing } });
+  world.delayUs = () => 500;
+  setCarrier("up");
+  granting(world, 300_000);
+  expect(probes()).toBe(2 * CONFIG.clusterIps.length);
+  expect([...world.interface.keys()]).toContain(VIP.address);
+});
+
 test("an address that an earlier incarnation may have left in service stays while its gate is unknown, despite a foreign claim", () => {
   let state = createFailoverState(CONFIG, 0, null);
   const ordered: OrderedStep<Step>[] = [];
