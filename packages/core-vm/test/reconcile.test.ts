@@ -125,7 +125,11 @@ describe("the cache of the cluster's records", () => {
       nodes.map((node) => [node, { features: old.includes(node) ? [] : ["cluster-records"] }]),
     );
     const inputs: unknown[] = [];
-    const loop = { cluster: { node: 1, nodes, members, reports }, toMaster: inputs.push.bind(inputs) };
+    const silentHosts = () => nodes.filter((node) => !members.includes(node));
+    const loop = {
+      cluster: { node: 1, nodes, members, reports, silentHosts },
+      toMaster: inputs.push.bind(inputs),
+    };
     const cache = new RecordsCache(loop as unknown as ConstructorParameters<typeof RecordsCache>[0]);
     expect([cache.afterRead(present, failure), inputs.length]).toEqual(goesOn ? [2000, 1] : [100, 0]);
   });

@@ -109,6 +109,14 @@ export class RecordsCache {
     return this.#loop.cluster.nodes.some((node) => this.#isOld(node));
   }
 
+  /** One that reports from outside the view counts too, because it is not readmitted until its paused VMs have orders. */
+  #hasLiveOldHost(): boolean {
+    const { cluster } = this.#loop;
+    const silent = cluster.silentHosts();
+    const isLive = (node: NodeId) => cluster.members?.includes(node) === true || !silent.includes(node);
+    return cluster.nodes.some((node) => this.#isOld(node) && isLive(node));
+  }
+
   #isOld(node: NodeId): boolean {
     const report = this.#loop.cluster.reports[node];
     return report !== undefined && report.features?.includes("cluster-records") !== true;
@@ -162,7 +170,7 @@ export class RecordsCache {
   /** Returns when to read again after a read has ended, or null to wait for the next master or commit. */
   afterRead({ leader, term }: Mastership, failure: FailedRead | null): number | null {
     if (leader === null) return null;
-    const { node, members = [], desired } = this.#loop.cluster;
+    const { node, desired } = this.#loop.cluster;
     // A new master may commit the same state as its predecessor, and then no notice causes another read.
     if (failure === null && (desired?.term ?? term) >= term) return null;
     if (leader !== node) return RETRY_MS;
@@ -170,8 +178,8 @@ export class RecordsCache {
     const isUnreadable =
       failure?.lacksQuorum === true && failure.asked.leader === node && failure.asked.term === term;
     // A dead old host is no reason. The records are read without it, and a host that lacks its report commits commands.
-    if (!isUnreadable || !members.some((member) => this.#isOld(member))) return MASTER_RETRY_MS;
-    // Old members vote but do not answer, so the read may never succeed, and the master proceeds as they would in its
+    if (!isUnreadable || !this.#hasLiveOldHost()) return MASTER_RETRY_MS;
+    // Old hosts vote but do not answer, so the read may never succeed, and the master proceeds as they would in its
     // place. A downgrade is refused while an owner lacks a command.
     this.#loop.toMaster({ kind: "desired", changed: [], isComplete: false, term });
     return RETRY_MS;

@@ -1,6 +1,7 @@
 /** Cases for hosts of a version that does not have the cluster's records (ADR 51). */
 import type { Generator } from "./generator.ts";
 import { gatherVms } from "./narrow/vms.ts";
+import { withWait } from "./relocate-after.ts";
 import { inRounds, type Round, SETTLE_TOKENS, VMS } from "./rounds.ts";
 import { gather } from "./storage-case.ts";
 
@@ -59,6 +60,21 @@ const olderMajority = versionCase(
   },
 );
 
+const removedHost = versionCase(
+  "removed-host",
+  "An older host is cut off and removed, and returns with its paused VMs when the master has died. The next master cannot read the records.",
+  (round) => {
+    const { host, master, other } = gather(round);
+    round.setPrio(AT - 5, other, 1);
+    round.setPrio(AT - 4, host, 0);
+    round.at(AT - 3, { kind: "downgrade", node: host });
+    round.isolate(AT, host, 3);
+    round.powerCut(AT + 2.5, master, 24);
+    // The dead master may have placed the VMs elsewhere, so they are restarted.
+    round.expectStarts(AT, AT + 24, 1);
+  },
+);
+
 /** The last host to be upgraded is the master. The cluster has records only if it has run the present version before. */
 function lastHostDies(hasRecords: boolean): (round: Round) => void {
   return (round) => {
@@ -78,6 +94,7 @@ export const mixedVersions: readonly Generator[] = [
   deadHost,
   returningHost,
   olderMajority,
+  withWait(removedHost, 10, removedHost.name),
   versionCase("upgrade", FIRST, lastHostDies(false)),
   versionCase("upgrade-witness", FIRST, lastHostDies(false), true),
   versionCase("second-upgrade", AGAIN, lastHostDies(true)),

@@ -5,7 +5,7 @@ const STEP = "packages/core-config/src/records/step.ts";
 const DESIRED = "packages/core-vm/src/desired.ts";
 const HOLDS = "packages/core-vm/src/master/desired-holds.ts";
 const RECORDS = "packages/core-vm/src/records";
-const OLD_MEMBER = "members.some((member) => this.#isOld(member))";
+const LIVE_OLD_HOST = "this.#hasLiveOldHost()";
 
 const MODEL = [seedsOf("records", 600)];
 const DEAD_OWNER = [seedsOf("commands-dead-owner", 5)];
@@ -63,12 +63,12 @@ export const COMMAND_GUARDS = guards({
   },
   "unread-records-are-not-none": {
     rule: "† A master that cannot read the records does not assume that there are none.",
-    edits: edit(`${RECORDS}/cache.ts`, `!isUnreadable || !${OLD_MEMBER}`, "failure === null"),
+    edits: edit(`${RECORDS}/cache.ts`, `!isUnreadable || !${LIVE_OLD_HOST}`, "failure === null"),
     attempts: DEAD_OWNER,
   },
   "dead-older-host-is-no-reason": {
-    rule: "† A master goes on without the records only if a host of an older version is in the view.",
-    edits: edit(`${RECORDS}/cache.ts`, OLD_MEMBER, "this.hasOldHosts"),
+    rule: "† A master goes on without the records only if a host of an older version is in the view or reports.",
+    edits: edit(`${RECORDS}/cache.ts`, LIVE_OLD_HOST, "this.hasOldHosts"),
     attempts: [seedsOf("versions-dead-host", 5)],
   },
   "silent-distributor-is-no-reason": {
@@ -78,9 +78,15 @@ export const COMMAND_GUARDS = guards({
   },
   "older-majority-stops-no-failover": {
     rule: "A master whose older members keep it from reading the records goes on without them.",
-    edits: edit(`${RECORDS}/cache.ts`, OLD_MEMBER, "false"),
+    edits: edit(`${RECORDS}/cache.ts`, LIVE_OLD_HOST, "false"),
     breaks: "liveness",
     attempts: [seedsOf("versions-older-majority", 5)],
+  },
+  "removed-older-host-returns": {
+    rule: "It also does so for an older host that reports from outside the view, so that its VMs run again.",
+    edits: edit(`${RECORDS}/cache.ts`, " || !silent.includes(node)", ""),
+    breaks: "liveness",
+    attempts: [seedsOf("versions-removed-host", 5)],
   },
   "commands-hold-without-the-owner": {
     rule: "The master applies the commands that the owner's record lacks.",
