@@ -1,19 +1,15 @@
 /** The VM side of a played host. It carries out every order and command at once, and reports as a real host does. */
-import type {
-  DesiredVm,
-  PlacementName,
-  VmAssignment,
-  VmOrder,
-  VmRecord,
-  VmReport,
-  VmTopic,
-} from "../../../packages/contracts/src/index.ts";
 import {
   comparePlacements,
-  ReportSender,
-  samePlacement,
-  settingsAfter,
-} from "../../../packages/core-vm/src/index.ts";
+  type DesiredVm,
+  type PlacementName,
+  type VmAssignment,
+  type VmOrder,
+  type VmRecord,
+  type VmReport,
+  type VmTopic,
+} from "../../../packages/contracts/src/index.ts";
+import { ReportSender, samePlacement, settingsAfter } from "../../../packages/core-vm/src/index.ts";
 import { monotonicUs } from "../../../packages/runtime/src/index.ts";
 
 /** The fields in which a played host's report follows the real host's, so that it claims the same version and offer. */

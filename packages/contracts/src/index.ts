@@ -41,6 +41,7 @@ export type { VmRuleType } from "./vm/rule-declarations.ts";
 export * from "./vm/rule-values.ts";
 export * from "./vm/rules-in-use.ts";
 export * from "./vm/portals.ts";
+export * from "./vm/record-order.ts";
 export * from "./vm/replication.ts";
 export * from "./vm/storages.ts";
 export * from "./vm/verification.ts";

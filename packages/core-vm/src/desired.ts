@@ -3,21 +3,16 @@
  * These functions merge the two, and determine what each must adopt from the other (ADR 51).
  */
 import {
+  comparePlacements,
+  compareRecords,
   type DesiredVm,
-  type Issuer,
   isSameJson,
+  type Issuer,
   type NodeId,
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
-import {
-  comparePlacements,
-  compareRecords,
-  FIRST_PLACEMENT,
-  isGated,
-  isGivenUp,
-  startedFrom,
-} from "./placement.ts";
+import { FIRST_PLACEMENT, isGated, isGivenUp, startedFrom } from "./placement.ts";
 import type { DesiredVms, StoredRecord } from "./cluster/cluster-vms.ts";
 
 /** The fields of a record that commands set. An undefined value resets a policy. */

@@ -62,7 +62,7 @@ export {
   type VmQuorumStatus,
 } from "./master/state.ts";
 export { destinationOf, migrationOf, restartOf } from "./master/vm-state.ts";
-export { comparePlacements, compareRecords, FIRST_PLACEMENT, isGivenUp, samePlacement } from "./placement.ts";
+export { FIRST_PLACEMENT, isGivenUp, samePlacement } from "./placement.ts";
 export { type Arrival, planArrival } from "./planner/plan-arrival.ts";
 export { planCutOff } from "./planner/plan-cut-off.ts";
 export { planWithout } from "./planner/plan-without.ts";

@@ -1,14 +1,7 @@
-/**
- * Ordering and predicates for the placements and records that the master and the hosts exchange. Their schemas are in
- * `contracts`.
- */
+/** Predicates for placements and records. Their schemas and their order are in `contracts`. */
 import type { PlacementName, VmRecord } from "@quorate/contracts";
 
 export const FIRST_PLACEMENT: PlacementName = { term: 0, number: 0 };
-
-export function comparePlacements(left: PlacementName, right: PlacementName): number {
-  return left.term - right.term || left.number - right.number;
-}
 
 type MaybePlacement = PlacementName | null | undefined;
 
@@ -19,13 +12,6 @@ export function samePlacement(left: MaybePlacement, right: MaybePlacement): bool
 
 export function nameOf(placement: PlacementName): string {
   return `${placement.term}.${placement.number}`;
-}
-
-type Revised = Pick<VmRecord, "placement" | "revision">;
-
-/** Orders two records of one VM by placement, then by revision. The greater one is newer. */
-export function compareRecords(left: Revised, right: Revised): number {
-  return comparePlacements(left.placement, right.placement) || left.revision - right.revision;
 }
 
 /** Whether an expired lease alone fences the VM. That must hold for the running instance and for the next start. */

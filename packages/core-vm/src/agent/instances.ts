@@ -1,8 +1,14 @@
-import { assertNever, type PlacementName, type VmId, type VmOrder, type VmRecord } from "@quorate/contracts";
-import { orderStep, sortedValues, wakeAt } from "@quorate/core-step";
 import {
+  assertNever,
   comparePlacements,
   compareRecords,
+  type PlacementName,
+  type VmId,
+  type VmOrder,
+  type VmRecord,
+} from "@quorate/contracts";
+import { orderStep, sortedValues, wakeAt } from "@quorate/core-step";
+import {
   isGated,
   nameOf,
   reliesOnWatchdog,

@@ -1,4 +1,4 @@
-import type { Issuer, VmId, VmRecord, VmAssignment } from "@quorate/contracts";
+import { compareRecords, type Issuer, type VmAssignment, type VmId, type VmRecord } from "@quorate/contracts";
 import {
   ENDLESS_US,
   isUnprotected,
@@ -7,7 +7,7 @@ import {
   type VmHostState,
   type VmContext,
 } from "./state.ts";
-import { compareRecords, reliesOnWatchdog, samePlacement } from "../placement.ts";
+import { reliesOnWatchdog, samePlacement } from "../placement.ts";
 import { waitsUntil, wakeAt } from "@quorate/core-step";
 
 /**

@@ -1,14 +1,16 @@
 import {
   assertNever,
+  comparePlacements,
+  compareRecords,
   compareViews,
   type Issuer,
   type MigrationProgress,
   type StepResult,
   type UnchangedAssignment,
   type UnmanagedDisks,
+  type VmAssignment,
   type VmId,
   type VmRecord,
-  type VmAssignment,
 } from "@quorate/contracts";
 import { takeVmOutcome } from "./apply.ts";
 import { takeExtensions } from "./extensions.ts";
@@ -36,14 +38,7 @@ import { beginToLeave, endLeaving } from "./host-stop.ts";
 import { type ProtectionRequest, takeMarks, takeProtectionRequest } from "./protection.ts";
 import { followRunning, type RunningVm } from "./live-changes.ts";
 import { planWatchdog } from "./watchdog.ts";
-import {
-  comparePlacements,
-  compareRecords,
-  FIRST_PLACEMENT,
-  isGivenUp,
-  shorterGuarantee,
-  samePlacement,
-} from "../placement.ts";
+import { FIRST_PLACEMENT, isGivenUp, shorterGuarantee, samePlacement } from "../placement.ts";
 import { type Extension, forgetOldFailures, StepContext, count, wakeAt } from "@quorate/core-step";
 import { retainedIncomingOrders, takeProgress } from "./migration.ts";
 

@@ -1,7 +1,7 @@
-import type { NodeId, VmId, VmRecord, VmReport } from "@quorate/contracts";
+import { newestRecordOf, type NodeId, type VmId, type VmRecord, type VmReport } from "@quorate/contracts";
 import type { VmHostState } from "../agent/state.ts";
 import type { ClusterVms, StoredRecord } from "./cluster-vms.ts";
-import { newestOf, recordsByVm, withCommands } from "./newest.ts";
+import { recordsByVm, withCommands } from "./newest.ts";
 import { indexOf } from "./vm-index.ts";
 
 /** Selects this host's records in memory, or those on its disk. */
@@ -61,7 +61,7 @@ export class Inventory {
       ...(indexOf(this.#cluster()).reported.get(vm) ?? []),
       ...(recordsByVm(replica).get(vm) ?? []),
     ];
-    return newestOf([
+    return newestRecordOf([
       ...storedAt(config.node, record),
       ...elsewhere.filter(({ node }) => node !== config.node),
     ]);

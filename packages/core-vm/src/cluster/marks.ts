@@ -1,5 +1,4 @@
-import type { UnprotectedMark, VmId, VmReport } from "@quorate/contracts";
-import { compareRecords } from "../placement.ts";
+import { compareRecords, type UnprotectedMark, type VmId, type VmReport } from "@quorate/contracts";
 import type { StoredRecord } from "./cluster-vms.ts";
 
 /** Returns, for each VM that may run without a lease, the newest mark that no newer record has superseded (ADR 46). */

@@ -1,16 +1,7 @@
-/** The one place that decides which of a VM's records is the newest. */
+/** What the index and the inventory share to find a VM's current record. */
 import type { VmId } from "@quorate/contracts";
 import { desiredOf, withDesired } from "../desired.ts";
-import { compareRecords } from "../placement.ts";
 import type { ClusterVms, StoredRecord } from "./cluster-vms.ts";
-
-/** Of equally new records, the first one wins. */
-export function newestOf(records: readonly StoredRecord[]): StoredRecord | undefined {
-  let newest: StoredRecord | undefined;
-  for (const each of records)
-    if (newest === undefined || compareRecords(each.record, newest.record) > 0) newest = each;
-  return newest;
-}
 
 /** Applies the commands in the cluster's records to the hosts' newest record. */
 export function withCommands(

@@ -3,18 +3,19 @@
  * stays out of recordings.
  */
 import {
+  compareRecords,
   type InstanceReport,
   invariant,
+  newestRecordOf,
   type NodeId,
   type UnprotectedMark,
   type VmId,
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import { compareRecords } from "../placement.ts";
 import type { ClusterVms, StoredRecord } from "./cluster-vms.ts";
 import { marksOf } from "./marks.ts";
-import { newestOf, type RecordsByVm, recordsByVm, withCommands } from "./newest.ts";
+import { type RecordsByVm, recordsByVm, withCommands } from "./newest.ts";
 
 export interface VmIndex {
   /** Each VM's records in the hosts' reports, sorted by node. It is the same map until one of them changes. */
@@ -113,7 +114,10 @@ function setNewest(
   reported: RecordsByVm,
   vm: VmId,
 ): void {
-  const stored = newestOf([...(reported.get(vm) ?? []), ...(recordsByVm(cluster.replica).get(vm) ?? [])]);
+  const stored = newestRecordOf([
+    ...(reported.get(vm) ?? []),
+    ...(recordsByVm(cluster.replica).get(vm) ?? []),
+  ]);
   const current = withCommands(cluster, vm, stored);
   if (current === undefined) newest.delete(vm);
   else newest.set(vm, current);

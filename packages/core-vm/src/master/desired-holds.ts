@@ -2,8 +2,8 @@
 import { desiredOf, isOfPredecessor, lacksCommands } from "../desired.ts";
 import { block, type RelocatorContext } from "./state.ts";
 import { possibleHolders, newestRecord } from "./queries.ts";
-import { comparePlacements, isGivenUp } from "../placement.ts";
-import type { VmId, VmRecord } from "@quorate/contracts";
+import { isGivenUp } from "../placement.ts";
+import { comparePlacements, type VmId, type VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
 import { dropOwner } from "./vm-state.ts";
 

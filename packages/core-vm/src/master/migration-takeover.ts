@@ -1,8 +1,8 @@
 /** How a new master continues the live migrations that it finds in the hosts' reports. */
-import type { NodeId, PlacementName, VmId } from "@quorate/contracts";
+import { comparePlacements, type NodeId, type PlacementName, type VmId } from "@quorate/contracts";
 import type { VmEntry, RelocatorContext } from "./state.ts";
 import { instanceAt, isFenced, isSameInstance, newestRecord, recordAt } from "./queries.ts";
-import { comparePlacements, samePlacement } from "../placement.ts";
+import { samePlacement } from "../placement.ts";
 import { changeState, type Migration } from "./vm-state.ts";
 
 /**

@@ -1,5 +1,6 @@
 /** Finds the VMs, managed or not, that have an image open or may open it again without a new placement (ADR 67). */
 import {
+  comparePlacements,
   type ImageUse,
   isConflict,
   isSameImage,
@@ -8,7 +9,7 @@ import {
   type VmRecord,
 } from "@quorate/contracts";
 import { desiredOf } from "../desired.ts";
-import { comparePlacements, samePlacement } from "../placement.ts";
+import { samePlacement } from "../placement.ts";
 import { holdsNone, isFenced, isFencedFor, isRemoved, newestRecord, possibleHolders } from "./queries.ts";
 import { entryNamed } from "./readiness.ts";
 import type { RelocatorContext } from "./state.ts";

@@ -1,6 +1,6 @@
 /** Derives each host's orders from the master's table. */
-import type { NodeId, VmId, VmOrder } from "@quorate/contracts";
-import { comparePlacements, isGivenUp, samePlacement } from "../placement.ts";
+import { comparePlacements, type NodeId, type VmId, type VmOrder } from "@quorate/contracts";
+import { isGivenUp, samePlacement } from "../placement.ts";
 import { recordToOrder } from "./desired-holds.ts";
 import { hasArrived, instanceAt, isSameInstance, isSpent, newestRecord, recordAt } from "./queries.ts";
 import { entryNamed } from "./readiness.ts";

@@ -1,5 +1,6 @@
 import {
   CLOCK_RATE_ERROR,
+  comparePlacements,
   featureOfStorage,
   type InstanceReport,
   type NodeId,
@@ -18,7 +19,7 @@ import {
   RelocatorContext,
 } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
-import { comparePlacements, isGated, samePlacement } from "../placement.ts";
+import { isGated, samePlacement } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 import { migrationOf } from "./vm-state.ts";
 

@@ -1,4 +1,5 @@
 import {
+  comparePlacements,
   compareViews,
   type InstanceReport,
   type NodeId,
@@ -20,7 +21,7 @@ import {
   reportOf,
 } from "./queries.ts";
 import { waitForHolders, waitForDiskHost, waitForReturn } from "./wait-reasons.ts";
-import { comparePlacements, FIRST_PLACEMENT, nameOf, samePlacement } from "../placement.ts";
+import { FIRST_PLACEMENT, nameOf, samePlacement } from "../placement.ts";
 import { sourceOfEndingMove, takeOverMove } from "./migration-takeover.ts";
 
 /**

@@ -1,6 +1,11 @@
-import type { NodeId, UnprotectedMark, VmId, VmAssignment } from "@quorate/contracts";
+import {
+  compareRecords,
+  type NodeId,
+  type UnprotectedMark,
+  type VmAssignment,
+  type VmId,
+} from "@quorate/contracts";
 import type { RelocatorContext } from "./state.ts";
-import { compareRecords } from "../placement.ts";
 
 /**
  * The master's side of unprotected VMs, which run without a lease (ADR 46). The owner's record may not reach a later

@@ -1,10 +1,11 @@
 import {
   HostNames,
   type InstanceReport,
+  newestRecordOf,
   type NodeId,
-  UNGATED_PROCESS_NOTE,
   quotedForShell,
   replicatedStorage,
+  UNGATED_PROCESS_NOTE,
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
@@ -183,20 +184,10 @@ function byName<Of extends { vm: string }>(all: readonly Of[] = []): ReadonlyMap
 
 /** The answer has no merged records, because older hosts send, and older clients read, only the reports. */
 function newestOf(reports: readonly VmReport[]): ReadonlyMap<string, { node: NodeId; record: VmRecord }> {
-  const newest = new Map<string, { node: NodeId; record: VmRecord }>();
-  for (const { node, records } of reports) {
-    for (const record of records) {
-      const known = newest.get(record.vm)?.record;
-      if (known === undefined || isNewer(record, known)) newest.set(record.vm, { node, record });
-    }
-  }
-  return newest;
-}
-
-function isNewer(left: VmRecord, right: VmRecord): boolean {
-  const { placement: one, revision } = left;
-  const { placement: other } = right;
-  return (one.term - other.term || one.number - other.number || revision - right.revision) > 0;
+  const stored = reports.flatMap(({ node, records }) => records.map((record) => ({ node, record })));
+  const byVm = Map.groupBy(stored, ({ record }) => record.vm);
+  const newest = [...byVm.values()].flatMap((records) => newestRecordOf(records) ?? []);
+  return new Map(newest.map((each) => [each.record.vm, each]));
 }
 
 /** Returns a note for each node on which virsh or virt-manager started a VM that should be stopped. */

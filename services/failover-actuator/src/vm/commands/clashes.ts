@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
+import { newestRecordOf, type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { compareRecords, type Inventory, isGivenUp, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
+import { type Inventory, isGivenUp, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
 import { type VmDefinition, vmNumber } from "@quorate/host";
 import { refuseBlanksTooEarly } from "../compat/blank-names.ts";
 import { diskOfBoth, type Writer } from "./disk-clash.ts";
@@ -174,9 +174,11 @@ function rivalOf(deps: NameDeps, vm: string, definition: string): StoredRecord |
   const { node } = host.config;
   const own = { node, records: [host.vms[vm]?.record ?? []].flat() };
   const others = deps.inventory.reports.filter((report) => report.node !== node);
-  const [newest] = [own, ...others]
+  // Of equally new records, every host must choose the same one.
+  const stored = [own, ...others]
+    .sort((left, right) => left.node - right.node)
     .flatMap(({ node: recordHolder, records }) => records.map((record) => ({ node: recordHolder, record })))
-    .filter(({ record }) => record.vm === vm && !isGivenUp(record))
-    .sort((left, right) => compareRecords(right.record, left.record) || left.node - right.node);
+    .filter(({ record }) => record.vm === vm && !isGivenUp(record));
+  const newest = newestRecordOf(stored);
   return newest === undefined || newest.record.definition === definition ? null : newest;
 }

@@ -1,5 +1,6 @@
 import {
   type ClusterConfig,
+  comparePlacements,
   type FirmwareClaim,
   type FirmwareContent,
   type FirmwareIndex,
@@ -13,13 +14,7 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import { coalesced, poll } from "@quorate/contracts/jobs";
-import {
-  comparePlacements,
-  FIRST_PLACEMENT,
-  type VmsLoop,
-  samePlacement,
-  type StoredRecord,
-} from "@quorate/core-vm";
+import { FIRST_PLACEMENT, type VmsLoop, samePlacement, type StoredRecord } from "@quorate/core-vm";
 import { type FirmwareDisk, firmwareOf, type VmFirmware, withoutSharedFiles } from "@quorate/host/resources";
 import type { Bus } from "@quorate/runtime";
 import { LocalFiles } from "./local-files.ts";

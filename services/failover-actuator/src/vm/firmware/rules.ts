@@ -1,21 +1,16 @@
 /** Pure rules for the versions of a VM's UEFI variables and TPM state. */
-import type {
-  FirmwareClaim,
-  FirmwareContent,
-  FirmwareFile,
-  FirmwareIndex,
-  FirmwareVersion,
-  NodeId,
-  PlacementName,
-  VmRecord,
-} from "@quorate/contracts";
 import {
   comparePlacements,
-  FIRST_PLACEMENT,
-  isGivenUp,
-  samePlacement,
-  type VmHostState,
-} from "@quorate/core-vm";
+  type FirmwareClaim,
+  type FirmwareContent,
+  type FirmwareFile,
+  type FirmwareIndex,
+  type FirmwareVersion,
+  type NodeId,
+  type PlacementName,
+  type VmRecord,
+} from "@quorate/contracts";
+import { FIRST_PLACEMENT, isGivenUp, samePlacement, type VmHostState } from "@quorate/core-vm";
 
 type Instance = VmHostState["vms"][string]["instance"];
 

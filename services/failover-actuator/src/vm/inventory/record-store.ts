@@ -4,15 +4,16 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import {
   ArmedWatchdogFileSchema,
+  comparePlacements,
   type PlacementName,
   QuorateError,
+  VmIncarnationFileSchema,
   type VmInventory,
   VmInventoryFileSchema,
-  VmIncarnationFileSchema,
   type VmRecord,
   type WatchdogConfig,
 } from "@quorate/contracts";
-import { comparePlacements, FIRST_PLACEMENT } from "@quorate/core-vm";
+import { FIRST_PLACEMENT } from "@quorate/core-vm";
 import {
   type Logger,
   readStateFile,
