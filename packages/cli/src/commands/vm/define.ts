@@ -57,6 +57,7 @@ interface Sending extends DefineOptions {
   /** The node that gets the request. */
   readonly via: NodeId;
   readonly undefine?: boolean;
+  readonly isOnlyFile?: true;
   /** Called when a request has got no answer and is sent again. */
   readonly onRepeat?: () => void;
 }
@@ -118,7 +119,8 @@ export async function defineVms(
     // The definition of a VM that was managed already may hold an edit, so it stays.
     const undefine = domain !== undefined && note === "";
     const via = await nodeToAsk(bus, nodeId, node);
-    const defined = await define(bus, node, source, xml, { ...options, by: issuer(), via, undefine });
+    const sending: Sending = { ...options, by: issuer(), via, undefine, isOnlyFile: true };
+    const defined = await define(bus, node, source, xml, sending);
     const start = (await startsOf(bus, [defined], options))(defined);
     return {
       json: withStart(defined, start),
@@ -220,12 +222,12 @@ async function define(
   node: NodeId,
   name: string,
   xml: string,
-  { prio, stopped, anywhere = false, by, via, onName, onRepeat, undefine }: Sending,
+  { prio, stopped, anywhere = false, by, via, onName, onRepeat, undefine, isOnlyFile }: Sending,
 ): Promise<DefinedVm> {
   onName?.(vmNameIn(xml));
   const wanted = stopped === true ? ("stopped" as const) : null;
   const body = { xml, prio: prio ?? null, wanted, anywhere, by };
-  const findLostParts = await watchReplacement(bus, via, xml);
+  const findLostParts = await watchReplacement(bus, via, xml, isOnlyFile === true);
   const targetNode = via === node ? { undefine } : { node };
   const asked = repeatIfUnanswered(async (isRepeated) => {
     if (isRepeated) onRepeat?.();

@@ -32,7 +32,7 @@ export async function firstStarts(
   const starts = new Map<string, FirstStart>();
   let open = new Set(vms);
   const areSettled = async () => {
-    const around = await fetchVmKnowledge(bus, nodeId).catch((error: unknown) => {
+    const around = await fetchVmKnowledge(bus, nodeId, { vms: [...open] }).catch((error: unknown) => {
       // The definitions are stored, so the command must not fail now.
       if (error instanceof QuorateError) return null;
       throw error;

@@ -1,8 +1,8 @@
 /**
  * A new definition with the name of a stopped VM replaces that VM. The only sign of this is a different UUID or disk.
  */
-import { ASK_LIMIT_MS } from "@quorate/queries";
-import { lostParts, type NodeId, QuorateError } from "@quorate/contracts";
+import { ASK_LIMIT_MS, requestVms } from "@quorate/queries";
+import { lostParts, type NodeId, QuorateError, type VmFilter } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
 /** The VM names known before the command. They are fetched once for all of its files. */
@@ -20,9 +20,10 @@ export async function watchReplacement(
   bus: Bus,
   node: NodeId,
   xml: string,
+  isOnlyFile: boolean,
 ): Promise<() => Promise<string[]>> {
   const vm = vmNameIn(xml);
-  const names = namesBefore.get(bus) ?? knownNames(bus, node);
+  const names = namesBefore.get(bus) ?? knownNames(bus, node, isOnlyFile ? { vms: [vm] } : undefined);
   namesBefore.set(bus, names);
   const before = (await names).has(vm) ? await partsOf(bus, node, vm) : null;
   return async () => {
@@ -31,8 +32,8 @@ export async function watchReplacement(
   };
 }
 
-async function knownNames(bus: Bus, node: NodeId): Promise<ReadonlySet<string>> {
-  const known = await bus.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS).catch(unanswered);
+async function knownNames(bus: Bus, node: NodeId, filter?: VmFilter): Promise<ReadonlySet<string>> {
+  const known = await requestVms(bus, node, filter).catch(unanswered);
   return new Set(known?.reports.flatMap(({ records }) => records.map(({ vm }) => vm)));
 }
 
