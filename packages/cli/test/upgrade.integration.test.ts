@@ -64,8 +64,8 @@ it.each([
   writeFileSync(join(directory, "ssh"), SSH, { mode: 0o755 });
   vi.stubEnv("PATH", `${directory}:${process.env["PATH"]}`);
   // The wait for a host's health ends after its first inspection.
-  let nowMs = Date.now();
-  const clock = vi.spyOn(Date, "now").mockImplementation(() => (nowMs += HOUR_MS));
+  let nowMs = performance.now();
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => (nowMs += HOUR_MS));
   onTestFinished(() => {
     clock.mockRestore();
     vi.unstubAllEnvs();

@@ -1,3 +1,4 @@
+import { poll } from "@quorate/contracts/jobs";
 import type { Successor, SupervisedProcess } from "./supervised-process.ts";
 
 export interface RollingRestartDeps {
@@ -83,11 +84,11 @@ async function waitUntilSettled(
   signal: AbortSignal,
   onFirstHealthy: () => void = () => {},
 ): Promise<ReadonlyMap<string, string>> {
-  const endMs = performance.now() + deps.healthyLimitMs;
+  let problems = known;
   let healthySinceMs: number | null = null;
   let wasHealthy = false;
-  for (;;) {
-    const problems = await deps.problems();
+  const isOver = async () => {
+    problems = await deps.problems();
     const nowMs = performance.now();
     const isHealthy = [...problems.keys()].every((name) => known.has(name));
     if (isHealthy && !wasHealthy) {
@@ -96,7 +97,8 @@ async function waitUntilSettled(
     }
     healthySinceMs = isHealthy ? (healthySinceMs ?? nowMs) : null;
     const isSettled = healthySinceMs !== null && nowMs - healthySinceMs >= deps.settledMs;
-    if (isSettled || nowMs >= endMs || signal.aborted) return problems;
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+    return isSettled || signal.aborted;
+  };
+  await poll(isOver, { everyMs: POLL_MS, limitMs: deps.healthyLimitMs });
+  return problems;
 }

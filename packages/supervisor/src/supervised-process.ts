@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, fstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 import { join } from "node:path";
+import { poll } from "@quorate/contracts/jobs";
 import {
   identifyProcess,
   isAlive,
@@ -168,11 +169,8 @@ export class SupervisedProcess {
   }
 
   async #untilGone(process: ProcessIdentity): Promise<void> {
-    const killAtMs = performance.now() + EXIT_LIMIT_MS;
-    while (!isGone(process)) {
-      if (performance.now() > killAtMs) this.#signal(process, "SIGKILL");
-      await new Promise((resolve) => setTimeout(resolve, GONE_POLL_MS));
-    }
+    while (!(await poll(() => isGone(process), { everyMs: GONE_POLL_MS, limitMs: EXIT_LIMIT_MS })))
+      this.#signal(process, "SIGKILL");
   }
 
   /** Resolves with a process that has loaded its program and waits. */

@@ -1,5 +1,6 @@
 import { randomInt } from "node:crypto";
 import { KERNEL_TICK_US, QuorateError } from "@quorate/contracts";
+import { serialQueue } from "@quorate/contracts/jobs";
 import type { HostContext } from "../tools/host-context.ts";
 import type {
   Gate,
@@ -80,7 +81,7 @@ export class LeaseRule<Gated, Opening, Reading extends { readonly differences: r
   #renewedAtUs: number | undefined;
   /** Incremented by every call that cancels the renewals in flight. */
   #epoch = 0;
-  #queueTail: Promise<unknown> = Promise.resolve();
+  readonly #serially = serialQueue();
   #renewals = 0;
   #refusals = 0;
   #lateAcknowledgements = 0;
@@ -307,13 +308,6 @@ export class LeaseRule<Gated, Opening, Reading extends { readonly differences: r
       case "failed":
         return refused("tool-failed", answer.message);
     }
-  }
-
-  /** Runs operations one at a time, in call order. A failed operation does not stop the next one. */
-  #serially<Result>(operation: () => Promise<Result>): Promise<Result> {
-    const result = this.#queueTail.then(operation);
-    this.#queueTail = result.catch(() => undefined);
-    return result;
   }
 }
 

@@ -1,4 +1,3 @@
-import { setTimeout as delay } from "node:timers/promises";
 import {
   ASK_LIMIT_MS,
   failureJson,
@@ -17,6 +16,7 @@ import {
   QuorateError,
   quotedForShell,
 } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { type Bus, issuer } from "@quorate/runtime";
 import { readBackup, type SavedVm } from "./backup-file.ts";
 import type { NamingOutput } from "../../naming-output.ts";
@@ -179,8 +179,8 @@ async function refuseAbsentHosts(
  * Waits until every host in the view has reported its VMs, so that a VM that is running is not restored a second time.
  */
 async function untilReady(bus: Bus): Promise<{ managed: ReadonlySet<string>; hosts: NodeId[] }> {
-  const endMs = performance.now() + READY_LIMIT_MS;
-  for (;;) {
+  let silent: NodeId[] = [];
+  const check = async () => {
     const { quorum } = await bus.request("quorum-evaluator", "status", bus.nodeId, {}, ASK_LIMIT_MS);
     if (quorum.quorate === "no")
       throw new QuorateError(
@@ -193,20 +193,19 @@ async function untilReady(bus: Bus): Promise<{ managed: ReadonlySet<string>; hos
       if (error instanceof QuorateError) return null;
       throw error;
     });
-    const silent = hosts.filter((host) => known?.own.reports.some(({ node }) => node === host) !== true);
-    if (known?.own.recorded !== undefined && known.master !== null && silent.length === 0)
-      return { managed: new Set(namesOf(vmLines(known.own, known.master))), hosts };
-    if (performance.now() >= endMs) {
-      throw new QuorateError(
-        "UNSAFE",
-        silent.length > 0
-          ? `No VM was restored: node ${silent.join(", node ")} has not reported which VMs run there.`
-          : "No VM was restored: the cluster's VM records are switched on once all hosts run this version.",
-        "See that all hosts run, with libvirt and this version (quorate check). Then repeat the command.",
-      );
-    }
-    await delay(READY_POLL_MS);
-  }
+    silent = hosts.filter((host) => known?.own.reports.some(({ node }) => node === host) !== true);
+    if (known?.own.recorded === undefined || known.master === null || silent.length > 0) return null;
+    return { managed: new Set(namesOf(vmLines(known.own, known.master))), hosts };
+  };
+  const ready = await poll(check, { everyMs: READY_POLL_MS, limitMs: READY_LIMIT_MS });
+  if (ready !== null) return ready;
+  throw new QuorateError(
+    "UNSAFE",
+    silent.length > 0
+      ? `No VM was restored: node ${silent.join(", node ")} has not reported which VMs run there.`
+      : "No VM was restored: the cluster's VM records are switched on once all hosts run this version.",
+    "See that all hosts run, with libvirt and this version (quorate check). Then repeat the command.",
+  );
 }
 
 function hostWithDisks(

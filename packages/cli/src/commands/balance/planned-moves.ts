@@ -1,5 +1,4 @@
 /** What `quorate rebalance` and `quorate node undrain --bring-back` share: the master's plan, and carrying it out. */
-import { setTimeout as delay } from "node:timers/promises";
 import {
   hostsWithout,
   type MovePlan,
@@ -8,6 +7,7 @@ import {
   type PlannedMove,
   QuorateError,
 } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { failureJson, fetchVmKnowledge, NO_VMS, type NodeDirs } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
 import { type CommandResult, failureText } from "../../output.ts";
@@ -34,7 +34,8 @@ export async function refuseOlderHosts(bus: Bus, nodeId: NodeId): Promise<void> 
 
 /** Throws QuorateError MACHINE_BUSY if the master cannot plan at present. */
 export async function fetchPlan(bus: Bus, nodeId: NodeId, goal: Goal): Promise<MovePlan> {
-  for (const endMs = performance.now() + READY_LIMIT_MS; ; await delay(POLL_MS)) {
+  let refusal = { waits: "", hint: "" };
+  const ask = async () => {
     const { node } = await masterOf(bus, nodeId);
     const { plan } = await bus.request(
       "failover-actuator",
@@ -44,9 +45,12 @@ export async function fetchPlan(bus: Bus, nodeId: NodeId, goal: Goal): Promise<M
       PLAN_LIMIT_MS,
     );
     if ("moves" in plan) return plan;
-    if (performance.now() >= endMs)
-      throw new QuorateError("MACHINE_BUSY", `No VM is moved, because ${plan.waits}.`, plan.hint);
-  }
+    refusal = plan;
+    return null;
+  };
+  const plan = await poll(ask, { everyMs: POLL_MS, limitMs: READY_LIMIT_MS });
+  if (plan !== null) return plan;
+  throw new QuorateError("MACHINE_BUSY", `No VM is moved, because ${refusal.waits}.`, refusal.hint);
 }
 
 export function moveLines(moves: readonly PlannedMove[]): string[] {

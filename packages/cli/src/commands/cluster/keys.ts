@@ -1,5 +1,4 @@
 /** `quorate keys`: shows the hosts' keys, and rotates them while the cluster runs. */
-import { setTimeout } from "node:timers/promises";
 import { findNode, parseConfiguration, type NodeDirs } from "@quorate/queries";
 import {
   type ClusterConfig,
@@ -10,6 +9,7 @@ import {
   QuorateError,
   heartbeatSendersOf,
 } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { nextKeys } from "@quorate/core-membership";
 import { type ConfDocument, setHostKeys } from "@quorate/corosync-conf";
 import {
@@ -202,9 +202,8 @@ async function completeRotation(
   asked: readonly NodeId[],
   progress: (text: string) => void,
 ): Promise<void> {
-  const endsAt = Date.now() + SETTLE_LIMIT_MS;
-  let last: unknown = null;
-  for (;;) {
+  let last: QuorateError | undefined;
+  const advance = async () => {
     try {
       const seen = await withBus({}, (bus, { nodeId }) => queryKeys(bus, nodeId));
       const { nodes } = seen.config;
@@ -214,7 +213,7 @@ async function completeRotation(
       const next = nextKeys(nodes, { wanted, agreeing, present: asked });
       // The NATS servers lose their connections for a second when the old keys are removed, so all nodes must answer
       // again.
-      if (next?.size === 0 && asked.every((id) => seen.statuses.has(id))) return;
+      if (next?.size === 0 && asked.every((id) => seen.statuses.has(id))) return true;
       if (next !== null && next.size > 0) {
         progress(
           [...next.values()].some((keys) => keys.length > 1)
@@ -227,16 +226,15 @@ async function completeRotation(
       if (!(error instanceof QuorateError) || !TRANSIENT_ERRORS.includes(error.code)) throw error;
       last = error;
     }
-    if (Date.now() > endsAt) {
-      throw new QuorateError(
-        "REQUEST_TIMEOUT",
-        `Not all nodes have the new keys yet, so the old ones stay valid. ${last instanceof QuorateError ? last.message : ""}`,
-        "`quorate status` and `quorate keys` say which are missing. Run the command again to continue.",
-        { cause: last },
-      );
-    }
-    await setTimeout(POLL_MS);
-  }
+    return false;
+  };
+  if (await poll(advance, { everyMs: POLL_MS, limitMs: SETTLE_LIMIT_MS })) return;
+  throw new QuorateError(
+    "REQUEST_TIMEOUT",
+    `Not all nodes have the new keys yet, so the old ones stay valid. ${last?.message ?? ""}`,
+    "`quorate status` and `quorate keys` say which are missing. Run the command again to continue.",
+    { cause: last },
+  );
 }
 
 async function proposeKeys(

@@ -1,6 +1,7 @@
 /** `quorate upgrade`: installs another version on all hosts of a running cluster, one host at a time. */
 import { findNode } from "@quorate/queries";
 import { type NodeId, printable, QuorateError } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import {
   UPLOAD_PACKAGE_SCRIPT,
   chooseActor,
@@ -249,8 +250,8 @@ async function act(
 
 async function waitUntilHealthy(context: UpgradeContext, shell: HostShell): Promise<ShellResult> {
   const { target, members, set, before, proved } = context;
-  const endsAt = Date.now() + HEALTHY_LIMIT_MS;
-  for (;;) {
+  let last = { host: "", what: "" };
+  const check = async () => {
     const waited = await shell.run(AWAIT_ROLLING_RESTART_SCRIPT);
     if (waited.code !== 0) return waited;
     context.hosts = await set.inspect();
@@ -260,17 +261,17 @@ async function waitUntilHealthy(context: UpgradeContext, shell: HostShell): Prom
         if (context.hosts.get(host)?.version === target.version) proved.add(host);
       return { code: 0, stdout: "", stderr: "" };
     }
-    if (Date.now() > endsAt) {
-      const goBack =
-        target.from === "next" ? " Or go back to the previous version: quorate upgrade --back" : "";
-      throw new QuorateError(
-        "REQUEST_TIMEOUT",
-        `The upgrade was stopped, because ${regression.host} ${regression.what}.`,
-        `On ${regression.host}: quorate status; journalctl -u quorate -n 50. When it is healthy, run the same command again.${goBack}`,
-      );
-    }
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+    last = regression;
+    return null;
+  };
+  const result = await poll(check, { everyMs: POLL_MS, limitMs: HEALTHY_LIMIT_MS });
+  if (result !== null) return result;
+  const goBack = target.from === "next" ? " Or go back to the previous version: quorate upgrade --back" : "";
+  throw new QuorateError(
+    "REQUEST_TIMEOUT",
+    `The upgrade was stopped, because ${last.host} ${last.what}.`,
+    `On ${last.host}: quorate status; journalctl -u quorate -n 50. When it is healthy, run the same command again.${goBack}`,
+  );
 }
 
 /** Adds to an error which hosts have the new version, because they keep it when the upgrade stops. */

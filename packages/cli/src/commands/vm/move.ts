@@ -10,6 +10,7 @@ import {
   type NodeDirs,
 } from "@quorate/queries";
 import { type MovePurpose, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
 import { type Bus, issuer } from "@quorate/runtime";
 import { MoveLog } from "./move-log.ts";
 import type { CommandResult } from "../../output.ts";
@@ -150,10 +151,10 @@ export async function cancelMove(paths: NodeDirs, name: string): Promise<Command
       { vm, by: issuer() },
       ASK_LIMIT_MS,
     );
-    for (const endMs = performance.now() + CANCEL_LIMIT_MS; performance.now() < endMs; await delay(POLL_MS)) {
+    const outcome = async () => {
       const { own, master } = await fetchNamedVms(bus, nodeId, [vm]);
       const line = lineOf(vmLines(own, master), vm);
-      if (line.movingTo !== null || master?.table.some((each) => each.vm === vm) !== true) continue;
+      if (line.movingTo !== null || master?.table.some((each) => each.vm === vm) !== true) return null;
       if (line.node === to) {
         const message = `It was too late: ${vm} has arrived on node ${to}.`;
         throw new QuorateError(
@@ -168,7 +169,9 @@ export async function cancelMove(paths: NodeDirs, name: string): Promise<Command
         json: { vm, node: line.node, to },
         text: line.blocked === null ? text : `${text}${line.blocked}\n`,
       };
-    }
+    };
+    const cancelled = await poll(outcome, { everyMs: POLL_MS, limitMs: CANCEL_LIMIT_MS });
+    if (cancelled !== null) return cancelled;
     const message = `Node ${from} has not confirmed yet that the migration of ${vm} has ended.`;
     throw new QuorateError("REQUEST_TIMEOUT", message, `See: quorate vm show ${quotedName}`);
   });

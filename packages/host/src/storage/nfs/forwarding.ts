@@ -1,5 +1,6 @@
 /** Keeps the host's bridge, routing rules and NAT table in line with the NFS servers that its VMs use. */
 import { QuorateError } from "@quorate/contracts";
+import { coalesced } from "@quorate/contracts/jobs";
 import { forwardDrops } from "../../bridge-filter/bridge-filter.ts";
 import type { HostContext } from "../../tools/host-context.ts";
 import { runToolOrThrow } from "../../tools/run-tool.ts";
@@ -19,7 +20,7 @@ export class Forwarding {
   /** The servers, the restricted interfaces and the listing of the table when this process last wrote it. */
   #written = "";
   #last: Promise<unknown> = Promise.resolve();
-  #next: Promise<void> | null = null;
+  readonly #nextPass = coalesced(() => this.#reconcileNow().finally(() => this.watch()));
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
   #lastPassMs = 0;
@@ -36,14 +37,9 @@ export class Forwarding {
    * arrive during a pass share the next one. Throws QuorateError.
    */
   reconcile(): Promise<void> {
-    if (this.#next !== null) return this.#next;
-    const next = this.#last.then(() => {
-      this.#next = null;
-      return this.#reconcileNow();
-    });
-    this.#next = next;
-    this.#last = next.catch(() => undefined).then(() => this.watch());
-    return next;
+    const pass = this.#nextPass();
+    this.#last = pass.catch(() => undefined);
+    return pass;
   }
 
   /** Schedules the next repair, if there is anything to repair. */

@@ -8,6 +8,7 @@ import {
   type Replication,
   type VmId,
 } from "@quorate/contracts";
+import { serialQueue } from "@quorate/contracts/jobs";
 import {
   type CommitKind,
   type DesiredVms,
@@ -43,7 +44,7 @@ export class ClusterRecords {
   /** Each is called once, at the next change of master or term. */
   readonly #onMasterChange = new Set<() => void>();
   #quorum: Mastership = { leader: null, term: 0 };
-  #reading: Promise<unknown> = Promise.resolve();
+  #enqueueRead = serialQueue();
   #readingFor: Mastership | null = null;
   #retry: NodeJS.Timeout | undefined;
   #isClosed = false;
@@ -229,11 +230,9 @@ export class ClusterRecords {
    */
   #read(): Promise<void> {
     const asked = this.#quorum;
-    const before = this.#readingFor === asked ? this.#reading : Promise.resolve();
-    const read = before.then(() => this.#readFrom(asked));
-    this.#reading = read.catch(() => undefined);
+    if (this.#readingFor !== asked) this.#enqueueRead = serialQueue();
     this.#readingFor = asked;
-    return read;
+    return this.#enqueueRead(() => this.#readFrom(asked));
   }
 
   async #readFrom({ leader }: Mastership): Promise<void> {
