@@ -33,7 +33,7 @@ import {
 } from "@quorate/runtime";
 import { createRevisionTools } from "./revision-tools.ts";
 import { RevisionStore } from "./revision-store.ts";
-import { Inventory } from "./inventory.ts";
+import { RecordReplica } from "./inventory.ts";
 import { OperatorFile } from "./operator-file.ts";
 import { OperatorFileLoop } from "./operator-file-loop.ts";
 import { ConfigStoreEvents } from "./publish-events.ts";
@@ -127,7 +127,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   });
   exportState(metrics, loop, operatorFile);
 
-  const inventory = new Inventory(bus, context.stateDir, logger);
+  const inventory = new RecordReplica(bus, context.stateDir, logger);
   inventory.configure(loop.state.config);
   lifecycle.onStop("inventory", () => inventory.close());
 

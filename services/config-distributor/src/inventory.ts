@@ -21,7 +21,7 @@ const RETRY_FOR_MS = 60_000;
 /**
  * Maintains the replica of all nodes' VM records while this node has `replication: on` and VM management is configured.
  */
-export class Inventory {
+export class RecordReplica {
   readonly #bus: Bus;
   readonly #stateDir: string;
   readonly #logger: Logger;
@@ -110,7 +110,7 @@ export class Inventory {
     if (this.#store !== null) return this.#store;
     throw new QuorateError(
       "REPLICA_OFF",
-      `Node ${this.#bus.nodeId} keeps no copies of the other nodes' VM lists.`,
+      `Node ${this.#bus.nodeId} keeps no replica of the other nodes' VM records.`,
       "Ask a node with `replication: on`.",
     );
   }

@@ -7,7 +7,7 @@ import { type Bus, createLogger } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { Inventory } from "../src/inventory.ts";
+import { RecordReplica } from "../src/inventory.ts";
 import { CLUSTER, ORIGINAL, TestNode } from "./fixture.ts";
 import { record, report } from "./reports.ts";
 
@@ -17,7 +17,7 @@ const MINUTE_MS = 60_000;
 
 let node: TestNode;
 let bus: Bus;
-let inventory: Inventory;
+let inventory: RecordReplica;
 let path = "";
 let errorCount = 0;
 
@@ -30,7 +30,7 @@ beforeEach(async () => {
   const logger = createLogger({ service: "config-distributor", node: 2, level: "silent" });
   errorCount = 0;
   logger.error = () => void (errorCount += 1);
-  inventory = new Inventory(bus, node.stateDir, logger);
+  inventory = new RecordReplica(bus, node.stateDir, logger);
   await bus.barrier();
 });
 

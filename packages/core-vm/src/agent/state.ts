@@ -347,7 +347,7 @@ export function factsFor(state: VmHostState, vm: VmId): VmFacts {
 export type VmContext = StepContext<VmHostState, VmHostEffect>;
 
 /** Copies the parts that a step modifies in place. */
-export function copyHostState(state: VmHostState): VmHostState {
+export function cloneHostState(state: VmHostState): VmHostState {
   return {
     ...state,
     operations: copyEach(state.operations),

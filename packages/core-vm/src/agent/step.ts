@@ -22,7 +22,7 @@ import { planHealth, takeGuestEvent } from "./guest-health.ts";
 import { cleanUnderTerm, planReport } from "./report.ts";
 import type { GateOpening, VmOutcome } from "./operations.ts";
 import {
-  copyHostState,
+  cloneHostState,
   ENDLESS_US,
   factsFor,
   leaseVerdict,
@@ -106,7 +106,7 @@ export function stepVmHost(
   input: VmHostInput,
   nowUs: number,
 ): StepResult<VmHostState, VmHostEffect> {
-  const context: VmContext = new StepContext(copyHostState(before), nowUs);
+  const context: VmContext = new StepContext(cloneHostState(before), nowUs);
   // A lease or a gate that was extended in time has not lapsed, however late the core learns of it.
   if (input.kind !== "extended") noteLapses(context);
   take(context, input);

@@ -32,7 +32,7 @@ export interface VmIndex {
 interface HostIndex {
   readonly features: readonly string[];
   readonly records: ReadonlyMap<VmId, VmRecord>;
-  readonly copies: ReadonlyMap<VmId, InstanceReport>;
+  readonly instances: ReadonlyMap<VmId, InstanceReport>;
   readonly marks: ReadonlyMap<VmId, UnprotectedMark>;
 }
 
@@ -141,7 +141,7 @@ function assertIndex({ newest, names, at }: VmIndex, vms: readonly VmId[]): void
 }
 
 function hostIndexOf({ records, copies, marks = [], features = [] }: VmReport): HostIndex {
-  return { features, records: byName(records), copies: byName(copies), marks: byName(marks) };
+  return { features, records: byName(records), instances: byName(copies), marks: byName(marks) };
 }
 
 export function byName<Of extends { vm: VmId }>(all: readonly Of[]): ReadonlyMap<VmId, Of> {

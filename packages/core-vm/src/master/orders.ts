@@ -12,8 +12,8 @@ import { type Migration, migrationOf } from "./vm-state.ts";
 /** Returns each host's orders, sorted by VM. A host gets none for a VM that it neither has, owns nor receives. */
 export function ordersByHost(context: RelocatorContext): Map<NodeId, VmOrder[]> {
   const concerned = new Map<NodeId | null | undefined, Set<VmId>>();
-  for (const [node, { copies, records }] of context.known.at)
-    concerned.set(node, new Set([...copies.keys(), ...records.keys()]));
+  for (const [node, { instances, records }] of context.known.at)
+    concerned.set(node, new Set([...instances.keys(), ...records.keys()]));
   for (const { vm, state } of Object.values(context.masterState.table)) {
     concerned.get(state.owner)?.add(vm);
     concerned.get(migrationOf(state)?.to)?.add(vm);

@@ -127,7 +127,7 @@ export function resetAtUs(context: RelocatorContext, node: NodeId, vm: VmId): nu
   if (newest?.node !== node || newest.record.watchdogUs === undefined) return null;
   if (unprotectedOn(context, vm) === node || isTooOld(context.known, node, newest.record)) return null;
   if (fence?.verdict !== "yes" || fence.atUs === null) return null;
-  const instance = context.known.at.get(node)?.copies.get(vm);
+  const instance = context.known.at.get(node)?.instances.get(vm);
   if (instance?.unguarded === true) return null;
   const { tokenUs } = state.config;
   const longestUs = tokenUs + 3 * (newest.record.watchdogUs + WATCHDOG_GRAIN_US);
@@ -137,7 +137,7 @@ export function resetAtUs(context: RelocatorContext, node: NodeId, vm: VmId): nu
 }
 
 export function instanceAt(context: RelocatorContext, node: NodeId, vm: VmId): InstanceReport | null {
-  return answered(context, node) ? (context.known.at.get(node)?.copies.get(vm) ?? null) : null;
+  return answered(context, node) ? (context.known.at.get(node)?.instances.get(vm) ?? null) : null;
 }
 
 export function recordAt(context: RelocatorContext, node: NodeId, vm: VmId): VmRecord | null {

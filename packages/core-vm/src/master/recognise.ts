@@ -89,7 +89,7 @@ function findOwner(context: RelocatorContext, vm: VmId): Found | null {
   const { nodes } = context;
   const newest = newestRecord(context, vm);
   const known = newest?.record.placement ?? FIRST_PLACEMENT;
-  const copies = nodes.flatMap((node) => {
+  const instances = nodes.flatMap((node) => {
     const instance = instanceAt(context, node, vm);
     return instance === null || instance.placement === null
       ? []
@@ -97,7 +97,7 @@ function findOwner(context: RelocatorContext, vm: VmId): Found | null {
   });
   // A confirmed instance has had an unbroken lease since a master confirmed it, so no other host can have been given
   // the VM.
-  const intact = copies.filter(({ node, instance }) => isIntact(context, node, instance));
+  const intact = instances.filter(({ node, instance }) => isIntact(context, node, instance));
   const live = intact.find(({ node, instance }) => instance.confirmed && !isFenced(context, node));
   if (live !== undefined) return foundAt(live, "it has been running there without interruption");
   const best = intact.sort((left, right) => comparePlacements(right.placement, left.placement))[0];

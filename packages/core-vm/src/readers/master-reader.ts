@@ -46,10 +46,6 @@ export class MasterReader {
     return this.#states.relocator().masterState?.moves[vm]?.to;
   }
 
-  isProvedOff(node: NodeId): boolean {
-    return this.#states.relocator().masterState?.proofs[node] !== undefined;
-  }
-
   whyNotOff(node: NodeId): string | null {
     return whyNotOff(this.#states.relocator(), node, this.#states.nowUs());
   }

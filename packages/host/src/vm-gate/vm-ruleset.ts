@@ -147,7 +147,7 @@ export function checkVms({
   for (const { vm, number, nicCount } of gatedVms) {
     const inRange = Number.isInteger(number) && number >= 0 && number <= VM_USER_LAST - VM_USER_FIRST;
     if (!inRange)
-      throw invalid(`The number of ${vm} is ${number}.`, "Take the number that machineNumber() gives.");
+      throw invalid(`The number of ${vm} is ${number}.`, "Take the number that vmNumber() gives.");
     if (!Number.isInteger(nicCount) || nicCount < 0 || nicCount > MAX_NICS) {
       throw invalid(`${vm} has ${nicCount} network interfaces.`, `Give it ${MAX_NICS} at most.`);
     }

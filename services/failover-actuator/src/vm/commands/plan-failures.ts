@@ -16,7 +16,7 @@ interface PlanDeps {
 /** What the master would do if a host lost a network device. */
 export async function planForNetwork(deps: PlanDeps, { node, device }: { node: NodeId; device: string }) {
   const term = masterTerm(deps);
-  const copies = deps.inventory.reports.find((report) => report.node === node)?.copies ?? [];
+  const instances = deps.inventory.reports.find((report) => report.node === node)?.copies ?? [];
   const lost = [
     {
       device,
@@ -28,7 +28,7 @@ export async function planForNetwork(deps: PlanDeps, { node, device }: { node: N
   ];
   const cutOffAs = new Map<string, Record<string, string[]> | undefined>();
   const unnoticed: string[] = [];
-  for (const { vm } of copies) {
+  for (const { vm } of instances) {
     const record = deps.inventory.recordOf(vm);
     const runs = record?.started?.definition ?? record?.definition;
     const known = runs === undefined ? null : await deps.definitions.get(runs, [node]).catch(() => null);
