@@ -53,7 +53,8 @@ const POLL_MS = 500;
 const COMMAND_LIMIT_MS = 90_000;
 /** The exit code of a command that the lab had to end. */
 const TIMED_OUT = 124;
-const ASK_GUESTS_EVERY_MS = 200;
+/** A host that boots takes CPU time from the guests of the others. Their slow answers must not count as a stall. */
+const GUEST_REQUESTS = { intervalMs: 200, timeoutMs: 1000 };
 const ANSWER_IS_RECENT_MS = 1000;
 
 const PredictionSchema = z.object({
@@ -75,7 +76,7 @@ export async function runRound(steps: readonly Step[], options: RoundOptions): P
     { own: true },
   );
   try {
-    await using watchers = await VmWatchers.start(lab, { intervalMs: ASK_GUESTS_EVERY_MS });
+    await using watchers = await VmWatchers.start(lab, GUEST_REQUESTS);
     const round = await new Administrator(lab, watchers, options).work(steps);
     if (round.violations.length > 0) await options.onFailure?.(lab);
     return round;

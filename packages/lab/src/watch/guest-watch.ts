@@ -23,10 +23,11 @@ export type GuestWatchOptions = {
    * costs 5 ms of CPU time.
    */
   intervalMs: number;
+  /** The time after which a request is abandoned and sent again. A guest that is always slower counts as silent. */
+  timeoutMs: number;
 };
 
 const INTERVAL_PER_GUEST_MS = 20;
-/** The time after which a request is abandoned and sent again. */
 const REQUEST_TIMEOUT_MS = 200;
 
 const BodySchema = z.object({
@@ -59,13 +60,14 @@ export class GuestWatch extends Watch<GuestAnswer> {
   /** Starts the probe, and resolves when it runs. */
   static async start(lab: ObservedNetwork, options: Partial<GuestWatchOptions> = {}): Promise<GuestWatch> {
     const watch = new GuestWatch(lab);
-    const { intervalMs = INTERVAL_PER_GUEST_MS * watch.guests.length } = options;
+    const { intervalMs = INTERVAL_PER_GUEST_MS * watch.guests.length, timeoutMs = REQUEST_TIMEOUT_MS } =
+      options;
     const targets = watch.guests.map(({ name, address }) => `${name}=${address}`);
     const probe = await startProbe(
       lab,
       lab.clientPid(),
       "probe-guests",
-      [intervalMs, REQUEST_TIMEOUT_MS, ...targets],
+      [intervalMs, timeoutMs, ...targets],
       {
         onTick: ({ atMs }) => (watch.#newestMs = Math.max(watch.#newestMs, atMs)),
         onLine: (line) => watch.#take(line),
