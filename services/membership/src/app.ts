@@ -175,7 +175,8 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
     keys: {
       table: keys.note.table ?? "",
       agreeing: keys.agreeing,
-      own: usableHostKeys(keysDir, nodeId).map(({ name, sinceMs }) => ({ name, sinceMs })),
+      // The key file is not read, because heartbeats would wait for its disk.
+      own: keys.own.map(({ name, sinceMs }) => ({ name, sinceMs })),
       until: certificateExpiry(context.runDir),
     },
   }));

@@ -1,5 +1,7 @@
-import { spawn } from "node:child_process";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { execFileSync, spawn } from "node:child_process";
+import { rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { addressOf, confOf, Lab, NODES } from "./lab-hosts.ts";
 
 let lab: Lab;
@@ -30,6 +32,16 @@ describe("three real membership services, unicast over two rings", () => {
     expect(host.lastPeers?.peers.flatMap((peer) => peer.links.map((link) => link.ring))).toEqual([
       0, 1, 0, 1,
     ]);
+  });
+
+  it("answer for their status while the disk of the host's key hangs", async () => {
+    const host = lab.host(2);
+    // Opening a named pipe blocks, as a read from a saturated disk does.
+    const hostKey = join(dirname(host.keyFile), "node-2.key");
+    execFileSync("mkfifo", ["--mode=600", hostKey]);
+    onTestFinished(() => rmSync(hostKey));
+    await expect(host.status()).resolves.toBeTypeOf("object");
+    expect(lab.host(4).stateOf(2)).toBe("joined");
   });
 
   it("stay joined over one ring, fail no sooner than a token after the loss of both, and come back", async () => {

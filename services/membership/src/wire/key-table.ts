@@ -65,6 +65,11 @@ export class KeyTable {
     }
   }
 
+  /** This host's keys, oldest first. */
+  get own(): readonly HostKey[] {
+    return this.#own;
+  }
+
   useOwn(own: readonly HostKey[]): void {
     this.#own = own;
   }
