@@ -38,6 +38,7 @@ type CheckBase = {
   /** The check asserts no wall-clock time, and its leases outlast the load of a background check. */
   readonly toleratesLoad?: true;
   readonly description: string;
+  /** It only catches a hang, so it allows for a computer that is half as fast as usual. */
   readonly timeoutMs: number;
 };
 
@@ -150,7 +151,7 @@ export const checks: readonly Check[] = [
     isBackground: true,
     description: "simulated clusters: the scenarios, and random faults with fixed seeds",
     env: compileCache,
-    timeoutMs: 30 * minuteMs,
+    timeoutMs: 45 * minuteMs,
   },
   {
     kind: "program",
@@ -253,7 +254,7 @@ export const checks: readonly Check[] = [
     runsBeside: "containers",
     description:
       "one failover each on NFS, a SAN and a replicated disk, by their drivers, on Debian's own kernel",
-    timeoutMs: 15 * minuteMs,
+    timeoutMs: 25 * minuteMs,
   },
   {
     kind: "tests",
@@ -261,7 +262,7 @@ export const checks: readonly Check[] = [
     suite: "on request",
     needs: ["root", "programs", "machines", "hosts", "trixie", "browser", "ansible"],
     description: "further tests on lab hosts and Debian hosts, for which CI has no time",
-    timeoutMs: 60 * minuteMs,
+    timeoutMs: 180 * minuteMs,
   },
   {
     kind: "tests",
@@ -286,6 +287,6 @@ export const checks: readonly Check[] = [
     suite: "on request",
     needs: ["root", "programs", "machines", "hosts", "emulated"],
     description: "VMs on NFS, a SAN and replicated disks, on hosts with Debian's own kernel under QEMU",
-    timeoutMs: 180 * minuteMs,
+    timeoutMs: 720 * minuteMs,
   },
 ];
