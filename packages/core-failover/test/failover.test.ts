@@ -113,39 +113,35 @@ describe("becoming master", () => {
   });
 });
 
+function setCarrier(world: World, carrier: "up" | "down"): void {
+  world.carrier = carrier;
+  world.input({ kind: "changed", what: "link", device: VIP.device });
+  world.run(50_000);
+}
+
 test("a probe that was made without a carrier is repeated before the address is taken", () => {
   const world = new World();
-  const setCarrier = (carrier: "up" | "down") => {
-    world.carrier = carrier;
-    world.input({ kind: "changed", what: "link", device: VIP.device });
-    world.run(50_000);
-  };
-  setCarrier("down");
+  setCarrier(world, "down");
   const standing = { role: "slave", standing: true, masterLeaseEndUs: 0 } as const;
   world.input({ kind: "grant", grant: { ...grantOf(world.nowUs), ...standing } });
   world.run(50_000);
   expect(world.log.map(({ kind }) => kind)).toContain("probe-address");
   world.foreign = true;
-  setCarrier("up");
+  setCarrier(world, "up");
   granting(world, 300_000);
   expect(world.log.map(({ kind }) => kind)).not.toContain("add-address");
 });
 
 test("a probe that is still unanswered when the carrier returns is repeated too", () => {
   const world = new World();
-  const setCarrier = (carrier: "up" | "down") => {
-    world.carrier = carrier;
-    world.input({ kind: "changed", what: "link", device: VIP.device });
-    world.run(5000);
-  };
   const probes = () => world.log.filter(({ kind }) => kind === "probe-address").length;
   world.run(50_000);
-  setCarrier("down");
+  setCarrier(world, "down");
   world.delayUs = () => 20_000;
   const standing = { role: "slave", standing: true, masterLeaseEndUs: 0 } as const;
   world.input({ kind: "grant", grant: { ...grantOf(world.nowUs), ...standing } });
   world.delayUs = () => 500;
-  setCarrier("up");
+  setCarrier(world, "up");
   granting(world, 300_000);
   expect(probes()).toBe(2 * CONFIG.clusterIps.length);
   expect([...world.interface.keys()]).toContain(VIP.address);
