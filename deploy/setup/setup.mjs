@@ -75,7 +75,8 @@ export async function setup({
   ]);
   if (packages.size > 0) await ensureDebianPackages([...packages]);
   await withCheckoutLock(async () => {
-    await ensureToolchain(root);
+    // Hosts with their own kernel see only the checkout, so they cannot run the system's Node.
+    await ensureToolchain(root, { needsOwnNode: emulated });
     if (alerts) await ensurePromtool(root);
     if (vms) await ensureGuestKernel(root);
     if (emulated) await ensureUserModeLinux(root);

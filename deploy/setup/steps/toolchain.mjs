@@ -62,10 +62,11 @@ function wanted(root, withNode) {
  * Makes .toolchain match the lock file. The new toolchain is built next to the old one and swapped in, so programs that
  * run from the old one keep working.
  * @param {string} root
+ * @param {{ needsOwnNode?: boolean }} [options] `needsOwnNode` fetches Node even if the system's is recent enough
  */
-export async function ensureToolchain(root) {
+export async function ensureToolchain(root, { needsOwnNode = false } = {}) {
   const { home, modules, bin, stamp } = paths(root);
-  const withNode = !systemNodeIsNewEnough(root);
+  const withNode = needsOwnNode || !systemNodeIsNewEnough(root);
   const { manifest, lock } = wanted(root, withNode);
   const needed = withNode ? ["node", "pnpm"] : ["pnpm"];
   const isComplete = needed.every((name) => existsSync(join(bin, name)));
