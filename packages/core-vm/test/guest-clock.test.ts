@@ -29,6 +29,37 @@ describe("a guest's clock", () => {
     expect(settingsAfterReturn(bench)).toBe(1);
   });
 
+  it("that cannot be set is tried and reported once", () => {
+    const bench = running();
+    bench.clockFailure = "it has no guest agent";
+    bench.run(20 * SECOND_US, "none");
+    expect(settingsAfterReturn(bench)).toBe(1);
+    expect(bench.reasons.filter((code) => code.includes("CLOCK"))).toEqual(["VM_CLOCK_BEHIND"]);
+  });
+
+  it.each(["before", "after"])(
+    "is set again if a disk error pauses the guest, seen %s the failure",
+    (seen) => {
+      const bench = running();
+      bench.run(20 * SECOND_US, "none");
+      bench.held.add("set-clock");
+      settingsAfterReturn(bench);
+      const pause = () => {
+        bench.copies = [{ vm: "a", state: "paused" }];
+        bench.input({ kind: "changed" });
+        bench.run(200_000);
+      };
+      if (seen === "before") pause();
+      bench.clockFailure = "Guest agent is not responding";
+      bench.held.clear();
+      bench.run(200_000);
+      bench.clockFailure = null;
+      if (seen === "after") pause();
+      bench.run(5 * SECOND_US);
+      expect(bench.reasons.filter((code) => code.includes("CLOCK"))).toEqual(["VM_CLOCK_SET"]);
+    },
+  );
+
   it("is left to anyone who has paused the VM outside Quorate", () => {
     const bench = running();
     for (const instance of [{ state: "paused", held: true }, { state: "running" }] as const) {

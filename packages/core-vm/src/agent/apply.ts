@@ -48,7 +48,7 @@ export function takeVmOutcome(context: VmContext, id: number, outcome: VmOutcome
     case "backup-seen":
       return;
     case "clock-set":
-      return "vm" in operation.step ? takeClock(context, operation.step.vm, outcome.failure) : undefined;
+      return takeClock(context, operation, outcome.failure);
     case "probed":
       return takeProbe(context, operation, outcome);
     case "armed":
@@ -79,7 +79,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
       // `migrate-copy`.
       return;
     case "set-clock":
-      return takeClock(context, step.vm, null);
+      return takeClock(context, operation, null);
     case "reboot-in-place":
       factsFor(context.state, step.vm).rebootsInPlace = step.placement;
       return;

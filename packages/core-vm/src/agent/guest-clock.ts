@@ -1,7 +1,7 @@
 /** A guest's clock stops during a pause, and a time daemon that only slews would take days to catch up. */
-import type { VmId } from "@quorate/contracts";
 import { orderStep, waitsUntil } from "@quorate/core-step";
 import { hasStep } from "./blocked.ts";
+import type { VmOperation } from "./operations.ts";
 import type { VmContext, VmFacts } from "./state.ts";
 
 /** A step of the clock disturbs some programs, so a short pause is left to the guest's time daemon. */
@@ -19,21 +19,36 @@ export function notePauseEnd({ nowUs }: VmContext, facts: VmFacts): void {
 }
 
 export function planClock(context: VmContext, facts: VmFacts): void {
-  const { vm, instance, clockLagUs } = facts;
+  const { vm, instance, clockLagUs, clockFailure } = facts;
   if (clockLagUs === undefined) return;
   if (instance === null) facts.clockLagUs = undefined;
   if (instance?.state !== "running" || hasStep(context.state, facts)) return;
   if (waitsUntil(context, instance.sinceUs + SETTLE_US)) return;
   if (clockLagUs !== UNKNOWN_LAG_US && clockLagUs < LONG_PAUSE_US) facts.clockLagUs = undefined;
-  else orderStep(context, `clock:${vm}`, { kind: "set-clock", vm });
+  // An agent cannot answer while QEMU has paused its guest, so an attempt that a pause has followed is repeated.
+  else if (clockFailure === undefined || instance.sinceUs > clockFailure.startedAtUs)
+    orderStep(context, `clock:${vm}`, { kind: "set-clock", vm });
+  else if (!waitsUntil(context, clockFailure.endedAtUs + SETTLE_US))
+    report(context, facts, clockFailure.cause);
 }
 
-export function takeClock(context: VmContext, vm: VmId, failure: string | null): void {
-  const facts = context.state.vms[vm];
-  if (facts?.clockLagUs === undefined) return;
-  const length =
-    facts.clockLagUs === UNKNOWN_LAG_US ? "unknown length" : `${Math.round(facts.clockLagUs / 1e6)} s`;
+export function takeClock(
+  context: VmContext,
+  { step, startedAtUs }: VmOperation,
+  cause: string | null,
+): void {
+  const facts = "vm" in step ? context.state.vms[step.vm] : undefined;
+  if (facts === undefined) return;
+  if (cause === null) report(context, facts, null);
+  else facts.clockFailure = { cause, startedAtUs, endedAtUs: context.nowUs };
+}
+
+function report(context: VmContext, facts: VmFacts, failure: string | null): void {
+  const { vm, clockLagUs } = facts;
+  if (clockLagUs === undefined) return;
+  const length = clockLagUs === UNKNOWN_LAG_US ? "unknown length" : `${Math.round(clockLagUs / 1e6)} s`;
   facts.clockLagUs = undefined;
+  facts.clockFailure = undefined;
   if (failure === null)
     return context.recordReason("VM_CLOCK_SET", `The clock of ${vm} was set after a pause of ${length}.`, {
       vm,

@@ -179,6 +179,8 @@ export interface VmFacts {
   rebootsInPlace?: PlacementName;
   /** How long the instance has been paused since its guest's clock was last set. */
   clockLagUs?: number | undefined;
+  /** The last attempt to set that clock has failed, which is not reported yet. */
+  clockFailure?: { cause: string; startedAtUs: number; endedAtUs: number } | undefined;
   /** When libvirt reset the guest after a panic or a hang. */
   resetsAtUs?: readonly number[];
 }

@@ -57,6 +57,7 @@ export class HostBench {
   backup: string | null = null;
   number = 0;
   term = 1;
+  clockFailure: string | null = null;
 
   constructor(records: VmRecord[] = [], incarnation = 1, watchdogUs: number | null = null) {
     const config = {
@@ -164,7 +165,7 @@ export class HostBench {
       case "check-backup":
         return { kind: "backup-seen", sign: this.backup };
       case "set-clock":
-        return { kind: "clock-set", failure: null };
+        return { kind: "clock-set", failure: this.clockFailure };
       case "arm-watchdog":
         return { kind: "armed", timeoutUs: step.timeoutUs };
       case "start-copy":
