@@ -69,7 +69,7 @@ export class PlayedHost {
   onCommand(desired: DesiredVm): void {
     const record = this.#records.get(desired.record.vm);
     if (record === undefined || (record.applied ?? 0) >= desired.serial) return;
-    this.#revise(record, { ...settingsAfter(record.applied ?? 0, desired), applied: desired.serial });
+    this.#revise(record, { ...settingsAfter(record.applied, desired), applied: desired.serial });
     this.#reportChange();
   }
 

@@ -45,9 +45,13 @@ export function isOfPredecessor(record: VmRecord, desired: DesiredVm): boolean {
   return comparePlacements(record.placement, desired.record.placement) <= 0;
 }
 
-/** Returns the fields that were set by commands with a serial above `applied`. */
-export function settingsAfter(applied: number, { setBy, record }: DesiredVm): Partial<VmSettings> {
-  const fields = Object.keys(setBy).filter((field) => (setBy[field] ?? 0) > applied);
+/** Returns the fields that were set by commands with a serial above a record's `applied`. */
+export function settingsAfter(
+  applied: number | undefined,
+  { setBy, setEarlierBy, record }: DesiredVm,
+): Partial<VmSettings> {
+  const marks = applied === undefined ? setBy : { ...setEarlierBy, ...setBy };
+  const fields = Object.keys(marks).filter((field) => (marks[field] ?? 0) > (applied ?? 0));
   return Object.fromEntries(fields.map((field) => [field, record[field as keyof VmRecord]]));
 }
 
@@ -59,7 +63,7 @@ export function withDesired(stored: StoredRecord | undefined, desired: DesiredVm
     return { node: desired.node, record: desired.record };
   const { node, record } = stored;
   if (!lacksCommands(record, desired)) return stored;
-  const settings = settingsAfter(record.applied ?? 0, desired);
+  const settings = settingsAfter(record.applied, desired);
   const isNewVm = isOfPredecessor(record, desired);
   const snapshot = record.snapshot ?? null;
   // The guest has written to a snapshot that the new definition lacks. Only its host can merge the two.
@@ -99,11 +103,9 @@ export function afterCommand(
   const current = before === undefined ? stored : withDesired(stored, before);
   if (current === undefined) throw new Error("a command for a VM that has no record");
   const serial = Math.max(before?.serial ?? 0, current.record.applied ?? 0) + 1;
-  // Commands that are done need no marks in `setBy`: the entry's record contains them, and replaces an older record as
-  // a whole.
   const open = before === undefined || isDone(stored, before) ? undefined : before;
   const { returns: _returns, suspended: _suspended, ...record } = current.record;
-  const earlier = open === undefined ? {} : settingsAfter(stored?.record.applied ?? 0, open);
+  const earlier = open === undefined ? {} : settingsAfter(stored?.record.applied, open);
   const marks = Object.fromEntries(Object.keys(command.settings).map((field) => [field, serial]));
   return {
     ...before,
@@ -111,6 +113,7 @@ export function afterCommand(
     node: open !== undefined && open.createdBy > 0 ? open.node : current.node,
     serial,
     setBy: { ...open?.setBy, ...marks },
+    setEarlierBy: open === undefined ? { ...before?.setEarlierBy, ...before?.setBy } : open.setEarlierBy,
     createdBy: open?.createdBy ?? 0,
     isConfirmed: false,
     by: command.by ?? undefined,
@@ -194,7 +197,7 @@ export function recordChange(
   const current = withDesired(stored, desired);
   const base = isBehind ? desired.record : stored.record;
   const { placement: _p, revision: _r, released: _e, started: _s, ...settings } = base;
-  const record = { ...settings, ...settingsAfter(base.applied ?? 0, desired), applied: desired.serial };
+  const record = { ...settings, ...settingsAfter(base.applied, desired), applied: desired.serial };
   const isNewVm = !isBehind && isOfPredecessor(base, desired);
   // The forgotten VM must end first, under its own record.
   if (isNewVm && base.released === null) return null;

@@ -77,6 +77,11 @@ export const DesiredVmSchema = z.object({
   /** For each field of the record that a command has set, the serial of the last such command. */
   setBy: z.record(z.string(), z.int().min(1)),
   /**
+   * The same for the commands that were done before those in `setBy` were given. A host that was away may still lack them.
+   * They are kept apart because they must not be applied again to a record without `applied`.
+   */
+  setEarlierBy: z.record(z.string(), z.int().min(1)).optional(),
+  /**
    * The serial of the command that defined the VM. An earlier record of this name belongs to a VM that was forgotten.
    */
   createdBy: z.int().min(0),

@@ -54,7 +54,7 @@ export class CommandApplier {
   prepare(desired: DesiredVm): Preparation {
     const own = this.#ownRecord(desired);
     const previous = own === null || isOfPredecessor(own, desired) ? null : own;
-    const isDefined = previous === null || "definition" in settingsAfter(previous.applied ?? 0, desired);
+    const isDefined = previous === null || "definition" in settingsAfter(previous.applied, desired);
     const needsDefinition = isDefined && desired.record.wanted !== "undefined";
     return { desired, previous, needsDefinition, ownDefinition: own?.definition };
   }

@@ -128,4 +128,18 @@ export const CASES: Record<string, () => boolean> = {
     );
     return placed.record.applied === 0;
   },
+  "a host that returns with a newer placement gets every command that it missed": () => {
+    const unheard = placedAfterFailover(at(2), undefined);
+    const stopped = at(2, { ...STOP, applied: 1, revision: 2 });
+    const ranked = at(2, { ...STOP, prio: 3, applied: 2, revision: 3 });
+    const second = confirmed(ranked, command({ prio: 3 }, stopped, confirmed(stopped, command(STOP))));
+    const entry = command({ prio: 4 }, ranked, command({ move: "restart" }, ranked, second));
+    const results = [withDesired(unheard, entry), recordChange(unheard, entry, writer(unheard.node))];
+    return results.every((result) => result?.record.wanted === "stopped" && result.record.prio === 4);
+  },
+  "a command that is done does not undo what an earlier version has changed since": () => {
+    const ranked = at(2, { prio: 3, applied: 1, revision: 2 });
+    const entry = command(STOP, ranked, confirmed(ranked, command({ prio: 3 })));
+    return withDesired(at(2, { prio: 9, revision: 3 }), entry).record.prio === 9;
+  },
 };

@@ -4,13 +4,23 @@ const DESIRED = "packages/core-vm/src/desired.ts";
 const HOLDS = "packages/core-vm/src/master/desired-holds.ts";
 const OWNER = "packages/core-vm/src/records/owner.ts";
 
-const CASES = [seedsOf("record-cases", 18)];
+const CASES = [seedsOf("record-cases", 20)];
 
 /** The guards on a command's way into a host's record: applied by that host, or sent with an order (ADR 51). */
 export const OWNER_GUARDS = guards({
   "command-applied-once": {
     rule: "A host does not write a record that has all commands.",
     edits: edit(DESIRED, "if (!isBehind && !lacksCommands(stored.record, desired)) return null;", ""),
+    attempts: CASES,
+  },
+  "done-commands-are-remembered": {
+    rule: "† A record gets every command that it lacks, also those that another host has confirmed.",
+    edits: edit(DESIRED, "{ ...setEarlierBy, ...setBy }", "setBy"),
+    attempts: CASES,
+  },
+  "done-commands-spare-older-records": {
+    rule: "A confirmed command is not applied again to a record that an earlier version wrote.",
+    edits: edit(DESIRED, "applied === undefined ? setBy : ", ""),
     attempts: CASES,
   },
   "holder-writes-the-record": {

@@ -52,7 +52,7 @@ function commandedRecord(deps: ChangesDeps, vm: VmId, { isShared, replica }: Def
   const { stored, desired, current } = basisOf(deps, vm, replica);
   if (current === undefined) return null;
   if (desired === undefined || isDone(stored, desired)) return current.record;
-  return { ...current.record, ...settingsAfter(stored?.record.applied ?? 0, desired) };
+  return { ...current.record, ...settingsAfter(stored?.record.applied, desired) };
 }
 
 async function hasSameText(deps: ChangesDeps, digest: string, known: KnownDefinition) {
