@@ -1,4 +1,5 @@
-import type { ClusterConfig, NodeConfig, QuorumMessage } from "@quorate/contracts";
+import { type ClusterConfig, isSameJson, type NodeConfig, type QuorumMessage } from "@quorate/contracts";
+import type { UnreadRecords } from "./state.ts";
 
 export interface Objection {
   readonly code: "CONFIG_INVALID" | "UNSAFE";
@@ -121,4 +122,23 @@ export function objectionToChange(
     );
   }
   return null;
+}
+
+/**
+ * Whether the change must wait until the master has read the VM records. They were stored by a quorum of the old votes,
+ * which need not share a host with one of the new votes.
+ */
+export function waitsForRecords(
+  before: ClusterConfig,
+  after: ClusterConfig,
+  unread: UnreadRecords | null,
+): boolean {
+  if (unread === null) return false;
+  const leaving = before.nodes.find(({ id }) => !after.nodes.some((node) => node.id === id));
+  if (leaving !== undefined) return !unread.removable.includes(leaving.id);
+  const votesOf = ({ nodes, totalVotes }: ClusterConfig) => [
+    totalVotes,
+    nodes.map(({ id, votes }) => [id, votes]),
+  ];
+  return !isSameJson(votesOf(before), votesOf(after));
 }

@@ -1,5 +1,5 @@
 import { compareConfigRefs, type ConfigRef, type QuorumMessage, type Reason } from "@quorate/contracts";
-import { objectionToChange } from "./change-rules.ts";
+import { objectionToChange, waitsForRecords } from "./change-rules.ts";
 import { formatRef, type StoredRevision, sameContent, sameRef } from "./revisions.ts";
 import {
   answer,
@@ -125,10 +125,10 @@ function readmit(context: StepContext, quorum: QuorumMessage): boolean {
   return true;
 }
 
-/** Makes a revision from the oldest waiting proposal, or answers why it cannot. */
+/** Makes a revision from the oldest waiting proposal, answers why it cannot, or leaves it waiting. */
 function takeProposal(context: StepContext, quorum: QuorumMessage, proposal: Proposal): void {
-  const { stored, config } = context.state;
-  change(context, { proposals: context.state.proposals.slice(1) });
+  const { stored, config, proposals, unreadRecords } = context.state;
+  change(context, { proposals: proposals.slice(1) });
   const reply = (result: ProposalResult) => answer(context, proposal.id, result);
   // Content is compared and not the term, because a new master's stamp changes nothing that the proposer saw.
   if (!sameContent(proposal.base, stored.ref)) {
@@ -156,6 +156,7 @@ function takeProposal(context: StepContext, quorum: QuorumMessage, proposal: Pro
   }
   const objection = objectionToChange(config, verdict.config, quorum);
   if (objection !== null) return reply(failure(objection.code, objection.message, objection.hint));
+  if (waitsForRecords(config, verdict.config, unreadRecords)) return change(context, { proposals });
   const version = stored.ref.version + 1;
   const edited = context.tools.withVersion(proposal.text, version);
   if (!edited.ok) {

@@ -3,17 +3,20 @@ import {
   type ClusterConfig,
   compareConfigRefs,
   type ConfigRef,
-  type ReceivedReason,
-  type StepArguments,
+  isSameJson,
   type LoopDeps,
   type NodeId,
   type PeersMessage,
   type QuorumMessage,
+  type ReceivedReason,
+  type StepArguments,
   type StepRecorder,
 } from "@quorate/contracts";
 import type { RevisionTools, StoredRevision } from "./revisions.ts";
 import { configStoreProblems } from "./problems.ts";
 import { RecordedTools, type ToolAnswer } from "./recorded-tools.ts";
+import { unreadRecords } from "./records/leading.ts";
+import type { RecordsState } from "./records/state.ts";
 import {
   createConfigStore,
   type ProposalResult,
@@ -112,6 +115,12 @@ export class ConfigStoreLoop {
 
   peers(message: PeersMessage): void {
     this.#input({ kind: "peers", message });
+  }
+
+  /** Must be called after every step of the VM records, because a change of votes waits until they are read. */
+  records(records: RecordsState): void {
+    const unread = unreadRecords(records);
+    if (!isSameJson(unread, this.#state.unreadRecords)) this.#input({ kind: "records", unread });
   }
 
   /** Publishes the stored revision again, for use after the bus has reconnected. */

@@ -7,6 +7,7 @@ import {
   PROPOSALS_MAX,
   type ProposalResult,
   type ConfigStoreInput,
+  type ConfigStoreState,
 } from "./state.ts";
 
 export function isMaster(quorum: QuorumMessage | null, self: number): boolean {
@@ -126,20 +127,30 @@ export function settleProposals(context: StepContext): void {
   for (const proposal of state.proposals) {
     if (!leads) answer(context, proposal.id, notHere(context, quorum));
     else if (nowUs >= proposal.deadlineUs) {
-      answer(context, proposal.id, whyNotTaken(quorum));
+      answer(context, proposal.id, whyNotTaken(state, quorum));
     } else waiting.push(proposal);
   }
   if (waiting.length !== state.proposals.length) change(context, { proposals: waiting });
 }
 
 /** The answer to a proposal that timed out while it was waiting in the queue. */
-function whyNotTaken(quorum: QuorumMessage | null): ProposalResult {
+function whyNotTaken(
+  { unreadRecords, stored }: ConfigStoreState,
+  quorum: QuorumMessage | null,
+): ProposalResult {
   const answer = { ok: false, code: "REQUEST_TIMEOUT" } as const;
   if (quorum?.joint === true)
     return {
       ...answer,
       message: "An earlier change of nodes, votes or the token is not complete yet. Nothing was changed.",
       hint: "That takes about one token timeout. `quorate status` shows it as JOINT. Then try again.",
+    };
+  if (unreadRecords !== null && quorum?.committed != null && sameRef(quorum.committed, stored.ref))
+    return {
+      ...answer,
+      message:
+        "Nodes and votes cannot change until the master has read the VM records from enough hosts. Nothing was changed.",
+      hint: "`quorate status` shows which hosts are missing. Start or upgrade them, then try again.",
     };
   return {
     ...answer,

@@ -47,6 +47,12 @@ export interface Fetching {
   readonly leaderless: boolean;
 }
 
+/** This node is master, and may still lack committed VM records that other hosts have. */
+export interface UnreadRecords {
+  /** Silent hosts that may be removed all the same, because the reading cannot end while they are listed. */
+  readonly removable: readonly NodeId[];
+}
+
 export interface ConfigStoreState {
   readonly self: NodeId;
   /** The newest revision that is durable on this node. */
@@ -85,6 +91,7 @@ export interface ConfigStoreState {
   /** The waiting proposals, oldest first, at most `PROPOSALS_MAX`. */
   readonly proposals: readonly Proposal[];
   readonly inFlight: ProposalInFlight | null;
+  readonly unreadRecords: UnreadRecords | null;
   readonly readmissions: { readonly inARow: number; readonly notBeforeUs: number };
   /** The newest committed ref that has been considered for a `committed` event. */
   readonly lastCommitted: ConfigRef | null;
@@ -95,6 +102,7 @@ export type ConfigStoreInput =
   | { readonly kind: "tick" }
   | { readonly kind: "quorum"; readonly message: QuorumMessage }
   | { readonly kind: "peers"; readonly message: PeersMessage }
+  | { readonly kind: "records"; readonly unread: UnreadRecords | null }
   | {
       readonly kind: "fetched";
       readonly attempt: number;
@@ -201,6 +209,7 @@ export function createConfigStore(
     refused: null,
     proposals: [],
     inFlight: null,
+    unreadRecords: null,
     readmissions: { inARow: 0, notBeforeUs: Number.NEGATIVE_INFINITY },
     lastCommitted: null,
     announcedAtUs: Number.NEGATIVE_INFINITY,

@@ -193,6 +193,9 @@ export function stepConfigStore(
     case "peers":
       onPeers(context, input.message);
       break;
+    case "records":
+      change(context, { unreadRecords: input.unread });
+      break;
     case "fetched":
       onFetched(context, input);
       break;

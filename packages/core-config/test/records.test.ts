@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { unreadRecords } from "../src/records/leading.ts";
 import { RecordsModel, running, WITNESS, write } from "./records-model.ts";
 
 const keysAt = (model: RecordsModel, id: number) => [
@@ -61,6 +62,17 @@ describe("the cluster's records", () => {
     model.elect(3);
     model.settle();
     expect(model.host(3).state.leading).toMatchObject({ isRead: false, isUnused: false });
+    expect(unreadRecords(model.host(3).state)).toEqual({ removable: [1] });
+  });
+
+  it("let no host be removed while the silent ones are a quorum", () => {
+    const model = running(3);
+    expect(unreadRecords(model.host(1).state)).toBeNull();
+    model.powerOff(1);
+    model.elect(3);
+    model.powerOff(2);
+    model.settle();
+    expect(unreadRecords(model.host(3).state)).toEqual({ removable: [] });
   });
 
   it("commit with the witness through the configuration, and only what an operator asks for", () => {

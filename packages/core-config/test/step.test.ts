@@ -112,6 +112,42 @@ describe("a master", () => {
     expect(store.committed(leading)).toMatchObject([{ kind: "persist" }]);
   });
 
+  describe("that has not read the VM records", () => {
+    const withFence: Partial<QuorumMessage> = { ...leading, fences: [{ node: 3, verdict: "yes", atUs: 1 }] };
+    const withoutThird = configText(1, nodes.slice(0, 2));
+
+    function reading(removable: number[] = []): TestStore {
+      const store = master();
+      store.committed(withFence);
+      store.give({ kind: "records", unread: { removable } });
+      return store;
+    }
+
+    it.each([
+      ["other votes", configText(1, [{ id: 1, prio: 100, votes: 3 }, ...nodes.slice(1)])],
+      ["a new node", configText(1, [...nodes, { id: 4, prio: 1 }])],
+      ["a removal", withoutThird],
+    ])("proposes %s once it has", (_what, text) => {
+      const store = reading();
+      expect(store.propose(1, text)).toEqual([]);
+      expect(store.give({ kind: "records", unread: null })).toMatchObject([{ kind: "persist" }]);
+    });
+
+    it("names that as the cause of a timeout", () => {
+      const store = reading();
+      store.propose(1, withoutThird);
+      store.nowUs += 5_000_000;
+      expect(store.committed(withFence)).toMatchObject([
+        { result: { code: "REQUEST_TIMEOUT", message: expect.stringContaining("VM records") } },
+      ]);
+    });
+
+    it("makes other changes, and removes a host that keeps it from reading them", () => {
+      expect(reading().propose(1, configText(1, nodes, "a"))).toMatchObject([{ kind: "persist" }]);
+      expect(reading([3]).propose(1, withoutThird)).toMatchObject([{ kind: "persist" }]);
+    });
+  });
+
   it("readmits an amnesic node by raising only the version, and repeats that with growing pauses", () => {
     const store = master();
     const made = store.committed({ ...leading, readmit: [3] });

@@ -117,6 +117,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     stepped: () => afterStep(),
   });
   const loop: ConfigStoreLoop = new ConfigStoreLoop(nodeId, revision, verdict.config, deps);
+  records.onStep(() => loop.records(records.state));
   const operatorFile = new OperatorFileLoop({
     file,
     store,

@@ -71,6 +71,10 @@ export class Records {
     if (!isSameJson(cluster, this.#state.cluster)) this.#input({ kind: "cluster", cluster });
   }
 
+  onStep(listener: () => void): void {
+    this.#steps.on("step", listener);
+  }
+
   /** Resolves when the condition holds after a step, or after `limitMs`. */
   async until(condition: () => boolean, limitMs: number): Promise<void> {
     const signal = AbortSignal.timeout(limitMs);

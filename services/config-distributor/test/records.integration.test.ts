@@ -81,3 +81,21 @@ it("commits a config barrier when the hosts in the view are no quorum, and no ho
   await soon(async () => expect((await cluster.node(8).status()).stored.version).toBe(2));
   expect(await textsAt(8, "text of a")).toEqual(["text of a"]);
 });
+
+it("changes no votes until a new master has read the records", async () => {
+  for (const id of [2, 8]) await cluster.node(id).stop();
+  const master = cluster.node(4);
+  const { stored: base, text } = await master.status();
+  cluster.part = { committed: base };
+  await master.stop();
+  await master.start();
+  await soon(async () => expect((await master.status()).committed).toEqual(base));
+  const reason = { code: "OPERATOR", message: "A test." } as const;
+  const change = { base, text: text.replace("expected_votes: 3", "expected_votes: 4"), reason };
+  const propose = () => master.bus.request(SERVICE, "propose", 4, change, 8000);
+  await expect(propose()).rejects.toThrow("until the master has read the VM records");
+  for (const id of [2, 8]) await cluster.node(id).start();
+  cluster.part = {};
+  await propose();
+  await cluster.converged(base.version + 1);
+});

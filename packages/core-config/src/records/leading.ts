@@ -2,6 +2,7 @@
  * The master's side of replicating the records: it reads enough hosts, and then commits one batch of writes at a time.
  */
 import type { NodeId, RecordEntry, RecordsRef, RecordsStatus } from "@quorate/contracts";
+import type { UnreadRecords } from "../state.ts";
 import {
   isBefore,
   type Leading,
@@ -10,6 +11,7 @@ import {
   type RecordsCluster,
   type RecordsProposal,
   type RecordsContext,
+  type RecordsState,
   statusOf,
   type WriteOutcome,
 } from "./state.ts";
@@ -37,6 +39,8 @@ interface MasterContext extends RecordsContext {
   readonly cluster: RecordsCluster;
 }
 
+type Master = Pick<MasterContext, "state" | "leading" | "cluster">;
+
 export function lead(context: MasterContext): void {
   // A later master has written, although the evaluator has not reported the end of this mastership yet.
   const isReplaced = statuses(context).some(({ ref }) => ref !== null && ref.term > context.leading.term);
@@ -58,19 +62,19 @@ export function answerAll(
   for (const { id } of proposals) context.effects.push({ kind: "answer", id, outcome });
 }
 
-function peerOf({ state, leading }: MasterContext, node: NodeId): Peer {
+function peerOf({ state, leading }: Master, node: NodeId): Peer {
   if (node !== state.self) return leading.peers[node] ?? UNASKED;
   return { ...UNASKED, answered: Infinity, status: statusOf(state) };
 }
 
-function votesOf(context: MasterContext, counts: (peer: Peer, node: NodeId) => boolean): number {
+function votesOf(context: Master, counts: (peer: Peer, node: NodeId) => boolean): number {
   return context.cluster.hosts.reduce(
     (sum, { id, votes }) => (counts(peerOf(context, id), id) ? sum + votes : sum),
     0,
   );
 }
 
-function statuses(context: MasterContext): (RecordsStatus & { node: NodeId })[] {
+function statuses(context: Master): (RecordsStatus & { node: NodeId })[] {
   return context.cluster.hosts.flatMap(({ id }) => {
     const { status } = peerOf(context, id);
     return status === null ? [] : [{ ...status, node: id }];
@@ -108,6 +112,22 @@ function read(context: MasterContext): void {
     return;
   }
   leading.isRead = true;
+}
+
+/**
+ * Returns null unless this host is a master that is still reading. If enough hosts have answered but some have lost their
+ * file, only the return or the removal of a silent host lets it finish.
+ */
+export function unreadRecords(state: RecordsState): UnreadRecords | null {
+  const { leading, cluster } = state;
+  if (leading === null || cluster === null || leading.isRead || leading.isUnused) return null;
+  const master = { state, leading, cluster };
+  const own = statusOf(state).ref;
+  const hasNewest = statuses(master).every(({ ref }) => compareRecordsRefs(ref, own) <= 0);
+  const haveEnoughAnswered = votesOf(master, ({ status }) => status === null) < cluster.quorumVotes;
+  const silent = cluster.hosts.map(({ id }) => id).filter((id) => peerOf(master, id).status === null);
+  const haveAllFailed = silent.every((id) => peerOf(master, id).hasFailed);
+  return { removable: hasNewest && haveEnoughAnswered && haveAllFailed ? silent : [] };
 }
 
 /** A ref above this host's own and above every ref that another host has reported. */

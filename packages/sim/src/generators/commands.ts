@@ -89,10 +89,31 @@ const race = commandCase(
   },
 );
 
+const newVotes = commandCase(
+  "new-votes",
+  "A host that has missed a command becomes master, and gets a majority of the votes before it has read the others.",
+  (round) => {
+    const {
+      master,
+      others: [heir, other],
+    } = round.assignRoles();
+    round.crash(AT, heir, "distributor", 2);
+    command(round, AT + 0.5, master, "stop", "vm1");
+    // The heir's requests die with these processes, so it waits for their timeout.
+    for (const node of [master, other]) {
+      round.pause(AT + 1.5, node, "distributor", 2);
+      round.crash(AT + 3.4, node, "distributor", 0.2);
+    }
+    round.at(AT + 3, { kind: "move", target: heir });
+    round.at(AT + round.between(4, 4.5), { kind: "set-votes", node: heir, votes: 3 });
+  },
+);
+
 export const commandGenerators: readonly Generator[] = [
   withCommands(withVms(mixed), "commands-mixed"),
   withCommands(withVms(mixedWithWitness), "commands-witness"),
   deadOwner,
   successor,
   race,
+  newVotes,
 ];

@@ -56,6 +56,15 @@ export const COMMAND_GUARDS = guards({
     edits: edit(LEADING, "?.version ?? 0) !== expected", "?.version ?? 0) < expected"),
     attempts: [seedsOf("commands-race", 5)],
   },
+  "records-read-before-new-votes": {
+    rule: "† A master changes no nodes or votes before it has read the records.",
+    edits: edit(
+      "packages/core-config/src/change-rules.ts",
+      "if (unread === null) return false;",
+      "return false;",
+    ),
+    attempts: [seedsOf("commands-new-votes", 10)],
+  },
   "master-reads-records-first": {
     rule: "A master starts no VM before it has read the records in its term.",
     edits: edit(HOLDS, "state.cluster.desired.term >= masterState.term", "true"),

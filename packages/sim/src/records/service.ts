@@ -152,6 +152,7 @@ export class RecordsService {
       });
     }
     for (const effect of effects) this.perform(effect);
+    this.store.records(this.state);
     if (this.reads.size > 0 && this.canAnswerReads) for (const respond of this.reads) respond();
   }
 
