@@ -150,7 +150,7 @@ function whyNotTaken(
       ...answer,
       message:
         "Nodes and votes cannot change until the master has read the VM records from enough hosts. Nothing was changed.",
-      hint: "`quorate status` shows which hosts are missing. Start or upgrade them, then try again.",
+      hint: "Start the hosts that `quorate status` shows as missing, and finish an upgrade that is under way. Then try again.",
     };
   return {
     ...answer,

@@ -62,7 +62,10 @@ describe("the cluster's records", () => {
     model.elect(3);
     model.settle();
     expect(model.host(3).state.leading).toMatchObject({ isRead: false, isUnused: false });
-    expect(unreadRecords(model.host(3).state)).toEqual({ removable: [1] });
+    const { state } = model.host(3);
+    expect(unreadRecords(state)).toEqual({ removable: [1] });
+    const cluster = state.cluster && { ...state.cluster, members: [1, 2, 3] };
+    expect(unreadRecords({ ...state, cluster })).toEqual({ removable: [] });
   });
 
   it("let no host be removed while the silent ones are a quorum", () => {

@@ -105,7 +105,8 @@ export function afterCommand(
   const serial = Math.max(before?.serial ?? 0, current.record.applied ?? 0) + 1;
   const open = before === undefined || isDone(stored, before) ? undefined : before;
   const { returns: _returns, suspended: _suspended, ...record } = current.record;
-  const earlier = open === undefined ? {} : settingsAfter(stored?.record.applied, open);
+  const isBehind = before !== undefined && stored !== undefined && lacksCommands(stored.record, before);
+  const earlier = isBehind ? settingsAfter(stored.record.applied, before) : {};
   const marks = Object.fromEntries(Object.keys(command.settings).map((field) => [field, serial]));
   return {
     ...before,

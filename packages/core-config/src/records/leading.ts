@@ -126,8 +126,8 @@ export function unreadRecords(state: RecordsState): UnreadRecords | null {
   const hasNewest = statuses(master).every(({ ref }) => compareRecordsRefs(ref, own) <= 0);
   const haveEnoughAnswered = votesOf(master, ({ status }) => status === null) < cluster.quorumVotes;
   const silent = cluster.hosts.map(({ id }) => id).filter((id) => peerOf(master, id).status === null);
-  const haveAllFailed = silent.every((id) => peerOf(master, id).hasFailed);
-  return { removable: hasNewest && haveEnoughAnswered && haveAllFailed ? silent : [] };
+  const areAllGone = silent.every((id) => peerOf(master, id).hasFailed && !cluster.members.includes(id));
+  return { removable: hasNewest && haveEnoughAnswered && areAllGone ? silent : [] };
 }
 
 /** A ref above this host's own and above every ref that another host has reported. */

@@ -25,7 +25,10 @@ export function recordToOrder(context: RelocatorContext, vm: VmId): VmRecord | u
   const record = newestRecord(context, vm)?.record;
   if (record === undefined || record.applied !== undefined || desired === undefined) return record;
   const entry = desiredOf(desired.vms, vm);
-  if (entry !== undefined) return { ...record, applied: lacksCommands(record, entry) ? 0 : entry.serial };
+  if (entry !== undefined) {
+    const lastDone = Math.max(0, ...Object.values(entry.setEarlierBy ?? {}));
+    return { ...record, applied: lacksCommands(record, entry) ? lastDone : entry.serial };
+  }
   // While any host runs an earlier version the records cannot be read, so an entry with outdated commands may exist.
   const isKnown = Object.values(reports).every(({ features }) => features?.includes("cluster-records"));
   return desired.term > 0 && isKnown ? { ...record, applied: 0 } : record;

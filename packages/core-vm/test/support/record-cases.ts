@@ -142,4 +142,20 @@ export const CASES: Record<string, () => boolean> = {
     const entry = command(STOP, ranked, confirmed(ranked, command({ prio: 3 })));
     return withDesired(at(2, { prio: 9, revision: 3 }), entry).record.prio === 9;
   },
+  "nor does it after a failover during which a definition waits for a snapshot": () => {
+    const ranked = at(2, { prio: 3, applied: 1, revision: 2 });
+    const entry = command(
+      { definition: "new", snapshot: null },
+      ranked,
+      confirmed(ranked, command({ prio: 3 })),
+    );
+    const placed = placedAfterFailover(at(2, { prio: 9, revision: 3, snapshot: "/top.qcow2" }), entry);
+    return withDesired(placed, entry).record.prio === 9;
+  },
+  "a confirmed definition outlasts the next command while it waits for a returning host's snapshot": () => {
+    const unheard = placedAfterFailover(at(2, { snapshot: "/top.qcow2" }), undefined);
+    const define = { definition: "new", snapshot: null };
+    const entry = confirmed(at(2, { ...define, applied: 1, revision: 2 }), command(define));
+    return command({ prio: 3 }, unheard, entry).record.definition === "new";
+  },
 };

@@ -4,7 +4,7 @@ const DESIRED = "packages/core-vm/src/desired.ts";
 const HOLDS = "packages/core-vm/src/master/desired-holds.ts";
 const OWNER = "packages/core-vm/src/records/owner.ts";
 
-const CASES = [seedsOf("record-cases", 20)];
+const CASES = [seedsOf("record-cases", 22)];
 
 /** The guards on a command's way into a host's record: applied by that host, or sent with an order (ADR 51). */
 export const OWNER_GUARDS = guards({
@@ -106,7 +106,7 @@ export const OWNER_GUARDS = guards({
     rule: "An order says how many commands its record has, so that it does not outrank a later one.",
     edits: edit(
       HOLDS,
-      "return { ...record, applied: lacksCommands(record, entry) ? 0 : entry.serial };",
+      "return { ...record, applied: lacksCommands(record, entry) ? lastDone : entry.serial };",
       "return record;",
     ),
     attempts: CASES,
@@ -118,12 +118,12 @@ export const OWNER_GUARDS = guards({
   },
   "order-retains-older-changes": {
     rule: "An older version's record that outranks the entry counts as having its commands.",
-    edits: edit(HOLDS, "lacksCommands(record, entry) ? 0 : entry.serial", "0"),
+    edits: edit(HOLDS, "lacksCommands(record, entry) ? lastDone : entry.serial", "0"),
     attempts: CASES,
   },
   "order-claims-no-missing-command": {
     rule: "An order does not count a command that its record lacks.",
-    edits: edit(HOLDS, "lacksCommands(record, entry) ? 0 : entry.serial", "entry.serial"),
+    edits: edit(HOLDS, "lacksCommands(record, entry) ? lastDone : entry.serial", "entry.serial"),
     attempts: CASES,
   },
   "order-counts-nothing-unread": {
