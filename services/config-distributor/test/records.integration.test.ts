@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { NodeId } from "@quorate/contracts";
+import { type NodeId, receivedCode } from "@quorate/contracts";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { ORIGINAL, TestCluster } from "./fixture.ts";
 
@@ -90,7 +90,7 @@ it("changes no votes until a new master has read the records", async () => {
   await master.stop();
   await master.start();
   await soon(async () => expect((await master.status()).committed).toEqual(base));
-  const reason = { code: "OPERATOR", message: "A test." } as const;
+  const reason = { code: receivedCode("OPERATOR"), message: "A test." };
   const change = { base, text: text.replace("expected_votes: 3", "expected_votes: 4"), reason };
   const propose = () => master.bus.request(SERVICE, "propose", 4, change, 8000);
   await expect(propose()).rejects.toThrow("until the master has read the VM records");

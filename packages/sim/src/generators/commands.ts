@@ -91,14 +91,14 @@ const race = commandCase(
 
 const newVotes = commandCase(
   "new-votes",
-  "A host that has missed a command becomes master, and gets a majority of the votes before it has read the others.",
+  "A host that has missed commands becomes master, and gets a majority of the votes before it has read the others.",
   (round) => {
     const {
       master,
       others: [heir, other],
     } = round.assignRoles();
     round.crash(AT, heir, "distributor", 2);
-    command(round, AT + 0.5, master, "stop", "vm1");
+    for (const vm of VMS) command(round, AT + 0.5, master, "stop", vm);
     // The heir's requests die with these processes, so it waits for their timeout.
     for (const node of [master, other]) {
       round.pause(AT + 1.5, node, "distributor", 2);
@@ -106,6 +106,7 @@ const newVotes = commandCase(
     }
     round.at(AT + 3, { kind: "move", target: heir });
     round.at(AT + round.between(4, 4.5), { kind: "set-votes", node: heir, votes: 3 });
+    command(round, AT + 12, other, "start", "vm1");
   },
 );
 
