@@ -123,8 +123,10 @@ describe.runIf(process.arch === "x64")("a guest", { timeout: 240_000 }, () => {
     await expect.poll(() => Date.now() - pausedAtMs, POLL).toBeGreaterThan(20_000);
     await product.lab.heal();
     await expect.poll(() => decided("CLOCK_\\w+"), POLL).toEqual(["VM_CLOCK_SET vm2"]);
-    const beforeS = Date.now() / 1000;
-    expect(Number(/\d+/.exec(await product.shell(2, "virsh domtime vm2")))).toBeGreaterThan(beforeS - 10);
+    // QEMU pauses the guest again if it uses its disk before that has reconnected, and the agent cannot answer then.
+    const lagS = async () =>
+      Date.now() / 1000 - Number(/\d+/.exec(await product.shell(2, "virsh domtime vm2")));
+    await expect.poll(lagS, POLL).toBeLessThan(10);
   });
 });
 
