@@ -17,6 +17,7 @@ import { copyGuestImage } from "./stock-vm.ts";
 const LIMIT_MS = 120_000;
 const CUT_MS = 5000;
 const GUEST = guestOf(1);
+const CONSOLE_LOG = "/var/log/libvirt/qemu/web1-console.log";
 
 /** The token is explicit, because `up` would derive it from the computer's current load. */
 const UP = `quorate up 172.31.223.46 172.31.223.47 172.31.223.48 --address 172.31.223.100/24 --service vmmgr.service \\
@@ -28,7 +29,11 @@ virsh net-autostart lan && virsh net-start lan`;
 
 const VIRT_INSTALL = `virt-install --import --noautoconsole --name web1 --memory 128 --osinfo debian11 --network network=lan \\
   --disk source.protocol=iscsi,source.host.name=${STORAGE_ADDRESS},source.name=iqn.2026-01.test.quorate:vm1/1 \\
+  --console pty,log.file=${CONSOLE_LOG} \\
   --boot kernel=/var/lib/libvirt/boot/${KERNEL_FILE},initrd=/var/lib/libvirt/boot/${INITRD_FILE},kernel_args='${kernelArguments(GUEST)}'`;
+
+const DIAGNOSTICS = `exec 2>&1; quorate vm list; quorate log -n 25
+virsh domstate --reason web1 && tail -n 5 /var/log/libvirt/qemu/web1.log ${CONSOLE_LOG}`;
 
 const ShownSchema = z.object({ node: z.int().nullable(), state: z.string() });
 
@@ -56,13 +61,17 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     await hosts?.stop();
   });
 
+  async function diagnostics(): Promise<string> {
+    const texts = [];
+    for (const host of cluster) {
+      const output = await host.try(DIAGNOSTICS).catch(() => null);
+      texts.push(`--- ${host.name}\n${output?.stdout ?? "no answer"}`);
+    }
+    return texts.join("\n");
+  }
+
   beforeEach(({ onTestFailed }) => {
-    onTestFailed(async () => {
-      for (const host of cluster) {
-        const output = await host.try("quorate vm list; quorate log -n 40").catch(() => null);
-        process.stderr.write(`--- ${host.name}\n${output?.stdout}${output?.stderr}\n`);
-      }
-    });
+    onTestFailed(async () => void process.stderr.write(`${await diagnostics()}\n`));
   });
 
   afterEach(() => expectNoHarm(guests, answers));
@@ -70,7 +79,9 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
   /** How often the guest has booted, once it answers again. */
   async function boots(): Promise<number | undefined> {
     const sinceMs = Date.now();
-    expect(await guests.waitFor(({ sentMs }) => sentMs > sinceMs, LIMIT_MS)).not.toBeNull();
+    const answer = await guests.waitFor(({ sentMs }) => sentMs > sinceMs, LIMIT_MS);
+    // The summary of a run repeats the error's message, but not the test's output.
+    if (answer === null) throw new Error(`The guest does not answer.\n${await diagnostics()}`);
     return answers.report()[0]?.runs.length;
   }
 
