@@ -52,8 +52,8 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     await Promise.all(cluster.map((host) => host.run(BRIDGED_NETWORK)));
     await hosts.follow("install", [hosts.host(2)]);
     await hosts.host(2).run(UP, { timeoutMs: 2 * LIMIT_MS });
-    // Fifty requests a second, each a synchronous write, keep the guest busy.
-    guests = await GuestWatch.start(hosts.network, { intervalMs: 20 });
+    // Fifty requests a second, each a synchronous write, keep the guest busy. No gap is measured, so a slow answer counts too.
+    guests = await GuestWatch.start(hosts.network, { intervalMs: 20, timeoutMs: 2000 });
     answers = guests.observe();
   });
   afterAll(async () => {
@@ -62,7 +62,7 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
   });
 
   async function diagnostics(): Promise<string> {
-    const texts = [];
+    const texts = [`--- disk\n${JSON.stringify(guests.verify())}`];
     for (const host of cluster) {
       const output = await host.try(DIAGNOSTICS).catch(() => null);
       texts.push(`--- ${host.name}\n${output?.stdout ?? "no answer"}`);
