@@ -194,6 +194,8 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     await timed("after a firewall's reload", () => guestIo(vm, "write -P 4 0 256k"));
     ok(await holds(path, 4));
     await destroy(vm);
+    // The grace period can outlast this scenario, and the next one could open no file until it ends.
+    await sh(`${WORLD} end-grace`);
   },
 
   /** The server forgets the client during an outage, as one does that is not courteous. */
@@ -227,7 +229,7 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
       (await first.storage.served(storage)).includes(vm.number),
     );
     for (let times = 0; times < 3; times += 1) ok(!(await isServed()));
-    await sh(`nsenter --target ${pidOf("server")} --net --mount sh -c 'echo Y > /proc/fs/nfsd/v4_end_grace'`);
+    await sh(`${WORLD} end-grace`);
     await timed("after the grace period", () => until("the server to answer again", isServed));
     await until("the write", () => holds(path, 2));
     // A request that still waits must not keep the client from being released.

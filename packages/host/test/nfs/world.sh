@@ -1,7 +1,7 @@
 #!/bin/sh
 # Builds the network of nfs-guest.ts on a throwaway host, and controls its NFS server. The server and a second host are
 # namespaces. Each has a process that keeps it alive, whose pid is in /run/world.
-# Usage: world.sh create | start-server | stop-server
+# Usage: world.sh create | start-server | stop-server | end-grace
 set -eu
 
 in_server() {
@@ -70,4 +70,5 @@ case $1 in
 create) create ;;
 start-server) start_server ;;
 stop-server) in_server 'rpc.nfsd 0' ;;
+end-grace) in_server 'echo Y >/proc/fs/nfsd/v4_end_grace' ;;
 esac
