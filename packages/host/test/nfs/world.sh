@@ -70,5 +70,6 @@ case $1 in
 create) create ;;
 start-server) start_server ;;
 stop-server) in_server 'rpc.nfsd 0' ;;
-end-grace) in_server 'echo Y >/proc/fs/nfsd/v4_end_grace' ;;
+# The kernel refuses the write if the grace period has already ended.
+end-grace) in_server 'cd /proc/fs/nfsd; echo Y >v4_end_grace || grep -q Y v4_end_grace' ;;
 esac
