@@ -38,6 +38,11 @@ export function rowsOf(entries: readonly Decision[]): JournalRow[] {
   return inOrder(asRows(entries, []));
 }
 
+export const journal = (node: number, entries: readonly JournalEntry[], boot?: string): Journal => ({
+  node,
+  rows: rowsOf(decisions(entries, boot).map((decision) => ({ ...decision, node }))),
+});
+
 export const Q = "quorum-evaluator";
 export const M = "membership";
 export const A = "failover-actuator";

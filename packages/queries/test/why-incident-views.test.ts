@@ -1,18 +1,16 @@
-import type { Journal } from "../src/index.ts";
 import { Views } from "../src/why/incident-views.ts";
 import { historyOf } from "../src/why/journal.ts";
 import { describe, expect, it } from "vitest";
 import {
   A,
   chooseIncidentView,
-  decisions,
+  journal,
   LOST,
   M,
   MASTER,
   master,
   peer,
   role,
-  rowsOf,
   S,
   SLAVE,
   type JournalEntry,
@@ -20,10 +18,6 @@ import {
   WON,
 } from "./journal-fixture.ts";
 
-const journal = (node: number, entries: readonly JournalEntry[], boot?: string): Journal => ({
-  node,
-  rows: rowsOf(decisions(entries, boot).map((decision) => ({ ...decision, node }))),
-});
 const SILENT: JournalEntry = [
   61_000,
   M,

@@ -1,11 +1,7 @@
 import { explain, type Journal } from "../src/index.ts";
 import { describe, expect, it } from "vitest";
-import { A, chooseIncidentView, decisions, M, peer, rowsOf, type JournalEntry } from "./journal-fixture.ts";
+import { A, chooseIncidentView, journal, M, peer, type JournalEntry } from "./journal-fixture.ts";
 
-const journal = (node: number, entries: readonly JournalEntry[]): Journal => ({
-  node,
-  rows: rowsOf(decisions(entries).map((decision) => ({ ...decision, node }))),
-});
 const of = (vm: string, more: object = {}) => ({ facts: { vm, ...more } });
 const BEFORE: JournalEntry = [
   10_000,

@@ -60,6 +60,8 @@ interface Progress {
   activeMs: number;
   electedMs: number | null;
   roleChangedMs: number | null;
+  /** The host to which the master role is handed over. */
+  successor: NodeId | null;
   /** When each fault was last recorded. */
   faults: Map<string, number>;
   lost: Set<NodeId | null>;
@@ -236,6 +238,7 @@ function progressOf(group: Group, row: JournalRow): Progress {
     activeMs: atMs,
     electedMs: null,
     roleChangedMs: null,
+    successor: null,
     faults: new Map(),
     lost: new Set(),
   };
@@ -251,6 +254,7 @@ function note(progress: Progress, row: JournalRow, beginning: Beginning): void {
   if (row.event === "quorum.role_changed" && row.old !== null) progress.roleChangedMs = atMs;
   if (isAdmission(row)) progress.lost.clear();
   if (isElection(row)) progress.electedMs = atMs;
+  if (beginning === "handover") progress.successor = peerOf(row) ?? progress.successor;
   if (beginning === "fault") progress.faults.set(faultName(row), atMs);
   if (beginning === "loss") progress.lost.add(peerOf(row));
 }
@@ -268,6 +272,8 @@ function continues(progress: Progress, row: JournalRow, beginning: Beginning): b
   if (kind === "routine") return !isDecided;
   switch (beginning) {
     case "loss":
+      // The successor's death has a cause of its own. Only its journal would show that the handover had finished.
+      if (kind === "handover" && isSilence(row) && peerOf(row) === progress.successor) return false;
       // The first master removes the hosts that are slower to start, and a handover may be part of leaving.
       if (kind === "start" || kind === "blackout") return !isSilence(row);
       if (kind === "handover") return !isSilence(row) || (isActive && !isDecided);

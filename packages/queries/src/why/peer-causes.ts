@@ -14,7 +14,11 @@ export function oldMasterCause(
   headline: JournalRow,
   before: NodeId | null,
 ): Cause | null {
-  const released = near.findLast(({ facts }) => typeof facts["releasedBy"] === "number");
+  // The handover by which the previous master got its role does not explain how it lost it.
+  const began = near.findLastIndex(
+    (row) => row.event === "quorum.master_changed" && row.new !== null && row.monoUs < headline.monoUs,
+  );
+  const released = near.slice(began + 1).findLast(({ facts }) => typeof facts["releasedBy"] === "number");
   if (released !== undefined) {
     const by = numberFact(released, "releasedBy");
     const sure = `node ${by} handed the master role over`;
