@@ -95,7 +95,11 @@ describe.runIf(process.arch === "x64")("a guest", { timeout: 240_000 }, () => {
   it("that hangs is restarted on a host where its probe has never passed, under another master", async () => {
     const from = (await lineOf("vm1")).node;
     const [to = 0] = product.ids.filter((id) => id !== 2 && id !== from);
-    await product.shell(2, `curl -s -m 5 ${URL}hang; quorate vm move vm1 ${to}`);
+    await product.shell(2, `curl -s -m 5 ${URL}hang || true`);
+    // A move is refused for some seconds after the one that failed in the previous test.
+    const move = () => product.quorate(2, "vm", "move", "vm1", String(to));
+    await expect.poll(async () => (await move()).stderr, POLL).not.toContain("has just failed");
+    await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ node: to });
     const { master } = await product.converged();
     await product.shell(2, `quorate master move ${master === 2 ? to : 2}`);
     await product.shell(2, "quorate vm policy vm1 --on-failure restart --probe-timeout 6s --probe-grace 10s");
