@@ -207,7 +207,7 @@ describe.runIf(process.arch === "x64")("the Ansible role", { timeout: 5 * LIMIT_
 
   it("refuses invalid variables before it changes anything", async () => {
     // The previous test's failback and stop take up to a minute, and would change the traces.
-    await untilListed({ web1: { ...RUNNING, node: 3, copies: [{}] }, web2: { state: "stopped" } });
+    await untilListed({ web1: { ...RUNNING, node: 3, movingTo: null }, web2: { state: "stopped" } });
     const before = await traces();
     for (const [web1, word] of [
       [{ afterr: ["db1"] }, "afterr"],
