@@ -146,6 +146,8 @@ export const debianTrees = [
 export const emulatedHostPackages = [
   { name: "binutils", why: "assembles the boot sector that writes numbered blocks" },
   { name: "e2fsprogs", why: "makes the hosts' root file system" },
+  { name: "gcc", why: "compiles the library that lets User-Mode Linux boot on CPUs with AMX" },
+  { name: "libc6-dev", why: "the headers for that library" },
 ];
 
 /** What the image of those hosts has in addition to the Debian 12 tree. One image serves hosts and storage servers. */

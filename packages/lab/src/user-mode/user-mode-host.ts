@@ -17,12 +17,14 @@ import { command, type CommandOptions, type CommandResult, DIE_WITH_PARENT } fro
 import type { DebianBedResources } from "../debian/debian-host.ts";
 import { holdSwitchAndDisks } from "../debian/debian-hosts.ts";
 import { requireRoot } from "../lab.ts";
+import { ASSETS } from "../paths.ts";
 import { signalProcess } from "../processes.ts";
 import { ipBatch } from "../switch.ts";
 import { ShellHost } from "../test-bed.ts";
 
-/** The timeout only catches hangs. */
+/** The timeouts only catch hangs. */
 const LIMIT_MS = 300_000;
+const BOOT_LIMIT_MS = 180_000;
 const CONSOLE_TAIL_CHARS = 100_000;
 const CHECKOUT = "/root/quorate";
 /** The kernel never reads its console again once that has had 4 KiB waiting. */
@@ -81,6 +83,9 @@ export class UserModeHost extends ShellHost {
       ];
       await command(this.#inBed(["mkfs.ext4", ...options, this.#file(disk), size]));
     }
+    const source = join(ASSETS, "user-mode-xstate.c");
+    const flags = ["-shared", "-fPIC", "-O2", "-Wall", "-Werror", "-Wl,-z,now"];
+    await command(this.#inBed(["gcc", ...flags, "-o", this.#file("xstate.so"), source]));
     const lines = [`tuntap add ${this.name} mode tap`, `link set ${this.name} master ${BRIDGE} up`];
     await ipBatch(this.#resources.holder.pid, lines);
   }
@@ -101,6 +106,8 @@ export class UserModeHost extends ShellHost {
     const lines = createInterface({ input: kernel.stdio[4] as Duplex }).on("line", (line) =>
       this.#take(line),
     );
+    // A kernel that panics does not exit.
+    using _ = setTimeout(() => kernel.kill("SIGKILL"), BOOT_LIMIT_MS);
     const isUp = await Promise.race([once(lines, "line").then(() => true), once(kernel, "exit")]);
     if (isUp !== true)
       throw new QuorateError(
@@ -219,6 +226,7 @@ export class UserModeHost extends ShellHost {
         "--kill-child",
         "env",
         "TMPDIR=/dev/shm",
+        `LD_PRELOAD=${this.#file("xstate.so")}`,
         tool("user-mode-linux/linux"),
       ],
       ...["mem=768M", `uml_dir=${this.#resources.directory}`, `umid=${this.name}`, `hostfs=${this.#root}`],
@@ -232,8 +240,8 @@ export class UserModeHost extends ShellHost {
     ];
   }
 
-  #file(disk: string): string {
-    return join(this.#resources.directory, `${this.name}.${disk}`);
+  #file(suffix: string): string {
+    return join(this.#resources.directory, `${this.name}.${suffix}`);
   }
 
   #inBed(argv: readonly string[]): string[] {
