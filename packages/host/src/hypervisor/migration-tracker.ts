@@ -11,8 +11,8 @@ type JobQuery = (domains: readonly DomainProcess[]) => Promise<Map<string, Domai
  * state nor this process's own records decide the matter, because a hung QEMU would block the query.
  */
 export class MigrationTracker {
-  /** The outgoing migrations that this process started and that have not returned yet. */
-  readonly #ownMigrations = new Set<string>();
+  /** The target of each outgoing migration that this process started and that has not returned yet. */
+  readonly #ownMigrations = new Map<string, string>();
   /**
    * The VMs that arrived by migration and have not been resumed since. Libvirtd forgets this when it restarts, and an
    * instance whose source may still run must never be mistaken for one that was paused here.
@@ -24,8 +24,8 @@ export class MigrationTracker {
    */
   #possiblyMigrating: ReadonlySet<string> | null = null;
 
-  async track<Result>(name: string, migrate: () => Promise<Result>): Promise<Result> {
-    this.#ownMigrations.add(name);
+  async track<Result>(name: string, target: string, migrate: () => Promise<Result>): Promise<Result> {
+    this.#ownMigrations.set(name, target);
     try {
       return await migrate();
     } catch (error) {
@@ -36,6 +36,10 @@ export class MigrationTracker {
     } finally {
       this.#ownMigrations.delete(name);
     }
+  }
+
+  targetOf(name: string): string | undefined {
+    return this.#ownMigrations.get(name);
   }
 
   /** Forgets that the VM arrived by migration, and returns whether it had. */

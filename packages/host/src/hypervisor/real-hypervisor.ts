@@ -46,6 +46,7 @@ import {
   virshOfDomain,
 } from "./virsh.ts";
 import { MacAnnouncements } from "./mac-announcements.ts";
+import { resetStalledMigrations } from "./migration-connections.ts";
 import { migrationFlags, migrationRefused, parseMigrationProgress } from "./migration-job.ts";
 import { isInContainer } from "../tools/host-mounts.ts";
 
@@ -287,7 +288,7 @@ class RealHypervisor implements Hypervisor {
       socket === null ? `qemu+tcp://${host}:${port}/system` : `qemu+unix:///system?socket=${socket}`;
     const uris = [targetUri, `tcp://${host}`];
     const migrate = (more: readonly string[]) =>
-      this.#migrations.track(name, async () => {
+      this.#migrations.track(name, host, async () => {
         const command = (domain: string) => ["migrate", ...flags, ...more, domain, ...uris];
         this.#assertExists(name, await this.#runOnActive(name, command, MIGRATE_TIMEOUT_MS));
       });
@@ -329,8 +330,14 @@ class RealHypervisor implements Hypervisor {
 
   async cancelMigration(name: string): Promise<void> {
     const job = () => currentJob((command) => this.#runOnActive(name, command, JOBS_TIMEOUT_MS));
-    // `domjobabort` ends whichever job runs. A migration that hangs may block the query too, and must still be aborted.
-    if ((await job().catch(() => OUTGOING_MIGRATION)) !== OUTGOING_MIGRATION) return;
+    const running = await job().catch(async () => {
+      // A migration that hangs may block the query too, and must still be aborted, even if the reset fails.
+      const target = this.#migrations.targetOf(name);
+      if (target !== undefined) await resetStalledMigrations(this.#context, target).catch(() => {});
+      return OUTGOING_MIGRATION;
+    });
+    // `domjobabort` ends whichever job runs.
+    if (running !== OUTGOING_MIGRATION) return;
     try {
       await this.#runOnActive(name, (domain) => ["domjobabort", domain]);
     } catch (error) {

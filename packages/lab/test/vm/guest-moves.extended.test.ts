@@ -16,6 +16,8 @@ const URL = `http://${guestOf(1).address}/`;
 const READY = { state: "running", movingTo: null, health: { state: "ready" } };
 const BACKUP = `<domainbackup mode='pull'><server transport='unix' socket='/tmp/backup.sock'/>
   <disks><disk name='vda' type='file'><scratch file='/tmp/scratch.qcow2'/></disk></disks></domainbackup>`;
+const PART_OF_A_MIGRATION = `add table ip test; add chain ip test in { type filter hook input priority 0; };
+  add rule ip test in tcp dport 49152-49215 meta length > 1000 quota over 20 mbytes drop`;
 
 const LineSchema = z.looseObject({ node: z.int().nullable(), blocked: z.string().nullable() });
 
@@ -131,6 +133,26 @@ describe.runIf(process.arch === "x64")("a guest", { timeout: 240_000 }, () => {
     const lagS = async () =>
       Date.now() / 1000 - Number(/\d+/.exec(await product.shell(2, "virsh domtime vm2")));
     await expect.poll(lagS, POLL).toBeLessThan(10);
+  });
+
+  it("runs on if the target dies while it is paused for the last round of its migration", async () => {
+    await product.shell(4, "quorate vm policy vm1 --probe-timeout 10m && quorate vm start vm1");
+    await expect.poll(() => lineOf("vm1"), POLL).toMatchObject(READY);
+    const from = (await lineOf("vm1")).node ?? 0;
+    const to = from === 8 ? 2 : 8;
+    decisions = [];
+    await product.shell(to, `nft '${PART_OF_A_MIGRATION}'`);
+    const moving = product.lab.quorate(4, ["vm", "move", "vm1", String(to), "--bandwidth", "1"], 200_000);
+    await expect.poll(() => lineOf("vm1"), POLL).toHaveProperty("migration");
+    // QEMU then sends all the remaining memory in its last round.
+    await product.shell(from, "virsh migrate-setmaxdowntime vm1 2000000");
+    await expect.poll(() => product.shell(from, "virsh domstate vm1"), POLL).toContain("paused");
+    await product.lab.kill(to);
+    await expect.poll(() => product.shell(from, "virsh domstate vm1"), POLL).toContain("running");
+    await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ ...READY, node: from });
+    await expect.poll(() => product.shell(4, `curl -fsS -m 2 ${URL}`), POLL).toMatch(/\d/);
+    expect((await moving).code).not.toBe(0);
+    expect(decided("STARTED|ENDED")).toEqual([]);
   });
 });
 
