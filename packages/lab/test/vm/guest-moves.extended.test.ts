@@ -50,7 +50,7 @@ describe.runIf(process.arch === "x64")("a guest", { timeout: 240_000 }, () => {
   beforeEach(({ onTestFailed }) => {
     decisions = [];
     onTestFailed(async () => {
-      process.stderr.write(`${decisions.join("\n")}\n${(await product.quorate(2, "vm", "list")).stdout}`);
+      process.stderr.write(`${decisions.join("\n")}\n${(await product.quorate(4, "vm", "list")).stdout}`);
     });
   });
 
@@ -143,16 +143,17 @@ describe.runIf(process.arch === "x64")("a guest", { timeout: 240_000 }, () => {
     decisions = [];
     await product.shell(to, `nft '${PART_OF_A_MIGRATION}'`);
     const moving = product.lab.quorate(4, ["vm", "move", "vm1", String(to), "--bandwidth", "1"], 200_000);
-    await expect.poll(() => lineOf("vm1"), POLL).toHaveProperty("migration");
+    await expect.poll(() => lineOf("vm1"), POLL).toHaveProperty("migration.round");
     // QEMU then sends all the remaining memory in its last round.
     await product.shell(from, "virsh migrate-setmaxdowntime vm1 2000000");
     await expect.poll(() => product.shell(from, "virsh domstate vm1"), POLL).toContain("paused");
+    expect(await product.shell(from, "timeout 3 virsh domjobinfo vm1; echo $?")).toMatch(/^124$/m);
     await product.lab.kill(to);
     await expect.poll(() => product.shell(from, "virsh domstate vm1"), POLL).toContain("running");
     await expect.poll(() => lineOf("vm1"), POLL).toMatchObject({ ...READY, node: from });
     await expect.poll(() => product.shell(4, `curl -fsS -m 2 ${URL}`), POLL).toMatch(/\d/);
     expect((await moving).code).not.toBe(0);
-    expect(decided("STARTED|ENDED")).toEqual([]);
+    expect(decided("STARTED|ENDED|MOVE_STALLED")).toEqual([]);
   });
 });
 
