@@ -196,6 +196,8 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     await destroy(vm);
     // The grace period can outlast this scenario, and the next one could open no file until it ends.
     await sh(`${WORLD} end-grace`);
+    // This read waits until the host's own mount has recovered from the restart too.
+    await sh(`dd if=${path} iflag=direct count=1 status=none of=/dev/null`);
   },
 
   /** The server forgets the client during an outage, as one does that is not courteous. */
@@ -426,6 +428,13 @@ const SCENARIOS: Record<string, () => Promise<void>> = {
     );
     ok(ports.split("\n").length > vms.length);
     for (const vm of vms) await first.release(vm);
+    // A namespace that the kernel has not emptied yet is kept until a later release.
+    const later = await define(disk(await image()));
+    await until("the retired namespaces to go", async () => {
+      await first.attach(later);
+      await first.release(later);
+      return (await leftovers(later)) === "";
+    });
     for (const vm of vms) equal(await leftovers(vm), "");
   },
 };
