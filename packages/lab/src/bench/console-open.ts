@@ -5,6 +5,8 @@ import type { BenchLab } from "./bench-lab.ts";
 import type { Series } from "./series-types.ts";
 
 const STREAM = "http://127.0.0.1:7405/api/v1/stream";
+/** A node joins the view before its journal listens. */
+const READ_STREAM = ["curl", "-sN", "--retry-connrefused", "--retry", "4", STREAM];
 
 const opened = new WeakSet<BenchLab>();
 
@@ -26,7 +28,7 @@ export function withConsoleOpen(take: Series["take"]): Series["take"] {
  * does.
  */
 async function read(bench: BenchLab, id: number): Promise<void> {
-  const command = inNamespaces(bench.lab.host(id).init?.pid ?? 0, "network", ["curl", "-sN", STREAM]);
+  const command = inNamespaces(bench.lab.host(id).init?.pid ?? 0, "network", READ_STREAM);
   const [file = "", ...rest] = command;
   const reader = spawn(file, rest, { stdio: ["ignore", "pipe", "ignore"] });
   const failed = once(reader, "exit").then(() => {
