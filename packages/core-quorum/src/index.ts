@@ -16,3 +16,4 @@ export {
 } from "./state.ts";
 export { stepQuorum } from "./step.ts";
 export { type Timing, timingOf } from "./timing.ts";
+export { DISK_SETTLE_US } from "./saturated-disks.ts";

@@ -19,6 +19,7 @@ import {
 import { type BootState, bootStateOf, DRAINED } from "./health.ts";
 import { isSilenceProved, needsInboxBarrier } from "./inbox.ts";
 import { buildQuorumMessage } from "./outgoing.ts";
+import { mayPostponeWrites } from "./saturated-disks.ts";
 import type { HostProblem, QuorumEffect, QuorumInput, QuorumLoopInput, QuorumState } from "./state.ts";
 import { stepQuorum } from "./step.ts";
 
@@ -77,6 +78,8 @@ export class QuorumLoop {
   #unsaved: EvaluatorState | null = null;
   /** The last state that was stored during this boot. */
   #saved: EvaluatorState | null;
+  /** Whether that state is stored for this boot only. */
+  #isDiskBehind = false;
   #pendingReasons: ReceivedReason[] = [];
   #drainedUs = 0;
   #isBarrierPending = false;
@@ -153,12 +156,13 @@ export class QuorumLoop {
     if (hostProblem === null || hostProblem.code === DRAINED) this.health(null);
   }
 
-  /** Takes the result of a health check of this host. Null means healthy. */
-  health(found: HostProblem | null): void {
+  /** Takes the result of a health check of this host. Null means healthy. A saturated disk has lately been slow more than once. */
+  health(found: HostProblem | null, { isDiskSaturated = false } = {}): void {
     const hostProblem = found ?? this.#drained();
     const refused = this.#state.hostProblem?.refusesWrites === true;
     const isSame = hostProblem?.code === this.#state.hostProblem?.code;
-    if (isSame || (refused && hostProblem?.refusesWrites !== true && !this.#catchUp())) return;
+    if (isSame || (refused && hostProblem?.refusesWrites !== true && !this.#resumeWrites(isDiskSaturated)))
+      return;
     this.step({ kind: "health", hostProblem });
   }
 
@@ -256,8 +260,17 @@ export class QuorumLoop {
     }
     this.#unsaved = null;
     this.#saved = state;
+    this.#isDiskBehind = isForBoot;
     this.#deps.onDiskError(null);
     return null;
+  }
+
+  /** Returns whether this node uses its disk again. One that was only slow is spared a write, which could outlast the leases. */
+  #resumeWrites(isDiskSaturated: boolean): boolean {
+    if (this.#state.hostProblem?.code !== "DISK_SLOW" || this.#unsaved !== null) return this.#catchUp();
+    if (!this.#isDiskBehind) return true;
+    if (isDiskSaturated && mayPostponeWrites(this.#state, this.#deps.nowUs())) return false;
+    return this.#catchUp();
   }
 
   /** Persists what was stored for this boot only, and returns whether the disk accepted it. */
@@ -272,6 +285,7 @@ export class QuorumLoop {
     }
     this.#unsaved = null;
     this.#saved = state;
+    this.#isDiskBehind = false;
     this.#deps.onDiskError(null);
     return true;
   }

@@ -22,6 +22,7 @@ import { leaseFromPredecessorUs } from "./lease.ts";
 import { compareRank, isQuorum } from "./quorum.ts";
 import { apartFrom } from "./reach.ts";
 import { raisedAboveMaster } from "./config-commit.ts";
+import { haveDisksSettled, isHandoverOptional } from "./saturated-disks.ts";
 import { isElectionPossible } from "./unhealthy-hosts.ts";
 import { leaseElectoratesOf, promiseTiming, type QuorumState, updateDurable, votersEntry } from "./state.ts";
 
@@ -295,10 +296,14 @@ export function considerHandOver(
     nowUs - (state.peers.get(node)?.eligibleSinceUs ?? nowUs) >= steadyUs;
   // A node whose reach on that network is unknown might do no better, so only the better-placed group qualifies.
   const reached = eligibility.code === "NOT_REACHED" ? apartFrom(state)?.others : undefined;
+  const isOptional = isHandoverOptional(state, nowUs, drainedUs);
   const successor = bestSuccessor(
     state,
     nowUs,
-    (node) => mayTakeOver(node) && reached?.includes(node) !== false,
+    (node) =>
+      mayTakeOver(node) &&
+      reached?.includes(node) !== false &&
+      (!isOptional || haveDisksSettled(state, node, nowUs)),
   );
   if (successor === null) return null;
   const reason: ReceivedReason = {

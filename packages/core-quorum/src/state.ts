@@ -37,6 +37,8 @@ export type PeerRecord = {
   eligibleSinceUs: number | null;
   /** Since when the peer has continuously reported that its failover-actuator is silent. */
   silentActuatorSinceUs: number | null;
+  /** When the peer last reported a slow disk. */
+  slowDiskAtUs?: number;
 };
 
 /** A handover in progress. The gate is closed and read back first, and only then is the term released. */

@@ -50,6 +50,7 @@ import { isAnswerDue, missedAfterUs, nextVoterStateAtUs, noteUrgency, shouldSend
 import { activePromise, renewPromise } from "./promise.ts";
 import { considerProof } from "./prove-off.ts";
 import { learnCommitted, takeStored } from "./config-commit.ts";
+import { lastSlowDisk } from "./saturated-disks.ts";
 import { peersWithView, withView } from "./short-form.ts";
 import { isRolledBack, noteRollback } from "./witness-rollback.ts";
 import {
@@ -245,8 +246,13 @@ function takeVoterState(
   const eligibleSinceUs = voterState.able.ok
     ? ((wasThere ? last.eligibleSinceUs : null) ?? receivedAtUs)
     : null;
-  const silentSinceUs = silentActuatorSinceUs(last, voterState, receivedAtUs);
-  const peer = { ballot: voterState, receivedAtUs, eligibleSinceUs, silentActuatorSinceUs: silentSinceUs };
+  const peer = {
+    ballot: voterState,
+    receivedAtUs,
+    eligibleSinceUs,
+    silentActuatorSinceUs: silentActuatorSinceUs(last, voterState, receivedAtUs),
+    ...lastSlowDisk(last, voterState, receivedAtUs),
+  };
   state.peers = withEntry(state.peers, node, peer);
   noteFork(state, voterState);
   renewPromise(state, voterState, receivedAtUs);

@@ -112,7 +112,7 @@ export function reviseView(state: QuorumState, nowUs: number, drainedUs: number)
       facts: { node },
     });
   }
-  if (isSame(members, durable.view.members)) return [];
+  if (areSameMembers(members, durable.view.members)) return [];
   members.sort((left, right) => left.node - right.node);
   const view: View = { term: durable.term, number: durable.view.number + 1, members };
   const adopted = takeView(state, view);
@@ -120,7 +120,16 @@ export function reviseView(state: QuorumState, nowUs: number, drainedUs: number)
   return adopted === null ? reasons : [...reasons, adopted];
 }
 
-function isSame(left: readonly ViewMember[], right: readonly ViewMember[]): boolean {
+/** Whether a node has to be removed or may return. */
+export function isViewOutdated(state: QuorumState, nowUs: number, drainedUs: number): boolean {
+  const readUntilUs = Math.min(drainedUs, state.peersStampUs);
+  return (
+    state.durable.view.members.some((member) => removalReason(state, member, readUntilUs) !== null) ||
+    absentNodes(state).some((node) => readmissibleBoot(state, node, nowUs) !== null)
+  );
+}
+
+export function areSameMembers(left: readonly ViewMember[], right: readonly ViewMember[]): boolean {
   return (
     left.length === right.length &&
     left.every(({ node, bootId }, index) => node === right[index]?.node && bootId === right[index]?.bootId)

@@ -41,6 +41,18 @@ it("reports a disk as slow if a write exceeds the limit", async () => {
   await until("it is slow", () => reported.includes("slow"));
 });
 
+it("counts a disk as saturated from its second slow write, and for a limited time", async () => {
+  const saturated: (boolean | undefined)[] = [];
+  watch = new DiskWatch(
+    parent,
+    () => 0,
+    () => saturated.push(watch?.isSaturated(60_000)),
+  );
+  await until("it is saturated", () => saturated.includes(true));
+  expect(saturated[0]).toBe(false);
+  expect(watch.isSaturated(1)).toBe(false);
+});
+
 it("does not blame the disk for a stall of the process itself", async () => {
   const reported: DiskProbeResult["kind"][] = [];
   watch = new DiskWatch(

@@ -14,6 +14,7 @@ import {
 import { poll } from "@quorate/contracts/jobs";
 import { decodeText, encodeText, hostConfig, readSentRevision } from "@quorate/corosync-conf";
 import {
+  DISK_SETTLE_US,
   QuorumLoop,
   type QuorumInput,
   type QuorumState,
@@ -180,7 +181,7 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
   bus.subscribeLocal("stored", (message) => loop.stored(message));
   loop.start();
   const tokenMs = () => loop.snapshot.durable.voters.tokenMs;
-  const disk = new DiskWatch(
+  const disk: DiskWatch = new DiskWatch(
     stateDir,
     () => Math.max(1000, tokenMs()),
     (answer) =>
@@ -188,6 +189,7 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
         diskProblem(answer, stateDir) ??
           memoryProblem(readMemory()) ??
           cpuWaits.problem(monotonicUs(), tokenMs() * 1000),
+        { isDiskSaturated: disk.isSaturated(DISK_SETTLE_US / 1000) },
       ),
   );
   lifecycle.onStop("disk watch", () => disk.stop());

@@ -282,15 +282,16 @@ export const QUORUM_DECISIONS = {
   DISK_SLOW: {
     weight: "important",
     headline: 63,
-    rule: "A disk that needs longer than a token for one small write is treated like one that refuses writes.",
-    otherwise: "After three quick writes in a row the disk counts as good again.",
+    rule: "A disk that needs longer than a token for one small write is treated like one that refuses writes. A master keeps its role if an election would need other disks that were slow within the last minute.",
+    otherwise:
+      "After three quick writes in a row the disk counts as good again. If it was slow repeatedly while the master changed, that can take a minute.",
   },
   MEMORY_LOW: {
     weight: "important",
     headline: 63,
     rule: "A master whose host has less than 64 MB or 3 % of its memory left hands over, because the kernel is about to end processes.",
     otherwise:
-      "If more memory had been available, or no other host had been healthy, the role would have stayed where it was.",
+      "If more memory had been available, no other host had been healthy, or the others' disks had just been slow, the role would have stayed where it was.",
   },
   CPU_SHORT: {
     weight: "important",

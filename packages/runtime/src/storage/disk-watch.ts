@@ -33,6 +33,8 @@ export class DiskWatch {
   /** How long this process has stalled since the current probe started. */
   #stalledMs = 0;
   #goodProbes = GOOD_PROBES_TO_RECOVER;
+  /** When the last two slow probes ended, the newest first. */
+  #slowAtMs: readonly [number, number] = [-Infinity, -Infinity];
   #stopped = false;
 
   /** `onResult` receives every bad result, and good results once the disk counts as healthy. */
@@ -42,6 +44,12 @@ export class DiskWatch {
     this.#slowMs = slowMs;
     this.#onResult = onResult;
     this.#tick();
+  }
+
+  /** Whether a probe was slow within `withinMs`, and another as shortly before it. A disk that hung once is not saturated. */
+  isSaturated(withinMs: number): boolean {
+    const [lastMs, beforeMs] = this.#slowAtMs;
+    return performance.now() - lastMs < withinMs && lastMs - beforeMs < withinMs;
   }
 
   stop(): void {
@@ -80,8 +88,10 @@ export class DiskWatch {
     if (this.#stopped) return;
     const forMs = this.#probeDurationMs(startedAtMs);
     const roomBytes = freeSpaceBytes(this.#directory) ?? LOW_SPACE_BYTES;
+    const isSlow = forMs > this.#slowMs();
+    if (isSlow) this.#slowAtMs = [performance.now(), this.#slowAtMs[0]];
     if (error !== null) this.#evaluate({ kind: "refused", error });
-    else if (forMs > this.#slowMs()) this.#evaluate({ kind: "slow", forMs });
+    else if (isSlow) this.#evaluate({ kind: "slow", forMs });
     else if (roomBytes < LOW_SPACE_BYTES) this.#evaluate({ kind: "full", roomBytes });
     else this.#evaluate({ kind: "well" });
   }
