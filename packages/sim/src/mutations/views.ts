@@ -124,8 +124,8 @@ export const VIEWS = guards({
     edits: [
       {
         file: VIEW,
-        find: "const readUntilUs = Math.min(drainedUs, state.peersStampUs);",
-        replace: "const readUntilUs = Math.max(nowUs, drainedUs);",
+        find: "const readUntilUs = Math.min(drainedUs, state.peersStampUs);\n  const nodes",
+        replace: "const readUntilUs = Math.max(nowUs, drainedUs);\n  const nodes",
       },
     ],
     breaks: "any",
