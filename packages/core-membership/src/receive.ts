@@ -73,7 +73,7 @@ export function onDatagram(
   // The evaluator needs to know since when the sender is joined, so a change of that is published before the voter
   // state.
   if (peer.sinceUs !== greeted.sinceUs) publish(context);
-  if (voterState !== null) passOn(context, heartbeat, voterState, receivedAtUs);
+  if (voterState !== null) passOn(context, heartbeat, voterState, receivedAtUs, peer.sinceUs);
   if (about !== undefined && about.incarnation > state.incarnation)
     raiseIncarnationAbove(context, about.incarnation, heartbeat.node);
   if (restarted && !heartbeat.goodbye) answerAtOnce(context);
@@ -84,11 +84,12 @@ function passOn(
   { node, short, echo }: Heartbeat,
   voterState: CarriedVoterState,
   receivedAtUs: number,
+  stateSinceUs: number,
 ): void {
   if (short !== undefined && echo !== undefined)
-    return addToBatch(context, { receivedAtUs, ballot: voterState, echo }, short.isUrgent);
+    return addToBatch(context, { receivedAtUs, ballot: voterState, echo, stateSinceUs }, short.isUrgent);
   publishBatch(context);
-  const message = { stampUs: context.nowUs, receivedAtUs, from: node, ballot: voterState };
+  const message = { stampUs: context.nowUs, receivedAtUs, from: node, ballot: voterState, stateSinceUs };
   context.effects.push({ kind: "publish-heard", message });
 }
 

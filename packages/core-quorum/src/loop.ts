@@ -122,17 +122,17 @@ export class QuorumLoop {
     this.step({ kind: "tick" });
   }
 
-  heard({ stampUs, ballot: voterState, receivedAtUs }: HeardMessage): void {
+  heard({ stampUs, ballot: voterState, receivedAtUs, stateSinceUs }: HeardMessage): void {
     if (this.#isStale(stampUs)) return;
     const read = this.#deps.readVoterState(voterState);
-    if (read !== null) this.step({ kind: "heard", ballot: read, receivedAtUs });
+    if (read !== null) this.step({ kind: "heard", ballot: read, receivedAtUs, stateSinceUs });
   }
 
   heardShort(message: HeardShortMessage): void {
     if (this.#isStale(message.stampUs)) return;
-    const heard = message.heard.flatMap(({ ballot: carried, echo, receivedAtUs }) => {
+    const heard = message.heard.flatMap(({ ballot: carried, echo, receivedAtUs, stateSinceUs }) => {
       const read = this.#deps.readShortVoterState(carried, echo);
-      return read === null ? [] : [{ ballot: read, receivedAtUs }];
+      return read === null ? [] : [{ ballot: read, receivedAtUs, stateSinceUs }];
     });
     if (heard.length > 0) this.step({ kind: "heard-short", heard });
   }

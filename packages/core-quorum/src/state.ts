@@ -7,6 +7,7 @@ import {
   type ConfigRef,
   type EvaluatorState,
   type GrantMessage,
+  type HeardMessage,
   type Issuer,
   memoized,
   type Network,
@@ -33,6 +34,8 @@ export type PeerRecord = {
   ballot: VoterState;
   /** When this node first received that voter state, on its own clock. */
   receivedAtUs: number;
+  /** The peer's `sinceUs` in membership at that time. A status with an earlier one is outdated. */
+  stateSinceUs: number;
   /** Since when the peer has continuously reported itself eligible. Null while it is ineligible. */
   eligibleSinceUs: number | null;
   /** Since when the peer has continuously reported that its failover-actuator is silent. */
@@ -196,11 +199,13 @@ export type StoredInput = {
   readonly config: ClusterConfig;
 };
 
+export type Receipt = Pick<HeardMessage, "receivedAtUs" | "stateSinceUs">;
+
 /** An input to the core, before the loop adds `drainedUs`. */
 export type QuorumLoopInput =
   | { kind: "tick" }
-  | { kind: "heard"; ballot: VoterState; receivedAtUs: number }
-  | { kind: "heard-short"; heard: readonly { ballot: ShortVoterState; receivedAtUs: number }[] }
+  | ({ kind: "heard"; ballot: VoterState } & Receipt)
+  | { kind: "heard-short"; heard: readonly ({ ballot: ShortVoterState } & Receipt)[] }
   | {
       kind: "peers";
       stampUs: number;

@@ -61,6 +61,7 @@ import {
   type QuorumEffect,
   type QuorumInput,
   type QuorumState,
+  type Receipt,
   updateDurable,
   withEntry,
 } from "./state.ts";
@@ -93,13 +94,12 @@ export function stepQuorum(
     case "tick":
       break;
     case "heard":
-      answer = takeVoterState(state, input.ballot, input.receivedAtUs, nowUs, reasons);
+      answer = takeVoterState(state, input.ballot, input, nowUs, reasons);
       break;
     case "heard-short":
-      for (const { ballot: short, receivedAtUs } of input.heard) {
-        const voterState = withView(state, short);
-        if (voterState !== null && takeVoterState(state, voterState, receivedAtUs, nowUs, reasons))
-          answer = true;
+      for (const heard of input.heard) {
+        const voterState = withView(state, heard.ballot);
+        if (voterState !== null && takeVoterState(state, voterState, heard, nowUs, reasons)) answer = true;
       }
       break;
     case "peers":
@@ -210,7 +210,7 @@ function withStatesOf(known: QuorumState["peerStates"], { peers }: Extract<Quoru
 function takeVoterState(
   state: QuorumState,
   voterState: VoterState,
-  receivedAtUs: number,
+  { receivedAtUs, stateSinceUs = 0 }: Receipt,
   nowUs: number,
   reasons: ReceivedReason[],
 ): boolean {
@@ -249,6 +249,7 @@ function takeVoterState(
   const peer = {
     ballot: voterState,
     receivedAtUs,
+    stateSinceUs,
     eligibleSinceUs,
     silentActuatorSinceUs: silentActuatorSinceUs(last, voterState, receivedAtUs),
     ...lastSlowDisk(last, voterState, receivedAtUs),

@@ -12,6 +12,7 @@ import { noteRemovals } from "./removals.ts";
 import {
   absentNodes,
   listedNodes,
+  type PeerRecord,
   promiseTiming,
   type QuorumState,
   updateDurable,
@@ -139,9 +140,8 @@ export function areSameMembers(left: readonly ViewMember[], right: readonly View
 function fillBoot(state: QuorumState, member: ViewMember, nowUs: number): ViewMember {
   if (member.bootId !== null) return member;
   if (member.node === state.durable.node) return { ...member, bootId: state.bootId };
-  const peer = state.peers.get(member.node);
-  const fresh = peer !== undefined && nowUs - peer.receivedAtUs < promiseTiming(state).tokenUs;
-  return fresh && !peer.ballot.amnesic ? { ...member, bootId: peer.ballot.name.bootId } : member;
+  const peer = heardPeer(state, member.node, nowUs);
+  return peer !== undefined && !peer.ballot.amnesic ? { ...member, bootId: peer.ballot.name.bootId } : member;
 }
 
 function removalReason(state: QuorumState, member: ViewMember, readUntilUs: number): Reason | null {
@@ -230,9 +230,22 @@ function readmissibleBoot(state: QuorumState, node: NodeId, nowUs: number): stri
   )
     return null;
   if (state.report?.strays?.includes(node) === true) return null;
+  return isQuarantineOver(state, node, nowUs) ? voterState.name.bootId : null;
+}
+
+function isQuarantineOver(state: QuorumState, node: NodeId, nowUs: number): boolean {
+  const peer = heardPeer(state, node, nowUs);
   const membership = state.peerStates.get(node);
-  if (membership?.state !== "joined") return null;
-  return nowUs - membership.sinceUs >= readmissionDelayUs(state, node, nowUs) ? voterState.name.bootId : null;
+  if (peer === undefined || membership?.state !== "joined") return false;
+  // Statuses are lost while membership or the bus restarts, so the last one may be from before an outage.
+  if (membership.sinceUs < peer.stateSinceUs) return false;
+  return nowUs - membership.sinceUs >= readmissionDelayUs(state, node, nowUs);
+}
+
+/** The peer, if it was heard within the last token. */
+function heardPeer(state: QuorumState, node: NodeId, nowUs: number): PeerRecord | undefined {
+  const peer = state.peers.get(node);
+  return peer !== undefined && nowUs - peer.receivedAtUs < promiseTiming(state).tokenUs ? peer : undefined;
 }
 
 /** Whether this node is out of the view, and its actuator has since reported that it holds nothing under this term. */
@@ -249,7 +262,7 @@ export function isClean(state: QuorumState): boolean {
 }
 
 /** How long a node must be joined before it returns: one token, doubled for each removal that soon followed another. */
-export function readmissionDelayUs(state: QuorumState, node: NodeId, nowUs: number): number {
+function readmissionDelayUs(state: QuorumState, node: NodeId, nowUs: number): number {
   const { tokenUs } = promiseTiming(state);
   const flap = state.flaps.get(node);
   if (flap === undefined || nowUs - flap.lastUs > FLAP_MEMORY_TOKENS * tokenUs) return tokenUs;

@@ -91,7 +91,7 @@ class WarmUpCluster {
       const inTransit = this.#inTransit;
       this.#inTransit = [];
       for (const { to, ballot: voterState, isShort } of inTransit) {
-        const heard = { ballot: voterState, receivedAtUs: this.#nowUs };
+        const heard = { ballot: voterState, receivedAtUs: this.#nowUs, stateSinceUs: 0 };
         this.give(to, isShort ? { kind: "heard-short", heard: [heard] } : { kind: "heard", ...heard });
       }
       for (const member of this.#members) {

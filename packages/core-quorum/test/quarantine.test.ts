@@ -9,6 +9,20 @@ function statusOf(cluster: TestCluster): QuorumMessage {
 
 const isIn = (cluster: TestCluster) => cluster.core(4).durable.view.members.length === 3;
 
+/** Node 8 has begun a quarantine of two tokens, and its voter states have been lost until after the end. */
+function silentInQuarantine(): TestCluster {
+  const cluster = ledByFour(3000);
+  for (const forMs of [2000, 500]) {
+    cluster.kill(8);
+    cluster.runUntil(() => !isIn(cluster), 2000);
+    cluster.start(8);
+    cluster.run(forMs);
+  }
+  cluster.loses = (from) => from === 8;
+  cluster.run(2000);
+  return cluster;
+}
+
 describe("quarantine", () => {
   it("doubles for a flapping node up to 32 tokens, and reports when it ends", () => {
     const cluster = ledByFour(3000);
@@ -43,6 +57,27 @@ describe("quarantine", () => {
     }
     expect(cluster.core(4).flaps.get(8)?.count).toBe(1);
   });
+
+  it("does not end while the node is silent, although the last status has it as joined", () => {
+    const cluster = silentInQuarantine();
+    expect(cluster.core(4).peerStates.get(8)?.state).toBe("joined");
+    expect(cluster.core(4).flaps.get(8)?.count).toBe(2);
+    expect(isIn(cluster)).toBe(false);
+  });
+
+  it.each([
+    { status: "current", changedAfterUs: 0, isReadmitted: true },
+    { status: "outdated", changedAfterUs: 1_000_000, isReadmitted: false },
+  ])(
+    "ends with the next voter state only by a current status: $status",
+    ({ changedAfterUs, isReadmitted }) => {
+      const cluster = silentInQuarantine();
+      const ballot = cluster.core(8).lastVoterState ?? expect.fail("node 8 has sent nothing");
+      const stateSinceUs = (cluster.core(4).peerStates.get(8)?.sinceUs ?? 0) + changedAfterUs;
+      cluster.give(4, { kind: "heard", ballot, receivedAtUs: cluster.nowUs, stateSinceUs });
+      expect(isIn(cluster)).toBe(isReadmitted);
+    },
+  );
 
   it("a master whose own loop ran late stretches the time until a removal by its timeout multiplier", () => {
     for (const patience of [1, 2.5]) {

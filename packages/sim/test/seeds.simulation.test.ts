@@ -32,6 +32,12 @@ describe("the whole cluster under faults", () => {
   test("one of two hosts is not switched off again while it is silent after its boot", () =>
     mustHold({ seed: 1_230_006_378, nodes: 3 }));
 
+  test("a master whose membership restarts during a cut does not readmit a silent node", () =>
+    mustHold({ seed: 1_231_402_341, nodes: 3 }));
+
+  test("a master whose bus is down during a cut does not readmit a node early", () =>
+    mustHold({ seed: 1_231_600_612, nodes: 3 }));
+
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {
     for (let seed = SEED; seed < SEED + SEEDS; seed += 1) await mustHold({ seed });
   });

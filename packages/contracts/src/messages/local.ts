@@ -40,6 +40,8 @@ export const HeardMessageSchema = z.object({
   from: NodeIdSchema,
   /** The voter state. */
   ballot: CarriedVoterStateSchema,
+  /** The sender's `sinceUs`, as in the last membership status. It reveals a lost status. Older releases omit it. */
+  stateSinceUs: MicrosecondsSchema.optional(),
 });
 export type HeardMessage = z.infer<typeof HeardMessageSchema>;
 
@@ -47,7 +49,12 @@ export type HeardMessage = z.infer<typeof HeardMessageSchema>;
 export const HeardShortMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
   heard: z.array(
-    z.object({ receivedAtUs: MicrosecondsSchema, ballot: CarriedVoterStateSchema, echo: EchoTextSchema }),
+    z.object({
+      receivedAtUs: MicrosecondsSchema,
+      ballot: CarriedVoterStateSchema,
+      echo: EchoTextSchema,
+      stateSinceUs: MicrosecondsSchema.optional(),
+    }),
   ),
 });
 export type HeardShortMessage = z.infer<typeof HeardShortMessageSchema>;

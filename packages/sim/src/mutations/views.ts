@@ -296,8 +296,7 @@ export const VIEWS = guards({
     edits: [
       {
         file: VIEW,
-        find: `if (membership?.state !== "joined") return null;
-  return nowUs - membership.sinceUs >= readmissionDelayUs(state, node, nowUs) ? voterState.name.bootId : null;`,
+        find: "return isQuarantineOver(state, node, nowUs) ? voterState.name.bootId : null;",
         replace: "return voterState.name.bootId;",
       },
     ],
