@@ -56,6 +56,8 @@ export class Checker {
   /** Views that were already checked. Nearly every voter state carries the same view object as the previous one. */
   private readonly knownViews = new WeakSet<View>();
   private readonly revisionDigests = new Map<string, string>();
+  /** Revisions that only one host has stored, and that it has never announced. */
+  private readonly unannounced = new Map<string, NodeId>();
   /** For each config revision, the nodes that have ever stored it while they were in the revision's term. */
   private readonly counts = new Map<
     string,
@@ -264,18 +266,23 @@ export class Checker {
 
   /** Checks INV-6: a config revision is announced only after it is on disk. */
   noteAnnounced(host: Host, ref: ConfigRef): void {
+    this.unannounced.delete(versionKey(ref));
     if (compareConfigRefs(host.disk.revision.ref, ref) < 0)
       this.violate("INV-6", `node ${host.id} announces ${name(ref)}, which is not on its disk`);
   }
 
   /** Checks INV-5: each pair of term and version has exactly one content. */
   noteRevision(host: Host, { ref }: StoredRevision): void {
-    this.recordUnique(
-      this.revisionDigests,
-      `${ref.term}/${ref.version}`,
-      ref.digest,
-      `document (on node ${host.id})`,
-    );
+    const key = versionKey(ref);
+    const isNew = this.recordUnique(this.revisionDigests, key, ref.digest, `document (on node ${host.id})`);
+    if (isNew) this.unannounced.set(key, host.id);
+    else if (this.unannounced.get(key) !== host.id) this.unannounced.delete(key);
+  }
+
+  /** Called before a disk loses its revision. If nothing else knows of it, its term and version are free again. */
+  noteRevisionLost(host: Host): void {
+    const key = versionKey(host.disk.revision.ref);
+    if (this.unannounced.delete(key)) this.revisionDigests.delete(key);
   }
 
   private noteView(host: Host, view: View, isMaster: boolean): void {
@@ -359,6 +366,7 @@ export class Checker {
   }
 }
 
+const versionKey = ({ term, version }: ConfigRef) => `${term}/${version}`;
 const refKey = memoized((ref: ConfigRef) => `${ref.term}/${ref.version}/${ref.digest}`);
 
 function name(ref: ConfigRef): string {

@@ -394,6 +394,7 @@ function loseState(world: World, action: Extract<FaultKind, { kind: "lose-state"
     (world.cluster.witness !== undefined && host.witness === null);
   if (action.what !== "incarnation" && isSpared) return false;
   host.restart(READERS[action.what], action.downUs);
+  if (action.what === "register") world.checker.noteRevisionLost(host);
   host.lose(action.what);
   if (action.what === "evaluator") world.checker.noteVotesLost(host);
   return true;
