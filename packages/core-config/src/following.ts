@@ -136,7 +136,7 @@ export function repair(context: StepContext, quorum: QuorumMessage): void {
     startPersist(context, { ...stored, ref: quorum.stored, reason: { code: "REPAIRED", message } });
     return;
   }
-  const source = context.state.hints.find((hint) => sameContent(hint.ref, quorum.stored));
+  const source = sourceOfRepair(context, quorum);
   // No peer has that content. The cluster may have moved on, under a master that the local node list does not name.
   if (source === undefined) return followAnyPeer(context, quorum);
   if (!mayFetch(context, quorum.stored)) return;
@@ -144,6 +144,16 @@ export function repair(context: StepContext, quorum: QuorumMessage): void {
     repairing: quorum.stored,
     leaderless: false,
   });
+}
+
+/**
+ * A peer that reports the lost content. Without one, a master asks its peers in turn: a peer does not report a revision
+ * that it fetched while no master was known.
+ */
+function sourceOfRepair({ state }: StepContext, quorum: QuorumMessage): Hint | undefined {
+  const { hints, self, fetchFailures } = state;
+  const known = hints.find((hint) => sameContent(hint.ref, quorum.stored));
+  return known ?? (quorum.leader === self ? hints[fetchFailures % hints.length] : undefined);
 }
 
 function forked(ours: ConfigRef, theirs: ConfigRef): Problem {

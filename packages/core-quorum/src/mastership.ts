@@ -2,6 +2,7 @@ import {
   type ReceivedReason,
   type VoterState,
   compareConfigRefs,
+  type ConfigRef,
   issuedBy,
   type Issuer,
   type NodeId,
@@ -10,6 +11,7 @@ import {
 } from "@quorate/contracts";
 import {
   abandon,
+  freshPeer,
   isNetworkFault,
   isConfigStoreBehind,
   isSharedFault,
@@ -24,7 +26,14 @@ import { apartFrom } from "./reach.ts";
 import { raisedAboveMaster } from "./config-commit.ts";
 import { haveDisksSettled, isHandoverOptional } from "./saturated-disks.ts";
 import { isElectionPossible } from "./unhealthy-hosts.ts";
-import { leaseElectoratesOf, promiseTiming, type QuorumState, updateDurable, votersEntry } from "./state.ts";
+import {
+  electoratesOf,
+  leaseElectoratesOf,
+  promiseTiming,
+  type QuorumState,
+  updateDurable,
+  votersEntry,
+} from "./state.ts";
 
 /**
  * How long a master with a host problem waits before it hands over. Hosts may share the cause, above all a storage, and
@@ -203,11 +212,21 @@ export function canTakeOver(state: QuorumState, node: NodeId, nowUs: number): bo
     voterState.term === state.durable.term &&
     voterState.follows === state.durable.node &&
     // The same content under an earlier term is not current, because a voter with the newer stamp would refuse the
-    // node. The check is skipped when this node's disk has lost the revision, since no other node may have it.
-    (isConfigStoreBehind(state) ||
-      (compareConfigRefs(voterState.stored, state.durable.stored) === 0 &&
-        voterState.stored.digest === state.durable.stored.digest))
+    // node. An older revision may do when this node's disk has lost the current one, since no other node may have it.
+    ((compareConfigRefs(voterState.stored, state.durable.stored) === 0 &&
+      voterState.stored.digest === state.durable.stored.digest) ||
+      (isConfigStoreBehind(state) && isElectableByPeers(state, voterState.stored, nowUs)))
   );
+}
+
+/** Whether a node with the older revision `ref` could be elected without the vote of this node, which would refuse it. */
+function isElectableByPeers(state: QuorumState, ref: ConfigRef, nowUs: number): boolean {
+  const [previous, ...earlier] = state.durable.jointWith;
+  const hasOldVotes = previous !== undefined && compareConfigRefs(ref, state.durable.electorateRef) < 0;
+  return isQuorum(hasOldVotes ? [previous, ...earlier] : electoratesOf(state), (node) => {
+    const peer = freshPeer(state, node, nowUs);
+    return peer !== null && compareConfigRefs(peer.ballot.stored, ref) <= 0;
+  });
 }
 
 function bestSuccessor(state: QuorumState, nowUs: number, accept: (node: NodeId) => boolean): NodeId | null {

@@ -173,6 +173,29 @@ describe("regressions", () => {
     expect(alone.masters()).toEqual([only]);
   });
 
+  test("a master whose disk lost a stored revision stays if the successor would need its vote", () => {
+    const cluster = settled();
+    const { config } = cluster;
+    cluster.kill(3);
+    cluster.run(2000);
+    cluster.store(1, 1, makeConfig(nodes, 2));
+    cluster.give(1, { kind: "stored", ref: refOf(config, 0), from: null, config });
+    expect(ownEligibility(cluster.core(1), cluster.nowUs).code).toBe("REGISTER_BEHIND");
+    cluster.run(5000);
+    expect(cluster.codes(1)).not.toContain("RELEASED");
+    cluster.start(3);
+    cluster.runUntil(() => cluster.masters()[0] === 2, 5000);
+  });
+
+  test("a master whose disk lost a change of votes hands over if the old votes can elect the successor", () => {
+    const cluster = settled();
+    const { config } = cluster;
+    cluster.store(1, 1, makeConfig([...nodes, { id: 4, prio: 5 }], 2));
+    cluster.give(1, { kind: "stored", ref: refOf(config, 0), from: null, config });
+    cluster.run(5000);
+    expect(cluster.masters()).toEqual([2]);
+  });
+
   test("a master that cannot hold the address does not keep it from an eligible node forever", () => {
     const cluster = settled();
     for (const master of [1, 2, 3]) {

@@ -38,6 +38,12 @@ describe("the whole cluster under faults", () => {
   test("a master whose bus is down during a cut does not readmit a node early", () =>
     mustHold({ seed: 1_231_600_612, nodes: 3 }));
 
+  test("one of two hosts fetches its lost revision from the other, which does not report it", () =>
+    mustHold({ seed: 1_231_802_484, nodes: 3 }));
+
+  test("a version that was lost before it was announced may be used again", () =>
+    mustHold({ seed: 1_231_800_732, nodes: 3 }));
+
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {
     for (let seed = SEED; seed < SEED + SEEDS; seed += 1) await mustHold({ seed });
   });
