@@ -140,10 +140,9 @@ export function repair(context: StepContext, quorum: QuorumMessage): void {
   // No peer has that content. The cluster may have moved on, under a master that the local node list does not name.
   if (source === undefined) return followAnyPeer(context, quorum);
   if (!mayFetch(context, quorum.stored)) return;
-  startFetch(context, source.node, quorum.term, quorum.stored, {
-    repairing: quorum.stored,
-    leaderless: false,
-  });
+  // A peer that has the content under an earlier term would refuse a request for this one.
+  const ref = sameContent(source.ref, quorum.stored) ? source.ref : quorum.stored;
+  startFetch(context, source.node, quorum.term, ref, { repairing: quorum.stored, leaderless: false });
 }
 
 /**

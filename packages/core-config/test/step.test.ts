@@ -255,7 +255,7 @@ describe("a follower", () => {
     expect(configStoreProblems(store.state, store.nowUs)).toMatchObject([{ code: "CONFIG_FORKED" }]);
   });
 
-  it("repairs a disk that lost a stored revision before it does anything else, even as master", () => {
+  it.each([1, 2])("repairs a lost revision first, even as master, from a peer with it in term %i", (term) => {
     const store = new TestStore(1);
     const text = configText(4, nodes, "promised");
     const promised = refOf(2, text);
@@ -269,7 +269,7 @@ describe("a follower", () => {
       lastHeardUs: null,
       bootId: null,
       incarnation: null,
-      config: promised,
+      config: refOf(term, text),
       links: [],
       reason: { code: receivedCode("x"), message: "x" },
     };
@@ -283,9 +283,9 @@ describe("a follower", () => {
     };
     const [asked] = store.give({ kind: "peers", message });
     if (asked?.kind !== "fetch") throw new Error("no fetch");
-    expect(asked.from).toBe(3);
+    expect(asked).toMatchObject({ from: 3, ref: peer.config });
     const reason = { code: receivedCode("x"), message: "x" };
-    store.persist(store.give({ kind: "fetched", attempt: asked.attempt, ref: promised, text, reason }));
+    store.persist(store.give({ kind: "fetched", attempt: asked.attempt, ref: peer.config, text, reason }));
     expect(store.state.persisting).toMatchObject({ ref: { term: 3, version: 4 }, from: 1 });
   });
 

@@ -73,7 +73,7 @@ export { type DiskProbeResult, DiskWatch } from "./storage/disk-watch.ts";
 export { LOW_SPACE_BYTES, freeSpaceBytes } from "./storage/free-space.ts";
 
 // Logs, metrics, health and the journal.
-export { createLogger, type Logger } from "./telemetry/logger.ts";
+export { createLogger, type Logger, RateLimit } from "./telemetry/logger.ts";
 export { Metrics } from "./telemetry/metrics.ts";
 export { type HealthAnswer, type HealthPort, healthPortOf, serveHealth } from "./telemetry/health.ts";
 export { httpServer } from "./telemetry/http-server.ts";

@@ -10,7 +10,14 @@ import type {
   StoredRevision,
   WriteResult,
 } from "@quorate/core-config";
-import { type Bus, type InputRecorder, type Logger, type LoopClock, monotonicUs } from "@quorate/runtime";
+import {
+  type Bus,
+  type InputRecorder,
+  type Logger,
+  type LoopClock,
+  monotonicUs,
+  RateLimit,
+} from "@quorate/runtime";
 import type { RevisionStore } from "./revision-store.ts";
 import type { RecordsAndConfig } from "./records-and-config.ts";
 
@@ -34,6 +41,8 @@ export interface ConfigStoreDepsOptions {
 export function createConfigStoreDeps(options: ConfigStoreDepsOptions): ConfigStoreDeps {
   const { bus, store, withRecords, tools, logger, clock, recorder, publishEvent, stepped, onOutcome } =
     options;
+  // A revision that no peer has is requested again and again.
+  const fetchFailureLimit = new RateLimit(60_000);
 
   async function write(revision: StoredRevision): Promise<WriteResult> {
     try {
@@ -65,7 +74,9 @@ export function createConfigStoreDeps(options: ConfigStoreDepsOptions): ConfigSt
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       onOutcome("fetch", error.code);
-      logger.info({ from, ref, code: error.code }, `fetch failed: ${error.message}`);
+      const suppressed = fetchFailureLimit.pass();
+      if (suppressed !== null)
+        logger.info({ from, ref, code: error.code, suppressed }, `fetch failed: ${error.message}`);
       return { ok: false, reason: { code: error.code, message: error.message } };
     }
   }

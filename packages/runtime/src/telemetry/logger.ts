@@ -45,7 +45,7 @@ function destinationOf(output: LogOutput): { write(line: string): void } {
   };
 }
 
-/** Allows one log line per `perMs` and counts the rest. It is for messages that an outsider can trigger at will. */
+/** Allows one log line per `perMs` and counts the rest. It is for messages that can repeat without end. */
 export class RateLimit {
   readonly #perMs: number;
   #nextMs = 0;
