@@ -44,6 +44,9 @@ describe("the whole cluster under faults", () => {
   test("a version that was lost before it was announced may be used again", () =>
     mustHold({ seed: 1_231_800_732, nodes: 3 }));
 
+  test("the wait for readmission may begin with a heartbeat that a stalled node sends late", () =>
+    mustHold({ seed: 1_231_937_932, nodes: 3 }));
+
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {
     for (let seed = SEED; seed < SEED + SEEDS; seed += 1) await mustHold({ seed });
   });

@@ -76,6 +76,10 @@ export class ReadmissionChecker {
     const { shortest, longest } = master.tokensUs();
     if (toUs - missedFromUs < LONG_OUTAGE_TOKENS * longest || sinceUs >= MIN_WAIT_TOKENS * shortest)
       return null;
+    // A node that stalled just before sending a heartbeat sends it late, so the wait may begin when the stall ends.
+    const { stalledUntilUs } = returned;
+    if (stalledUntilUs > toUs - longest && world.nowUs - stalledUntilUs >= MIN_WAIT_TOKENS * shortest)
+      return null;
     return `${Math.round(sinceUs / 1000)} ms after the two could reach each other again`;
   }
 
