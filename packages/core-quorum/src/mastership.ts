@@ -2,7 +2,6 @@ import {
   type ReceivedReason,
   type VoterState,
   compareConfigRefs,
-  type ConfigRef,
   issuedBy,
   type Issuer,
   type NodeId,
@@ -215,17 +214,23 @@ export function canTakeOver(state: QuorumState, node: NodeId, nowUs: number): bo
     // node. An older revision may do when this node's disk has lost the current one, since no other node may have it.
     ((compareConfigRefs(voterState.stored, state.durable.stored) === 0 &&
       voterState.stored.digest === state.durable.stored.digest) ||
-      (isConfigStoreBehind(state) && isElectableByPeers(state, voterState.stored, nowUs)))
+      (isConfigStoreBehind(state) && canPeersElect(state, voterState, nowUs)))
   );
 }
 
-/** Whether a node with the older revision `ref` could be elected without the vote of this node, which would refuse it. */
-function isElectableByPeers(state: QuorumState, ref: ConfigRef, nowUs: number): boolean {
+/** Whether the peers could elect a master without this node, which would refuse a successor with an older revision. */
+function canPeersElect(state: QuorumState, successor: VoterState, nowUs: number): boolean {
+  const { stored: ref, echoes } = successor;
   const [previous, ...earlier] = state.durable.jointWith;
   const hasOldVotes = previous !== undefined && compareConfigRefs(ref, state.durable.electorateRef) < 0;
   return isQuorum(hasOldVotes ? [previous, ...earlier] : electoratesOf(state), (node) => {
+    if (node === state.durable.node) return false;
     const peer = freshPeer(state, node, nowUs);
-    return peer !== null && compareConfigRefs(peer.ballot.stored, ref) <= 0;
+    if (peer !== null) return compareConfigRefs(peer.ballot.stored, ref) <= 0;
+    if (state.peers.get(node)?.ballot.amnesic === true) return false;
+    // The revision that is left on this disk may not list the node, and then only the successor hears it.
+    const ageUs = echoes.find((echo) => echo.node === node)?.received?.ageUs ?? Infinity;
+    return ageUs < promiseTiming(state).tokenUs;
   });
 }
 

@@ -41,6 +41,9 @@ describe("the whole cluster under faults", () => {
   test("one of two hosts fetches its lost revision from the other, which does not report it", () =>
     mustHold({ seed: 1_231_802_484, nodes: 3 }));
 
+  test("a master hands over if only a node that it no longer lists has its lost revision", () =>
+    mustHold({ seed: 1_231_947_817, nodes: 3 }));
+
   test("a version that was lost before it was announced may be used again", () =>
     mustHold({ seed: 1_231_800_732, nodes: 3 }));
 
