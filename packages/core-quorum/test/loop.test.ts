@@ -1,6 +1,6 @@
 import { type ClusterConfig, type PeersMessage, type QuorumMessage, receivedCode } from "@quorate/contracts";
 import { beforeEach, expect, it } from "vitest";
-import { initialState, QuorumLoop, type QuorumDeps, startQuorum } from "../src/index.ts";
+import { amnesicState, initialState, QuorumLoop, type QuorumDeps, startQuorum } from "../src/index.ts";
 import { makeConfig, refOf } from "./test-cluster.ts";
 
 /** A cluster of one node on a clock that the test controls. It elects itself a token after its start. */
@@ -37,8 +37,8 @@ const deps: QuorumDeps = {
     calls.push("persist");
     if (isDiskFull) throw new Error("No space is left.");
   },
-  persistForBoot: () => {
-    calls.push("keep");
+  persistForBoot: (state) => {
+    calls.push(state === null ? "remove" : "keep");
     if (isAllFull) throw new Error("No space is left.");
   },
   onDiskError: () => undefined,
@@ -53,8 +53,7 @@ const deps: QuorumDeps = {
   readRevision: () => currentConfig,
 };
 
-function start(): QuorumLoop {
-  const state = initialState(config, refOf(config, 0), 1);
+function start(state = initialState(config, refOf(config, 0), 1)): QuorumLoop {
   const loop = new QuorumLoop(
     startQuorum(state, { nowUs, bootId: "00000000000000aa", seed: 1 }),
     config,
@@ -194,4 +193,9 @@ it("ends a drain by the wall clock, and reports any other host problem in prefer
   expect(codeAfter(null)).toBe("NODE_DRAINED");
   wallClock = "2026-01-01T02:00:00Z";
   expect(codeAfter(null)).toBeUndefined();
+});
+
+it("removes the boot state of a node that has lost its votes, before it stores anything", () => {
+  start(amnesicState(config, refOf(config, 0), 1));
+  expect(calls.slice(0, 2)).toEqual(["remove", "persist"]);
 });

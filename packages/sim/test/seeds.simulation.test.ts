@@ -44,6 +44,9 @@ describe("the whole cluster under faults", () => {
   test("a master hands over if only a node that it no longer lists has its lost revision", () =>
     mustHold({ seed: 1_231_947_817, nodes: 3 }));
 
+  test("a master that has lost its votes does not resume its term from an old boot state", () =>
+    mustHold({ seed: 1_231_968_846, nodes: 3 }));
+
   test("a version that was lost before it was announced may be used again", () =>
     mustHold({ seed: 1_231_800_732, nodes: 3 }));
 
