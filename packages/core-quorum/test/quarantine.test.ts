@@ -72,9 +72,9 @@ describe("quarantine", () => {
     "ends with the next voter state only by a current status: $status",
     ({ changedAfterUs, isReadmitted }) => {
       const cluster = silentInQuarantine();
-      const ballot = cluster.core(8).lastVoterState ?? expect.fail("node 8 has sent nothing");
+      const voterState = cluster.core(8).lastVoterState ?? expect.fail("node 8 has sent nothing");
       const stateSinceUs = (cluster.core(4).peerStates.get(8)?.sinceUs ?? 0) + changedAfterUs;
-      cluster.give(4, { kind: "heard", ballot, receivedAtUs: cluster.nowUs, stateSinceUs });
+      cluster.give(4, { kind: "heard", ballot: voterState, receivedAtUs: cluster.nowUs, stateSinceUs });
       expect(isIn(cluster)).toBe(isReadmitted);
     },
   );
