@@ -23,35 +23,21 @@ describe("the whole cluster under faults", () => {
       mustHold({ seed: nodes, nodes, generator: "mixed", faultUs: 8_000_000, healUs: 10_000_000 }));
   }
 
-  test("a master whose evaluator resumes, crashes before its first grant and resumes again keeps its term", () =>
-    mustHold({ seed: 1_226_004_864, nodes: 3 }));
-
-  test("a master whose disk refuses its first view has no node lease from that view", () =>
-    mustHold({ seed: 1_230_001_005, nodes: 3 }));
-
-  test("one of two hosts is not switched off again while it is silent after its boot", () =>
-    mustHold({ seed: 1_230_006_378, nodes: 3 }));
-
-  test("a master whose membership restarts during a cut does not readmit a silent node", () =>
-    mustHold({ seed: 1_231_402_341, nodes: 3 }));
-
-  test("a master whose bus is down during a cut does not readmit a node early", () =>
-    mustHold({ seed: 1_231_600_612, nodes: 3 }));
-
-  test("one of two hosts fetches its lost revision from the other, which does not report it", () =>
-    mustHold({ seed: 1_231_802_484, nodes: 3 }));
-
-  test("a master hands over if only a node that it no longer lists has its lost revision", () =>
-    mustHold({ seed: 1_231_947_817, nodes: 3 }));
-
-  test("a master that has lost its votes does not resume its term from an old boot state", () =>
-    mustHold({ seed: 1_231_968_846, nodes: 3 }));
-
-  test("a version that was lost before it was announced may be used again", () =>
-    mustHold({ seed: 1_231_800_732, nodes: 3 }));
-
-  test("the wait for readmission may begin with a heartbeat that a stalled node sends late", () =>
-    mustHold({ seed: 1_231_937_932, nodes: 3 }));
+  test.each([
+    [
+      1_226_004_864,
+      "a master whose evaluator resumes, crashes before its first grant and resumes again keeps its term",
+    ],
+    [1_230_001_005, "a master whose disk refuses its first view has no node lease from that view"],
+    [1_230_006_378, "one of two hosts is not switched off again while it is silent after its boot"],
+    [1_231_402_341, "a master whose membership restarts during a cut does not readmit a silent node"],
+    [1_231_600_612, "a master whose bus is down during a cut does not readmit a node early"],
+    [1_231_802_484, "one of two hosts fetches its lost revision from the other, which does not report it"],
+    [1_231_947_817, "a master hands over if only a node that it no longer lists has its lost revision"],
+    [1_231_968_846, "a master that has lost its votes does not resume its term from an old boot state"],
+    [1_231_800_732, "a version that was lost before it was announced may be used again"],
+    [1_231_937_932, "the wait for readmission may begin with a heartbeat that a stalled node sends late"],
+  ])("seed %i: %s", (seed) => mustHold({ seed, nodes: 3 }));
 
   test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {
     for (let seed = SEED; seed < SEED + SEEDS; seed += 1) await mustHold({ seed });
