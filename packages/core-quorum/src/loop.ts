@@ -253,8 +253,8 @@ export class QuorumLoop {
     // A failing disk is bypassed, because it may take seconds to refuse a write.
     const isForBoot = this.#saved !== null && this.#state.hostProblem?.refusesWrites === true;
     try {
-      // A boot state from before the loss would overlay this state at the next start, and could revive a mastership.
-      if (this.#saved === null && state.amnesic) this.#deps.persistForBoot(null);
+      // The boot state of a lost or replaced state would overlay this one at the next start, and could revive a mastership.
+      if (this.#saved === null) this.#deps.persistForBoot(null);
       if (isForBoot) this.#deps.persistForBoot(bootStateOf(state));
       else this.#deps.persist(state);
     } catch (error) {

@@ -118,7 +118,7 @@ it("sends nothing while the state cannot be stored anywhere", () => {
   const loop = start();
   calls = [];
   run(loop, 3000);
-  expect(new Set(calls)).toEqual(new Set(["persist"]));
+  expect(new Set(calls)).toEqual(new Set(["remove", "persist"]));
   isDiskFull = false;
   run(loop, 2000);
   isDiskFull = true;
@@ -195,7 +195,10 @@ it("ends a drain by the wall clock, and reports any other host problem in prefer
   expect(codeAfter(null)).toBeUndefined();
 });
 
-it("removes the boot state of a node that has lost its votes, before it stores anything", () => {
-  start(amnesicState(config, refOf(config, 0), 1));
+it.each([
+  ["has lost its votes", amnesicState],
+  ["was set up again", initialState],
+])("removes the boot state of a node that %s, before it stores anything", (_, stateOf) => {
+  start(stateOf(config, refOf(config, 0), 1));
   expect(calls.slice(0, 2)).toEqual(["remove", "persist"]);
 });
