@@ -80,6 +80,10 @@ function joinedBy(
   return joined;
 }
 
+export function hasNewerRevision({ durable }: QuorumState, peer: VoterState): boolean {
+  return compareConfigRefs(peer.stored, durable.stored) > 0;
+}
+
 /** Whether the sender of a voter state had stored `ref` or a later revision when it built it. */
 function knowsOf(voterState: VoterState | undefined, ref: ConfigRef): voterState is VoterState {
   return voterState !== undefined && compareConfigRefs(voterState.stored, ref) >= 0;

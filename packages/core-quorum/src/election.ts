@@ -156,8 +156,9 @@ function findStandBlocker(state: QuorumState, nowUs: number): ReceivedReason | n
   const present = (node: NodeId) => node === durable.node || freshPeer(state, node, nowUs) !== null;
   const joined = (node: NodeId) =>
     node === durable.node || (present(node) && state.peerStates.get(node)?.state === "joined");
-  if (!isQuorum(electoratesOf(state), joined)) {
-    const { present: votes, quorum } = countVotes(electoratesOf(state), joined);
+  const lacking = electoratesOf(state).find((voters) => !isQuorum([voters], joined));
+  if (lacking !== undefined) {
+    const { present: votes, quorum } = countVotes([lacking], joined);
     return blockedBy(
       "NO_QUORUM",
       `Reachable votes: ${votes}, needed: ${quorum}. A node that has lost its stored votes has none.${whyNotAlone(state)}`,
@@ -433,16 +434,8 @@ export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reas
   if (candidacy === null || candidacy.term !== durable.term) return [];
   // A new master has to persist its first view.
   if (!mayPromise(state) && !resumed) return [];
-  const votes: VoterState[] = [];
-  const voted = (node: NodeId) => {
-    if (node === durable.node) return true;
-    const voterState = freshPeer(state, node, nowUs)?.ballot;
-    const isVote =
-      voterState !== undefined && voterState.term === durable.term && voterState.follows === durable.node;
-    if (isVote) votes.push(voterState);
-    return isVote;
-  };
-  if (!isQuorum(electoratesOf(state), voted)) return [];
+  const votes = winningVotes(state, nowUs);
+  if (votes === null) return [];
   state.candidacy = null;
   // A mastership that raises its term or resumes is a continuation, so it keeps its handover history.
   const fresh = state.wonTerm === null && !resumed;
@@ -461,10 +454,7 @@ export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reas
     message: `Elected master of term ${durable.term} by ${by}.`,
     facts: {
       term: durable.term,
-      voters: votes
-        .map(({ node }) => node)
-        .toSorted((a, b) => a - b)
-        .join(" "),
+      voters: votes.map(({ node }) => node).join(" "),
     },
   };
   updateDurable(state, {
@@ -481,14 +471,21 @@ export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reas
  * Its voters have adopted no view since, so theirs are as good as at the election.
  */
 export function repeatFirstView(state: QuorumState, nowUs: number): Reason | null {
-  const { node, term, view } = state.durable;
+  const { term, view } = state.durable;
   if (state.wonTerm !== term || view.term === term) return null;
+  const votes = winningVotes(state, nowUs);
+  return votes === null ? null : publishFirstView(state, votes);
+}
+
+/** The peers' votes for this node in its term, in the order of their ids. Null unless they and its own are a quorum. */
+function winningVotes(state: QuorumState, nowUs: number): VoterState[] | null {
+  const { node, term } = state.durable;
   const votes = listedNodes(state).flatMap((id) => {
     const voterState = freshPeer(state, id, nowUs)?.ballot;
     return voterState?.term === term && voterState.follows === node ? [voterState] : [];
   });
   const hasVoted = (id: NodeId) => id === node || votes.some((vote) => vote.node === id);
-  return isQuorum(electoratesOf(state), hasVoted) ? publishFirstView(state, votes) : null;
+  return isQuorum(electoratesOf(state), hasVoted) ? votes : null;
 }
 
 /** The nodes that were ineligible as master in the chain of handovers that led to this node. */

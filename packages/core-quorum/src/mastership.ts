@@ -228,6 +228,8 @@ function canPeersElect(state: QuorumState, successor: VoterState, nowUs: number)
     const peer = freshPeer(state, node, nowUs);
     if (peer !== null) return compareConfigRefs(peer.ballot.stored, ref) <= 0;
     if (state.peers.get(node)?.ballot.amnesic === true) return false;
+    // A node that is not heard may have a newer revision than the successor, and must then stand itself.
+    if (votersEntry(state.durable.voters, node)?.prio === 0) return false;
     // The revision that is left on this disk may not list the node, and then only the successor hears it.
     const ageUs = echoes.find((echo) => echo.node === node)?.received?.ageUs ?? Infinity;
     return ageUs < promiseTiming(state).tokenUs;

@@ -12,6 +12,7 @@ import type {
   Role,
 } from "@quorate/contracts";
 import { compareConfigRefs, compareViews, isSameJson } from "@quorate/contracts";
+import { hasNewerRevision } from "./config-commit.ts";
 import { mayVote, ownEligibility } from "./election.ts";
 import { DRAINED } from "./health.ts";
 import { activePromise } from "./promise.ts";
@@ -69,19 +70,31 @@ export function buildVoterState(state: QuorumState, nowUs: number): VoterState {
 
 export function buildEchoes(state: QuorumState, nowUs: number): Echo[] {
   const echoes: Echo[] = [];
-  for (const node of listedNodes(state)) {
+  const unlisted = followedUnlistedNode(state);
+  for (const node of unlisted === null ? listedNodes(state) : [...listedNodes(state), unlisted]) {
     if (node === state.durable.node) continue;
     const peer = state.peers.get(node);
     const grant = state.lastGrants.get(node);
     echoes.push({
       node,
       received: peer === undefined ? null : receivedOf(peer.ballot.name, nowUs - peer.receivedAtUs),
-      granted: grant?.name ?? null,
+      granted: node === unlisted ? null : (grant?.name ?? null),
       // The grants of the previous process are unknown, so one is assumed at the start of this process.
       sinceLastGrantUs: nowUs - (grant?.atUs ?? state.startedAtUs),
     });
   }
   return echoes;
+}
+
+/**
+ * The followed node, if only a newer revision lists it. It may need this node's echo for its master lease, without which
+ * it commits no revision. It gets no node lease that way, because a later master that does not list it would not fence it.
+ */
+function followedUnlistedNode(state: QuorumState): NodeId | null {
+  const { follows } = state.durable;
+  if (follows === null || listedNodes(state).includes(follows)) return null;
+  const followed = state.peers.get(follows);
+  return followed !== undefined && hasNewerRevision(state, followed.ballot) ? follows : null;
 }
 
 function receivedOf({ bootId, atUs }: VoterStateName, ageUs: number): Echo["received"] {
@@ -295,7 +308,7 @@ function problems(state: QuorumState, nowUs: number): ReceivedReason[] {
     });
   }
   const master = durable.follows === null ? undefined : state.peers.get(durable.follows)?.ballot;
-  if (master?.master === true && compareConfigRefs(master.stored, durable.stored) > 0) {
+  if (master?.master === true && hasNewerRevision(state, master)) {
     add({
       code: "CONFIG_OLD",
       message: `The master has version ${master.stored.version} of the configuration, this node still has version ${durable.stored.version}.`,

@@ -49,7 +49,7 @@ import {
 import { isAnswerDue, missedAfterUs, nextVoterStateAtUs, noteUrgency, shouldSendWithMaster } from "./pace.ts";
 import { activePromise, renewPromise } from "./promise.ts";
 import { considerProof } from "./prove-off.ts";
-import { learnCommitted, takeStored } from "./config-commit.ts";
+import { hasNewerRevision, learnCommitted, takeStored } from "./config-commit.ts";
 import { lastSlowDisk } from "./saturated-disks.ts";
 import { peersWithView, withView } from "./short-form.ts";
 import { isRolledBack, noteRollback } from "./witness-rollback.ts";
@@ -217,8 +217,9 @@ function takeVoterState(
   const timing = promiseTiming(state);
   const { node } = voterState;
   if (node === state.durable.node || nowUs - receivedAtUs > timing.staleUs) return false;
-  // Unlisted nodes are ignored, except a master: it may be in a newer node list, which this node must fetch from it.
-  if (!voterState.master && !listedNodes(state).includes(node)) return false;
+  // Unlisted nodes are ignored, unless they may be in a newer node list (docs/adr/0014).
+  if (!voterState.master && !listedNodes(state).includes(node) && !hasNewerRevision(state, voterState))
+    return false;
   const last = state.peers.get(node);
   const known = last?.ballot.name;
   const retired = state.retiredBoots.get(node) ?? [];

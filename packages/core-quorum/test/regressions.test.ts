@@ -187,6 +187,20 @@ describe("regressions", () => {
     cluster.runUntil(() => cluster.masters()[0] === 2, 5000);
   });
 
+  test("a master whose disk lost a stored revision stays if only an unreachable node with prio 0 has it", () => {
+    const cluster = settled();
+    const { config } = cluster;
+    const newer = makeConfig(nodes.with(2, { id: 3, prio: 0 }), 2);
+    for (const id of [1, 3]) cluster.store(id, 1, newer);
+    cluster.run(500);
+    cluster.member(1).deafTo.add(3);
+    cluster.member(3).deafTo.add(1);
+    cluster.run(2000);
+    cluster.give(1, { kind: "stored", ref: refOf(config, 0), from: null, config });
+    cluster.run(5000);
+    expect(cluster.codes(1)).not.toContain("RELEASED");
+  });
+
   test("a master whose disk lost a change of votes hands over if the old votes can elect the successor", () => {
     const cluster = settled();
     const { config } = cluster;
@@ -258,7 +272,7 @@ describe("regressions", () => {
     };
     const heard = (more: Partial<typeof sent>) =>
       cluster.give(2, { kind: "heard", ballot: { ...voterState, ...more }, receivedAtUs: cluster.nowUs });
-    heard({ master: false });
+    heard({ master: false, stored: sent.stored });
     expect(cluster.core(2).durable.follows).toBe(1);
     heard({ name: { ...voterState.name, atUs: 2 } });
     expect(cluster.core(2).durable).toMatchObject({ term: 9, follows: 4 });

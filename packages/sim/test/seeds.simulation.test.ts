@@ -35,6 +35,7 @@ describe("the whole cluster under faults", () => {
     [1_231_802_484, "one of two hosts fetches its lost revision from the other, which does not report it"],
     [1_231_947_817, "a master hands over if only a node that it no longer lists has its lost revision"],
     [1_231_968_846, "a master that has lost its votes does not resume its term from an old boot state"],
+    [1_231_971_941, "a new node is elected with the vote of a node that does not list it yet"],
     [1_231_800_732, "a version that was lost before it was announced may be used again"],
     [1_231_937_932, "the wait for readmission may begin with a heartbeat that a stalled node sends late"],
   ])("seed %i: %s", (seed) => mustHold({ seed, nodes: 3 }));
