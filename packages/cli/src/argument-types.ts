@@ -46,6 +46,13 @@ export function relocateAfter(typed: string): number | "default" {
   return ms;
 }
 
+/** Returns milliseconds. A bare number is refused: it means those in the configuration, and seconds in most tools. */
+export function timeLimit(text: string): number {
+  const ms = spanMs(text.trim());
+  if (ms === null || ms === 0) throw new InvalidArgumentError("Give a time above 0 with its unit: 90s, 5m.");
+  return ms;
+}
+
 function chosen(value: string, choices: readonly string[]): string {
   const choice = choices.find((each) => each === value.trim().toLowerCase());
   if (choice === undefined) throw new InvalidArgumentError(`Allowed choices are ${choices.join(", ")}.`);

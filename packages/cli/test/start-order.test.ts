@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { inStartOrder } from "../src/commands/vm/start-stop.ts";
+import { inStartOrder } from "../src/commands/vm/select-vms.ts";
 
 const vm = (name: string, prio: number, ...after: string[]) => ({ vm: name, prio, rules: { after } });
 

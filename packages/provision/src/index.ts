@@ -37,7 +37,13 @@ export {
   AWAIT_ROLLING_RESTART_SCRIPT,
 } from "./plan/scripts/package.ts";
 export { planRecovery, type Recovery, type RecoveryStep } from "./plan/recovery.ts";
-export { hasAddressScript, sshNamesOf, storeSshNamesScript } from "./plan/ssh-names.ts";
+export {
+  hasAddressScript,
+  readSshNames,
+  SSH_NAMES_FILE,
+  sshNamesOf,
+  storeSshNamesScript,
+} from "./plan/ssh-names.ts";
 export { isBeingStarted, type Step, stepsLeft } from "./plan/steps.ts";
 export {
   ownKeyScript,

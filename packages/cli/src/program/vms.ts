@@ -11,11 +11,13 @@ import { cancelMove, moveVm, type MoveOptions } from "../commands/vm/move.ts";
 import { protectVms } from "../commands/vm/protection.ts";
 import { renameVm } from "../commands/vm/rename.ts";
 import { withToleranceWarning } from "../commands/vm/tolerance-warning.ts";
-import { startOrStop } from "../commands/vm/start-stop.ts";
+import { showUri } from "../commands/vm/libvirt-uri.ts";
+import { openSerialConsole } from "../commands/vm/serial-console.ts";
 import type { NamingOutput } from "../naming-output.ts";
 import { addReplication } from "./replication.ts";
 import { withNodeOptions, type SetAction } from "./registration.ts";
 import { addPolicy } from "./rules.ts";
+import { addPowerCommands } from "./vm-power.ts";
 
 /** Adds `quorate vm` and `quorate plan`. */
 export function addVms(program: Command, output: NamingOutput, setAction: SetAction): void {
@@ -73,18 +75,18 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation");
   setAction(adopting, (options) => adoptVms(options, adopting.args, adopting.opts(), output));
-  const stateCommands = [
-    ["start", "running", "start VMs, in their start order, on hosts that have room"],
-    ["stop", "stopped", "shut VMs down, in the reverse of their start order; they stay off"],
-  ] as const;
-  for (const [name, wanted, description] of stateCommands) {
-    const command = withNodeOptions(vm.command(name).description(description), "act")
-      .argument("[name...]")
-      .option("--all", "all VMs, on all hosts");
-    setAction(command, (options) =>
-      startOrStop(options, command.args, { ...command.opts<{ all?: boolean }>(), wanted }),
-    );
-  }
+  addPowerCommands(vm, output, setAction);
+  const connecting = withNodeOptions(vm.command("console"), "place")
+    .summary("open a VM's serial console")
+    .description("open a VM's serial console, over ssh if it runs on another host; Ctrl-] closes it")
+    .argument("<name>")
+    .option("--force", "disconnect anyone who has it open");
+  setAction(connecting, (options) => openSerialConsole(options, connecting.args[0] ?? "", connecting.opts()));
+  const locating = withNodeOptions(vm.command("uri"), "act")
+    .description("print the libvirt URI of a VM's host")
+    .argument("<name>")
+    .option("--local", "without ssh if the VM runs on this host");
+  setAction(locating, (options) => showUri(options, locating.args[0] ?? "", locating.opts()));
   const forgetting = withNodeOptions(vm.command("forget"), "act")
     .description("shut a VM down and stop managing it")
     .argument("<name>");

@@ -1,7 +1,8 @@
 import type { KnownVms } from "@quorate/queries";
 import { known } from "@quorate/queries/test/vm-fixture";
 import { expect, it } from "vitest";
-import { startStopText, type Wanted } from "../../src/commands/vm/start-stop-text.ts";
+import { startStopText } from "../../src/commands/vm/start-stop-text.ts";
+import type { Wanted } from "../../src/commands/vm/wanted-state.ts";
 
 /** In the fixture web and raw run, old is stopped, and db waits for room. */
 function textOf(wanted: Wanted, names: string[], own = known(), master: KnownVms | null = own): string {

@@ -97,6 +97,7 @@ export const ERROR_TABLE = {
   },
   MACHINE_UNKNOWN: { exit: EXIT_CODES.noSuchThing, meaning: "Quorate manages no VM with that name." },
   MACHINE_EXISTS: { exit: EXIT_CODES.error, meaning: "Another VM has that name, UUID, MAC address or disk." },
+  MACHINE_NOT_RUNNING: { exit: EXIT_CODES.error, meaning: "The command needs a running VM." },
   MACHINE_BUSY: {
     exit: EXIT_CODES.error,
     meaning: "The VM is being moved or started and cannot be changed now.",

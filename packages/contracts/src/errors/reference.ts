@@ -59,6 +59,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   MACHINE_UNKNOWN: "`quorate vm list` shows all VMs and their hosts.",
   MACHINE_EXISTS:
     "Give it its own name, UUID and disks, or remove the other VM: `quorate vm list`. A disk that guests share is `<shareable/>` in both.",
+  MACHINE_NOT_RUNNING: "`quorate vm show NAME` shows its state, and what it waits for.",
   MACHINE_BUSY: "Wait until `quorate vm show NAME` says that it runs or is stopped.",
   DEFINITION_BROKEN:
     "Correct the XML at the place named; `virsh dumpxml NAME` gives what libvirt itself has.",

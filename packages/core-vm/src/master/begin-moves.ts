@@ -20,6 +20,7 @@ import { markOf } from "./move-marks.ts";
 import { canReceive, goesLive, isMovable, targetOf } from "./move-targets.ts";
 import { candidateNodes, lacksDisk, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
 import { instanceAt, isBackSoon, isHandingOver, isLeaving, isTooOld, managedVms } from "./queries.ts";
+import { whyNotRestarted } from "./restart-check.ts";
 import { isIn, type MasterState, type OwnedEntry, type RelocatorContext, type VmEntry } from "./state.ts";
 import type { StoredRecord } from "../cluster/cluster-vms.ts";
 import { RETRY_MOST_US } from "./states/placed.ts";
@@ -245,7 +246,7 @@ function restartInPlace(
   context: RelocatorContext,
   entry: OwnedEntry,
   newest: StoredRecord,
-  { to, askedAtUs, by }: MasterState["moves"][VmId],
+  { to, askedAtUs, placement, by }: MasterState["moves"][VmId],
 ): void {
   const { masterState, state } = context;
   const { owner } = entry.state;
@@ -253,7 +254,9 @@ function restartInPlace(
   const [inUse] = disksInUse(context, newest);
   if (inUse === undefined && waitsUntil(context, askedAtUs + MOVE_REQUEST_TOKENS * state.config.tokenUs)) {
     const isReady =
-      to === owner && isMovable(context, entry, record) && !lacksStorage(context, owner, record);
+      placement === undefined
+        ? to === owner && isMovable(context, entry, record) && !lacksStorage(context, owner, record)
+        : whyNotRestarted(context, entry.vm, placement) === null;
     return isReady ? restartThere(context, entry, owner, by) : undefined;
   }
   delete masterState.moves[entry.vm];

@@ -1,9 +1,9 @@
 /** `on_failure: restart`: restarts guests that have panicked, tripped their watchdog or failed their probe. */
 import { type InstanceReport, type NodeId, rulesOf, VM_RULE_DEFAULTS, type VmId } from "@quorate/contracts";
 import { waitsUntil } from "@quorate/core-step";
-import { planFor, planVmOf } from "./place.ts";
 import { isLeaving, newestRecord } from "./queries.ts";
 import { currentInstance, entryNamed, missingDependencies } from "./readiness.ts";
+import { whyNoStart } from "./restart-check.ts";
 import { crashLoopText, expireRestarts, takeRestart } from "./restart-limit.ts";
 import { isIn, type OwnedEntry, type RelocatorContext, type VmEntry } from "./state.ts";
 import { changeState } from "./vm-state.ts";
@@ -73,6 +73,7 @@ function reviewGuest(
     entry.restartHold = undefined;
     return;
   }
+  // A guest with one failing probe may still do other work, so it is not shut down if it could not start again.
   const why =
     (context.quorumStatus.disarmed ? "automatic failover is off" : null) ??
     (record.unprotected === undefined ? null : "it is unprotected") ??
@@ -91,14 +92,6 @@ function reviewGuest(
   entry.restartHold = undefined;
   entry.mark = undefined;
   changeState(context, entry, { name: "restarting", owner, restart: { to: owner, isByOperator: false } });
-}
-
-/** A guest with one failing probe may still do other work, so it is not shut down if it could not start again. */
-function whyNoStart(context: RelocatorContext, entry: OwnedEntry): string | null {
-  const newest = newestRecord(context, entry.vm);
-  if (newest === null) return null;
-  const reason = planFor(context, [planVmOf(context, entry, newest, true)]).left.get(entry.vm);
-  return reason === undefined ? null : `it could not be started again (${reason.message.replace(/\.$/, "")})`;
 }
 
 function hold(

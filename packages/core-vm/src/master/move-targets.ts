@@ -81,14 +81,18 @@ export function canReceive(
   return isFreeBut(context, entry.vm, record, [entry.state.owner]);
 }
 
-export function isMovable(
+export function isMovable(context: RelocatorContext, entry: OwnedEntry, record: VmRecord): boolean {
+  return record.storage !== "local" && record.unprotected === undefined && isRunning(context, entry, record);
+}
+
+/** Whether the VM should run, and does so under its owner's lease. */
+export function isRunning(
   context: RelocatorContext,
   { vm, placement, state }: OwnedEntry,
   record: VmRecord,
 ): boolean {
   const { owner } = state;
-  if (isFenced(context, owner) || record.storage === "local" || record.wanted !== "running") return false;
-  if (record.unprotected !== undefined) return false;
+  if (isFenced(context, owner) || record.wanted !== "running") return false;
   const instance = instanceAt(context, owner, vm);
   return isSameInstance(instance, placement) && instance.state === "running" && instance.confirmed;
 }

@@ -130,10 +130,10 @@ function makePass(
 
 function askToMove(
   masterState: MasterState,
-  { vm, to, bandwidthMibPerS, isRestart, purpose, by }: RelocatorInput & { kind: "move" },
+  { vm, to, bandwidthMibPerS, isRestart, placement, purpose, by }: RelocatorInput & { kind: "move" },
   nowUs: number,
 ): void {
-  masterState.moves[vm] = { to, askedAtUs: nowUs, bandwidthMibPerS, isRestart, purpose, by };
+  masterState.moves[vm] = { to, askedAtUs: nowUs, bandwidthMibPerS, isRestart, placement, purpose, by };
   delete masterState.refusals[vm];
   const entry = masterState.table[vm];
   if (entry !== undefined) entry.moveFailure = null;

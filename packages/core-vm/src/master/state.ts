@@ -220,6 +220,8 @@ export interface MasterState {
       bandwidthMibPerS?: number | undefined;
       /** The VM is to be shut down and started again on `to`, which is its owner. */
       isRestart?: true | undefined;
+      /** With `isRestart`: only this instance is restarted, and only if `whyNotRestarted` has no objection. */
+      placement?: PlacementName | undefined;
       /** The request continues, by a restart, a move whose live migration has failed. */
       isFallback?: true;
       purpose?: MovePurpose | undefined;

@@ -1,9 +1,10 @@
-import type { NodeId, Reason, VmId } from "@quorate/contracts";
+import type { NodeId, PlacementName, Reason, VmId } from "@quorate/contracts";
 import { type MoveGoal, planMoves } from "../master/balance/plan-moves.ts";
 import { describeMaster } from "../master/describe.ts";
 import { vmsNotRunning } from "../master/not-running.ts";
 import { whyNotOff } from "../master/power-off-proofs.ts";
-import type { VmSelection } from "../master/query-context.ts";
+import { queryContext, type VmSelection } from "../master/query-context.ts";
+import { whyNotRestarted } from "../master/restart-check.ts";
 import type { RelocatorState } from "../master/state.ts";
 import type { VmState } from "../master/vm-state.ts";
 import type { ObstacleTest } from "../planner/other-hosts.ts";
@@ -48,6 +49,11 @@ export class MasterReader {
 
   whyNotOff(node: NodeId): string | null {
     return whyNotOff(this.#states.relocator(), node, this.#states.nowUs());
+  }
+
+  whyNotRestarted(vm: VmId, placement: PlacementName): string | null {
+    const context = queryContext(this.#states.relocator(), this.#states.nowUs());
+    return context === null ? "there is no master" : whyNotRestarted(context, vm, placement);
   }
 
   vmsNotRunning(): VmId[] {

@@ -123,6 +123,19 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     expect(await boots()).toBe(1);
   });
 
+  it("is found by its URI from another host", async () => {
+    const state = await hosts.host(2).run('virsh -c "$(quorate vm uri web1)" domstate web1');
+    expect(state.trim()).toBe("running");
+  });
+
+  it.each([2, 4])("has a serial console on host %i", async (id) => {
+    // Only the guest's kernel echoes what is typed.
+    const keys = `until grep -qs Escape /tmp/screen; do sleep 0.2; done
+      until grep -q typed-on-${id} /tmp/screen; do printf 'typed-on-${id}\\r'; sleep 0.5; done; printf '\\035'`;
+    await hosts.host(id).run(`{ ${keys}; } | script -qefc 'stty -echo; quorate vm console web1' /tmp/screen`);
+    expect(await hosts.host(4).run(`cat ${CONSOLE_LOG}`)).toContain(`typed-on-${id}`);
+  });
+
   it("fails over after a power cut, with every acknowledged write", async () => {
     await hosts.host(4).cutPower();
     expect(await boots()).toBe(2);

@@ -1,6 +1,7 @@
 /** A VM that was renamed after a backup may still run under its new name. Only its UUID shows that it is the same one. */
 import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
+import { uuidIn } from "../vm/definition-file.ts";
 import { DISCOVER_LIMIT_MS } from "../vm/vms.ts";
 
 export interface UnmanagedDomain {
@@ -31,8 +32,8 @@ export async function askForUnmanaged(bus: Bus, nodes: readonly NodeId[]) {
 
 /** Throws QuorateError MACHINE_EXISTS if an active domain has the UUID of this definition. */
 export function refuseRunningInstance(vm: string, xml: string, domains: readonly UnmanagedDomain[]): void {
-  const uuid = uuidOf(xml);
-  const found = domains.find((domain) => domain.state !== "off" && uuidOf(domain.xml) === uuid);
+  const uuid = uuidIn(xml);
+  const found = domains.find((domain) => domain.state !== "off" && uuidIn(domain.xml) === uuid);
   if (uuid === undefined || found === undefined) return;
   const name = quotedForShell(found.name);
   throw new QuorateError(
@@ -40,8 +41,4 @@ export function refuseRunningInstance(vm: string, xml: string, domains: readonly
     `${found.name} is ${found.state} on node ${found.node} with the UUID of ${vm}, and Quorate does not manage it.`,
     `On node ${found.node}, take it as it runs: quorate vm adopt ${name}. Or end it, and repeat the command: virsh shutdown ${name}`,
   );
-}
-
-function uuidOf(xml: string): string | undefined {
-  return /<uuid>([^<]+)<\/uuid>/.exec(xml)?.[1]?.replaceAll(/[\s-]/g, "").toLowerCase();
 }

@@ -97,3 +97,10 @@ export function refuseTooLarge(what: string, bytes: number): void {
 function broken(message: string): QuorateError {
   return new QuorateError("DEFINITION_BROKEN", message, HINT);
 }
+
+/** Returns the definition's UUID as libvirt prints it. A file may have capitals, or no hyphens. */
+export function uuidIn(xml: string): string | undefined {
+  const [, text] = /<uuid>([^<]+)<\/uuid>/.exec(xml.replaceAll(/<!--.*?-->/gs, "")) ?? [];
+  const digits = text?.replaceAll(/[\s-]/g, "").toLowerCase();
+  return digits?.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+}

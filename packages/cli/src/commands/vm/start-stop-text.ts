@@ -4,8 +4,7 @@ import { durationText } from "@quorate/corosync-conf";
 import { linesOf, type VmKnowledge, type VmLine, vmLines } from "@quorate/queries";
 import { linesText } from "../replication/dialogue.ts";
 import { pendingText } from "./pending.ts";
-
-export type Wanted = "running" | "stopped";
+import { isReady, isStopPending, type Wanted } from "./wanted-state.ts";
 
 interface Sent {
   readonly vm: string;
@@ -31,13 +30,24 @@ export function startStopText(
   );
   const [done, left] = [sent.filter(isDone), sent.filter((each) => !isDone(each))];
   const paused = wanted === "running" ? left.filter(({ vm }) => staysPaused(lines.get(vm))) : [];
-  const open = left.filter((each) => !conflicts.has(each.vm) && !paused.includes(each));
+  const unstopped = new Set(
+    wanted === "running"
+      ? linesOf(known)
+          .filter(isStopPending)
+          .map(({ vm }) => vm)
+      : [],
+  );
+  const withdrawn = left.filter(({ vm }) => unstopped.has(vm));
+  const open = left.filter(
+    (each) => !conflicts.has(each.vm) && !paused.includes(each) && !unstopped.has(each.vm),
+  );
   const [first] = open;
   const pending = sent.filter((each) => each.pending === true);
   const started = new Set(sent.map(({ vm }) => vm));
   const text = linesText([
     ...(first === undefined ? [] : [isSingle ? singleText(first, wanted) : severalText(open, wanted)]),
     ...(done.length === 0 ? [] : [`${namesOf(done)} ${done.length === 1 ? "is" : "are"} ${wanted} already.`]),
+    ...(withdrawn.length === 0 ? [] : [withdrawnText(withdrawn)]),
     ...paused.map(
       ({ vm }) =>
         `${vm} is paused, and this command does not resume it. See why: quorate vm show ${quotedForShell(vm)}`,
@@ -75,6 +85,10 @@ function severalText(open: readonly Sent[], wanted: Wanted): string {
   return `Quorate will ${wanted === "running" ? "start" : "shut down"} ${namesOf(open)}. To follow that: quorate vm list`;
 }
 
+function withdrawnText(some: readonly Sent[]): string {
+  return `${namesOf(some)} had not stopped yet, and the stop is withdrawn. A VM whose shutdown has begun is started again, and any other runs on without a restart.`;
+}
+
 function conflictNotes(conflict: DiskConflict | undefined): string[] {
   if (conflict === undefined) return [];
   return [
@@ -102,8 +116,4 @@ function orderNotes(vm: string, lines: ReadonlyMap<string, VmLine>, started: Rea
           `${are(stopped)} stopped, so ${vm} does not wait for ${stopped.length === 1 ? "it" : "them"} (after). To start what it needs: quorate vm start ${stopped.map(quotedForShell).join(" ")}`,
         ]),
   ];
-}
-
-function isReady({ state, health }: VmLine): boolean {
-  return (state === "running" || state === "migrating") && (health?.state ?? "ready") === "ready";
 }

@@ -1,72 +1,71 @@
 /** `quorate vm start` and `quorate vm stop`. */
-import { QuorateError } from "@quorate/contracts";
-import { fetchNamedVms, fetchVmKnowledge, linesOf, type NodeDirs, type VmLine } from "@quorate/queries";
+import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import type { NodeDirs, VmLine } from "@quorate/queries";
+import type { Bus } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
+import { someNames } from "../rules/rule-rows.ts";
 import { stoppedAt } from "./outcomes.ts";
 import { pendingJson } from "./pending.ts";
-import { startStopText, type Wanted } from "./start-stop-text.ts";
-import { lineOf, prepareCommand, withVms } from "./vms.ts";
-
-type Ordered = Pick<VmLine, "vm" | "prio" | "rules">;
+import { requireNamesOrAll, type Selection, selectVms } from "./select-vms.ts";
+import { startStopText } from "./start-stop-text.ts";
+import { prepareCommand, withVms } from "./vms.ts";
+import { reachedText, untilWanted, type WaitOptions } from "./wait.ts";
+import { isStopPending, type Wanted } from "./wanted-state.ts";
 
 export async function startOrStop(
   paths: NodeDirs,
   names: readonly string[],
-  { wanted, all = false }: { wanted: Wanted; all?: boolean },
+  { wanted, all, wait }: { wanted: Wanted; all: boolean; wait: WaitOptions | null },
 ): Promise<CommandResult> {
-  const verb = wanted === "running" ? "start" : "stop";
-  if (all === names.length > 0) {
-    const message = all ? "--all was given together with names." : "No VM was named.";
-    throw new QuorateError("USAGE", message, `Run quorate vm ${verb} NAME, or quorate vm ${verb} --all`);
-  }
+  requireNamesOrAll(wanted === "running" ? "start" : "stop", names, all);
   return withVms(paths, async (bus, { nodeId }) => {
-    const known = await (all ? fetchVmKnowledge(bus, nodeId) : fetchNamedVms(bus, nodeId, names));
-    const lines = linesOf(known);
-    const inOrder = inStartOrder(all ? lines : [...new Set(names.map((name) => lineOf(lines, name)))]);
-    // The master holds a VM back only for those whose command it already has.
-    const chosen = wanted === "running" ? inOrder : inOrder.toReversed();
-    const machines: { vm: string; node: number; wanted: Wanted; pending?: true }[] = [];
-    const commands = chosen.map((line) => ({
-      ...line,
-      send: prepareCommand(bus, nodeId, known, line, { wanted }),
-    }));
-    // A VM that is as wanted gets the command too, because that clears its count of restarts.
-    for (const { vm, keeper, send } of commands) {
-      const recorded = await send().catch((error: unknown) => {
-        if (!(error instanceof QuorateError) || chosen.length === 1) throw error;
-        throw stoppedAt(
-          error,
-          chosen.map((each) => each.vm),
-          vm,
-        );
-      });
-      machines.push({ vm, node: recorded?.node ?? keeper, wanted, ...pendingJson(recorded) });
-    }
+    const selection = await selectVms(bus, nodeId, all ? "all" : names);
+    if (wait !== null && wanted === "running") refusePendingStops(selection.lines);
+    const sent = await sendWanted(bus, nodeId, selection, wanted);
     const isSingle = names.length === 1;
+    const jsonOf = (machines: readonly object[]) => (isSingle ? machines[0] : { machines });
+    if (wait === null || sent.length === 0)
+      return { json: jsonOf(sent), text: startStopText(selection.known, sent, { wanted, isSingle }) };
+    const hint = "The command is stored, and stays in effect. To follow it: quorate vm list";
+    const reached = await untilWanted(bus, nodeId, { vms: sent.map(({ vm }) => vm), wanted, hint }, wait);
     return {
-      json: isSingle ? machines[0] : { machines },
-      text: startStopText(known, machines, { wanted, isSingle }),
+      json: jsonOf(sent.map(({ vm, node }) => ({ vm, node: reached.get(vm) ?? node, wanted }))),
+      text: reachedText(reached),
     };
   });
 }
 
-/** Sorts by priority, but puts each VM behind those in its `after`. The configuration has no cycles. */
-export function inStartOrder<Vm extends Ordered>(vms: readonly Vm[]): Vm[] {
-  const byName = new Map(vms.map((each) => [each.vm, each]));
-  const sorted = new Set<Vm>();
-  const entered = new Set<Vm>();
-  const stack = vms.toSorted((left, right) => right.prio - left.prio).toReversed();
-  for (let top = stack.at(-1); top !== undefined; top = stack.at(-1)) {
-    if (entered.has(top)) {
-      sorted.add(top);
-      stack.pop();
-      continue;
-    }
-    entered.add(top);
-    for (const needed of top.rules?.after ?? []) {
-      const other = byName.get(needed);
-      if (other !== undefined && !entered.has(other)) stack.push(other);
-    }
+/** Ends at the first VM whose command fails. Throws QuorateError. */
+async function sendWanted(bus: Bus, nodeId: NodeId, { known, lines: inOrder }: Selection, wanted: Wanted) {
+  // The master holds a VM back only for those whose command it already has.
+  const chosen = wanted === "running" ? inOrder : inOrder.toReversed();
+  const machines: { vm: string; node: number; wanted: Wanted; pending?: true }[] = [];
+  const commands = chosen.map((line) => ({
+    ...line,
+    send: prepareCommand(bus, nodeId, known, line, { wanted }),
+  }));
+  // A VM that is as wanted gets the command too, because that clears its count of restarts.
+  for (const { vm, keeper, send } of commands) {
+    const recorded = await send().catch((error: unknown) => {
+      if (!(error instanceof QuorateError) || chosen.length === 1) throw error;
+      throw stoppedAt(
+        error,
+        chosen.map((each) => each.vm),
+        vm,
+      );
+    });
+    machines.push({ vm, node: recorded?.node ?? keeper, wanted, ...pendingJson(recorded) });
   }
-  return [...sorted];
+  return machines;
+}
+
+/** A guest that is shutting down is still reported as running, so the wait would end just before the guest does. */
+function refusePendingStops(lines: readonly VmLine[]): void {
+  const vms = lines.filter(isStopPending).map(({ vm }) => vm);
+  if (vms.length === 0) return;
+  throw new QuorateError(
+    "MACHINE_BUSY",
+    `The shutdown of ${someNames(vms)} has not finished. Nothing was changed.`,
+    `Wait for it first: quorate vm stop --wait ${vms.map(quotedForShell).join(" ")}`,
+  );
 }

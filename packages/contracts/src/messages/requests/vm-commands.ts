@@ -3,7 +3,13 @@ import { z } from "zod";
 import { TermSchema } from "../voter-state.ts";
 import { NodeIdSchema } from "../../cluster-config.ts";
 import { ReasonSchema } from "../reason.ts";
-import { DEFINITION_LIMIT_BYTES, VmIdSchema, VmMoveSchema, VmRecordSchema } from "../vm.ts";
+import {
+  DEFINITION_LIMIT_BYTES,
+  PlacementNameSchema,
+  VmIdSchema,
+  VmMoveSchema,
+  VmRecordSchema,
+} from "../vm.ts";
 import { FirmwareContentsSchema } from "../../vm/firmware.ts";
 import { MigrationBandwidthSchema } from "../../vm/migration.ts";
 import { MovePurposeSchema } from "../../vm/balancing.ts";
@@ -111,6 +117,14 @@ export const VM_COMMANDS = {
   "machine-protection": verb(() => ({
     request: z.object({ vms: z.array(VmIdSchema), protected: z.boolean(), by: OptionalIssuerSchema }),
     answer: answer({ refused: z.array(z.object({ vm: VmIdSchema, why: z.string() })) }),
+  })),
+  /**
+   * Like `machine-restart`, but only for the instance of this placement, so that a repetition restarts nothing twice, and
+   * only if the VM could start again. It is a request of its own because an older master would ignore these conditions.
+   */
+  "machine-restart-instance": verb(() => ({
+    request: z.object({ vm: VmIdSchema, placement: PlacementNameSchema, by: OptionalIssuerSchema }),
+    answer: answer({}),
   })),
   /**
    * Asks the master to cancel a VM's running or requested live migration. It answers as soon as it has accepted the

@@ -11,6 +11,7 @@ import { exportVm } from "../commands/export.ts";
 import { move } from "../commands/move.ts";
 import { planFor, planForNetwork } from "../commands/plan-failures.ts";
 import { answerPlanMoves } from "../commands/plan-moves.ts";
+import { restartInstance } from "../commands/restart.ts";
 import { protect } from "../commands/protect.ts";
 import { recordsInUse } from "../commands/records-in-use.ts";
 import { renameVm } from "../commands/rename.ts";
@@ -76,6 +77,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
       masterTerm(components);
       return components.vmLoop.master.planArrival(arrival);
     }),
+    bus.serve(service, "machine-restart-instance", (request) => restartInstance(components, request)),
     bus.serve(service, "machine-plan-moves", ({ goal }) => answerPlanMoves(components, goal)),
     bus.serve(service, "machine-plan-network", (loss) => planForNetwork(components, loss)),
   ];

@@ -1,0 +1,45 @@
+/** Judges from one answer whether a VM has reached the state that a command asked for. */
+import { healthText, stateText, type VmKnowledge, type VmLine, VmStates } from "@quorate/queries";
+
+export type Wanted = "running" | "stopped";
+
+/** Whether the VM's host reports an instance that has started and not ended. */
+export function isActive({ state }: VmLine): boolean {
+  return !["starting", "stopped", "ended", "down", "unknown"].includes(state);
+}
+
+/** Hosts do not report whether they have begun such a VM's shutdown. */
+export function isStopPending(line: VmLine): boolean {
+  return line.wanted === "stopped" && isActive(line);
+}
+
+/** Returns a function that says why a VM is not as wanted yet, or null if it is. */
+export function waitReasons({ own, master }: VmKnowledge, wanted: Wanted): (line: VmLine) => string | null {
+  if (master === null) return () => "no master answers, so its state is unknown";
+  const states = new VmStates(own, master);
+  const instances = master.reports.flatMap((report) => (states.isCurrent(report) ? report.copies : []));
+  const withInstance = new Set(instances.flatMap(({ vm, state }) => (state === "ended" ? [] : vm)));
+  return (line) => {
+    if (line.wanted !== wanted) return `its wanted state is ${line.wanted}`;
+    if (line.movingTo !== null && line.movingTo === line.node) return "it is being restarted";
+    // While it has an owner, a start may still be under way there.
+    const isOff = line.state === "stopped" && line.node === null && !withInstance.has(line.vm);
+    if (wanted === "running" ? isReady(line) : isOff) return null;
+    return line.blocked ?? line.troubles[0] ?? progressText(line, wanted);
+  };
+}
+
+export function isReady({ state, health, rules }: VmLine): boolean {
+  if (state !== "running" && state !== "migrating") return false;
+  return health === undefined ? rules?.probe === undefined : health.state === "ready";
+}
+
+function progressText(line: VmLine, wanted: Wanted): string {
+  const { state, node } = line;
+  if (wanted === "stopped" && (state === "stopped" || state === "ended"))
+    return "its host has not released it yet";
+  if (wanted === "stopped" && state === "down")
+    return `it is down with node ${node}, which has to return and confirm the stop`;
+  const health = wanted === "running" ? healthText(line) : null;
+  return `its state is ${stateText(state)}${node === null ? "" : ` on node ${node}`}${health === null ? "" : `, and its health is ${health}`}`;
+}

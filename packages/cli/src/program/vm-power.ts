@@ -1,0 +1,57 @@
+import { durationText } from "@quorate/corosync-conf";
+import { type Command, Option } from "commander";
+import { timeLimit } from "../argument-types.ts";
+import { restartVms } from "../commands/vm/restart.ts";
+import { startOrStop } from "../commands/vm/start-stop.ts";
+import { DEFAULT_WAIT_MS, type WaitOptions } from "../commands/vm/wait.ts";
+import type { Output } from "../output.ts";
+import { type SetAction, withNodeOptions } from "./registration.ts";
+
+interface Flags {
+  all?: boolean;
+  wait?: boolean;
+  timeout?: number;
+  json?: boolean;
+}
+
+const STATE_COMMANDS = [
+  ["start", "running", "start VMs, in their start order, on hosts that have room"],
+  ["stop", "stopped", "shut VMs down, in the reverse of their start order; they stay off"],
+] as const;
+
+/** Adds `quorate vm start`, `stop` and `restart`. */
+export function addPowerCommands(vm: Command, output: Output, setAction: SetAction): void {
+  const waitOptions = ({ timeout = DEFAULT_WAIT_MS, json }: Flags): WaitOptions => ({
+    limitMs: timeout,
+    progress: (text) => {
+      if (json !== true) output.write(text);
+    },
+  });
+  for (const [name, wanted, description] of STATE_COMMANDS) {
+    const command = withNodeOptions(vm.command(name).description(description), "act")
+      .argument("[name...]")
+      .option("--all", "all VMs, on all hosts")
+      .option("--wait", `return only when they are ${wanted === "running" ? "ready" : "stopped"}`)
+      .addOption(timeoutOption("like --wait, for at most this long").implies({ wait: true }));
+    setAction(command, (options) => {
+      const flags = command.opts<Flags>();
+      const wait = flags.wait === true ? waitOptions(flags) : null;
+      return startOrStop(options, command.args, { wanted, all: flags.all === true, wait });
+    });
+  }
+  const restarting = withNodeOptions(vm.command("restart"), "act")
+    .summary("shut VMs down and start them again")
+    .description("restart VMs with their current definitions, one at a time, and wait until each is ready")
+    .argument("[name...]")
+    .option("--all", "all VMs that should run, on all hosts")
+    .addOption(timeoutOption("how long to wait for each VM"));
+  setAction(restarting, (options) => {
+    const flags = restarting.opts<Flags>();
+    return restartVms(options, restarting.args, { all: flags.all === true, wait: waitOptions(flags) });
+  });
+}
+
+function timeoutOption(description: string): Option {
+  const text = `${description} (default: ${durationText(DEFAULT_WAIT_MS)})`;
+  return new Option("--timeout <time>", text).argParser(timeLimit);
+}

@@ -1,0 +1,124 @@
+/** What `vm restart`, `--wait` and `vm uri` do when the cluster refuses, is slow, or gets other commands. */
+import { EXIT_CODES, QuorateError, type VmRecord } from "@quorate/contracts";
+import { revisionDigest } from "@quorate/corosync-conf";
+import type { KnownVms } from "@quorate/queries";
+import { known, record, report } from "@quorate/queries/test/vm-fixture";
+import { CLUSTER_CONF } from "@quorate/testing";
+import { beforeEach, expect, it } from "vitest";
+import { runProgram } from "../run-program.ts";
+import { quorum } from "../status-fixture.ts";
+import { LocalBus } from "./local-bus.ts";
+
+let node: LocalBus;
+let wanted: Map<string, VmRecord["wanted"]>;
+/** The commands that were stored, such as "a stopped". */
+let stored: string[];
+let refused: string | null;
+/** This VM never finishes its shutdown. */
+let slow: string | null;
+let extra: Partial<KnownVms>;
+let afterAnswer: () => void;
+
+beforeEach(async () => {
+  node = new LocalBus();
+  await node.start();
+  const bus = await node.connect(4);
+  wanted = new Map(Object.entries({ a: "running", b: "running", off: "stopped" } as const));
+  [stored, refused, slow, extra, afterAnswer] = [[], null, null, {}, () => undefined];
+  bus.serve("failover-actuator", "machines", () => {
+    const running = [...wanted.keys()].filter((vm) => wanted.get(vm) === "running" || vm === slow);
+    const records = [...wanted].map(([vm, state]) =>
+      record(vm, { wanted: state, released: running.includes(vm) ? null : { to: null } }),
+    );
+    afterAnswer();
+    const own = report(4, records, running);
+    const isRestarted = (vm: string) => stored.includes(`${vm} restart`) && vm !== slow;
+    const copies = own.copies.map((each) =>
+      isRestarted(each.vm) ? { ...each, placement: { term: 4, number: 1 } } : each,
+    );
+    return known({ reports: [{ ...own, copies }], table: [], blocked: [], recorded: [], ...extra });
+  });
+  bus.serve("failover-actuator", "machine-restart-instance", ({ vm }) => {
+    if (vm === refused) throw new QuorateError("UNSAFE", "No room.", "");
+    stored.push(`${vm} restart`);
+    return {};
+  });
+  bus.serve("failover-actuator", "machine-wish", ({ vm, wanted: state }) => {
+    if (state !== null) wanted.set(vm, state);
+    stored.push(`${vm} ${state}`);
+    return {};
+  });
+  bus.serve("quorum-evaluator", "status", () => ({ quorum: { ...quorum, leader: 4 } }));
+  const text = `${CLUSTER_CONF}\nmachines {\n}\n`;
+  const ref = { term: 1, version: 1, digest: revisionDigest(text) };
+  bus.serve("config-distributor", "status", () => ({
+    stored: ref,
+    committed: ref,
+    fileNote: null,
+    text,
+    problems: [],
+  }));
+  await bus.barrier();
+  return () => node.remove();
+});
+
+async function vm(...args: string[]) {
+  const { code, out } = await runProgram("vm", ...args, ...node.where, "--json");
+  return { exit: code, ...JSON.parse(out) };
+}
+
+it("restarts in the start order, and leaves a stopped VM off", async () => {
+  expect(await vm("restart", "--all")).toMatchObject({
+    exit: 0,
+    machines: [{ vm: "a", node: 4 }, { vm: "b" }],
+  });
+  expect(stored).toEqual(["a restart", "b restart"]);
+});
+
+it("changes nothing if one of the VMs does not run, or could not start again", async () => {
+  expect((await vm("restart", "a", "off")).error.code).toBe("MACHINE_NOT_RUNNING");
+  extra = { silent: [4] };
+  expect((await vm("restart", "a")).error.code).toBe("MACHINE_NOT_RUNNING");
+  [extra, refused] = [{}, "a"];
+  expect((await vm("restart", "--all")).error.code).toBe("UNSAFE");
+  expect(stored).toEqual([]);
+});
+
+it("does not exit as if nothing was done when a later VM is refused", async () => {
+  refused = "b";
+  expect((await vm("restart", "--all")).error.code).toBe("PARTLY_DONE");
+});
+
+it("repeats an order that the master has lost, and goes no further than a VM that does not return", async () => {
+  slow = "a";
+  expect((await vm("restart", "--all", "--timeout", "1ms")).error.message).toContain("Nothing was done to b");
+  expect(stored.length).toBeGreaterThan(1);
+  expect(new Set(stored)).toEqual(new Set(["a restart"]));
+});
+
+it("keeps a stop after a timeout, and withdraws it only without --wait", async () => {
+  slow = "a";
+  expect((await vm("stop", "a", "--timeout", "1ms")).exit).toBe(EXIT_CODES.unreachable);
+  expect((await vm("start", "a", "--wait")).error.code).toBe("MACHINE_BUSY");
+  expect(stored).toEqual(["a stopped"]);
+  expect((await runProgram("vm", "start", "a", ...node.where)).out).toMatch(/^a had not stopped yet/);
+});
+
+it("ends a wait that another command has overruled", async () => {
+  slow = "a";
+  afterAnswer = () => wanted.set("a", "running");
+  expect((await vm("stop", "a", "--wait")).error.message).toContain("changed to running");
+});
+
+it.each(["30", "0s", "soon"])("refuses the timeout %s", async (text) => {
+  const { code } = await runProgram("vm", "stop", "a", "--timeout", text, ...node.where);
+  expect([code, stored]).toEqual([EXIT_CODES.usage, []]);
+});
+
+it("gives a local URI only on request, and none for a VM that may not run", async () => {
+  expect((await vm("uri", "a")).uri).toMatch(/^qemu\+ssh:\/\/.+\/system$/);
+  expect((await vm("uri", "a", "--local")).uri).toBe("qemu:///system");
+  expect((await vm("uri", "off")).error.code).toBe("MACHINE_NOT_RUNNING");
+  extra = { silent: [4] };
+  expect((await vm("uri", "a")).error.code).toBe("MACHINE_NOT_RUNNING");
+});

@@ -1,0 +1,41 @@
+/** A VM that works is shut down for a restart only if it could start again. */
+import { type PlacementName, quotedForShell, type VmId } from "@quorate/contracts";
+import { samePlacement } from "../placement.ts";
+import { isRunning } from "./move-targets.ts";
+import { lacksDisk, planFor, planVmOf } from "./place.ts";
+import { isLeaving, newestRecord, possibleHolders } from "./queries.ts";
+import { entryNamed } from "./readiness.ts";
+import { isIn, type OwnedEntry, type RelocatorContext } from "./state.ts";
+
+/** Returns why `vm restart` is refused now, as a clause, or null. */
+export function whyNotRestarted(
+  context: RelocatorContext,
+  vm: VmId,
+  placement: PlacementName,
+): string | null {
+  const [entry, record] = [entryNamed(context, vm), newestRecord(context, vm)?.record];
+  if (context.quorumStatus.disarmed) return "automatic failover is off (quorate arm switches it on)";
+  if (
+    entry === undefined ||
+    record === undefined ||
+    !isIn(entry, "placed") ||
+    !isRunning(context, entry, record)
+  )
+    return "it is not running, or is being moved or stopped";
+  if (!samePlacement(entry.placement, placement)) return "it has just been restarted or moved";
+  // The next instance would be protected, which the administrator has decided against.
+  if (record.unprotected !== undefined) return `it is unprotected (quorate vm protect ${quotedForShell(vm)})`;
+  const { owner } = entry.state;
+  if (isLeaving(context, owner)) return `node ${owner} is stopping`;
+  if (lacksDisk(context, owner)) return `the disk of node ${owner} is not writable`;
+  const holder = possibleHolders(context, vm, record).find((node) => node !== owner);
+  if (holder !== undefined) return `its start would wait until node ${holder} is known not to run it`;
+  return whyNoStart(context, entry);
+}
+
+export function whyNoStart(context: RelocatorContext, entry: OwnedEntry): string | null {
+  const newest = newestRecord(context, entry.vm);
+  if (newest === null) return null;
+  const reason = planFor(context, [planVmOf(context, entry, newest, true)]).left.get(entry.vm);
+  return reason === undefined ? null : `it could not be started again (${reason.message.replace(/\.$/, "")})`;
+}
