@@ -28,6 +28,21 @@ it("does not shut down a VM that no host could take", () => {
 });
 
 it.each([
+  ["would take its room", { memoryMib: 800, prio: 9 }, []],
+  ["has to be ready first", { memoryMib: 5000 }, [{ vm: "a", after: ["b"] }]],
+])("does not shut down a VM while a waiting one %s", (_, change, rules) => {
+  const own = { storage: "local", memoryMib: 800 } as const;
+  const master = withRunningVm(own, { policy: { ...OPEN_POLICY, rules } });
+  master.hosts.set(2, {
+    copies: [instance()],
+    records: [record(own), record({ ...own, ...change, vm: "b", released: { to: null } })],
+    change: {},
+  });
+  master.advance([1, 2, 3]);
+  expect(restart(master)).toBe("run");
+});
+
+it.each([
   [true, "stop"],
   [false, "run"],
 ])("beside a host that died before this term, a VM with gated %s gets the order %s", (gated, order) => {

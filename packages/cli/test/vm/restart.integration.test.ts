@@ -2,7 +2,7 @@
 import { EXIT_CODES, QuorateError, type VmRecord } from "@quorate/contracts";
 import { revisionDigest } from "@quorate/corosync-conf";
 import type { KnownVms } from "@quorate/queries";
-import { known, record, report } from "@quorate/queries/test/vm-fixture";
+import { GIVEN, known, record, report } from "@quorate/queries/test/vm-fixture";
 import { CLUSTER_CONF } from "@quorate/testing";
 import { beforeEach, expect, it } from "vitest";
 import { runProgram } from "../run-program.ts";
@@ -94,6 +94,12 @@ it("repeats an order that the master has lost, and goes no further than a VM tha
   expect((await vm("restart", "--all", "--timeout", "1ms")).error.message).toContain("Nothing was done to b");
   expect(stored.length).toBeGreaterThan(1);
   expect(new Set(stored)).toEqual(new Set(["a restart"]));
+});
+
+it("does not take a live migration for the restart", async () => {
+  slow = "a";
+  extra = { table: [{ vm: "a", owner: 4, placement: GIVEN, movingTo: 2 }] };
+  expect((await vm("restart", "a")).error.message).toContain("moved to node 2 instead");
 });
 
 it("keeps a stop after a timeout, and withdraws it only without --wait", async () => {

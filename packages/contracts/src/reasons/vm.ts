@@ -338,8 +338,9 @@ export const VM_DECISIONS = {
   },
   VM_RESTARTING: {
     weight: "notable",
-    rule: "A VM with `--move restart` is not live-migrated. It is shut down, and started on the other host when its own has recorded that it stopped.",
-    otherwise: "With `quorate vm policy --move live` it would have been moved while it ran.",
+    rule: "A VM is shut down if an operator asks for its restart, or if it moves and has `--move restart`. It is started again when its host has recorded that it stopped.",
+    otherwise:
+      "Without that request it would have run on. A VM with `quorate vm policy --move live` is moved while it runs.",
   },
   VM_ORDERED: {
     weight: "notable",

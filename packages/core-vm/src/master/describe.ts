@@ -37,6 +37,7 @@ function describeTable(relocator: RelocatorState, nowUs: number, vms: VmSelectio
       ...(restarts === 0 ? {} : { restarts }),
       ...(restartHold === undefined ? {} : { restartHold }),
       ...(failbacks.has(vm) ? { failback: failbacks.get(vm) } : {}),
+      ...(state.name === "restarting" ? { isRestarting: true } : {}),
       // A VM that is shut down with its host has no target yet, because it goes to any host with capacity.
       movingTo: state.name !== "migrating" && to === state.owner ? null : to,
       ...(moveFailure === null

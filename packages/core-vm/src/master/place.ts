@@ -104,7 +104,7 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
 }
 
 /** Whether the VM should run and has no owner, or a fenced one. */
-function needsPlace(context: RelocatorContext, entry: VmEntry, record: VmRecord): boolean {
+export function needsPlace(context: RelocatorContext, entry: VmEntry, record: VmRecord): boolean {
   if (record.wanted !== "running") return false;
   return entry.state.owner === null || isFenced(context, entry.state.owner);
 }

@@ -1,10 +1,11 @@
 /** A VM that works is shut down for a restart only if it could start again. */
 import { type PlacementName, quotedForShell, type VmId } from "@quorate/contracts";
 import { samePlacement } from "../placement.ts";
+import type { PlanVm } from "../planner/planner.ts";
 import { isRunning } from "./move-targets.ts";
-import { lacksDisk, planFor, planVmOf } from "./place.ts";
-import { isLeaving, newestRecord, possibleHolders } from "./queries.ts";
-import { entryNamed } from "./readiness.ts";
+import { lacksDisk, needsPlace, planFor, planVmOf } from "./place.ts";
+import { isLeaving, managedVms, newestRecord, possibleHolders } from "./queries.ts";
+import { entryNamed, unreadyDependencies } from "./readiness.ts";
 import { isIn, type OwnedEntry, type RelocatorContext } from "./state.ts";
 
 /** Returns why `vm restart` is refused now, as a clause, or null. */
@@ -30,12 +31,24 @@ export function whyNotRestarted(
   if (lacksDisk(context, owner)) return `the disk of node ${owner} is not writable`;
   const holder = possibleHolders(context, vm, record).find((node) => node !== owner);
   if (holder !== undefined) return `its start would wait until node ${holder} is known not to run it`;
-  return whyNoStart(context, entry);
+  const [needed] = unreadyDependencies(context, vm);
+  if (needed !== undefined) return `its start would wait for ${needed}, which is not ready (after)`;
+  const waiting = managedVms(context).filter((each) => needsPlace(context, each.entry, each.newest.record));
+  return whyNoStart(
+    context,
+    entry,
+    waiting.map((each) => planVmOf(context, each.entry, each.newest)),
+  );
 }
 
-export function whyNoStart(context: RelocatorContext, entry: OwnedEntry): string | null {
+/** `waiting` are VMs that may take the room which this one frees. */
+export function whyNoStart(
+  context: RelocatorContext,
+  entry: OwnedEntry,
+  waiting: readonly PlanVm[] = [],
+): string | null {
   const newest = newestRecord(context, entry.vm);
   if (newest === null) return null;
-  const reason = planFor(context, [planVmOf(context, entry, newest, true)]).left.get(entry.vm);
+  const reason = planFor(context, [planVmOf(context, entry, newest, true), ...waiting]).left.get(entry.vm);
   return reason === undefined ? null : `it could not be started again (${reason.message.replace(/\.$/, "")})`;
 }

@@ -107,6 +107,8 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
     case "define":
       return [defining(step, host, guest, model)];
     case "start":
+      if (listed?.state === "running" && step.variant % 3 !== 0)
+        return command(`quorate vm restart ${vm} --timeout 20s`, { affects: [guest] });
       return command(`quorate vm start ${vm}`, { sets: { [vm]: "running" } });
     case "stop":
       return command(`quorate vm stop ${vm}`, { affects: [guest], sets: { [vm]: "stopped" } });

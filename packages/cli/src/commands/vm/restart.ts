@@ -57,8 +57,16 @@ async function restart(bus: Bus, nodeId: NodeId, vm: string, wait: WaitOptions) 
   wait.progress(`Restarting ${printable(vm)}.\n`);
   const whyNotYet = async (known: VmKnowledge, line: VmLine) => {
     if (known.master === null || !isSameJson(placementOf(known, line), placement)) return null;
+    const isOrdered = known.master.table.some((each) => each.vm === vm && each.isRestarting === true);
+    // It would arrive under a new placement, as after a restart.
+    if (!isOrdered && line.movingTo !== null)
+      throw new QuorateError(
+        "MACHINE_BUSY",
+        `${vm} is being moved to node ${line.movingTo} instead of restarted.`,
+        `Afterwards, repeat: quorate vm restart ${quotedForShell(vm)}`,
+      );
     // A new master does not know of the order. Its refusal is not final, because the shutdown may have begun.
-    if (line.movingTo === null) await order(bus, nodeId, vm, placement).catch(asFailure);
+    if (!isOrdered) await order(bus, nodeId, vm, placement).catch(asFailure);
     return isActive(line) ? "its guest has not shut down yet" : null;
   };
   const hint = `A restart that has begun continues. To follow it: quorate vm show ${quotedForShell(vm)}`;

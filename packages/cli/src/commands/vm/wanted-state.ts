@@ -19,9 +19,12 @@ export function waitReasons({ own, master }: VmKnowledge, wanted: Wanted): (line
   const states = new VmStates(own, master);
   const instances = master.reports.flatMap((report) => (states.isCurrent(report) ? report.copies : []));
   const withInstance = new Set(instances.flatMap(({ vm, state }) => (state === "ended" ? [] : vm)));
+  const restarting = new Set(
+    master.table.flatMap(({ vm, isRestarting }) => (isRestarting === true ? vm : [])),
+  );
   return (line) => {
     if (line.wanted !== wanted) return `its wanted state is ${line.wanted}`;
-    if (line.movingTo !== null && line.movingTo === line.node) return "it is being restarted";
+    if (wanted === "running" && restarting.has(line.vm)) return "it is being restarted";
     // While it has an owner, a start may still be under way there.
     const isOff = line.state === "stopped" && line.node === null && !withInstance.has(line.vm);
     if (wanted === "running" ? isReady(line) : isOff) return null;

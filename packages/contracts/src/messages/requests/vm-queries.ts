@@ -62,6 +62,8 @@ const vmsShape = () => ({
       placement: PlacementNameSchema,
       /** The target of the VM's live migration or relocation, if one is in progress. */
       movingTo: NodeIdSchema.nullable(),
+      /** Its host has the order to shut it down, and it will be started again. */
+      isRestarting: z.boolean().optional(),
       /**
        * Why the VM's last live migration failed. It is cleared when another move is requested or the VM runs elsewhere.
        */
