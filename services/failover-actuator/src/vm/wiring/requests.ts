@@ -1,4 +1,3 @@
-import type { FeatureInUse } from "@quorate/contracts";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import { cancelMigration } from "../commands/cancel-migration.ts";
 import { confirmOff, masterTerm } from "../commands/confirm-off.ts";
@@ -13,23 +12,17 @@ import { planFor, planForNetwork } from "../commands/plan-failures.ts";
 import { answerPlanMoves } from "../commands/plan-moves.ts";
 import { restartInstance } from "../commands/restart.ts";
 import { protect } from "../commands/protect.ts";
-import { recordsInUse } from "../commands/records-in-use.ts";
 import { renameVm } from "../commands/rename.ts";
-import { namesWithSpacesInUse } from "../compat/blank-names.ts";
-import { vmRulesInUse } from "../compat/vm-rules.ts";
-import { webServersInUse } from "../compat/web-servers.ts";
-import { firmwareInUse, serveFirmware } from "../firmware/commands.ts";
-import { gatedPortsInUse } from "../gates/port-marks.ts";
+import { serveFirmware } from "../firmware/commands.ts";
 import { serveOffers } from "../offers/serve-offers.ts";
 import { removeDefinition } from "../outside/remove-definition.ts";
 import { replicatedVms } from "../replication/describe-replications.ts";
 import { serveReplication } from "../replication/serve-replication.ts";
 import { storageCatalog } from "../storage/describe-storages.ts";
-import { reservedLunsInUse } from "../storage/reserved-luns.ts";
 import { serveFenceTest } from "../storage/serve-fence-test.ts";
-import { storageKindsInUse } from "../storage/vm-storage.ts";
 import { serveVerification } from "../verification/serve-verification.ts";
 import type { VmComponents } from "./components.ts";
+import { featuresInUse } from "./features-in-use.ts";
 
 /** Serves the VM requests of operators and of other nodes. */
 export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] {
@@ -80,20 +73,5 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     bus.serve(service, "machine-restart-instance", (request) => restartInstance(components, request)),
     bus.serve(service, "machine-plan-moves", ({ goal }) => answerPlanMoves(components, goal)),
     bus.serve(service, "machine-plan-network", (loss) => planForNetwork(components, loss)),
-  ];
-}
-
-/** What an earlier version could not handle, and therefore prevents a downgrade. */
-function featuresInUse(components: VmComponents): FeatureInUse[] {
-  const { inventory, definitions } = components;
-  return [
-    ...namesWithSpacesInUse(inventory),
-    ...recordsInUse(components.vmLoop.cluster, inventory),
-    ...gatedPortsInUse(components),
-    ...webServersInUse(components),
-    ...reservedLunsInUse(definitions.storageConfig),
-    ...storageKindsInUse(inventory, definitions),
-    ...vmRulesInUse(components.config().machines),
-    ...firmwareInUse(components.firmware, inventory),
   ];
 }

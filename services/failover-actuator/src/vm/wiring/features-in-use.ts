@@ -1,0 +1,25 @@
+import type { FeatureInUse } from "@quorate/contracts";
+import { recordsInUse } from "../commands/records-in-use.ts";
+import { namesWithSpacesInUse } from "../compat/blank-names.ts";
+import { vmRulesInUse } from "../compat/vm-rules.ts";
+import { webServersInUse } from "../compat/web-servers.ts";
+import { firmwareInUse } from "../firmware/commands.ts";
+import { gatedPortsInUse } from "../gates/port-marks.ts";
+import { reservedLunsInUse } from "../storage/reserved-luns.ts";
+import { storageKindsInUse } from "../storage/vm-storage.ts";
+import type { VmComponents } from "./components.ts";
+
+/** What an earlier version could not handle, and therefore prevents a downgrade. */
+export function featuresInUse(components: VmComponents): FeatureInUse[] {
+  const { inventory, definitions } = components;
+  return [
+    ...namesWithSpacesInUse(inventory),
+    ...recordsInUse(components.vmLoop.cluster, inventory),
+    ...gatedPortsInUse(components),
+    ...webServersInUse(components),
+    ...reservedLunsInUse(definitions.storageConfig),
+    ...storageKindsInUse(inventory, definitions),
+    ...vmRulesInUse(components.config().machines),
+    ...firmwareInUse(components.firmware, inventory),
+  ];
+}
