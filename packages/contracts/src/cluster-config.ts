@@ -147,6 +147,8 @@ export const VmsConfigSchema = z.object({
   startsPerNode: z.int().min(1).optional(),
   /** A guest without a probe counts as ready this long after its start. Missing means 0. */
   readyAfterMs: z.int().min(0).optional(),
+  /** Whether changes by libvirt's own tools become the cluster's (ADR 77). Missing means `ignore`. */
+  libvirtTools: z.enum(["follow", "ignore"]).optional(),
   /** Automatic rebalancing. Missing means that it is off. */
   rebalance: z
     .object({

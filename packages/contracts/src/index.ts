@@ -47,6 +47,7 @@ export * from "./vm/storages.ts";
 export * from "./vm/verification.ts";
 export * from "./voters.ts";
 export * from "./real-time.ts";
+export * from "./vm/libvirt-tools.ts";
 export * from "./vm/migration.ts";
 export * from "./vm/names.ts";
 export { lostParts } from "./vm/lost-parts.ts";

@@ -26,6 +26,11 @@ export function desiredOf(desired: DesiredVms, vm: VmId): DesiredVm | undefined 
   return Object.hasOwn(desired, vm) ? desired[vm] : undefined;
 }
 
+/** The serial of the last command that has set the VM's definition. */
+export function definitionSerial(desired: DesiredVm | undefined): number {
+  return desired?.setBy["definition"] ?? desired?.setEarlierBy?.["definition"] ?? 0;
+}
+
 export function lacksCommands(record: VmRecord, desired: DesiredVm): boolean {
   if ((record.applied ?? 0) >= desired.serial) return false;
   // Only an earlier version writes a record without `applied`. Such a record wins if it is at least as new as a

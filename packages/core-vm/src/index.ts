@@ -17,6 +17,7 @@ export { type Departure, departureOf } from "./departure.ts";
 export {
   afterCommand,
   afterCreation,
+  definitionSerial,
   desiredOf,
   followingRecord,
   isDone,
@@ -125,3 +126,4 @@ export { batchesOf, unchangedSpans, whyNotOverwritable } from "./verification/re
 export { bytesOf, joined, unitsOf } from "./verification/spans.ts";
 export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./planner/planner.ts";
 export type { HugepagePools } from "./master/state.ts";
+export { objectionToToolStart, TOOL_START_WAIT_US } from "./agent/tool-starts.ts";

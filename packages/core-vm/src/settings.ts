@@ -32,6 +32,7 @@ export function hostConfigOf(
     rules: vmsConfig.rules,
     startsPerNode: vmsConfig.startsPerNode,
     readyAfterMs: vmsConfig.readyAfterMs,
+    followsTools: vmsConfig.libvirtTools === "follow",
     joinsStorage: (vmsConfig.luns?.length ?? 0) > 0,
     watchdogUs: watchdog === null ? null : watchdog.timeoutMs * 1000,
     storageTimeoutUs: vmsConfig.storagePatienceMs === undefined ? null : vmsConfig.storagePatienceMs * 1000,

@@ -13,7 +13,26 @@ export { requirementsOf } from "./offers/requirements.ts";
 export type { Requirement, Verdict } from "./offers/types.ts";
 
 // The guard against a second start.
-export { copyKeysOf, type DiskKeys, diskKeysOf, type GuardedVm } from "./start-guard/guard-list.ts";
+export {
+  copyKeysOf,
+  type DiskKeys,
+  diskKeysOf,
+  type GuardedVm,
+  userKeyOf,
+} from "./start-guard/guard-list.ts";
 export { type GuardGap, StartGuard } from "./start-guard/start-guard.ts";
 export type { ListedDomain } from "./hypervisor/domain-list.ts";
 export { restoreBootFiles } from "./hypervisor/boot-files.ts";
+
+// Persistent domains for libvirt's own tools.
+export { type DomainStamps, readDomainStamps } from "./persistent/domain-stamps.ts";
+export {
+  editedDefinition,
+  hasOwnUser,
+  isOnlyNewChain,
+  persistentDefinition,
+  preparedSnapshot,
+  unpreparedPart,
+} from "./persistent/persistent-definition.ts";
+export { PersistentDomains } from "./persistent/persistent-domains.ts";
+export type { StartRequest } from "./start-guard/start-requests.ts";

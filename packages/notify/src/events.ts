@@ -42,7 +42,7 @@ export function eventFindings(
 ): Finding[] {
   const newest = new Map<string, Finding>();
   for (const row of rows) {
-    const finding = hostEvent(view, row, isExpected) ?? vmEvent(view, row);
+    const finding = hostEvent(view, row, isExpected) ?? vmEvent(view, row) ?? toolEvent(row);
     if (finding !== null) newest.set(finding.key, { ...finding, event: idOf(row) });
   }
   return [...newest.values()];
@@ -77,6 +77,13 @@ function vmEvent({ hosts }: EventView, row: JournalRow): Finding | null {
     isCritical: true,
     vms: [vm],
   };
+}
+
+/** The tool that caused these has reported success, so its user learns of them only here. */
+function toolEvent(row: JournalRow): Finding | null {
+  const [{ code, message: text }, vm] = [row, vmOf(row)];
+  if (vm === null || (code !== "VM_EDIT_ENDS_FAILOVER" && code !== "VM_DOMAIN_RESTORED")) return null;
+  return { key: `${code}:${vm}`, code, text, remedy: null, graceMs: 0, isCritical: false, vms: [vm] };
 }
 
 /** The blackout comes first. Each host follows, so that its own report, however late, opens no further incident. */

@@ -25,12 +25,13 @@ import type {
   StorageProbe,
   Watchdog,
 } from "@quorate/host";
-import type { FirmwareDisk, StartGuard } from "@quorate/host/resources";
+import type { FirmwareDisk, PersistentDomains, StartGuard } from "@quorate/host/resources";
 import type { ExtensionThread } from "./extension/thread.ts";
 
 /** Factories for the VM drivers, which are created only on hosts with VM management. */
 export interface VmDrivers {
   hypervisor(config: VmsConfig): Hypervisor;
+  persistentDomains(config: VmsConfig): PersistentDomains;
   gate(): VmGate;
   extensions?: ExtensionThread["vms"];
   firmwareDisk(): FirmwareDisk;

@@ -96,7 +96,7 @@ export const VmRecordSchema = z.object({
   snapshot: z.string().nullable().optional(),
   /** Whether the VM is moved by live migration or by a restart. */
   move: VmMoveSchema.optional(),
-  /** The preferred host for the VM's first start. The host that starts the VM removes this field. */
+  /** The preferred host for the VM's first start, or for one by a libvirt tool. The host that starts the VM removes this field. */
   firstNode: NodeIdSchema.optional(),
   /** The VM's last move. Older versions drop it. */
   moved: MoveMarkSchema.optional(),

@@ -50,7 +50,7 @@ export const GUEST_DECISIONS = {
   },
   VM_STAYS_OFF: {
     weight: "important",
-    rule: "With `on_shutdown: stay-off`, a guest that shuts down counts as stopped by an operator.",
+    rule: "With `on_shutdown: stay-off`, a guest that shuts down counts as stopped by an operator. With `libvirt_tools: follow` that is the default, and it holds for a VM that is forced off too.",
     otherwise: "After a crash, or when its host shuts down, it would have been started again.",
   },
   VM_CLOCK_SET: {

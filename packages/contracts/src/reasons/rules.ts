@@ -10,6 +10,7 @@ import { MEMBERSHIP_DECISIONS } from "./membership.ts";
 import { JOURNAL_DECISIONS, SHARED_DECISIONS, SUPERVISOR_DECISIONS } from "./node.ts";
 import { QUORUM_DECISIONS } from "./quorum.ts";
 import { GUEST_DECISIONS } from "./guests.ts";
+import { LIBVIRT_TOOL_DECISIONS } from "./libvirt-tools.ts";
 import { REPLICATION_DECISIONS } from "./replication.ts";
 import { STATUS_FINDINGS } from "./status.ts";
 import type { ErrorCode } from "../errors/errors.ts";
@@ -31,6 +32,7 @@ export type ReasonCode =
   | keyof typeof VM_DECISIONS
   | keyof typeof REPLICATION_DECISIONS
   | keyof typeof GUEST_DECISIONS
+  | keyof typeof LIBVIRT_TOOL_DECISIONS
   | keyof typeof CONFIG_DECISIONS
   | keyof typeof SUPERVISOR_DECISIONS
   | keyof typeof JOURNAL_DECISIONS
@@ -45,6 +47,7 @@ export const DECISION_RULES: Readonly<Record<string, DecisionTable>> = {
     ...FAILOVER_DECISIONS,
     ...VM_DECISIONS,
     ...GUEST_DECISIONS,
+    ...LIBVIRT_TOOL_DECISIONS,
     ...REPLICATION_DECISIONS,
   },
   "config-distributor": CONFIG_DECISIONS,

@@ -25,6 +25,8 @@ export const VM_FEATURES = [
   "open-disks",
   /** The host understands a report or an assignment that is repeated without its body. */
   "unchanged-messages",
+  /** `machines.libvirt_tools: follow`. */
+  "libvirt-tools",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 

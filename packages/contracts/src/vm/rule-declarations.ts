@@ -144,7 +144,8 @@ export const VM_RULES = {
     key: "on_shutdown",
     type: { kind: "word", words: ["restart", "stay-off"] },
     default: "restart",
-    description: "What happens to a guest that shuts itself down.",
+    description:
+      "What happens to a guest that shuts itself down. With `libvirt_tools: follow` the default is `stay-off`.",
     help: "restart or stay-off, if it shuts itself down",
     label: "If it shuts down",
     form: { choices: { restart: "start it again", "stay-off": "leave it off" } },

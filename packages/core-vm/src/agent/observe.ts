@@ -30,6 +30,16 @@ export function setInstance(context: VmContext, vm: string, state: InstanceState
 }
 
 /**
+ * Ends an instance that libvirt no longer has. If tools may start the VM, it is not destroyed once more: that would wait
+ * for such a start, which in turn waits for this placement's release.
+ */
+export function setGone(context: VmContext, facts: VmFacts): void {
+  setInstance(context, facts.vm, "ended");
+  if (facts.instance !== null && context.state.config.followsTools === true)
+    facts.instance = { ...facts.instance, isGone: true };
+}
+
+/**
  * Marks the storage connections dirty again when an instance is not running. After a reset, its writes against the
  * closed gate may be queued in new connections. That holds for a paused instance too: anything may have resumed it
  * since, and it may have written before it ended.
@@ -60,6 +70,7 @@ export function applyInstancesSeen(
 const END_TEXTS = {
   "shut-down": "was shut down, by its guest or by virsh shutdown",
   destroyed: "was killed outside Quorate, for example by virsh destroy",
+  terminated: "was killed outside Quorate, by a signal to its QEMU process",
   saved: "was saved to a file and ended; it is started from its disk, without the saved state",
   died: "ended unexpectedly: its QEMU process crashed or was killed",
   panicked: "crashed: its guest panicked",
@@ -76,18 +87,19 @@ function noteEnd(context: VmContext, facts: VmFacts, how: InstanceEnd): void {
   // The target's instance appears only when the source begins to send.
   if (instance.state === "incoming") return;
   if (isUnmanaged(context.state, facts)) return setInstance(context, vm, "ended");
-  if (how === "shut-down" && staysOff(context, facts)) return setInstance(context, vm, "ended");
-  const isDeliberate = how === "shut-down" || how === "destroyed" || how === "saved";
+  if (staysOff(context, facts, how)) return setGone(context, facts);
+  const isDeliberate = ["shut-down", "destroyed", "terminated", "saved"].includes(how);
   const remedy = isDeliberate ? ` To keep it off: quorate vm stop ${quotedForShell(vm)}` : "";
   const message = `${vm} ${END_TEXTS[how]}.`;
-  context.recordReason("VM_ENDED", message + remedy, { vm, how });
+  // The released fact has one value for both ways of killing.
+  context.recordReason("VM_ENDED", message + remedy, { vm, how: how === "terminated" ? "destroyed" : how });
   // A host that is shutting down shuts its guests down first, so only the other kinds of end suggest a restart on this
   // host.
   const code =
     how === "shut-down" || how === "host-shutdown" || how === "saved" ? "VM_SHUT_DOWN" : "VM_ENDED";
   if (instance.placement !== null)
     facts.failure = { vm, placement: instance.placement, code, message: `It ${END_TEXTS[how]}.` };
-  setInstance(context, vm, "ended");
+  setGone(context, facts);
 }
 
 function takeSeen(context: VmContext, facts: VmFacts, observed: SeenInstance): void {
@@ -114,7 +126,9 @@ function takeGuestFault(context: VmContext, facts: VmFacts, { pausedBy }: SeenIn
       ? "crashed: its guest panicked, and is preserved as its definition says (on_crash)"
       : "hung, and was paused by its guest's <watchdog>";
   const isRestarted = rulesOf(context.state.config.rules, vm)?.onFailure === "restart";
-  const message = `${vm} ${what}.${isRestarted ? "" : ` To restart it: virsh destroy ${quotedForShell(vm)}`}`;
+  const name = quotedForShell(vm);
+  const start = context.state.config.followsTools === true ? ` && virsh start ${name}` : "";
+  const message = `${vm} ${what}.${isRestarted ? "" : ` To restart it: virsh destroy ${name}${start}`}`;
   context.recordReason("VM_GUEST_FAILED", message, { vm, pausedBy });
 }
 
@@ -141,6 +155,7 @@ function takeState(
   // An instance that ended and has reappeared was started outside Quorate.
   if (instance.state === "ended" && !isUnmanaged(context.state, facts)) {
     if (seen === "running" || seen === "paused") facts.destroyed = false;
+    if (instance.isGone === true) setInstance(context, vm, "ended");
     return;
   }
   if (instance.state === seen) return;

@@ -64,8 +64,8 @@ export type VmStep =
   | { kind: "start-copy"; vm: VmId; record: VmRecord }
   | { kind: "pause-copy"; vm: VmId }
   | { kind: "resume-copy"; vm: VmId }
-  /** Also succeeds if there is no instance. */
-  | { kind: "destroy-copy"; vm: VmId }
+  /** Also succeeds if there is no instance. With `isGone` only its files are left, and libvirt need not be asked. */
+  | { kind: "destroy-copy"; vm: VmId; isGone?: true }
   /** Asks the guest to shut down, and destroys it after the grace period. It completes when the instance has ended. */
   | { kind: "shutdown-copy"; vm: VmId; graceUs: number }
   /** Completes when a paused target is waiting for the migration. */
@@ -120,6 +120,7 @@ export type InstanceEnd =
   | "shut-down"
   | "host-shutdown"
   | "destroyed"
+  | "terminated"
   | "saved"
   | "died"
   | "panicked"

@@ -43,7 +43,8 @@ export function retire(context: VmContext, facts: VmFacts): void {
   if (context.state.operations[instanceKey(facts.vm)] !== undefined) return killIfBlocked(context, facts);
   if (context.state.operations[killKey(facts.vm)] !== undefined) return;
   if (!facts.destroyed) {
-    orderStep(context, instanceKey(facts.vm), { kind: "destroy-copy", vm: facts.vm });
+    const gone = facts.instance.isGone === true && { isGone: true as const };
+    orderStep(context, instanceKey(facts.vm), { kind: "destroy-copy", vm: facts.vm, ...gone });
     return;
   }
   if (facts.storage !== "clean" || facts.hasLeftovers) return resetStorage(context, facts);

@@ -63,6 +63,8 @@ export interface VmHostConfig extends Pick<VmsConfig, "rules" | "startsPerNode" 
   storageTimeoutUs: number | null;
   /** The configuration names storage that fences, so this host stays registered with it even without a VM there. */
   joinsStorage?: boolean;
+  /** `libvirt_tools: follow`. */
+  followsTools?: boolean;
 }
 
 export const WATCHDOG_KEY = "watchdog";
@@ -90,6 +92,8 @@ export interface VmFacts {
     placement: PlacementName | null;
     sinceUs: number;
     held?: boolean;
+    /** With `ended`: libvirt is known to have no process of it. */
+    isGone?: boolean;
     pausedBy?: GuestFault;
     condition?: InstanceCondition | undefined;
   } | null;
@@ -223,6 +227,8 @@ export interface VmHostState extends StepLedger<VmStep> {
   instancesSeenAtUs: number | null;
   gatesSeen: boolean;
   instancesStale: boolean;
+  /** Until this time, an inspection may be waiting behind another tool's start. */
+  toolStartUntilUs?: number;
   storageGone: string[];
   /** For each VM that an unreachable storage does not serve, the time when that began. */
   unserved: Readonly<Record<VmId, number>>;

@@ -1,12 +1,20 @@
-/** `on_shutdown: stay-off`: a guest that switches itself off counts as stopped by an operator. */
+/** The ends that count as a stop by an operator, under `on_shutdown: stay-off` and `libvirt_tools: follow`. */
 import { quotedForShell, rulesOf } from "@quorate/contracts";
 import { orderStep } from "@quorate/core-step";
 import { samePlacement } from "../placement.ts";
 import { hasStep } from "./blocked.ts";
+import type { InstanceEnd } from "./operations.ts";
 import type { VmContext, VmFacts } from "./state.ts";
 
-function hasRule({ state }: VmContext, { vm }: VmFacts): boolean {
-  return rulesOf(state.config.rules, vm)?.onShutdown === "stay-off";
+const STOPS: Partial<Record<InstanceEnd, string>> = {
+  "shut-down": "was shut down, by its guest or by virsh shutdown, and stays off (on_shutdown)",
+  destroyed: "was forced off by a libvirt tool, and stays off",
+  reverted: "was reverted to a snapshot in which it was off, and stays off",
+};
+
+function hasRule({ state: { config } }: VmContext, { vm }: VmFacts): boolean {
+  const rule = rulesOf(config.rules, vm)?.onShutdown;
+  return rule === undefined ? config.followsTools === true : rule === "stay-off";
 }
 
 /**
@@ -22,17 +30,27 @@ export function planRebootAction(context: VmContext, facts: VmFacts): void {
     orderStep(context, `reboot:${vm}`, { kind: "reboot-in-place", vm, placement: instance.placement });
 }
 
-/** Applies the rule like a `vm stop`, unless Quorate may have asked for the shutdown, or it may have been a reboot. */
-export function staysOff(context: VmContext, facts: VmFacts): boolean {
+function isStop(context: VmContext, facts: VmFacts, how: InstanceEnd): boolean {
+  const { rules, followsTools } = context.state.config;
+  const { vm, instance, confirmed, failure } = facts;
+  // Without a lease the VM may run elsewhere by now, and ending this instance is only tidying up.
+  const isCurrent = followsTools === true && samePlacement(confirmed, instance?.placement);
+  // Quorate itself destroys a VM that has lost its watchdog.
+  if (how !== "shut-down") return isCurrent && how in STOPS && failure?.code !== "WATCHDOG_MISSING";
+  if (!hasRule(context, facts) || !samePlacement(facts.rebootsInPlace, instance?.placement)) return false;
+  return isCurrent || rulesOf(rules, vm)?.onShutdown !== undefined;
+}
+
+/** Applies the end like a `vm stop`, unless Quorate may have asked for it, or it may have been a reboot. */
+export function staysOff(context: VmContext, facts: VmFacts, how: InstanceEnd): boolean {
   const { orders, leaving } = context.state;
   const { vm, record, instance } = facts;
-  if (!hasRule(context, facts) || record?.wanted !== "running") return false;
+  if (!isStop(context, facts, how) || record?.wanted !== "running") return false;
   const kind = orders[vm]?.order.kind;
   if (leaving !== null || (kind !== "run" && kind !== "migrate")) return false;
   if (!samePlacement(instance?.placement, record.placement)) return false;
-  if (!samePlacement(facts.rebootsInPlace, record.placement)) return false;
   facts.record = { ...record, wanted: "stopped", revision: record.revision + 1 };
-  const message = `${vm} was shut down, by its guest or by virsh shutdown, and stays off (on_shutdown). To start it: quorate vm start ${quotedForShell(vm)}`;
+  const message = `${vm} ${STOPS[how]}. To start it: quorate vm start ${quotedForShell(vm)}`;
   context.recordReason("VM_STAYS_OFF", message, { vm });
   return true;
 }

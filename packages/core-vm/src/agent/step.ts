@@ -37,6 +37,7 @@ import {
 import { beginToLeave, endLeaving } from "./host-stop.ts";
 import { type ProtectionRequest, takeMarks, takeProtectionRequest } from "./protection.ts";
 import { followRunning, type RunningVm } from "./live-changes.ts";
+import { takeToolStart } from "./tool-starts.ts";
 import { planWatchdog } from "./watchdog.ts";
 import { FIRST_PLACEMENT, isGivenUp, shorterGuarantee, samePlacement } from "../placement.ts";
 import { type Extension, forgetOldFailures, StepContext, count, wakeAt } from "@quorate/core-step";
@@ -68,6 +69,8 @@ export type VmHostInput =
   /** A hint that the instances may have changed. It triggers an inspection and is not trusted by itself. */
   | { kind: "changed" }
   | ({ kind: "guest" } & GuestEvent)
+  /** Another tool is starting the VM, and waits in the start guard. */
+  | { kind: "tool-start"; vm: VmId }
   | ({ kind: "define" } & Definition)
   /** Takes back a new record that lost against one which another host created at the same moment. */
   | { kind: "withdraw"; vm: VmId; definition: string }
@@ -151,6 +154,8 @@ function take(context: VmContext, input: VmHostInput): void {
       return;
     case "guest":
       return takeGuestEvent(context, input);
+    case "tool-start":
+      return takeToolStart(context, input.vm);
     case "define": {
       const before = state.vms[input.record.vm]?.record ?? null;
       define(context, input);

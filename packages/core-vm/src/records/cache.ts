@@ -20,6 +20,7 @@ const MASTER_RETRY_MS = 100;
 const RETRY_MS = 2000;
 const VM_PREFIX = "vm/";
 const REPLICATION_PREFIX = "replication/";
+const CATALOG_PREFIX = "snapshots/";
 /**
  * Every new definition also writes this key, so two definitions that were not checked against each other cannot both
  * commit.
@@ -125,6 +126,20 @@ export class RecordsCache {
   /** Whether the text of this definition is stored with the VM's entry. */
   hasDefinition(vm: VmId, digest: string): boolean {
     return this.#entries.get(VM_PREFIX + vm)?.documents.includes(digest) === true;
+  }
+
+  /** The digest of the `SnapshotCatalog` of the VM with this UUID, or null if none is known. */
+  catalogOf(uuid: string): string | null {
+    return this.#entries.get(CATALOG_PREFIX + uuid)?.documents[0] ?? null;
+  }
+
+  catalogCommitOf(
+    basis: RecordsBasis,
+    uuid: string,
+    catalog: { digest: string; text: string },
+  ): RecordsCommit {
+    const write = writeOf(basis, CATALOG_PREFIX + uuid, null, [catalog.digest]);
+    return { writes: [write], texts: [catalog.text], isOptional: false };
   }
 
   /** Whether the master's notice names a state other than the cached one. */

@@ -27,6 +27,17 @@ export const VM_KEYS: readonly ReferenceKey[] = [
   },
   {
     section: "machines",
+    key: "libvirt_tools",
+    type: { kind: "word", words: ["follow", "ignore"] },
+    use: "honoured",
+    default: "ignore",
+    description:
+      "With `follow`, a managed VM is a persistent domain on its host, and the cluster stores the edits, starts, stops and snapshots of virsh, virt-manager and Cockpit.",
+    tradeOff:
+      "With `follow`, a guest that shuts itself down stays off, unless it has `on_shutdown: restart`.",
+  },
+  {
+    section: "machines",
     key: "storage_settle",
     type: { kind: "duration", minimum: 0, maximum: 600_000, secondsBelow: 100 },
     use: "honoured",

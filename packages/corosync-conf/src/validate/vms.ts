@@ -32,6 +32,7 @@ export function readVms(
   const resyncMibPerS = typed.integer("resync_bandwidth")?.value;
   const rebuildAfterMs = typed.integer("rebuild_after")?.value;
   const verifyDays = typed.integer("verify_days")?.value;
+  const libvirtTools = typed.string("libvirt_tools")?.value;
   const luns = [...new Set(sections.flatMap((section) => readLuns(section, findings)))];
   return {
     hypervisor: typed.stringOrDefault("hypervisor").value,
@@ -60,6 +61,7 @@ export function readVms(
     ...(rules.length === 0 ? {} : { rules }),
     ...readStarts(typed),
     ...readRebalance(typed),
+    ...(libvirtTools === "follow" || libvirtTools === "ignore" ? { libvirtTools } : {}),
   };
 }
 

@@ -48,6 +48,19 @@ export async function copyBootFiles(context: HostContext, name: string, xml: str
   return new XMLSerializer().serializeToString(domain);
 }
 
+/** Returns the definition with the paths that `copyBootFiles` gives it, and copies nothing. */
+export function withBootFileCopies(xml: string): string {
+  const domain = parseDomain(xml, "the definition");
+  const directory = directoryOf(child(domain, "name")?.textContent?.trim() ?? "");
+  for (const [role, element] of bootFilesOf(domain))
+    if (element.textContent?.trim().startsWith("/") === true) element.textContent = join(directory, role);
+  return new XMLSerializer().serializeToString(domain);
+}
+
+export function bootFilePaths(domain: Element): string[] {
+  return bootFilesOf(domain).map(([, element]) => element.textContent?.trim() ?? "");
+}
+
 /** Copies that cannot be removed do no harm: the next start replaces them. */
 export async function removeBootFiles(context: HostContext, name: string): Promise<void> {
   await runTool(context, ["rm", "-rf", "--", directoryOf(name)], { isLowPriority: true }).catch(() => null);

@@ -56,8 +56,7 @@ export class GuestEventLog {
   #lifecycle(vm: string, event: string, detail: string): void {
     const cause = this.#causes.get(vm);
     if (event === "Shutdown" && detail.includes("host request") && cause === undefined) {
-      // QEMU was terminated by a signal.
-      this.#causes.set(vm, "destroyed");
+      this.#causes.set(vm, "terminated");
     } else if (event === "Crashed") {
       this.#causes.set(vm, "panicked");
       this.ends.set(vm, "panicked");

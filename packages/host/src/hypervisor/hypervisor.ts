@@ -84,7 +84,8 @@ export interface ObservedVm {
 /**
  * How a VM stopped.
  * - `shut-down`: the guest shut down, by itself or on request.
- * - `destroyed`: it was forced off.
+ * - `destroyed`: it was forced off through libvirt.
+ * - `terminated`: its process ended on a signal.
  * - `saved`: it was saved to a file.
  * - `died`: its process died.
  * - `panicked`: the guest panicked.
@@ -95,6 +96,7 @@ export interface ObservedVm {
 export type VmEnd =
   | "shut-down"
   | "destroyed"
+  | "terminated"
   | "saved"
   | "died"
   | "panicked"
@@ -172,7 +174,7 @@ export interface Hypervisor {
    */
   warmUp(): Promise<void>;
   /**
-   * Starts an instance from the XML of `prepareDefinition`. The domain is transient: libvirt forgets it when it stops.
+   * Starts an instance from the XML of `prepareDefinition`. It neither uses nor makes a persistent definition.
    */
   start(name: string, xml: string, options?: { readonly paused?: boolean }): Promise<void>;
   /** Prepares this host for an incoming live migration. */
@@ -186,8 +188,11 @@ export interface Hypervisor {
   openVswitchBypass(bridge: string): Promise<string | null>;
   pause(name: string): Promise<void>;
   resume(name: string): Promise<void>;
-  /** Forces the VM off. The process is gone when this resolves. Succeeds if the VM is not running. */
-  destroy(name: string): Promise<void>;
+  /**
+   * Forces the VM off. The process is gone when this resolves. Succeeds if the VM is not running. With `isGone` the caller
+   * knows that, and only its files are removed.
+   */
+  destroy(name: string, options?: { readonly isGone?: boolean }): Promise<void>;
   /**
    * Asks the guest to shut down, repeats the request every few seconds, and destroys the VM after `graceMs`. Resolves
    * once the VM has stopped, with false if it had to be destroyed. `whileDestroying` then runs concurrently with that.

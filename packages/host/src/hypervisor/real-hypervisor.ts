@@ -260,8 +260,8 @@ class RealHypervisor implements Hypervisor {
       await this.#runOnActive(name, (domain) => ["domjobinfo", domain, "--completed"]);
   }
 
-  async destroy(name: string): Promise<void> {
-    await this.#runOnActive(name, (domain) => ["destroy", domain], DESTROY_TIMEOUT_MS);
+  async destroy(name: string, { isGone = false } = {}): Promise<void> {
+    if (!isGone) await this.#runOnActive(name, (domain) => ["destroy", domain], DESTROY_TIMEOUT_MS);
     this.#migrations.forgetArrival(name);
     await removeBootFiles(this.#context, name);
   }

@@ -10,9 +10,13 @@ import { join } from "node:path";
 export const STATUS_DIRECTORY = "/run/libvirt/qemu";
 
 /** Returns a stamp that changes when the domain's status file is written, or null if the directory has no such file. */
-export async function statusStampOf(directory: string, name: string): Promise<string | null> {
+export function statusStampOf(directory: string, name: string): Promise<string | null> {
+  return fileStampOf(join(directory, `${name}.xml`));
+}
+
+export async function fileStampOf(path: string): Promise<string | null> {
   try {
-    const { ino, mtimeNs, size } = await stat(join(directory, `${name}.xml`), { bigint: true });
+    const { ino, mtimeNs, size } = await stat(path, { bigint: true });
     return `${ino} ${mtimeNs} ${size}`;
   } catch {
     return null;

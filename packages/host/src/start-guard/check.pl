@@ -3,10 +3,11 @@
 use strict;
 use warnings;
 
-my ($state, $run, $name) = @ARGV;
+my ($state, $run, $name, $operation) = @ARGV;
 my $REFUSED = 213;
 my $PERMIT_S = 120;
 my $DISKS_LIMIT_S = 5;
+my $ANSWER_LIMIT_S = 90;
 my %DEFAULT_PORTS = (nbd => 10809, iscsi => 3260, rbd => 6789);
 
 sub slurp {
@@ -169,6 +170,20 @@ sub refuse {
   exit $REFUSED;
 }
 
+# Lets the node decide on the start of a managed VM, as start-requests.ts describes. Without an answer it is refused.
+sub ask_node {
+  my ($xml, $text) = @_;
+  local $SIG{PIPE} = 'IGNORE';
+  local $SIG{ALRM} = sub { refuse($text) };
+  alarm $ANSWER_LIMIT_S;
+  socket(my $node, Socket::AF_UNIX(), Socket::SOCK_STREAM(), 0) or refuse($text);
+  connect($node, Socket::pack_sockaddr_un("$run/start-guard/requests/socket")) or refuse($text);
+  syswrite($node, "$name\n$xml\0");
+  my $answer = do { local $/; <$node> } // '';
+  exit 0 if $answer eq 'start';
+  refuse($answer || $text);
+}
+
 # Only a daemon that knows of the hook runs it.
 unlink "$run/start-guard/unaware";
 
@@ -181,16 +196,21 @@ exit 0 if slurp("$state/machines/life.state") !~ /"permitsStarts":true/;
 require Cwd;
 require Socket;
 
-my $xml = do { local $/; <STDIN> } =~ s{<metadata>.*</metadata>}{}sr;
+my $whole = do { local $/; <STDIN> };
+my $xml = $whole =~ s{<metadata>.*</metadata>}{}sr;
 my $uuid = lc inner($xml, 'uuid');
+my ($user) = $xml =~ m{<label>\+(\d+):};
 my @vms;
 for (slurp("$state/start-guard/vms") =~ /^(.*)\n/mg) {
   my ($its_name, $its_uuid, $hold, $text, @disks) = map { s/%([0-9A-F]{2})/chr hex $1/ger } split /\t/;
   next if !defined $text || $hold !~ /^(?:held|free)\z/;
   my ($has_name, $has_uuid) = ($its_name eq $name, $uuid ne '' && $its_uuid eq $uuid);
   next if $has_name && $has_uuid && $hold eq 'free';
+  ask_node($whole, $text) if $has_name && $has_uuid && ($operation // '') eq 'prepare';
   refuse($text) if $has_name;
   refuse("it has the UUID of $its_name. $text") if $has_uuid;
+  refuse("it has the user of $its_name, as a clone does, and would be cut off with it. Have Quorate manage it, or remove its <seclabel>.")
+    if defined $user && grep { $_ eq "alone:user:$user" } @disks;
   push @vms, {name => $its_name, text => $text, disks => \@disks};
 }
 my $clash = within_limit(sub { disk_clash($xml, @vms) });

@@ -5,6 +5,7 @@
 import { posix } from "node:path";
 import type { ImageUse } from "@quorate/contracts";
 import { imageUsesOf } from "../definition/disk-identity.ts";
+import { vmNumber, vmUser } from "../definition/vm-number.ts";
 import type { DiskImage, VmDisk } from "../hypervisor/hypervisor.ts";
 import { lunsOfStorage } from "../storage/san/san-marks.ts";
 
@@ -58,6 +59,11 @@ export function diskKeysOf(disks: readonly VmDisk[]): DiskKeys {
   const images = disks.flatMap((disk) => (disk.writing === "none" ? [] : disk.images));
   onAllHosts.push(...images.flatMap(enclosingLuns).map((lun) => `backing:within:${lun}`));
   return { onAllHosts, onItsHost };
+}
+
+/** The key of the VM's own user, which a clone of its persistent definition has too. */
+export function userKeyOf(uuid: string): string {
+  return `alone:user:${vmUser(vmNumber(uuid))}`;
 }
 
 /** The keys of the files or devices below DRBD, which hold this host's copy of replicated disks. */

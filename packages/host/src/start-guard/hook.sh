@@ -10,5 +10,5 @@ esac
 state=@STATE@ run=@RUN@
 [ -e "$state/start-guard/vms" ] || exit 0
 # libvirt would take any output for the domain's new XML. Only this one status refuses, so a broken check blocks nothing.
-perl -- "$state/start-guard/check.pl" "$state" "$run" "$1" > /dev/null
+perl -- "$state/start-guard/check.pl" "$state" "$run" "$1" "$2" > /dev/null
 [ $? != 213 ]

@@ -20,6 +20,7 @@ import type { HostContext } from "../tools/host-context.ts";
 import { isInContainer } from "../tools/host-mounts.ts";
 import { runTool } from "../tools/run-tool.ts";
 import { formatGuardList, type GuardedVm, parseGuardList } from "./guard-list.ts";
+import { serveStartRequests, type StartRequest } from "./start-requests.ts";
 
 const HOOKS_DIRECTORY = "/etc/libvirt/hooks";
 const HOOK = `${HOOKS_DIRECTORY}/qemu.d/quorate`;
@@ -79,6 +80,11 @@ export class StartGuard {
     } catch {
       // The permit expires.
     }
+  }
+
+  /** Has the hook ask before it refuses the start of a managed VM. Returns a function that ends this. */
+  serve(handle: (request: StartRequest) => void): Promise<() => void> {
+    return serveStartRequests(join(dirname(this.#permits), "requests/socket"), handle);
   }
 
   async read(): Promise<GuardedVm[]> {

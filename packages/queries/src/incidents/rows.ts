@@ -135,7 +135,7 @@ export function isVmFault(row: JournalRow): boolean {
 /** Somebody's decision about a VM, which nothing before it has caused. Only a healthy VM is rebalanced or fails back. */
 export function isVmOrder(row: JournalRow): boolean {
   const { code, facts } = row;
-  if (code === "VM_ORDERED" || code === "VM_STAYS_OFF") return true;
+  if (code === "VM_ORDERED" || code === "VM_STAYS_OFF" || code === "VM_RESTARTED_BY_TOOL") return true;
   return (facts["by"] != null && !isVmStep(row)) || (code === "VM_MOVING" && facts["cause"] != null);
 }
 

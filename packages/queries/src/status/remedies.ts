@@ -157,6 +157,11 @@ const ROWS = [
     remedy:
       "Repair the storage or its network; `quorate storage list` shows the error. Paused guests resume.",
   },
+  { codes: ["VM_EDIT_UNDONE"], remedy: "Define the file or discard it. This ends when it is removed." },
+  {
+    codes: ["VM_DOMAIN_OUTDATED"],
+    remedy: "Remove the cause that is named. It is tried again automatically.",
+  },
   { codes: ["PORTAL_UNNAMED"], remedy: "Name the portal under `machines.storage`." },
   { codes: ["BRIDGE_FILTERED"], remedy: "Let the firewall accept the bridge's traffic." },
   { codes: ["FIRMWARE_STATE_UNAVAILABLE"], remedy: "Check the file. In a container, mount its directory." },

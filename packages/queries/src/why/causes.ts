@@ -103,6 +103,7 @@ function rootCause(near: readonly JournalRow[], headline: JournalRow): Cause | n
     case "VM_GUEST_RESTARTED":
     case "VM_CRASH_LOOP":
     case "VM_STAYS_OFF":
+    case "VM_RESTARTED_BY_TOOL":
     case "VM_BOOTING":
     case "VM_READY":
     case "VM_ORDERED":

@@ -13,6 +13,8 @@ import { type Definitions, addRecordToRuleset } from "./inventory/definitions.ts
 import type { ConfiguredWatchdog } from "./fencing/configured-watchdog.ts";
 import type { FirmwareSync } from "./firmware/firmware-sync.ts";
 import type { GateRuleset } from "./gates/ruleset.ts";
+import type { DomainWatch } from "./libvirt-tools/domain-watch.ts";
+import type { ToolStarts } from "./libvirt-tools/tool-starts.ts";
 import type { GuardWatch } from "./outside/guard-watch.ts";
 import type { OwnPauses } from "./pause-markers.ts";
 import type { Migrations } from "./migration/migrations.ts";
@@ -34,6 +36,8 @@ export interface VmDeps {
   readonly migrations: Pick<Migrations, "send" | "checkArrival" | "cancel">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
+  domains(): Pick<DomainWatch, "prepareMigration">;
+  toolStarts(): Pick<ToolStarts, "start">;
   /** The switch to replicated disks that is in progress. */
   diskSwitchOf(vm: string): Promise<unknown> | null;
   /** The nodes that may have a record's definition, the most likely first. */
@@ -160,7 +164,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await resume(step.vm, deps);
       return DONE;
     case "destroy-copy":
-      await Promise.all([hypervisor.destroy(step.vm), deps.storage.abort(step.vm)]);
+      await Promise.all([hypervisor.destroy(step.vm, step), deps.storage.abort(step.vm)]);
       await deps.firmware().captureLast(step.vm);
       return DONE;
     case "shutdown-copy": {
@@ -170,6 +174,7 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       return isInTime ? DONE : { kind: "done", forced: true };
     }
     case "migrate-copy":
+      await deps.domains().prepareMigration(step.vm);
       await deps.migrations.send(step);
       await deps.storage.leave(step.vm);
       return DONE;
@@ -213,8 +218,8 @@ async function endsOf(vms: readonly string[], hypervisor: Hypervisor): Promise<R
   const ends: Record<string, InstanceEnd> = {};
   for (const vm of vms) {
     const how = hypervisor.endOf(vm);
-    if (how !== null)
-      ends[vm] = how === "shut-down" && (await hypervisor.isHostStopping()) ? "host-shutdown" : how;
+    const mayStayOff = how === "shut-down" || how === "destroyed";
+    if (how !== null) ends[vm] = mayStayOff && (await hypervisor.isHostStopping()) ? "host-shutdown" : how;
   }
   return ends;
 }
@@ -279,13 +284,15 @@ async function start(
   const own = deps.allCopyBootFiles() ? await deps.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
   // The tap of an Open vSwitch port can be gated only once it exists, and so can a process, so the guest starts paused.
   const paused = hasGatedPorts(parsed) || storage.needsConfining(defined);
-  if (paused) deps.pauses.add(step.vm);
-  else deps.pauses.delete(step.vm);
-  await deps.guard().whileStarting(step.vm, () => deps.hypervisor.start(step.vm, own, { paused }));
+  deps.pauses.delete(step.vm);
+  const starter = await deps.toolStarts().start(parsed, own, () => {
+    if (paused) deps.pauses.add(step.vm);
+    return deps.guard().whileStarting(step.vm, () => deps.hypervisor.start(step.vm, own, { paused }));
+  });
   if (!paused) return DONE;
   await deps.ruleset.hookPorts(step.vm);
   await storage.confine(defined);
-  await resume(step.vm, deps);
+  if (starter === "own") await resume(step.vm, deps);
   return DONE;
 }
 

@@ -102,6 +102,7 @@ export class VmSubsystem {
     startPlacementChecks(components);
     startHostParts(components);
     startReplication(components);
+    components.domains.start();
     const { vmLoop, hypervisor, logFailure } = components;
     void learnCapacity(
       hypervisor,
@@ -149,6 +150,8 @@ export class VmSubsystem {
     stopPlacementChecks(components);
     stopWatchers(components);
     stopRecordParts(components);
+    components.domains.close();
+    await components.toolStarts.close();
     await this.#stopVms();
     // The steps in flight have ended, so what they use can be closed.
     await components.replicated.copies.prepareShutdown(() => components.hypervisor.isHostStopping());

@@ -97,7 +97,7 @@ argument_specs:
           on_shutdown:
             type: str
             choices: ["restart", "stay-off"]
-            description: "What happens to a guest that shuts itself down."
+            description: "What happens to a guest that shuts itself down. With `libvirt_tools: follow` the default is `stay-off`."
           hosts:
             type: list
             elements: str

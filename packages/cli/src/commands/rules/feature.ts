@@ -3,28 +3,43 @@ import {
   hostsWithout,
   type NodeId,
   QuorateError,
+  type VmFeature,
   vmRuleSettings,
 } from "@quorate/contracts";
 import { fetchVmKnowledge, hostVersions, NO_VMS } from "@quorate/queries";
 import { type Bus, QUORATE_VERSION } from "@quorate/runtime";
 
+interface Change {
+  readonly before: ClusterConfig;
+  readonly after: ClusterConfig;
+}
+
 /**
  * Refuses a new rule while a host has an older version, which accepts the keys but ignores them, and keeps a soft group
  * strictly. Rules can always be removed. Throws QuorateError UNSAFE.
  */
-export async function requireVmRules(
+export async function requireVmRules(bus: Bus, nodeId: NodeId, change: Change): Promise<void> {
+  await requireFeature(bus, nodeId, change, "vm-rules", rulesIn);
+  await requireFeature(bus, nodeId, change, "libvirt-tools", ({ machines }) =>
+    machines?.libvirtTools === "follow" ? ["follow"] : [],
+  );
+}
+
+async function requireFeature(
   bus: Bus,
   nodeId: NodeId,
-  { before, after }: { before: ClusterConfig; after: ClusterConfig },
+  { before, after }: Change,
+  feature: VmFeature,
+  settingsIn: (config: ClusterConfig) => string[],
 ): Promise<void> {
-  const inUse = new Set(rulesIn(before));
-  if (rulesIn(after).every((rule) => inUse.has(rule))) return;
+  const inUse = new Set(settingsIn(before));
+  if (settingsIn(after).every((setting) => inUse.has(setting))) return;
   const nodes = after.nodes.map(({ id }) => id).filter((node) => before.nodes.some(({ id }) => id === node));
   const known = before.machines === undefined ? null : await fetchVmKnowledge(bus, nodeId, NO_VMS);
   // This node's copies count first, because an older master drops the features from the reports of newer hosts.
   const all = [...(known?.master?.reports ?? []), ...(known?.own.reports ?? [])];
   const reports = Object.fromEntries(all.map((report) => [report.node, report]));
-  const lacking = hostsWithout("vm-rules", nodes, reports);
+  const lacking = hostsWithout(feature, nodes, reports);
   const older = lacking.filter((node) => node in reports);
   if (older.length > 0) {
     throw new QuorateError(

@@ -1,4 +1,5 @@
 import { backOffUs, wakeAt } from "@quorate/core-step";
+import { samePlacement } from "../../placement.ts";
 import { candidateNodes } from "../place.ts";
 import { newestRecord } from "../queries.ts";
 import { noteCrash } from "../restart-limit.ts";
@@ -11,12 +12,16 @@ export const RETRY_MOST_US = 10_000_000;
 
 /** Handles the state `placed`. If the VM ends although it should run, that is a failure, and it is tried again later. */
 export function reviewPlaced(context: RelocatorContext, entry: OwnedEntry): void {
-  const { vm } = entry;
+  const { vm, placement } = entry;
   const { owner } = entry.state;
   const end = watchPlacement(context, entry);
   if (end === null) return;
   dropOwner(context, entry);
-  if (newestRecord(context, vm)?.record.wanted !== "running") return;
+  const record = newestRecord(context, vm)?.record;
+  if (record?.wanted !== "running") return;
+  // A claim removes `firstNode`, so a tool on the owner has ended the instance since, and is starting the next.
+  if (record.firstNode === owner && samePlacement(record.placement, placement) && end.code === undefined)
+    return;
   if (end.code === "VM_ENDED" || end.code === "VM_SHUT_DOWN") entry.ends = (entry.ends ?? 0) + 1;
   if (end.code === "VM_ENDED") noteCrash(context, entry);
   entry.failures += 1;

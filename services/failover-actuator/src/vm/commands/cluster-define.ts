@@ -9,6 +9,7 @@ import {
 import {
   afterCommand,
   afterCreation,
+  definitionSerial,
   followingRecord,
   waitingSuccessors,
   type StoredRecord,
@@ -46,6 +47,12 @@ export interface DefinitionCommand {
   readonly anywhere?: boolean | undefined;
   readonly restored?: Pick<VmRecord, "move" | "relocateAfterMs"> | undefined;
   readonly by?: Issuer | undefined;
+  /** The command is refused unless the VM exists, and this is still its `definitionSerial`. */
+  readonly basedOn?: number;
+}
+
+export function changedMeanwhile(vm: VmId): QuorateError {
+  return new QuorateError("UNSAFE", `Another change of ${vm} came first.`, "Repeat the edit.");
 }
 
 /** Computes the cluster record for a `vm define` of a new or existing VM, issued on any host. Throws QuorateError. */
@@ -60,7 +67,10 @@ export async function decideDefinition(
   const { stored, desired, current } = basisOf(deps, vm, others.replica);
   const { prio, wanted, restored, by = null } = request;
   const node = request.node ?? deps.vmLoop.host.config.node;
-  if (current === undefined || current.record.wanted === "undefined") {
+  const isNew = current === undefined || current.record.wanted === "undefined";
+  if (request.basedOn !== undefined && (isNew || request.basedOn !== definitionSerial(desired)))
+    throw changedMeanwhile(vm);
+  if (isNew) {
     const replaces = refuseTaken(deps, parsed, node, others);
     const policies = { prio: prio ?? 0, wanted: wanted ?? ("running" as const), ...restored };
     const firstNode = request.anywhere === true ? undefined : node;

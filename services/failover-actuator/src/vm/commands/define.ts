@@ -1,4 +1,4 @@
-import { type FirmwareContent, printable } from "@quorate/contracts";
+import { type DesiredVm, type FirmwareContent, printable } from "@quorate/contracts";
 import { coalesced, poll, serialQueue } from "@quorate/contracts/jobs";
 import { desiredOf } from "@quorate/core-vm";
 import { type Hypervisor, ownUserWarnings } from "@quorate/host";
@@ -36,6 +36,8 @@ export type DefineDeps = StageDeps &
 interface DefineRequest extends DefinitionCommand {
   readonly running?: boolean | undefined;
   readonly firmware?: readonly FirmwareContent[] | undefined;
+  /** Called with the entry and the definition that a quorum has stored. */
+  readonly committed?: (entry: DesiredVm, xml: string) => void;
 }
 
 /**
@@ -96,6 +98,7 @@ export class Definer {
       if (isShared && request.running !== true) {
         const submission = { request, staged: first, stageAgain: stage, hasAutostart, replica };
         const { entry, staged } = await this.#batches.commit(submission);
+        request.committed?.(entry, staged.xml);
         return { ...answerFor(staged), recorded: await confirmation(deps, entry), changes };
       }
       const { known, isNew } = await this.#commitLocally(request, context, () =>

@@ -21,6 +21,7 @@ export interface HostDeps {
   readonly storages: ProblemSource;
   readonly storage: ProblemSource;
   readonly firmware: ProblemSource;
+  readonly domains: ProblemSource;
   readonly replicated: { readonly drbdWatch: ProblemSource };
 }
 
@@ -33,6 +34,7 @@ export function describeHost(deps: HostDeps) {
       ...watchdogProblems(deps),
       ...deps.storages.problems,
       ...deps.firmware.problems,
+      ...deps.domains.problems,
       ...deps.portals.problems(),
       ...runningProblems(deps),
       ...deps.running.portProblems,

@@ -28,6 +28,7 @@ interface Command {
   readonly prio: number | null;
   readonly move: VmRecord["move"] | null;
   readonly relocateAfterMs?: VmRecord["relocateAfterMs"];
+  readonly firstNode?: VmRecord["firstNode"];
   readonly by?: Issuer | undefined;
 }
 
@@ -36,12 +37,13 @@ interface Command {
  * Without the cluster's records, this works only on the VM's own host.
  */
 export async function acceptCommand(deps: CommandDeps, vm: VmId, command: Command) {
-  const { wanted, prio, move, relocateAfterMs, by = null } = command;
+  const { wanted, prio, move, relocateAfterMs, firstNode, by = null } = command;
   const settings = {
     ...(wanted === null ? {} : { wanted }),
     ...(prio === null ? {} : { prio }),
     ...(move === null ? {} : { move }),
     ...(relocateAfterMs === undefined ? {} : { relocateAfterMs }),
+    ...(firstNode === undefined ? {} : { firstNode }),
   };
   if (!(await deps.records.prepare())) {
     const {

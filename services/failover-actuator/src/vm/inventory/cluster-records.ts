@@ -155,6 +155,15 @@ export class ClusterRecords {
     }
   }
 
+  catalogOf(uuid: string): string | null {
+    return this.#cache.catalogOf(uuid);
+  }
+
+  /** Like `commit`, for a VM's snapshots. */
+  async commitCatalog(basis: RecordsBasis, uuid: string, catalog: { digest: string; text: string }) {
+    return await this.#send(this.#cache.catalogCommitOf(basis, uuid, catalog));
+  }
+
   async #send(body: RecordsCommit): Promise<boolean> {
     const { bus } = this.#options;
     const master = this.#quorum.leader ?? bus.nodeId;

@@ -7,11 +7,12 @@ import {
   replicatedStorage,
 } from "@quorate/contracts";
 import type { StoredRecord } from "@quorate/core-vm";
-import { copyKeysOf, type DiskKeys, type GuardedVm } from "@quorate/host/resources";
+import { copyKeysOf, type DiskKeys, type GuardedVm, userKeyOf } from "@quorate/host/resources";
 
 export interface GuardView {
   readonly node: NodeId;
   readonly hosts: HostNames;
+  readonly followsTools?: boolean | undefined;
   /** Returns undefined while this host lacks the definition. */
   identityOf(digest: string): { readonly uuid: string; readonly diskKeys: DiskKeys } | undefined;
   readonly replications: Iterable<Replication>;
@@ -36,6 +37,7 @@ export function guardEntries(vms: readonly StoredRecord[], view: GuardView): Gua
       ...identities.flatMap((each) => each?.diskKeys.onAllHosts ?? []),
       ...identities.flatMap((each) => (isHere ? (each?.diskKeys.onItsHost ?? []) : [])),
       ...storages.flatMap((storage) => copies.get(storage) ?? []),
+      ...identities.flatMap((each) => (view.followsTools === true && each ? userKeyOf(each.uuid) : [])),
       ...(before?.diskKeys ?? []),
     ];
     return {

@@ -136,6 +136,7 @@ export class GuardWatch {
     const entries = [
       ...guardEntries(guarded, {
         node: vmLoop.host.config.node,
+        followsTools: vmLoop.host.config.followsTools,
         hosts: new HostNames(config().nodes),
         before,
         identityOf: (digest) => this.#identities.get(digest) ?? undefined,

@@ -21,6 +21,8 @@ export interface LeftoverWatchOptions {
   readonly inventory: Pick<Inventory, "find">;
   readonly definitions: Pick<Definitions, "read">;
   definition(digest: string, recordHolder: NodeId): Promise<string | null>;
+  /** If so, the definitions are in use, and `DomainWatch` removes those that are not. */
+  followsTools(): boolean;
   /** Called with the VMs that libvirt would refuse to start here. */
   refused(refusals: readonly HostRefusal[]): void;
   logFailure(error: unknown): void;
@@ -76,7 +78,7 @@ export class LeftoverWatch {
     const domains = vms.size === 0 ? [] : await this.#options.hypervisor.domains();
     const { own, refusals } = matchDomains(domains, vms.values());
     this.#options.refused(refusals);
-    this.#leftovers = own.length === 0 ? [] : await this.#describe(own);
+    this.#leftovers = own.length === 0 || this.#options.followsTools() ? [] : await this.#describe(own);
   }
 
   async #describe(domains: readonly ListedDomain[]): Promise<Leftover[]> {

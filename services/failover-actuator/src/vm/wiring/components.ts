@@ -4,6 +4,7 @@ import type { VmGate } from "@quorate/host";
 import type { RecordStore } from "../inventory/record-store.ts";
 import { type Basics, createBasics, type VmSubsystemOptions } from "./basics.ts";
 import { applyStorageSettings, createHostParts, type HostParts } from "./host.ts";
+import { createLibvirtToolParts, type LibvirtToolParts } from "./libvirt-tools.ts";
 import { createLoopParts, type LoopParts } from "./loop.ts";
 import { createRecordParts, type RecordParts } from "./records.ts";
 import { createReplicationParts, type ReplicationParts } from "./replication.ts";
@@ -17,7 +18,8 @@ export type VmComponents = Basics &
   RecordParts &
   ReplicationParts &
   PlacementChecks &
-  Watchers;
+  Watchers &
+  LibvirtToolParts;
 
 interface VmStart {
   readonly settings: VmsSettings;
@@ -47,7 +49,8 @@ export function createComponents(
   const replication = createReplicationParts(options, start, basics, host, vmLoop, records);
   const checks = createPlacementChecks(options, start, basics, host, vmLoop, records);
   const watchers = createWatchers(options, basics, host, vmLoop, replication, checks);
-  const components = { ...basics, ...host, ...loop, ...records, ...replication, ...checks, ...watchers };
+  const parts = { ...basics, ...host, ...loop, ...records, ...replication, ...checks, ...watchers };
+  const components = { ...parts, ...createLibvirtToolParts(options, start, parts) };
   applyStorageSettings(host, start.settings);
   return components;
 }

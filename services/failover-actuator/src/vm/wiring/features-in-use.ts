@@ -1,6 +1,7 @@
 import type { FeatureInUse } from "@quorate/contracts";
 import { recordsInUse } from "../commands/records-in-use.ts";
 import { namesWithSpacesInUse } from "../compat/blank-names.ts";
+import { libvirtToolsInUse } from "../compat/libvirt-tools.ts";
 import { vmRulesInUse } from "../compat/vm-rules.ts";
 import { webServersInUse } from "../compat/web-servers.ts";
 import { firmwareInUse } from "../firmware/commands.ts";
@@ -20,6 +21,7 @@ export function featuresInUse(components: VmComponents): FeatureInUse[] {
     ...reservedLunsInUse(definitions.storageConfig),
     ...storageKindsInUse(inventory, definitions),
     ...vmRulesInUse(components.config().machines),
+    ...libvirtToolsInUse(components.config().machines),
     ...firmwareInUse(components.firmware, inventory),
   ];
 }

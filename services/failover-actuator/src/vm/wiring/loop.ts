@@ -7,6 +7,8 @@ import { UpgradeWatch } from "../compat/upgrade-watch.ts";
 import { executeVmStep, type VmDeps } from "../executor.ts";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { RecordReconciler } from "../inventory/record-reconciler.ts";
+import type { DomainWatch } from "../libvirt-tools/domain-watch.ts";
+import type { ToolStarts } from "../libvirt-tools/tool-starts.ts";
 import { VmLoopShell } from "../loop-shell.ts";
 import { publishVmMessage } from "../messages.ts";
 import type { OfferWatch } from "../offers/offer-watch.ts";
@@ -36,6 +38,8 @@ interface Later {
   readonly replicated: Pick<ReplicatedDisks, "switchOf" | "reported">;
   readonly firmware: FirmwareSync;
   readonly guard: GuardWatch;
+  readonly domains: DomainWatch;
+  readonly toolStarts: ToolStarts;
   readonly offers: Pick<OfferWatch, "own" | "starts">;
   readonly leftovers: Pick<LeftoverWatch, "reported">;
   readonly portals: Pick<PortalWatch, "reported">;
@@ -84,6 +88,7 @@ export function createLoopParts(
     applyStorageSettings(host, next);
     vmLoop.configure(withWatchdog(next));
     later().recordReconciler.review();
+    later().toolStarts.review();
   });
   return { vmLoop, inventory: vmLoop.inventory, shell, settingsWatch };
 }
@@ -107,6 +112,8 @@ function createStepDeps(
     pauses: new OwnPauses(context.runDir),
     firmware: () => later().firmware,
     guard: () => later().guard,
+    domains: () => later().domains,
+    toolStarts: () => later().toolStarts,
     diskSwitchOf: (vm) => later().replicated.switchOf(vm),
     likelyHolders: otherNodes,
     recordOf: (vm) => later().vmLoop.inventory.recordOf(vm),

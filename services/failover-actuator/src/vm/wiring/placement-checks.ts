@@ -73,6 +73,7 @@ export function createPlacementChecks(
     definitions,
     definition,
     vms: () => guard.vms,
+    followsTools: () => vmLoop.host.config.followsTools === true,
     refused: (refusals) => offers.own.setRefusals("leftovers", refusals),
     logFailure: (error) => logFailure(error, "libvirt's own definitions are not known"),
   });

@@ -30,6 +30,7 @@ export function subscribeComponents(
     records,
     desiredReconciler,
     replicated,
+    domains,
   }: VmComponents,
 ): BusSubscription[] {
   hypervisor.onChange((what) => {
@@ -38,6 +39,7 @@ export function subscribeComponents(
       vmLoop.toHost({ kind: "changed" });
       ruleset.recheckOutsiders();
       firmware.poll();
+      domains.review();
     }
     running.poll();
     unmanaged.poll();
@@ -58,6 +60,7 @@ export function subscribeComponents(
       portals.onReport(report);
       offers.onReport(report);
       images.onReport(report);
+      if (report.node === node) domains.review();
       firmware.onReport(report);
       replicated.copies.follow();
     }),

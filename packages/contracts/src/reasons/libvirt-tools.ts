@@ -1,0 +1,45 @@
+import type { DecisionTable } from "./table.ts";
+
+/** The decisions of `machines.libvirt_tools: follow`. */
+export const LIBVIRT_TOOL_DECISIONS = {
+  VM_RESTARTED_BY_TOOL: {
+    weight: "important",
+    rule: "A revert to a snapshot gives the VM a new process. That gets a new placement, on the same host if it may run there.",
+    otherwise: "Without a lease the new process would have been refused.",
+  },
+  VM_TOOL_START_REFUSED: {
+    weight: "notable",
+    rule: "A libvirt tool may start a VM only on the host that the master chooses, and only with the disks and NICs of its stored definition.",
+    otherwise: "libvirt would have started it.",
+  },
+  VM_EDIT_UNDONE: {
+    weight: "important",
+    rule: "An edit by a libvirt tool is checked and stored like `quorate vm define`. If that fails, the edit is kept in a file and libvirt gets the stored definition back.",
+    otherwise: "The edit would have held on every host.",
+  },
+  VM_EDIT_ENDS_FAILOVER: {
+    weight: "important",
+    rule: "An edit by a libvirt tool is stored even if a lease no longer fences the VM afterwards. The tool cannot show that warning.",
+    otherwise: "With only shared disks and bridged NICs, the VM would still fail over on its lease.",
+  },
+  VM_DOMAIN_RESTORED: {
+    weight: "important",
+    rule: "A managed VM is a persistent domain on its host, under its own name, without autostart or saved state.",
+    otherwise: "After `quorate vm forget` the domain would have been removed.",
+  },
+  VM_DOMAIN_REPLACED: {
+    weight: "notable",
+    rule: "A definition of a managed VM that Quorate did not write is kept in a file. It is then replaced on the VM's host, and removed on any other.",
+    otherwise: "With `libvirt_tools: ignore` it would have been left alone.",
+  },
+  VM_DOMAIN_OUTDATED: {
+    weight: "notable",
+    rule: "libvirt's definition and snapshots of a managed VM are compared with the cluster's after every change, until they agree.",
+    otherwise: "libvirt's tools would show what the next host gets in a failover.",
+  },
+  VM_SNAPSHOTS_STORED: {
+    weight: "detail",
+    rule: "A quorum stores libvirt's list of a VM's snapshots and checkpoints, and the VM's next host gets it.",
+    otherwise: "After a move they would be in the disk image, but libvirt would not list them.",
+  },
+} as const satisfies DecisionTable;

@@ -1,0 +1,43 @@
+/**
+ * A start by another libvirt tool, which waits in the start guard (ADR 77). It gets no right of its own: the VM is placed
+ * as for any start, and the step `start-copy` lets libvirt continue.
+ */
+import type { VmId } from "@quorate/contracts";
+import { samePlacement } from "../placement.ts";
+import { setGone } from "./observe.ts";
+import { instanceKey } from "./operations.ts";
+import { leaseVerdict, type VmContext, type VmHostState } from "./state.ts";
+
+/** How long a tool's start waits for its placement. libvirt lists no domain meanwhile. */
+export const TOOL_START_WAIT_US = 8_000_000;
+
+/** Says why this host takes no tool's start of the VM now, or returns null. */
+export function objectionToToolStart(state: VmHostState, vm: VmId, nowUs: number): string | null {
+  const { record = null, instance = null } = state.vms[vm] ?? {};
+  if (state.config.followsTools !== true || record === null || record.wanted === "undefined")
+    return "it does not belong to this host";
+  if (leaseVerdict(state, nowUs) !== "yes") return "this host has no quorum";
+  if (state.leaving !== null) return "this host is being stopped";
+  if (state.instancesSeenAtUs === null) return "Quorate is still starting on this host";
+  if (instance === null || instance.state === "ended" || instance.state === "starting") return null;
+  const isAtRest =
+    (instance.state === "running" || instance.state === "paused") &&
+    samePlacement(instance.placement, state.vms[vm]?.confirmed) &&
+    state.orders[vm]?.order.kind === "run" &&
+    state.operations[instanceKey(vm)] === undefined;
+  return isAtRest ? null : "it is being moved or stopped";
+}
+
+/** libvirt starts only a domain that has no process, so an instance that still counts as running has ended. */
+export function takeToolStart(context: VmContext, vm: VmId): void {
+  const { state, nowUs } = context;
+  const facts = state.vms[vm];
+  if (facts?.record == null || objectionToToolStart(state, vm, nowUs) !== null) return;
+  state.toolStartUntilUs = nowUs + TOOL_START_WAIT_US;
+  if (facts.instance?.state !== "running" && facts.instance?.state !== "paused") return;
+  facts.record = { ...facts.record, firstNode: state.config.node, revision: facts.record.revision + 1 };
+  facts.failure = null;
+  const message = `A libvirt tool has ended ${vm} and starts it again, as for a revert to a snapshot.`;
+  context.recordReason("VM_RESTARTED_BY_TOOL", message, { vm });
+  setGone(context, facts);
+}

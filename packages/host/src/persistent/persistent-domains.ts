@@ -1,0 +1,105 @@
+/** Writes libvirt's persistent definitions, and reads and writes its metadata of snapshots and checkpoints. */
+import {
+  type CatalogEntry,
+  KEEP_FIRMWARE_STATE,
+  quotedForShell,
+  type SnapshotCatalog,
+} from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
+import { parseDomainStates } from "../hypervisor/domain-states.ts";
+import { unanswered, virsh } from "../hypervisor/virsh.ts";
+import { withFile } from "../hypervisor/with-file.ts";
+import type { HostContext } from "../tools/host-context.ts";
+import { toolFailed } from "../tools/run-tool.ts";
+
+const TIMEOUT_MS = 30_000;
+const OUTPUT_LIMIT_BYTES = 33_554_432;
+/** How many entries one virsh prints. */
+const BATCH_SIZE = 100;
+/** A revert reads the guest's whole memory from its disk. */
+const START_WAIT = { everyMs: 50, limitMs: 1_800_000 };
+const DUMP_FLAGS = { snapshot: "--security-info", checkpoint: "--no-domain" };
+
+/** Its calls throw as documented on `Hypervisor`. */
+export class PersistentDomains {
+  readonly #context: HostContext;
+  readonly #uri: string;
+
+  constructor(context: HostContext, uri: string) {
+    this.#context = context;
+    this.#uri = uri;
+  }
+
+  /**
+   * Replaces the persistent definition, and leaves a running domain alone. libvirt has no compare-and-swap, so this returns
+   * what the domain had just before, which may be an edit, and what it has just after.
+   */
+  define(uuid: string, xml: string): Promise<{ before: string | undefined; after: string }> {
+    const dump = `dumpxml --inactive --security-info ${uuid}`;
+    return withFile(xml, async (path) => {
+      // Only the last command of a line decides virsh's exit code.
+      const before = await this.#virsh(`${dump}; define ${quotedForShell(path)}`);
+      return { before: before.trim() || undefined, after: (await this.#virsh(dump)).trim() };
+    });
+  }
+
+  /** Keeps the disks with their snapshots, the UEFI variables and the TPM state. A running domain runs on. */
+  async remove(uuid: string): Promise<void> {
+    const metadata = ["--managed-save", "--snapshots-metadata", "--checkpoints-metadata"];
+    await this.#virsh("undefine", uuid, ...metadata, ...KEEP_FIRMWARE_STATE);
+  }
+
+  async removeSavedState(uuid: string): Promise<void> {
+    await this.#virsh("managedsave-remove", uuid);
+  }
+
+  /** Waits for a start that another tool has begun, and returns whether the domain has a process then. */
+  async awaitStart(uuid: string): Promise<boolean> {
+    const found = await poll(async () => {
+      const states = parseDomainStates(await this.#virsh("domstats", "--state", uuid));
+      return states[0]?.process === "starting" ? null : states;
+    }, START_WAIT);
+    if (found === null) throw unanswered("start", START_WAIT.limitMs);
+    return found.length > 0;
+  }
+
+  async catalog(uuid: string): Promise<SnapshotCatalog> {
+    const snapshots = await this.#entries(uuid, "snapshot");
+    const entries = [...snapshots, ...(await this.#entries(uuid, "checkpoint"))];
+    if (snapshots.length === 0) return { entries, current: null };
+    // The first command fails if no snapshot is current.
+    const current = await this.#virsh(`snapshot-current ${uuid} --name; echo`);
+    return { entries, current: current.replace(/\n+$/, "") || null };
+  }
+
+  /** Changes only libvirt's metadata. */
+  async redefine(uuid: string, { kind, xml }: CatalogEntry, isCurrent: boolean): Promise<void> {
+    const flags = ["--redefine", ...(isCurrent ? ["--current"] : [])];
+    await withFile(xml, (path) => this.#virsh(`${kind}-create`, uuid, path, ...flags));
+  }
+
+  /** Changes only libvirt's metadata. */
+  async forget(uuid: string, { kind, name }: CatalogEntry): Promise<void> {
+    await this.#virsh(`${kind}-delete`, uuid, `--${kind}name`, name, "--metadata");
+  }
+
+  async #entries(uuid: string, kind: CatalogEntry["kind"]): Promise<CatalogEntry[]> {
+    const listed = await this.#virsh(`${kind}-list`, uuid, "--name", "--topological");
+    const names = listed.split("\n").filter((name) => name !== "");
+    const texts: string[] = [];
+    for (let at = 0; at < names.length; at += BATCH_SIZE) {
+      // virsh reads quotes as a shell does.
+      const dump = (name: string) =>
+        `${kind}-dumpxml ${uuid} ${DUMP_FLAGS[kind]} --${kind}name ${quotedForShell(name)}`;
+      const batch = names.slice(at, at + BATCH_SIZE);
+      const output = await this.#virsh(batch.map(dump).join("; "));
+      texts.push(...(output.match(/^<domain(snapshot|checkpoint)>[^]*?^<\/domain\1>$/gm) ?? []));
+    }
+    if (texts.length !== names.length) throw toolFailed("virsh", `not every ${kind} could be read`);
+    return names.map((name, index) => ({ kind, name, xml: texts[index] ?? "" }));
+  }
+
+  #virsh(...command: string[]): Promise<string> {
+    return virsh(this.#context, { uri: this.#uri, timeoutMs: TIMEOUT_MS }, command, OUTPUT_LIMIT_BYTES);
+  }
+}

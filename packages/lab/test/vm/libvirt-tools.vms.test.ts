@@ -1,0 +1,193 @@
+/** `libvirt_tools: follow`: a VM is managed with virsh alone, through moves and the loss of its host. */
+import { readFileSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { command } from "../../src/command.ts";
+import { DEFINITION_DIRECTORY, guestOf } from "../../src/guest/guests.ts";
+import { diskPath } from "../../src/guest/storage-host.ts";
+import { guestImageDirectory } from "../../src/host.ts";
+import { LIMIT_MS, ProductLab } from "../product-lab.ts";
+import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
+
+const POLL = { timeout: LIMIT_MS, interval: 500 };
+const EDITS = "/var/lib/quorate/machines/edits";
+const ODD_NAME = `-it's "a" <b>; é`;
+
+let product: ProductLab;
+let home = 2;
+let powered = [2, 4, 8];
+
+const on = (node: number, script: string) => product.shell(node, script).then((text) => text.trim());
+const said = (node: number, script: string) => on(node, `{ ${script}; } 2>&1 || true`);
+const other = () => (home === 4 ? 8 : 4);
+const stored = () => on(other(), "quorate vm dumpxml vm1");
+const log = () => on(home, "cat /var/lib/quorate/log/failover-actuator.log");
+const snapshots = () => said(home, "virsh -q snapshot-list vm1 --name --topological");
+const shown = async (): Promise<unknown> => JSON.parse(await on(other(), "quorate vm show vm1 --json"));
+
+async function definedOn(): Promise<number[]> {
+  const nodes = powered;
+  const names = await Promise.all(nodes.map((node) => said(node, "virsh -q list --all --persistent --name")));
+  return nodes.filter((_, index) => names[index] === "vm1");
+}
+
+/** The guest draws this name when it boots, and keeps it in its memory. */
+async function bootName(): Promise<string> {
+  let name = "";
+  const ask = async () => {
+    const { stdout } = await product.lab.exec("client", ["curl", "-sm", "2", guestOf(1).address]);
+    name = /"run":"(\w+)","number"/.exec(stdout)?.[1] ?? "";
+    return name;
+  };
+  await expect.poll(ask, POLL).not.toBe("");
+  return name;
+}
+
+/** An image on NBD cannot grow, and each snapshot holds the guest's memory. */
+async function formatAsQcow2(): Promise<void> {
+  const record = product.lab.record();
+  const [disk, empty] = [diskPath(record, guestOf(1)), join(guestImageDirectory(record), "empty.qcow2")];
+  await command(["qemu-img", "create", "-f", "qcow2", empty, "64M"]);
+  writeFileSync(disk, readFileSync(empty));
+  truncateSync(disk, 2 ** 30);
+  // qemu-nbd reads the size once. The storage host starts it again.
+  const server = parseInt(
+    readFileSync(`/proc/${record.storage?.init.pid}/task/${record.storage?.init.pid}/children`, "utf8"),
+    10,
+  );
+  process.kill(server);
+}
+
+describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { timeout: 300_000 }, () => {
+  let snapshotBoot = "";
+
+  beforeAll(async () => {
+    product = await ProductLab.up("libvirt-tools", { ...SIDE_BY_SIDE, guests: 1 });
+    await formatAsQcow2();
+    await product.converged();
+    await on(2, "quorate config set libvirt_tools=follow");
+    await on(2, `sed s/raw/qcow2/ ${DEFINITION_DIRECTORY}/vm1.xml | quorate vm define --stopped --node 2 -`);
+  });
+  afterAll(() => product.down());
+  beforeEach(({ onTestFailed }) => onTestFailed(async () => console.log((await log()).slice(-5000))));
+
+  it("shows a stopped VM on its host alone, and starts it there", async () => {
+    await expect.poll(definedOn, POLL).toEqual([2]);
+    await on(2, "virsh start vm1");
+    await bootName();
+    expect(await shown()).toMatchObject({ wanted: "running", state: "running", node: 2 });
+  });
+
+  it("stores edits, without the VM's own user and paths", async () => {
+    await on(2, "virsh setmaxmem vm1 104M --config && virsh setmem vm1 104M --config");
+    await on(2, "virt-xml vm1 --edit --metadata title=Shop");
+    await expect.poll(stored, POLL).toMatch(/Shop[^]*<currentMemory[^>]*>106496/);
+    expect(await stored()).not.toMatch(/seclabel|quorate-boot|"qv/);
+  });
+
+  it.each(["shutdown", "destroy"])("leaves it off after virsh %s", async (verb) => {
+    await on(2, `virsh ${verb} vm1`);
+    await expect.poll(shown, POLL).toMatchObject({ wanted: "stopped", state: "stopped" });
+    expect(await on(2, "virsh start vm1 && virsh dominfo vm1")).toMatch(/running[^]*106496 KiB/);
+    await bootName();
+  });
+
+  it("starts it right after virsh destroy, and restarts it after a signal", async () => {
+    await on(2, "virsh destroy vm1 && virsh start vm1");
+    const before = await bootName();
+    await on(2, 'kill "$(cat /run/libvirt/qemu/vm1.pid)"');
+    await expect.poll(bootName, POLL).not.toBe(before);
+  });
+
+  it("undoes what it cannot follow, and the VM runs on", async () => {
+    const before = await bootName();
+    await on(2, "virsh undefine vm1");
+    await expect.poll(definedOn, POLL).toEqual([2]);
+    await on(2, "virsh autostart vm1");
+    await expect.poll(() => on(2, "virsh -q list --autostart --name"), POLL).toBe("");
+    const oversized = `perl -pe 's|<title>|"<description>" . "x" x 300000 . "</description>$&"|e'`;
+    await on(2, `virsh dumpxml --inactive vm1 | ${oversized} > /tmp/big.xml && virsh define /tmp/big.xml`);
+    await expect.poll(() => said(2, "virsh dumpxml --inactive vm1 | grep -c xxxx"), POLL).toBe("0");
+    expect(await log()).toMatch(/was undone.*256 KiB/);
+    expect(await said(2, "quorate status --json")).toContain("VM_EDIT_UNDONE");
+    await on(2, `grep -q xxxx ${EDITS}/vm1.*.undone.xml && rm ${EDITS}/*`);
+    await expect.poll(() => said(2, "quorate status --json"), POLL).not.toContain("VM_EDIT_UNDONE");
+    expect(await bootName()).toBe(before);
+  });
+
+  it("reports an edit that ends failover", async () => {
+    await on(2, "truncate -s 1M /var/lib/local.raw && virsh attach-disk vm1 /var/lib/local.raw vdb --config");
+    await expect.poll(log, POLL).toMatch(/VM_EDIT_ENDS_FAILOVER.*local.raw/);
+    await on(2, "virsh detach-disk vm1 vdb --config");
+    await expect.poll(stored, POLL).not.toContain("local.raw");
+  });
+
+  it("refuses a clone that has the VM's user", async () => {
+    const clone = "/<uuid>/d; s/>vm1</>clone</; /<disk/,/<.disk>/d; /<interface/,/<.interface>/d";
+    await on(2, `virsh dumpxml --inactive vm1 | sed '${clone}' > /tmp/clone.xml`);
+    expect(await said(2, "virsh create /tmp/clone.xml")).toContain("has the user of vm1");
+  });
+
+  it("takes the definition and the snapshots along in a live migration", async () => {
+    snapshotBoot = await bootName();
+    await on(2, "virsh snapshot-create-as vm1 first");
+    await product.lab.exec(2, ["virsh", "snapshot-create-as", "vm1", "--name", ODD_NAME], LIMIT_MS);
+    await on(2, "quorate vm move vm1 4");
+    home = 4;
+    await expect.poll(definedOn, POLL).toEqual([4]);
+    await expect.poll(snapshots, POLL).toBe(`first\n${ODD_NAME}`);
+    await on(4, "virsh snapshot-delete vm1 --current");
+    await expect.poll(log, POLL).toContain("snapshots (1)");
+    expect(await bootName()).toBe(snapshotBoot);
+  });
+
+  it("has both on the next host after a power cut, and reverts there", async () => {
+    await product.lab.kill(4);
+    powered = [2, 8];
+    await expect.poll(definedOn, POLL).toHaveLength(1);
+    [home = 0] = await definedOn();
+    expect(await bootName()).not.toBe(snapshotBoot);
+    expect(await on(home, "virsh dominfo vm1")).toContain("106496 KiB");
+    await expect.poll(snapshots, POLL).toBe("first");
+    await on(home, "virsh snapshot-revert vm1 first");
+    expect(await bootName()).toBe(snapshotBoot);
+  });
+
+  it("drops the domain on the host that returns", async () => {
+    await product.lab.start(4);
+    powered = [2, 4, 8];
+    await product.converged();
+    await expect.poll(definedOn, POLL).toEqual([home]);
+    expect(await snapshots()).toBe("first");
+  });
+
+  it("lets no provisioning tool make a second VM on the old host", async () => {
+    // Terraform's provider and Ansible's module find no domain there, so they define one and start it.
+    for (const edit of ["/<uuid>/d", ""]) {
+      await on(4, `sed '${edit}' ${DEFINITION_DIRECTORY}/vm1.xml > /tmp/again.xml`);
+      expect(await said(4, "virsh 'define /tmp/again.xml; start vm1'")).toContain("quorate vm move vm1");
+      await said(4, "virsh undefine vm1");
+    }
+    expect(await bootName()).toBe(snapshotBoot);
+  });
+
+  it("takes neither an edit nor a stop from a host that is cut off", async () => {
+    const stale = home;
+    await product.lab.cut(stale);
+    await on(stale, "virsh desc vm1 --config --title Lost");
+    await expect.poll(() => on(stale, "virsh desc vm1 --config --title"), POLL).toBe("Shop");
+    await on(stale, `grep -q Lost ${EDITS}/vm1.*.undone.xml && rm ${EDITS}/* && virsh destroy vm1`);
+    expect(await said(stale, "virsh start vm1")).toContain("no quorum");
+    await product.lab.heal();
+    await expect.poll(definedOn, POLL).toEqual([expect.toSatisfy((node) => node !== stale)]);
+    [home = 0] = await definedOn();
+    await expect.poll(shown, POLL).toMatchObject({ wanted: "running", state: "running" });
+  });
+
+  it("leaves a transient domain with libvirt_tools: ignore", async () => {
+    const before = await bootName();
+    await on(home, "quorate config set libvirt_tools=ignore");
+    await expect.poll(definedOn, POLL).toEqual([]);
+    expect(await bootName()).toBe(before);
+  });
+});

@@ -1,0 +1,128 @@
+import { type NodeId, QuorateError, quotedForShell, type Reason, type VmRecord } from "@quorate/contracts";
+import { definitionSerial, desiredOf, type Inventory } from "@quorate/core-vm";
+import type { Hypervisor } from "@quorate/host";
+import { hasOwnUser, persistentDefinition, type PersistentDomains } from "@quorate/host/resources";
+import { changedMeanwhile } from "../commands/cluster-define.ts";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
+import type { Definitions } from "../inventory/definitions.ts";
+import type { Baselines } from "./baselines.ts";
+import type { Edits } from "./edits.ts";
+import type { SnapshotSync } from "./snapshot-sync.ts";
+import type { WantedDomain } from "./wanted-domains.ts";
+
+interface Deps {
+  readonly hypervisor: Pick<Hypervisor, "persistentXml" | "renamePersistent" | "setAutostart">;
+  readonly persistent: Pick<PersistentDomains, "define" | "remove" | "removeSavedState">;
+  readonly inventory: Pick<Inventory, "find">;
+  readonly records: Pick<ClusterRecords, "desired">;
+  readonly definitions: Pick<Definitions, "get">;
+  readonly baselines: Baselines;
+  readonly edits: Edits;
+  readonly snapshots: Pick<SnapshotSync, "store" | "expectLoss">;
+  otherNodes(): NodeId[];
+  logReason(reason: Reason): void;
+}
+
+/** Some tools change a domain by undefining it and defining it again. */
+const UNDEFINED_LIMIT_MS = 3000;
+
+/** Brings one persistent definition in line with its VM's record. Calls throw QuorateError. */
+export class DefinitionSync {
+  readonly #deps: Deps;
+  readonly #undefinedSinceMs = new Map<string, number>();
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** For a VM of this host. Returns false if it has to be repeated. */
+  async provide(domain: WantedDomain, record: VmRecord): Promise<boolean> {
+    const { hypervisor, persistent, edits } = this.#deps;
+    const { vm, uuid, listed } = domain;
+    if (listed !== undefined && listed.name !== vm) {
+      await hypervisor.renamePersistent(uuid, vm);
+      const command = `quorate vm rename ${quotedForShell(vm)} ${quotedForShell(listed.name)}`;
+      this.#noteRestored(vm, `was renamed in libvirt, which is undone. To rename it: ${command}`);
+      return false;
+    }
+    const xml = await this.#read(domain);
+    if (xml !== undefined) await edits.take(domain, record, xml);
+    else if (!(await this.#mayDefine(domain))) return false;
+    this.#undefinedSinceMs.delete(uuid);
+    await this.#write(domain, xml);
+    if (listed?.autostart === true) {
+      await hypervisor.setAutostart(vm, false);
+      this.#noteRestored(vm, "had libvirt's autostart, which is off again: Quorate starts it after a boot.");
+    }
+    // The VM boots from its disks, after which that memory would corrupt them.
+    if (listed?.hasSavedState === true && record.wanted === "running") {
+      await persistent.removeSavedState(uuid);
+      this.#noteRestored(vm, "had a saved state, which was removed: it boots from its disks.");
+    }
+    return true;
+  }
+
+  /** For a VM that has left this host, or that is no longer managed in this way. */
+  async remove(domain: WantedDomain): Promise<void> {
+    const { persistent, baselines, edits, snapshots } = this.#deps;
+    const { uuid, record } = domain;
+    const xml = await this.#read(domain);
+    // A forgotten VM may have been defined again by its administrator.
+    if (xml !== undefined && (record !== null || hasOwnUser(xml))) {
+      if (record !== null) await edits.take(domain, record, xml);
+      await snapshots.store(domain);
+      await persistent.remove(uuid);
+    }
+    await baselines.delete(uuid);
+    this.#undefinedSinceMs.delete(uuid);
+  }
+
+  async #read({ uuid, listed }: WantedDomain): Promise<string | undefined> {
+    if (listed?.persistent !== true) return undefined;
+    return (await this.#deps.hypervisor.persistentXml([uuid])).get(uuid);
+  }
+
+  async #mayDefine(domain: WantedDomain): Promise<boolean> {
+    const { baselines, snapshots } = this.#deps;
+    const { vm, uuid } = domain;
+    await snapshots.expectLoss(domain);
+    if (baselines.of(domain).xml === null) return true;
+    const sinceMs = this.#undefinedSinceMs.get(uuid) ?? performance.now();
+    this.#undefinedSinceMs.set(uuid, sinceMs);
+    if (performance.now() < sinceMs + UNDEFINED_LIMIT_MS) return false;
+    await baselines.update(domain, { xml: null });
+    const command = `quorate vm forget ${quotedForShell(vm)}`;
+    this.#noteRestored(vm, `was undefined in libvirt, but is still managed. To remove it: ${command}`);
+    return true;
+  }
+
+  /** `current` is the definition that libvirt has, whose edits have been taken. */
+  async #write(domain: WantedDomain, current: string | undefined): Promise<void> {
+    const { persistent, inventory, records, definitions, baselines, edits, otherNodes } = this.#deps;
+    const { vm, uuid } = domain;
+    const [baseline, desired] = [baselines.of(domain), desiredOf(records.desired, vm)];
+    const definition = inventory.find(vm)?.record.definition;
+    const serial = desired === undefined ? baseline.serial : definitionSerial(desired);
+    if (definition === undefined) return;
+    if (current !== undefined && definition === baseline.definition)
+      return await baselines.update(domain, { serial });
+    const { xml, parsed } = await definitions.get(definition, otherNodes());
+    // The VM has just got another UUID, under which it is defined next.
+    if (parsed.uuid !== uuid) return;
+    await baselines.update(domain, { xml: null });
+    const { before, after } = await persistent
+      .define(uuid, persistentDefinition(xml))
+      .catch(async (error: unknown) => {
+        const isRefused = error instanceof QuorateError && error.code !== "HYPERVISOR_DOWN";
+        if (isRefused) await baselines.update(domain, baseline);
+        throw error;
+      });
+    if (current !== undefined && before !== undefined && before !== current)
+      await edits.undo(domain, before, changedMeanwhile(vm).message);
+    await baselines.update(domain, { xml: after, definition, serial });
+  }
+
+  #noteRestored(vm: string, what: string): void {
+    this.#deps.logReason({ code: "VM_DOMAIN_RESTORED", message: `${vm} ${what}`, facts: { vm } });
+  }
+}

@@ -1,0 +1,185 @@
+import { type NodeId, printable, QuorateError, type Reason } from "@quorate/contracts";
+import { BackgroundJob, coalesced, serialQueue } from "@quorate/contracts/jobs";
+import { definitionSerial, desiredOf, type VmsLoop } from "@quorate/core-vm";
+import type { Hypervisor } from "@quorate/host";
+import { type DomainStamps, type ListedDomain, readDomainStamps } from "@quorate/host/resources";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
+import type { Definitions } from "../inventory/definitions.ts";
+import type { GuardWatch } from "../outside/guard-watch.ts";
+import type { Baselines } from "./baselines.ts";
+import type { DefinitionSync } from "./definition-sync.ts";
+import type { KeptDefinitions } from "./kept-definitions.ts";
+import type { SnapshotSync } from "./snapshot-sync.ts";
+import { type WantedDomain, wantedDomains } from "./wanted-domains.ts";
+
+interface Deps {
+  readonly vmLoop: Pick<VmsLoop, "host" | "cluster" | "inventory">;
+  readonly hypervisor: Pick<Hypervisor, "domains">;
+  readonly records: Pick<ClusterRecords, "basis" | "desired" | "catalogOf">;
+  readonly definitions: Pick<Definitions, "get">;
+  readonly guard: Pick<GuardWatch, "vms">;
+  readonly baselines: Baselines;
+  readonly kept: KeptDefinitions;
+  readonly definitionSync: DefinitionSync;
+  readonly snapshots: SnapshotSync;
+  /** Whether a tool's start or a switch to replicated disks is in progress. */
+  isBusy(vm: string): boolean;
+  otherNodes(): NodeId[];
+  logFailure(error: unknown, what: string): void;
+}
+
+interface Failure {
+  readonly vm: string;
+  readonly text: string;
+  readonly sinceMs: number;
+  readonly retryAtMs: number;
+}
+
+const POLL_MS = 1000;
+/** A failure that lasts this long is a problem, and is then retried only this often. */
+const LASTING_MS = 15_000;
+
+/** Finds the persistent domains that have changed, or whose records have, and has them reconciled (ADR 77). */
+export class DomainWatch {
+  readonly #deps: Deps;
+  /** Resolves when a pass that began after the call has ended. It never rejects. */
+  readonly pass = coalesced(() => this.#pass().catch((error: unknown) => this.#logUnexpected(error)));
+  readonly #job = new BackgroundJob(this.pass, { everyMs: POLL_MS });
+  readonly #enqueue = serialQueue();
+  /** What the last complete pass saw. */
+  #seen: readonly unknown[] = [];
+  #listed: { stamp: string; domains: ListedDomain[] } | undefined;
+  /** What each domain's definition and catalog were last reconciled with, by UUID. */
+  readonly #done = new Map<string, { definition?: string; catalog?: string }>();
+  readonly #failures = new Map<string, Failure>();
+  #isRunning = false;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  get problems(): Reason[] {
+    const lasting = [...this.#failures.values()].filter(
+      ({ sinceMs }) => performance.now() > sinceMs + LASTING_MS,
+    );
+    const outdated = lasting.map(
+      ({ vm, text }): Reason => ({
+        code: "VM_DOMAIN_OUTDATED",
+        message: `libvirt's definition or snapshots of ${vm} differ from the cluster's. ${text}`,
+        facts: { subject: `domain/${vm}`, vm },
+      }),
+    );
+    return [...this.#deps.kept.problems, ...outdated];
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    void this.#deps.kept.refresh();
+    this.#job.run();
+  }
+
+  review(): void {
+    if (this.#isRunning) this.#job.run();
+  }
+
+  /** It does not wait for libvirt, because a successor may be waiting to renew the gates. */
+  close(): void {
+    this.#isRunning = false;
+    void this.#job.close();
+  }
+
+  /** Throws QuorateError if the VM's snapshots or checkpoints would not arrive with it. */
+  async prepareMigration(vm: string): Promise<void> {
+    const { vmLoop, guard, baselines, snapshots } = this.#deps;
+    const uuid = guard.vms.get(vm)?.uuid ?? "";
+    if (vmLoop.host.config.followsTools !== true || uuid === "") return;
+    if ((await readDomainStamps()).ofCatalog(vm) === "") return;
+    await baselines.load();
+    await this.#enqueue(() => snapshots.removeForMigration({ vm, uuid }));
+  }
+
+  async #pass(): Promise<void> {
+    const { vmLoop, hypervisor, records, guard, baselines, kept } = this.#deps;
+    await baselines.load();
+    if (kept.problems.length > 0) await kept.refresh();
+    const { node, followsTools = false, memoryMib } = vmLoop.host.config;
+    // A host has no capacity until its libvirt has answered.
+    if (!this.#isRunning || memoryMib === 0 || (!followsTools && baselines.all.size === 0)) return;
+    const stamps = await readDomainStamps();
+    if (this.#listed?.stamp !== stamps.all)
+      this.#listed = { stamp: stamps.all, domains: await hypervisor.domains() };
+    const all = vmLoop.inventory.all(vmLoop.cluster.replica);
+    const seen = [followsTools, stamps.all, all, guard.vms, records.basis, baselines.all.size];
+    if (seen.every((each, index) => each === this.#seen[index])) return;
+    const view = { node, followsTools, records: all, identities: guard.vms, baselines: baselines.all };
+    const wanted = wantedDomains({ ...view, domains: this.#listed.domains });
+    const uuids = new Set(wanted.map(({ uuid }) => uuid));
+    for (const map of [this.#done, this.#failures])
+      for (const uuid of map.keys()) if (!uuids.has(uuid)) map.delete(uuid);
+    let isComplete = true;
+    for (const domain of wanted)
+      if (!(await this.#enqueue(() => this.#attempt(domain, stamps)))) isComplete = false;
+    this.#seen = isComplete ? seen : [];
+  }
+
+  async #attempt(domain: WantedDomain, stamps: DomainStamps): Promise<boolean> {
+    const { vm, uuid } = domain;
+    const failure = this.#failures.get(uuid);
+    if (!this.#isRunning || this.#isInTransit(vm) || performance.now() < (failure?.retryAtMs ?? 0))
+      return false;
+    try {
+      const isDone = await this.#reconcile(domain, stamps);
+      this.#failures.delete(uuid);
+      return isDone;
+    } catch (error) {
+      const text = printable(
+        error instanceof QuorateError ? `${error.message} ${error.hint}`.trim() : String(error),
+      );
+      if (text !== failure?.text) this.#deps.logFailure(error, `libvirt's domain ${vm} is not up to date`);
+      const nowMs = performance.now();
+      const sinceMs = failure?.sinceMs ?? nowMs;
+      const retryAtMs = nowMs + (nowMs < sinceMs + LASTING_MS ? POLL_MS : LASTING_MS);
+      this.#failures.set(uuid, { vm, text, sinceMs, retryAtMs });
+      return false;
+    }
+  }
+
+  /** Returns false if it has to be repeated although nothing changes. */
+  async #reconcile(domain: WantedDomain, stamps: DomainStamps): Promise<boolean> {
+    const { vmLoop, records, definitions, definitionSync, snapshots, otherNodes } = this.#deps;
+    const { vm, uuid, record, listed } = domain;
+    if (record === null || !domain.isHere) {
+      this.#done.delete(uuid);
+      await definitionSync.remove(domain);
+      this.#listed = undefined;
+      return true;
+    }
+    const done = this.#done.get(uuid) ?? {};
+    this.#done.set(uuid, done);
+    const stored = [record.definition, record.wanted, definitionSerial(desiredOf(records.desired, vm))];
+    const definition = JSON.stringify([await stamps.ofDefinition(vm), listed, stored]);
+    if (definition !== done.definition) {
+      if (listed?.persistent !== true) this.#listed = undefined;
+      if (!(await definitionSync.provide(domain, record))) return false;
+      done.definition = definition;
+    }
+    const [stamp, digest] = [stamps.ofCatalog(vm), records.catalogOf(uuid)];
+    const catalog = [stamp, digest, record.storages, listed?.persistent].join();
+    if (catalog === done.catalog || (stamp === "" && digest === null)) return true;
+    if (vmLoop.host.vms[vm]?.instance?.state === "migrating" || this.#isInTransit(vm)) return false;
+    await snapshots.exchange(domain, (await definitions.get(record.definition, otherNodes())).xml);
+    done.catalog = catalog;
+    return true;
+  }
+
+  #isInTransit(vm: string): boolean {
+    const { instance = null, movedTo = null } = this.#deps.vmLoop.host.vms[vm] ?? {};
+    const isArriving = ["starting", "incoming", "incoming-complete"].includes(instance?.state ?? "");
+    return isArriving || movedTo !== null || this.#deps.isBusy(vm);
+  }
+
+  /** A libvirt that does not answer is reported elsewhere. */
+  #logUnexpected(error: unknown): void {
+    if (!(error instanceof QuorateError)) this.#deps.logFailure(error, "libvirt's domains are not known");
+  }
+}

@@ -1,0 +1,133 @@
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
+import {
+  CATALOG_LIMIT_BYTES,
+  type CatalogEntry,
+  isSameJson,
+  QuorateError,
+  type Reason,
+  type SnapshotCatalog,
+  SnapshotCatalogSchema,
+} from "@quorate/contracts";
+import type { Hypervisor } from "@quorate/host";
+import { type PersistentDomains, preparedSnapshot, resolveDefinition } from "@quorate/host/resources";
+import type { ClusterRecords } from "../inventory/cluster-records.ts";
+import { definitionDigest } from "../inventory/record-store.ts";
+import { type Baselines, NO_CATALOG } from "./baselines.ts";
+import { baselineOf, keyOf, mergeCatalogs } from "./merge-catalogs.ts";
+import type { WantedDomain } from "./wanted-domains.ts";
+
+interface Deps {
+  readonly hypervisor: Pick<Hypervisor, "resources">;
+  readonly persistent: Pick<PersistentDomains, "catalog" | "redefine" | "forget">;
+  readonly records: Pick<ClusterRecords, "prepare" | "basis" | "catalogOf" | "commitCatalog" | "definition">;
+  readonly baselines: Baselines;
+  logReason(reason: Reason): void;
+}
+
+type Domain = Pick<WantedDomain, "vm" | "uuid">;
+
+const EMPTY: SnapshotCatalog = { entries: [], current: null };
+
+/** Exchanges the metadata of snapshots and checkpoints between libvirt and the cluster records. Calls throw QuorateError. */
+export class SnapshotSync {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Commits what tools have changed here. Returns the catalog that libvirt has. */
+  async store(domain: Domain): Promise<SnapshotCatalog> {
+    const { persistent, records, baselines } = this.#deps;
+    const local = await persistent.catalog(domain.uuid);
+    const [before, catalog] = [baselines.of(domain).catalog, baselineOf(local)];
+    if (isSameJson(before, catalog)) return local;
+    await records.prepare();
+    const { basis } = records;
+    const stored = await this.#stored(domain);
+    const merged = mergeCatalogs(stored, before, local);
+    if (!isSameJson(merged, stored)) await this.#commit(domain, basis, merged);
+    await baselines.update(domain, { catalog });
+    return local;
+  }
+
+  /** Stores this host's changes, and gives libvirt the cluster's catalog. `definition` is the VM's stored one. */
+  async exchange(domain: Domain, definition: string): Promise<void> {
+    const { persistent, records, baselines } = this.#deps;
+    const local = await this.store(domain);
+    // A process that has not read the records yet must not take that for an empty catalog.
+    if (records.catalogOf(domain.uuid) === null) return;
+    const { entries, current } = await this.#stored(domain);
+    const wanted = new Set(entries.map(keyOf));
+    const known = new Map(local.entries.map((entry) => [keyOf(entry), entry.xml]));
+    const surplus = local.entries.filter((entry) => !wanted.has(keyOf(entry)));
+    for (const entry of surplus.toReversed()) await persistent.forget(domain.uuid, entry);
+    const written = new Set<string>();
+    for (const stored of entries) {
+      const entry = await this.#prepared(stored, definition);
+      const isCurrent = entry.kind === "snapshot" && entry.name === current;
+      if (known.get(keyOf(entry)) === entry.xml && (!isCurrent || local.current === current)) continue;
+      await persistent.redefine(domain.uuid, entry, isCurrent);
+      written.add(keyOf(entry));
+    }
+    if (written.size + surplus.length === 0) return;
+    // The next pass stores how libvirt prints these. Until then the baseline only has to show that they were here.
+    const untouched = local.entries.filter((entry) => wanted.has(keyOf(entry)) && !written.has(keyOf(entry)));
+    const now = [...untouched, ...entries.filter((entry) => written.has(keyOf(entry)))];
+    await baselines.update(domain, { catalog: baselineOf({ entries: now, current }) });
+  }
+
+  /** libvirt migrates no domain that has snapshots. The host that has the VM afterwards gets them back. */
+  async removeForMigration(domain: Domain): Promise<void> {
+    const { persistent, baselines } = this.#deps;
+    const { entries } = await this.store(domain);
+    const { snapshot = [], checkpoint = [] } = Object.groupBy(entries, ({ kind }) => kind);
+    if (snapshot.length === 0) return;
+    await baselines.update(domain, { catalog: baselineOf({ entries: checkpoint, current: null }) });
+    for (const entry of snapshot.toReversed()) await persistent.forget(domain.uuid, entry);
+  }
+
+  /** libvirt drops the metadata with the domain, which must not count as a deletion of the snapshots. */
+  async expectLoss(domain: Domain): Promise<void> {
+    await this.#deps.baselines.update(domain, { catalog: NO_CATALOG });
+  }
+
+  async #prepared(entry: CatalogEntry, definition: string): Promise<CatalogEntry> {
+    if (entry.kind !== "snapshot") return entry;
+    // Parsing blocks the event loop, which also renews the leases.
+    await yieldToEventLoop();
+    const resolve = (xml: string) => resolveDefinition(xml, "the snapshot", this.#deps.hypervisor.resources);
+    try {
+      return { ...entry, xml: await preparedSnapshot(entry.xml, definition, resolve) };
+    } catch (error) {
+      // It can still be listed and deleted. The start guard refuses a revert to it.
+      if (error instanceof QuorateError && error.code === "DEFINITION_BROKEN") return entry;
+      throw error;
+    }
+  }
+
+  async #stored({ uuid }: Domain): Promise<SnapshotCatalog> {
+    const { records } = this.#deps;
+    const digest = records.catalogOf(uuid);
+    if (digest === null) return EMPTY;
+    const text = await records.definition(digest);
+    if (text !== null) return SnapshotCatalogSchema.parse(JSON.parse(text));
+    throw new QuorateError("DEFINITION_MISSING", "Its list of snapshots could not be fetched.", "");
+  }
+
+  async #commit({ vm, uuid }: Domain, basis: ClusterRecords["basis"], catalog: SnapshotCatalog) {
+    const text = JSON.stringify(catalog);
+    const snapshots = catalog.entries.filter(({ kind }) => kind === "snapshot").length;
+    const checkpoints = catalog.entries.length - snapshots;
+    if (Buffer.byteLength(text) > CATALOG_LIMIT_BYTES)
+      throw new QuorateError(
+        "DEFINITION_BROKEN",
+        `The metadata of its ${snapshots} snapshots and ${checkpoints} checkpoints exceeds ${CATALOG_LIMIT_BYTES / 2 ** 20} MiB.`,
+        "Delete some of them.",
+      );
+    if (!(await this.#deps.records.commitCatalog(basis, uuid, { digest: definitionDigest(text), text })))
+      throw new QuorateError("MACHINE_BUSY", "Another host has changed its list of snapshots.", "");
+    const message = `The list of the snapshots (${snapshots}) and checkpoints (${checkpoints}) of ${vm} was stored.`;
+    this.#deps.logReason({ code: "VM_SNAPSHOTS_STORED", message, facts: { vm, snapshots, checkpoints } });
+  }
+}

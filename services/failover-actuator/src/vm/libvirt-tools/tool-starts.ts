@@ -1,0 +1,179 @@
+import {
+  type ClusterConfig,
+  HostNames,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  type Reason,
+} from "@quorate/contracts";
+import { poll } from "@quorate/contracts/jobs";
+import { objectionToToolStart, TOOL_START_WAIT_US, type VmsLoop } from "@quorate/core-vm";
+import type { Hypervisor, VmDefinition } from "@quorate/host";
+import {
+  persistentDefinition,
+  type PersistentDomains,
+  type StartGuard,
+  type StartRequest,
+  unpreparedPart,
+} from "@quorate/host/resources";
+import { monotonicUs } from "@quorate/runtime";
+import { hasGatedPorts } from "../gates/open-vswitch.ts";
+import type { Definitions } from "../inventory/definitions.ts";
+import { belongsTo } from "./wanted-domains.ts";
+
+interface Deps {
+  readonly vmLoop: Pick<VmsLoop, "host" | "inventory" | "toHost">;
+  readonly hypervisor: Pick<Hypervisor, "receive">;
+  readonly persistent: Pick<PersistentDomains, "awaitStart">;
+  readonly definitions: Pick<Definitions, "get">;
+  readonly startGuard: Pick<StartGuard, "serve">;
+  /** Commits that the VM should run, preferably here. Throws QuorateError. */
+  requestStart(vm: string): Promise<unknown>;
+  storeEdits(): Promise<void>;
+  config(): ClusterConfig;
+  otherNodes(): NodeId[];
+  logReason(reason: Reason): void;
+  logFailure(error: unknown, what: string): void;
+}
+
+const PLACEMENT_WAIT = { everyMs: 20, limitMs: TOOL_START_WAIT_US / 1000 };
+/** Once the VM is placed here, its storage may take this long. check.pl waits longer than both together. */
+const PREPARATION_WAIT = { everyMs: 20, limitMs: 60_000 };
+
+/**
+ * Turns another tool's start of a VM into a command, and holds it in the start guard until this host is ordered to start
+ * that VM (ADR 77). libvirt answers nothing about the domain meanwhile, and lists no domains.
+ */
+export class ToolStarts {
+  readonly #deps: Deps;
+  readonly #waiting = new Map<string, StartRequest>();
+  /** The VMs that Quorate is creating itself. */
+  readonly #creating = new Set<string>();
+  #serving: Promise<(() => void) | void> | undefined;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Begins to listen once the configuration asks for it. */
+  review(): void {
+    const { vmLoop, startGuard, logFailure } = this.#deps;
+    if (vmLoop.host.config.followsTools !== true) return;
+    this.#serving ??= startGuard
+      .serve((request) => void this.#take(request))
+      .catch((error: unknown) => logFailure(error, "libvirt's tools cannot start VMs"));
+  }
+
+  async close(): Promise<void> {
+    for (const request of this.#waiting.values())
+      this.#refuse(request, "Quorate is restarting on this host.");
+    (await this.#serving)?.();
+  }
+
+  isWaiting(vm: string): boolean {
+    return this.#waiting.has(vm);
+  }
+
+  /**
+   * Starts a VM for whose `prepared` XML everything is set up: by the tool that waits, if it may, or else by `create`.
+   * Returns which of them has started it. Throws QuorateError.
+   */
+  async start(parsed: VmDefinition, prepared: string, create: () => Promise<void>): Promise<"tool" | "own"> {
+    const { hypervisor, persistent } = this.#deps;
+    const { name: vm, uuid } = parsed;
+    this.#creating.add(vm);
+    try {
+      if (this.#waiting.has(vm)) await hypervisor.receive();
+      if (this.#allow(parsed, prepared) && (await persistent.awaitStart(uuid))) return "tool";
+      await create();
+      return "own";
+    } finally {
+      this.#creating.delete(vm);
+    }
+  }
+
+  #allow(parsed: VmDefinition, prepared: string): boolean {
+    const request = this.#waiting.get(parsed.name);
+    if (request === undefined) return false;
+    const obstacle = obstacleOf(request, parsed, prepared);
+    if (obstacle !== null) this.#refuse(request, startsItself(obstacle));
+    else if (this.#waiting.delete(request.vm)) request.allow();
+    return obstacle === null;
+  }
+
+  async #take(request: StartRequest): Promise<void> {
+    const { vmLoop, logFailure } = this.#deps;
+    const { vm } = request;
+    const { node, followsTools } = vmLoop.host.config;
+    const stored = followsTools === true ? vmLoop.inventory.find(vm) : undefined;
+    if (stored === undefined || !belongsTo(node, stored)) return request.refuse();
+    if (this.#creating.has(vm)) return request.refuse("it is being started already.");
+    this.#waiting.set(vm, request);
+    const objection = objectionToToolStart(vmLoop.host, vm, monotonicUs());
+    if (objection !== null) return this.#refuse(request, `${objection}. See: quorate status`);
+    vmLoop.toHost({ kind: "tool-start", vm });
+    try {
+      await this.#command(request, stored.record.definition);
+      this.#refuse(request, await this.#whyNotStarted(request));
+    } catch (error) {
+      logFailure(error, `a tool's start of ${vm} has failed`);
+      this.#refuse(request, error instanceof QuorateError ? `${error.message} ${error.hint}` : String(error));
+    }
+  }
+
+  async #command(request: StartRequest, definition: string): Promise<void> {
+    const { vmLoop, definitions, otherNodes, requestStart, storeEdits } = this.#deps;
+    const { xml, parsed } = await definitions.get(definition, otherNodes());
+    const obstacle = obstacleOf(request, parsed, persistentDefinition(xml));
+    if (obstacle !== null) {
+      this.#refuse(request, startsItself(obstacle));
+      // The cause may be an edit of a moment ago, with which the VM should start.
+      await storeEdits();
+    }
+    const { wanted, released } = vmLoop.inventory.find(request.vm)?.record ?? {};
+    // A command also ends the wait after a crash loop.
+    if (wanted === "stopped" || released !== null) await requestStart(request.vm);
+  }
+
+  /** Waits while this host may still start the VM. The text is of no use if it has. */
+  async #whyNotStarted(request: StartRequest): Promise<string> {
+    const { vmLoop, config } = this.#deps;
+    const { vm } = request;
+    const { node } = vmLoop.host.config;
+    const hostOf = () => vmLoop.inventory.find(vm)?.node ?? node;
+    const isOver = () => this.#waiting.get(vm) !== request || hostOf() !== node;
+    const isPreparing = () => vmLoop.host.vms[vm]?.instance?.state === "starting";
+    await poll(() => isOver() || isPreparing(), PLACEMENT_WAIT);
+    await poll(() => isOver() || !isPreparing(), PREPARATION_WAIT);
+    const what =
+      hostOf() === node
+        ? "it cannot start yet, and will boot as soon as it can"
+        : `it boots on ${new HostNames(config().nodes).of(hostOf())} instead`;
+    return `${what}. See: quorate vm show ${quotedForShell(vm)}`;
+  }
+
+  /** Does nothing if the request has been answered. */
+  #refuse(request: StartRequest, text: string): void {
+    const { vm } = request;
+    if (this.#waiting.get(vm) !== request) return;
+    this.#waiting.delete(vm);
+    request.refuse(text);
+    const message = `A libvirt tool's start of ${vm} was refused: ${text}`;
+    this.#deps.logReason({ code: "VM_TOOL_START_REFUSED", message, facts: { vm } });
+  }
+}
+
+function obstacleOf({ xml }: StartRequest, parsed: VmDefinition, prepared: string): string | null {
+  if (hasGatedPorts(parsed)) return "its Open vSwitch ports must be gated before the guest runs";
+  try {
+    const part = unpreparedPart(xml, prepared);
+    return part === null ? null : `it differs from its stored definition in ${part}`;
+  } catch (error) {
+    if (error instanceof QuorateError) return "libvirt's definition of it cannot be used";
+    throw error;
+  }
+}
+
+function startsItself(obstacle: string): string {
+  return `${obstacle}, so Quorate boots it itself in a moment.`;
+}
