@@ -72,6 +72,7 @@ export function addVms(program: Command, output: NamingOutput, setAction: SetAct
     )
     .argument("[name...]")
     .option("--all", "all VMs that Quorate does not manage yet")
+    .option("--node <node>", "adopt from this node: id, name or address (default: this host)")
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation");
   setAction(adopting, (options) => adoptVms(options, adopting.args, adopting.opts(), output));

@@ -25,7 +25,7 @@ import { failedEntry, type LeftVm, summaryOf } from "./adopt-outcome.ts";
 import { notesText } from "./definition-notes.ts";
 import { unmetNeeds } from "./unmet-needs.ts";
 import { retryTransient } from "../../retry.ts";
-import { DISCOVER_LIMIT_MS, withVms } from "./vms.ts";
+import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./vms.ts";
 import { moveVm } from "./move.ts";
 import { pendingText } from "./pending.ts";
 
@@ -34,6 +34,7 @@ type Domain = Discovery["domains"][number];
 
 export interface AdoptOptions {
   readonly all?: boolean;
+  readonly node?: string;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
 }
@@ -55,7 +56,7 @@ const SETTLE_LIMIT_MS = 20_000;
 const MOVE_LIMIT_MS = 600_000;
 
 /**
- * Adopts unmanaged VMs of this host's libvirt, one at a time. A running VM is live-migrated to another host, because
+ * Adopts unmanaged VMs of one host's libvirt, one at a time. A running VM is live-migrated to another host, because
  * its new QEMU process then runs as a dedicated user, which the gates match on. After an interruption the command can
  * be repeated: it continues from the state that it finds.
  */
@@ -72,7 +73,8 @@ export async function adoptVms(
   const print = (text: string) => {
     if (paths.json !== true) output.write(printable(text));
   };
-  return withVms(paths, async (bus, { nodeId }) => {
+  return withVms(paths, async (bus, here) => {
+    const nodeId = options.node === undefined ? here.nodeId : await nodeNamed(bus, here.nodeId, options.node);
     const steps = await planSteps(bus, nodeId, names);
     output.keep(steps.map(({ vm }) => vm));
     if (steps.length === 0) {
@@ -109,6 +111,7 @@ export async function adoptVms(
         print(`${entry.why}\n  what to do: ${entry.hint}\n`);
       }
     }
+    if (left.length > 0 && nodeId !== here.nodeId) print(`The commands above are for node ${nodeId}.\n`);
     const text = summaryOf(adopted.length, left);
     return {
       json: { node: nodeId, adopted, left },
