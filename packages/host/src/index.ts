@@ -85,4 +85,5 @@ export { createRealWatchdog } from "./watchdog/real-watchdog.ts";
 export type { HostContext } from "./tools/host-context.ts";
 export { createIpTool } from "./tools/ip-tool.ts";
 export { markOpenVswitchPorts } from "./definition/mark-ports.ts";
+export { type VncEndpoint, vncEndpoint } from "./screen/vnc-endpoint.ts";
 export { renameDefinition } from "./definition/rename-definition.ts";

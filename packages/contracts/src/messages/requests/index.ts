@@ -6,16 +6,18 @@ import { MEMBERSHIP_REQUESTS } from "./membership.ts";
 import { EVALUATOR_REQUESTS } from "./quorum-evaluator.ts";
 import { ACTUATOR_REQUESTS } from "./failover-actuator.ts";
 import { DISTRIBUTOR_REQUESTS } from "./config-distributor.ts";
+import { VM_SCREEN_REQUESTS } from "./vm-screens.ts";
 
 export { ConfigHistoryEntrySchema } from "./config-distributor.ts";
 export { FailureSchema } from "./verb.ts";
+export { SCREEN_CHUNK_BYTES, SCREEN_READ_WAIT_MS } from "./vm-screens.ts";
 export type { DefinitionChange } from "./vm-commands.ts";
 
 /** The verbs of each service. */
 export const REQUESTS = {
   membership: MEMBERSHIP_REQUESTS,
   "quorum-evaluator": EVALUATOR_REQUESTS,
-  "failover-actuator": ACTUATOR_REQUESTS,
+  "failover-actuator": { ...ACTUATOR_REQUESTS, ...VM_SCREEN_REQUESTS },
   "config-distributor": DISTRIBUTOR_REQUESTS,
   /** The journal is not on the bus, because it must work while the bus is down. */
   journal: {},

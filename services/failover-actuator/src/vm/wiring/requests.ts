@@ -18,6 +18,7 @@ import { serveOffers } from "../offers/serve-offers.ts";
 import { removeDefinition } from "../outside/remove-definition.ts";
 import { replicatedVms } from "../replication/describe-replications.ts";
 import { serveReplication } from "../replication/serve-replication.ts";
+import { serveScreens } from "../screen/serve-screens.ts";
 import { storageCatalog } from "../storage/describe-storages.ts";
 import { serveFenceTest } from "../storage/serve-fence-test.ts";
 import { serveVerification } from "../verification/serve-verification.ts";
@@ -46,6 +47,7 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     ...serveFenceTest(bus, components),
     ...serveReplication(bus, components),
     ...serveVerification(bus, components),
+    ...serveScreens(bus, components.hypervisor),
     ...serveFirmware(bus, components.firmware),
     bus.serve(service, "machine-discover", () => discover(components)),
     bus.serve(service, "machine-define", async (request) => {
