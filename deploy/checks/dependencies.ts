@@ -41,11 +41,12 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
     ...cores,
     ...["commander", "@bomb.sh/tab", "zod"],
   ],
-  "packages/console": [...own("contracts", "journal-file", "queries"), "preact", "@preact/"],
+  "packages/console": [...own("contracts", "journal-file", "queries"), "preact", "@preact/", "@novnc/novnc"],
   "packages/console-server": [
     ...own("contracts", "journal-file", "queries", "runtime"),
     "fastify",
     "fastify-type-provider-zod",
+    "ws",
     "zod",
   ],
   "packages/journal-file": [...own("contracts"), "zod"],

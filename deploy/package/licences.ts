@@ -17,7 +17,10 @@ function bundled(bundles: readonly string[]): Map<string, string> {
 
 /** Generates Debian's `copyright` file, with Quorate's notice and the licences of Node and all bundled packages. */
 export function copyright(bundles: readonly string[], node: string): string {
-  const parts = [...bundled(bundles)].map(([name, directory]) => ({ name, text: licenceIn(directory) }));
+  const parts = [...bundled(bundles)].map(([name, directory]) => ({
+    name,
+    text: name === "@novnc/novnc" ? noVncLicences(directory) : licenceIn(directory),
+  }));
   return [
     "Quorate, high availability for virtual-machine hosts.",
     "Copyright 2026 the maintainers of Quorate. All rights reserved.",
@@ -27,6 +30,18 @@ export function copyright(bundles: readonly string[], node: string): string {
     ...parts.map(({ name, text }) => `\n==== ${name} ====\n\n${text.trim()}`),
     `\n==== Node.js ====\n\n${licenceIn(node).trim()}`,
     "",
+  ].join("\n");
+}
+
+/** noVNC's licence file only refers to the texts, and the MPL asks that recipients be told where the source is. */
+function noVncLicences(directory: string): string {
+  const read = (file: string) => readFileSync(join(directory, file), "utf8");
+  const { name, version } = JSON.parse(read("package.json")) as { name: string; version: string };
+  const des = read("core/crypto/des.js");
+  return [
+    `novnc.js is built from the unchanged source at https://www.npmjs.com/package/${name}/v/${version}\n`,
+    ...["LICENSE.txt", "AUTHORS", "docs/LICENSE.MPL-2.0", "vendor/pako/LICENSE"].map(read),
+    des.slice(0, des.indexOf("*/") + 2),
   ].join("\n");
 }
 

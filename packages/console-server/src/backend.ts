@@ -4,6 +4,7 @@ import { AccessTokens } from "./access-tokens.ts";
 import { Commands } from "./commands.ts";
 import { ClusterPoller } from "./poller.ts";
 import { Queries } from "./queries.ts";
+import { Screens } from "./screen/screens.ts";
 import { Sessions } from "./sessions.ts";
 import { Streams } from "./streams.ts";
 
@@ -23,6 +24,7 @@ export interface Backend {
   commands: Commands;
   poller: ClusterPoller;
   queries: Queries;
+  screens: Screens;
   sessions: Sessions;
   streams: Streams;
   tokens: AccessTokens;
@@ -45,6 +47,7 @@ export function createBackend(deps: ConsoleDeps): Backend {
     commands: new Commands(deps),
     poller,
     queries: new Queries(deps, poller),
+    screens: new Screens(),
     sessions: new Sessions({ ...deps, tokens, cluster: where.clusterName }),
     streams: new Streams(poller, where),
     tokens,

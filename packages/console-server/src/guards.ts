@@ -5,10 +5,13 @@ import { failureJson, type Session } from "@quorate/queries";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { TokenRefused } from "./errors.ts";
 
-/** These headers forbid content from other origins, and inline scripts that a crafted name could inject. */
+/**
+ * These headers forbid content from other origins, and inline scripts that a crafted name could inject. noVNC draws
+ * JPEG tiles and the guest's pointer from `data:` images.
+ */
 export const SECURITY_HEADERS = {
   "content-security-policy":
-    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
   "cross-origin-resource-policy": "same-origin",
   "cross-origin-opener-policy": "same-origin",
   "referrer-policy": "no-referrer",
@@ -55,10 +58,25 @@ export async function requireReader(request: FastifyRequest): Promise<void> {
 }
 
 export async function requireOperator(request: FastifyRequest): Promise<void> {
+  assertOperator(request, "may only look, not change anything");
+}
+
+export async function requireScreenOperator(request: FastifyRequest): Promise<void> {
+  assertOperator(request, "is a viewer, and may not see a VM's screen");
+}
+
+/** Returns the caller's name if it is an operator, for a route that others may use too. */
+export function operatorOf(request: FastifyRequest): string | null {
+  const { sessions } = request.server.backend;
+  const caller = bearerOf(request) === null ? sessions.read(request.headers.cookie) : callerOf(request);
+  return caller?.role === "operator" ? caller.by : null;
+}
+
+function assertOperator(request: FastifyRequest, refusal: string): void {
   const { by, role } = callerOf(request);
   if (role === "operator") return;
   const hint = "A token with the role operator may: quorate token create NAME --role operator";
-  throw new QuorateError("LOGIN_REFUSED", `${by} may only look, not change anything.`, hint);
+  throw new QuorateError("LOGIN_REFUSED", `${by} ${refusal}.`, hint);
 }
 
 /** Identifies the caller by its bearer token if it sends one, or else by its session. Throws QuorateError LOGIN_REFUSED. */

@@ -5,6 +5,7 @@ import {
   downNode,
   type Drill,
   fetchStorageList,
+  fetchUnmanagedVms,
   fetchVmDetails,
   fetchVmHistory,
   findNode,
@@ -20,15 +21,18 @@ import {
   type VmList,
   type VmPlan,
   type NodeDirs,
+  openScreen,
   planWithout,
   previewOf,
   readVersions,
+  type RemoteScreen,
   runningConfiguration,
   type Status,
   type StorageList,
   type Tolerance,
   toleranceOf,
   unlessVmsOff,
+  type UnmanagedVms,
   type VersionLine,
   versionList,
   versionText,
@@ -39,11 +43,14 @@ import {
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import type { ClusterPoller } from "./poller.ts";
+import { sharedAnswer } from "./shared-answer.ts";
 
 /** The limit on rows is low because reading them blocks the journal's process. */
 const WHY_ROWS_LIMIT = 3000;
 const VERSIONS_LIMIT = 100;
 const DRILLS_LIMIT = 20;
+/** Every host reads all its domains for this list, so more open pages must not mean more requests. */
+const UNMANAGED_KEEP_MS = 10_000;
 
 /** The console's read-only queries. They return the same data as the commands' `--json`. */
 export class Queries {
@@ -94,6 +101,20 @@ export class Queries {
     const { nodeId } = locateNode(this.#paths);
     const bus = await this.#bus();
     return unlessVmsOff(bus, nodeId, () => fetchVmDetails(bus, nodeId, name));
+  }
+
+  readonly unmanagedVms = sharedAnswer(async (): Promise<UnmanagedVms> => {
+    const [{ nodes, node: own }, { hosts }] = await Promise.all([this.status(), this.vms()]);
+    // A dead host would hold up the list until its request times out.
+    const isUp = (node: NodeId) =>
+      node === own.id || nodes.some(({ id, isMember }) => id === node && isMember);
+    return fetchUnmanagedVms(await this.#bus(), hosts.map(({ node }) => node).filter(isUp));
+  }, UNMANAGED_KEEP_MS);
+
+  async screen(vm: string): Promise<RemoteScreen> {
+    const bus = await this.#bus();
+    // The poller closes a connection that nobody has asked it for in a while.
+    return unlessVmsOff(bus, bus.nodeId, () => openScreen(() => this.#bus(), vm));
   }
 
   vmHistory(name: string): Promise<VmHistory> {

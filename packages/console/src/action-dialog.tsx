@@ -114,6 +114,8 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
   const isTooLarge = new Blob([xml ?? ""]).size > DEFINITION_LIMIT_BYTES;
   const { answer, failure } = useAnswer<ActionPreview>(
     isFilled || xml !== undefined ? `actions?${queryOf(previewRequest)}` : null,
+    // An operator may get a more exact preview.
+    session.value?.role,
   );
   const hosts = hostNames.value.keeping([request["vm"] ?? ""]);
   // The dialog calls the host by its name, so that name is what confirms it.
@@ -143,6 +145,7 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
           definition may be.
         </p>
       )}
+      {isFilled && answer === null && failure === null && <p class="faint">Finding out what it would do …</p>}
       {failure !== null && <p>{failureLine(failure, hosts)}</p>}
       {answer !== null && <Preview preview={answer} hosts={hosts} />}
     </ActionForm>

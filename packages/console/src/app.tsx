@@ -12,18 +12,20 @@ import { hostNames } from "./hosts.ts";
 import { Links } from "./links.tsx";
 import { LoginForm } from "./login.tsx";
 import { at, pageLink } from "./route.ts";
+import { ScreenPage } from "./screen/page.tsx";
 import { isLoginNeeded, logout, session } from "./session.ts";
 import { Storages } from "./storages.tsx";
 import { Changes } from "./timeline/changes.tsx";
 import { Timeline } from "./timeline/timeline.tsx";
 import { VmPage } from "./vm/page.tsx";
 import { VmTable } from "./vm/table.tsx";
+import { Unmanaged } from "./vm/unmanaged.tsx";
 import { WhyDialog } from "./why.tsx";
 
 const OVERVIEW = { page: "", title: "Overview", View: Overview };
 const PAGES = [
   OVERVIEW,
-  { page: "vms", title: "VMs", View: VmTable },
+  { page: "vms", title: "VMs", View: Vms },
   { page: "storage", title: "Storage", View: Storages },
   { page: "links", title: "Links", View: Links },
   { page: "configuration", title: "Configuration", View: Configuration },
@@ -33,14 +35,16 @@ const SIGNS = { good: "", busy: "", off: "", warn: "! ", bad: "✕ ", unknown: "
 
 export function App() {
   const status = lastStatus.value;
-  const vm = at("page") === "vm" ? at("vm") : "";
-  const current = PAGES.find(({ page }) => page === (at("page") === "vm" ? "vms" : at("page"))) ?? OVERVIEW;
+  const VmView = at("page") === "screen" ? ScreenPage : VmPage;
+  const isOfVm = ["vm", "screen"].includes(at("page"));
+  const vm = isOfVm ? at("vm") : "";
+  const current = PAGES.find(({ page }) => page === (isOfVm ? "vms" : at("page"))) ?? OVERVIEW;
   const place = vm || current.title;
   useEffect(() => {
     document.title = status === null ? "Quorate" : `${SIGNS[toneOf(status)]}${place} – ${status.cluster}`;
   });
   useSearchKey();
-  useNewPage(`${current.page} ${vm}`);
+  useNewPage(`${at("page")} ${vm}`);
   const isLocked = isLoginNeeded.value && session.value === null;
   return (
     <>
@@ -69,7 +73,7 @@ export function App() {
       ) : (
         <main class={`is-${freshness.value}`}>
           {current !== OVERVIEW && <Banner status={status} />}
-          {vm === "" ? <current.View status={status} /> : <VmPage key={vm} vm={vm} status={status} />}
+          {vm === "" ? <current.View status={status} /> : <VmView key={vm} vm={vm} status={status} />}
         </main>
       )}
       <WhyDialog />
@@ -90,6 +94,15 @@ function Overview({ status }: { status: Status }) {
         </div>
         <Timeline status={status} />
       </div>
+    </>
+  );
+}
+
+function Vms({ status }: { status: Status }) {
+  return (
+    <>
+      <VmTable status={status} />
+      <Unmanaged />
     </>
   );
 }

@@ -38,7 +38,10 @@ const DEFINE: readonly Choice[] = [
   },
 ];
 
-/** `subject` is `node:4`, `vm:web`, `version:DIGEST`, `cluster` or `define`. Returns null if it does not exist. */
+/**
+ * `subject` is `node:4`, `vm:web`, `adopt:4:web`, `version:DIGEST`, `cluster` or `define`. Returns null if it does not
+ * exist.
+ */
 export function choicesFor(
   subject: string,
   status: Status,
@@ -48,6 +51,13 @@ export function choicesFor(
   const [kind = "", name = ""] = subject.split(/:(.*)/s);
   if (kind === "cluster") return { title: "Automatic failover", choices: forCluster(status) };
   if (kind === "define") return { title: "Add a VM", choices: DEFINE };
+  if (kind === "adopt") {
+    const [node = "", vm = ""] = name.split(/:(.*)/s);
+    return {
+      title: vm,
+      choices: [{ title: "Adopt it", action: { action: "vm.adopt", vm, node }, fields: [] }],
+    };
+  }
   if (kind === "version") {
     const choice = {
       title: "Restore this version",

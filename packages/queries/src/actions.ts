@@ -40,15 +40,28 @@ export const ActionSchema = z.discriminatedUnion("action", [
   z.strictObject({ action: z.literal("disarm"), for: Duration }),
   z.strictObject({ action: z.literal("arm") }),
   z.strictObject({ action: z.literal("config.restore"), digest: z.string().regex(/^[0-9a-f]{12,64}$/) }),
+  z.strictObject({
+    action: z.literal("vm.adopt"),
+    vm: Vm,
+    node: Node.describe("The host whose libvirt has it."),
+  }),
 ]);
 export type Action = z.infer<typeof ActionSchema>;
 
 /** The file in the command's working directory that holds an uploaded definition. */
 export const DEFINITION_FILE = "definition.xml";
 
+const named = (name: string, ...more: string[]) => [...(name.startsWith("-") ? ["--"] : []), name, ...more];
+
+export function adoptArguments(
+  { vm, node }: { vm: string; node: NodeId },
+  mode: "--yes" | "--dry-run",
+): string[] {
+  return ["vm", "adopt", "--node", String(node), mode, ...named(vm)];
+}
+
 /** Returns the arguments of the `quorate` command. A name that begins with a dash is preceded by `--`. */
 export function argumentsOf(action: Action): string[] {
-  const named = (name: string, ...more: string[]) => [...(name.startsWith("-") ? ["--"] : []), name, ...more];
   switch (action.action) {
     case "master.move":
       return ["master", "move", String(action.node)];
@@ -70,6 +83,8 @@ export function argumentsOf(action: Action): string[] {
       return ["vm", "policy", ...policyOptions(action), ...named(action.vm)];
     case "vm.define":
       return ["vm", "define", action.vm === undefined ? DEFINITION_FILE : `--domain=${action.vm}`];
+    case "vm.adopt":
+      return adoptArguments(action, "--yes");
     case "disarm":
       return ["disarm", "--for", action.for];
     case "arm":
@@ -157,6 +172,13 @@ function previewDetails(action: Action, inputs: PreviewInputs): PartialPreview {
       return {
         effects: [
           `${action.vm === undefined ? "The VM" : `${action.vm}, as this host's libvirt has it,`} is managed by Quorate and runs here. If it cannot fail over, the result says why.`,
+        ],
+        obstacles: [],
+      };
+    case "vm.adopt":
+      return {
+        effects: [
+          `Quorate manages ${action.vm} from now on. If it runs, it is live-migrated to another host.`,
         ],
         obstacles: [],
       };

@@ -3,6 +3,7 @@ export {
   type ActionPreview,
   ActionPreviewSchema,
   ActionSchema,
+  adoptArguments,
   argumentsOf,
   DEFINITION_FILE,
   offWarning,
@@ -146,3 +147,5 @@ export { migrationText } from "./vm/migration-text.ts";
 export { brokenGroups, groupWarnings } from "./vm/broken-groups.ts";
 export { healthText } from "./vm/health.ts";
 export { failbackText } from "./vm/failback-text.ts";
+export { openScreen, type RemoteScreen } from "./vm/screen.ts";
+export { fetchUnmanagedVms, type UnmanagedVms, UnmanagedVmsSchema } from "./vm/unmanaged.ts";

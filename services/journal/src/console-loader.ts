@@ -4,6 +4,7 @@ import { pathToFileURL } from "node:url";
 import type { Decision } from "@quorate/contracts";
 import type { FastifyInstance } from "fastify";
 import type { ConsoleDeps, ConsoleServer, ListenerKind } from "@quorate/console-server";
+import { routeWebSocketUpgrades } from "./websocket-upgrades.ts";
 
 /**
  * The console's entry point, relative to this file: in the bundle, and in a checkout that is not built. The bundle must
@@ -24,6 +25,7 @@ export class ConsoleLoader {
 
   /** Registers the console as the handler of every path that has no other route on the server. */
   mount(server: FastifyInstance, listener: ListenerKind): void {
+    routeWebSocketUpgrades(server);
     server.route({
       url: "/*",
       method: ["GET", "POST", "DELETE"],

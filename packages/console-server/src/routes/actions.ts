@@ -3,21 +3,25 @@ import { PassThrough } from "node:stream";
 import { EXIT_CODES, issuerOf } from "@quorate/contracts";
 import {
   type Action,
+  type ActionPreview,
   ActionPreviewSchema,
   ActionSchema,
+  adoptArguments,
   argumentsOf,
   quotedForShell,
 } from "@quorate/queries";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { FastifyPluginAsyncZod } from "fastify-type-provider-zod";
 import { z } from "zod";
-import { callerOf, requireOperator, requireSameOrigin } from "../guards.ts";
+import { adoptionPreview } from "../adoption-preview.ts";
+import { callerOf, operatorOf, requireOperator, requireSameOrigin } from "../guards.ts";
 import { refusal, REFUSALS, responses } from "./responses.ts";
 
 /** The streaming format, with one JSON object per line: the command's output, and at its end the exit code. */
 const NDJSON = "application/x-ndjson";
 const OutputLineSchema = z.union([z.object({ text: z.string() }), z.object({ exitCode: z.int() })]);
 
+const TOO_MANY = refusal("Too many requests at once; try again later.");
 const NamedActionSchema = ActionSchema.meta({ id: "Action", type: "object" });
 
 /** Previews and runs an operator's commands. */
@@ -29,9 +33,9 @@ export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
       operationId: "get-actions",
       summary: "what the action would do, and its command",
       querystring: NamedActionSchema,
-      response: responses(ActionPreviewSchema.meta({ id: "ActionPreview" })),
+      response: { ...responses(ActionPreviewSchema.meta({ id: "ActionPreview" })), 429: TOO_MANY },
     },
-    handler: ({ query }) => app.backend.queries.preview(query),
+    handler: (request) => previewAction(request.query, request),
   });
 
   app.route({
@@ -51,13 +55,26 @@ export const actionRoutes: FastifyPluginAsyncZod = async (app) => {
         ...REFUSALS,
         409: refusal("The command failed."),
         413: refusal("The body is too large."),
-        429: refusal("Too many requests at once; try again later."),
+        429: TOO_MANY,
       },
     },
     preValidation: [requireSameOrigin, requireOperator],
     handler: (request, reply) => runAction(request.body, request, reply),
   });
 };
+
+async function previewAction(action: Action, request: FastifyRequest): Promise<ActionPreview> {
+  const { commands, queries } = request.server.backend;
+  const preview = await queries.preview(action);
+  if (action.action !== "vm.adopt") return preview;
+  // Only the command can plan an adoption. Others than operators must not use up the few commands that may run.
+  const user = operatorOf(request);
+  if (user === null) return preview;
+  commands.assertBelowLimit();
+  const issuer = issuerOf({ user, host: hostname(), via: "console", command: preview.command });
+  const { stdout } = await commands.run(adoptArguments(action, "--dry-run"), issuer, "json");
+  return { ...preview, ...adoptionPreview(stdout) };
+}
 
 async function runAction(
   action: Action,

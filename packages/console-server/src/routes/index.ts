@@ -4,6 +4,7 @@ import { addSecurityHeaders, requireLoopbackHost, requireReader } from "../guard
 import { actionRoutes } from "./actions.ts";
 import { pageRoutes } from "./page.ts";
 import { queryRoutes } from "./queries.ts";
+import { screenRoutes } from "./screen.ts";
 import { sessionRoutes } from "./session.ts";
 import { streamRoutes } from "./stream.ts";
 
@@ -26,4 +27,5 @@ const guardedRoutes: FastifyPluginAsync = async (app) => {
   await app.register(queryRoutes);
   await app.register(actionRoutes);
   await app.register(streamRoutes);
+  await app.register(screenRoutes);
 };

@@ -9,6 +9,7 @@ const PAGE = "packages/console/dist";
 const FILES = new Map([
   ["/", { path: `${PAGE}/index.html`, type: "text/html; charset=utf-8" }],
   ["/console.js", { path: `${PAGE}/console.js`, type: "text/javascript; charset=utf-8" }],
+  ["/novnc.js", { path: `${PAGE}/novnc.js`, type: "text/javascript; charset=utf-8" }],
   ["/console.css", { path: `${PAGE}/console.css`, type: "text/css; charset=utf-8" }],
   ["/icon.svg", { path: `${PAGE}/icon.svg`, type: "image/svg+xml" }],
   ["/openapi.json", { path: "services/journal/dist/openapi.json", type: "application/json" }],

@@ -5,6 +5,7 @@ import {
   StatusSchema,
   StorageListSchema,
   ToleranceSchema,
+  UnmanagedVmsSchema,
   VersionLineSchema,
   VmDetailsSchema,
   VmHistorySchema,
@@ -42,6 +43,17 @@ export const queryRoutes: FastifyPluginAsyncZod = async (app) => {
     "/vms",
     described("get-vms", "quorate vm list --json", NoParameters, VmListSchema.meta({ id: "MachineList" })),
     () => app.backend.queries.vms(),
+  );
+
+  app.get(
+    "/vms/unmanaged",
+    described(
+      "get-unmanaged-vms",
+      "the domains of quorate vm discover, on all members",
+      NoParameters,
+      UnmanagedVmsSchema.meta({ id: "UnmanagedVms" }),
+    ),
+    () => app.backend.queries.unmanagedVms(),
   );
 
   app.get(

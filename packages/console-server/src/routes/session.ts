@@ -55,7 +55,10 @@ export const sessionRoutes: FastifyPluginAsyncZod = async (app) => {
       response: { 204: z.undefined().describe("The cookie is gone.") },
     },
     preValidation: requireSameOrigin,
-    handler: (_request, reply) =>
-      reply.code(204).header("set-cookie", withSecureFlag(app.backend.sessions.logout())).send(),
+    handler: ({ headers }, reply) => {
+      const session = app.backend.sessions.read(headers.cookie);
+      if (session !== null) app.backend.screens.onLogout(session);
+      return reply.code(204).header("set-cookie", withSecureFlag(app.backend.sessions.logout())).send();
+    },
   });
 };

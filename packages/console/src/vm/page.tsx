@@ -57,6 +57,9 @@ interface VmProps {
 function Actions({ line, status, hosts }: VmProps) {
   return (
     <div class="choices" role="group" aria-label="Actions">
+      <a class="button" href={pageLink("screen", { vm: line.vm })}>
+        Show its screen
+      </a>
       {choicesForVm(line, status, hosts).map(({ title }) => (
         <a key={title} class="button" href={linkTo({ do: `vm:${line.vm}`, choice: title })}>
           {title}

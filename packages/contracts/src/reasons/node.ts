@@ -79,6 +79,11 @@ export const JOURNAL_DECISIONS = {
     rule: "What somebody does in the console is a command on that node, and the journal names who gave it.",
     otherwise: "If nobody had given that command, nothing would have been changed.",
   },
+  CONSOLE_SCREEN: {
+    weight: "notable",
+    rule: "A VM's screen gives control of its guest, so only operators may open it, and the journal names each one.",
+    otherwise: "Without an operator's login or token, the screen would not have been opened.",
+  },
   INCIDENT_OPENED: {
     weight: "detail",
     rule: "A fault and all that comes with it are one incident, with one opening message.",

@@ -1,0 +1,19 @@
+import { describe, expect, it } from "vitest";
+import { adoptionPreview } from "../src/adoption-preview.ts";
+
+describe("the preview of an adoption", () => {
+  it.each([
+    [
+      JSON.stringify({
+        node: 4,
+        planned: [],
+        left: [{ vm: "web", why: "it is paused", hint: "Resume it." }],
+      }),
+      /paused.*node 4.*Resume/,
+    ],
+    [JSON.stringify({ error: { message: "There is no master.", hint: "Wait." } }), /no master.*Wait/],
+    ["", /without a plan/],
+  ])("promises nothing after the output '%s'", (stdout, why) => {
+    expect(adoptionPreview(stdout)).toEqual({ effects: [], obstacles: [expect.stringMatching(why)] });
+  });
+});
