@@ -5,7 +5,7 @@ import type { FastifyInstance } from "fastify";
 /** Routes a WebSocket's handshake like any request, so that it passes the same guards. Its handler may keep the socket. */
 export function routeWebSocketUpgrades(app: FastifyInstance): void {
   const sockets = new Set<Socket>();
-  // Other offers, such as h2c from `curl --http2`, stay ordinary requests with a body.
+  // Other offers, such as h2c from `curl --http2`, stay ordinary requests and keep their connection.
   const shouldUpgradeCallback = ({ method, headers }: IncomingMessage) =>
     method === "GET" && headers.upgrade?.toLowerCase() === "websocket";
   Object.assign(app.server, { shouldUpgradeCallback });

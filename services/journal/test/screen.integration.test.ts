@@ -112,7 +112,7 @@ describe("a VM's screen in the console", () => {
     const headers = { ...JSON_BODY, connection: "upgrade", upgrade: "h2c" };
     const asked = request(`${site.origin}/api/v1/session`, { method: "POST", headers });
     const [response] = await once(asked.end('{"secret":"viewer"}'), "response");
-    expect(response.statusCode).toBe(200);
+    expect([response.statusCode, response.headers.connection]).toEqual([200, "keep-alive"]);
   });
 });
 
