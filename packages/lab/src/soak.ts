@@ -20,7 +20,18 @@ import { type Release, RELEASES } from "./releases.ts";
 import { GUEST_COUNT } from "./soak/actions.ts";
 import { type Round, type RoundOptions, runRound } from "./soak/round.ts";
 import { shrink } from "./soak/shrink.ts";
-import { drawKinds, drawSteps, HEAL, pick, type Step, STEP_KINDS, type StepKind } from "./soak/steps.ts";
+import {
+  drawKinds,
+  drawMode,
+  drawSteps,
+  HEAL,
+  kindsOf,
+  pick,
+  type Step,
+  STEP_KINDS,
+  type StepKind,
+} from "./soak/steps.ts";
+import { TOOL_MODES, type ToolMode } from "./soak/world.ts";
 
 const options = new Command("soak")
   .description("a random administrator on real libvirt hosts, checked from outside after every step")
@@ -41,9 +52,15 @@ const options = new Command("soak")
     ),
   )
   .addOption(
+    new Option(
+      "--libvirt-tools <mode>",
+      "of the cluster (default: by each round's seed; ignore with --release)",
+    ).choices(TOOL_MODES),
+  )
+  .addOption(
     new Option("--storage <kinds...>", "storage faults in random order, with a VM on each of these kinds")
       .choices(BED_STORAGES.map(({ name }) => name))
-      .conflicts(["steps", "token", "settle", "shrinkMinutes", "without", "release"]),
+      .conflicts(["steps", "token", "settle", "shrinkMinutes", "without", "release", "libvirtTools"]),
   )
   .option("--lab <name>", "the lab's name", "soak")
   .parse()
@@ -56,6 +73,7 @@ const options = new Command("soak")
     shrinkMinutes: number;
     without?: StepKind[];
     release?: Release;
+    libvirtTools?: ToolMode;
     storage?: string[];
     lab: string;
   }>();
@@ -80,8 +98,11 @@ async function main(): Promise<number> {
     const storages = selectByName(options.storage, BED_STORAGES, "storage");
     return await runStorageSeries(storages, drawStorageFaults(options.seed ?? randomInt(1e9)));
   }
+  if (options.release !== undefined && options.libvirtTools === "follow") {
+    process.stderr.write(`error: release ${options.release} does not have libvirt_tools: follow\n`);
+    return EXIT_CODES.error;
+  }
   takeDownOnSignal(options.lab);
-  const allowed = STEP_KINDS.filter((kind) => options.without?.includes(kind) !== true);
   const hasTime = timer(options.minutes);
   const common = {
     lab: options.lab,
@@ -92,20 +113,28 @@ async function main(): Promise<number> {
   };
   const totals = { rounds: 0, failed: 0, actions: 0 };
   for (let seed = options.seed ?? randomInt(1e9); hasTime(); seed += 1) {
+    const libvirtTools = options.libvirtTools ?? (options.release === undefined ? drawMode(seed) : "ignore");
+    const allowed = kindsOf(libvirtTools).filter((kind) => options.without?.includes(kind) !== true);
+    const name = `--seed ${seed} --libvirt-tools ${libvirtTools}`;
     const kinds = drawKinds(seed, allowed);
-    common.log(`# seed ${seed}: ${kinds.join(" ")}`);
+    common.log(`# ${name}: ${kinds.join(" ")}`);
     const logs = join(ROOT, ".lab", "soak-evidence", String(seed));
     const steps = [...drawSteps(seed, options.steps, kinds), HEAL];
-    const round = await runRound(steps, { ...common, hasTime, onFailure: (lab) => keepLogs(lab, logs) });
+    const round = await runRound(steps, {
+      ...common,
+      libvirtTools,
+      hasTime,
+      onFailure: (lab) => keepLogs(lab, logs),
+    });
     totals.rounds += 1;
     totals.actions += round.commands.length;
     if (round.violations.length === 0) continue;
     totals.failed += 1;
     for (const violation of round.violations) common.log(violationLine(violation));
-    const { commands, violations } = await shortest(round, { ...common, hasTime: () => true });
+    const { commands, violations } = await shortest(round, { ...common, libvirtTools, hasTime: () => true });
     const found = violations.map(violationLine);
     const lines = [
-      `# FAILED: seed ${seed}; the hosts' logs are in ${logs}`,
+      `# FAILED: ${name}; the hosts' logs are in ${logs}`,
       `npx quorate-lab up --vms ${GUEST_COUNT} --token ${options.token}`,
       ...commands,
       ...found,

@@ -16,6 +16,7 @@ it.runIf(process.arch === "x64")(
     const { commands, violations } = await runRound([...drawSteps(897_353, STEPS), HEAL], {
       lab: testLabName("soak"),
       release: null,
+      libvirtTools: "ignore",
       tokenMs: 1000,
       settleMs: 90_000,
       hasTime: () => true,

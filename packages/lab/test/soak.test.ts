@@ -15,7 +15,15 @@ import { drawKinds, drawSteps, HEAL, STEP_KINDS } from "../src/soak/steps.ts";
 import type { HostView, ListedVm, Model, View } from "../src/soak/world.ts";
 import { GuestTally } from "../src/watch/guest-tally.ts";
 
-const MODEL: Model = { hosts: [2, 4, 8], tokenMs: 1000, fault: null, wanted: { vm2: "running" }, holds: [] };
+const MODEL: Model = {
+  hosts: [2, 4, 8],
+  tokenMs: 1000,
+  libvirtTools: "ignore",
+  memoryMib: {},
+  fault: null,
+  wanted: { vm2: "running" },
+  holds: [],
+};
 const VM2: ListedVm = { vm: "vm2", node: 4, state: "running", wanted: "running", prio: 0, blocked: null };
 
 /** vm2 runs on node 4, and every host says so. */
@@ -136,7 +144,7 @@ describe("the soak test's administrator", () => {
   it("takes every kind of step, the same for the same seed", () => {
     expect(drawSteps(7, 500)).toEqual(drawSteps(7, 500));
     expect(drawSteps(7, 20)).not.toEqual(drawSteps(8, 20));
-    expect(new Set(drawSteps(7, 500).map(({ kind }) => kind))).toEqual(new Set(STEP_KINDS));
+    expect(new Set(drawSteps(7, 500, STEP_KINDS).map(({ kind }) => kind))).toEqual(new Set(STEP_KINDS));
   });
 
   it("leaves other kinds out of each round, but never the healing", () => {

@@ -3,6 +3,7 @@ import { DEFINITION_DIRECTORY } from "../guest/guests.ts";
 import { byHandActions, DATA_GUEST, diskActions, diskEdit, remedyActions } from "./by-hand.ts";
 import { hangCommand, ruleCommands } from "./rule-commands.ts";
 import { pick, type Step, type StepKind } from "./steps.ts";
+import { toolEditActions, toolPowerActions, toolStop } from "./tool-actions.ts";
 import {
   type CommandAction,
   connectedHosts,
@@ -12,6 +13,7 @@ import {
   type ListedVm,
   listedVms,
   type Model,
+  onHost,
   type View,
   type Wanted,
 } from "./world.ts";
@@ -31,6 +33,8 @@ export type Action = { during?: Migration } & (
 export const BYSTANDER = "vm1";
 const GUESTS = ["vm2", "vm3"];
 export const GUEST_COUNT = DATA_GUEST.number;
+const GUEST_MIB = 96;
+const PLAIN_MIB = 16;
 /** Long enough for the host to be fenced. */
 const BLIP_TOKENS = 1.5;
 
@@ -49,6 +53,8 @@ const NEED_A_VM: readonly StepKind[] = [
   "hang",
   "virsh",
   "by-hand",
+  "tool-power",
+  "tool-edit",
 ];
 
 const MISTAKES = [
@@ -75,12 +81,18 @@ const CRASHES = [
 ];
 
 /** Each host begins with one VM; the bystander is on the last. */
-export function firstActions(hosts: readonly number[]): Action[] {
-  return [...GUESTS, BYSTANDER].map((vm, index) => {
+export function firstActions({ hosts, libvirtTools }: Model): Action[] {
+  const definitions = [...GUESTS, BYSTANDER].map((vm, index) => {
     const edit = vm === BYSTANDER ? "" : diskEdit(vm);
     const line = `sed '${edit}' ${DEFINITION_DIRECTORY}/${vm}.xml > /tmp/${vm}.xml && quorate vm define /tmp/${vm}.xml`;
-    return { kind: "command", host: pick(hosts, index), line, sets: { [vm]: "running" } };
+    return onHost(pick(hosts, index), line, {
+      sets: { [vm]: "running" },
+      stores: { vm, memoryMib: GUEST_MIB },
+    });
   });
+  // As a command, the mode is part of what a failed round prints.
+  const follow = onHost(pick(hosts, 0), "quorate config set libvirt_tools=follow", { mustSucceed: true });
+  return libvirtTools === "follow" ? [follow, ...definitions] : definitions;
 }
 
 /** None where the step makes no sense now, such as a second host failure. */
@@ -117,6 +129,7 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
     case "rename":
       return command(`quorate vm rename ${vm} ${otherName}`, {
         sets: { [vm]: null, [otherName]: "stopped" },
+        stores: { vm: otherName, memoryMib: model.memoryMib[vm] ?? GUEST_MIB },
       });
     case "move":
       return command(`quorate vm move ${vm} ${target}`, { affects: [guest] });
@@ -161,8 +174,8 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
       const pause: Hold = { kind: "pause", undo: `virsh resume ${vm}`, vm };
       return pick(
         [
-          command(`virsh destroy ${vm}`, { host: home, affects: [guest] }),
-          command(`virsh shutdown ${vm}`, { host: home, affects: [guest] }),
+          [toolStop("destroy", vm, home, model)],
+          [toolStop("shutdown", vm, home, model)],
           command(`virsh suspend ${vm}`, { host: home, affects: [guest], begins: pause }),
           command(`virsh save ${vm} /tmp/saved; rm -f /tmp/saved`, { host: home, affects: [guest] }),
           command(`virsh create ${DEFINITION_DIRECTORY}/${guest}.xml`),
@@ -170,6 +183,10 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
         step.variant,
       );
     }
+    case "tool-power":
+      return listed === undefined ? [] : toolPowerActions(step, model, view, listed);
+    case "tool-edit":
+      return listed === undefined ? [] : toolEditActions(step, model, view, listed);
     case "disk":
       return diskActions(step, model, view);
     case "by-hand":
@@ -249,7 +266,11 @@ function defining(step: Step, host: number, guest: string, model: Model): Action
   const define = `quorate vm define ${isStopped ? "--stopped " : ""}`;
   const line = `sed '${diskEdit(guest)};${edit}' ${original} > /tmp/${vm}.xml && ${define}/tmp/${vm}.xml`;
   const sets = { [vm]: isStopped ? "stopped" : (model.wanted[vm] ?? "running") } as const;
-  return { kind: "command", host, line, affects: isStopped ? [guest] : [], sets };
+  return onHost(host, line, {
+    affects: isStopped ? [guest] : [],
+    sets,
+    stores: { vm, memoryMib: GUEST_MIB },
+  });
 }
 
 /** A host may have a VM of libvirt's own, without disks, which the administrator starts, ends and hands over. */
@@ -257,14 +278,22 @@ function unmanaged(step: Step, host: number, model: Model, view: View): Action {
   const vm = `plain${host}`;
   const command = (line: string, sets = {}): Action => ({ kind: "command", host, line, sets });
   if (vm in model.wanted) return command(`quorate vm forget ${vm}`, { [vm]: null });
-  const xml = `<domain type="qemu"><name>${vm}</name><memory unit="MiB">16</memory><os><type>hvm</type></os></domain>`;
+  const xml = `<domain type="qemu"><name>${vm}</name><memory unit="MiB">${PLAIN_MIB}</memory><os><type>hvm</type></os></domain>`;
   const start = `echo '${xml}' > /tmp/${vm}.xml; virsh define /tmp/${vm}.xml; virsh start ${vm}`;
-  if (step.variant % 4 === 0) return command(`quorate vm define --domain ${vm}`, { [vm]: "running" });
+  if (step.variant % 4 === 0)
+    return onHost(host, `quorate vm define --domain ${vm}`, {
+      sets: { [vm]: "running" },
+      stores: { vm, memoryMib: PLAIN_MIB },
+    });
   const isRunning = view.hosts.some(({ id, domains }) => id === host && vm in domains);
   return command(isRunning ? `virsh destroy ${vm}` : start);
 }
 
-/** `isDone`: a command ended with 0. */
+export function hasSucceeded(action: Action, code: number, stderr: string): boolean {
+  return code === 0 || (action.kind === "command" && action.doneDespite?.test(stderr) === true);
+}
+
+/** `isDone`: a command has succeeded. */
 export function modelAfter(model: Model, action: Action, isDone: boolean): Model {
   if (action.kind === "blip" || action.kind === "blackout") return model;
   if (action.kind === "heal") return { ...model, fault: null };
@@ -273,7 +302,14 @@ export function modelAfter(model: Model, action: Action, isDone: boolean): Model
   if (!isDone) return { ...model, holds };
   const entries = Object.entries({ ...model.wanted, ...action.sets });
   const wanted = Object.fromEntries(entries.filter((entry): entry is [string, Wanted] => entry[1] !== null));
-  return { ...model, wanted, holds: action.begins === undefined ? holds : [...holds, action.begins] };
+  const { stores } = action;
+  const memoryMib = { ...model.memoryMib, ...(stores && { [stores.vm]: stores.memoryMib }) };
+  return {
+    ...model,
+    wanted,
+    memoryMib,
+    holds: action.begins === undefined ? holds : [...holds, action.begins],
+  };
 }
 
 /** As it is typed in the checkout, with a lab from `quorate-lab up`. */

@@ -1,6 +1,7 @@
 /** The soak test's `virsh` commands that move a disk between VMs, or edit, define and start domains beside Quorate. Pure. */
 import { DEFINITION_DIRECTORY, guestOf as labGuest, STORAGE_ADDRESS } from "../guest/guests.ts";
 import { pick, type Step } from "./steps.ts";
+import { toolStart, toolStop } from "./tool-actions.ts";
 import {
   type CommandAction,
   connectedHosts,
@@ -9,6 +10,7 @@ import {
   type ListedVm,
   listedVms,
   type Model,
+  onHost,
   type View,
 } from "./world.ts";
 
@@ -31,10 +33,6 @@ function running(guest: string, model: Model, view: View): (ListedVm & { node: n
   return connectedHosts(model).includes(found.node) ? { ...found, node: found.node } : undefined;
 }
 
-function onHost(host: number, line: string, rest: Partial<CommandAction> = {}): CommandAction {
-  return { kind: "command", host, line, ...rest };
-}
-
 /** The administrator never attaches the disk while a VM has it, so only Quorate can give it two writers. */
 export function diskActions(step: Step, model: Model, view: View): CommandAction[] {
   const [owner, borrower] = [running(OWNER, model, view), running(BORROWER, model, view)];
@@ -46,8 +44,11 @@ export function diskActions(step: Step, model: Model, view: View): CommandAction
   const attach = (vm: string) =>
     `echo '${DATA_DISK}' > /tmp/data.xml && virsh attach-device ${vm} /tmp/data.xml`;
   if (hasDisk(BORROWER)) {
-    if (owner !== undefined && step.variant % 3 !== 0)
-      return [onHost(owner.node, `virsh destroy ${owner.vm}`, { affects: [OWNER] })];
+    if (owner !== undefined && step.variant % 3 !== 0) {
+      const destroy = toolStop("destroy", owner.vm, owner.node, model);
+      // In ignore mode Quorate tries to start it again by itself.
+      return model.libvirtTools === "follow" ? [destroy, toolStart(owner.vm, owner.node, model)] : [destroy];
+    }
     return borrower === undefined ? [] : [detach(borrower)];
   }
   // An instance on a failed host may still have the disk.
@@ -70,12 +71,29 @@ function pastGuard(vm: string, line: string): string {
 }
 
 /** Every start here must fail: the VM runs already, or the hook or the gate refuses it. */
-export function byHandActions(step: Step, model: Model, { vm, node, state }: ListedVm): CommandAction[] {
+export function byHandActions(
+  step: Step,
+  model: Model,
+  { vm, node, keeper, state }: ListedVm,
+): CommandAction[] {
   const host = pick(connectedHosts(model), step.host);
   const leftover = (at: number): Hold => ({ kind: "definition", undo: `virsh undefine ${vm}`, host: at });
   const define = `quorate vm dumpxml ${vm} > /tmp/by-hand.xml && virsh define /tmp/by-hand.xml`;
   const original = `${DEFINITION_DIRECTORY}/${guestOf(vm)}.xml`;
   const stray = `sed 's|<name>vm|<name>stray|;/<uuid>/d' ${original} > /tmp/stray.xml && virsh create /tmp/stray.xml`;
+  const strays = [
+    [onHost(host, stray)],
+    [onHost(host, pastGuard((guestOf(vm) ?? "").replace("vm", "stray"), stray))],
+  ];
+  if (model.libvirtTools === "follow") {
+    // On the VM's own host these would be an edit and a start. Elsewhere the domain is soon removed, hence one line.
+    const away = pick(
+      connectedHosts(model).filter((id) => id !== keeper),
+      step.host,
+    );
+    const uses = [`virsh start ${vm}`, pastGuard(vm, `virsh start ${vm}`), `virsh autostart ${vm}`];
+    return pick([...uses.map((use) => [onHost(away, `${define} && ${use}`)]), ...strays], step.variant);
+  }
   const home = state === "running" ? connectedHosts(model).find((id) => id === node) : undefined;
   const edit = `EDITOR='sed -i s/98304/131072/' virsh edit ${vm}`;
   const defined = (line = define) => onHost(host, line, { begins: leftover(host) });
@@ -85,8 +103,7 @@ export function byHandActions(step: Step, model: Model, { vm, node, state }: Lis
       [defined(), onHost(host, `virsh start ${vm}`)],
       [defined(), onHost(host, pastGuard(vm, `virsh start ${vm}`))],
       [defined(`${define} && virsh autostart ${vm}`)],
-      [onHost(host, stray)],
-      [onHost(host, pastGuard((guestOf(vm) ?? "").replace("vm", "stray"), stray))],
+      ...strays,
     ],
     step.variant,
   );

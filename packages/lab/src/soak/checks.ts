@@ -17,6 +17,9 @@ export type Violation = {
     | "lost-command"
     | "not-as-wanted"
     | "refused-but-changed"
+    | "wrongly-refused"
+    | "wrong-domain"
+    | "lost-edit"
     | "wrong-plan"
     | "stays-degraded"
     | "bystander"
@@ -155,9 +158,12 @@ export function forgetViolations(before: Model, after: Model, { hosts }: View): 
 /** Everything that a refused command must leave as it is, a line for each fact. */
 export function factsOf(model: Model, view: View): string[] {
   const hosts = view.hosts.filter(({ id }) => id !== model.fault?.host);
-  return hosts.flatMap(({ id, domains, vms, configVersion }) => [
+  return hosts.flatMap(({ id, domains, persistent = {}, vms, configVersion }) => [
     `node ${id} has configuration ${configVersion}`,
     ...Object.entries(domains).map(([vm, state]) => `libvirt on node ${id} has ${vm} ${state}`),
+    ...Object.entries(persistent).map(
+      ([vm, { memoryMib }]) => `node ${id} defines ${vm} with ${memoryMib} MiB`,
+    ),
     ...vms.map(({ blocked: _blocked, ...facts }) => `node ${id} lists ${JSON.stringify(facts)}`),
   ]);
 }

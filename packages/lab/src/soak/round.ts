@@ -11,7 +11,15 @@ import { quoratePlan } from "../plan.ts";
 import { waitUntil } from "../processes.ts";
 import { ask } from "../cluster/query.ts";
 import { type Release, withRelease } from "../releases.ts";
-import { type Action, actionsOf, commandLine, firstActions, GUEST_COUNT, modelAfter } from "./actions.ts";
+import {
+  type Action,
+  actionsOf,
+  commandLine,
+  firstActions,
+  GUEST_COUNT,
+  hasSucceeded,
+  modelAfter,
+} from "./actions.ts";
 import {
   type Bystander,
   bystanderViolations,
@@ -25,13 +33,15 @@ import {
   type Violation,
   writerViolations,
 } from "./checks.ts";
-import { observeHosts } from "./observe.ts";
-import type { Step } from "./steps.ts";
-import { connectedHosts, guestOf, listedVms, type Model, type View } from "./world.ts";
+import { observeHosts, storedMemory } from "./observe.ts";
+import { pick, type Step } from "./steps.ts";
+import { domainViolations, storedViolations, undoViolations } from "./tool-checks.ts";
+import { connectedHosts, guestOf, listedVms, type Model, type ToolMode, type View } from "./world.ts";
 
 export type RoundOptions = {
   lab: string;
   release: Release | null;
+  libvirtTools: ToolMode;
   tokenMs: number;
   /** How long the cluster may take to settle after an action. */
   settleMs: number;
@@ -99,7 +109,8 @@ class Administrator {
     this.#watchers = watchers;
     this.#options = options;
     const hosts = lab.record().hosts.map(({ id }) => id);
-    this.#model = { hosts, tokenMs: options.tokenMs, fault: null, wanted: {}, holds: [] };
+    const { tokenMs, libvirtTools } = options;
+    this.#model = { hosts, tokenMs, libvirtTools, fault: null, wanted: {}, memoryMib: {}, holds: [] };
     watchers.guests.listen(({ guest, run, atMs }) => this.#lastAnswers.set(guest, { run, atMs }));
   }
 
@@ -107,7 +118,7 @@ class Administrator {
     const round = this.#round;
     const disks = this.#watchers.observe();
     round.violations = await this.#settle(() => []);
-    await this.#carryOut(firstActions(this.#model.hosts));
+    await this.#carryOut(firstActions(this.#model));
     for (const step of steps) {
       if (round.violations.length > 0 || !this.#options.hasTime()) break;
       const actions = actionsOf(step, this.#model, this.#view);
@@ -141,15 +152,24 @@ class Administrator {
     if (during !== undefined) await this.#act({ kind: "command", ...during });
     const { code, stdout, stderr } = await this.#act(action);
     const isRefused = code !== 0 && action.kind === "command" && action.line.includes("quorate ");
-    this.#model = modelAfter(modelBefore, action, code === 0);
+    const isDone = hasSucceeded(action, code, stderr);
+    this.#model = modelAfter(modelBefore, action, isDone);
+    const done = isDone && action.kind === "command" ? action : undefined;
+    const more = (view: View) => [
+      ...forgetViolations(modelBefore, this.#model, view),
+      ...remedyViolations(action.kind === "command" ? action.clears : undefined, view),
+      ...(prediction === null ? [] : planViolations(prediction, this.#model, view)),
+      ...(done === undefined ? [] : undoViolations(done, view)),
+    ];
     const violations: Violation[] =
       code === TIMED_OUT
         ? [{ check: "hangs", message: `the command did not end: ${stdout}${stderr}` }]
-        : await this.#settle((view) => [
-            ...forgetViolations(modelBefore, this.#model, view),
-            ...remedyViolations(action.kind === "command" ? action.clears : undefined, view),
-            ...(prediction === null ? [] : planViolations(prediction, this.#model, view)),
-          ]);
+        : await this.#settle(more, (done?.stores ?? done?.undoneTo)?.vm);
+    if (!isDone && action.kind === "command" && action.mustSucceed === true)
+      violations.push({
+        check: "wrongly-refused",
+        message: `exit ${code}: ${stderr.trim().replaceAll("\n", " ")}`,
+      });
     if (isPredictable && prediction === null)
       violations.push({ check: "wrong-plan", message: "quorate plan --if gave no prediction" });
     if (isRefused && during === undefined)
@@ -160,7 +180,7 @@ class Administrator {
       const guest = guestOf(vm) ?? "";
       const run = runsBefore.get(guest)?.run;
       if (run === undefined || state !== "running" || guest === during?.guest) return [];
-      if (action.kind === "command" && code === 0 && action.affects?.includes(guest) === true) return [];
+      if (done?.affects?.includes(guest) === true) return [];
       if (node === this.#model.fault?.host || action.kind === "blackout") return [];
       return [{ guest, run, mayStall: action.kind === "blip" && node === action.host }];
     });
@@ -204,17 +224,34 @@ class Administrator {
     return await ask(this.#lab, typist, argv, PredictionSchema);
   }
 
+  /** Reading a stored definition starts Node, so only that of the `edited` VM is read, on a host that is not its own. */
+  async #observe(edited: string | undefined): Promise<View> {
+    const model = this.#model;
+    const hosts = await observeHosts(this.#lab, model.libvirtTools);
+    const recent = [...this.#lastAnswers].filter(([, { atMs }]) => Date.now() - atMs < ANSWER_IS_RECENT_MS);
+    const view = { hosts, answering: recent.map(([guest]) => guest) };
+    const listed = listedVms(model, view).find(({ vm }) => vm === edited);
+    if (listed === undefined || model.libvirtTools !== "follow") return view;
+    const others = connectedHosts(model).filter((id) => id !== listed.keeper);
+    const memoryMib = await storedMemory(this.#lab, pick(others, 0), listed.vm);
+    return { ...view, stored: { vm: listed.vm, memoryMib } };
+  }
+
   /** Polls until all is right and nothing has changed since the poll before. Answers with what is still wrong at the limit. */
-  async #settle(more: (view: View) => Violation[]): Promise<Violation[]> {
+  async #settle(more: (view: View) => Violation[], edited?: string): Promise<Violation[]> {
     let violations: Violation[] = [];
     let lastRight: string | null = null;
     let hadTwoWriters = false;
     const isSettled = async () => {
-      const hosts = await observeHosts(this.#lab);
-      const recent = [...this.#lastAnswers].filter(([, { atMs }]) => Date.now() - atMs < ANSWER_IS_RECENT_MS);
-      this.#view = { hosts, answering: recent.map(([guest]) => guest) };
+      this.#view = await this.#observe(edited);
       const writers = writerViolations(this.#model, this.#view);
-      violations = [...writers, ...stateViolations(this.#model, this.#view), ...more(this.#view)];
+      violations = [
+        ...writers,
+        ...stateViolations(this.#model, this.#view),
+        ...domainViolations(this.#model, this.#view),
+        ...storedViolations(this.#model, this.#view),
+        ...more(this.#view),
+      ];
       // Two writers are never right for a while. They must be seen twice only because the hosts are not asked at one instant.
       if (hadTwoWriters && writers.length > 0) return true;
       hadTwoWriters = writers.length > 0;

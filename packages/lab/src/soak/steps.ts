@@ -1,5 +1,6 @@
 /** The random choices of the soak test's administrator. Pure: a seed gives the same steps everywhere. */
 import { createHash } from "node:crypto";
+import { TOOL_MODES, type ToolMode } from "./world.ts";
 
 /** How often each kind is drawn, relative to the others. */
 const WEIGHTS = {
@@ -30,10 +31,21 @@ const WEIGHTS = {
   disk: 6,
   "by-hand": 4,
   blackout: 1,
+  "tool-power": 6,
+  "tool-edit": 9,
 } as const;
 
 export type StepKind = keyof typeof WEIGHTS;
 export const STEP_KINDS = Object.keys(WEIGHTS) as StepKind[];
+
+export function kindsOf(mode: ToolMode): StepKind[] {
+  return STEP_KINDS.filter((kind) => mode === "follow" || !kind.startsWith("tool-"));
+}
+
+/** It has a hash of its own, so a seed's steps are the same whether its mode is drawn or given. */
+export function drawMode(seed: number): ToolMode {
+  return pick(TOOL_MODES, createHash("sha256").update(`${seed} libvirt-tools`).digest().readUInt8());
+}
 
 /**
  * A step does not depend on the steps before it, so any of them can be left out when a sequence is shrunk. Its numbers
@@ -53,7 +65,11 @@ export function drawKinds(seed: number, allowed: readonly StepKind[]): StepKind[
   return allowed.filter((kind) => kind === "heal" || isDrawn(kind));
 }
 
-export function drawSteps(seed: number, count: number, kinds: readonly StepKind[] = STEP_KINDS): Step[] {
+export function drawSteps(
+  seed: number,
+  count: number,
+  kinds: readonly StepKind[] = kindsOf("ignore"),
+): Step[] {
   const weighted = kinds.flatMap((kind) => Array.from({ length: WEIGHTS[kind] }, () => kind));
   return Array.from({ length: count }, (_, index) => {
     const bytes = createHash("sha256").update(`${seed} ${index}`).digest();
