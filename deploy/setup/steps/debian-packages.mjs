@@ -133,6 +133,8 @@ export const debianTrees = [
     later: [
       ...["libatomic1", "nats-server", "systemd", "libvirt-daemon", "libvirt-daemon-system", "nftables"],
       "prometheus-node-exporter",
+      // The metapackage `cockpit` would also fetch NetworkManager, udisks and PackageKit, which it recommends.
+      ...["cockpit-ws", "cockpit-system", "cockpit-machines"],
     ],
   },
   {
