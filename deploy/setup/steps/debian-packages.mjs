@@ -157,5 +157,5 @@ export const hostImagePackages = [
   ...["apparmor", "libatomic1", "nats-server", "conntrack", "acl", "nfs4-acl-tools"],
   ...["nfs-common", "nfs-kernel-server", "drbd-utils", "e2fsprogs"],
   ...["open-iscsi", "multipath-tools", "lvm2", "sg3-utils", "targetcli-fb", "tgt"],
-  ...["docker.io", "docker-compose"],
+  ...["docker.io", "docker-compose", "virtnbdbackup"],
 ];

@@ -19,7 +19,7 @@ import type { DesiredVms, StoredRecord } from "./cluster/cluster-vms.ts";
 export type VmSettings = Omit<VmRecord, "placement" | "revision" | "released" | "started" | "applied">;
 
 /** The fields that a command can set without a new definition. */
-const POLICIES: ReadonlySet<string> = new Set(["wanted", "prio", "move", "relocateAfterMs"]);
+const POLICIES: ReadonlySet<string> = new Set(["wanted", "prio", "move", "relocateAfterMs", "hold"]);
 
 /** Returns the entry with that name. It checks for an own property, because a VM may be called `constructor`. */
 export function desiredOf(desired: DesiredVms, vm: VmId): DesiredVm | undefined {

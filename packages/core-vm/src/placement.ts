@@ -1,5 +1,5 @@
 /** Predicates for placements and records. Their schemas and their order are in `contracts`. */
-import type { PlacementName, VmRecord } from "@quorate/contracts";
+import type { NodeId, PlacementName, VmRecord } from "@quorate/contracts";
 
 export const FIRST_PLACEMENT: PlacementName = { term: 0, number: 0 };
 
@@ -45,6 +45,17 @@ export function shorterGuarantee(
 ): { watchdogUs?: number } {
   const watchdogUs = left === undefined || right === undefined ? (left ?? right) : Math.min(left, right);
   return watchdogUs === undefined ? {} : { watchdogUs };
+}
+
+/**
+ * Whether the owner should have an instance under this placement. An instance serves either the guest or one hold, and
+ * ends before another takes its place.
+ */
+export function wantsInstance(record: VmRecord, owner: NodeId, placement: PlacementName): boolean {
+  const { wanted, hold } = record;
+  const started = samePlacement(record.placement, placement) ? record.started : null;
+  if (started != null && started.hold !== hold?.id) return started.hold === undefined && wanted === "running";
+  return hold === undefined ? wanted === "running" : hold.node === owner && wanted === "stopped";
 }
 
 /** Whether an operator has ordered Quorate to forget the VM, and its owner has released it with nothing left. */

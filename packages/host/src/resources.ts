@@ -36,3 +36,5 @@ export {
 } from "./persistent/persistent-definition.ts";
 export { PersistentDomains } from "./persistent/persistent-domains.ts";
 export type { StartRequest } from "./start-guard/start-requests.ts";
+
+export { DiskHolds } from "./disk-holds/disk-holds.ts";

@@ -10,3 +10,5 @@ export const START_SERVICE_SCRIPT = read("managed-service/start-service.sh");
 export const KERNEL_FACTS_SCRIPT = read("offers/kernel-facts.sh");
 export const START_GUARD_HOOK = read("start-guard/hook.sh");
 export const START_GUARD_CHECK = read("start-guard/check.pl");
+export const ENTER_HOLD_SCRIPT = read("disk-holds/enter.sh");
+export const STOP_HOLD_SCRIPT = read("disk-holds/stop.sh");

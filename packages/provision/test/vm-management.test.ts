@@ -13,7 +13,7 @@ const oneWithLibvirt = stockHosts().set("b", withLibvirt(stockHost(2)));
 
 describe("VM management after `up`", () => {
   it("is on if any host has libvirt, and off otherwise", () => {
-    expect(evaluateSpec(SPEC, oneWithLibvirt).cluster?.config.machines).toBeDefined();
+    expect(evaluateSpec(SPEC, oneWithLibvirt).cluster?.config.machines?.libvirtTools).toBe("follow");
     expect(evaluateSpec(SPEC, stockHosts()).cluster?.config).not.toHaveProperty("machines");
   });
 
@@ -25,7 +25,7 @@ describe("VM management after `up`", () => {
     if (!read.ok) throw new Error("the file is refused");
     const file = { name: "given.conf", document: read.document, config: read.config };
     expect(
-      evaluateSpec({ ...SPEC, file }, oneWithLibvirt).cluster?.document.match(/^machines \{\n\}$/gm),
+      evaluateSpec({ ...SPEC, file }, oneWithLibvirt).cluster?.document.match(/^machines \{$/gm),
     ).toHaveLength(1);
   });
 

@@ -63,7 +63,7 @@ describe("the state of a VM that was last reported running", () => {
     const crashed = { state: "paused", held: true, pausedBy: "panic" } as const;
     const own = answer({}, crashed, { records: [record("web", { started })] });
     const status = vmsStatus({ value: { own, master: own }, ageMs: 0, problem: "" });
-    expect(status?.waiting[0]?.why).toMatch(/virsh destroy web$/);
+    expect(status?.waiting[0]?.why).toMatch(/quorate vm start web$/);
   });
 
   it("omits the stale problems that a silent host last reported", () => {

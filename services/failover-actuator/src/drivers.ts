@@ -25,13 +25,14 @@ import type {
   StorageProbe,
   Watchdog,
 } from "@quorate/host";
-import type { FirmwareDisk, PersistentDomains, StartGuard } from "@quorate/host/resources";
+import type { DiskHolds, FirmwareDisk, PersistentDomains, StartGuard } from "@quorate/host/resources";
 import type { ExtensionThread } from "./extension/thread.ts";
 
 /** Factories for the VM drivers, which are created only on hosts with VM management. */
 export interface VmDrivers {
   hypervisor(config: VmsConfig): Hypervisor;
   persistentDomains(config: VmsConfig): PersistentDomains;
+  diskHolds(runDir: string): DiskHolds;
   gate(): VmGate;
   extensions?: ExtensionThread["vms"];
   firmwareDisk(): FirmwareDisk;

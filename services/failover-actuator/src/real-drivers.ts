@@ -25,7 +25,7 @@ import {
   type VmGate,
   type ManagedService,
 } from "@quorate/host";
-import { FirmwareDisk, PersistentDomains, StartGuard } from "@quorate/host/resources";
+import { DiskHolds, FirmwareDisk, PersistentDomains, StartGuard } from "@quorate/host/resources";
 import { monotonicUs } from "@quorate/runtime";
 import type { Drivers } from "./drivers.ts";
 import { ExtensionThread } from "./extension/thread.ts";
@@ -59,6 +59,7 @@ export function createRealDrivers(
     readiness: createReadinessProbe(),
     vm: {
       hypervisor: ({ hypervisor }) => createRealHypervisor(context, { uri: hypervisor }),
+      diskHolds: (runDir: string) => new DiskHolds(context, runDir),
       persistentDomains: ({ hypervisor }) => new PersistentDomains(context, hypervisor),
       gate: () => {
         const gate = ready ?? createRealVmGate(context, extensionThread.vms.gateOptions);

@@ -25,7 +25,7 @@ import {
   FakeWatchdogDevice,
   FakeTables,
 } from "@quorate/host/fakes";
-import { FirmwareDisk, PersistentDomains, StartGuard } from "@quorate/host/resources";
+import { DiskHolds, FirmwareDisk, PersistentDomains, StartGuard } from "@quorate/host/resources";
 import { createLogger, monotonicUs } from "@quorate/runtime";
 import { temporaryDirectory, until } from "@quorate/testing";
 import { Actuator } from "../src/actuator.ts";
@@ -87,6 +87,7 @@ export class FakeHost {
       bridgeFilter: async () => [],
       vm: {
         hypervisor: () => createFakeHypervisor(this.libvirt),
+        diskHolds: (runDir: string) => new DiskHolds(context, runDir),
         persistentDomains: () => new PersistentDomains(context, "test:///default"),
         gate: () => createFakeVmGate(context, { kernel: this.vmKernel }),
         powerDevice: (config) => createFenceAgent(context, config),

@@ -1,6 +1,7 @@
 import { durationText } from "@quorate/corosync-conf";
 import { type Command, Option } from "commander";
 import { timeLimit } from "../argument-types.ts";
+import { endHold, runUnderHold } from "../commands/vm/hold.ts";
 import { restartVms } from "../commands/vm/restart.ts";
 import { startOrStop } from "../commands/vm/start-stop.ts";
 import { DEFAULT_WAIT_MS, type WaitOptions } from "../commands/vm/wait.ts";
@@ -19,7 +20,7 @@ const STATE_COMMANDS = [
   ["stop", "stopped", "shut VMs down, in the reverse of their start order; they stay off"],
 ] as const;
 
-/** Adds `quorate vm start`, `stop` and `restart`. */
+/** Adds `quorate vm start`, `stop`, `restart` and `hold`. */
 export function addPowerCommands(vm: Command, output: Output, setAction: SetAction): void {
   const waitOptions = ({ timeout = DEFAULT_WAIT_MS, json }: Flags): WaitOptions => ({
     limitMs: timeout,
@@ -48,6 +49,16 @@ export function addPowerCommands(vm: Command, output: Output, setAction: SetActi
   setAction(restarting, (options) => {
     const flags = restarting.opts<Flags>();
     return restartVms(options, restarting.args, { all: flags.all === true, wait: waitOptions(flags) });
+  });
+  const holding = withNodeOptions(vm.command("hold"), "act")
+    .summary("run qemu-img on a stopped VM's disks")
+    .description("run a command on the disks of a stopped VM, which cannot start meanwhile")
+    .argument("<name>")
+    .argument("[command...]", "after --, such as: qemu-img check IMAGE")
+    .option("--end", "end a hold on any host, and kill its command");
+  setAction(holding, (options) => {
+    const [name = "", ...command] = holding.args;
+    return (holding.opts<{ end?: boolean }>().end === true ? endHold : runUnderHold)(options, name, command);
   });
 }
 

@@ -4,8 +4,16 @@ import type { VmLine } from "@quorate/queries";
 import type { Field } from "../field.ts";
 import { timeText } from "../format.ts";
 
+type RuledVm = Pick<VmLine, "rules" | "followsTools">;
+
+/** Adds the one default that depends on the cluster's configuration. */
+export function rulesInForce({ rules, followsTools }: RuledVm): NonNullable<VmLine["rules"]> {
+  return { ...(followsTools === true && { onShutdown: "stay-off" }), ...rules };
+}
+
 /** The rules that a VM's page can change, with their present values. */
-export function ruleFields({ rules = {} }: Pick<VmLine, "rules">, hosts: HostNames): Field[] {
+export function ruleFields(line: RuledVm, hosts: HostNames): Field[] {
+  const rules = rulesInForce(line);
   const formats = { duration: timeText, node: (id: number) => hosts.short(id) };
   return VM_RULE_LIST.flatMap((rule): Field[] => {
     const { key: name, label, form = {} } = rule;

@@ -12,6 +12,7 @@ import { Fact, Facts } from "../facts.tsx";
 import { machines } from "../feed.ts";
 import { timeText } from "../format.ts";
 import { VmLinks } from "./links.tsx";
+import { rulesInForce } from "./rule-fields.ts";
 
 /** Shows the VM's policy, its rules and its groups. `details` is null until they have arrived. */
 export function Rules({
@@ -57,7 +58,7 @@ export function Rules({
             {!strict && <span class="faint">, if possible</span>}
           </Fact>
         ))}
-        {ruleFacts(rules ?? {}, hosts).map(([name, text]) => (
+        {ruleFacts(rulesInForce(line), hosts).map(([name, text]) => (
           <Fact key={name} name={name}>
             {text}
           </Fact>

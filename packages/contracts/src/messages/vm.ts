@@ -98,6 +98,8 @@ export const VmRecordSchema = z.object({
   move: VmMoveSchema.optional(),
   /** The preferred host for the VM's first start, or for one by a libvirt tool. The host that starts the VM removes this field. */
   firstNode: NodeIdSchema.optional(),
+  /** A command on that host is to have the disks of the stopped VM, which does not start meanwhile (ADR 79). */
+  hold: z.object({ id: z.uuid(), node: NodeIdSchema }).optional(),
   /** The VM's last move. Older versions drop it. */
   moved: MoveMarkSchema.optional(),
   /** The last probe that the VM has passed on any host, as text. Older versions drop it. */
@@ -129,6 +131,8 @@ export const VmRecordSchema = z.object({
        * restart.
        */
       given: z.array(z.string()).optional(),
+      /** The instance has no guest, and serves the `hold` with this id. */
+      hold: z.string().optional(),
       /** A note on each detached disk and changed medium, which a restart brings back. */
       removed: z.array(z.string()).optional(),
       /** The source's `released.ranWith`, until this host has compared the instance that has migrated here. */

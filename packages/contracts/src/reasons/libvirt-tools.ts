@@ -1,6 +1,6 @@
 import type { DecisionTable } from "./table.ts";
 
-/** The decisions of `machines.libvirt_tools: follow`. */
+/** The decisions of `machines.libvirt_tools: follow`, and of `vm hold`. */
 export const LIBVIRT_TOOL_DECISIONS = {
   VM_RESTARTED_BY_TOOL: {
     weight: "important",
@@ -10,7 +10,7 @@ export const LIBVIRT_TOOL_DECISIONS = {
   VM_TOOL_START_REFUSED: {
     weight: "notable",
     rule: "A libvirt tool may start a VM only on the host that the master chooses, and only with the disks and NICs of its stored definition.",
-    otherwise: "libvirt would have started it.",
+    otherwise: "The tool would have started it.",
   },
   VM_EDIT_UNDONE: {
     weight: "important",
@@ -24,7 +24,7 @@ export const LIBVIRT_TOOL_DECISIONS = {
   },
   VM_DOMAIN_RESTORED: {
     weight: "important",
-    rule: "A managed VM is a persistent domain on its host, under its own name, without autostart or saved state.",
+    rule: "A managed VM is a persistent domain on its host, under its own name, without autostart or an outdated saved state.",
     otherwise: "After `quorate vm forget` the domain would have been removed.",
   },
   VM_DOMAIN_REPLACED: {
@@ -34,8 +34,13 @@ export const LIBVIRT_TOOL_DECISIONS = {
   },
   VM_DOMAIN_OUTDATED: {
     weight: "notable",
-    rule: "libvirt's definition and snapshots of a managed VM are compared with the cluster's after every change, until they agree.",
-    otherwise: "libvirt's tools would show what the next host gets in a failover.",
+    rule: "A managed VM's definition and snapshots in libvirt are compared with the cluster's after every change, until they agree.",
+    otherwise: "Tools would show what the next host gets in a failover.",
+  },
+  VM_DISKS_HELD: {
+    weight: "notable",
+    rule: "`quorate vm hold` gives a command the disks of a stopped VM, on the same conditions as a start.",
+    otherwise: "While another host might have had the disks, the command would have waited.",
   },
   VM_SNAPSHOTS_STORED: {
     weight: "detail",

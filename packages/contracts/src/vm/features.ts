@@ -27,6 +27,7 @@ export const VM_FEATURES = [
   "unchanged-messages",
   /** `machines.libvirt_tools: follow`. */
   "libvirt-tools",
+  "disk-holds",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 

@@ -9,7 +9,7 @@ import { noteBoot, takeProbe } from "./guest-health.ts";
 import { cancellationOf } from "./migration.ts";
 import { applyInstancesSeen, setInstance } from "./observe.ts";
 import type { VmOperation, VmOutcome } from "./operations.ts";
-import { ENDLESS_US, factsFor, isGateClosed, setSuspended, type VmContext } from "./state.ts";
+import { ENDLESS_US, factsFor, isGateClosed, isHold, setSuspended, type VmContext } from "./state.ts";
 import { JOIN_KEY, refuseArrival, takeFenced, takeJoined } from "./storage-fence.ts";
 import { forgetWatchdogFailures } from "./watchdog.ts";
 
@@ -112,7 +112,7 @@ function applyDone(context: VmContext, operation: VmOperation): void {
     case "start-copy": {
       const facts = factsFor(context.state, step.vm);
       facts.unannounced = true;
-      noteBoot(context, facts, "start");
+      if (!isHold(facts)) noteBoot(context, facts, "start");
       // A reset during the start may have paused the guest, and inspections ignored it.
       if (context.nowUs < (facts.reconnectsUntilUs ?? 0)) context.state.instancesStale = true;
       return setInstance(context, step.vm, "running");

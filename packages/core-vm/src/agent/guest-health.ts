@@ -80,8 +80,8 @@ export function planHealth(context: VmContext): void {
   }
 }
 
-function hasGuest({ instance }: VmFacts): boolean {
-  if (instance === null || instance.placement === null) return false;
+function hasGuest({ instance, record }: VmFacts): boolean {
+  if (instance === null || instance.placement === null || record?.started?.hold !== undefined) return false;
   return instance.state === "running" || instance.state === "paused" || instance.state === "migrating";
 }
 

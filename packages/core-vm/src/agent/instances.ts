@@ -26,7 +26,7 @@ import { planProtection } from "./protection.ts";
 import { discardLeftovers, dropUnmanaged, releaseWhatIsOver, resetStorage, retire } from "./retire.ts";
 import { vmsThatMayStart, waitsInQueue } from "./start-queue.ts";
 import { instanceKey } from "./operations.ts";
-import { type HeldOrder, isUnmanaged, needsReset, type VmContext, type VmFacts } from "./state.ts";
+import { type HeldOrder, isHold, isUnmanaged, needsReset, type VmContext, type VmFacts } from "./state.ts";
 import { planRebootAction } from "./stay-off.ts";
 import { isJoined, planFence, planJoin } from "./storage-fence.ts";
 import { resume, suspendToRegister, suspendUnconfirmed } from "./suspend.ts";
@@ -48,9 +48,7 @@ export function planInstances(context: VmContext): void {
     planProtection(context, facts);
     giveUpStalled(context, facts);
     ageMark(context, facts);
-    planAnnouncement(context, facts);
-    planRebootAction(context, facts);
-    planClock(context, facts);
+    if (!isHold(facts)) planGuest(context, facts);
     suspendUnconfirmed(context, facts);
     suspendToRegister(context, facts);
     endUnguarded(context, facts);
@@ -65,6 +63,12 @@ export function planInstances(context: VmContext): void {
   planJoin(context);
   noteReturns(context);
   saveRecords(context);
+}
+
+function planGuest(context: VmContext, facts: VmFacts): void {
+  planAnnouncement(context, facts);
+  planRebootAction(context, facts);
+  planClock(context, facts);
 }
 
 function planVm(
@@ -170,6 +174,7 @@ function planRun(
   facts.begun = { ...facts.begun, started: true };
   facts.instance = { state: "starting", placement: order.placement, sinceUs: nowUs };
   facts.failure = null;
+  if (isHold(facts)) return;
   const message = `${facts.vm} is being started here.`;
   context.recordReason("VM_STARTED", message, { vm: facts.vm, placement: nameOf(order.placement) });
 }
@@ -190,7 +195,9 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   const arrived =
     ordered.started ??
     (arrivedWith === undefined ? fresh : { ...fresh, arrivedWith, ...(removed && { removed }) });
-  const started = facts.instance === null ? fresh : arrived;
+  // A placement for a hold never boots the guest, and neither does one that a hold has overtaken.
+  const hold = (ordered.hold ?? record.hold)?.id;
+  const started = facts.instance === null ? { ...fresh, ...(hold !== undefined && { hold }) } : arrived;
   const guarantee = shorterGuarantee(own?.watchdogUs, ordered.watchdogUs);
   const isSame = own?.definition === record.definition && own.snapshot !== undefined;
   const snapshot = isSame ? { snapshot: own.snapshot } : {};
@@ -239,8 +246,8 @@ function planStop(context: VmContext, facts: VmFacts, order: VmOrder & { kind: "
   const { vm } = facts;
   const state = facts.instance?.state;
   if (state === "migrating") cancelMigration(context, facts);
-  // A guest that has panicked or hung would not react to a shutdown request.
-  if (facts.instance?.pausedBy !== undefined) return retire(context, facts);
+  // A guest that has panicked or hung would not react to a shutdown request, and a hold has none.
+  if (facts.instance?.pausedBy !== undefined || isHold(facts)) return retire(context, facts);
   if (state === "paused") resume(context, facts);
   if (state === "incoming" || state === "incoming-complete") retire(context, facts);
   if (state !== "running" || waitsForBackup(context, facts, order)) return;
@@ -277,7 +284,7 @@ function planMigrate(context: VmContext, facts: VmFacts, order: VmOrder & { kind
   const { state } = facts.instance;
   if (state === "paused") return facts.instance.held === true ? undefined : resume(context, facts);
   if (state !== "running" || samePlacement(facts.migrationTried, order.target)) return;
-  if (facts.record?.unprotected !== undefined) return;
+  if (facts.record?.unprotected !== undefined || isHold(facts)) return;
   // The cancellation of the last migration would abort this one.
   if (context.state.operations[cancelKey(facts.vm)] !== undefined) return;
   if (waitsForBackup(context, facts, order)) return;

@@ -1,6 +1,7 @@
 import { compareRecords, type Issuer, type VmAssignment, type VmId, type VmRecord } from "@quorate/contracts";
 import {
   ENDLESS_US,
+  isHold,
   isUnprotected,
   leaseVerdict,
   type VmFacts,
@@ -39,7 +40,7 @@ export function refusalsToUnprotect(
 function whyNot(state: VmHostState, vm: VmId, watched: VmId | undefined, nowUs: number): string | null {
   const facts = state.vms[vm];
   const record = facts?.record ?? null;
-  if (facts === undefined || record === null || !runsHere(facts, record))
+  if (facts === undefined || record === null || !runsHere(facts, record) || isHold(facts))
     return "it does not run on this host";
   if (record.unprotected?.stage === "ending") return "it is already being protected again";
   if (record.unprotected !== undefined) return null;

@@ -94,6 +94,8 @@ export interface VmFacts {
     held?: boolean;
     /** With `ended`: libvirt is known to have no process of it. */
     isGone?: boolean;
+    /** A tool has ended it and tried in vain to start it again, so its end is no stop. */
+    isToRestart?: boolean;
     pausedBy?: GuestFault;
     condition?: InstanceCondition | undefined;
   } | null;
@@ -402,6 +404,11 @@ export function isToBegin({ begun }: VmFacts, placement: PlacementName): boolean
 export function isUnmanaged({ orders }: VmHostState, { vm, record, instance }: VmFacts): boolean {
   const isWanted = record !== null && (record.released === null || record.wanted === "running");
   return !isWanted && instance?.placement === null && orders[vm] === undefined;
+}
+
+/** Whether the placement's instance has no guest, and only gives a command the VM's disks. */
+export function isHold({ record }: VmFacts): boolean {
+  return record?.started?.hold !== undefined;
 }
 
 /** Whether the storage gate must stay closed until the next reset. */

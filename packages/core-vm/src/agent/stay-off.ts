@@ -9,6 +9,7 @@ import type { VmContext, VmFacts } from "./state.ts";
 const STOPS: Partial<Record<InstanceEnd, string>> = {
   "shut-down": "was shut down, by its guest or by virsh shutdown, and stays off (on_shutdown)",
   destroyed: "was forced off by a libvirt tool, and stays off",
+  saved: "was saved by a libvirt tool, and stays off. Only that tool restores its memory",
   reverted: "was reverted to a snapshot in which it was off, and stays off",
 };
 
@@ -33,11 +34,12 @@ export function planRebootAction(context: VmContext, facts: VmFacts): void {
 function isStop(context: VmContext, facts: VmFacts, how: InstanceEnd): boolean {
   const { rules, followsTools } = context.state.config;
   const { vm, instance, confirmed, failure } = facts;
+  if (!hasRule(context, facts) || instance?.isToRestart === true) return false;
   // Without a lease the VM may run elsewhere by now, and ending this instance is only tidying up.
   const isCurrent = followsTools === true && samePlacement(confirmed, instance?.placement);
   // Quorate itself destroys a VM that has lost its watchdog.
   if (how !== "shut-down") return isCurrent && how in STOPS && failure?.code !== "WATCHDOG_MISSING";
-  if (!hasRule(context, facts) || !samePlacement(facts.rebootsInPlace, instance?.placement)) return false;
+  if (!samePlacement(facts.rebootsInPlace, instance?.placement)) return false;
   return isCurrent || rulesOf(rules, vm)?.onShutdown !== undefined;
 }
 

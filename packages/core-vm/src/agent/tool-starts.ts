@@ -16,6 +16,7 @@ export function objectionToToolStart(state: VmHostState, vm: VmId, nowUs: number
   const { record = null, instance = null } = state.vms[vm] ?? {};
   if (state.config.followsTools !== true || record === null || record.wanted === "undefined")
     return "it does not belong to this host";
+  if ((record.hold ?? record.started?.hold) !== undefined) return "its disks are held by quorate vm hold";
   if (leaseVerdict(state, nowUs) !== "yes") return "this host has no quorum";
   if (state.leaving !== null) return "this host is being stopped";
   if (state.instancesSeenAtUs === null) return "Quorate is still starting on this host";
@@ -32,7 +33,11 @@ export function objectionToToolStart(state: VmHostState, vm: VmId, nowUs: number
 export function takeToolStart(context: VmContext, vm: VmId): void {
   const { state, nowUs } = context;
   const facts = state.vms[vm];
-  if (facts?.record == null || objectionToToolStart(state, vm, nowUs) !== null) return;
+  if (facts?.record == null) return;
+  if (objectionToToolStart(state, vm, nowUs) !== null) {
+    if (facts.instance !== null) facts.instance = { ...facts.instance, isToRestart: true };
+    return;
+  }
   state.toolStartUntilUs = nowUs + TOOL_START_WAIT_US;
   if (facts.instance?.state !== "running" && facts.instance?.state !== "paused") return;
   facts.record = { ...facts.record, firstNode: state.config.node, revision: facts.record.revision + 1 };

@@ -1,6 +1,6 @@
 /** Derives each host's orders from the master's table. */
 import { comparePlacements, type NodeId, type VmId, type VmOrder } from "@quorate/contracts";
-import { isGivenUp, samePlacement } from "../placement.ts";
+import { isGivenUp, samePlacement, wantsInstance } from "../placement.ts";
 import { recordToOrder } from "./desired-holds.ts";
 import { hasArrived, instanceAt, isSameInstance, isSpent, newestRecord, recordAt } from "./queries.ts";
 import { entryNamed } from "./readiness.ts";
@@ -71,7 +71,9 @@ function ownerOrder(context: RelocatorContext, node: NodeId, entry: VmEntry): Vm
   // A VM that has just migrated must be resumed before its guest can shut down. Until then it could only be destroyed.
   const isToWake = isSameInstance(instance, placement) && hasArrived(instance);
   const isToEnd =
-    record.wanted !== "running" || state.name === "restarting" || state.name === "stopping-with-host";
+    !wantsInstance(record, node, placement) ||
+    state.name === "restarting" ||
+    state.name === "stopping-with-host";
   if (isToEnd && !isToWake && !isShutdownHeld(context, entry))
     return { kind: "stop", vm, placement, ...(state.name === "restarting" ? mark : {}) };
   const stays = entry.staysBehind ? { stays: true } : {};

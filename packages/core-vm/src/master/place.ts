@@ -47,6 +47,10 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
   const waiting: PlanVm[] = [];
   for (const { entry, newest } of managedVms(context)) {
     const { vm } = entry;
+    if (newest.record.hold !== undefined) {
+      if (!isForecast) placeHold(context, entry, newest, newest.record.hold.node);
+      continue;
+    }
     if (!needsPlace(context, entry, newest.record)) {
       endOrderWait(entry);
       const gone = entry.state.owner !== null && !quorumStatus.members.includes(entry.state.owner);
@@ -101,6 +105,21 @@ export function placeAll(context: RelocatorContext, isForecast = false): void {
       block(context, vm.vm, ...explainNoHost(context, vm.vm, reason.message));
     }
   }
+}
+
+/** A hold needs the same proof as a start that no other host has the disks, but no memory and no place in a group. */
+function placeHold(context: RelocatorContext, entry: VmEntry, newest: StoredRecord, node: NodeId): void {
+  const { vm, state } = entry;
+  const { record } = newest;
+  if (record.wanted !== "stopped" || (state.owner !== null && !isFenced(context, state.owner))) return;
+  const isAble =
+    candidateNodes(context).some((each) => each.node === node) &&
+    !lacksStorage(context, node, record) &&
+    (record.storage !== "local" || newest.node === node);
+  if (!isAble)
+    return block(context, vm, "VM_STORAGE_GONE", `The disks of ${vm} cannot be used on node ${node} now.`);
+  if (!mayBePlaced(context, entry, newest) || waitsForDisk(context, vm, false)) return;
+  if (!waitsForReading(context, [vm]) && !waitsForUnreadDisks(context, vm)) assignOwner(context, entry, node);
 }
 
 /** Whether the VM should run and has no owner, or a fenced one. */
@@ -304,7 +323,8 @@ export function explainNoHost(context: RelocatorContext, vm: VmId, message: stri
 /** Creates a new placement, which allows one start on this host. */
 function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): void {
   const { masterState, nowUs, state } = context;
-  noteOrderTimeout(context, entry);
+  const isHold = newestRecord(context, entry.vm)?.record.hold !== undefined;
+  if (!isHold) noteOrderTimeout(context, entry);
   endOrderWait(entry);
   masterState.counter += 1;
   entry.placement = { term: masterState.term, number: masterState.counter };
@@ -321,8 +341,8 @@ function assignOwner(context: RelocatorContext, entry: VmEntry, node: NodeId): v
   );
   entry.notBeforeUs = nowUs + Math.ceil(waitUs * (1 + 2 * CLOCK_RATE_ERROR));
   delete state.blocked[entry.vm];
-  const message = `${entry.vm} will be started on node ${node}: it is confirmed not to run on any other host.`;
-  context.recordReason("VM_PLACED", message, {
+  const message = `${entry.vm} will ${isHold ? "have its disks held" : "be started"} on node ${node}: it is confirmed not to run on any other host.`;
+  context.recordReason(isHold ? "VM_DISKS_HELD" : "VM_PLACED", message, {
     vm: entry.vm,
     node,
     placement: nameOf(entry.placement),

@@ -106,7 +106,7 @@ export class Attachments {
         const seen = { definition: record.definition, started: record.started.definition };
         const { storage, storages, gated } = record;
         const next = { definition: vm, storage, storages, gated };
-        world.reportRunning(host.node, { vm, seen, next, started: { definition, gated } });
+        world.tell(host.node, { kind: "runs", running: { vm, seen, next, started: { definition, gated } } });
       }
     }
   }

@@ -68,7 +68,7 @@ export class Snapshots {
         const definition = snapshot ?? vm;
         const gated = snapshot === null;
         const next = { definition, gated, snapshot, storage: storageOf(snapshot), storages: ["san"] };
-        world.reportRunning(host.node, { vm, seen, next, started: { definition, gated } });
+        world.tell(host.node, { kind: "runs", running: { vm, seen, next, started: { definition, gated } } });
       }
     }
   }

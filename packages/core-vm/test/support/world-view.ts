@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import type { RunningVm } from "../../src/index.ts";
+import type { VmHostInput } from "../../src/index.ts";
 import type { Host } from "./model.ts";
 import type { Oracle } from "./oracle.ts";
 
@@ -18,7 +18,7 @@ export interface WorldView {
   at(delayUs: number, act: () => void): void;
   trace(text: string): void;
   /** Tells the host's process what a VM really runs with. */
-  reportRunning(node: NodeId, running: RunningVm): void;
+  tell(node: NodeId, input: VmHostInput): void;
 }
 
 export function newCounts() {

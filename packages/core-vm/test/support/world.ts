@@ -5,7 +5,6 @@ import {
   createVmHostState,
   OPEN_POLICY,
   type RelocatorInput,
-  type RunningVm,
   stepRelocator,
   stepVmHost,
   type VmHostInput,
@@ -223,9 +222,9 @@ export class VmWorld {
     this.#vm(this.host(node), { kind: "define", record });
   }
 
-  /** Tells the host's process what a VM really runs with. */
-  reportRunning(node: NodeId, running: RunningVm): void {
-    this.#vm(this.host(node), { kind: "runs", running });
+  /** Passes what a watcher has found to the host's process. */
+  tell(node: NodeId, input: VmHostInput): void {
+    this.#vm(this.host(node), input);
   }
 
   move(vm: string, to: NodeId, purpose?: MovePurpose): void {

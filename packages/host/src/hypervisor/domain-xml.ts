@@ -23,18 +23,18 @@ export async function domainXml(
     const parts = await session.run({
       line,
       parse(text) {
-        const whole = partsOf(text);
+        const whole = domainsIn(text);
         return whole.length === batch.length ? whole : null;
       },
       runSeparately: async (context, options) =>
-        partsOf(await virsh(context, options, [line], OUTPUT_LIMIT_BYTES)),
+        domainsIn(await virsh(context, options, [line], OUTPUT_LIMIT_BYTES)),
     });
     found.push(...parts);
   }
   return found;
 }
 
-function partsOf(text: string): string[] {
+export function domainsIn(text: string): string[] {
   return [...text.matchAll(/^<domain [^]*?^<\/domain>$/gm)].map(([xml]) => xml);
 }
 

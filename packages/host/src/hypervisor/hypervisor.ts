@@ -226,8 +226,8 @@ export interface Hypervisor {
    * the end after a reboot exactly like a power-off.
    */
   rebootInPlace(name: string): Promise<void>;
-  /** Whether the host is shutting down, and its guests with it. Never throws. */
-  isHostStopping(): Promise<boolean>;
+  /** Whether the host is shutting down, and its guests with it. With `orGuests`, stopping libvirt-guests counts too. Never throws. */
+  isHostStopping(options?: { readonly orGuests?: boolean }): Promise<boolean>;
   /**
    * Calls back when anything may have changed, and after the event stream was lost. `state` follows libvirt's lifecycle
    * events, without polling. `definition` means that at most a VM's live XML has changed.

@@ -377,8 +377,11 @@ class RealHypervisor implements Hypervisor {
     this.#assertExists(name, await this.#runOnActive(name, command));
   }
 
-  isHostStopping(): Promise<boolean> {
-    return this.#preparation.isHostStopping();
+  async isHostStopping({ orGuests = false } = {}): Promise<boolean> {
+    return (
+      (await this.#preparation.isHostStopping()) ||
+      (orGuests && (await this.#preparation.areGuestsStopping()))
+    );
   }
 
   endOf(name: string): VmEnd | null {

@@ -40,6 +40,12 @@ export class StartPreparation {
     return this.#wasStopping;
   }
 
+  async areGuestsStopping(): Promise<boolean> {
+    const command = ["systemctl", "is-active", "libvirt-guests"];
+    const state = await runTool(this.#context, command, { isLowPriority: true }).catch(() => null);
+    return state?.output.trim() === "deactivating";
+  }
+
   /**
    * Lets VM processes outside libvirt's user and group traverse the directory, but not list it, as upstream's mode 0751
    * does. Debian's package sets 0750, and resets it at every upgrade.

@@ -85,17 +85,19 @@ export const SYSTEM_URI = "qemu:///system";
 export interface VirshOptions {
   readonly uri: string;
   readonly timeoutMs: number;
+  /** Matches virsh's error for a command that is not the last of its line, and so does not set the exit code. */
+  readonly failure?: RegExp;
 }
 
 /** Runs one virsh command to completion. Throws as documented on `Hypervisor`. */
 export async function virsh(
   context: HostContext,
-  { uri, timeoutMs }: VirshOptions,
+  { uri, timeoutMs, failure }: VirshOptions,
   command: readonly string[],
   outputLimitBytes?: number,
 ): Promise<string> {
-  // For a line of several commands, errors name the `dom…` command, because the others only separate the answers.
-  const what = /\bdom\w+/.exec(command[0] ?? "")?.[0] ?? command[0] ?? "?";
+  // For a line of several commands, errors name the one that does the work.
+  const what = /\b(dom\w+|define\b|\w+-dumpxml)/.exec(command[0] ?? "")?.[0] ?? command[0] ?? "?";
   let result;
   try {
     const line = ["virsh", "--quiet", "-c", uri, ...command];
@@ -111,8 +113,9 @@ export async function virsh(
   }
   // The exit code reflects only the last of several commands, so a connection lost earlier must be detected separately.
   const isComplete = !(command[0]?.includes(";") === true && CONNECTION_LOST.test(result.errorOutput));
-  if (result.exitCode === 0 && isComplete) return result.output;
-  throw toVirshError(what, result.errorOutput.replace(/^error: /gm, "").trim());
+  const failed = failure?.exec(result.errorOutput)?.[0];
+  if (result.exitCode === 0 && isComplete && failed === undefined) return result.output;
+  throw toVirshError(what, (failed ?? result.errorOutput).replace(/^error: /gm, "").trim());
 }
 
 export function unanswered(what: string, timeoutMs: number, cause?: unknown): QuorateError {

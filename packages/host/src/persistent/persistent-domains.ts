@@ -2,11 +2,13 @@
 import {
   type CatalogEntry,
   KEEP_FIRMWARE_STATE,
+  QuorateError,
   quotedForShell,
   type SnapshotCatalog,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { parseDomainStates } from "../hypervisor/domain-states.ts";
+import { domainsIn } from "../hypervisor/domain-xml.ts";
 import { unanswered, virsh } from "../hypervisor/virsh.ts";
 import { withFile } from "../hypervisor/with-file.ts";
 import type { HostContext } from "../tools/host-context.ts";
@@ -17,7 +19,7 @@ const OUTPUT_LIMIT_BYTES = 33_554_432;
 /** How many entries one virsh prints. */
 const BATCH_SIZE = 100;
 /** A revert reads the guest's whole memory from its disk. */
-const START_WAIT = { everyMs: 50, limitMs: 1_800_000 };
+const START_WAIT = { everyMs: 100, limitMs: 1_800_000 };
 const DUMP_FLAGS = { snapshot: "--security-info", checkpoint: "--no-domain" };
 
 /** Its calls throw as documented on `Hypervisor`. */
@@ -37,9 +39,10 @@ export class PersistentDomains {
   define(uuid: string, xml: string): Promise<{ before: string | undefined; after: string }> {
     const dump = `dumpxml --inactive --security-info ${uuid}`;
     return withFile(xml, async (path) => {
-      // Only the last command of a line decides virsh's exit code.
-      const before = await this.#virsh(`${dump}; define ${quotedForShell(path)}`);
-      return { before: before.trim() || undefined, after: (await this.#virsh(dump)).trim() };
+      const line = `${dump}; define ${quotedForShell(path)}; ${dump}`;
+      const options = { uri: this.#uri, timeoutMs: TIMEOUT_MS, failure: /Failed to define domain[^]*/ };
+      const dumps = domainsIn(await virsh(this.#context, options, [line], OUTPUT_LIMIT_BYTES));
+      return { before: dumps.at(-2), after: dumps.at(-1) ?? "" };
     });
   }
 
@@ -54,10 +57,17 @@ export class PersistentDomains {
   }
 
   /** Waits for a start that another tool has begun, and returns whether the domain has a process then. */
-  async awaitStart(uuid: string): Promise<boolean> {
+  async awaitStart(uuid: string, signal: AbortSignal): Promise<boolean> {
     const found = await poll(async () => {
-      const states = parseDomainStates(await this.#virsh("domstats", "--state", uuid));
-      return states[0]?.process === "starting" ? null : states;
+      if (signal.aborted) throw unanswered("start", 0);
+      try {
+        const states = parseDomainStates(await this.#virsh("domstats", "--state", uuid));
+        return states.some(({ process }) => process === "starting" || process === "between") ? null : states;
+      } catch (error) {
+        // libvirt does not answer during some stages of a start.
+        if (error instanceof QuorateError && error.code === "HYPERVISOR_DOWN") return null;
+        throw error;
+      }
     }, START_WAIT);
     if (found === null) throw unanswered("start", START_WAIT.limitMs);
     return found.length > 0;

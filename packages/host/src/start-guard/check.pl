@@ -7,7 +7,7 @@ my ($state, $run, $name, $operation) = @ARGV;
 my $REFUSED = 213;
 my $PERMIT_S = 120;
 my $DISKS_LIMIT_S = 5;
-my $ANSWER_LIMIT_S = 90;
+my $ANSWER_LIMIT_S = 45;
 my %DEFAULT_PORTS = (nbd => 10809, iscsi => 3260, rbd => 6789);
 
 sub slurp {
@@ -170,18 +170,22 @@ sub refuse {
   exit $REFUSED;
 }
 
-# Lets the node decide on the start of a managed VM, as start-requests.ts describes. Without an answer it is refused.
+# Lets the node decide on the start of a managed VM, as start-requests.ts describes. Returns if it does not.
 sub ask_node {
   my ($xml, $text) = @_;
+  my $path = "$run/start-guard/requests/socket";
+  return if !-S $path || ($operation // '') !~ /^(?:prepare|restore)\z/;
+  # "prepare" follows.
+  exit 0 if $operation eq 'restore';
   local $SIG{PIPE} = 'IGNORE';
   local $SIG{ALRM} = sub { refuse($text) };
+  socket(my $node, Socket::AF_UNIX(), Socket::SOCK_STREAM(), 0) or return;
   alarm $ANSWER_LIMIT_S;
-  socket(my $node, Socket::AF_UNIX(), Socket::SOCK_STREAM(), 0) or refuse($text);
-  connect($node, Socket::pack_sockaddr_un("$run/start-guard/requests/socket")) or refuse($text);
-  syswrite($node, "$name\n$xml\0");
-  my $answer = do { local $/; <$node> } // '';
-  exit 0 if $answer eq 'start';
-  refuse($answer || $text);
+  my $is_sent = connect($node, Socket::pack_sockaddr_un($path)) && syswrite($node, "$name\n$xml\0");
+  my $answer = $is_sent ? do { local $/; <$node> } : undef;
+  alarm 0;
+  return if !$answer;
+  $answer eq 'start' ? exit 0 : refuse($answer);
 }
 
 # Only a daemon that knows of the hook runs it.
@@ -205,8 +209,8 @@ for (slurp("$state/start-guard/vms") =~ /^(.*)\n/mg) {
   my ($its_name, $its_uuid, $hold, $text, @disks) = map { s/%([0-9A-F]{2})/chr hex $1/ger } split /\t/;
   next if !defined $text || $hold !~ /^(?:held|free)\z/;
   my ($has_name, $has_uuid) = ($its_name eq $name, $uuid ne '' && $its_uuid eq $uuid);
+  ask_node($whole, $text) if $has_name && $has_uuid;
   next if $has_name && $has_uuid && $hold eq 'free';
-  ask_node($whole, $text) if $has_name && $has_uuid && ($operation // '') eq 'prepare';
   refuse($text) if $has_name;
   refuse("it has the UUID of $its_name. $text") if $has_uuid;
   refuse("it has the user of $its_name, as a clone does, and would be cut off with it. Have Quorate manage it, or remove its <seclabel>.")

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installed by Quorate: refuses a second start of a managed VM. See vm-virsh.md in its manual.
+# Installed by Quorate: refuses a second start of a managed VM. See start-guard.md in its manual.
 
 # libvirt kills a running VM if a hook fails at "reconnect", so every other operation ends here.
 case ${2:-} in

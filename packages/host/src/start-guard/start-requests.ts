@@ -10,7 +10,7 @@ export interface StartRequest {
   /** What libvirt is about to start. */
   readonly xml: string;
   allow(): void;
-  /** Without a text, the hook uses the one in its list. */
+  /** Without a text, the hook decides by its list. */
   refuse(text?: string): void;
 }
 

@@ -17,7 +17,7 @@ describe("the events of virsh", () => {
   it.each([
     ["shut-down", BY_GUEST],
     ["destroyed", ["lifecycle: Stopped Destroyed"]],
-    ["destroyed", ["lifecycle: Shutdown Finished after host request", "lifecycle: Stopped Shutdown"]],
+    ["terminated", ["lifecycle: Shutdown Finished after host request", "lifecycle: Stopped Shutdown"]],
     ["saved", ["lifecycle: Stopped Saved"]],
     ["migrated", ["lifecycle: Stopped Migrated"]],
     ["reverted", ["lifecycle: Stopped Snapshot"]],

@@ -177,7 +177,9 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
           [toolStop("destroy", vm, home, model)],
           [toolStop("shutdown", vm, home, model)],
           command(`virsh suspend ${vm}`, { host: home, affects: [guest], begins: pause }),
-          command(`virsh save ${vm} /tmp/saved; rm -f /tmp/saved`, { host: home, affects: [guest] }),
+          model.libvirtTools === "follow"
+            ? [toolStop("managedsave", vm, home, model)]
+            : command(`virsh save ${vm} /tmp/saved; rm -f /tmp/saved`, { host: home, affects: [guest] }),
           command(`virsh create ${DEFINITION_DIRECTORY}/${guest}.xml`),
         ],
         step.variant,

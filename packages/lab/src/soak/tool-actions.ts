@@ -21,7 +21,7 @@ const resizing = (mib: number) => `sed -E /emory.unit/s/[0-9]+/${mib * 1024}/`;
 
 /** The VM must be on `home`, which has its lease. */
 export function toolStop(
-  verb: "shutdown" | "destroy",
+  verb: "shutdown" | "destroy" | "managedsave",
   vm: string,
   home: number,
   model: Model,

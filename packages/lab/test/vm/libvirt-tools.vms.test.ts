@@ -3,7 +3,7 @@ import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { command } from "../../src/command.ts";
-import { DEFINITION_DIRECTORY, guestOf } from "../../src/guest/guests.ts";
+import { DEFINITION_DIRECTORY, guestOf, STORAGE_ADDRESS } from "../../src/guest/guests.ts";
 import { diskPath } from "../../src/guest/storage-host.ts";
 import { guestImageDirectory } from "../../src/host.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
@@ -69,11 +69,13 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     await on(2, `sed s/raw/qcow2/ ${DEFINITION_DIRECTORY}/vm1.xml | quorate vm define --stopped --node 2 -`);
   });
   afterAll(() => product.down());
-  beforeEach(({ onTestFailed }) => onTestFailed(async () => console.log((await log()).slice(-5000))));
+  beforeEach(({ onTestFailed }) =>
+    onTestFailed(async () => void process.stdout.write((await log()).slice(-5000))),
+  );
 
   it("shows a stopped VM on its host alone, and starts it there", async () => {
     await expect.poll(definedOn, POLL).toEqual([2]);
-    await on(2, "virsh start vm1");
+    await on(2, 'uri=$(quorate vm uri vm1 --local) && virsh -c "$uri" start vm1');
     await bootName();
     expect(await shown()).toMatchObject({ wanted: "running", state: "running", node: 2 });
   });
@@ -90,6 +92,30 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     await expect.poll(shown, POLL).toMatchObject({ wanted: "stopped", state: "stopped" });
     expect(await on(2, "virsh start vm1 && virsh dominfo vm1")).toMatch(/running[^]*106496 KiB/);
     await bootName();
+  });
+
+  it("restores the memory that virsh managedsave has saved", async () => {
+    const before = await bootName();
+    await on(2, "virsh managedsave vm1");
+    await expect.poll(shown, POLL).toMatchObject({ wanted: "stopped", state: "stopped" });
+    await on(2, "virsh start vm1");
+    expect(await bootName()).toBe(before);
+  });
+
+  it("gives the disk of the stopped VM to one command, and keeps the VM off meanwhile", async () => {
+    const check = `qemu-img check -f qcow2 nbd://${STORAGE_ADDRESS}/vm1`;
+    expect(await said(8, `quorate vm hold vm1 -- ${check}`)).toContain("quorate vm stop --wait vm1");
+    await on(2, "quorate vm stop --wait vm1");
+    expect(await on(8, `quorate vm hold vm1 -- ${check}`)).toContain("No errors");
+    const held = said(2, "quorate vm hold vm1 -- sh -c 'touch /tmp/held; exec sleep 60'");
+    await on(2, "until [ -e /tmp/held ]; do sleep 0.1; done");
+    expect(await shown()).toMatchObject({ state: "stopped", heldOn: 2 });
+    for (const line of ["start vm1", "forget vm1", "hold vm1 -- true"])
+      expect(await said(4, `quorate vm ${line}`)).toContain("quorate vm hold --end vm1");
+    expect(await said(2, "virsh start vm1")).toContain("are held");
+    await on(4, "quorate vm hold --end vm1");
+    expect(await held).toContain("SIGKILL");
+    await on(2, "virsh start vm1");
   });
 
   it("starts it right after virsh destroy, and restarts it after a signal", async () => {

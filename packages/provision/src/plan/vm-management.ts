@@ -8,9 +8,9 @@ export function hasLibvirt({ units }: HostFacts): boolean {
 }
 
 /**
- * Appends an empty `machines` section. It turns VM management on, but no VM is affected until it is defined or adopted.
+ * Appends the `machines` section. It turns VM management on, but no VM is affected until it is defined or adopted.
  */
 export function withVmsSection(document: string): string {
   const ending = document.includes("\r\n") ? "\r\n" : "\n";
-  return `${document}${document.endsWith("\n") ? "" : ending}machines {${ending}}${ending}`;
+  return `${document}${document.endsWith("\n") ? "" : ending}machines {${ending}\tlibvirt_tools: follow${ending}}${ending}`;
 }

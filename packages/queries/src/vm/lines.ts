@@ -80,7 +80,9 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
     const foreignNodes = current.flatMap(({ node: at }) =>
       instances.get(at)?.get(vm)?.placement === null ? at : [],
     );
-    const state = states.of(vm, node, stored.node, instance);
+    const isHold = record.started?.hold !== undefined;
+    const heldOn = record.hold?.node ?? (isHold ? stored.node : undefined);
+    const state = states.of(vm, node, stored.node, isHold ? undefined : instance);
     const size = (state === "stopped" || state === "down" ? undefined : record.started?.size) ?? record;
     const migration = state === "migrating" ? instance?.migration?.progress : undefined;
     const blocked = reasons.get(vm)?.reason;
@@ -123,6 +125,8 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
             ? null
             : record.watchdogUs / 1_000_000,
         unprotected: record.unprotected !== undefined,
+        ...(own.followsTools === true && { followsTools: true }),
+        ...(heldOn === undefined ? {} : { heldOn }),
         ...(record.move === undefined ? {} : { move: record.move }),
         ...(typeof record.relocateAfterMs === "number" ? { relocateAfterMs: record.relocateAfterMs } : {}),
         ...(recorded.get(vm)?.isDone === false ? { pending: true } : {}),
@@ -133,6 +137,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         movingTo: entry?.movingTo ?? null,
         ...(migration === undefined ? {} : { migration }),
         troubles: [
+          ...holdNotes(record),
           ...foreignStartNotes(foreignNodes, record),
           ...(conflict === undefined || blocked?.code === "VM_DISK_IN_USE"
             ? []
@@ -188,6 +193,13 @@ function newestOf(reports: readonly VmReport[]): ReadonlyMap<string, { node: Nod
   const byVm = Map.groupBy(stored, ({ record }) => record.vm);
   const newest = [...byVm.values()].flatMap((records) => newestRecordOf(records) ?? []);
   return new Map(newest.map((each) => [each.record.vm, each]));
+}
+
+function holdNotes({ vm, hold }: VmRecord): string[] {
+  if (hold === undefined) return [];
+  return [
+    `its disks are held for a command on node ${hold.node}. To kill that: quorate vm hold --end ${quotedForShell(vm)}`,
+  ];
 }
 
 /** Returns a note for each node on which virsh or virt-manager started a VM that should be stopped. */
@@ -249,7 +261,7 @@ function problemsOf(
 }
 
 function pauseText({ vm, pausedBy }: InstanceReport): string {
-  const restart = `To have it started again, run on its host: virsh destroy ${quotedForShell(vm)}`;
+  const restart = `To have it started again: quorate vm stop --wait ${quotedForShell(vm)} && quorate vm start ${quotedForShell(vm)}`;
   if (pausedBy === "panic")
     return `its guest has panicked, and is preserved as its definition says (on_crash). ${restart}`;
   if (pausedBy === "watchdog") return `its guest hung, and its <watchdog> has paused it. ${restart}`;

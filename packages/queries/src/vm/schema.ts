@@ -77,6 +77,11 @@ const VmLineSchema = z
       .describe(
         "It is to run on without Quorate (`quorate vm unprotect`), so it is neither moved nor started elsewhere.",
       ),
+    followsTools: z
+      .boolean()
+      .optional()
+      .describe("True with `libvirt_tools: follow`, where `on_shutdown` defaults to `stay-off`."),
+    heldOn: z.int().optional().describe("The node on which a command has its disks (`quorate vm hold`)."),
     unconfined: z
       .boolean()
       .optional()

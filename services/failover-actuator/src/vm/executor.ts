@@ -8,7 +8,7 @@ import {
 } from "@quorate/contracts";
 import { type InstanceEnd, isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-vm";
 import { type Hypervisor, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
-import { refuseUngatedNetworks } from "@quorate/host/resources";
+import { type DiskHolds, refuseUngatedNetworks } from "@quorate/host/resources";
 import { type Definitions, addRecordToRuleset } from "./inventory/definitions.ts";
 import type { ConfiguredWatchdog } from "./fencing/configured-watchdog.ts";
 import type { FirmwareSync } from "./firmware/firmware-sync.ts";
@@ -32,10 +32,12 @@ export interface VmDeps {
   readonly definitions: Definitions;
   readonly watchdog: ConfiguredWatchdog;
   readonly pauses: OwnPauses;
+  readonly holds: DiskHolds;
   readonly storage: VmStorage;
   readonly migrations: Pick<Migrations, "send" | "checkArrival" | "cancel">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
+  followsTools(): boolean;
   domains(): Pick<DomainWatch, "prepareMigration">;
   toolStarts(): Pick<ToolStarts, "start">;
   /** The switch to replicated disks that is in progress. */
@@ -75,6 +77,7 @@ export async function executeVmStep(step: VmStep, deps: VmDeps): Promise<VmOutco
 
 async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
   const { hypervisor, gate, ruleset, store } = deps;
+  if ("vm" in step && deps.holds.has(step.vm) && (await performOnHold(step, deps))) return DONE;
   switch (step.kind) {
     case "inspect-copies": {
       // A host that never reports blocks every start in the cluster and is never readmitted, so a host without libvirt
@@ -84,11 +87,11 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       const domains = hasNone ? [] : await hypervisor.inspect();
       deps.inspected(domains.map(({ name }) => name));
       // A domain whose name no managed VM can have would make this host's whole report invalid.
-      const seen = domains.filter(
+      const seen = [...domains, ...deps.holds.inspect()].filter(
         ({ name }) => VmIdSchema.safeParse(name).success && !(name in Object.prototype),
       );
       const gone = step.vms.filter((vm) => !seen.some(({ name }) => name === vm));
-      const ends = await endsOf(gone, hypervisor);
+      const ends = await endsOf(gone, deps);
       const copies = seen.map(({ name, state, held, pausedBy, condition }) => {
         const byOthers = held === true && !deps.pauses.has(name);
         return {
@@ -213,13 +216,29 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
   }
 }
 
+/** Returns false if the step is the same as for a guest, or has to be done for one too. */
+async function performOnHold(
+  { kind, vm }: VmStep & { vm: string },
+  { holds, storage }: VmDeps,
+): Promise<boolean> {
+  if (kind === "pause-copy") await holds.pause(vm);
+  if (kind === "resume-copy") holds.resume(vm);
+  if (kind === "destroy-copy") await Promise.all([holds.destroy(vm), storage.abort(vm)]);
+  return kind === "pause-copy" || kind === "resume-copy";
+}
+
 /** A guest that libvirt-guests has shut down with its host looks like one that has shut itself down. */
-async function endsOf(vms: readonly string[], hypervisor: Hypervisor): Promise<Record<string, InstanceEnd>> {
+async function endsOf(
+  vms: readonly string[],
+  { hypervisor, followsTools }: VmDeps,
+): Promise<Record<string, InstanceEnd>> {
   const ends: Record<string, InstanceEnd> = {};
   for (const vm of vms) {
     const how = hypervisor.endOf(vm);
-    const mayStayOff = how === "shut-down" || how === "destroyed";
-    if (how !== null) ends[vm] = mayStayOff && (await hypervisor.isHostStopping()) ? "host-shutdown" : how;
+    const mayStayOff = how === "shut-down" || (followsTools() && (how === "destroyed" || how === "saved"));
+    if (how !== null)
+      ends[vm] =
+        mayStayOff && (await hypervisor.isHostStopping({ orGuests: followsTools() })) ? "host-shutdown" : how;
   }
   return ends;
 }
@@ -274,6 +293,12 @@ async function start(
     return DONE;
   }
   const { xml, parsed } = await deps.definitions.get(step.record.definition, deps.likelyHolders());
+  const hold = step.record.started?.hold;
+  if (hold !== undefined) {
+    await deps.storage.host.prepare({ vm: step.vm, xml }, null);
+    deps.holds.start(step.vm, hold, xml);
+    return DONE;
+  }
   await refuseUngatedNetworks(xml, resources);
   await refuseBypassedPorts(parsed, deps.hypervisor);
   await deps.firmware().install(xml, step.record.placement);

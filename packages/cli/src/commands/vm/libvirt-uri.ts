@@ -13,18 +13,28 @@ import { isActive } from "./wanted-state.ts";
 export interface UriOptions {
   /** Use no ssh if the VM runs on this host. Such a URI means another libvirt on any other computer. */
   readonly local?: boolean;
+  /** Accept a stopped VM that is a persistent domain on its last host. */
+  readonly mayBeStopped?: boolean;
 }
 
 export async function showUri(paths: NodeDirs, name: string, options: UriOptions): Promise<CommandResult> {
-  const found = await withVms(paths, (bus, { nodeId }) => locateVm(bus, nodeId, name, options));
+  const found = await withVms(paths, (bus, { nodeId }) =>
+    locateVm(bus, nodeId, name, { ...options, mayBeStopped: true }),
+  );
   return { json: found, text: `${found.uri}\n` };
 }
 
 /** Throws QuorateError MACHINE_NOT_RUNNING unless a host reports the VM. */
-export async function locateVm(bus: Bus, nodeId: NodeId, name: string, { local = false }: UriOptions) {
+export async function locateVm(
+  bus: Bus,
+  nodeId: NodeId,
+  name: string,
+  { local = false, mayBeStopped = false }: UriOptions,
+) {
   const line = lineOf(linesOf(await fetchNamedVms(bus, nodeId, [name])), name);
-  const { vm, node } = line;
-  if (node === null || !isActive(line)) {
+  const isDefined = mayBeStopped && line.followsTools === true && line.state === "stopped";
+  const [vm, node] = [line.vm, isDefined ? line.keeper : line.node];
+  if (node === null || !(isDefined || isActive(line))) {
     const hint = line.wanted === "stopped" ? "To start it: quorate vm start --wait" : "See: quorate vm show";
     const message = `No host is known to run ${vm}: its state is ${stateText(line.state)}.`;
     throw new QuorateError("MACHINE_NOT_RUNNING", message, `${hint} ${quotedForShell(vm)}`);

@@ -66,8 +66,11 @@ async function restart(bus: Bus, nodeId: NodeId, vm: string, wait: WaitOptions) 
         `Afterwards, repeat: quorate vm restart ${quotedForShell(vm)}`,
       );
     // A new master does not know of the order. Its refusal is not final, because the shutdown may have begun.
-    if (!isOrdered) await order(bus, nodeId, vm, placement).catch(asFailure);
-    return isActive(line) ? "its guest has not shut down yet" : null;
+    const refusal = isOrdered ? null : await order(bus, nodeId, vm, placement).catch(asFailure);
+    if (!isActive(line)) return null;
+    return refusal instanceof QuorateError
+      ? `it still runs, and the order was not accepted again: ${refusal.message}`
+      : "its guest has not shut down yet";
   };
   const hint = `A restart that has begun continues. To follow it: quorate vm show ${quotedForShell(vm)}`;
   return untilWanted(bus, nodeId, { vms: [vm], wanted: "running", whyNotYet, hint }, wait);

@@ -113,6 +113,21 @@ export const VM_COMMANDS = {
     }),
     answer: answer({ recorded: RecordedCommandSchema }),
   })),
+  /** Begins a hold of a stopped VM's disks on this node, or ends one on any node. Without an id, any hold is ended. */
+  "machine-hold": verb(() => ({
+    request: z.object({
+      vm: VmIdSchema,
+      action: z.enum(["begin", "end"]),
+      id: z.uuid().nullable(),
+      by: OptionalIssuerSchema,
+    }),
+    answer: answer({ isChanged: z.boolean() }),
+  })),
+  /** Returns the command line that runs its further arguments under the hold, once the disks are ready on this node. */
+  "machine-hold-launcher": verb(() => ({
+    request: z.object({ vm: VmIdSchema, id: z.uuid() }),
+    answer: answer({ launcher: z.array(z.string()).nullable() }),
+  })),
   /** Lets VMs that run on this node continue without a lease, or makes them require one again. */
   "machine-protection": verb(() => ({
     request: z.object({ vms: z.array(VmIdSchema), protected: z.boolean(), by: OptionalIssuerSchema }),

@@ -94,6 +94,8 @@ const vmsShape = () => ({
       softApart: z.array(z.array(z.string())).optional(),
     })
     .optional(),
+  /** This node's configuration has `libvirt_tools: follow`. */
+  followsTools: z.boolean().optional(),
   /** The rules of single VMs in this node's configuration. */
   rules: z.array(VmRulesSchema).optional(),
   /** This host's watchdog, if one is configured or armed. */

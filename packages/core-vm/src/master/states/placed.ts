@@ -18,6 +18,16 @@ export function reviewPlaced(context: RelocatorContext, entry: OwnedEntry): void
   if (end === null) return;
   dropOwner(context, entry);
   const record = newestRecord(context, vm)?.record;
+  if (record?.hold !== undefined && end.code !== undefined) {
+    entry.retryAtUs = context.nowUs + RETRY_MOST_US;
+    block(
+      context,
+      vm,
+      "VM_FAILED",
+      `The disks of ${vm} could not be held on node ${owner}: ${end.why}`,
+      owner,
+    );
+  }
   if (record?.wanted !== "running") return;
   // A claim removes `firstNode`, so a tool on the owner has ended the instance since, and is starting the next.
   if (record.firstNode === owner && samePlacement(record.placement, placement) && end.code === undefined)

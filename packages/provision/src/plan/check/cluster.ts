@@ -1,6 +1,7 @@
 /** Implements `quorate check`: finds what would go wrong at a running cluster's next failover, or needs attention. */
 import { haveOwnKeys, HostNames, quotedForShell, votersOf } from "@quorate/contracts";
 import type { ConnectProbe } from "../probes/connect-probe.ts";
+import { hasLibvirt } from "../vm-management.ts";
 import { findCertificates, findConsoleCertificates } from "./certificates.ts";
 import { type AddFinding, findHost, type InspectedHost } from "./host.ts";
 import { suggestedToken, slackMs } from "../probes/link-findings.ts";
@@ -71,6 +72,14 @@ export function checkCluster(checked: Checked): Finding[] {
   findCalls(checked, inspected, fault, note);
   findDifferences(inspected, fault, note);
   if (inspected.length === members.length) findClaim(cluster, inspected, fault);
+  const [{ machines }, withLibvirt] = [cluster.config, inspected.find(({ facts }) => hasLibvirt(facts))];
+  if (machines !== undefined && machines.libvirtTools === undefined && withLibvirt !== undefined)
+    note(
+      "STATE_MISSING",
+      withLibvirt.host,
+      "ignores what virsh, virt-manager and Cockpit change in managed VMs, as all hosts do",
+      "Set libvirt_tools to ignore, or follow them, after which a guest that shuts down stays off: quorate config set libvirt_tools=follow",
+    );
   findVms(checked, hosts, fault);
   return findings.toSorted((left, right) => Number(right.isFatal) - Number(left.isFatal));
 }

@@ -28,6 +28,7 @@ export interface HostDeps {
 export function describeHost(deps: HostDeps) {
   return {
     watchdog: watchdogOf(deps),
+    ...(deps.vmLoop.host.config.followsTools === true && { followsTools: true }),
     startGuardGap: deps.guard.gap,
     problems: [
       ...problemsOf(deps),

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { QuorateError, quotedForShell } from "@quorate/contracts";
-import type { Inventory } from "@quorate/core-vm";
+import type { Inventory, VmsLoop } from "@quorate/core-vm";
 import {
   completeDefinition,
   hostProcessor,
@@ -20,6 +20,7 @@ import type { VmStorage } from "../storage/vm-storage.ts";
 const STAGGER_MS = 50;
 
 export interface DiscoverDeps {
+  readonly vmLoop: Pick<VmsLoop, "host">;
   readonly hypervisor: Pick<Hypervisor, "definitions" | "inspect" | "live" | "snapshots" | "resources">;
   readonly replicas: Pick<Replicas, "records">;
   readonly inventory: Pick<Inventory, "find">;
@@ -127,7 +128,8 @@ async function migrationNeedsOf(deps: DiscoverDeps, name: string, { xml: live, e
   try {
     if (failure !== undefined) throw failure;
     const parsed = deps.definitions.read(live, name);
-    const snapshots = await deps.hypervisor.snapshots(name);
+    const snapshots =
+      deps.vmLoop.host.config.followsTools === true ? [] : await deps.hypervisor.snapshots(name);
     const obstacles = liveObstacles(live, parsed);
     if (snapshots.length > 0) obstacles.push(snapshotObstacle(name, snapshots));
     return { obstacles, sameProcessor: needsSameProcessor(live), storages: storagesOf(parsed) };

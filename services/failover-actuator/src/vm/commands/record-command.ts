@@ -3,8 +3,10 @@ import {
   type DesiredVm,
   type NodeId,
   QuorateError,
+  quotedForShell,
   type ReceivedReason,
   type VmId,
+  type VmRecord,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import {
@@ -84,6 +86,16 @@ export function requireRecords(isInUse: boolean): void {
   );
 }
 
+/** Throws QuorateError while a command has the VM's disks. */
+export function refuseHeld({ vm, hold }: Pick<VmRecord, "vm" | "hold">): void {
+  if (hold === undefined) return;
+  throw new QuorateError(
+    "MACHINE_BUSY",
+    `The disks of ${vm} are held for a command on node ${hold.node}.`,
+    `Wait for it, or kill it: quorate vm hold --end ${quotedForShell(vm)}`,
+  );
+}
+
 export function isInView({ vmLoop }: ViewDeps, node: NodeId): boolean {
   return vmLoop.cluster.members?.includes(node) !== false;
 }
@@ -111,6 +123,9 @@ export async function recordWrites<Writes extends readonly DesiredWrite[]>(
   for (let attempts = 0; attempts < MIN_ATTEMPTS || performance.now() < endMs; attempts += 1) {
     const { basis } = deps.records;
     const writes = await decide();
+    // Checked here, so that no kind of command can start, forget or rename a VM whose disks are held.
+    for (const { desired } of writes) if (desired.record.wanted !== "stopped") refuseHeld(desired.record);
+    for (const { desired, replication } of writes) if (replication !== undefined) refuseHeld(desired.record);
     if (writes.length === 0 || (await deps.records.commit(basis, writes, kind))) {
       // A host that is in the view logs the command itself, when it reads the entry.
       for (const { desired } of writes)

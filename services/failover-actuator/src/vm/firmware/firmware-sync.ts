@@ -297,7 +297,8 @@ export class FirmwareSync {
     if (vmLoop.host.instancesSeenAtUs === null || definitions().size === 0) return [];
     return Object.values(vmLoop.host.vms).flatMap(({ record, instance }) => {
       const defined = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
-      if (record === null || defined === null) return [];
+      // A hold installs no files, so those of this host may be outdated.
+      if (record === null || defined === null || record.started?.hold !== undefined) return [];
       const { placement } = record;
       const [claim, stored] = [this.store.claim(defined.uuid), this.store.header(defined.uuid)?.version];
       const role = roleOfFiles({

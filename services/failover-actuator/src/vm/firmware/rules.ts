@@ -122,7 +122,7 @@ export function isSaved(
 ): boolean {
   if (indexes.get(node)?.failing.has(uuid) === true) return false;
   const { newest, holders } = newestOf(uuid, indexes);
-  const isRunning = record.released === null;
+  const isRunning = record.released === null && record.started?.hold === undefined;
   // A VM that has never run has no files yet.
   if (newest === undefined) return !isRunning && indexes.has(node);
   if (isRunning && comparePlacements(newest.placement, record.placement) < 0) return false;

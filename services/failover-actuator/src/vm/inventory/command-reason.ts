@@ -2,7 +2,7 @@ import { type DesiredVm, issuedBy, type Reason } from "@quorate/contracts";
 
 /** Describes the entry's last command for the journal. */
 export function commandReason({
-  record: { vm, wanted },
+  record: { vm, wanted, hold },
   serial,
   createdBy,
   setBy,
@@ -19,6 +19,10 @@ export function commandReason({
       ? `An operator made ${vm} a managed VM.`
       : `An operator renamed ${renamedFrom} to ${vm}.`;
   const facts = { vm, wanted };
+  if (setBy["hold"] === serial) {
+    const message = `An operator ${hold === undefined ? "ended the" : "requested a"} hold of the disks of ${vm}.`;
+    return issuedBy({ code: "VM_DISKS_HELD", message, facts }, by);
+  }
   const reason: Reason =
     createdBy === serial || setBy["wanted"] === serial
       ? { code: "VM_ORDERED", message: createdBy === serial ? created : orders[wanted], facts }

@@ -5,17 +5,19 @@ import { hasOwnUser, persistentDefinition, type PersistentDomains } from "@quora
 import { changedMeanwhile } from "../commands/cluster-define.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
+import type { VmStorage } from "../storage/vm-storage.ts";
 import type { Baselines } from "./baselines.ts";
 import type { Edits } from "./edits.ts";
 import type { SnapshotSync } from "./snapshot-sync.ts";
 import type { WantedDomain } from "./wanted-domains.ts";
 
 interface Deps {
-  readonly hypervisor: Pick<Hypervisor, "persistentXml" | "renamePersistent" | "setAutostart">;
+  readonly hypervisor: Pick<Hypervisor, "live" | "persistentXml" | "renamePersistent" | "setAutostart">;
   readonly persistent: Pick<PersistentDomains, "define" | "remove" | "removeSavedState">;
   readonly inventory: Pick<Inventory, "find">;
-  readonly records: Pick<ClusterRecords, "desired">;
+  readonly records: Pick<ClusterRecords, "desired" | "catalogOf">;
   readonly definitions: Pick<Definitions, "get">;
+  readonly storage: Pick<VmStorage, "host">;
   readonly baselines: Baselines;
   readonly edits: Edits;
   readonly snapshots: Pick<SnapshotSync, "store" | "expectLoss">;
@@ -46,7 +48,7 @@ export class DefinitionSync {
       return false;
     }
     const xml = await this.#read(domain);
-    if (xml !== undefined) await edits.take(domain, record, xml);
+    if (xml !== undefined) await edits.take(domain, xml);
     else if (!(await this.#mayDefine(domain))) return false;
     this.#undefinedSinceMs.delete(uuid);
     await this.#write(domain, xml);
@@ -54,27 +56,42 @@ export class DefinitionSync {
       await hypervisor.setAutostart(vm, false);
       this.#noteRestored(vm, "had libvirt's autostart, which is off again: Quorate starts it after a boot.");
     }
-    // The VM boots from its disks, after which that memory would corrupt them.
-    if (listed?.hasSavedState === true && record.wanted === "running") {
+    // Once the disks have changed, that memory would corrupt them.
+    if (
+      listed?.hasSavedState === true &&
+      (record.started?.hold !== undefined || (await hypervisor.live([vm])).length > 0)
+    ) {
       await persistent.removeSavedState(uuid);
-      this.#noteRestored(vm, "had a saved state, which was removed: it boots from its disks.");
+      this.#noteRestored(vm, "had a saved state, which was removed because its disks are in use again.");
     }
     return true;
   }
 
   /** For a VM that has left this host, or that is no longer managed in this way. */
   async remove(domain: WantedDomain): Promise<void> {
-    const { persistent, baselines, edits, snapshots } = this.#deps;
+    const { persistent, records, baselines, edits, snapshots } = this.#deps;
     const { uuid, record } = domain;
     const xml = await this.#read(domain);
     // A forgotten VM may have been defined again by its administrator.
     if (xml !== undefined && (record !== null || hasOwnUser(xml))) {
-      if (record !== null) await edits.take(domain, record, xml);
-      await snapshots.store(domain);
+      // What a domain from before `follow` lists may have been deleted since.
+      const isOutdated = !baselines.all.has(uuid) && records.catalogOf(uuid) !== null;
+      await edits.take(domain, xml);
+      if (!isOutdated) await snapshots.store(domain);
       await persistent.remove(uuid);
     }
     await baselines.delete(uuid);
     this.#undefinedSinceMs.delete(uuid);
+  }
+
+  /**
+   * Has the definition written again. A revert that fails leaves the snapshot's definition in libvirt's memory, which is
+   * no edit. Call it only if libvirt's file has not changed.
+   */
+  async invalidate(domain: WantedDomain): Promise<void> {
+    const xml = await this.#read(domain);
+    const isKnown = xml === this.#deps.baselines.of(domain).xml;
+    await this.#deps.baselines.update(domain, { definition: null, ...(!isKnown && { xml: null }) });
   }
 
   async #read({ uuid, listed }: WantedDomain): Promise<string | undefined> {
@@ -111,7 +128,7 @@ export class DefinitionSync {
     if (parsed.uuid !== uuid) return;
     await baselines.update(domain, { xml: null });
     const { before, after } = await persistent
-      .define(uuid, persistentDefinition(xml))
+      .define(uuid, persistentDefinition(this.#deps.storage.host.withBackingImages({ vm, xml })))
       .catch(async (error: unknown) => {
         const isRefused = error instanceof QuorateError && error.code !== "HYPERVISOR_DOWN";
         if (isRefused) await baselines.update(domain, baseline);

@@ -50,7 +50,8 @@ export class DomainWatch {
   #seen: readonly unknown[] = [];
   #listed: { stamp: string; domains: ListedDomain[] } | undefined;
   /** What each domain's definition and catalog were last reconciled with, by UUID. */
-  readonly #done = new Map<string, { definition?: string; catalog?: string }>();
+  readonly #done = new Map<string, { stamp?: string; definition?: string; catalog?: string }>();
+  readonly #refusedStarts = new Set<string>();
   readonly #failures = new Map<string, Failure>();
   #isRunning = false;
 
@@ -88,12 +89,18 @@ export class DomainWatch {
     void this.#job.close();
   }
 
+  afterRefusedStart(vm: string): void {
+    this.#refusedStarts.add(vm);
+  }
+
   /** Throws QuorateError if the VM's snapshots or checkpoints would not arrive with it. */
   async prepareMigration(vm: string): Promise<void> {
-    const { vmLoop, guard, baselines, snapshots } = this.#deps;
-    const uuid = guard.vms.get(vm)?.uuid ?? "";
-    if (vmLoop.host.config.followsTools !== true || uuid === "") return;
+    const { vmLoop, definitions, baselines, snapshots, otherNodes } = this.#deps;
+    const record = vmLoop.host.vms[vm]?.record ?? null;
+    if (vmLoop.host.config.followsTools !== true || record === null) return;
     if ((await readDomainStamps()).ofCatalog(vm) === "") return;
+    const { uuid } = (await definitions.get(record.started?.definition ?? record.definition, otherNodes()))
+      .parsed;
     await baselines.load();
     await this.#enqueue(() => snapshots.removeForMigration({ vm, uuid }));
   }
@@ -110,12 +117,14 @@ export class DomainWatch {
       this.#listed = { stamp: stamps.all, domains: await hypervisor.domains() };
     const all = vmLoop.inventory.all(vmLoop.cluster.replica);
     const seen = [followsTools, stamps.all, all, guard.vms, records.basis, baselines.all.size];
-    if (seen.every((each, index) => each === this.#seen[index])) return;
+    if (this.#refusedStarts.size === 0 && seen.every((each, index) => each === this.#seen[index])) return;
     const view = { node, followsTools, records: all, identities: guard.vms, baselines: baselines.all };
     const wanted = wantedDomains({ ...view, domains: this.#listed.domains });
     const uuids = new Set(wanted.map(({ uuid }) => uuid));
     for (const map of [this.#done, this.#failures])
       for (const uuid of map.keys()) if (!uuids.has(uuid)) map.delete(uuid);
+    for (const name of this.#refusedStarts)
+      if (!wanted.some(({ vm }) => vm === name)) this.#refusedStarts.delete(name);
     let isComplete = true;
     for (const domain of wanted)
       if (!(await this.#enqueue(() => this.#attempt(domain, stamps)))) isComplete = false;
@@ -148,6 +157,12 @@ export class DomainWatch {
   async #reconcile(domain: WantedDomain, stamps: DomainStamps): Promise<boolean> {
     const { vmLoop, records, definitions, definitionSync, snapshots, otherNodes } = this.#deps;
     const { vm, uuid, record, listed } = domain;
+    const fileStamp = await stamps.ofDefinition(vm);
+    if (this.#refusedStarts.has(vm) && fileStamp === this.#done.get(uuid)?.stamp) {
+      await definitionSync.invalidate(domain);
+      this.#done.delete(uuid);
+    }
+    this.#refusedStarts.delete(vm);
     if (record === null || !domain.isHere) {
       this.#done.delete(uuid);
       await definitionSync.remove(domain);
@@ -156,12 +171,12 @@ export class DomainWatch {
     }
     const done = this.#done.get(uuid) ?? {};
     this.#done.set(uuid, done);
-    const stored = [record.definition, record.wanted, definitionSerial(desiredOf(records.desired, vm))];
-    const definition = JSON.stringify([await stamps.ofDefinition(vm), listed, stored]);
+    const stored = [record.definition, record.placement, definitionSerial(desiredOf(records.desired, vm))];
+    const definition = JSON.stringify([fileStamp, listed, stored]);
     if (definition !== done.definition) {
       if (listed?.persistent !== true) this.#listed = undefined;
       if (!(await definitionSync.provide(domain, record))) return false;
-      done.definition = definition;
+      Object.assign(done, { definition, stamp: fileStamp });
     }
     const [stamp, digest] = [stamps.ofCatalog(vm), records.catalogOf(uuid)];
     const catalog = [stamp, digest, record.storages, listed?.persistent].join();

@@ -9,7 +9,7 @@ import {
   type Reason,
   type VmRecord,
 } from "@quorate/contracts";
-import type { Hypervisor } from "@quorate/host";
+import { type Hypervisor, keepSnapshots } from "@quorate/host";
 import {
   editedDefinition,
   hasOwnUser,
@@ -53,11 +53,12 @@ export class Edits {
   }
 
   /** Once this resolves, `xml` may be replaced without a loss. Throws QuorateError if it should be tried again. */
-  async take(domain: WantedDomain, record: VmRecord, xml: string): Promise<void> {
+  async take(domain: WantedDomain, xml: string): Promise<void> {
+    const { record } = domain;
     const { baselines } = this.#deps;
     const baseline = baselines.all.get(domain.uuid);
     if (baseline?.xml === xml) return void this.#failingSinceMs.delete(domain.uuid);
-    if (baseline?.xml == null) {
+    if (baseline?.xml == null || record === null) {
       await this.#keepUnknown(domain, xml, baseline === undefined && hasOwnUser(xml));
       return await baselines.update(domain, { xml, definition: null });
     }
@@ -88,6 +89,7 @@ export class Edits {
     const { node, hypervisor, definer, issuer, logReason } = this.#deps;
     const [live] = await hypervisor.live([vm]);
     if (live !== undefined && isOnlyNewChain(baseline.xml, xml, live.xml)) return {};
+    if (live === undefined && keepSnapshots(xml, baseline.xml) !== null) throw mergedOffline(vm);
     // On its new host the VM may have got other disks without a command.
     if (!isHere && baseline.definition !== record.definition) throw changedMeanwhile(vm);
     let change: Partial<DomainBaseline> = { definition: null };
@@ -120,4 +122,10 @@ export class Edits {
     this.#failingSinceMs.set(uuid, sinceMs);
     return PASSING.has(code) && performance.now() < sinceMs + RETRY_LIMIT_MS;
   }
+}
+
+/** Nothing shows that the snapshot was merged, and `vm define` would silently put it back on top. */
+function mergedOffline(vm: string): QuorateError {
+  const message = `It drops an external snapshot of a stopped VM. If that is merged: quorate vm forget ${quotedForShell(vm)}, and define the file.`;
+  return new QuorateError("UNSAFE", message, "");
 }

@@ -29,6 +29,7 @@ interface Deps {
   readonly startGuard: Pick<StartGuard, "serve">;
   /** Commits that the VM should run, preferably here. Throws QuorateError. */
   requestStart(vm: string): Promise<unknown>;
+  refused(vm: string): void;
   storeEdits(): Promise<void>;
   config(): ClusterConfig;
   otherNodes(): NodeId[];
@@ -38,7 +39,7 @@ interface Deps {
 
 const PLACEMENT_WAIT = { everyMs: 20, limitMs: TOOL_START_WAIT_US / 1000 };
 /** Once the VM is placed here, its storage may take this long. check.pl waits longer than both together. */
-const PREPARATION_WAIT = { everyMs: 20, limitMs: 60_000 };
+const PREPARATION_WAIT = { everyMs: 20, limitMs: 20_000 };
 
 /**
  * Turns another tool's start of a VM into a command, and holds it in the start guard until this host is ordered to start
@@ -49,6 +50,7 @@ export class ToolStarts {
   readonly #waiting = new Map<string, StartRequest>();
   /** The VMs that Quorate is creating itself. */
   readonly #creating = new Set<string>();
+  readonly #closing = new AbortController();
   #serving: Promise<(() => void) | void> | undefined;
 
   constructor(deps: Deps) {
@@ -65,6 +67,8 @@ export class ToolStarts {
   }
 
   async close(): Promise<void> {
+    // A successor is waiting to renew the gates.
+    this.#closing.abort();
     for (const request of this.#waiting.values())
       this.#refuse(request, "Quorate is restarting on this host.");
     (await this.#serving)?.();
@@ -84,7 +88,8 @@ export class ToolStarts {
     this.#creating.add(vm);
     try {
       if (this.#waiting.has(vm)) await hypervisor.receive();
-      if (this.#allow(parsed, prepared) && (await persistent.awaitStart(uuid))) return "tool";
+      if (this.#allow(parsed, prepared) && (await persistent.awaitStart(uuid, this.#closing.signal)))
+        return "tool";
       await create();
       return "own";
     } finally {
@@ -108,10 +113,13 @@ export class ToolStarts {
     const stored = followsTools === true ? vmLoop.inventory.find(vm) : undefined;
     if (stored === undefined || !belongsTo(node, stored)) return request.refuse();
     if (this.#creating.has(vm)) return request.refuse("it is being started already.");
-    this.#waiting.set(vm, request);
     const objection = objectionToToolStart(vmLoop.host, vm, monotonicUs());
-    if (objection !== null) return this.#refuse(request, `${objection}. See: quorate status`);
+    // The hook lets an unprotected VM pass by itself.
+    if (objection !== null && stored.record.unprotected !== undefined) return request.refuse();
+    this.#waiting.set(vm, request);
     vmLoop.toHost({ kind: "tool-start", vm });
+    if (objection !== null)
+      return this.#refuse(request, `${objection}. See: quorate vm show ${quotedForShell(vm)}`);
     try {
       await this.#command(request, stored.record.definition);
       this.#refuse(request, await this.#whyNotStarted(request));
@@ -158,6 +166,7 @@ export class ToolStarts {
     if (this.#waiting.get(vm) !== request) return;
     this.#waiting.delete(vm);
     request.refuse(text);
+    this.#deps.refused(vm);
     const message = `A libvirt tool's start of ${vm} was refused: ${text}`;
     this.#deps.logReason({ code: "VM_TOOL_START_REFUSED", message, facts: { vm } });
   }

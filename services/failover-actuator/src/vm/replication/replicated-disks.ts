@@ -123,8 +123,10 @@ export class ReplicatedDisks {
   }
 
   hasStarted(vm: string): boolean {
-    const state = this.#options.vmLoop.host.vms[vm]?.instance?.state;
-    return state === "running" || state === "paused";
+    const { instance, record } = this.#options.vmLoop.host.vms[vm] ?? {};
+    return (
+      (instance?.state === "running" || instance?.state === "paused") && record?.started?.hold === undefined
+    );
   }
 
   domain(uuid: string): ReturnType<Drbd["domain"]> {

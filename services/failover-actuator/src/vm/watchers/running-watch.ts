@@ -270,7 +270,7 @@ export class RunningWatch {
 function runningRecords({ vms }: Readonly<VmHostState>): Map<string, VmRecord> {
   const found = new Map<string, VmRecord>();
   for (const { vm, record, instance } of Object.values(vms)) {
-    if (record === null || record.released !== null) continue;
+    if (record === null || record.released !== null || record.started?.hold !== undefined) continue;
     if (instance?.state !== "running" && instance?.state !== "paused") continue;
     const { term, number } = record.placement;
     if (instance.placement?.term === term && instance.placement.number === number) found.set(vm, record);

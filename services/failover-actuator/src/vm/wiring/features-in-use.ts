@@ -1,6 +1,7 @@
 import type { FeatureInUse } from "@quorate/contracts";
 import { recordsInUse } from "../commands/records-in-use.ts";
 import { namesWithSpacesInUse } from "../compat/blank-names.ts";
+import { holdsInUse } from "../compat/disk-holds.ts";
 import { libvirtToolsInUse } from "../compat/libvirt-tools.ts";
 import { vmRulesInUse } from "../compat/vm-rules.ts";
 import { webServersInUse } from "../compat/web-servers.ts";
@@ -22,6 +23,7 @@ export function featuresInUse(components: VmComponents): FeatureInUse[] {
     ...storageKindsInUse(inventory, definitions),
     ...vmRulesInUse(components.config().machines),
     ...libvirtToolsInUse(components.config().machines),
+    ...holdsInUse(inventory),
     ...firmwareInUse(components.firmware, inventory),
   ];
 }

@@ -1,5 +1,6 @@
 import type { VmsLoop, VmsSettings } from "@quorate/core-vm";
 import { HostStorage, type Hypervisor, type StorageProbe, type VmGate } from "@quorate/host";
+import type { DiskHolds } from "@quorate/host/resources";
 import { monotonicUs } from "@quorate/runtime";
 import type { VmDrivers } from "../../drivers.ts";
 import { heardHostsHave } from "../compat/heard-hosts.ts";
@@ -20,6 +21,7 @@ import type { Basics, VmSubsystemOptions } from "./basics.ts";
 /** What the loop's steps act on: libvirt, the packet filter, this host's files, the storages and the fencing devices. */
 export interface HostParts {
   readonly hypervisor: Hypervisor;
+  readonly holds: DiskHolds;
   readonly gate: VmGate;
   readonly ruleset: GateRuleset;
   readonly store: RecordStore;
@@ -101,6 +103,7 @@ export function createHostParts(
 
   return {
     hypervisor,
+    holds: drivers.diskHolds(context.runDir),
     gate,
     ruleset,
     store,

@@ -52,6 +52,7 @@ export function createLibvirtToolParts(
     ...shared,
     startGuard: drivers.startGuard(),
     requestStart: (vm) => acceptCommand(parts, vm, { ...start, by: issuer("start") }),
+    refused: (vm) => domains.afterRefusedStart(vm),
     storeEdits: domains.pass,
   });
   return { definer, domains, toolStarts };

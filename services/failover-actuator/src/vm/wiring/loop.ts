@@ -97,11 +97,12 @@ function createStepDeps(
   { context, logger }: Options,
   areRecordsLost: boolean,
   { otherNodes, logFailure }: Basics,
-  { hypervisor, gate, ruleset, store, definitions, watchdog, storage, migrations }: HostParts,
+  { hypervisor, holds, gate, ruleset, store, definitions, watchdog, storage, migrations }: HostParts,
   later: () => Later,
 ): VmDeps {
   return {
     hypervisor,
+    holds,
     gate,
     ruleset,
     store,
@@ -112,6 +113,7 @@ function createStepDeps(
     pauses: new OwnPauses(context.runDir),
     firmware: () => later().firmware,
     guard: () => later().guard,
+    followsTools: () => later().vmLoop.host.config.followsTools === true,
     domains: () => later().domains,
     toolStarts: () => later().toolStarts,
     diskSwitchOf: (vm) => later().replicated.switchOf(vm),

@@ -1,12 +1,12 @@
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import { cancelMigration } from "../commands/cancel-migration.ts";
 import { confirmOff, masterTerm } from "../commands/confirm-off.ts";
-import { Definer } from "../commands/define.ts";
 import { describeDevices } from "../commands/describe-devices.ts";
 import { describe } from "../commands/describe.ts";
 import { acceptCommand } from "../commands/desired-state.ts";
 import { discover } from "../commands/discover.ts";
 import { exportVm } from "../commands/export.ts";
+import { changeHold, holdLauncher } from "../commands/hold.ts";
 import { move } from "../commands/move.ts";
 import { planFor, planForNetwork } from "../commands/plan-failures.ts";
 import { answerPlanMoves } from "../commands/plan-moves.ts";
@@ -28,7 +28,7 @@ import { featuresInUse } from "./features-in-use.ts";
 /** Serves the VM requests of operators and of other nodes. */
 export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] {
   const service = "failover-actuator";
-  const definer = new Definer(components);
+  const { definer } = components;
   const described = {
     ...components,
     replicatedVms: () => replicatedVms(components),
@@ -52,11 +52,14 @@ export function serveVms(bus: Bus, components: VmComponents): BusSubscription[] 
     bus.serve(service, "machine-discover", () => discover(components)),
     bus.serve(service, "machine-define", async (request) => {
       const answer = await definer.define(request);
-      const kept = request.undefine === true ? await removeDefinition(components.hypervisor, answer.vm) : [];
+      const undefines = request.undefine === true && components.vmLoop.host.config.followsTools !== true;
+      const kept = undefines ? await removeDefinition(components.hypervisor, answer.vm) : [];
       return kept.length === 0 ? answer : { ...answer, warnings: [...(answer.warnings ?? []), ...kept] };
     }),
     bus.serve(service, "machine-define-check", (request) => definer.check(request)),
     bus.serve(service, "machine-wish", ({ vm, ...command }) => acceptCommand(components, vm, command)),
+    bus.serve(service, "machine-hold", (request) => changeHold(components, request)),
+    bus.serve(service, "machine-hold-launcher", ({ vm, id }) => holdLauncher(components, vm, id)),
     bus.serve(service, "machine-protection", (request) => protect(components, request)),
     bus.serve(service, "machine-move", (request) => move(components, request)),
     bus.serve(service, "machine-rename", (request) => renameVm(components, request)),

@@ -32,7 +32,7 @@ import {
   FakeStorages,
   FakeWatchdogDevice,
 } from "@quorate/host/fakes";
-import { FirmwareDisk, PersistentDomains, StartGuard } from "@quorate/host/resources";
+import { DiskHolds, FirmwareDisk, PersistentDomains, StartGuard } from "@quorate/host/resources";
 import { Bus, createLogger, type Logger, monotonicUs } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { memoryDirectory, until } from "@quorate/testing";
@@ -213,6 +213,7 @@ export class VmHost {
     await until("the bus is there", () => this.bus.connected);
     const drivers = {
       hypervisor: () => createFakeHypervisor(this.libvirt),
+      diskHolds: (runDir: string) => new DiskHolds({ nowUs: monotonicUs }, runDir),
       persistentDomains: () => new PersistentDomains({ nowUs: monotonicUs }, "test:///default"),
       gate: () => createFakeVmGate({ nowUs: monotonicUs }, { kernel: this.kernel }),
       powerDevice: (config: PowerDeviceConfig) => createFenceAgent({ nowUs: monotonicUs }, config),

@@ -1,0 +1,47 @@
+import { describe, expect, it } from "vitest";
+import { isOnlyNewChain, persistentDefinition, preparedSnapshot, unpreparedPart } from "../src/resources.ts";
+
+const SOURCE = "<source file='/images/a.qcow2'/>";
+const STORED = `<domain type='qemu'><name>a</name><uuid>00000000-0000-4000-8000-000000000001</uuid>
+<memory>16384</memory><vcpu>1</vcpu><os><type>hvm</type></os><devices>
+<disk type='file' device='disk'><driver name='qemu' type='qcow2'/>${SOURCE}<target dev='vda'/></disk>
+<interface type='bridge'><source bridge='br0'/></interface></devices></domain>`;
+const PREPARED = persistentDefinition(STORED);
+const OVERLAID = STORED.replace(
+  SOURCE,
+  `<source file='/images/top'/><backingStore type='file'>${SOURCE}</backingStore>`,
+);
+
+describe("a definition that a tool starts", () => {
+  it("may have more memory and fewer devices", () => {
+    const edited = PREPARED.replace("16384", "32768").replace(/<interface.*<\/interface>/, "");
+    expect(unpreparedPart(edited, PREPARED)).toBeNull();
+  });
+
+  it.each([
+    ["its user", /<seclabel.*<\/seclabel>/, ""],
+    ["disk vda", "a.qcow2", "b.qcow2"],
+    ["a NIC", /<target dev="qv[^>]*>/, ""],
+    ["a NIC", "br0", "br1"],
+    ["its UEFI variables or TPM", "</devices>", "<tpm><backend type='emulator'/></tpm>$&"],
+    ["a device that no lease fences", "</devices>", "<hostdev/>$&"],
+  ])("must not differ in %s", (part, from, to) => {
+    expect(unpreparedPart(PREPARED.replace(from, to), PREPARED)).toBe(part);
+  });
+});
+
+it("tells an external snapshot and its merge from an edit", () => {
+  expect(isOnlyNewChain(STORED, OVERLAID, OVERLAID)).toBe(true);
+  expect(isOnlyNewChain(OVERLAID, STORED, STORED)).toBe(true);
+  expect(isOnlyNewChain(STORED, OVERLAID, STORED)).toBe(false);
+  expect(isOnlyNewChain(STORED, OVERLAID.replace("16384", "32768"), OVERLAID)).toBe(false);
+});
+
+it("prepares a snapshot from before an adoption and a rename, once", async () => {
+  const prepare = (xml: string) => preparedSnapshot(xml, STORED, (each) => Promise.resolve(each));
+  const once = await prepare(
+    `<domainsnapshot><name>s</name>${STORED.replace(">a<", ">old<")}</domainsnapshot>`,
+  );
+  expect(once).toBe(`<domainsnapshot><name>s</name>${PREPARED}</domainsnapshot>`);
+  expect(await prepare(`${once}\n`)).toBe(`${once}\n`);
+});

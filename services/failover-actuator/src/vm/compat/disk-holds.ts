@@ -1,0 +1,12 @@
+import { type FeatureInUse, quotedForShell } from "@quorate/contracts";
+import type { Inventory } from "@quorate/core-vm";
+
+/** An older version would start the VM beside the command that has its disks. */
+export function holdsInUse(inventory: Pick<Inventory, "all">): FeatureInUse[] {
+  const held = inventory.all().filter(({ record }) => (record.hold ?? record.started?.hold) !== undefined);
+  return held.map(({ record: { vm } }) => ({
+    feature: "disk-holds",
+    message: `The disks of ${vm} are held.`,
+    remedy: `Wait for that command, or kill it: quorate vm hold --end ${quotedForShell(vm)}`,
+  }));
+}

@@ -1,0 +1,31 @@
+import type { SnapshotCatalog } from "@quorate/contracts";
+import { expect, it } from "vitest";
+import { baselineOf, mergeCatalogs } from "../../src/vm/libvirt-tools/merge-catalogs.ts";
+
+/** Each word is `NAME` or `NAME<PARENT`. The last one is current. */
+function catalog(words: string): SnapshotCatalog {
+  const entries = (words.match(/\S+/g) ?? []).map((word) => {
+    const [name = "", parent] = word.split("<");
+    const link = parent === undefined ? "" : `  <parent>\n    <name>${parent}</name>\n  </parent>\n`;
+    return {
+      kind: "snapshot" as const,
+      name,
+      xml: `<domainsnapshot>\n  <name>${name}</name>\n${link}</domainsnapshot>`,
+    };
+  });
+  return { entries, current: entries.at(-1)?.name ?? null };
+}
+
+it.each([
+  ["adds a new snapshot", "a", "a", "a b<a", "a b<a"],
+  ["removes a deleted one", "a b<a", "a b<a", "b", "b"],
+  ["removes none without a baseline", "a b<a", "", "", "a b<a"],
+  ["does not bring back one that another host has deleted", "b", "a b<a", "a b<a", "b"],
+  ["keeps what both hosts have added", "a b<a", "a", "a c<a", "a b<a c<a"],
+  ["drops the link to a deleted parent", "", "a", "a c<a", "c"],
+  ["puts a parent before its child", "b", "b", "a b<a", "a b<a"],
+])("%s", (_name, stored, baseline, local, merged) => {
+  expect(mergeCatalogs(catalog(stored), baselineOf(catalog(baseline)), catalog(local))).toEqual(
+    catalog(merged),
+  );
+});
