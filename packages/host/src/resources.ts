@@ -25,7 +25,7 @@ export type { ListedDomain } from "./hypervisor/domain-list.ts";
 export { restoreBootFiles } from "./hypervisor/boot-files.ts";
 
 // Persistent domains for libvirt's own tools.
-export { type DomainStamps, readDomainStamps } from "./persistent/domain-stamps.ts";
+export { type DomainStamps, hasSavedState, readDomainStamps } from "./persistent/domain-stamps.ts";
 export {
   editedDefinition,
   hasOwnUser,

@@ -8,6 +8,7 @@ const SCREENS_LIMIT = 32;
 /** noVNC sends 10 KiB at most. */
 const MESSAGE_LIMIT_BYTES = 64 * 1024;
 const LOGIN_CHECK_MS = 1000;
+const UNREAD_LIMIT_BYTES = 1024 * 1024;
 /** A still picture causes no traffic, so only a ping shows that a browser has vanished. */
 const PING_MS = 30_000;
 
@@ -65,6 +66,10 @@ export class Screens {
 function endWhenSilent(socket: WebSocket): NodeJS.Timeout {
   let hasAnswered = true;
   socket.on("pong", () => (hasAnswered = true));
+  // The library answers each ping, even if the client reads nothing.
+  socket.on("ping", () => {
+    if (socket.bufferedAmount > UNREAD_LIMIT_BYTES) socket.terminate();
+  });
   return setInterval(() => {
     if (hasAnswered) socket.ping();
     else socket.terminate();

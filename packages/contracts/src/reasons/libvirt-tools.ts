@@ -42,8 +42,13 @@ export const LIBVIRT_TOOL_DECISIONS = {
     rule: "`quorate vm hold` gives a command the disks of a stopped VM, on the same conditions as a start.",
     otherwise: "While another host might have had the disks, the command would have waited.",
   },
+  VM_CHECKPOINTS_DROPPED: {
+    weight: "notable",
+    rule: "QEMU writes a checkpoint's bitmaps only when it ends or migrates. A checkpoint without them is deleted, because it would make a full backup fail too.",
+    otherwise: "After a shutdown or a live migration, incremental backups would have continued.",
+  },
   VM_SNAPSHOTS_STORED: {
-    weight: "detail",
+    weight: "notable",
     rule: "A quorum stores libvirt's list of a VM's snapshots and checkpoints, and the VM's next host gets it.",
     otherwise: "After a move they would be in the disk image, but libvirt would not list them.",
   },

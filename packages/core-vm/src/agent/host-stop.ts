@@ -1,5 +1,6 @@
 import type { VmOrder } from "@quorate/contracts";
 import {
+  isHold,
   isUnprotected,
   leaseEndUs,
   leaseVerdict,
@@ -73,6 +74,7 @@ export function orderWhileLeaving(context: VmContext, facts: VmFacts, order: VmO
   const { vm, instance } = facts;
   const { leaving, config } = context.state;
   if (leaving === null || (order.kind !== "run" && order.kind !== "migrate")) return order;
+  if (isHold(facts)) return { kind: "stop", vm, placement: order.placement };
   // A VM that stays behind is no longer migrated, because the node may leave at any moment.
   if (staysBehind(context.state, facts)) return order.kind === "migrate" ? null : order;
   // A VM that has just arrived or is starting has to run before it can be asked to shut down.
@@ -106,7 +108,7 @@ function orderWhileMoving(context: VmContext, { vm, record }: VmFacts, order: Vm
  * unprotected.
  */
 export function staysBehind({ leaving, orders }: VmHostState, facts: VmFacts): boolean {
-  if (leaving === null || mayNeedWatchdog(facts)) return false;
+  if (leaving === null || mayNeedWatchdog(facts) || isHold(facts)) return false;
   if (runsUnprotected(facts)) return true;
   if (!leaving.keepsLocal) return false;
   const { vm, record, instance } = facts;

@@ -115,6 +115,7 @@ function placeHold(context: RelocatorContext, entry: VmEntry, newest: StoredReco
   const isAble =
     candidateNodes(context).some((each) => each.node === node) &&
     !lacksStorage(context, node, record) &&
+    !lacksWatchdog(context, node, record) &&
     (record.storage !== "local" || newest.node === node);
   if (!isAble)
     return block(context, vm, "VM_STORAGE_GONE", `The disks of ${vm} cannot be used on node ${node} now.`);

@@ -34,3 +34,8 @@ export async function readDomainStamps(): Promise<DomainStamps> {
     ofCatalog: (name) => period + (catalogs.get(name) ?? ""),
   };
 }
+
+/** Whether `virsh start` would restore the domain's memory. It does not wait for libvirt. */
+export async function hasSavedState(name: string): Promise<boolean> {
+  return (await fileStampOf(`${SAVED_STATES}/${name}.save`)) !== null;
+}

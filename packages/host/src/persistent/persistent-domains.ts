@@ -93,6 +93,18 @@ export class PersistentDomains {
     await this.#virsh(`${kind}-delete`, uuid, `--${kind}name`, name, "--metadata");
   }
 
+  /** Deletes a checkpoint of a running domain if none of its bitmaps can be used. Returns whether it has. */
+  async deleteIfBroken(uuid: string, checkpoint: CatalogEntry): Promise<boolean> {
+    const which = [uuid, "--checkpointname", checkpoint.name];
+    // libvirt omits the size for a bitmap that is missing or inconsistent. It may refuse during a backup.
+    const xml = await this.#virsh("checkpoint-dumpxml", ...which, "--size", "--no-domain").catch(() => "");
+    const disks = xml.match(/<disk [^>]*checkpoint='bitmap'[^>]*>/g) ?? [];
+    if (disks.length === 0 || disks.some((disk) => disk.includes(" size='"))) return false;
+    // This removes an inconsistent bitmap, whose name would stay taken, but fails for a missing one.
+    await this.#virsh("checkpoint-delete", ...which).catch(() => this.forget(uuid, checkpoint));
+    return true;
+  }
+
   async #entries(uuid: string, kind: CatalogEntry["kind"]): Promise<CatalogEntry[]> {
     const listed = await this.#virsh(`${kind}-list`, uuid, "--name", "--topological");
     const names = listed.split("\n").filter((name) => name !== "");

@@ -172,13 +172,13 @@ sub refuse {
 
 # Lets the node decide on the start of a managed VM, as start-requests.ts describes. Returns if it does not.
 sub ask_node {
-  my ($xml, $text) = @_;
+  my ($xml, $text, $is_free) = @_;
   my $path = "$run/start-guard/requests/socket";
   return if !-S $path || ($operation // '') !~ /^(?:prepare|restore)\z/;
   # "prepare" follows.
   exit 0 if $operation eq 'restore';
   local $SIG{PIPE} = 'IGNORE';
-  local $SIG{ALRM} = sub { refuse($text) };
+  local $SIG{ALRM} = sub { $is_free ? exit 0 : refuse($text) };
   socket(my $node, Socket::AF_UNIX(), Socket::SOCK_STREAM(), 0) or return;
   alarm $ANSWER_LIMIT_S;
   my $is_sent = connect($node, Socket::pack_sockaddr_un($path)) && syswrite($node, "$name\n$xml\0");
@@ -209,7 +209,7 @@ for (slurp("$state/start-guard/vms") =~ /^(.*)\n/mg) {
   my ($its_name, $its_uuid, $hold, $text, @disks) = map { s/%([0-9A-F]{2})/chr hex $1/ger } split /\t/;
   next if !defined $text || $hold !~ /^(?:held|free)\z/;
   my ($has_name, $has_uuid) = ($its_name eq $name, $uuid ne '' && $its_uuid eq $uuid);
-  ask_node($whole, $text) if $has_name && $has_uuid;
+  ask_node($whole, $text, $hold eq 'free') if $has_name && $has_uuid;
   next if $has_name && $has_uuid && $hold eq 'free';
   refuse($text) if $has_name;
   refuse("it has the UUID of $its_name. $text") if $has_uuid;

@@ -66,7 +66,6 @@ describe.runIf(process.arch === "x64")("a VM in Cockpit, with a qcow2 disk on NB
     await Promise.all(powered.map(installCockpit));
     await hosts.follow("install", [hosts.host(2)]);
     await hosts.host(2).run(UP, { timeoutMs: 2 * LIMIT_MS });
-    await host.run("quorate config set libvirt_tools=follow");
     guests = await GuestWatch.start(hosts.network, { intervalMs: 200, timeoutMs: 2000 });
     guests.listen(({ number, run }) => acknowledged.push([number, run]));
     answers = guests.observe();

@@ -90,15 +90,21 @@ ${expectPatterns("/root/restored/*.raw", 1, 2)}`);
   it("refuses an incremental backup after the crash, and makes a full one", async () => {
     const backUp = `virtnbdbackup -d ${BACKED_UP} -l auto -o`;
     expect((await first.try(`${backUp} /srv/vms/backup`)).code).not.toBe(0);
+    for (const { vm } of VMS)
+      await expect
+        .poll(() => first.run(`virsh -q checkpoint-list ${vm} --name`), POLL)
+        .not.toContain("virtnbdbackup");
     await first.run(`${backUp} /root/full; virtnbdrestore -i /root/full -o /root/restored
 ${expectPatterns("/root/restored/*.raw", 1, 2)}`);
+    // QEMU reverts no disk that has a bitmap.
+    await first.run(`virsh checkpoint-delete ${BACKED_UP} virtnbdbackup.0`);
   });
 
   it.each(VMS)("reverts $vm, as qemu-io sees under a hold", async ({ vm, image }) => {
     await first.run(`virsh snapshot-revert ${vm} running; quorate vm stop --wait ${vm}`);
-    const script = `${expectPatterns(image, 1, 0)} && qemu-img snapshot -c held ${image} && findmnt -T ${image}`;
-    print(await first.run(`quorate vm hold ${vm} -- sh -c "${script}"`));
-    const listed = `virsh start ${vm}; virsh qemu-monitor-command ${vm} --hmp info snapshots`;
+    const script = `${expectPatterns(image, 1, 0)} && qemu-img snapshot -c held ${image}`;
+    await first.run(`quorate vm hold ${vm} -- sh -c "${script}"`);
+    const listed = `quorate vm start --wait ${vm}; virsh qemu-monitor-command ${vm} --hmp info snapshots`;
     expect(await first.run(listed)).toContain("held");
   });
 

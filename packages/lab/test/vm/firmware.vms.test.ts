@@ -97,6 +97,19 @@ describe.runIf(process.arch === "x64")("a guest with OVMF and swtpm", { timeout:
     await succeed(second, "restore", "/tmp/backup", "--force");
     await expect.poll(() => succeed(second, "status", "--json"), POLL).toContain('"firmware-state"');
     await succeed(second, "vm", "start", "www");
+    const boot = await nextBoot();
+    expect(boot).toMatchObject({ variable: value, secret: value });
+    value = boot.wrote;
+  });
+
+  it("keeps both when a tool deletes them with the domain", async () => {
+    await succeed(second, "config", "set", "libvirt_tools=follow");
+    const host = (await readVms(product.lab, second))?.[0]?.node ?? 0;
+    const defined = () => product.shell(host, "virsh list --all --persistent --name");
+    await expect.poll(defined, POLL).toContain("www");
+    await product.shell(host, "virsh 'destroy www; undefine www --nvram --tpm'");
+    await expect.poll(defined, POLL).toContain("www");
+    await product.shell(host, "virsh start www");
     expect(await nextBoot()).toMatchObject({ variable: value, secret: value });
   });
 });

@@ -102,6 +102,15 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     expect(await bootName()).toBe(before);
   });
 
+  it("discards that memory before the VM boots without it", async () => {
+    await on(2, "quorate vm policy vm1 --prefer 2 && virsh managedsave vm1");
+    await expect.poll(shown, POLL).toMatchObject({ state: "stopped" });
+    expect(await on(2, "quorate vm start --wait vm1 && virsh dominfo vm1")).toMatch(
+      /running[^]*Managed save: +no/,
+    );
+    await bootName();
+  });
+
   it("gives the disk of the stopped VM to one command, and keeps the VM off meanwhile", async () => {
     const check = `qemu-img check -f qcow2 nbd://${STORAGE_ADDRESS}/vm1`;
     expect(await said(8, `quorate vm hold vm1 -- ${check}`)).toContain("quorate vm stop --wait vm1");
@@ -112,9 +121,10 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     expect(await shown()).toMatchObject({ state: "stopped", heldOn: 2 });
     for (const line of ["start vm1", "forget vm1", "hold vm1 -- true"])
       expect(await said(4, `quorate vm ${line}`)).toContain("quorate vm hold --end vm1");
-    expect(await said(2, "virsh start vm1")).toContain("are held");
+    await expect.poll(definedOn, POLL).toEqual([]);
     await on(4, "quorate vm hold --end vm1");
     expect(await held).toContain("SIGKILL");
+    await expect.poll(definedOn, POLL).toEqual([2]);
     await on(2, "virsh start vm1");
   });
 
@@ -158,12 +168,13 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     snapshotBoot = await bootName();
     await on(2, "virsh snapshot-create-as vm1 first");
     await product.lab.exec(2, ["virsh", "snapshot-create-as", "vm1", "--name", ODD_NAME], LIMIT_MS);
-    await on(2, "quorate vm move vm1 4");
+    await on(2, "virsh checkpoint-create-as vm1 backup && quorate vm move vm1 4");
     home = 4;
     await expect.poll(definedOn, POLL).toEqual([4]);
     await expect.poll(snapshots, POLL).toBe(`first\n${ODD_NAME}`);
     await on(4, "virsh snapshot-delete vm1 --current");
     await expect.poll(log, POLL).toContain("snapshots (1)");
+    expect(await on(4, "virsh checkpoint-dumpxml vm1 backup --size --no-domain")).toContain("size=");
     expect(await bootName()).toBe(snapshotBoot);
   });
 
@@ -175,7 +186,9 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     expect(await bootName()).not.toBe(snapshotBoot);
     expect(await on(home, "virsh dominfo vm1")).toContain("106496 KiB");
     await expect.poll(snapshots, POLL).toBe("first");
+    await expect.poll(log, POLL).toContain("VM_CHECKPOINTS_DROPPED");
     await on(home, "virsh snapshot-revert vm1 first");
+    await on(home, "virsh checkpoint-create-as vm1 backup");
     expect(await bootName()).toBe(snapshotBoot);
   });
 

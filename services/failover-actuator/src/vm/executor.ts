@@ -38,7 +38,7 @@ export interface VmDeps {
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
   followsTools(): boolean;
-  domains(): Pick<DomainWatch, "prepareMigration">;
+  domains(): Pick<DomainWatch, "prepareBoot" | "prepareHold" | "prepareMigration">;
   toolStarts(): Pick<ToolStarts, "start">;
   /** The switch to replicated disks that is in progress. */
   diskSwitchOf(vm: string): Promise<unknown> | null;
@@ -295,6 +295,7 @@ async function start(
   const { xml, parsed } = await deps.definitions.get(step.record.definition, deps.likelyHolders());
   const hold = step.record.started?.hold;
   if (hold !== undefined) {
+    await deps.domains().prepareHold(step.vm, parsed.uuid);
     await deps.storage.host.prepare({ vm: step.vm, xml }, null);
     deps.holds.start(step.vm, hold, xml);
     return DONE;
@@ -310,9 +311,10 @@ async function start(
   // The tap of an Open vSwitch port can be gated only once it exists, and so can a process, so the guest starts paused.
   const paused = hasGatedPorts(parsed) || storage.needsConfining(defined);
   deps.pauses.delete(step.vm);
-  const starter = await deps.toolStarts().start(parsed, own, () => {
+  const starter = await deps.toolStarts().start(parsed, own, async () => {
+    await deps.domains().prepareBoot(step.vm, parsed.uuid);
     if (paused) deps.pauses.add(step.vm);
-    return deps.guard().whileStarting(step.vm, () => deps.hypervisor.start(step.vm, own, { paused }));
+    await deps.guard().whileStarting(step.vm, () => deps.hypervisor.start(step.vm, own, { paused }));
   });
   if (!paused) return DONE;
   await deps.ruleset.hookPorts(step.vm);

@@ -28,7 +28,6 @@ export interface HostDeps {
 export function describeHost(deps: HostDeps) {
   return {
     watchdog: watchdogOf(deps),
-    ...(deps.vmLoop.host.config.followsTools === true && { followsTools: true }),
     startGuardGap: deps.guard.gap,
     problems: [
       ...problemsOf(deps),

@@ -46,6 +46,7 @@ export function describe(deps: DescribeDeps, filter: VmFilter | undefined) {
     powerDevices: deps.devices.configured.map((device) => device.node),
     replicated: deps.replicatedVms().filter(isSelected),
     fencingNotes: deps.portals.notes.filter(isSelected),
+    ...(host.config.followsTools === true && { followsTools: true }),
     ...(filter === undefined
       ? { ...describeHost(deps), featuresInUse: deps.featuresInUse() }
       : { problems: [] }),

@@ -9,6 +9,7 @@ import {
 } from "@quorate/contracts";
 import { afterCommand, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
 import type { DiskHolds } from "@quorate/host/resources";
+import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import { missingText } from "../inventory/desired-state-reconciler.ts";
@@ -30,6 +31,7 @@ type Deps = BasisDeps &
     readonly vmLoop: Pick<VmsLoop, "host">;
     readonly records: Pick<ClusterRecords, "prepare" | "hasDefinition" | "replications">;
     readonly definitions: Pick<Definitions, "text">;
+    readonly firmware: Pick<FirmwareSync, "ofDigest" | "isFailing">;
     readonly holds: Pick<DiskHolds, "requireSupport" | "launcher">;
     otherNodes(): NodeId[];
   };
@@ -65,7 +67,10 @@ export function holdLauncher({ holds, records, vmLoop }: Deps, vm: string, id: s
   return { launcher: holds.launcher(vm, id, copyPaths) };
 }
 
-function refuseToBegin({ holds, vmLoop, records, otherNodes }: Deps, { node, record }: StoredRecord): void {
+function refuseToBegin(
+  { holds, firmware, vmLoop, records, otherNodes }: Deps,
+  { node, record }: StoredRecord,
+): void {
   const { vm } = record;
   holds.requireSupport();
   refuseHeld(record);
@@ -74,6 +79,13 @@ function refuseToBegin({ holds, vmLoop, records, otherNodes }: Deps, { node, rec
       "MACHINE_BUSY",
       `${vm} is not stopped.`,
       `Stop it: quorate vm stop --wait ${quotedForShell(vm)}`,
+    );
+  // Its last host tries to save them only for as long as it has the VM's newest placement.
+  if (firmware.isFailing(firmware.ofDigest(record.definition)?.uuid ?? ""))
+    throw new QuorateError(
+      "FIRMWARE_STATE_UNAVAILABLE",
+      `The UEFI variables or TPM state of ${vm} are not saved yet.`,
+      `Run quorate status on node ${node}.`,
     );
   const { reports } = vmLoop.cluster;
   const older = hostsWithout("disk-holds", otherNodes(), reports).filter((each) => each in reports);

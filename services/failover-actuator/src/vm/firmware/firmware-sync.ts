@@ -202,10 +202,17 @@ export class FirmwareSync {
         `Node ${silent.join(", node ")} may have newer UEFI variables or TPM state of ${vm}, and does not answer.`,
         "Run quorate status there.",
       );
-    const isFailing = [...this.#peers.indexes.values(), this.#failing].some((each) =>
+    return {
+      state: this.store.read(uuid),
+      isCertain: count === this.#hosts().length && !this.isFailing(uuid),
+    };
+  }
+
+  /** Whether some host cannot save the VM's files. */
+  isFailing(uuid: string): boolean {
+    return [...this.#peers.indexes.values(), this.#failing].some((each) =>
       ("failing" in each ? each.failing : each).has(uuid),
     );
-    return { state: this.store.read(uuid), isCertain: count === this.#hosts().length && !isFailing };
   }
 
   /** Installs the newest state before a VM starts. Throws QuorateError. */

@@ -1,4 +1,4 @@
-import { type NodeId, QuorateError, quotedForShell, type Reason, type VmRecord } from "@quorate/contracts";
+import { type NodeId, QuorateError, quotedForShell, type Reason } from "@quorate/contracts";
 import { definitionSerial, desiredOf, type Inventory } from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
 import { hasOwnUser, persistentDefinition, type PersistentDomains } from "@quorate/host/resources";
@@ -38,8 +38,8 @@ export class DefinitionSync {
   }
 
   /** For a VM of this host. Returns false if it has to be repeated. */
-  async provide(domain: WantedDomain, record: VmRecord): Promise<boolean> {
-    const { hypervisor, persistent, edits } = this.#deps;
+  async provide(domain: WantedDomain): Promise<boolean> {
+    const { hypervisor, edits } = this.#deps;
     const { vm, uuid, listed } = domain;
     if (listed !== undefined && listed.name !== vm) {
       await hypervisor.renamePersistent(uuid, vm);
@@ -56,15 +56,16 @@ export class DefinitionSync {
       await hypervisor.setAutostart(vm, false);
       this.#noteRestored(vm, "had libvirt's autostart, which is off again: Quorate starts it after a boot.");
     }
-    // Once the disks have changed, that memory would corrupt them.
-    if (
-      listed?.hasSavedState === true &&
-      (record.started?.hold !== undefined || (await hypervisor.live([vm])).length > 0)
-    ) {
-      await persistent.removeSavedState(uuid);
-      this.#noteRestored(vm, "had a saved state, which was removed because its disks are in use again.");
-    }
+    // The VM has arrived by a migration, or was reverted.
+    if (listed?.hasSavedState === true && (await hypervisor.live([vm])).length > 0)
+      await this.discardSavedState(domain);
     return true;
+  }
+
+  /** Once the disks have changed, that memory would corrupt them. */
+  async discardSavedState({ vm, uuid }: Pick<WantedDomain, "vm" | "uuid">): Promise<void> {
+    await this.#deps.persistent.removeSavedState(uuid);
+    this.#noteRestored(vm, "had a saved state, which was removed because its disks may change without it.");
   }
 
   /** For a VM that has left this host, or that is no longer managed in this way. */
@@ -74,6 +75,7 @@ export class DefinitionSync {
     const xml = await this.#read(domain);
     // A forgotten VM may have been defined again by its administrator.
     if (xml !== undefined && (record !== null || hasOwnUser(xml))) {
+      if (domain.listed?.hasSavedState === true) await this.discardSavedState(domain);
       // What a domain from before `follow` lists may have been deleted since.
       const isOutdated = !baselines.all.has(uuid) && records.catalogOf(uuid) !== null;
       await edits.take(domain, xml);

@@ -2,7 +2,12 @@ import { type NodeId, printable, QuorateError, type Reason } from "@quorate/cont
 import { BackgroundJob, coalesced, serialQueue } from "@quorate/contracts/jobs";
 import { definitionSerial, desiredOf, type VmsLoop } from "@quorate/core-vm";
 import type { Hypervisor } from "@quorate/host";
-import { type DomainStamps, type ListedDomain, readDomainStamps } from "@quorate/host/resources";
+import {
+  type DomainStamps,
+  hasSavedState,
+  type ListedDomain,
+  readDomainStamps,
+} from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { GuardWatch } from "../outside/guard-watch.ts";
@@ -93,6 +98,24 @@ export class DomainWatch {
     this.#refusedStarts.add(vm);
   }
 
+  /** Call it before the VM boots from its disks. Throws QuorateError. */
+  async prepareBoot(vm: string, uuid: string): Promise<void> {
+    const { vmLoop, definitionSync } = this.#deps;
+    if (vmLoop.host.config.followsTools === true && (await hasSavedState(vm)))
+      await definitionSync.discardSavedState({ vm, uuid });
+  }
+
+  /** Throws QuorateError while only the start guard would keep a tool from booting the VM beside the hold. */
+  async prepareHold(vm: string, uuid: string): Promise<void> {
+    await this.pass();
+    if (this.#deps.baselines.all.has(uuid))
+      throw new QuorateError(
+        "MACHINE_BUSY",
+        `libvirt still has the domain ${vm}.`,
+        "It is tried again automatically.",
+      );
+  }
+
   /** Throws QuorateError if the VM's snapshots or checkpoints would not arrive with it. */
   async prepareMigration(vm: string): Promise<void> {
     const { vmLoop, definitions, baselines, snapshots, otherNodes } = this.#deps;
@@ -116,7 +139,10 @@ export class DomainWatch {
     if (this.#listed?.stamp !== stamps.all)
       this.#listed = { stamp: stamps.all, domains: await hypervisor.domains() };
     const all = vmLoop.inventory.all(vmLoop.cluster.replica);
-    const seen = [followsTools, stamps.all, all, guard.vms, records.basis, baselines.all.size];
+    const states = Object.values(vmLoop.host.vms)
+      .map(({ instance }) => instance?.state)
+      .join();
+    const seen = [followsTools, states, stamps.all, all, guard.vms, records.basis, baselines.all.size];
     if (this.#refusedStarts.size === 0 && seen.every((each, index) => each === this.#seen[index])) return;
     const view = { node, followsTools, records: all, identities: guard.vms, baselines: baselines.all };
     const wanted = wantedDomains({ ...view, domains: this.#listed.domains });
@@ -171,24 +197,32 @@ export class DomainWatch {
     }
     const done = this.#done.get(uuid) ?? {};
     this.#done.set(uuid, done);
-    const stored = [record.definition, record.placement, definitionSerial(desiredOf(records.desired, vm))];
-    const definition = JSON.stringify([fileStamp, listed, stored]);
+    const stored = [record.definition, definitionSerial(desiredOf(records.desired, vm))];
+    const state = listed?.hasSavedState === true ? vmLoop.host.vms[vm]?.instance?.state : null;
+    const definition = JSON.stringify([fileStamp, listed, stored, state]);
     if (definition !== done.definition) {
       if (listed?.persistent !== true) this.#listed = undefined;
-      if (!(await definitionSync.provide(domain, record))) return false;
+      if (!(await definitionSync.provide(domain))) return false;
       Object.assign(done, { definition, stamp: fileStamp });
     }
     const [stamp, digest] = [stamps.ofCatalog(vm), records.catalogOf(uuid)];
-    const catalog = [stamp, digest, record.storages, listed?.persistent].join();
+    const { instance } = vmLoop.host.vms[vm] ?? {};
+    const runsUnder = instance?.state === "running" ? instance.placement : null;
+    const catalog = JSON.stringify([stamp, digest, record.storages, listed?.persistent, runsUnder]);
     if (catalog === done.catalog || (stamp === "" && digest === null)) return true;
-    if (vmLoop.host.vms[vm]?.instance?.state === "migrating" || this.#isInTransit(vm)) return false;
-    await snapshots.exchange(domain, (await definitions.get(record.definition, otherNodes())).xml);
+    if (instance?.state === "migrating" || this.#isInTransit(vm)) return false;
+    await snapshots.exchange(
+      domain,
+      (await definitions.get(record.definition, otherNodes())).xml,
+      runsUnder !== null,
+    );
     done.catalog = catalog;
     return true;
   }
 
   #isInTransit(vm: string): boolean {
-    const { instance = null, movedTo = null } = this.#deps.vmLoop.host.vms[vm] ?? {};
+    const { instance = null, movedTo = null, record } = this.#deps.vmLoop.host.vms[vm] ?? {};
+    if (record?.started?.hold !== undefined) return false;
     const isArriving = ["starting", "incoming", "incoming-complete"].includes(instance?.state ?? "");
     return isArriving || movedTo !== null || this.#deps.isBusy(vm);
   }

@@ -18,7 +18,7 @@ import type { WantedDomain } from "./wanted-domains.ts";
 
 interface Deps {
   readonly hypervisor: Pick<Hypervisor, "resources">;
-  readonly persistent: Pick<PersistentDomains, "catalog" | "redefine" | "forget">;
+  readonly persistent: Pick<PersistentDomains, "catalog" | "redefine" | "forget" | "deleteIfBroken">;
   readonly records: Pick<ClusterRecords, "prepare" | "basis" | "catalogOf" | "commitCatalog" | "definition">;
   readonly baselines: Baselines;
   logReason(reason: Reason): void;
@@ -52,7 +52,7 @@ export class SnapshotSync {
   }
 
   /** Stores this host's changes, and gives libvirt the cluster's catalog. `definition` is the VM's stored one. */
-  async exchange(domain: Domain, definition: string): Promise<void> {
+  async exchange(domain: Domain, definition: string, isRunning: boolean): Promise<void> {
     const { persistent, records, baselines } = this.#deps;
     const local = await this.store(domain);
     // A process that has not read the records yet must not take that for an empty catalog.
@@ -70,7 +70,8 @@ export class SnapshotSync {
       await persistent.redefine(domain.uuid, entry, isCurrent);
       written.add(keyOf(entry));
     }
-    if (written.size + surplus.length === 0) return;
+    if (written.size + surplus.length === 0)
+      return isRunning ? await this.#dropBrokenCheckpoints(domain, local) : undefined;
     // The next pass stores how libvirt prints these. Until then the baseline only has to show that they were here.
     const untouched = local.entries.filter((entry) => wanted.has(keyOf(entry)) && !written.has(keyOf(entry)));
     const now = [...untouched, ...entries.filter((entry) => written.has(keyOf(entry)))];
@@ -90,6 +91,18 @@ export class SnapshotSync {
   /** libvirt drops the metadata with the domain, which must not count as a deletion of the snapshots. */
   async expectLoss(domain: Domain): Promise<void> {
     await this.#deps.baselines.update(domain, { catalog: NO_CATALOG });
+  }
+
+  /** A crash breaks them all, and backup programs then fail even at a full backup. The next pass stores the deletion. */
+  async #dropBrokenCheckpoints({ vm, uuid }: Domain, { entries }: SnapshotCatalog): Promise<void> {
+    let checkpoints = 0;
+    for (const entry of entries.filter(({ kind }) => kind === "checkpoint").toReversed()) {
+      if (!(await this.#deps.persistent.deleteIfBroken(uuid, entry))) break;
+      checkpoints += 1;
+    }
+    if (checkpoints === 0) return;
+    const message = `The next backup of ${vm} must be a full one: ${checkpoints} of its checkpoints had lost their bitmaps, as after a crash, and were deleted.`;
+    this.#deps.logReason({ code: "VM_CHECKPOINTS_DROPPED", message, facts: { vm, checkpoints } });
   }
 
   async #prepared(entry: CatalogEntry, definition: string): Promise<CatalogEntry> {

@@ -88,8 +88,10 @@ export class ToolStarts {
     this.#creating.add(vm);
     try {
       if (this.#waiting.has(vm)) await hypervisor.receive();
-      if (this.#allow(parsed, prepared) && (await persistent.awaitStart(uuid, this.#closing.signal)))
-        return "tool";
+      if (this.#allow(parsed, prepared)) {
+        if (await persistent.awaitStart(uuid, this.#closing.signal)) return "tool";
+        this.#deps.refused(vm);
+      }
       await create();
       return "own";
     } finally {

@@ -24,8 +24,9 @@ export interface DomainsView {
   readonly domains: readonly ListedDomain[];
 }
 
-/** A VM that is stopped belongs to its last host. */
+/** A VM that is stopped belongs to its last host. A hold opens its gates, so no host has its domain meanwhile. */
 export function belongsTo(own: NodeId, { node, record }: StoredRecord): boolean {
+  if ((record.hold ?? record.started?.hold) !== undefined) return false;
   return node === own && record.wanted !== "undefined" && (record.released?.to ?? null) === null;
 }
 

@@ -16,6 +16,7 @@ import {
   type CommitDeps,
   confirmation,
   recordCommand,
+  refuseHeld,
   type ReplicaDeps,
   replicaIfNeeded,
   requireRecords,
@@ -49,6 +50,7 @@ export async function subjectOf(deps: SubjectDeps, vm: VmId): Promise<Subject> {
   const { current } = basisOf(deps, vm, replica);
   if (current === undefined || current.record.wanted === "undefined") throw unknownVm(vm);
   const { node, record } = current;
+  refuseHeld(record);
   const known = await deps.definitions.get(record.definition, [node, ...deps.otherNodes()]);
   const replication = deps.replicated.active.find(({ id }) =>
     record.storages.includes(replicatedStorage(id)),
