@@ -109,6 +109,7 @@ export function observationOf(view: HostView): Observation {
     ],
     cluster: [
       ...ofBlackout,
+      ...withoutFailover(view),
       ...hostFindings(view, members, ofBlackout[0]?.key),
       ...problems.filter(({ seenBy }) => seenBy === undefined),
     ],
@@ -122,6 +123,22 @@ export function observationOf(view: HostView): Observation {
     unready: unreadyVms(view, problems),
     vmStates: new Map(view.vms.map((line) => [line.vm, hosts.inText(vmNowText(line))])),
   };
+}
+
+/** These open no incident. They keep that of an edit open until the VM fails over again. */
+function withoutFailover({ vms }: HostView): Finding[] {
+  const code = "VM_EDIT_ENDS_FAILOVER";
+  return vms
+    .filter(({ followsTools, obstacles }) => followsTools === true && obstacles.length > 0)
+    .map(({ vm }) => ({
+      key: `${code}:${vm}`,
+      code,
+      text: `${vm} does not fail over on its lease.`,
+      remedy: null,
+      graceMs: null,
+      isCritical: false,
+      vms: [],
+    }));
 }
 
 function isolationOf({ status, hosts, tokenMs, lastVms, wasMember }: HostView): Finding {

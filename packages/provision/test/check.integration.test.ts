@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
 import { createServer } from "node:net";
 import { promisify } from "node:util";
+import { readClusterConfig } from "@quorate/corosync-conf";
 import { describe, expect, it } from "vitest";
 import {
   connectProbeScript,
@@ -144,6 +145,21 @@ describe("the check of a running cluster", () => {
       reporting("b", true)(hosts);
     });
     expect(checkCluster(checked)).toMatchObject([{ host: "a, b", remedy: gap.remedy, isFatal: true }]);
+  });
+
+  it.each([
+    ["", 1],
+    ["libvirt_tools: ignore", 0],
+  ])("suggests libvirt_tools for the section %j %i times", (key, times) => {
+    const libvirtd = { isThere: true, isActive: true, isEnabled: true };
+    const checked = checkedAfter(edited("b", ({ units }) => ({ units: { ...units, libvirtd } })));
+    const read = readClusterConfig(`${checked.cluster.document}machines {\n${key}\n}\n`, "cluster.conf");
+    if (!read.ok) throw new Error("the file is refused");
+    const { config } = read;
+    const findings = checkCluster({ ...checked, cluster: { ...checked.cluster, config } });
+    expect(
+      findings.filter(({ remedy, isFatal }) => !isFatal && remedy.endsWith("libvirt_tools=follow")),
+    ).toHaveLength(times);
   });
 
   it("notes a host whose start guard is not in force", () => {

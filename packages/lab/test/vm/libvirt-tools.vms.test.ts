@@ -164,13 +164,20 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     expect(await said(2, "virsh create /tmp/clone.xml")).toContain("has the user of vm1");
   });
 
-  it("takes the definition and the snapshots along in a live migration", async () => {
+  it("takes the snapshots along in a live migration, and an edit that is made during it", async () => {
     snapshotBoot = await bootName();
     await on(2, "virsh snapshot-create-as vm1 first");
     await product.lab.exec(2, ["virsh", "snapshot-create-as", "vm1", "--name", ODD_NAME], LIMIT_MS);
-    await on(2, "virsh checkpoint-create-as vm1 backup && quorate vm move vm1 4");
+    await on(
+      2,
+      `set -e; virsh checkpoint-create-as vm1 backup
+virsh dumpxml --inactive vm1 | sed 's|</uuid>|&<description>moving</description>|' > /tmp/edit.xml
+quorate vm move vm1 4 --bandwidth 30 &
+until virsh domjobinfo vm1 | grep -q Outgoing; do sleep 0.1; done; virsh define /tmp/edit.xml; wait $!`,
+    );
     home = 4;
     await expect.poll(definedOn, POLL).toEqual([4]);
+    await expect.poll(() => on(4, "virsh desc vm1 --config"), POLL).toBe("moving");
     await expect.poll(snapshots, POLL).toBe(`first\n${ODD_NAME}`);
     await on(4, "virsh snapshot-delete vm1 --current");
     await expect.poll(log, POLL).toContain("snapshots (1)");

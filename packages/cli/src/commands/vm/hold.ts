@@ -7,6 +7,7 @@ import { fetchNamedVms, linesOf, type NodeDirs } from "@quorate/queries";
 import { type Bus, issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
+import { asFailure } from "./outcomes.ts";
 import { lineOf, withVms } from "./vms.ts";
 
 const SERVICE = "failover-actuator";
@@ -32,12 +33,15 @@ export function runUnderHold(
       await change(bus, vm, "begin", id).catch((error: unknown) => {
         throw isOutcomeUnknown(error) ? mayStayHeld(vm, error) : error;
       });
-      try {
-        const exitCode = await run(bus, { vm, id, command }, interruption.signal);
-        return { json: { vm, exitCode }, text: "", exit: exitCode };
-      } finally {
-        await end(bus, vm, id);
+      const exitCode = await run(bus, { vm, id, command }, interruption.signal).catch(asFailure);
+      const ended = await end(bus, vm, id).catch(asFailure);
+      if (ended instanceof QuorateError) {
+        const outcome =
+          exitCode instanceof QuorateError ? exitCode.message : `The command exited with ${exitCode}.`;
+        throw new QuorateError(ended.code, `${outcome} ${ended.message}`, ended.hint);
       }
+      if (exitCode instanceof QuorateError) throw exitCode;
+      return { json: { vm, exitCode }, text: "", exit: exitCode };
     } finally {
       for (const signal of SIGNALS) process.off(signal, interrupt);
     }
