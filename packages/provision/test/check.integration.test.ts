@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { createServer } from "node:net";
 import { promisify } from "node:util";
-import { readClusterConfig } from "@quorate/corosync-conf";
+import { printDocument, readClusterConfig } from "@quorate/corosync-conf";
 import { describe, expect, it } from "vitest";
 import {
   connectProbeScript,
@@ -153,7 +153,10 @@ describe("the check of a running cluster", () => {
   ])("suggests libvirt_tools for the section %j %i times", (key, times) => {
     const libvirtd = { isThere: true, isActive: true, isEnabled: true };
     const checked = checkedAfter(edited("b", ({ units }) => ({ units: { ...units, libvirtd } })));
-    const read = readClusterConfig(`${checked.cluster.document}machines {\n${key}\n}\n`, "cluster.conf");
+    const read = readClusterConfig(
+      `${printDocument(checked.cluster.document)}machines {\n${key}\n}\n`,
+      "cluster.conf",
+    );
     if (!read.ok) throw new Error("the file is refused");
     const { config } = read;
     const findings = checkCluster({ ...checked, cluster: { ...checked.cluster, config } });

@@ -79,7 +79,11 @@ export class PersistentDomains {
     if (snapshots.length === 0) return { entries, current: null };
     // The first command fails if no snapshot is current.
     const current = await this.#virsh(`snapshot-current ${uuid} --name; echo`);
-    return { entries, current: current.replace(/\n+$/, "") || null };
+    // A snapshot that was taken since the listing is found by the next call.
+    return {
+      entries,
+      current: snapshots.find(({ name }) => name === current.replace(/\n+$/, ""))?.name ?? null,
+    };
   }
 
   /** Changes only libvirt's metadata. */

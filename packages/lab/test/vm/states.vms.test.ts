@@ -73,7 +73,7 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
         degraded.some(({ code, message }) => code === "machine_waits" && message.includes(text)),
       );
       expect(await product.shell(2, `virsh -q domstate '${TINY}' --reason`)).toContain(libvirt);
-      await product.shell(2, problem.slice(problem.indexOf("virsh ")));
+      await product.shell(2, problem.slice(problem.indexOf("quorate vm ")));
       await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running", memoryMib: 16 });
     }
   });
