@@ -32,7 +32,7 @@ export function readVms(
   const resyncMibPerS = typed.integer("resync_bandwidth")?.value;
   const rebuildAfterMs = typed.integer("rebuild_after")?.value;
   const verifyDays = typed.integer("verify_days")?.value;
-  const libvirtTools = typed.string("libvirt_tools")?.value;
+  const libvirtTools = typed.get("libvirt_tools")?.value;
   const luns = [...new Set(sections.flatMap((section) => readLuns(section, findings)))];
   return {
     hypervisor: typed.stringOrDefault("hypervisor").value,
