@@ -37,13 +37,20 @@ export function isInSync({ disk, peer, resync }: SeenCopy): boolean {
   return disk === "up-to-date" && peer?.disk === "up-to-date" && resync === null;
 }
 
+/** It was shut down cleanly and has met no peer since, so the peer can have gone on without it only by a commit. */
+export function hasSavedStamp({ own, seen }: OwnCopy): boolean {
+  return own.stamp !== null && seen.savedStamp === own.stamp && !seen.isSuspect;
+}
+
 /**
  * The record alone is not enough. Without any commit, a primary goes on when its peer loses its disk, disconnects
  * politely or is resyncing. So the copy must also show that none of this has happened since the commit.
  */
-export function isKnownCurrent({ record, own, seen }: OwnCopy): boolean {
+export function isKnownCurrent(copy: OwnCopy): boolean {
+  const { record, own, seen } = copy;
   if (!own.isCurrent || !hasWholeData(seen)) return false;
   if (seen.isAlone) return true;
+  if (hasSavedStamp(copy) && seen.connection === "standalone") return true;
   // A primary and the only current copy have the best data that there is.
   if (seen.isSuspect && !seen.isPrimary && !isOnlyCurrent(record, own)) return false;
   const isUnchanged = seen.stamp !== null && seen.stamp === own.stamp;
@@ -61,6 +68,16 @@ export function isSettled(state: ReplicationState, facts: CopyFacts): boolean {
   return facts.freshness === "fresh" && state.operations[keyOf(facts.id)] === undefined;
 }
 
+/** A copy gives up its saved stamp to meet its peer. The master may have ordered a start just before. */
+function awaitsConfirmation(copy: OwnCopy): boolean {
+  const { own, seen, peer } = copy;
+  return own.isCurrent && !isKnownCurrent(copy) && seen.connection !== "standalone" && canMeet(peer);
+}
+
+export function canMeet(peer: CopyReport | undefined): boolean {
+  return peer !== undefined && (peer.isUsable || peer.connection !== "standalone");
+}
+
 /** Whether an instance may open the disks. `refused` means that this host's copy is not known to be current. */
 export function accessTo(state: ReplicationState, id: string): "granted" | "refused" | "pending" {
   const facts = state.copies[id];
@@ -71,7 +88,7 @@ export function accessTo(state: ReplicationState, id: string): "granted" | "refu
   if (copy === null || copy.record.end === "ended") return "refused";
   const { record, own, seen } = copy;
   // After a reboot the copy is attached first.
-  if (!seen.isUp) return "pending";
+  if (!seen.isUp || awaitsConfirmation(copy)) return "pending";
   if (!isKnownCurrent(copy)) return "refused";
   if (!seen.isPrimary || seen.isSuspended) return "pending";
   if (facts.use === "incoming") return seen.peer === null ? "pending" : "granted";

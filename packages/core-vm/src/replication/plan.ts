@@ -2,6 +2,8 @@
 import { orderStep, sortedValues, waitsUntil } from "@quorate/core-step";
 import type { DiskCopy, Replication } from "@quorate/contracts";
 import {
+  canMeet,
+  hasSavedStamp,
   hasWholeData,
   isAlone,
   isInSync,
@@ -80,10 +82,12 @@ function removal(record: Replication, seen: SeenCopy, hasSuccessorHere: boolean)
 }
 
 /** Attaches the disks, and keeps the stamp and the mark true. */
-function upkeep(context: ReplicationContext, { facts, record, own, seen }: OwnCopy): CopyStep | null {
+function upkeep(context: ReplicationContext, copy: OwnCopy): CopyStep | null {
+  const { facts, record, own, seen } = copy;
   const { id } = facts;
   // An administrator has connected it without its resource file, or under an older Quorate.
   if (seen.isAlone && seen.connection !== "standalone") return { kind: "disconnect", id };
+  if (hasSavedStamp(copy) && seen.connection !== "standalone") return { kind: "disconnect", id };
   // The step could hang while I/O is suspended.
   if (seen.hasFailedFlush && !seen.isSuspended) return { kind: "mark-suspect", id };
   if (seen.stamp !== null && !hasWholeData(seen)) return { kind: "clear-stamp", id };
@@ -157,6 +161,8 @@ function roleChange(copy: OwnCopy): CopyStep | null {
 function confirmation(copy: OwnCopy): CopyStep | null {
   const { facts, record, own, seen, other, peer } = copy;
   const { id } = facts;
+  // A new stamp would void the saved one, and says nothing about a disk that DRBD has not compared.
+  if (hasSavedStamp(copy)) return null;
   // After a blackout DRBD's generation ids tell which of the two is newer, if there are two.
   const isNewest = seen.resync === "source" || other?.stage !== "created";
   const isCurrent = isKnownCurrent(copy) || (own.isCurrent && isNewest && hasWholeData(seen));
@@ -183,6 +189,7 @@ function connection(context: ReplicationContext, copy: OwnCopy): CopyStep | null
   if (seen.disk === "diskless") return null;
   // The mark lets this copy start its VM after a blackout, so it is kept for as long as the other host is away.
   if (seen.isAlone && !isPeerWaiting(copy)) return null;
+  if (hasSavedStamp(copy) && !canMeet(copy.peer)) return null;
   if (waitsUntil(context, facts.connectAtUs)) return null;
   // If this disk fails while they connect, DRBD makes the outdated copy up to date, and that may still have its stamp.
   if (seen.isPeerOutdated && !seen.isAlone && (other.stamp !== null || !facts.hasCommitted))

@@ -31,6 +31,11 @@ export interface SeenCopy {
   percent?: number;
   /** Ends with a reboot, an attach, and the start of a resync to this copy. */
   stamp: string | null;
+  /**
+   * The stamp that this secondary had when its host shut down, after a disconnect and a flush. It is on disk, and ends
+   * with the steps `connect`, `disconnect` and `mark-alone`.
+   */
+  savedStamp: string | null;
   /** The copy was committed as the only current one, and has not connected since. It is on disk. */
   isAlone: boolean;
   allowsTwoPrimaries: boolean;

@@ -1,5 +1,8 @@
 import { describe, expect, it, onTestFinished } from "vitest";
+import { accessTo } from "../../src/replication/current.ts";
 import type { Host } from "./support/host.ts";
+import { stopVm } from "./support/scenarios.ts";
+import { REPLICATION } from "./support/shell.ts";
 import { World } from "./support/world.ts";
 
 /** The VM runs on `owner`, and both copies are current. */
@@ -167,5 +170,62 @@ describe("after a blackout", () => {
     wait(15);
     expect(world.isHealthy()).toBe(true);
     expect(contents()).toEqual(newer);
+  });
+});
+
+describe("after both hosts were shut down", () => {
+  function shutDown() {
+    const parts = replicated();
+    const { world, owner, peer } = parts;
+    stopVm(world);
+    for (const host of [owner, peer]) host.shutDown();
+    world.vm.isWanted = true;
+    return parts;
+  }
+
+  it.for([0, 1] as const)(
+    "the VM starts on copy %i alone, and the other one is then out of date",
+    (index) => {
+      const { world, owner, peer, wait, isWriting, current } = shutDown();
+      const [first, second] = index === 0 ? [owner, peer] : [peer, owner];
+      world.powerOn(first);
+      wait(10);
+      expect([isWriting(), current()]).toEqual([true, [first.node]]);
+      first.powerOff();
+      world.powerOn(second);
+      wait(10);
+      expect([isWriting(), second.report?.state]).toEqual([false, "outdated"]);
+      world.powerOn(first);
+      wait(20);
+      expect(world.isHealthy()).toBe(true);
+    },
+  );
+
+  it("a stopped VM's copy stays usable over a power cut, and connects when its peer returns", () => {
+    const { world, owner, peer, wait, current } = shutDown();
+    world.vm.isWanted = false;
+    for (let boot = 0; boot < 2; boot += 1) {
+      peer.powerOff();
+      world.powerOn(peer);
+      wait(10);
+      expect(peer.report?.isUsable).toBe(true);
+    }
+    world.powerOn(owner);
+    wait(10);
+    for (const { report } of [owner, peer])
+      expect(report).toMatchObject({ isUsable: true, connection: "connected" });
+    expect(current()).toHaveLength(2);
+  });
+
+  it("a start that comes while the copies meet waits, and is not refused", () => {
+    const { world, owner, peer, wait } = shutDown();
+    world.vm.isWanted = false;
+    for (const host of [owner, peer]) world.powerOn(host);
+    const verdicts = new Set<string>();
+    for (let ms = 0; ms < 5000; ms += 1) {
+      wait(0.001);
+      if (owner.state !== null) verdicts.add(accessTo(owner.state, REPLICATION));
+    }
+    expect([owner.report?.connection, ...verdicts]).toEqual(["connected", "pending"]);
   });
 });

@@ -76,6 +76,7 @@ describe("a comparison is due", () => {
 it("a copy is overwritten only while no guest depends on it", () => {
   const idle = {
     isPrimary: false,
+    savedStamp: null,
     allowsTwoPrimaries: false,
     disk: "up-to-date",
     resync: null,

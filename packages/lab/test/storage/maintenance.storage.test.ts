@@ -43,20 +43,21 @@ describe.runIf(process.arch === "x64")("a VM with replicated disks", () => {
     await vm.compareCopies(home);
   });
 
-  it("starts after a shutdown once both copies are back, with every write", async () => {
+  it.for([
+    ["the second copy's host", 2],
+    ["its last host", 3],
+  ] as const)("starts after a shutdown with only %s, and has every write", async ([which, run]) => {
     const home = hostOf([vm]);
-    const other = bed.other(home);
+    const first = which === "its last host" ? home : bed.other(home);
     await home.run("quorate shutdown --yes --within 4m");
     await Promise.all(bed.hosts.map((host) => host.untilOff()));
-    await other.boot();
-    vm.listen(other);
-    const waiting = "until quorate vm list | grep 'no reachable copy'; do sleep 1; done";
-    print(await other.run(waiting));
-    await home.boot();
-    vm.listen(home);
+    await first.boot();
+    vm.listen(first);
+    await expect.poll(() => vm.acknowledged.at(-1)?.run, { timeout: LIMIT_MS }).toBe(run);
+    await bed.other(first).boot();
+    vm.listen(bed.other(first));
     await untilWhole(bed);
-    await expect.poll(() => vm.acknowledged.at(-1)?.run, { timeout: LIMIT_MS }).toBe(2);
     expect(await vm.check()).toEqual({ lost: [], late: [] });
-    await vm.compareCopies(hostOf([vm]));
+    await vm.compareCopies(first);
   });
 });

@@ -10,7 +10,7 @@ const USE_COPY = `${CORE}/commands/use-copy.ts`;
 const COMMANDS = [seedsOf("replicated-disks-commands", 140)];
 
 /** The cases feed the core by hand, one for each seed. */
-export const CASES = [seedsOf("replicated-disks-cases", 9)];
+export const CASES = [seedsOf("replicated-disks-cases", 10)];
 const ANY_CONSISTENT_COPY = edit(
   CURRENT,
   "return isUnchanged && isOnlyCurrent(record, own);",
@@ -46,6 +46,16 @@ export const REPLICATION_GUARDS = guards({
     rule: "A copy is current only with the stamp that the record lists, the mark, or as a primary.",
     edits: edit(CURRENT, "seen.stamp !== null && seen.stamp === own.stamp;", "true;"),
     attempts: [seedsOf("replicated-disks", 3000)],
+  },
+  "saved-stamp-is-the-recorded-one": {
+    rule: "A stamp that was saved at a shutdown counts only if the record lists it.",
+    edits: edit(CURRENT, "seen.savedStamp === own.stamp", "seen.savedStamp !== null"),
+    attempts: CASES,
+  },
+  "saved-stamp-ends-with-a-connection": {
+    rule: "A saved stamp counts only until the copy connects.",
+    edits: edit(CURRENT, 'hasSavedStamp(copy) && seen.connection === "standalone"', "hasSavedStamp(copy)"),
+    attempts: CASES,
   },
   "stamp-ends-when-outdated": {
     rule: "The stamp of a copy is removed when its disk is outdated.",

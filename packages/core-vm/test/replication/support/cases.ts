@@ -51,7 +51,13 @@ class Core {
     this.seen = {
       ...{ replication: REPLICATION, copy: copy(node).id, vmNumber: VM_NUMBER, epoch: 1, isUp: true },
       ...{ isPrimary: false, isSuspended: false, disk: "up-to-date", ...IN_SYNC, isPeerOutdated: false },
-      ...{ resync: null, stamp: copy(node).stamp, isAlone: false, allowsTwoPrimaries: false },
+      ...{
+        resync: null,
+        stamp: copy(node).stamp,
+        savedStamp: null,
+        isAlone: false,
+        allowsTwoPrimaries: false,
+      },
       ...{ hasFailedFlush: false, isSuspect: false, hasDifferences: false, ...seen },
     };
     this.take({ kind: "records", records: [record] });
@@ -216,6 +222,21 @@ export const CASES: Record<string, () => void> = {
     first.take({ kind: "peer", node: 2, copies: copyReports(reattached(BOTH_CURRENT).state) });
     first.finds({});
     forbid(first.committing !== undefined, "a copy is confirmed that DRBD has not compared");
+  },
+
+  "a saved stamp counts only if it is the recorded one, on a sound copy that has not connected"() {
+    const rebooted = { ...CUT_OFF, disk: "consistent", stamp: "third-2", savedStamp: "first-2" } as const;
+    const after = (change: Partial<SeenCopy>) =>
+      new Core(2, BOTH_CURRENT, "none", { ...rebooted, ...change });
+    assert.ok(isUsed(after({})));
+    forbid(isUsed(after({ savedStamp: "second-2" })), "a copy is used that was never confirmed");
+    forbid(isUsed(after({ isSuspect: true })), "a copy is used whose disk has failed since the shutdown");
+    const byHand = after({ connection: "connecting" });
+    forbid(
+      copyReports(byHand.state)[0]?.isUsable === true,
+      "a copy is used that a suspended primary may have met",
+    );
+    assert.equal(byHand.step?.kind, "disconnect");
   },
 
   "a primary that the record no longer lists is not used"() {

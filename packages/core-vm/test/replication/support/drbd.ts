@@ -16,6 +16,7 @@ export interface Metadata {
   readonly volumes: readonly VolumeMetadata[];
   epoch: number;
   isAlone: boolean;
+  savedStamp?: string;
   hasConnected: boolean;
 }
 

@@ -56,6 +56,21 @@ export const FAULTS: Record<string, Fault> = {
       world.sim.after(world.sim.betweenUs(500, 10_000), () => world.powerOn(host));
     }
   },
+  shutDownHost(world, host) {
+    host.shutDown();
+    return () => world.powerOn(host);
+  },
+  shutDownCluster(world) {
+    const { sim, vm, hosts } = world;
+    vm.isWanted = false;
+    vm.stop();
+    for (const host of hosts) {
+      sim.runFor(sim.betweenUs(1, 300));
+      host.shutDown();
+      sim.after(sim.betweenUs(500, 10_000), () => world.powerOn(host));
+    }
+    vm.isWanted = true;
+  },
   storeOutage({ store }) {
     store.outages += 1;
     return () => {

@@ -10,7 +10,7 @@ import {
 } from "../../../src/replication/state.ts";
 import { type ReplicationInput, stepReplication } from "../../../src/replication/step.ts";
 import { Drbd } from "./drbd.ts";
-import { inspect, perform, REPLICATION } from "./shell.ts";
+import { inspect, perform, prepareShutdown, REPLICATION } from "./shell.ts";
 import type { Store } from "./store.ts";
 import type { Surroundings } from "./volume.ts";
 
@@ -84,6 +84,11 @@ export class Host {
     this.#isNotified = false;
     this.#reportText = "";
     this.sendReport();
+  }
+
+  shutDown(): void {
+    prepareShutdown(this.drbd);
+    this.powerOff();
   }
 
   powerOff(): void {

@@ -193,6 +193,29 @@ export const SCENARIOS: Record<string, Scenario> = {
     a.rejoin();
     wait(world, 3);
   },
+  suspendedPrimaryMeetsPeerThatWasShutDown(world, a, b) {
+    a.crash();
+    world.vm.isWanted = false;
+    b.drbd.dropLink("standalone");
+    b.shutDown();
+    wait(world, 3);
+    world.store.withheld = [];
+    world.powerOn(b);
+    a.start();
+    waitUntil(world, () => b.drbd.connection === "connecting");
+    const { acknowledged } = world.data;
+    waitUntil(world, () => world.data.acknowledged !== acknowledged);
+    for (const host of [a, b]) host.powerOff();
+    world.powerOn(b);
+    startOnOutdated(world, b);
+  },
+  outdatedCopyIsShutDown(world, a, b) {
+    outdate(world, b, b);
+    a.powerOff();
+    b.shutDown();
+    world.powerOn(b);
+    startOnOutdated(world, b);
+  },
   targetNoticesTheBreakLate(world, a, b) {
     world.vm.migrate();
     waitUntil(world, () => b.drbd.opener?.isAlive === true);

@@ -24,6 +24,7 @@ const THEMES = [
   ["migrate", "migrateWithFault", "resetConnection", "freeze"],
   ["isolate", "partition", "freeze", "resetConnection", "restart"],
   ["reboot", "blackout", "unlink", "stopVm", "failFlush"],
+  ["shutDownHost", "shutDownCluster", "isolate", "storeOutage", "disconnectPolitely", "failDisk"],
 ];
 
 export function runReplicationSchedule(seed: number, hasLog = false): World {

@@ -29,6 +29,7 @@ export function inspect(drbd: Drbd): SeenCopy[] {
     isPeerOutdated: volumes.some((each) => each.peerDisk === "outdated"),
     resync: resync ?? null,
     stamp,
+    savedStamp: meta.savedStamp ?? null,
     isAlone: meta.isAlone,
     allowsTwoPrimaries: drbd.allowsTwoPrimaries,
     hasFailedFlush,
@@ -79,6 +80,7 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
       if (!drbd.isUp || drbd.connection !== "standalone") return false;
       endDirectUse(drbd);
       Object.assign(meta, { epoch: step.record.epoch, isAlone: false, hasConnected: true });
+      delete meta.savedStamp;
       Object.assign(drbd, { allowsTwoPrimaries: false, isConnectForbidden: false });
       if (sim.fault(0.02)) return false;
       if (drbd.isPrimary && drbd.disk !== "up-to-date") return false;
@@ -88,6 +90,7 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
     case "disconnect":
       drbd.dropLink("standalone");
       meta.isAlone = false;
+      delete meta.savedStamp;
       drbd.isConnectForbidden = true;
       return true;
     case "mark-alone":
@@ -96,6 +99,7 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
       if (!drbd.isPrimary && drbd.volumes.some(({ peerDisk }) => peerDisk === "inconsistent"))
         if (!forEachVolume(drbd, newCurrentUuid)) return false;
       Object.assign(meta, { epoch: step.epoch, isAlone: true });
+      delete meta.savedStamp;
       return true;
     case "resume":
       return resume(drbd);
@@ -124,6 +128,18 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
       Object.assign(drbd, { meta: null, stamp: null });
       return true;
   }
+}
+
+/** What the shell does after the core has stopped, if the host is shutting down. */
+export function prepareShutdown(drbd: Drbd): void {
+  const { meta, volumes } = drbd;
+  if (meta === null || !drbd.isUp || drbd.isPrimary) return;
+  // The shell disconnects from a primary only if the copy has a write cache.
+  if (drbd.isPeerPrimary && drbd.world.sim.chance(0.5)) return;
+  drbd.dropLink("standalone");
+  drbd.isConnectForbidden = true;
+  if (drbd.stamp === null || drbd.disk !== "up-to-date" || !drbd.flushesForBarriers) return;
+  if (volumes.every((volume) => drbd.flushData(volume))) meta.savedStamp = drbd.stamp;
 }
 
 /** A step runs one command for each volume. It may fail or be killed between two of them. */

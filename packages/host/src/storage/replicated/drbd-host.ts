@@ -155,17 +155,19 @@ export class DrbdHost {
   /** Returns null if the copy has just been removed. */
   async #readCopy(replication: string) {
     const [state, run] = [join(this.#states, replication), join(RUN_DIRECTORY, replication)];
-    const [names, identity, epoch, stamp] = await Promise.all([
+    const [names, identity, epoch, stamp, savedStamp] = await Promise.all([
       readdir(state).catch(nullIfMissing),
       readFile(join(state, "copy"), "utf8").catch(nullIfMissing),
       readFile(join(state, "epoch"), "utf8").catch(nullIfMissing),
       readFile(join(run, "stamp"), "utf8").catch(nullIfMissing),
+      readFile(join(state, "stamp"), "utf8").catch(nullIfMissing),
     ]);
     if (names === null || identity === null || epoch === null) return null;
     const [copy = "", vmNumber] = identity.trim().split(" ");
     return {
       ...{ replication, copy, vmNumber: Number(vmNumber), epoch: Number(epoch) },
       stamp: stamp?.trim() ?? null,
+      savedStamp: savedStamp?.trim() ?? null,
       isAlone: names.includes("alone"),
       isSuspect: names.some((name) => name.endsWith(".suspect")),
       isResuming: existsSync(join(run, "resuming")),

@@ -99,6 +99,7 @@ mark_suspect() {
   [ $# = 0 ] || sync "$state"
 }
 clear_mark() { [ ! -e "$state/alone" ] || { rm "$state/alone"; sync "$state"; }; }
+clear_saved_stamp() { [ ! -e "$state/stamp" ] || { rm "$state/stamp"; sync "$state"; }; }
 store_epoch() {
   echo "$1" >"$state/epoch.new"
   sync "$state/epoch.new"
@@ -107,6 +108,7 @@ store_epoch() {
 }
 # The value "no-data" begins like "no".
 is_suspended() { [ -e "$run/resuming" ] || ! status | grep -qE '^exists resource .* suspended:no( |$)'; }
+has_failed() { status --statistics | grep -qE ' (disk:(Diskless|Failed)|write-ordering:(drain|none))'; }
 is_primary() { status | grep -q '^exists resource .* role:Primary'; }
 is_standalone() { ! status | grep '^exists connection' | grep -qv connection:StandAlone; }
 # A change of a connection's options needs the unedited file. Only the step `connect` restores that.
@@ -464,6 +466,7 @@ case $step in
     shift
     if is_primary && volumes | grep -qv ' UpToDate$'; then echo "the disk has failed" >&2; exit 1; fi
     clear_mark
+    clear_saved_stamp
     configure
     rm -f "$run/two-primaries"
     # A volume that an older Quorate has attached would slow down the resync whenever the guest is busy.
@@ -474,16 +477,28 @@ case $step in
 
   disconnect)
     clear_mark
+    clear_saved_stamp
     disconnect
     forbid_connect
     rm -f "$run/two-primaries"
     ;;
 
-  # A disconnect flushes the data, and so spares the copy a full resync after the next boot.
   prepare-shutdown)
+    # A disconnect flushes the data, and so spares the copy a full resync after the next boot.
     for mark in "$state"/*.cached; do
       if [ -e "$mark" ] && ! is_primary; then disconnect; fi
     done
+    # A VM that runs on either copy keeps the connection for as long as it can.
+    ! status | grep -q ' role:Primary' || exit 0
+    disconnect
+    forbid_connect
+    for link in "$run"/*.data; do
+      sync "$link" || { mark_suspect "$(basename "$link" .data)"; exit 1; }
+    done
+    if [ ! -e "$run/stamp" ] || volumes | grep -qv ' UpToDate$' || has_failed; then exit 0; fi
+    # A stamp that is written in part equals no recorded one.
+    cp "$run/stamp" "$state/stamp"
+    sync "$state/stamp" "$state"
     ;;
 
   # Value: EPOCH.
@@ -497,16 +512,14 @@ case $step in
     fi
     store_epoch "$1"
     : >"$state/alone"
+    rm -f "$state/stamp"
     sync "$state"
     ;;
 
   resume) resume ;;
 
   promote)
-    if status --statistics | grep -qE ' (disk:(Diskless|Failed)|write-ordering:(drain|none))'; then
-      echo "the disk has failed" >&2
-      exit 1
-    fi
+    if has_failed; then echo "the disk has failed" >&2; exit 1; fi
     check_direct_use
     (umask 022 && mkdir -p "$devices")
     volumes | while read -r volume minor _; do ln -sfn "/dev/drbd$minor" "$devices/$id-$volume"; done

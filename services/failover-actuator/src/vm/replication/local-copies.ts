@@ -156,16 +156,17 @@ export class LocalCopies {
   }
 
   /**
-   * After `close`, disconnects the copies that the next boot would otherwise take for crashed (ADR 64). While the host
-   * stays up they remain connected, because a VM on the other copy might then wait for a quorum.
+   * After `close`, disconnects the copies that the next boot would otherwise take for crashed (ADR 64), and saves the
+   * stamps of idle ones (ADR 87). While the host stays up they remain connected, because a VM on the other copy might
+   * then wait for a quorum.
    */
   async prepareShutdown(isHostStopping: () => Promise<boolean>): Promise<void> {
-    const connected = Object.values(this.#state.copies).filter(({ seen }) => seen?.peer != null);
-    if (connected.length === 0 || !(await isHostStopping())) return;
+    const attached = Object.values(this.#state.copies).filter(({ seen }) => seen?.isUp === true);
+    if (attached.length === 0 || !(await isHostStopping())) return;
     const { resources } = this.#options;
-    // A failure costs a full resync, and no data.
+    // A failure costs a full resync or a wait for the other host, and no data.
     await Promise.allSettled(
-      connected.map(({ id }) => this.exclusively(id, () => resources.run("prepare-shutdown", id))),
+      attached.map(({ id }) => this.exclusively(id, () => resources.run("prepare-shutdown", id))),
     );
   }
 

@@ -120,6 +120,7 @@ export class MemoryDrbd {
       peer: this.isConnected
         ? { isPrimary: this.peer !== undefined && this.peer.#state.isPrimary, disk: "up-to-date" }
         : null,
+      savedStamp: null,
       ...{ allowsTwoPrimaries: false, hasFailedFlush: false, isSuspect: false, hasDifferences: false },
     };
   }
