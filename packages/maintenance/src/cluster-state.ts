@@ -4,6 +4,7 @@ import {
   type Maintenance,
   MAINTENANCE_KEY,
   type NodeId,
+  nullIfExpected,
   QuorateError,
   type QuorumMessage,
 } from "@quorate/contracts";
@@ -79,14 +80,9 @@ export async function readConfiguration(bus: Bus, master: NodeId) {
   return { ...parsed.result, stored };
 }
 
-export function nullIfUnanswered(error: unknown): null {
-  if (error instanceof QuorateError) return null;
-  throw error;
-}
-
 export async function askHost(bus: Bus, node: NodeId): Promise<HostMaintenance | null> {
   return (
-    (await bus.request("supervisor", "maintenance", node, {}, ASK_LIMIT_MS).catch(nullIfUnanswered))?.host ??
+    (await bus.request("supervisor", "maintenance", node, {}, ASK_LIMIT_MS).catch(nullIfExpected))?.host ??
     null
   );
 }

@@ -1,8 +1,9 @@
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import {
-  type Issuer,
   issuedBy,
+  type Issuer,
+  nullIfExpected,
   QuorateError,
   type Reason,
   type ShutdownRun,
@@ -12,7 +13,7 @@ import { mayPowerOff, shutdownTimes } from "@quorate/core-maintenance";
 import { ASK_LIMIT_MS } from "@quorate/queries";
 import { type Bus, bootId, loadStateFile, monotonicUs, writeStateFileSync } from "@quorate/runtime";
 import { z } from "zod";
-import { askHost, nullIfUnanswered } from "./cluster-state.ts";
+import { askHost } from "./cluster-state.ts";
 import type { HostControl } from "./host-control.ts";
 
 const POLL_MS = 500;
@@ -84,7 +85,7 @@ export class HostShutdown {
       const request = { leftMs: this.progress?.vmsLeftMs ?? 0, stopsCluster: true };
       const answer = await bus
         .request("failover-actuator", "machine-leave", bus.nodeId, request, ASK_LIMIT_MS)
-        .catch(nullIfUnanswered);
+        .catch(nullIfExpected);
       const facts = { areVmsOff: answer?.mayGo === true, haveAllRead: await this.#haveAllRead(run, readers) };
       if (!isPoweringOff && mayPowerOff(times, facts, nowMs())) {
         isPoweringOff = true;

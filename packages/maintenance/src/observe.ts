@@ -1,5 +1,5 @@
 /** Collects the views on which a rolling reboot is planned and driven. */
-import { drainLeftMs, type NodeId, type RebootStep, type VmReport } from "@quorate/contracts";
+import { drainLeftMs, type NodeId, nullIfExpected, type RebootStep, type VmReport } from "@quorate/contracts";
 import type { ClusterView, HostView, VmsView, VmView } from "@quorate/core-maintenance";
 import {
   ASK_LIMIT_MS,
@@ -11,7 +11,7 @@ import {
   vmLines,
 } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
-import { askHost, type ClusterState, nullIfUnanswered, readConfiguration } from "./cluster-state.ts";
+import { askHost, type ClusterState, readConfiguration } from "./cluster-state.ts";
 
 const PLAN_LIMIT_MS = 10_000;
 const SERVICE = "failover-actuator";
@@ -37,7 +37,7 @@ export async function observeHosts(
   const faultOf = async (node: NodeId, mayLead: boolean) => {
     if (quorum.unwell?.some((host) => host.node === node && !host.writes) === true)
       return `Node ${node} cannot write to its disk.`;
-    const answer = await bus.request(SERVICE, "status", node, {}, ASK_LIMIT_MS).catch(nullIfUnanswered);
+    const answer = await bus.request(SERVICE, "status", node, {}, ASK_LIMIT_MS).catch(nullIfExpected);
     if (answer === null) return `The failover-actuator of node ${node} does not answer.`;
     const { able, service } = answer.report;
     if (mayLead && !able.ok) return `Node ${node}: ${able.message}`;

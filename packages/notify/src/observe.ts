@@ -1,5 +1,5 @@
 /** The queries behind an observation and behind a message's cause. */
-import { type NodeId, QuorateError } from "@quorate/contracts";
+import { type NodeId, nullIfExpected } from "@quorate/contracts";
 import {
   hostNamesOf,
   type locateNode,
@@ -65,9 +65,4 @@ export async function causeOf(where: Where, about: string, sinceMs: number): Pro
   if (answer === null || answer.explanation.cause === null) return null;
   const isOfThis = answer.explanation.decision.wallMs >= sinceMs - NOTICED_LATE_MS;
   return isOfThis ? answer.readable.text(answer.summary.cause) : null;
-}
-
-function nullIfExpected(error: unknown): null {
-  if (error instanceof QuorateError) return null;
-  throw error;
 }

@@ -206,6 +206,12 @@ export function codeAfterChanges({ code, exitCode }: QuorateError): ErrorCode {
   return exitCode === EXIT_CODES.usage || exitCode === EXIT_CODES.unsafeWithoutForce ? "PARTLY_DONE" : code;
 }
 
+/** For `catch`, where an expected failure only means that something is unknown. Any other error is a bug. */
+export function nullIfExpected(error: unknown): null {
+  if (error instanceof QuorateError) return null;
+  throw error;
+}
+
 /** Makes a `switch` over a union exhaustive. Reaching it at run time is a bug. */
 export function assertNever(value: never): never {
   throw new Error(`unreachable: ${JSON.stringify(value)}`);

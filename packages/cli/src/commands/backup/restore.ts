@@ -13,6 +13,7 @@ import {
   codeAfterChanges,
   EXIT_CODES,
   type NodeId,
+  nullIfExpected,
   QuorateError,
   quotedForShell,
 } from "@quorate/contracts";
@@ -189,10 +190,7 @@ async function untilReady(bus: Bus): Promise<{ managed: ReadonlySet<string>; hos
         "See: quorate status",
       );
     const hosts = quorum.view.members.flatMap(({ node }) => (node === quorum.witness ? [] : [node]));
-    const known = await fetchVmKnowledge(bus, bus.nodeId).catch((error: unknown) => {
-      if (error instanceof QuorateError) return null;
-      throw error;
-    });
+    const known = await fetchVmKnowledge(bus, bus.nodeId).catch(nullIfExpected);
     silent = hosts.filter((host) => known?.own.reports.some(({ node }) => node === host) !== true);
     if (known?.own.recorded === undefined || known.master === null || silent.length > 0) return null;
     return { managed: new Set(namesOf(vmLines(known.own, known.master))), hosts };

@@ -1,5 +1,5 @@
 /** A VM that was renamed after a backup may still run under its new name. Only its UUID shows that it is the same one. */
-import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import { type NodeId, nullIfExpected, QuorateError, quotedForShell } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { uuidIn } from "../vm/definition-file.ts";
 import { DISCOVER_LIMIT_MS } from "../vm/vms.ts";
@@ -15,13 +15,13 @@ export interface UnmanagedDomain {
 export async function askForUnmanaged(bus: Bus, nodes: readonly NodeId[]) {
   const answers = await Promise.all(
     nodes.map((node) =>
-      bus.request("failover-actuator", "machine-discover", node, {}, DISCOVER_LIMIT_MS).then(
-        ({ domains }) => domains.map(({ name, state, xml }): UnmanagedDomain => ({ node, name, state, xml })),
-        (error: unknown) => {
-          if (error instanceof QuorateError) return null;
-          throw error;
-        },
-      ),
+      bus
+        .request("failover-actuator", "machine-discover", node, {}, DISCOVER_LIMIT_MS)
+        .then(
+          ({ domains }) =>
+            domains.map(({ name, state, xml }): UnmanagedDomain => ({ node, name, state, xml })),
+          nullIfExpected,
+        ),
     ),
   );
   return {

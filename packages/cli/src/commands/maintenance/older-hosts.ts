@@ -1,7 +1,6 @@
-import { MAINTENANCE_FEATURE, QuorateError } from "@quorate/contracts";
+import { MAINTENANCE_FEATURE, nullIfExpected, QuorateError } from "@quorate/contracts";
 import { ASK_LIMIT_MS } from "@quorate/queries";
 import type { Bus } from "@quorate/runtime";
-import { unlessUnanswered } from "../replication/dialogue.ts";
 
 /** Throws QuorateError UNSAFE if a member runs a version that would ignore the run. */
 export async function refuseOlderMembers(bus: Bus): Promise<void> {
@@ -10,7 +9,7 @@ export async function refuseOlderMembers(bus: Bus): Promise<void> {
   const answers = quorum.view.members.map(async ({ node }) => {
     const answer = await bus
       .request("failover-actuator", "status", node, {}, ASK_LIMIT_MS)
-      .catch(unlessUnanswered);
+      .catch(nullIfExpected);
     return answer === null || answer.features?.includes(MAINTENANCE_FEATURE) === true ? [] : [node];
   });
   const older = (await Promise.all(answers)).flat();

@@ -1,7 +1,7 @@
 /** `quorate node reboot` only plans and commits the run, and then reports on it. The master carries it out. */
 import { randomUUID } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
-import { issuedBy, type NodeId, QuorateError, type RebootRun } from "@quorate/contracts";
+import { issuedBy, type NodeId, nullIfExpected, QuorateError, type RebootRun } from "@quorate/contracts";
 import {
   endRun,
   isOver,
@@ -24,7 +24,7 @@ import type { CommandResult, Output } from "../../output.ts";
 import { confirm } from "../../prompt.ts";
 import { retryTransient } from "../../retry.ts";
 import { configurationInForce, withBus } from "../config/change.ts";
-import { linesText, unlessUnanswered } from "../replication/dialogue.ts";
+import { linesText } from "../replication/dialogue.ts";
 import { refuseOlderMembers } from "./older-hosts.ts";
 import { planLines } from "./reboot-plan-text.ts";
 
@@ -173,7 +173,7 @@ async function follow(bus: Bus, first: RebootRun | null, print: Print): Promise<
   while (run.end === null) {
     printAt(1, rebootText(run));
     await delay(POLL_MS);
-    const cluster = await readCluster(bus).catch(unlessUnanswered);
+    const cluster = await readCluster(bus).catch(nullIfExpected);
     run = cluster?.runs.reboot ?? run;
     const waits =
       cluster === null

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { isSameJson, QuorateError } from "@quorate/contracts";
+import { isSameJson, nullIfExpected, QuorateError } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { joinShutdown, SHUTDOWN_MINIMUM_MS, shutdownTimes } from "@quorate/core-maintenance";
 import { askHost, commitRuns, HostControl, readCluster } from "@quorate/maintenance";
@@ -10,7 +10,7 @@ import type { CommandResult, Output } from "../../output.ts";
 import { confirm } from "../../prompt.ts";
 import { retryTransient } from "../../retry.ts";
 import { withBus } from "../config/change.ts";
-import { linesText, unlessUnanswered } from "../replication/dialogue.ts";
+import { linesText } from "../replication/dialogue.ts";
 import { refuseOlderMembers } from "./older-hosts.ts";
 
 export interface ShutdownOptions extends NodeDirs {
@@ -70,7 +70,7 @@ export async function shutdown(options: ShutdownOptions, output: Output): Promis
     // The node's ordinary stop then keeps to this deadline.
     const leave = (bus: Bus) =>
       bus.request("failover-actuator", "machine-leave", bus.nodeId, { leftMs: left(vmsEndMs) }, ASK_LIMIT_MS);
-    await withBus(options, leave).catch(unlessUnanswered);
+    await withBus(options, leave).catch(nullIfExpected);
     await control.powerOff(left(forceMs));
   }
   return { json: { withinMs, isCommitted: hosts.length > 0, hosts }, text: "" };

@@ -71,9 +71,3 @@ export async function forEachVm<Result>(
 export function lineIn(lines: readonly VmLine[] | null, vm: string): VmLine | undefined {
   return lines?.find((line) => line.vm === vm);
 }
-
-/** Replication goes on while a service of this host restarts, so a poll that fails must not end the command. */
-export function unlessUnanswered(error: unknown): null {
-  if (error instanceof QuorateError) return null;
-  throw error;
-}

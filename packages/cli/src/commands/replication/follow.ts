@@ -1,8 +1,8 @@
 /** Waits until the new copies are current. */
-import { QuorateError, quotedForShell, type ReplicationPlan } from "@quorate/contracts";
+import { nullIfExpected, QuorateError, quotedForShell, type ReplicationPlan } from "@quorate/contracts";
 import { copyPredicate, currentCopies, duration, type VmLine } from "@quorate/queries";
 import type { CopyLog } from "./copy-log.ts";
-import { type Dialogue, fetchLines, lineIn, unlessUnanswered } from "./dialogue.ts";
+import { type Dialogue, fetchLines, lineIn } from "./dialogue.ts";
 import { leastCopyMs } from "./plan-text.ts";
 
 const POLL_MS = 1000;
@@ -21,7 +21,7 @@ export async function followCopies(dialogue: Dialogue, vms: readonly Followed[])
   const beganMs = dialogue.nowMs();
   let lines: VmLine[] | null = null;
   for (; open.size > 0; await dialogue.sleep(open.size > 0 ? POLL_MS : 0)) {
-    lines = await fetchLines(dialogue, names).catch(unlessUnanswered);
+    lines = await fetchLines(dialogue, names).catch(nullIfExpected);
     const nowMs = dialogue.nowMs();
     for (const each of open) {
       const line = lineIn(lines, each.vm);

@@ -1,10 +1,10 @@
 /** Restarts a VM that cannot be switched to its replicated disks while it runs. */
-import { QuorateError, quotedForShell } from "@quorate/contracts";
+import { nullIfExpected, QuorateError, quotedForShell } from "@quorate/contracts";
 import { ASK_LIMIT_MS, fetchVmKnowledge, stateText, type VmLine, vmLines } from "@quorate/queries";
 import { issuer } from "@quorate/runtime";
 import { retryTransient } from "../../retry.ts";
 import type { CopyLog } from "./copy-log.ts";
-import { type Dialogue, lineIn, unlessUnanswered } from "./dialogue.ts";
+import { type Dialogue, lineIn } from "./dialogue.ts";
 
 /** This allows for a guest that ignores the request to shut down. */
 const RESTART_LIMIT_MS = 600_000;
@@ -19,7 +19,7 @@ export async function restartVm(dialogue: Dialogue, vm: string, log: CopyLog): P
   let waits: string | null = null;
   for (const endMs = dialogue.nowMs() + RESTART_LIMIT_MS; dialogue.nowMs() < endMs; ) {
     await dialogue.sleep(POLL_MS);
-    const known = await fetchVmKnowledge(bus, nodeId, { vms: [vm] }).catch(unlessUnanswered);
+    const known = await fetchVmKnowledge(bus, nodeId, { vms: [vm] }).catch(nullIfExpected);
     if (known === null) continue;
     const line = lineIn(vmLines(known.own, known.master), vm);
     if (line === undefined) continue;
@@ -39,7 +39,7 @@ export async function restartVm(dialogue: Dialogue, vm: string, log: CopyLog): P
     waits = line.blocked;
     // An order that has not begun is known only to the master that accepted it.
     if (line.replication?.copies.some(({ state }) => state === "awaiting-restart"))
-      term = (await orderRestart(dialogue, vm, term).catch(unlessUnanswered)) ?? term;
+      term = (await orderRestart(dialogue, vm, term).catch(nullIfExpected)) ?? term;
   }
   throw new QuorateError(
     "REQUEST_TIMEOUT",

@@ -1,7 +1,7 @@
 /** Waits until a running VM uses its disks through DRBD. */
-import { QuorateError, quotedForShell } from "@quorate/contracts";
+import { nullIfExpected, QuorateError, quotedForShell } from "@quorate/contracts";
 import type { CopyLog } from "./copy-log.ts";
-import { type Dialogue, fetchLines, lineIn, unlessUnanswered } from "./dialogue.ts";
+import { type Dialogue, fetchLines, lineIn } from "./dialogue.ts";
 
 const LIMIT_MS = 300_000;
 const POLL_MS = 500;
@@ -9,7 +9,7 @@ const POLL_MS = 500;
 /** Returns null once the VM's host has switched it, or else why that has failed. Throws QuorateError REQUEST_TIMEOUT. */
 export async function awaitSwitch(dialogue: Dialogue, vm: string, log: CopyLog): Promise<string | null> {
   for (const endMs = dialogue.nowMs() + LIMIT_MS; dialogue.nowMs() < endMs; await dialogue.sleep(POLL_MS)) {
-    const line = lineIn(await fetchLines(dialogue, [vm]).catch(unlessUnanswered), vm);
+    const line = lineIn(await fetchLines(dialogue, [vm]).catch(nullIfExpected), vm);
     if (line === undefined) continue;
     const copies = line.replication?.copies ?? [];
     const direct = copies.find(({ state }) => state === "awaiting-restart");

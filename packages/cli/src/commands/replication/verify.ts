@@ -2,6 +2,7 @@
 import {
   EXIT_CODES,
   type NodeId,
+  nullIfExpected,
   QuorateError,
   quotedForShell,
   replicationOfStorage,
@@ -11,7 +12,7 @@ import { differenceRemedy, exactSizeText, progressText, sizeText, type VmLine } 
 import { issuer } from "@quorate/runtime";
 import type { CommandResult } from "../../output.ts";
 import { lineOf, nodeNamed } from "../vm/vms.ts";
-import { type Dialogue, fetchLines, linesText, REPLICATION_LIMIT_MS, unlessUnanswered } from "./dialogue.ts";
+import { type Dialogue, fetchLines, linesText, REPLICATION_LIMIT_MS } from "./dialogue.ts";
 
 const SERVICE = "failover-actuator";
 const POLL_MS = 1000;
@@ -123,7 +124,7 @@ async function follow(
   let answeredAtMs = dialogue.nowMs();
   let printed = { text: "", atMs: answeredAtMs };
   for (; ; await dialogue.sleep(POLL_MS)) {
-    const answer = await ask(dialogue, worker, false).catch(unlessUnanswered);
+    const answer = await ask(dialogue, worker, false).catch(nullIfExpected);
     const nowMs = dialogue.nowMs();
     if (answer === null) {
       if (nowMs - answeredAtMs < SILENCE_LIMIT_MS) continue;

@@ -1,6 +1,6 @@
 /** Reads the settings of the array and of multipath that decide how a LUN behaves in a failover. It changes nothing. */
 import { join } from "node:path";
-import { type LunBehaviour, QuorateError } from "@quorate/contracts";
+import { type LunBehaviour, nullIfExpected } from "@quorate/contracts";
 import type { HostContext } from "../../tools/host-context.ts";
 import { attributeOf, entriesOf, type LunPath } from "./block-devices.ts";
 import { runOnSanOrThrow } from "./san-tool.ts";
@@ -22,7 +22,7 @@ export async function readMultipath(
 ): Promise<MultipathSettings> {
   if (mapOf(paths) === undefined) return { maps: null, configuration: null };
   const show = (...what: string[]) =>
-    runOnSanOrThrow(host, ["multipathd", "show", ...what], TIMEOUT_MS).catch(unknown);
+    runOnSanOrThrow(host, ["multipathd", "show", ...what], TIMEOUT_MS).catch(nullIfExpected);
   return { maps: await show("maps", "raw", "format", "%d|%Q|%f"), configuration: await show("config") };
 }
 
@@ -40,7 +40,8 @@ export async function behaviourOf(
     unavailablePaths: having("unavailable").map(({ device }) => device),
     noPathRetry: map === undefined ? "no-multipath" : parseNoPathRetry(maps ?? "", map),
     hasReservationKey: map !== undefined && /^\s*reservation_key\s/m.test(configuration ?? ""),
-    answersAborted: active === undefined ? null : await scsi.answersAborted(active.device).catch(unknown),
+    answersAborted:
+      active === undefined ? null : await scsi.answersAborted(active.device).catch(nullIfExpected),
     timeoutS: Math.max(0, ...paths.map(({ location }) => Number(attributeOf(location, "device/timeout")))),
   };
 }
@@ -67,9 +68,4 @@ function mapOf(paths: readonly LunPath[]): string | undefined {
       ),
     )
     .at(0);
-}
-
-function unknown(error: unknown): null {
-  if (error instanceof QuorateError) return null;
-  throw error;
 }

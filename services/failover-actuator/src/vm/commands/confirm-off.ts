@@ -1,4 +1,4 @@
-import { type Issuer, type NodeId, QuorateError } from "@quorate/contracts";
+import { type Issuer, type NodeId, nullIfExpected, QuorateError } from "@quorate/contracts";
 import type { MasterReader, VmsLoop } from "@quorate/core-vm";
 import type { Bus } from "@quorate/runtime";
 
@@ -70,10 +70,7 @@ async function refuseIfHeard(bus: Bus, deps: ConfirmOffDeps, node: NodeId): Prom
       const peers = await bus
         .request("membership", "status", other, {}, REQUEST_TIMEOUT_MS)
         .then((answer) => answer.peers.peers)
-        .catch((error: unknown) => {
-          if (error instanceof QuorateError) return null;
-          throw error;
-        });
+        .catch(nullIfExpected);
       if (peers === null) return;
       if (other === node) throw mayBeOn(node, `Node ${node} still answers, so it is on.`);
       const state = peers.find((peer) => peer.node === node)?.state;
