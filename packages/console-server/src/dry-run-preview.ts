@@ -3,7 +3,7 @@ import { type MovePlan, MovePlanSchema } from "@quorate/contracts";
 import { ActionPreviewSchema, type PlannedAction } from "@quorate/queries";
 import { z } from "zod";
 
-const SentencesSchema = ActionPreviewSchema.pick({ effects: true, obstacles: true });
+const SentencesSchema = ActionPreviewSchema.pick({ effects: true, obstacles: true, limits: true });
 type Sentences = z.infer<typeof SentencesSchema>;
 
 const RefusalSchema = z.object({ error: z.object({ message: z.string(), hint: z.string() }) });
@@ -16,7 +16,9 @@ const AdoptionSchema = z.object({
 const READERS: Record<PlannedAction["action"], z.ZodType<Sentences>> = {
   "vm.adopt": AdoptionSchema.transform(adoptionSentences),
   rebalance: MovePlanSchema.transform(rebalanceSentences),
-  "node.reboot": SentencesSchema,
+  "node.reboot": SentencesSchema.extend({ interrupts: z.array(z.string()) }).transform(
+    ({ interrupts, ...sentences }) => ({ ...sentences, limits: { interrupt_only: interrupts.join(",") } }),
+  ),
 };
 
 export function dryRunPreview(action: PlannedAction["action"], stdout: string): Sentences {

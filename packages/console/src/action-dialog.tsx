@@ -127,7 +127,7 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
       phrase={confirmation}
       isValid={isFilled && !isTooLarge}
       isHidden={runningAction.value !== null}
-      onConfirm={() => void runAction(request)}
+      onConfirm={() => void runAction({ ...request, ...answer?.limits })}
     >
       {fields.map((field) => (
         <Input

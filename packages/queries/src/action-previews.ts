@@ -17,6 +17,10 @@ export const ActionPreviewSchema = z.object({
     .array(z.string())
     .describe("What stands in its way, or will not be as requested. The command itself decides."),
   typed: z.string().nullable().describe("To be typed by who wants it in earnest; null: a click is enough."),
+  limits: z
+    .record(z.string(), z.string())
+    .optional()
+    .describe("Fields to send with the action, so that it does no more than this preview shows."),
 });
 export type ActionPreview = z.infer<typeof ActionPreviewSchema>;
 
@@ -113,6 +117,7 @@ function previewDetails(action: Action, inputs: PreviewInputs): PartialPreview {
         effects: [`${who} is drained and rebooted, and gets its VMs back.`, PLAN_NEEDS_LOGIN],
         obstacles: [],
         typed: "reboot",
+        limits: { interrupt_only: "" },
       };
     }
     case "node.reboot-cancel":

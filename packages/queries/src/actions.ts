@@ -61,6 +61,11 @@ export const ActionSchema = z.discriminatedUnion("action", [
     node: z.union([z.literal("all"), NodeField]),
     update: FlagField.optional().describe("Whether each host first runs its own update script."),
     if_needed: FlagField.optional().describe("Whether a host that needs no reboot is skipped."),
+    interrupt_only: z
+      .string()
+      .max(100_000)
+      .optional()
+      .describe("The VMs that may be interrupted, separated by commas. Without it, any may be."),
   }),
   z.strictObject({ action: z.literal("node.reboot-cancel") }),
 ]);
@@ -89,6 +94,7 @@ function plannedArguments(action: PlannedAction, mode: "--yes" | "--dry-run"): s
         action.node === "all" ? "--all" : String(action.node),
         ...(isSet(action.update) ? ["--update"] : []),
         ...(isSet(action.if_needed) ? ["--if-needed"] : []),
+        ...(action.interrupt_only === undefined ? [] : [`--interrupt-only=${action.interrupt_only}`]),
         mode,
       ];
   }

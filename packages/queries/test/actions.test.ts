@@ -10,6 +10,7 @@ it.each([
   [{ action: "group.remove", vms: "a, --help" }, "group remove -- a --help"],
   [{ action: "rebalance", limit: "2" }, "rebalance --limit 2 --yes"],
   [{ ...REBOOT, update: true, if_needed: "no" }, "node reboot --all --update --yes --no-wait"],
+  [{ ...REBOOT, interrupt_only: "" }, "node reboot --all --interrupt-only= --yes --no-wait"],
   [{ ...REBOOT, node: "4", if_needed: "yes" }, "node reboot 4 --if-needed --yes --no-wait"],
   [{ action: "node.reboot-cancel" }, "node reboot --cancel"],
 ])("%j runs: %s", (action, command) => {

@@ -5,7 +5,7 @@ import type { Output } from "../output.ts";
 import { type SetAction, withNodeOptions } from "./registration.ts";
 
 export function addReboot(node: Command, output: Output, setAction: SetAction): void {
-  const planning = ["update", "ifNeeded", "dryRun"];
+  const planning = ["update", "ifNeeded", "interruptOnly", "dryRun"];
   const command = withNodeOptions(node.command("reboot"), "act")
     .summary("reboot hosts one at a time, while their VMs keep running")
     .description("show a plan, ask, and then drain, reboot and refill one host at a time, the master last")
@@ -13,6 +13,10 @@ export function addReboot(node: Command, output: Output, setAction: SetAction): 
     .option("--all", "all hosts; continues a run of the last day that was not completed")
     .option("--update", "run /etc/quorate/update on each host before its reboot")
     .option("--if-needed", "do not reboot a host without a new kernel or /run/reboot-required")
+    .option(
+      "--interrupt-only <vms>",
+      "refuse to interrupt other VMs than these, separated by commas; '' for none",
+    )
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation")
     .option("--no-wait", "do not wait for the end")

@@ -63,6 +63,8 @@ describe.runIf(process.arch === "x64")("a rolling reboot of three hosts", LONG, 
       "--yes",
     ])
       expect(plan).toContain(part);
+    expect(await said(`${ALL} --interrupt-only 'plain, web3'`)).toContain("would interrupt web2.");
+    expect(await said(`${ALL} --dry-run --interrupt-only=plain,web2,web3`)).toContain("web2 is restarted");
     await bed.first.run(
       "virsh destroy plain; quorate vm policy web2 --move live; quorate vm policy web3 --hosts default",
     );

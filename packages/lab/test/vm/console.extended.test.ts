@@ -187,7 +187,9 @@ describe.runIf(process.arch === "x64")("the console with VMs", { timeout: 300_00
       await page.getByRole("link", { name: "Reboot all hosts" }).click();
       await dialog.getByLabel("to confirm").fill("reboot");
       expect(await dialog.innerText()).toContain(`Node ${master} is drained and rebooted.`);
+      const sent = page.waitForRequest((request) => request.method() === "POST");
       await confirm("Reboot all hosts");
+      expect((await sent).postDataJSON()).toHaveProperty("interrupt_only");
       const card = page.getByRole("region", { name: "Rolling reboot" });
       await card.getByText("host 1 of 3").waitFor();
       await page.setViewportSize({ width: 360, height: 800 });

@@ -1,23 +1,14 @@
 /** `quorate node reboot` only plans and commits the run, and then reports on it. The master carries it out. */
 import { randomUUID } from "node:crypto";
-import { setTimeout as delay } from "node:timers/promises";
-import { issuedBy, type NodeId, nullIfExpected, QuorateError, type RebootRun } from "@quorate/contracts";
+import { type NodeId, QuorateError, type RebootRun } from "@quorate/contracts";
 import {
-  endRun,
   isOver,
   isShutdownOver,
   planReboot,
   type RebootRequest,
   type VmsView,
 } from "@quorate/core-maintenance";
-import {
-  askHost,
-  type ClusterState,
-  commitRuns,
-  observeHosts,
-  observeVms,
-  readCluster,
-} from "@quorate/maintenance";
+import { type ClusterState, commitRuns, observeHosts, observeVms, readCluster } from "@quorate/maintenance";
 import { findNode, type NodeDirs, rebootText } from "@quorate/queries";
 import { type Bus, issuer } from "@quorate/runtime";
 import type { CommandResult, Output } from "../../output.ts";
@@ -25,16 +16,13 @@ import { confirm } from "../../prompt.ts";
 import { retryTransient } from "../../retry.ts";
 import { configurationInForce, withBus } from "../config/change.ts";
 import { linesText } from "../replication/dialogue.ts";
+import { someNames } from "../rules/rule-rows.ts";
 import { refuseOlderMembers } from "./older-hosts.ts";
 import { planLines } from "./reboot-plan-text.ts";
-
-const POLL_MS = 1000;
-/** A wait is printed once it has lasted for so many polls. */
-const WAIT_POLLS = 5;
+import { cancel, follow } from "./reboot-progress.ts";
 
 type Flag = "all" | "update" | "ifNeeded" | "dryRun" | "yes" | "wait" | "cancel" | "follow" | "json";
-export type RebootOptions = NodeDirs & Partial<Record<Flag, boolean>>;
-type Print = (...lines: string[]) => void;
+export type RebootOptions = NodeDirs & Partial<Record<Flag, boolean>> & { readonly interruptOnly?: string };
 
 export function reboot(
   names: readonly string[],
@@ -47,8 +35,8 @@ export function reboot(
       "Name the hosts, or give one of --all, --follow and --cancel.",
       "To see the plan for all hosts: quorate node reboot --all --dry-run",
     );
-  const print: Print = (...lines) => {
-    if (options.json !== true) output.write(linesText(lines));
+  const print = (line: string) => {
+    if (options.json !== true) output.write(linesText([line]));
   };
   return withBus(options, async (bus) => {
     await refuseOlderMembers(bus);
@@ -56,7 +44,9 @@ export function reboot(
     if (options.follow === true) return follow(bus, (await readCluster(bus)).runs.reboot, print);
     const request = await requestOf(bus, names, options);
     const { plan } = await retryTransient(() => planNow(bus, request, false), TRANSIENT);
-    const json = { hosts: plan.hosts, ...planLines(plan) };
+    const interrupts = plan.run?.interrupts ?? [];
+    refuseInterruptions(interrupts, options);
+    const json = { hosts: plan.hosts, interrupts, ...planLines(plan) };
     const interruptions =
       json.obstacles.length === 0
         ? ["No VM has to be interrupted."]
@@ -84,6 +74,20 @@ async function requestOf(
   const { config } = await configurationInForce(bus, bus.nodeId);
   const nodes = names.length === 0 ? "all" : names.map((name) => findNode(config, name).id);
   return { id: randomUUID().slice(0, 8), by: issuer(), nodes, update, ifNeeded };
+}
+
+function refuseInterruptions(vms: readonly string[], { interruptOnly }: RebootOptions): void {
+  if (interruptOnly === undefined) return;
+  // A VM's own name may contain a comma, so it is split like the list.
+  const partsOf = (text: string) => new Set(text.split(",").map((part) => part.trim()));
+  const allowed = partsOf(interruptOnly);
+  const others = vms.filter((vm) => !partsOf(vm).isSubsetOf(allowed));
+  if (others.length === 0) return;
+  throw new QuorateError(
+    "UNSAFE",
+    `No host is rebooted, because that would interrupt ${someNames(others)}.`,
+    "To see why: quorate node reboot --all --dry-run",
+  );
 }
 
 function refuseSecondRun({ runs: { reboot: last, shutdown }, boots }: ClusterState): void {
@@ -136,51 +140,4 @@ async function begin(bus: Bus, request: RebootRequest, shown: RebootRun): Promis
     );
   await commitRuns(bus, cluster, { reboot: run });
   return run;
-}
-
-const NONE: CommandResult = { json: { run: null }, text: "No rolling reboot is in progress.\n" };
-
-async function cancel(bus: Bus): Promise<CommandResult> {
-  const cluster = await readCluster(bus);
-  const last = cluster.runs.reboot;
-  if (last?.end !== null) return NONE;
-  const { message } = issuedBy(
-    { code: "ROLLING_REBOOT", message: "An administrator asked for that." },
-    issuer(),
-  );
-  const run = endRun(last, "cancelled", message, Date.now());
-  await commitRuns(bus, cluster, { reboot: run });
-  const goesOn = "A migration, an update or a reboot that has begun goes on.";
-  return { json: { run }, text: linesText([rebootText(run), goesOn, nextSteps(run)]) };
-}
-
-function nextSteps({ step: { node, vms }, drain }: RebootRun): string {
-  const isEmptied = vms.length > 0 || drain !== null;
-  const back = isEmptied
-    ? ` To put node ${node} back into service with its VMs: quorate node undrain ${node} --bring-back`
-    : "";
-  return `To continue, repeat the command that began it.${back}`;
-}
-
-async function follow(bus: Bus, first: RebootRun | null, print: Print): Promise<CommandResult> {
-  if (first === null) return NONE;
-  const polls = new Map<string, number>();
-  const printAt = (count: number, line: string) => {
-    polls.set(line, (polls.get(line) ?? 0) + 1);
-    if (polls.get(line) === count) print(line);
-  };
-  let run = first;
-  while (run.end === null) {
-    printAt(1, rebootText(run));
-    await delay(POLL_MS);
-    const cluster = await readCluster(bus).catch(nullIfExpected);
-    run = cluster?.runs.reboot ?? run;
-    const waits =
-      cluster === null
-        ? "No master answers. See: quorate status"
-        : (await askHost(bus, cluster.master))?.waits;
-    if (waits != null) printAt(WAIT_POLLS, `  ${waits}`);
-  }
-  if (run.end.state === "done") return { json: { run }, text: linesText([rebootText(run)]) };
-  throw new QuorateError("PARTLY_DONE", rebootText(run), nextSteps(run));
 }
