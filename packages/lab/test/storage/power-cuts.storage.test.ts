@@ -54,6 +54,10 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     expect(await scenarios.shutDownSecond()).toBe(false);
   });
 
+  it.for(["first", "second"] as const)("needs only the %s host after both were shut down", async (host) => {
+    await expect(scenarios.shutDownBoth(host)).resolves.toBeUndefined();
+  });
+
   it("goes on alone when the second host dies during a grow", async () => {
     await expect(scenarios.cutDuringGrow()).resolves.toBeUndefined();
   });

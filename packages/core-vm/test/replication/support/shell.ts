@@ -96,7 +96,12 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
     case "mark-alone":
       if (drbd.connection !== "standalone" || drbd.disk === "diskless") return false;
       drbd.isConnectForbidden = true;
-      if (!drbd.isPrimary && drbd.volumes.some(({ peerDisk }) => peerDisk === "inconsistent"))
+      if (
+        !drbd.isPrimary &&
+        drbd.volumes.some((volume) =>
+          meta.savedStamp === undefined ? volume.peerDisk === "inconsistent" : volume.isPeerBehind,
+        )
+      )
         if (!forEachVolume(drbd, newCurrentUuid)) return false;
       Object.assign(meta, { epoch: step.epoch, isAlone: true });
       delete meta.savedStamp;
@@ -133,7 +138,7 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
 /** What the shell does after the core has stopped, if the host is shutting down. */
 export function prepareShutdown(drbd: Drbd): void {
   const { meta, volumes } = drbd;
-  if (meta === null || !drbd.isUp || drbd.isPrimary) return;
+  if (meta === null || meta.isAlone || !drbd.isUp || drbd.isPrimary) return;
   // The shell disconnects from a primary only if the copy has a write cache.
   if (drbd.isPeerPrimary && drbd.world.sim.chance(0.5)) return;
   drbd.dropLink("standalone");

@@ -490,6 +490,7 @@ case $step in
     done
     # A VM that runs on either copy keeps the connection for as long as it can.
     ! status | grep -q ' role:Primary' || exit 0
+    [ ! -e "$state/alone" ] || exit 0
     disconnect
     forbid_connect
     for link in "$run"/*.data; do
@@ -507,7 +508,10 @@ case $step in
     is_standalone || { echo "the copy has been connected by hand" >&2; exit 1; }
     if volumes | grep -qE ' (Diskless|Failed|Detaching)$'; then echo "the disk has failed" >&2; exit 1; fi
     # If this copy has missed the end of a resync, its promotion would not start a new generation.
-    if ! is_primary && status | grep -q '^exists peer-device .* peer-disk:Inconsistent'; then
+    # After a reboot, DRBD remembers such a peer as outdated.
+    behind=Inconsistent
+    [ ! -e "$state/stamp" ] || behind='Inconsistent|Outdated'
+    if ! is_primary && status | grep -qE "^exists peer-device .* peer-disk:($behind)"; then
       volumes | while read -r _ minor _; do drbdsetup new-current-uuid "$minor"; done
     fi
     store_epoch "$1"

@@ -95,6 +95,13 @@ export class Cores {
     await member.host.run(`kill -KILL "$(cat /run/core.pid)"`);
   }
 
+  /** Ends the core as its host's shutdown does. */
+  async shutDown(member: Member): Promise<void> {
+    member.input?.end();
+    this.forget(member);
+    await member.host.run('while [ -d "/proc/$(cat /run/core.pid)" ]; do sleep 0.1; done');
+  }
+
   /** Restarts the core in another version. */
   async install(member: Member, version: Version): Promise<void> {
     await this.stop(member);

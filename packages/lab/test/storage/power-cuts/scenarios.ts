@@ -113,12 +113,37 @@ export async function shutDownSecond(): Promise<boolean> {
   await pair.start(first);
   pair.write({ pauseMs: 10 });
   await pair.untilWritten(20);
-  second.input?.end();
-  cores.forget(second);
-  await second.host.run("until grep -q cs:StandAlone /proc/drbd; do sleep 0.1; done");
+  await cores.shutDown(second);
   await pair.cut([second]);
   await pair.checkCopies();
   return await hasResyncedFully(second);
+}
+
+/** Both hosts are shut down after the VM, and only one core returns at first. Its copy must serve the VM alone. */
+export async function shutDownBoth(returning: "first" | "second"): Promise<void> {
+  await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [4, 4] });
+  const { cores, first } = pair;
+  const write = async (member: Member) => {
+    await pair.start(member);
+    pair.write({ pauseMs: 10 });
+    await pair.untilWritten(20);
+    await pair.stopWriting();
+  };
+  await pair.launch();
+  await pair.untilWhole();
+  await write(first);
+  first.use = "none";
+  cores.tell();
+  await cores.until("the VM had stopped", () => first.reports[0]?.isPrimary === false);
+  for (const member of cores.members) {
+    await cores.shutDown(member);
+    await member.host.cutPower();
+  }
+  await Promise.all(cores.members.map(({ host }) => host.boot({ keepsSystemWrites: false })));
+  cores.launch(pair[returning]);
+  await write(pair[returning]);
+  cores.launch(cores.other(pair[returning]));
+  await pair.checkCopies();
 }
 
 /** The second copy is a block device with sectors of 4 KiB, so a failed write shows only in the next flush. */
