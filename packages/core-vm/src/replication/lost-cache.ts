@@ -18,6 +18,8 @@ export function fullResync(copy: OwnCopy): CopyStep | null {
   const { facts, seen, other, peer } = copy;
   if (!isInSync(seen) || other === undefined || peer === undefined) return null;
   if (other.isCurrent && peer.isUsable) return seen.isSuspect ? { kind: "invalidate", id: facts.id } : null;
+  // This host's record may be too old to list a peer that is current, and that has what this copy has lost.
+  if (seen.isSuspect && peer.isUsable) return null;
   const isConfirmable = peer.stamp !== null && peer.stamp !== other.stamp;
   return isConfirmable && isKnownCurrent(copy) && mayPeerLackWrites(copy)
     ? { kind: "invalidate-peer", id: facts.id }

@@ -66,6 +66,7 @@ export type ReplicationStep =
    * that was attached before has failed, and becomes suspect.
    */
   | { kind: "attach"; id: string; record: Replication; copy: DiskCopy }
+  /** It flushes first. A disk that fails to becomes suspect, and is detached if the VM can go on with the peer's. */
   | { kind: "set-stamp"; id: string }
   /** It also stores `isSuspect` if a disk has failed, because that may have lost its cache. */
   | { kind: "clear-stamp"; id: string }

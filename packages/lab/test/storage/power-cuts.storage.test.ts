@@ -50,6 +50,10 @@ describe.runIf(process.arch === "x64")("a replicated disk", () => {
     });
   });
 
+  it("serves every write after the flush before the primary's stamp has failed", async () => {
+    await expect(scenarios.failFlushBeforeStamp()).resolves.toBeUndefined();
+  });
+
   it("needs no full resync after an orderly shutdown", async () => {
     expect(await scenarios.shutDownSecond()).toBe(false);
   });

@@ -82,6 +82,16 @@ export const LOST_CACHE_GUARDS = guards({
     edits: edit(LOST_CACHE, "return seen.hasDifferences || seen.isSuspect;", "return seen.hasDifferences;"),
     attempts: CASES,
   },
+  "failed-stamp-flush-detaches": {
+    rule: "A primary's disk is detached if the flush before its stamp fails.",
+    edits: edit(SHELL, 'if (drbd.isPrimary && volume.peerDisk === "up-to-date")', "if (false)"),
+    attempts: SCENARIOS,
+  },
+  "suspect-copy-spares-a-current-peer": {
+    rule: "A suspect copy does not overwrite a peer that reports itself as current.",
+    edits: edit(LOST_CACHE, "if (seen.isSuspect && peer.isUsable)", "if (false)"),
+    attempts: CASES,
+  },
   "uncompared-disk-reports-no-stamp": {
     rule: "A disk that is only consistent offers no stamp for confirmation.",
     edits: edit(`${CORE}/report.ts`, 'isSuspect || disk === "consistent" ?', "isSuspect ?"),

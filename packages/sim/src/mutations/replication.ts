@@ -10,7 +10,7 @@ const USE_COPY = `${CORE}/commands/use-copy.ts`;
 const COMMANDS = [seedsOf("replicated-disks-commands", 140)];
 
 /** The cases feed the core by hand, one for each seed. */
-export const CASES = [seedsOf("replicated-disks-cases", 10)];
+export const CASES = [seedsOf("replicated-disks-cases", 11)];
 const ANY_CONSISTENT_COPY = edit(
   CURRENT,
   "return isUnchanged && isOnlyCurrent(record, own);",

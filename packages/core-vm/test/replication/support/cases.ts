@@ -217,6 +217,17 @@ export const CASES: Record<string, () => void> = {
     assert.deepEqual(core.step, { kind: "invalidate-peer", id: REPLICATION });
   },
 
+  "a suspect copy with an old record does not overwrite a peer that is current"() {
+    const old = recordWith(4, [copy(1), copy(2, { isCurrent: false, stamp: null })]);
+    const core = new Core(1, old, "owner", { isPrimary: true, isSuspect: true });
+    core.hears(2, { isUsable: true });
+    core.finds({});
+    forbid(core.step !== undefined, "a copy that may have lost writes overwrites one that has them");
+    core.take({ kind: "records", records: [BOTH_CURRENT] });
+    core.finds({});
+    assert.deepEqual(core.step, { kind: "invalidate", id: REPLICATION });
+  },
+
   "a rebooted copy is not confirmed by a host that still sees the old connection"() {
     const first = new Core(1, BOTH_CURRENT, "owner", { isPrimary: true });
     first.take({ kind: "peer", node: 2, copies: copyReports(reattached(BOTH_CURRENT).state) });

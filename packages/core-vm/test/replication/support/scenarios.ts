@@ -147,6 +147,17 @@ export const SCENARIOS: Record<string, Scenario> = {
     world.failDisk(b);
     wait(world, 2);
   },
+  flushForThePrimarysStampFails(world, a) {
+    const cached = () =>
+      a.drbd.volumes.find(
+        ({ meta: { file } }) => (world.data.acknowledged & file.content & ~file.stable) !== 0n,
+      );
+    waitUntil(world, () => cached() !== undefined);
+    Object.assign(a.drbd, { stamp: null, failingFlush: cached() ?? null });
+    a.drbd.changed("a resync has removed the stamp");
+    wait(world, 3);
+    a.drbd.failingFlush = null;
+  },
   replacementStoredLate(world, a, b) {
     const commits: (() => void)[] = [];
     stopVm(world);

@@ -55,6 +55,7 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
       for (const volume of drbd.volumes) {
         if (drbd.flushData(volume)) continue;
         volume.meta.isSuspect = true;
+        if (drbd.isPrimary && volume.peerDisk === "up-to-date") drbd.failDisk(volume);
         return false;
       }
       drbd.stamp = `s${sim.nextNumber()}`;

@@ -87,6 +87,7 @@ status() { drbdsetup events2 --now "$@" "$resource"; }
 is_up() { status 2>/dev/null | grep -q '^exists resource'; }
 # Prints "VOLUME MINOR DISK_STATE" for each volume.
 volumes() { status | sed -n 's/^exists device .* volume:\([0-9]*\) minor:\([0-9]*\) disk:\([A-Za-z]*\).*/\1 \2 \3/p'; }
+minor_of() { volumes | sed -n "s/^$1 \([0-9]*\) .*/\1/p"; }
 # The first volume ends the suspension of all, but each starts its new generation only by its own command.
 resume() {
   : >"$run/resuming"
@@ -196,6 +197,15 @@ attach_volume() {
 is_served_by_peer() {
   now=$(status)
   echo "$now" | grep -q "^exists peer-device .* volume:$1 .* peer-disk:UpToDate" && echo "$now" | grep -q ' role:Primary'
+}
+
+# The kernel reports a failed write only once, so DRBD may never learn of this one. The guest must not go on with a disk
+# that has lost writes while the peer has them. Usage: flush_data VOLUME
+flush_data() {
+  ! sync "$run/$1.data" || return 0
+  mark_suspect "$1"
+  if is_primary && is_served_by_peer "$1"; then drbdsetup detach --force "$(minor_of "$1")"; fi
+  exit 1
 }
 
 # When Linux's DRBD reads a bitmap that ends with a whole word of 64 bits, it clears that word, and so forgets the last
@@ -411,8 +421,7 @@ case $step in
       volume=$(basename "$link" .data)
       # The first resync is faster without this.
       make_synchronous "$volume"
-      # The kernel reports a failed write only once.
-      sync "$link" || { mark_suspect "$volume"; exit 1; }
+      flush_data "$volume"
       note_cache "$volume"
     done
     # On a primary whose I/O is suspended, a change of options could hang.
@@ -493,9 +502,7 @@ case $step in
     [ ! -e "$state/alone" ] || exit 0
     disconnect
     forbid_connect
-    for link in "$run"/*.data; do
-      sync "$link" || { mark_suspect "$(basename "$link" .data)"; exit 1; }
-    done
+    for link in "$run"/*.data; do flush_data "$(basename "$link" .data)"; done
     if [ ! -e "$run/stamp" ] || volumes | grep -qv ' UpToDate$' || has_failed; then exit 0; fi
     # A stamp that is written in part equals no recorded one.
     cp "$run/stamp" "$state/stamp"
@@ -574,14 +581,14 @@ case $step in
     [ "$(readlink "$run/$1.data")" = "$(readlink "$run/$1.image")" ] || losetup --set-capacity "$run/$1.data"
     losetup --set-capacity "$run/$1.meta"
     if find_mapping "$id" "$1"; then
-      metadata_table "$1" "$(volumes | sed -n "s/^$1 \([0-9]*\) .*/\1/p")" | mapper reload "$mapping"
+      metadata_table "$1" "$(minor_of "$1")" | mapper reload "$mapping"
       mapper resume --nolockfs "$mapping"
     fi
     ;;
 
   # Values: VOLUME BYTES, then options for drbdsetup resize. The device grows once the peer has confirmed its own size.
   resize)
-    minor=$(volumes | sed -n "s/^$1 \([0-9]*\) .*/\1/p") volume=$1 bytes=$2 tries=300
+    minor=$(minor_of "$1") volume=$1 bytes=$2 tries=300
     shift 2
     has_grown() { [ $(($(cat "/sys/block/drbd$minor/size") * 512)) -ge "$bytes" ]; }
     has_grown || { require_answering_peer "$volume"; drbdsetup resize "$minor" "$@"; }

@@ -223,6 +223,26 @@ export async function loseCacheOfPrimary(version: Version): Promise<void> {
   await pair.checkCopies();
 }
 
+/** Only Quorate's own flush learns that the primary's disk has lost writes. The other core is down, so no repair begins. */
+export async function failFlushBeforeStamp(): Promise<void> {
+  await using pair = await PowerCutPair.boot(SMALL_DISKS);
+  const { cores, first, second } = pair;
+  await pair.launch();
+  await pair.untilWhole();
+  await pair.start(first);
+  for (const member of cores.members) await cores.stop(member);
+  const failsOnce = `#!/bin/sh
+[ "$*" != ${RUN}/0.data ] || ! mkdir /run/failed 2>/dev/null || exit 1
+exec /usr/bin/sync "$@"`;
+  await first.host.run("cat >/run/bin/sync; chmod +x /run/bin/sync", { input: failsOnce });
+  await first.host.run(`rm ${RUN}/stamp; dd if=/dev/zero of=${RUN}/0.data bs=1M count=1 oflag=direct`);
+  cores.launch(first);
+  await first.host.run("until [ -d /run/failed ]; do sleep 0.1; done");
+  await pair.start(first);
+  cores.launch(second);
+  await pair.checkCopies();
+}
+
 /** A quarter of this disk is in the last word of DRBD's bitmap. */
 export async function cutAfterWritesToTheEnd(version: Version): Promise<void> {
   await using pair = await PowerCutPair.boot({ ...SMALL_DISKS, sizesMib: [1], versions: [version, version] });
