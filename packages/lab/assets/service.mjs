@@ -1,7 +1,8 @@
 // The lab's managed service: answers every GET with the name of the host it runs on.
+// `PUT /NUMBER` is first stored in /var/lib/service-writes.
 // A bare TCP server and not node:http, because it is asked 200 times a second and has to stay small.
 // Usage: node service.mjs [--port 1500]
-import { existsSync, readFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { hostname } from "node:os";
 
@@ -20,7 +21,11 @@ if (existsSync(DELAY_FILE))
 createServer((socket) => {
   socket.on("error", () => socket.destroy());
   socket.setTimeout(5000, () => socket.destroy());
-  socket.once("data", () => socket.end(response));
+  socket.once("data", (request) => {
+    const number = /^PUT \/(\d+) /.exec(request.toString())?.[1];
+    if (number !== undefined) appendFileSync("/var/lib/service-writes", `${number}\n`, { flush: true });
+    socket.end(response);
+  });
 })
   .on("error", (error) => {
     console.error(`managed service: cannot listen on port ${port}: ${error.message}`);

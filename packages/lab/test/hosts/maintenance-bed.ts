@@ -1,11 +1,15 @@
-/** Stock hosts with three VMs. Clients write through each guest and ask the cluster address throughout. */
+/** Stock hosts with three VMs. Clients write through each guest throughout, and on request through the cluster address. */
+import { join } from "node:path";
 import { vi } from "vitest";
 import { z } from "zod";
 import { question } from "../../src/cluster/query.ts";
+import { inNamespaces } from "../../src/command.ts";
 import type { DebianHost } from "../../src/debian/debian-host.ts";
 import type { DebianHosts, DebianHostsPlan } from "../../src/debian/debian-hosts.ts";
 import { type GuestObservation, guestOf, GuestWatch, VIP } from "../../src/index.ts";
+import { ASSETS } from "../../src/paths.ts";
 import { inviteWitness } from "../../src/test-bed.ts";
+import { LabProcess } from "../../src/watch/lab-process.ts";
 import { NotificationSchema } from "../support/notifications.ts";
 import { expectNoHarm, bootCounts } from "./no-harm.ts";
 import { startHosts, untilConverged } from "./stock-cluster.ts";
@@ -75,6 +79,25 @@ export class MaintenanceBed {
     const counts = await bootCounts(this.guests, this.#answers, this.first);
     expectNoHarm(this.guests, this.#answers);
     return counts;
+  }
+
+  /** Writes through the cluster address during `work`. Each host's service stores what it has acknowledged. */
+  async writeThroughAddress(work: () => Promise<void>): Promise<{ lost: string[]; hosts: number }> {
+    const { network } = this.hosts;
+    await this.onAll(": > /var/lib/service-writes");
+    const acknowledged: string[] = [];
+    const client = [process.execPath, join(ASSETS, "service-writer.mjs"), `http://${VIP}:1500`];
+    const onLine = (line: string) => void acknowledged.push(line);
+    const writer = await LabProcess.start(
+      network,
+      inNamespaces(network.clientPid(), "network", client),
+      { onLine },
+      /^\d/,
+    );
+    await work().finally(() => writer.stop());
+    const files = await this.onAll("cat /var/lib/service-writes");
+    const stored = new Set(files.join("").split("\n"));
+    return { lost: acknowledged.filter((each) => !stored.has(each)), hosts: files.filter(Boolean).length };
   }
 
   /** The run as the first host that answers shows it. */

@@ -19,11 +19,15 @@ async function rebootedSince(before: readonly string[]): Promise<boolean[]> {
 async function expectUnnoticedReboot(): Promise<void> {
   const [boots, nodes] = [await bed.bootIds(), await bed.vmNodes()];
   const [address, guests] = [(await bed.hosts.observer()).observe(), bed.guests.observe()];
-  await bed.first.run(`${ALL} --no-wait`);
-  expect(await bed.untilRunEnds()).toMatchObject({
-    state: "done",
-    text: expect.stringContaining("complete"),
+  const writes = await bed.writeThroughAddress(async () => {
+    await bed.first.run(`${ALL} --no-wait`);
+    expect(await bed.untilRunEnds()).toMatchObject({
+      state: "done",
+      text: expect.stringContaining("complete"),
+    });
   });
+  expect(writes.lost).toEqual([]);
+  expect(writes.hosts).toBeGreaterThan(1);
   expect(await bed.settle()).toEqual([1, 1, 1]);
   expect(await rebootedSince(boots)).not.toContain(false);
   expect(await bed.vmNodes()).toEqual(nodes);
