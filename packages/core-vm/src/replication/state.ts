@@ -73,7 +73,7 @@ export type ReplicationStep =
   /** Stores `isSuspect`, removes the stamp, and makes DRBD flush again. */
   | { kind: "mark-suspect"; id: string }
   /**
-   * Starts a resync of every block, to this copy's suspect disks or from those that are suspect or have differences. Then
+   * Starts a resync of every block, to or from those of this copy's disks that are suspect or have differences. Then
    * it clears `isSuspect`. It fails unless the copies are in sync.
    */
   | { kind: "invalidate" | "invalidate-peer"; id: string }

@@ -94,7 +94,11 @@ export class MaintenanceBed {
       { onLine },
       /^\d/,
     );
-    await work().finally(() => writer.stop());
+    try {
+      await work();
+    } finally {
+      await writer.stop();
+    }
     const files = await this.onAll("cat /var/lib/service-writes");
     const stored = new Set(files.join("").split("\n"));
     return { lost: acknowledged.filter((each) => !stored.has(each)), hosts: files.filter(Boolean).length };

@@ -92,6 +92,11 @@ export const LOST_CACHE_GUARDS = guards({
     edits: edit(LOST_CACHE, "if (seen.isSuspect && peer.isUsable)", "if (false)"),
     attempts: CASES,
   },
+  "suspect-copy-resyncs-its-differences": {
+    rule: "The resync of a suspect copy includes its other disks whose bitmaps list differences.",
+    edits: edit(SHELL, "if (volume.resync === null && volume.outOfSync !== 0n)", "if (false)"),
+    attempts: SCENARIOS,
+  },
   "uncompared-disk-reports-no-stamp": {
     rule: "A disk that is only consistent offers no stamp for confirmation.",
     edits: edit(`${CORE}/report.ts`, 'isSuspect || disk === "consistent" ?', "isSuspect ?"),

@@ -272,6 +272,12 @@ export class Drbd implements Resource {
         volume.meta.isSuspect = true;
   }
 
+  /** The shell marks a connected secondary that has gone down with a cache. The model does so only if that held writes. */
+  noteCacheBeforePowerCut(): void {
+    for (const { meta } of this.meta === null || this.link === null ? [] : this.volumes)
+      if (!meta.wasPrimary && meta.file.notDue !== 0n) meta.isSuspect = true;
+  }
+
   /** The kernel forgets the resource, without updating the metadata. */
   forget(): void {
     this.link?.peerOf(this).noticeBreak(this.link);

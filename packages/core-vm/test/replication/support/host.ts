@@ -91,12 +91,14 @@ export class Host {
     this.powerOff();
   }
 
-  powerOff(): void {
+  /** An older Quorate does not mark a secondary that has lost its cache. */
+  powerOff({ marksCache = true } = {}): void {
     this.isOn = false;
     this.#boot += 1;
     this.crash();
     if (this.drbd.opener !== null) this.drbd.opener.isAlive = false;
     this.drbd.noteFailuresBeforePowerCut();
+    if (marksCache) this.drbd.noteCacheBeforePowerCut();
     Object.assign(this.drbd, { stamp: null, isResuming: false });
     for (const file of this.#world.data.filesOn(this.node)) file.loseCache(this.#world.sim);
     this.drbd.forget();

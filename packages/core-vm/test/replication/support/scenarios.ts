@@ -184,11 +184,23 @@ export const SCENARIOS: Record<string, Scenario> = {
     waitUntil(world, () => a.drbd.requests.unconfirmed.length > 0, 0.0005);
     for (const volume of a.drbd.volumes) a.drbd.requests.flush(volume);
     if (a.drbd.opener !== null) a.drbd.opener.isAlive = false;
-    b.powerOff();
+    b.powerOff({ marksCache: false });
     a.drbd.demote();
     stopVm(world);
     if (world.sim.chance(0.5)) a.powerOff();
     for (const host of [a, b]) world.powerOn(host);
+    wait(world, 10);
+  },
+  suspectCopyHasDifferencesOnAnotherDisk(world, a) {
+    const [one, other] = a.drbd.volumes;
+    if (one === undefined || other === undefined) return;
+    stopVm(world);
+    // A write that was never acknowledged has reached only this copy.
+    const { bit } = world.data.issue({ number: 0, node: a.node, isAlive: false });
+    other.meta.file.content |= bit;
+    other.outOfSync |= bit;
+    one.meta.isSuspect = true;
+    a.drbd.changed("a disk became suspect");
     wait(world, 10);
   },
   suspendedPrimaryMeetsRebootedPeer(world, a, b) {

@@ -71,6 +71,8 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
       return true;
     case "invalidate":
       drbd.stamp = null;
+      for (const volume of drbd.link === null ? [] : drbd.volumes)
+        if (volume.resync === null && volume.outOfSync !== 0n) volume.meta.isSuspect = true;
       return forEachVolume(drbd, (volume) => !volume.meta.isSuspect || resyncFully(volume, "own"));
     case "invalidate-peer":
       return forEachVolume(

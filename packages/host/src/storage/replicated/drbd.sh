@@ -451,6 +451,10 @@ case $step in
 
   invalidate)
     rm -f "$run/stamp"
+    # The peer confirms this copy afterwards, and does not know of differences that only this bitmap lists.
+    volumes | while read -r volume _; do
+      if replication_is "$volume" Established && has_differences "$volume"; then mark_suspect "$volume"; fi
+    done
     volumes | while read -r volume minor _; do
       [ ! -e "$state/$volume.suspect" ] || resync_fully invalidate "$volume" "$minor"
     done
