@@ -75,7 +75,8 @@ async function previewAction(action: Action, request: FastifyRequest): Promise<A
   commands.assertBelowLimit();
   const issuer = issuerOf({ user, host: hostname(), via: "console", command: preview.command });
   const { stdout } = await commands.run(dryRunArguments(action), issuer, "json");
-  return { ...preview, ...dryRunPreview(action.action, stdout) };
+  const planned = { ...preview, ...dryRunPreview(action.action, stdout) };
+  return { ...planned, command: commandLineOf({ ...action, ...planned.limits }) };
 }
 
 async function runAction(

@@ -45,7 +45,7 @@ export function reboot(
     const request = await requestOf(bus, names, options);
     const { plan } = await retryTransient(() => planNow(bus, request, false), TRANSIENT);
     const interrupts = plan.run?.interrupts ?? [];
-    refuseInterruptions(interrupts, options);
+    refuseInterruptions(interrupts, request, options);
     const json = { hosts: plan.hosts, interrupts, ...planLines(plan) };
     const interruptions =
       json.obstacles.length === 0
@@ -76,7 +76,11 @@ async function requestOf(
   return { id: randomUUID().slice(0, 8), by: issuer(), nodes, update, ifNeeded };
 }
 
-function refuseInterruptions(vms: readonly string[], { interruptOnly }: RebootOptions): void {
+function refuseInterruptions(
+  vms: readonly string[],
+  { nodes }: RebootRequest,
+  { interruptOnly }: RebootOptions,
+): void {
   if (interruptOnly === undefined) return;
   // A VM's own name may contain a comma, so it is split like the list.
   const partsOf = (text: string) => new Set(text.split(",").map((part) => part.trim()));
@@ -86,7 +90,7 @@ function refuseInterruptions(vms: readonly string[], { interruptOnly }: RebootOp
   throw new QuorateError(
     "UNSAFE",
     `No host is rebooted, because that would interrupt ${someNames(others)}.`,
-    "To see why: quorate node reboot --all --dry-run",
+    `To see why: quorate node reboot ${nodes === "all" ? "--all" : nodes.join(" ")} --dry-run`,
   );
 }
 
