@@ -17,6 +17,8 @@ export function mayPeerLackWrites(copy: OwnCopy): boolean {
 export function fullResync(copy: OwnCopy): CopyStep | null {
   const { facts, seen, other, peer } = copy;
   if (!isInSync(seen) || other === undefined || peer === undefined) return null;
+  // Such a report is from before this connection, and may rest on a saved stamp.
+  if (peer.connection === "standalone") return null;
   if (other.isCurrent && peer.isUsable) return seen.isSuspect ? { kind: "invalidate", id: facts.id } : null;
   // This host's record may be too old to list a peer that is current, and that has what this copy has lost.
   if (seen.isSuspect && peer.isUsable) return null;

@@ -104,7 +104,8 @@ function upkeep(context: ReplicationContext, copy: OwnCopy): CopyStep | null {
     if (!seen.isUp || (!isMigrating && !waitsUntil(context, facts.attachAtUs)))
       return { kind: "attach", id, record, copy: own };
   }
-  if (seen.stamp === null && hasWholeData(seen) && seen.resync !== "target") return { kind: "set-stamp", id };
+  if (seen.stamp === null && hasWholeData(seen) && seen.resync !== "target")
+    return { kind: "set-stamp", id, isPeerCurrent: isPeerCurrent(copy) };
   if (own.stage === "created" || seen.disk === "diskless") return null;
   const created = { ...own, stage: "created" as const, isCurrent: own.stage === "source" };
   return { kind: "commit", id, before: record, record: withCopy(record, created) };
@@ -199,4 +200,9 @@ function connection(context: ReplicationContext, copy: OwnCopy): CopyStep | null
 
 function isPeerWaiting({ peer }: OwnCopy): boolean {
   return peer !== undefined && peer.connection !== "standalone" && !peer.isPrimary;
+}
+
+/** The other host knows best, and this host's record may be old. */
+function isPeerCurrent({ other, peer }: OwnCopy): boolean {
+  return peer?.isUsable ?? other?.isCurrent === true;
 }

@@ -67,7 +67,7 @@ export type ReplicationStep =
    */
   | { kind: "attach"; id: string; record: Replication; copy: DiskCopy }
   /** It flushes first. A disk that fails to becomes suspect, and is detached if the VM can go on with the peer's. */
-  | { kind: "set-stamp"; id: string }
+  | { kind: "set-stamp"; id: string; isPeerCurrent: boolean }
   /** It also stores `isSuspect` if a disk has failed, because that may have lost its cache. */
   | { kind: "clear-stamp"; id: string }
   /** Stores `isSuspect`, removes the stamp, and makes DRBD flush again. */

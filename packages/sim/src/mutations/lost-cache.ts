@@ -84,7 +84,11 @@ export const LOST_CACHE_GUARDS = guards({
   },
   "failed-stamp-flush-detaches": {
     rule: "A primary's disk is detached if the flush before its stamp fails.",
-    edits: edit(SHELL, 'if (drbd.isPrimary && volume.peerDisk === "up-to-date")', "if (false)"),
+    edits: edit(
+      SHELL,
+      'if (step.isPeerCurrent && drbd.isPrimary && volume.peerDisk === "up-to-date")',
+      "if (false)",
+    ),
     attempts: SCENARIOS,
   },
   "suspect-copy-spares-a-current-peer": {

@@ -204,6 +204,8 @@ export const CASES: Record<string, () => void> = {
     core.hears(1, {});
     core.finds({});
     assert.equal(core.step, undefined);
+    core.hears(1, { isUsable: true, connection: "standalone" });
+    forbid(core.step !== undefined, "a copy is overwritten on a report from before the connection");
     core.hears(1, { isUsable: true });
     assert.deepEqual(core.step, { kind: "invalidate", id: REPLICATION });
   },

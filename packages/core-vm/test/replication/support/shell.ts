@@ -55,7 +55,7 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
       for (const volume of drbd.volumes) {
         if (drbd.flushData(volume)) continue;
         volume.meta.isSuspect = true;
-        if (drbd.isPrimary && volume.peerDisk === "up-to-date") drbd.failDisk(volume);
+        if (step.isPeerCurrent && drbd.isPrimary && volume.peerDisk === "up-to-date") drbd.failDisk(volume);
         return false;
       }
       drbd.stamp = `s${sim.nextNumber()}`;
@@ -99,12 +99,7 @@ export function perform(drbd: Drbd, step: Exclude<CopyStep, { kind: "commit" }>)
     case "mark-alone":
       if (drbd.connection !== "standalone" || drbd.disk === "diskless") return false;
       drbd.isConnectForbidden = true;
-      if (
-        !drbd.isPrimary &&
-        drbd.volumes.some((volume) =>
-          meta.savedStamp === undefined ? volume.peerDisk === "inconsistent" : volume.isPeerBehind,
-        )
-      )
+      if (!drbd.isPrimary && drbd.volumes.some(({ peerDisk }) => peerDisk === "inconsistent"))
         if (!forEachVolume(drbd, newCurrentUuid)) return false;
       Object.assign(meta, { epoch: step.epoch, isAlone: true });
       delete meta.savedStamp;
@@ -147,6 +142,7 @@ export function prepareShutdown(drbd: Drbd): void {
   drbd.dropLink("standalone");
   drbd.isConnectForbidden = true;
   if (drbd.stamp === null || drbd.disk !== "up-to-date" || !drbd.flushesForBarriers) return;
+  if (volumes.some(({ isPeerBehind }) => isPeerBehind)) return;
   if (volumes.every((volume) => drbd.flushData(volume))) meta.savedStamp = drbd.stamp;
 }
 

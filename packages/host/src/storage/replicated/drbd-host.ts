@@ -36,7 +36,6 @@ export type LinkSettings = Pick<ResourceSettings, "tokenMs" | "resyncMibPerS" | 
 
 /** The steps that need nothing but the replication's id. */
 type PlainStep =
-  | "set-stamp"
   | "clear-stamp"
   | "mark-suspect"
   | "invalidate"
@@ -104,6 +103,10 @@ export class DrbdHost {
   connect(record: Replication, discards: boolean, link: LinkSettings): Promise<void> {
     const options = discards ? ["--discard-my-data"] : [];
     return this.#step("connect", record.id, [record.epoch, ...options], this.#resourceFile(record, link));
+  }
+
+  setStamp(id: string, isPeerCurrent: boolean): Promise<void> {
+    return this.#step("set-stamp", id, [isPeerCurrent ? "yes" : "no"]);
   }
 
   markAlone(id: string, epoch: number): Promise<void> {

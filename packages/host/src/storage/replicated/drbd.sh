@@ -200,11 +200,11 @@ is_served_by_peer() {
 }
 
 # The kernel reports a failed write only once, so DRBD may never learn of this one. The guest must not go on with a disk
-# that has lost writes while the peer has them. Usage: flush_data VOLUME
+# that has lost writes while the peer has them. Usage: flush_data VOLUME MAY_DETACH
 flush_data() {
   ! sync "$run/$1.data" || return 0
+  if [ "$2" = yes ] && is_primary && is_served_by_peer "$1"; then drbdsetup detach --force "$(minor_of "$1")" || true; fi
   mark_suspect "$1"
-  if is_primary && is_served_by_peer "$1"; then drbdsetup detach --force "$(minor_of "$1")"; fi
   exit 1
 }
 
@@ -416,12 +416,13 @@ case $step in
     [ ! -e "$state/connected" ] || lock_images
     ;;
 
+  # Value: yes if the other copy is current, or no.
   set-stamp)
     for link in "$run"/*.data; do
       volume=$(basename "$link" .data)
       # The first resync is faster without this.
       make_synchronous "$volume"
-      flush_data "$volume"
+      flush_data "$volume" "$1"
       note_cache "$volume"
     done
     # On a primary whose I/O is suspended, a change of options could hang.
@@ -497,6 +498,7 @@ case $step in
     ;;
 
   prepare-shutdown)
+    before=$(status)
     # A disconnect flushes the data, and so spares the copy a full resync after the next boot.
     for mark in "$state"/*.cached; do
       if [ -e "$mark" ] && ! is_primary; then disconnect; fi
@@ -506,8 +508,12 @@ case $step in
     [ ! -e "$state/alone" ] || exit 0
     disconnect
     forbid_connect
-    for link in "$run"/*.data; do flush_data "$(basename "$link" .data)"; done
-    if [ ! -e "$run/stamp" ] || volumes | grep -qv ' UpToDate$' || has_failed; then exit 0; fi
+    for link in "$run"/*.data; do flush_data "$(basename "$link" .data)" no; done
+    now=$(status --statistics)
+    [ -e "$run/stamp" ] && echo "$now" | grep -q '^exists resource .* role:Secondary .*write-ordering:flush' || exit 0
+    ! echo "$now" | grep -E '^exists (device|connection)' | grep -qvE ' (disk:UpToDate|connection:StandAlone)' || exit 0
+    # After a reboot, `mark-alone` could not tell whether a resync to such a peer has ended unnoticed.
+    ! printf '%s\n' "$before" "$now" | grep -qE ' peer-disk:(Inconsistent|Outdated)' || exit 0
     # A stamp that is written in part equals no recorded one.
     cp "$run/stamp" "$state/stamp"
     sync "$state/stamp" "$state"
@@ -519,10 +525,7 @@ case $step in
     is_standalone || { echo "the copy has been connected by hand" >&2; exit 1; }
     if volumes | grep -qE ' (Diskless|Failed|Detaching)$'; then echo "the disk has failed" >&2; exit 1; fi
     # If this copy has missed the end of a resync, its promotion would not start a new generation.
-    # After a reboot, DRBD remembers such a peer as outdated.
-    behind=Inconsistent
-    [ ! -e "$state/stamp" ] || behind='Inconsistent|Outdated'
-    if ! is_primary && status | grep -qE "^exists peer-device .* peer-disk:($behind)"; then
+    if ! is_primary && status | grep -q '^exists peer-device .* peer-disk:Inconsistent'; then
       volumes | while read -r _ minor _; do drbdsetup new-current-uuid "$minor"; done
     fi
     store_epoch "$1"

@@ -214,6 +214,9 @@ export class LocalCopies {
       case "connect":
         await resources.connect(this.#withSecret(step.record), step.discards, this.#linkOf(step.record));
         return DONE;
+      case "set-stamp":
+        await resources.setStamp(step.id, step.isPeerCurrent);
+        return DONE;
       case "mark-alone":
         await resources.markAlone(step.id, step.epoch);
         return DONE;
@@ -226,7 +229,6 @@ export class LocalCopies {
       case "remove":
         await resources.remove(step.id, step.deletesData);
         return DONE;
-      case "set-stamp":
       case "clear-stamp":
       case "mark-suspect":
       case "invalidate":

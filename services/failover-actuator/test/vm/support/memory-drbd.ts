@@ -11,7 +11,6 @@ import type { Drbd } from "@quorate/host";
 export const DISK_BYTES = 2 * 1024 ** 2;
 
 const STEPS: Record<string, object> = {
-  "set-stamp": { stamp: "stamp" },
   "clear-stamp": { stamp: null },
   promote: { isPrimary: true },
   down: { isUp: false, wantsPeer: false },
@@ -76,6 +75,7 @@ export class MemoryDrbd {
       attach: async () => this.#change({ isUp: true }),
       connect: async () => this.#change({ wantsPeer: true, isAlone: false }),
       run: async (step: string) => this.#change(STEPS[step] ?? { wantsPeer: false }),
+      setStamp: async () => this.#change({ stamp: "stamp" }),
       markAlone: async () => this.#change({ isAlone: true }),
       remove: async () => {
         this.#identity = undefined;
