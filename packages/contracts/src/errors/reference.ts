@@ -55,7 +55,7 @@ const REMEDIES: Record<ErrorCode, string> = {
     "Wait for the election (about two token timeouts), then try again. If there is still no master: `quorate status`.",
   NOT_QUORATE: "Bring back enough nodes; `quorate status` lists those that are missing.",
   UNSAFE: "Do first what the message says. Use `--force`, where it exists, only if you are sure.",
-  MACHINES_OFF: "Add the section: `quorate config apply FILE` with `machines { }`.",
+  MACHINES_OFF: "Add the section, with `libvirt_tools: follow` in it, by `quorate config apply FILE`.",
   MACHINE_UNKNOWN: "`quorate vm list` shows all VMs and their hosts.",
   MACHINE_EXISTS:
     "Give it its own name, UUID and disks, or remove the other VM: `quorate vm list`. A disk that guests share is `<shareable/>` in both.",
