@@ -63,7 +63,11 @@ const ROWS = [
     codes: ["ADDRESS_IN_USE"],
     remedy: "Find that computer by the MAC address shown, and remove the address there.",
   },
-  { codes: ["ADDRESS_ELSEWHERE"], remedy: "Remove the address there, and from `/etc/network/interfaces`." },
+  {
+    codes: ["ADDRESS_ELSEWHERE"],
+    remedy:
+      "Remove the address there, and from the host's network configuration (netplan, NetworkManager or `/etc/network/interfaces`).",
+  },
   { codes: ["ROUTE_FAILED"], remedy: "Correct the route in `cluster_ip`, or remove the host's own." },
   { codes: ["TABLES_LOST"], remedy: "The rules are reloaded. Find what flushed them." },
   { codes: ["MASTER_UNABLE"], remedy: "Fix what the message names, on any host." },
