@@ -227,7 +227,7 @@ export const VM_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     defaultDescription: "none: needed in each section",
     description:
-      "A directory that every host mounts from the same place (NFS, a cluster file system). Disk files below it are on every host, but no gate holds what a host's kernel writes there.",
+      "A directory that every host mounts from the same place, such as a cluster file system. No gate stops a host's writes there. NFS needs no entry, unless `vm define` says that it cannot be fenced.",
     tradeOff:
       "A VM with such a disk is moved on your command, and after a failure once its host is proved to be off. A directory that is each host's own, named here, would have it started elsewhere without its disk.",
   },
