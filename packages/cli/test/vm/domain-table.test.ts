@@ -15,12 +15,20 @@ it("shows each domain with what prevents its relocation or adoption", () => {
     "  not started elsewhere while its host is silent: disk vda is on this host only (/var/lib/old1.raw)",
     "odd   running  ?        ?      transient  no",
     "  cannot be managed: odd:1:1: no memory. Give it some.",
-    "  it is running; to manage it without a restart, run on its host: quorate vm adopt odd",
-    "To let Quorate manage one: quorate vm define --domain NAME --node 4",
+    "To let Quorate manage one that is off: quorate vm define --domain NAME --node 4",
     "",
   ]);
 });
 
+it("offers only adoption for running domains", () => {
+  const running = DOMAINS.map((domain) => ({
+    ...domain,
+    state: "running" as const,
+    failover: forecastOf(domain, 4, null),
+  }));
+  expect(domainTable(4, running).match(/quorate vm .*/g)).toEqual(["quorate vm adopt old1"]);
+});
+
 it("reports that there are no unmanaged domains", () => {
-  expect(domainTable(4, [])).toBe("Quorate manages all VMs of the libvirt on node 4 already.\n");
+  expect(domainTable(4, [])).toBe("There is no unmanaged VM on node 4. For another host, use --node.\n");
 });

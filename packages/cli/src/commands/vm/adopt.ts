@@ -78,7 +78,7 @@ export async function adoptVms(
     const steps = await planSteps(bus, nodeId, names);
     output.keep(steps.map(({ vm }) => vm));
     if (steps.length === 0) {
-      const text = `Quorate manages all VMs of node ${nodeId} already.\n`;
+      const text = `There is no unmanaged VM on node ${nodeId}. To adopt another host's VMs, run this there.\n`;
       return { json: { node: nodeId, adopted: [], left: [] }, text };
     }
     print(steps.map(lineOf).join(""));
@@ -231,7 +231,7 @@ function unknownVmError(node: NodeId, vm: string): QuorateError {
   return new QuorateError(
     "MACHINE_UNKNOWN",
     `The libvirt of node ${node} has no VM ${vm} that Quorate does not manage yet.`,
-    "See: quorate vm discover, quorate vm list",
+    "Run this on the VM's host, unless `quorate vm list` shows it as managed. To find it: quorate vm discover --node NODE",
   );
 }
 

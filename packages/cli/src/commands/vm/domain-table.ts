@@ -5,8 +5,11 @@ const HEADER = ["NAME", "STATE", "MEMORY", "VCPUS", "AUTOSTART", "FAILOVER", "DI
 
 /** Formats the table of `quorate vm discover`: each domain, what would prevent its relocation, and how to manage it. */
 export function domainTable(node: NodeId, domains: readonly Domain[], hosts = new HostNames([])): string {
-  if (domains.length === 0) return `Quorate manages all VMs of the libvirt on node ${node} already.\n`;
-  return `${domainLines(domains)}To let Quorate manage one: quorate vm define --domain NAME --node ${hosts.argument(node)}\n`;
+  if (domains.length === 0)
+    return `There is no unmanaged VM on node ${node}. For another host, use --node.\n`;
+  // `vm define` refuses a VM that runs.
+  if (!domains.some(({ state, problem }) => state === "off" && problem === null)) return domainLines(domains);
+  return `${domainLines(domains)}To let Quorate manage one that is off: quorate vm define --domain NAME --node ${hosts.argument(node)}\n`;
 }
 
 export function domainLines(domains: readonly Domain[]): string {
@@ -38,7 +41,7 @@ function remarksOn({ name, state, meaning: parsed, problem, failover }: Domain):
       (obstacle) => `not started elsewhere while its host is silent: ${obstacle}`,
     ),
     ...failover.reasons.filter((reason) => reason !== problem && parsed?.obstacles.includes(reason) !== true),
-    ...(state === "off"
+    ...(state === "off" || problem !== null
       ? []
       : [
           `it is running; to manage it without a restart, run on its host: quorate vm adopt ${quotedForShell(name)}`,
