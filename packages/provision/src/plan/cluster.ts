@@ -187,7 +187,7 @@ function begunCluster(spec: ClusterSpec, hosts: Hosts, first: string): { cluster
   if (spec.address !== null && !addresses.includes(spec.address)) {
     return unsafe(
       first,
-      `is in the cluster ${config.clusterName} already, whose address is ${addresses.join(", ") || "none"}`,
+      `is in the cluster ${config.clusterName} already, ${addresses.length === 0 ? "which has no address (section cluster_ip)" : `whose address is ${addresses.join(", ")}`}`,
       "To change that cluster: quorate config show > FILE, edit the file, quorate config apply FILE.",
     );
   }

@@ -378,7 +378,8 @@ function copyNotes(line: VmLine): string[] {
 }
 
 export function vmTable(lines: readonly VmLine[], hosts = new HostNames([])): string {
-  if (lines.length === 0) return "Quorate manages no VMs yet. To add one: quorate vm define FILE\n";
+  if (lines.length === 0)
+    return "Quorate manages no VMs yet. To see those of libvirt: quorate vm discover. To add a new one: quorate vm define FILE\n";
   const isWatched = lines.some((line) => line.rules?.probe !== undefined || line.health !== undefined);
   const columns = COLUMNS.filter(({ title }) => title !== "HEALTH" || isWatched);
   const rows = [

@@ -37,7 +37,7 @@ export function readRunFile<Schema extends z.ZodType>(path: string, schema: Sche
     throw new QuorateError(
       "BUS_UNREACHABLE",
       `Cannot read ${path}: ${(error as Error).message}.`,
-      "Start the node (systemctl start quorate), or name its run directory with --run-dir.",
+      "Start the node (systemctl start quorate), or name its run directory with --run-dir. If there is no cluster yet: quorate up HOST1 HOST2 HOST3",
       { cause: error },
     );
   }
