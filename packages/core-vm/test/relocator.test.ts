@@ -186,6 +186,18 @@ describe("the relocator", () => {
     expect(master.codes).toContain("VM_PLACED");
   });
 
+  it.each([
+    [20_000_000, 3],
+    [0, 1],
+  ])("with a boot_grace of %i µs, starts a VM that node 3 has shut down on node %i", (bootGraceUs, node) => {
+    const master = new MasterBench({ bootedAtUs: START_US, bootGraceUs });
+    const records = [record({ released: { to: null } })];
+    master.replica([]);
+    master.hosts.set(3, { copies: [], records, change: {} });
+    master.advance([1, 2, 3], 5_000_000);
+    expect(master.orderTo(node)).toMatchObject({ kind: "run" });
+  });
+
   it("places nothing while automatic failover is off", () => {
     const master = withRunningVm();
     master.disarmed = true;

@@ -167,6 +167,15 @@ function waitsForBoot(context: RelocatorContext, { node, record }: StoredRecord)
   return mayBeBooting(context, node);
 }
 
+/** After a cold start a VM returns to its host, for which it may have waited. Term 0 means that it has never run. */
+function hostBeforeBoot(context: RelocatorContext, { node, record }: StoredRecord): NodeId | undefined {
+  const { bootedAtUs, bootGraceUs } = context.state.config;
+  const { term } = record.placement;
+  return term > 0 && term < context.masterState.term && context.nowUs < bootedAtUs + bootGraceUs
+    ? node
+    : undefined;
+}
+
 /** Returns the members that have answered, are neither fenced nor stopping, and have a working hypervisor and disk. */
 export function candidateNodes(context: RelocatorContext): PlanNode[] {
   return context.quorumStatus.members.flatMap((node) => {
@@ -256,7 +265,9 @@ export function planVmOf(
     at: null,
     only: only.length === nodes.length ? null : only,
     unwell: (context.quorumStatus.unwell ?? []).map(({ node }) => node),
-    preferred: entry.plannedOn ?? (entry.state.owner === null ? record.firstNode : undefined),
+    preferred:
+      entry.plannedOn ??
+      (entry.state.owner === null ? (record.firstNode ?? hostBeforeBoot(context, newest)) : undefined),
     ignoresGroupsOn: restart?.isByOperator === true ? restart.to : undefined,
     avoid:
       restart === null ? [...entry.tries, ...entry.refusedBy] : nodes.filter((node) => node !== restart.to),

@@ -30,7 +30,7 @@ export interface PlanVm {
   avoid: readonly NodeId[];
   /** Hosts that rank after the healthy ones, and before those to avoid. */
   unwell?: readonly NodeId[];
-  /** The host that an operator asked for. It ranks first, unless it is to be avoided. */
+  /** The host that an operator asked for, or the last one after a cold start. It ranks first, unless it is to be avoided. */
   preferred?: NodeId | undefined;
   /** The host to which an operator moves the VM. Its groups do not apply there. */
   ignoresGroupsOn?: NodeId | undefined;
