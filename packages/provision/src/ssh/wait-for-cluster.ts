@@ -6,6 +6,9 @@ import type { HostSet } from "./host-set.ts";
 /** If no host has taken the address by then, none will without intervention. */
 const CLUSTER_READY_LIMIT_MS = 90_000;
 const POLL_MS = 500;
+/** These pass within moments of a start, so they are reported only if they last. */
+const STARTING = new Set(["NOT_COMMITTED", "EVALUATOR_SILENT", "service_silent"]);
+const STARTING_LIMIT_MS = 5000;
 
 /**
  * Waits until one of these hosts holds the cluster address, all have joined, and another host gets a response from the
@@ -23,7 +26,15 @@ export async function waitForCluster(
   };
   const master = await poll(findMaster, { everyMs: POLL_MS, limitMs: CLUSTER_READY_LIMIT_MS });
   if (master === null) throw clusterNotReady(names, hosts);
-  return { master, hosts };
+  const isStarting = () =>
+    hosts.values().some((facts) => facts?.status?.degraded.some(({ code }) => STARTING.has(code)) === true);
+  if (!isStarting()) return { master, hosts };
+  const findSettledMaster = async () => {
+    const found = await findMaster();
+    return isStarting() ? null : found;
+  };
+  const settled = await poll(findSettledMaster, { everyMs: POLL_MS, limitMs: STARTING_LIMIT_MS });
+  return { master: settled ?? master, hosts };
 }
 
 function masterIfReady(names: readonly string[], hosts: Hosts, hasAddress: boolean): string | null {
