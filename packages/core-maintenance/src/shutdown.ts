@@ -1,6 +1,6 @@
 /** A shutdown of the cluster. Once a host has read the order, it needs no master to be off in time. */
 import type { Maintenance, ShutdownRun } from "@quorate/contracts";
-import { endRun } from "./reboot-plan.ts";
+import { endRun, isOver } from "./reboot-plan.ts";
 import type { Boots } from "./view.ts";
 
 export const SHUTDOWN_MINIMUM_MS = 30_000;
@@ -49,8 +49,10 @@ export function joinShutdown(
   wallMs: number,
 ): Maintenance {
   const current = shutdown === null || isShutdownOver(shutdown, asked.boots) ? asked : shutdown;
+  // A complete run would otherwise be shown after the next boot, as if it had caused that.
+  const kept = reboot?.end?.state === "done" && isOver(reboot) ? null : reboot;
   return {
-    reboot: reboot?.end === null ? endRun(reboot, "stopped", "The cluster was shut down.", wallMs) : reboot,
+    reboot: kept?.end === null ? endRun(kept, "stopped", "The cluster was shut down.", wallMs) : kept,
     shutdown: {
       ...current,
       boots: { ...current.boots, ...asked.boots },

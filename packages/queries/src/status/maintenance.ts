@@ -9,7 +9,7 @@ const PHASE_TEXTS: Record<RebootStep["phase"], string> = {
   update: "being updated",
   reboot: "rebooting",
   rejoin: "being checked again",
-  return: "getting its VMs back",
+  return: "returning to service",
 };
 
 export function rebootText({ hosts, step, end }: RebootRun): string {

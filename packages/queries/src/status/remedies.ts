@@ -181,7 +181,11 @@ const ROWS = [
   { codes: ["outside_hosts"], remedy: "Move the VM with `quorate vm move`, or change its rule." },
   { codes: ["soft_rule_unmet"], remedy: "This is only a note. See `quorate rebalance --dry-run`." },
   { codes: ["unprotected"], remedy: "Run `quorate vm protect --all` when you are done." },
-  { codes: ["drained"], remedy: "Run `quorate node undrain NODE` when you are done." },
+  {
+    codes: ["drained"],
+    remedy:
+      "Run `quorate node undrain NODE` when you are done. A rolling reboot in progress does that itself.",
+  },
   {
     codes: ["VM_OWNER_NOT_FENCED", "VM_WAITS_FOR_ANSWER", "VM_BOOT_GRACE"],
     remedy: "Wait some seconds; after a full outage, up to two minutes.",

@@ -56,7 +56,10 @@ export function statusOf(snapshot: Snapshot): Status {
     quorate: quorum?.quorate ?? "unknown",
     votes: quorum?.votes ?? null,
     witness,
-    endurance: config === null || quorum === null ? null : hosts.inText(quorumToleranceText(config, members)),
+    endurance:
+      config === null || quorum === null
+        ? null
+        : hosts.inText(quorumToleranceText(config, members.length === 0 ? [nodeId] : members)),
     losses: config === null || quorum === null ? [] : lossesOf(config, members, leader, wallMs),
     view:
       view === null

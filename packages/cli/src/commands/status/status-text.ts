@@ -52,6 +52,7 @@ function verdictSentence(status: Status, problems: number, hosts: HostNames): st
       ? `Quorate does not run on ${here}. Ask another host about the cluster.`
       : `${here} does not report its state. Ask another host about the cluster.`;
   }
+  if (status.maintenance?.kind === "shutdown") return "a shutdown is in progress.";
   if (status.quorate === "no") return `${here} has no quorum and is suspended.`;
   if (status.leader === null) return `${here} knows no master.`;
   const count = `${problems} problem${problems === 1 ? "" : "s"}`;
@@ -205,6 +206,8 @@ function vmsText({ machines }: Status): string | null {
     fencingNotes = [],
     masterKnown,
   } = machines;
+  if (!masterKnown && running + waiting.length + stopped + stopping.length === 0)
+    return "unknown without a master";
   const unconfined = new Set(
     fencingNotes.flatMap(({ vm, isUnconfined }) => (isUnconfined === true ? vm : [])),
   );
