@@ -63,6 +63,15 @@ export function isStart({ event, code }: Pick<Decision, "event" | "code">): bool
   return event === "node.node_started" || code === "HOST_WENT_DOWN";
 }
 
+export function isStop({ event }: JournalRow): boolean {
+  return event === "node.node_stopped";
+}
+
+/** The master records the progress of the run under the same code. */
+export function isRebootOrder({ code, message }: JournalRow): boolean {
+  return code === "ROLLING_REBOOT" && message.startsWith("This host is being rebooted");
+}
+
 /** Faults from outside. Nothing that Quorate decided can have caused them. */
 const FAULTS = codes(
   "process_exit",

@@ -11,9 +11,11 @@ import {
   isHostLoss,
   isJoining,
   isLastStep,
+  isRebootOrder,
   isRemoval,
   isSilence,
   isStart,
+  isStop,
   isVmFault,
   isVmOrder,
   isVmStep,
@@ -81,6 +83,8 @@ export class Sorter {
   readonly #signs: ReadonlyMap<JournalRow, Blackout>;
   /** The boots after a blackout whose hosts have not joined the cluster yet. */
   readonly #returning = new Map<string, Blackout>();
+  /** The boots that a rolling reboot is about to end. */
+  readonly #rebooting = new Set<string>();
   #recovery: { group: Group; untilMs: number } | undefined;
 
   constructor(blackouts: readonly Blackout[]) {
@@ -149,7 +153,11 @@ export class Sorter {
       return progressOf(group, row);
     }
     const kind = beginning === "symptom" ? "fault" : beginning;
-    if (open === undefined || !continues(open, row, beginning))
+    const boot = `${row.node} ${row.bootId}`;
+    if (isRebootOrder(row)) this.#rebooting.add(boot);
+    // The stop follows the drain within seconds, but belongs with the host's removal. It must not split a failure.
+    const isReboot = isStop(row) && this.#rebooting.delete(boot) && open?.group.kind !== "loss";
+    if (open === undefined || isReboot || !continues(open, row, beginning))
       return progressOf(this.#begin(kind, row), row);
     const { group } = open;
     const outranks =
