@@ -101,7 +101,7 @@ function headOf(incident: Incident, hosts: HostNames): Head {
     };
   if (kind === "loss") return lossHead(incident, hosts);
   if (kind === "vm") return vmHead(incident, hosts);
-  if (kind === "command") return { tone: "off", title: sentenceOf(first, hosts) };
+  if (kind === "command" || kind === "shutdown") return { tone: "off", title: sentenceOf(first, hosts) };
   if (kind === "handover" && rows.some(isElection))
     return { tone: "busy", title: about([first.node], "handed over the master role") };
   const started = unique(rows.filter(({ event }) => event === "node.node_started").map(({ node }) => node));

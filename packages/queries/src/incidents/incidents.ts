@@ -8,6 +8,7 @@ import { type Blackout, blackoutBeganMs, blackoutsIn } from "./blackouts.ts";
 import {
   durationUs,
   isAdmission,
+  isJoining,
   isLastStep,
   isPeerState,
   isRemoval,
@@ -101,6 +102,10 @@ function incidentOf(group: Group, returns: ReadonlyMap<NodeId, readonly JournalR
     const isBack = (row: JournalRow) => row.wallMs >= fromMs && (removal === undefined || isAdmission(row));
     return returns.get(node)?.find(isBack)?.wallMs ?? null;
   });
+  if (kind === "shutdown") {
+    const joins = rows.filter((row) => isJoining(row) && row.old === "suspended");
+    hostsBackMs.push(...hosts.map((host) => joins.findLast(({ node }) => node === host)?.wallMs ?? null));
+  }
   const health = new Map(rows.filter(isHealth).map((row) => [vmOf(row), row.code]));
   const vmsBackMs = [...lastOfVms].map(([vm, last]) =>
     isDown(last) || health.get(vm) === "VM_BOOTING" ? null : last.wallMs,

@@ -24,10 +24,11 @@ import {
   textFact,
   vmOf,
 } from "./rows.ts";
+import { isShutdownOrder, Shutdown } from "./shutdown.ts";
 import { BLACKOUT_RECOVERY_MS, CAUSE_MS, QUIET_MS, SKEW_MS, TOGETHER_MS } from "./timing.ts";
 
 /** `routine`: nothing in it is known to begin an incident. `vm`: it began with a VM, not with a host. */
-export type IncidentKind = Exclude<Beginning, "symptom"> | "blackout" | "vm";
+export type IncidentKind = Exclude<Beginning, "symptom"> | "blackout" | "shutdown" | "vm";
 
 export interface Group {
   kind: IncidentKind;
@@ -43,7 +44,7 @@ export interface Group {
 /** Services and hosts may record an effect a moment before its cause, so those causes are sorted in earlier. */
 export function timeOf(row: JournalRow): number {
   if (isSilence(row)) return row.wallMs - durationUs(row) / 2000;
-  if (row.code === "VM_ORDERED") return row.wallMs - SKEW_MS;
+  if (row.code === "VM_ORDERED" || isShutdownOrder(row)) return row.wallMs - SKEW_MS;
   // A frozen process records its stall only afterwards.
   return beginningOf(row) === "symptom" ? row.wallMs - durationUs(row) / 1000 : row.wallMs;
 }
@@ -85,6 +86,8 @@ export class Sorter {
   readonly #returning = new Map<string, Blackout>();
   /** The boots that a rolling reboot is about to end. */
   readonly #rebooting = new Set<string>();
+  #shutdown: { group: Group; course: Shutdown } | undefined;
+  readonly #roles = new Map<NodeId, JournalRow["new"]>();
   #recovery: { group: Group; untilMs: number } | undefined;
 
   constructor(blackouts: readonly Blackout[]) {
@@ -132,6 +135,7 @@ export class Sorter {
     this.#ofHosts = progress;
     note(progress, row, beginning);
     if (isStart(row) && group.kind === "start") group.returnsFrom ??= this.#losses.get(row.node) ?? null;
+    if (row.event === "quorum.role_changed") this.#roles.set(row.node, row.new);
     if (isAdmission(row)) this.#losses.delete(peer);
     if (isRemoval(row) && peer !== null && (group.kind === "loss" || group.kind === "blackout"))
       this.#losses.set(peer, group);
@@ -152,6 +156,8 @@ export class Sorter {
       }
       return progressOf(group, row);
     }
+    const shutdown = this.#shutdownOf(row, open);
+    if (shutdown !== undefined) return open?.group === shutdown ? open : progressOf(shutdown, row);
     const kind = beginning === "symptom" ? "fault" : beginning;
     const boot = `${row.node} ${row.bootId}`;
     if (isRebootOrder(row)) this.#rebooting.add(boot);
@@ -164,6 +170,17 @@ export class Sorter {
       group.kind === "routine" || (kind === "loss" && ["fault", "handover"].includes(group.kind));
     if (kind !== "routine" && outranks) Object.assign(group, { kind, first: row });
     return open;
+  }
+
+  #shutdownOf(row: JournalRow, open: Progress | undefined): Group | undefined {
+    const isNew = isShutdownOrder(row) && row.facts["run"] !== this.#shutdown?.group.first.facts["run"];
+    // A host without a quorum shuts down only itself.
+    if (isNew && this.#roles.get(row.node) !== "suspended")
+      this.#shutdown = { group: this.#begin("shutdown", row), course: new Shutdown() };
+    else if (isNew) return undefined;
+    if (this.#shutdown === undefined) return undefined;
+    const { group, course } = this.#shutdown;
+    return course.takesHostRow(row) || (open?.group === group && course.isSettling(row)) ? group : undefined;
   }
 
   /** All that a host decides between its boot and its first role is part of the blackout, however long it is alone. */
@@ -180,6 +197,7 @@ export class Sorter {
       // Whatever a VM was going through has ended with its host.
       this.#episodes.clear();
       this.#losses.clear();
+      this.#shutdown = undefined;
       this.#recovery = { group, untilMs: 0 };
     }
     if (this.#recovery?.group === group) this.#recovery.untilMs = row.wallMs + BLACKOUT_RECOVERY_MS;
@@ -194,6 +212,12 @@ export class Sorter {
   }
 
   #forVmRow(row: JournalRow, episode: Episode | undefined): Group {
+    const shutdown = this.#shutdown;
+    const isTaken = shutdown?.course.takesVmRow(row, vmOf(row) ?? "") === true;
+    // A shutdown is reported as planned work, in which these would go unseen.
+    const isHarm = row.code === "VM_FAILED" || row.code === "VM_ENDED_HARD";
+    if (isHarm && (isTaken || episode?.group.kind === "shutdown")) return this.#beginForVm(row);
+    if (isTaken) return shutdown.group;
     if (isVmOrder(row)) return this.#beginForVm(row);
     const isRecent = episode !== undefined && row.wallMs - episode.last.wallMs < QUIET_MS;
     if (isVmFault(row)) {
@@ -270,6 +294,7 @@ function note(progress: Progress, row: JournalRow, beginning: Beginning): void {
 /** Whether a decision that could begin an incident is part of the one under way. */
 function continues(progress: Progress, row: JournalRow, beginning: Beginning): boolean {
   const { kind, first } = progress.group;
+  if (kind === "shutdown") return false;
   const atMs = timeOf(row);
   const isActive = atMs - progress.activeMs < CAUSE_MS;
   const isDecided = progress.electedMs !== null && atMs - progress.electedMs > SKEW_MS;

@@ -24,7 +24,7 @@ function silenceIn(incident: Incident): JournalRow | undefined {
 
 /** Returns the lost host's last heartbeat, or when the master stepped down. Null: there is nothing to measure. */
 export function beganMs(incident: Incident): number | null {
-  if (incident.kind === "start" || incident.kind === "vm") return null;
+  if (incident.kind === "start" || incident.kind === "vm" || incident.kind === "shutdown") return null;
   if (incident.kind === "blackout") return incident.beganMs;
   const silence = silenceIn(incident);
   const silentMs = silence?.facts["silentMs"];

@@ -53,6 +53,8 @@ export class Views {
     counts: (view: RatedView) => boolean,
   ): RatedView | null {
     if (incident.blackout !== null) return this.ofBlackout(incident);
+    if (incident.kind === "shutdown")
+      return { ...this.at(incident.first), severity: Number.POSITIVE_INFINITY };
     const important = rows.filter((row) => this.severityOf(row) >= REPORTED_FROM);
     const byJournal = Map.groupBy(important, (row) => this.#journals.get(row));
     return bestOf(

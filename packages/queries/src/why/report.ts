@@ -3,12 +3,13 @@ import type { JournalRow } from "@quorate/journal-file";
 import { blackoutText, isSimultaneous, vmNames } from "../incidents/blackout-text.ts";
 import type { Blackout } from "../incidents/blackouts.ts";
 import { type Incident, restartsIn } from "../incidents/incidents.ts";
-import { isElection, vmOf } from "../incidents/rows.ts";
+import { isElection, isPeerState, isStart, peerOf, vmOf } from "../incidents/rows.ts";
+import { isFailedPowerOff } from "../incidents/shutdown.ts";
 import { accountsOf, beganMs, hostsInvolved, type PeerJournal, withoutGuesses } from "./accounts.ts";
 import { type Explanation, explain } from "./explain.ts";
 import type { IncidentView } from "./journal.ts";
 import { outagesIn, outagesSince, outageText } from "./outages.ts";
-import { capitalised, clock, withoutMillis } from "./phrases.ts";
+import { capitalised, clock, day, dayAndTime, nodeNamed, nodesText, withoutMillis } from "./phrases.ts";
 import type { Extent, HostExplanation, Outage, Summary } from "./schema.ts";
 import { type Dating, summaryOf, timeText } from "./summary.ts";
 
@@ -24,6 +25,8 @@ export interface Report {
 export function reportOf(view: IncidentView, logs: readonly PeerJournal[], dating: Dating): Report {
   const { incident, vm } = view;
   if (incident?.blackout != null) return blackoutReport(view, incident, incident.blackout, dating);
+  if (incident?.kind === "shutdown" && view.headline === incident.first)
+    return shutdownReport(view, incident, logs, dating);
   const own = explain(view.rows, view.headline);
   const explained = { ...own, since: view.since ?? own.since };
   const involved = new Set([
@@ -85,6 +88,75 @@ function blackoutReport(view: IncidentView, incident: Incident, blackout: Blacko
     },
     extent: extentOf(view),
   };
+}
+
+/** The handovers between hosts that are all being stopped are left out: only the return ends the downtime. */
+function shutdownReport(
+  view: IncidentView,
+  incident: Incident,
+  logs: readonly PeerJournal[],
+  dating: Dating,
+): Report {
+  const { first: order, rows } = incident;
+  const issuer = / \(.*\)(?=\.)/.exec(order.message)?.[0] ?? "";
+  const start = rows.find(isStart);
+  const phrase = `the cluster was ${start === undefined ? "told to " : ""}shut down${issuer}`;
+  const back = start === undefined ? [] : rows.slice(rows.indexOf(start));
+  const election = back.find(isElection);
+  const at = ({ wallMs }: JournalRow) =>
+    day(wallMs) === day(order.wallMs) ? clock(wallMs) : dayAndTime(wallMs);
+  const absent = absentHosts(back, logs);
+  const since = [
+    ...rows.filter(isFailedPowerOff).map(({ message, node }) => nodeNamed(message, node)),
+    start === undefined ? "" : `Node ${start.node} was up again at ${at(start)}.`,
+    election === undefined ? "" : `Node ${election.node} became master at ${at(election)}.`,
+    absent.length === 0
+      ? ""
+      : `N${nodesText(absent).slice(1)} ${absent.length === 1 ? "is" : "are"} not back yet, or cannot be reached.`,
+    view.since ?? (election === undefined ? "" : restartsText(incident)),
+  ]
+    .filter((part) => part !== "")
+    .join(" ");
+  const gate = rows
+    .slice(0, rows.length - back.length)
+    .findLast(({ event }) => event === "failover.gate_shut" || event === "failover.gate_opened");
+  // A host whose journal is missing may have served for longer. The VMs went off earlier, each at its own time.
+  const isTimed =
+    gate?.event === "failover.gate_shut" &&
+    absent.length === 0 &&
+    logs.every(({ problem }) => problem === null);
+  const away = isTimed ? outagesSince(gate.wallMs, back).filter(({ what }) => what !== "vm") : [];
+  const effect = `${since} ${view.vm === undefined ? outageText(away) : ""}`.trim();
+  return {
+    explanation: {
+      ...explain(view.rows, order),
+      sentence: `At ${clock(order.wallMs)} ${phrase}.`,
+      event: phrase,
+      isRootCause: true,
+      cause: { kind: "shutdown", phrase, rows: [order] },
+      since,
+    },
+    accounts: [],
+    away,
+    summary: {
+      cause: capitalised(withoutMillis(`${timeText(order.wallMs, dating)}${phrase}.`)),
+      effect: withoutMillis(effect) || "The VMs are shut down first, and then the hosts.",
+      now: null,
+    },
+    extent: extentOf(view),
+  };
+}
+
+/** The hosts that were missed in these rows, and that nobody has heard since. */
+function absentHosts(back: readonly JournalRow[], logs: readonly PeerJournal[]): number[] {
+  const fromMs = back[0]?.wallMs ?? 0;
+  const heard = new Set(
+    logs
+      .flatMap(({ rows }) => rows.filter(({ wallMs }) => wallMs >= fromMs))
+      .map((row) => (isPeerState(row) && row.new === "joined" ? peerOf(row) : row.node)),
+  );
+  const missed = back.flatMap((row) => (row.code === "never-heard" ? (peerOf(row) ?? []) : []));
+  return [...new Set(missed)].filter((node) => !heard.has(node)).sort((left, right) => left - right);
 }
 
 function restartsText(incident: Incident): string {

@@ -2,7 +2,7 @@
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { matchName } from "../configuration-file.ts";
-import { isConsequence, isHostLoss, isRecovery, textFact } from "../incidents/rows.ts";
+import { isConsequence, isHostLoss, isRecovery, isStart, textFact } from "../incidents/rows.ts";
 import type { Views } from "./incident-views.ts";
 import type { History, IncidentView, Journal } from "./journal.ts";
 import { vmsOf } from "./rows.ts";
@@ -41,6 +41,12 @@ export function viewOfVm(views: Views, history: History, wanted: string): Incide
   const headline = (isHostLost ? causes.find(({ code }) => code === "VM_WAITS_FOR_HOST") : first) ?? first;
   if (headline === undefined) return null;
   if (incident?.blackout != null) return { ...views.ofBlackout(incident), ...sequelOf(name, headline, rows) };
+  if (incident?.kind === "shutdown") {
+    // What the last masters waited for while they were being stopped has delayed nothing.
+    const backMs = incident.rows.find(isStart)?.wallMs ?? Number.POSITIVE_INFINITY;
+    const later = rows.filter(({ wallMs }) => wallMs >= backMs);
+    return { ...views.at(incident.first), ...sequelOf(name, incident.first, later) };
+  }
   return { ...views.at(headline), ...sequelOf(name, headline, rows.slice(rows.indexOf(headline) + 1)) };
 }
 
