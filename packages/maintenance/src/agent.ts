@@ -118,7 +118,11 @@ export class MaintenanceAgent {
       this.#rebootsFor = reboot;
       record(
         issuedBy(
-          { code: "ROLLING_REBOOT", message: "This host is being rebooted.", facts: { run: reboot.id } },
+          {
+            code: "ROLLING_REBOOT",
+            message: "This host is being rebooted.",
+            facts: { run: reboot.id, step: "ordered" },
+          },
           reboot.by,
         ),
       );

@@ -60,7 +60,7 @@ export class HostControl {
 
   get cannotUpdate(): string | null {
     if (!existsSync(this.#update))
-      return `It has no update script. To use the example, run there: install -m 700 ${UPDATE_EXAMPLE} ${quotedForShell(this.#update)}`;
+      return `It has no update script. To use the example, run on each host: install -m 700 ${UPDATE_EXAMPLE} ${quotedForShell(this.#update)}`;
     return scriptProblem(this.#update) ?? (hasSystemd() ? null : "An update needs systemd.");
   }
 

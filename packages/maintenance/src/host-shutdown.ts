@@ -69,6 +69,7 @@ export class HostShutdown {
     if (known !== null) return;
     this.#record(
       run,
+      "ordered",
       `The cluster is being shut down. This host is off within ${Math.round(run.withinMs / 1000)} s.`,
     );
     void this.#carryOut();
@@ -91,6 +92,7 @@ export class HostShutdown {
         isPoweringOff = true;
         this.#record(
           run,
+          "power-off",
           `This host is being powered off${facts.areVmsOff ? "" : ", because the time for the VMs is over"}.`,
         );
         control
@@ -115,7 +117,11 @@ export class HostShutdown {
   #fail(why: string): void {
     if (this.#order === null) return;
     this.#store({ ...this.#order, hasFailed: true });
-    this.#record(this.#order.run, `This host could not be powered off, and stays in the cluster. ${why}`);
+    this.#record(
+      this.#order.run,
+      "failed",
+      `This host could not be powered off, and stays in the cluster. ${why}`,
+    );
   }
 
   #store(order: Order): void {
@@ -128,7 +134,7 @@ export class HostShutdown {
     }
   }
 
-  #record({ id, by }: ShutdownRun, message: string): void {
-    this.#deps.record(issuedBy({ code: "CLUSTER_SHUTDOWN", message, facts: { run: id } }, by));
+  #record({ id, by }: ShutdownRun, step: "ordered" | "power-off" | "failed", message: string): void {
+    this.#deps.record(issuedBy({ code: "CLUSTER_SHUTDOWN", message, facts: { run: id, step } }, by));
   }
 }

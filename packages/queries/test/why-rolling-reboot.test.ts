@@ -5,7 +5,7 @@ import { A, journal, type JournalEntry, M, MASTER, peer, Q, role, S, SLAVE } fro
 const removal = (node: number) => ({ event: "quorum.node_removed", facts: { node } }) as const;
 const REBOOTED = journal(8, [
   ...SLAVE,
-  [62_000, S, "ROLLING_REBOOT", "This host is being rebooted."],
+  [62_000, S, "ROLLING_REBOOT", "This host is being rebooted.", { facts: { step: "ordered" } }],
   [63_000, S, "signal", "Node 8 is being stopped.", { event: "node.node_stopped" }],
   [63_050, A, "HOST_LEAVING", "This host is being stopped."],
   [63_200, Q, "OUT", "Dropped out.", role("slave", "suspended", 1)],

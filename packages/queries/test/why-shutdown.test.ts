@@ -17,14 +17,14 @@ import {
 } from "./journal-fixture.ts";
 
 const WEB = { facts: { vm: "web", node: 4 } };
-const RUN = { facts: { run: "r1" } };
+const atStep = (step: string) => ({ facts: { run: "r1", step } });
 const removal = (node: number) => ({ event: "quorum.node_removed", facts: { node } }) as const;
 const ORDER: JournalEntry = [
   60_000,
   S,
   "CLUSTER_SHUTDOWN",
   "The cluster is being shut down (root on a: quorate shutdown). This host is off within 240 s.",
-  RUN,
+  atStep("ordered"),
 ];
 const CAUSE = "The cluster was shut down (root on a: quorate shutdown).";
 const stop = (atMs: number): JournalEntry[] => [
@@ -135,7 +135,13 @@ describe("a shutdown of the cluster", () => {
   });
 
   it("names a host that could not be powered off", async () => {
-    const failed: JournalEntry = [70_000, S, "CLUSTER_SHUTDOWN", "This host could not be powered off.", RUN];
+    const failed: JournalEntry = [
+      70_000,
+      S,
+      "CLUSTER_SHUTDOWN",
+      "This host could not be powered off.",
+      atStep("failed"),
+    ];
     const { summary } = await why(journal(4, [...MASTER, ORDER, failed]), []);
     expect(summary.effect).toBe("Node 4 could not be powered off.");
   });

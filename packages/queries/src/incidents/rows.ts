@@ -68,8 +68,8 @@ export function isStop({ event }: JournalRow): boolean {
 }
 
 /** The master records the progress of the run under the same code. */
-export function isRebootOrder({ code, message }: JournalRow): boolean {
-  return code === "ROLLING_REBOOT" && message.startsWith("This host is being rebooted");
+export function isRebootOrder({ code, facts }: JournalRow): boolean {
+  return code === "ROLLING_REBOOT" && facts["step"] === "ordered";
 }
 
 /** Faults from outside. Nothing that Quorate decided can have caused them. */

@@ -15,13 +15,12 @@ import {
 } from "./rows.ts";
 import { CAUSE_MS } from "./timing.ts";
 
-/** All steps of a shutdown have one code, and differ only in their messages. */
-export function isShutdownOrder({ code, message }: JournalRow): boolean {
-  return code === "CLUSTER_SHUTDOWN" && message.startsWith("The cluster is being shut down");
+export function isShutdownOrder({ code, facts }: JournalRow): boolean {
+  return code === "CLUSTER_SHUTDOWN" && facts["step"] === "ordered";
 }
 
-export function isFailedPowerOff({ code, message }: JournalRow): boolean {
-  return code === "CLUSTER_SHUTDOWN" && message.startsWith("This host could not");
+export function isFailedPowerOff({ code, facts }: JournalRow): boolean {
+  return code === "CLUSTER_SHUTDOWN" && facts["step"] === "failed";
 }
 
 function isFailure(row: JournalRow): boolean {

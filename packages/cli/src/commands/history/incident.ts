@@ -137,10 +137,11 @@ export async function bundleIncident(
   return { json: { path, bytes, atMs, missing: silent }, text: `${text.join("\n")}\n` };
 }
 
-/** A blackout may have begun, and may end, long before and after the election that is explained. */
+/** A blackout or a shutdown may have begun, and may end, long before and after the decision that is explained. */
 function spanAround({ explanation, extent }: WhyAnswer, beforeMs: number, afterMs: number) {
   const atMs = explanation.decision.wallMs;
-  if (explanation.cause?.kind !== "blackout") return { fromMs: atMs - beforeMs, untilMs: atMs + afterMs };
+  const kind = explanation.cause?.kind;
+  if (kind !== "blackout" && kind !== "shutdown") return { fromMs: atMs - beforeMs, untilMs: atMs + afterMs };
   return { fromMs: (extent.beganAtMs ?? atMs) - beforeMs, untilMs: (extent.endedAtMs ?? atMs) + afterMs };
 }
 
