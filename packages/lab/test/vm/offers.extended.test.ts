@@ -53,12 +53,13 @@ describe.runIf(process.arch === "x64")("what hosts offer", { timeout: 240_000 },
       `ip link add br7 type bridge; ip link add up7 type veth peer name down7
       ip link set up7 master vmbr0 up; ip link set down7 master br7 up; ip link set br7 up`,
     );
+    // qemu-img fails if its benchmark of the hash takes less than a clock tick, as SHA-256 can on a fast CPU.
     for (const id of product.ids)
       await product.shell(
         id,
         `echo "<network><name>lan</name><forward mode='bridge'/><bridge name='${id === other ? "br7" : "vmbr0"}'/></network>" > /tmp/lan.xml
         virsh net-create /tmp/lan.xml
-        qemu-img create -q -f luks --object secret,id=s,data=open -o key-secret=s,iter-time=10 ${MEDIUM} 1M; chmod 644 ${MEDIUM}`,
+        qemu-img create -q -f luks --object secret,id=s,data=open -o key-secret=s,iter-time=10,hash-alg=sha512 ${MEDIUM} 1M; chmod 644 ${MEDIUM}`,
       );
     await product.shell(home, PROVIDE);
   }, 240_000);
