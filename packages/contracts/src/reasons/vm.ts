@@ -122,8 +122,8 @@ export const VM_DECISIONS = {
   },
   VM_BOOT_GRACE: {
     weight: "notable",
-    rule: "After all hosts were off, a node that has not appeared yet gets some time (`boot_grace`) before its VMs are started elsewhere.",
-    otherwise: "If that node had appeared, or `boot_grace` were over, the VM would have been started.",
+    rule: "After all hosts were off, a node that has not joined yet gets some time (`boot_grace`) before its VMs are started elsewhere.",
+    otherwise: "If that node had joined, or `boot_grace` were over, the VM would have been started.",
   },
   VM_WAITS_FOR_HOST: {
     weight: "important",

@@ -1,6 +1,7 @@
 import { CLOCK_RATE_ERROR, type NodeId, type ReasonCode, type VmId, type VmRecord } from "@quorate/contracts";
+import { hostBeforeBoot, waitsForBoot } from "./cold-start.ts";
 import { waitsForDesired } from "./desired-holds.ts";
-import { isReplicated, lacksCopy, whyNoCopy } from "./disk-copies.ts";
+import { lacksCopy, whyNoCopy } from "./disk-copies.ts";
 import {
   disksInUse,
   disksSettledAtUs,
@@ -22,7 +23,6 @@ import {
   isFencedFor,
   isLeaving,
   isTooOld,
-  mayBeBooting,
   newestRecord,
   reportOf,
   settledAtUs,
@@ -150,30 +150,11 @@ function mayBePlaced(context: RelocatorContext, entry: VmEntry, newest: StoredRe
     waitForHolders(context, vm, holders);
     return false;
   }
-  if (waitsForBoot(context, newest)) {
-    const message = `${vm} was on node ${newest.node}, which has not appeared since this host was started.`;
-    block(context, vm, "VM_BOOT_GRACE", message, newest.node);
-    return false;
-  }
+  if (waitsForBoot(context, newest)) return false;
   if (entry.state.owner !== null && waitForHost(context, entry.state.owner, newest.record)) return false;
   if (waitsToFence(context, newest.record)) return false;
   if (waitsForDesired(context, vm)) return false;
   return masterState.replica !== "asked" && !waitsUntil(context, entry.retryAtUs);
-}
-
-/** A replicated VM that was shut down waits only for a copy that is known to be current. */
-function waitsForBoot(context: RelocatorContext, { node, record }: StoredRecord): boolean {
-  if (node === context.state.config.node || (record.released !== null && isReplicated(record))) return false;
-  return mayBeBooting(context, node);
-}
-
-/** After a cold start a VM returns to its host, for which it may have waited. Term 0 means that it has never run. */
-function hostBeforeBoot(context: RelocatorContext, { node, record }: StoredRecord): NodeId | undefined {
-  const { bootedAtUs, bootGraceUs } = context.state.config;
-  const { term } = record.placement;
-  return term > 0 && term < context.masterState.term && context.nowUs < bootedAtUs + bootGraceUs
-    ? node
-    : undefined;
 }
 
 /** Returns the members that have answered, are neither fenced nor stopping, and have a working hypervisor and disk. */

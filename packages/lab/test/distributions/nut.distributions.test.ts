@@ -59,7 +59,7 @@ describe.runIf(process.arch === "x64")("a shutdown of the cluster", () => {
     await powerCycle(bed.cluster);
     expect(await bed.settle()).toEqual([2, 2, 2]);
     expect(await vmDecisions(beganMs)).toEqual(IN_ORDER);
-    expect(await bed.vmNodes()).toEqual([1, 2, 3]);
+    expect(await bed.vmNodes(), await bed.first.run("quorate why web2")).toEqual([1, 2, 3]);
     for (const command of ["why", "why web1", "incident"]) {
       const text = await bed.first.run(`quorate ${command}`);
       print(text);
