@@ -1,6 +1,7 @@
 /** What a step means in the present state: command lines and faults. Pure. */
 import { DEFINITION_DIRECTORY } from "../guest/guests.ts";
-import { byHandActions, DATA_GUEST, diskActions, diskEdit, remedyActions } from "./by-hand.ts";
+import { byHandActions, diskActions, diskEdit, remedyActions } from "./by-hand.ts";
+import { DATA_GUEST } from "./data-disk.ts";
 import { hangCommand, ruleCommands } from "./rule-commands.ts";
 import { pick, type Step, type StepKind } from "./steps.ts";
 import { toolEditActions, toolPowerActions, toolStop } from "./tool-actions.ts";

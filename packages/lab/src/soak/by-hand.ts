@@ -1,5 +1,6 @@
 /** The soak test's `virsh` commands that move a disk between VMs, or edit, define and start domains beside Quorate. Pure. */
-import { DEFINITION_DIRECTORY, guestOf as labGuest, STORAGE_ADDRESS } from "../guest/guests.ts";
+import { DEFINITION_DIRECTORY, STORAGE_ADDRESS } from "../guest/guests.ts";
+import { BORROWER, DATA_GUEST, hasDataDisk, OWNER } from "./data-disk.ts";
 import { pick, type Step } from "./steps.ts";
 import { toolStart, toolStop } from "./tool-actions.ts";
 import {
@@ -13,10 +14,6 @@ import {
   onHost,
   type View,
 } from "./world.ts";
-
-/** This guest is never defined. Its disk is the data disk, which is in the owner's definition. */
-export const DATA_GUEST = labGuest(4);
-const [OWNER, BORROWER] = ["vm2", "vm3"];
 
 /** The guests do not answer a PCI unplug request, and a SCSI disk needs no answer. */
 const CONTROLLER = `<controller type="scsi" model="virtio-scsi"/>`;
@@ -36,10 +33,7 @@ function running(guest: string, model: Model, view: View): (ListedVm & { node: n
 /** The administrator never attaches the disk while a VM has it, so only Quorate can give it two writers. */
 export function diskActions(step: Step, model: Model, view: View): CommandAction[] {
   const [owner, borrower] = [running(OWNER, model, view), running(BORROWER, model, view)];
-  const hasDisk = (guest: string) =>
-    view.hosts.some(({ disks }) =>
-      disks.some(({ domain, source }) => guestOf(domain) === guest && source === DATA_GUEST.name),
-    );
+  const hasDisk = (guest: string) => hasDataDisk(guest, view);
   const detach = ({ vm, node }: { vm: string; node: number }) => onHost(node, `virsh detach-disk ${vm} sda`);
   const attach = (vm: string) =>
     `echo '${DATA_DISK}' > /tmp/data.xml && virsh attach-device ${vm} /tmp/data.xml`;

@@ -1,4 +1,5 @@
 /** The soak test's commands that manage a VM with libvirt's tools, under `libvirt_tools: follow`. Pure. */
+import { BORROWER, hasDataDisk, OWNER } from "./data-disk.ts";
 import { pick, type Step } from "./steps.ts";
 import {
   type CommandAction,
@@ -75,10 +76,15 @@ export function toolEditActions(
   { vm, keeper }: ListedVm,
 ): CommandAction[] {
   const stale = staleDomain(vm, model, view);
-  if (stale !== undefined && step.host % 2 === 0)
-    return refusedEdit(vm, stale.host, stale.memoryMib, `virsh setmaxmem ${vm} ${REFUSED_MIB}M --config`);
+  const resize = `virsh setmaxmem ${vm} ${REFUSED_MIB}M --config`;
+  if (stale !== undefined && step.host % 2 === 0) return refusedEdit(vm, stale.host, stale.memoryMib, resize);
   const [home, storedMib] = [connectedHosts(model).find((id) => id === keeper), model.memoryMib[vm]];
   if (home === undefined || storedMib === undefined) return [];
+  // No definition is accepted with a disk that another VM has open. On a failed host, that may or may not be so.
+  if (guestOf(vm) === OWNER && model.holds.some(({ kind }) => kind === "disk"))
+    return model.fault === null && hasDataDisk(BORROWER, view)
+      ? refusedEdit(vm, home, storedMib, resize)
+      : [];
   const mib = pick(
     SIZES_MIB.filter((size) => size !== storedMib),
     step.target,
