@@ -66,7 +66,7 @@ export type { Cluster, Finding, GivenFile, Hosts, ClusterSpec, HostSpec } from "
 export { createInvitation, type Invitation } from "./invite/listener.ts";
 export { InviterMessageSchema, keepAlive, readMessages, send } from "./invite/protocol.ts";
 export { fingerprintOf, formatTicket, readTicket, type Ticket } from "./invite/ticket.ts";
-export { noteLine, refusalError, reportLate } from "./plan/finding-text.ts";
+export { findingSentence, notesText, refusalError, reportLate } from "./plan/finding-text.ts";
 export { type Batch, executePlan, type StepLabels } from "./ssh/execute-plan.ts";
 export { HostSet, inspectHost, scriptError } from "./ssh/host-set.ts";
 export { choosePackages, sendPackage } from "./ssh/install.ts";

@@ -1,8 +1,16 @@
 import { codeAfterChanges, QuorateError } from "@quorate/contracts";
 import type { Finding } from "./spec.ts";
 
-export function noteLine({ host, what, remedy }: Finding): string {
-  return `\nNote: ${host === null ? what : `${host} ${what}.`}\n      ${remedy}\n`;
+export function findingSentence({ host, what }: Finding): string {
+  return host === null ? what : `${host} ${what}.`;
+}
+
+/** Findings with the same remedy share one note. */
+export function notesText(findings: readonly Finding[]): string {
+  const notes = findings.filter(({ isFatal }) => !isFatal);
+  return [...Map.groupBy(notes, ({ remedy }) => remedy)]
+    .map(([remedy, alike]) => `\nNote: ${[...alike.map(findingSentence), remedy].join("\n      ")}\n`)
+    .join("");
 }
 
 const NOTHING_DONE = "Nothing was done.";
@@ -10,10 +18,9 @@ const NOTHING_DONE = "Nothing was done.";
 /** Builds the error that refuses a command, from the fatal findings. */
 export function refusalError(findings: readonly Finding[]): QuorateError {
   const fatal = findings.filter(({ isFatal }) => isFatal);
-  const line = ({ host, what }: Finding) => (host === null ? what : `${host} ${what}.`);
   return new QuorateError(
     fatal[0]?.code ?? "USAGE",
-    `${NOTHING_DONE} ${fatal.map(line).join("\n")}`,
+    `${NOTHING_DONE} ${fatal.map(findingSentence).join("\n")}`,
     [...new Set(fatal.map(({ remedy }) => remedy))].join("\n"),
   );
 }

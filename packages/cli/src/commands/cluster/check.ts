@@ -5,6 +5,7 @@ import {
   connectProbeScript,
   checkCluster,
   type Finding,
+  findingSentence,
   type VmPlan,
   type Member,
   readConnectProbe,
@@ -120,12 +121,20 @@ async function callEachOther(found: Members, unanswered: Unanswered[]): Promise<
 
 function report(cluster: string, members: readonly Member[], findings: readonly Finding[]): string {
   const seen = members.filter(({ facts }) => facts !== null).length;
-  const line = ({ host, what, remedy, isFatal }: Finding) =>
-    `${isFatal ? "Fault" : "Note "}  ${host === null ? what : `${host} ${what}.`} ${remedy}\n`;
+  const groups = Map.groupBy(findings, ({ isFatal, remedy }) => `${isFatal} ${remedy}`);
   const faults = findings.filter(({ isFatal }) => isFatal).length;
   const end =
     faults === 0
       ? "no problems found"
       : `${faults} problem${faults === 1 ? "" : "s"} to fix before the next failover`;
-  return `${findings.map(line).join("")}${cluster}: ${seen} of ${members.length} hosts checked; ${end}.\n`;
+  return `${[...groups.values()].flatMap(groupLines).join("")}${cluster}: ${seen} of ${members.length} hosts checked; ${end}.\n`;
+}
+
+/** Findings with the same remedy are followed by it once. */
+function groupLines(alike: readonly Finding[]): string[] {
+  const separator = alike.length === 1 ? " " : "\n       ";
+  return alike.map((finding) => {
+    const remedy = finding === alike.at(-1) ? separator + finding.remedy : "";
+    return `${finding.isFatal ? "Fault" : "Note "}  ${findingSentence(finding)}${remedy}\n`;
+  });
 }

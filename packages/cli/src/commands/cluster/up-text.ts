@@ -7,7 +7,7 @@ import {
   type Hosts,
   type Step,
   type ClusterSpec,
-  noteLine,
+  notesText,
   portsOf,
 } from "@quorate/provision";
 import { formatTable } from "../../table.ts";
@@ -36,8 +36,7 @@ export function upPlanText({ spec, hosts, cluster, findings, steps, worstMs }: U
         ];
   });
   const table = formatTable([["host", "name", "system", "Quorate", "becomes"], ...rows]);
-  const notes = findings.filter(({ isFatal }) => !isFatal).map(noteLine);
-  return `\n${table}${notes.join("")}${cluster === null ? "" : planText(spec, cluster, steps, worstMs)}\n`;
+  return `\n${table}${notesText(findings)}${cluster === null ? "" : planText(spec, cluster, steps, worstMs)}\n`;
 }
 
 function columns({ hostName, system, version, status }: HostFacts): string[] {

@@ -4,7 +4,7 @@ import {
   type Hosts,
   type Member,
   type NodeChange,
-  noteLine,
+  notesText,
   type StepLabels,
 } from "@quorate/provision";
 import { formatTable } from "../../table.ts";
@@ -42,12 +42,11 @@ export function changePlanText({ change, members, hosts, findings, steps }: Chan
           ],
         ]),
   ];
-  const notes = findings.filter(({ isFatal }) => !isFatal).map(noteLine);
   const list =
     steps.length === 0
       ? "Nothing to do.\n"
       : `These steps will be done:\n${steps.map((step, index) => `  ${index + 1}. ${phrase(step, join?.name ?? "")}\n`).join("")}`;
-  return `\n${formatTable(rows)}${notes.join("")}\n${list}\n`;
+  return `\n${formatTable(rows)}${notesText(findings)}\n${list}\n`;
 }
 
 /**
