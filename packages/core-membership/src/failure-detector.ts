@@ -214,8 +214,9 @@ function withHints(
     };
   }
   const observers = heardBy(state, peer.node, nowUs);
+  const unless = code === "never-heard" ? "unless they are off, " : "";
   const here = hearsNobody(state, nowUs)
-    ? `${message} No other node is reachable either: check this node's firewall, cable and switch port.`
+    ? `${message} No other node is reachable either: ${unless}check this node's firewall, cable and switch port.`
     : message;
   return {
     code,

@@ -182,7 +182,7 @@ const OWN: readonly Case[] = [
   {
     name: "a cluster address twice",
     text: `${section("cluster_ip", "address: 10.0.0.9")}cluster_ip {\n address: 10.0.0.9\n}\n`,
-    expected: ["f:19:11: the cluster address 10.0.0.9 is another cluster_ip (line 16)"],
+    expected: ["f:19:11: the cluster address 10.0.0.9 is another cluster_ip (line 16); remove one"],
   },
   {
     name: "a cluster address with its mask",

@@ -25,7 +25,7 @@ it("does not count a VM that is down already, and names it", async () => {
   );
   expect(found).toMatchObject({ hosts: 1, end: "votes", waiting: ["db7"] });
   expect(sentenceOf(found)).toContain("db7");
-  expect(sentenceOf(found)).not.toContain("all VMs");
+  expect(sentenceOf(found)).not.toContain("all managed VMs");
 });
 
 it("does not put a host next to the number of VMs", () => {

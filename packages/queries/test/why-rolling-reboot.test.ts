@@ -26,6 +26,11 @@ describe("a rolling reboot", () => {
     expect(causes([...DRAIN, LEAVES])).toEqual(["Node 8 is being stopped."]);
   });
 
+  it("does not call the planned stop a suspension", () => {
+    const [incident] = listedIncidents(journal(4, [...MASTER, ...DRAIN, LEAVES]), [REBOOTED], 10);
+    expect(incident?.summary.effect).toBe("Node 8 left the cluster.");
+  });
+
   it("lists it once after a handover", () => {
     expect(causes([...HANDOVER, ...DRAIN, LEAVES]).slice(1)).toEqual(["Node 8 is being stopped."]);
   });

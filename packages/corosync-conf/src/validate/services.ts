@@ -54,7 +54,9 @@ export function readClusterIps(
     if (prefixLength === undefined) continue;
     const earlier = seen.get(address.text);
     if (earlier !== undefined) {
-      const remedy = "use an address that no host has, because it moves between the nodes";
+      const remedy = ofNodes.some((each) => each.address === address.text)
+        ? "use an address that no host has, because it moves between the nodes"
+        : "remove one of the two";
       findings.error(
         given.position,
         `the cluster address ${address.text} is ${earlier.whose} (line ${earlier.line})`,

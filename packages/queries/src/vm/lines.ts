@@ -364,7 +364,7 @@ export function noOtherHostNotes(line: VmLine): string[] {
 
 /** Puts the VM's name before a note, unless the VM is already the subject of the note. */
 export function aboutVm(vm: string, note: string): string {
-  const isSubject = ["waits", "is", "has", "may", "fits", "cannot", "runs,"].some((verb) =>
+  const isSubject = ["waits", "is", "was", "has", "may", "fits", "cannot", "runs,"].some((verb) =>
     note.startsWith(`${vm} ${verb}`),
   );
   return isSubject ? note : `${vm}: ${note}`;

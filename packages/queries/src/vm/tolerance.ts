@@ -86,7 +86,7 @@ export async function search(
 
 export function sentenceOf(found: Found): string {
   const { waiting = [] } = found;
-  if (waiting.length === 0) return verdictOf(found, "all VMs");
+  if (waiting.length === 0) return verdictOf(found, "all managed VMs");
   const names = waiting.length > 3 ? `${waiting.length} VMs` : waiting.join(", ");
   return `${verdictOf(found, "the other VMs")} Waiting already, and not counted: ${names}. See: quorate vm list`;
 }

@@ -1,9 +1,9 @@
 /** Describes a decision in the past tense. Its own message is in the present tense, and may no longer be true. */
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { peerOf, textFact } from "../incidents/rows.ts";
+import { isStart, isStop, peerOf, textFact } from "../incidents/rows.ts";
 import { withoutStop } from "./phrases.ts";
-import { isFirstOfBoot, masterBefore, roleAfter } from "./rows.ts";
+import { CAUSE_US, isFirstOfBoot, isSameBoot, masterBefore, roleAfter } from "./rows.ts";
 
 /** What a VM waited for. Each phrase follows the VM's name, and takes the host that the decision names. */
 const VM_WAITS: Partial<Record<ReasonCode, (host: string) => string>> = {
@@ -55,6 +55,7 @@ export function eventText(rows: readonly JournalRow[], row: JournalRow, withTerm
     const what = `the master role${termText(won?.facts["term"])}`;
     return role === "slave" ? `${who} gave up ${what}` : `${who} lost ${what} and was suspended`;
   }
+  if (role === "suspended" && isDuringStop(rows, row)) return `${who} left the cluster`;
   if (role !== null) return role === "slave" ? `${who} became slave` : `${who} was suspended`;
   switch (row.event) {
     case "quorum.master_changed":
@@ -77,6 +78,12 @@ export function eventText(rows: readonly JournalRow[], row: JournalRow, withTerm
     default:
       return vmEventText(row) ?? reportText(row);
   }
+}
+
+/** A stop may take minutes to migrate the VMs, and a suspension late in it may have another cause. */
+function isDuringStop(rows: readonly JournalRow[], row: JournalRow): boolean {
+  const last = rows.slice(0, rows.indexOf(row)).findLast((each) => isStart(each) || isStop(each));
+  return last !== undefined && isStop(last) && isSameBoot(last, row) && row.monoUs - last.monoUs < CAUSE_US;
 }
 
 function vmEventText(row: JournalRow): string | null {
