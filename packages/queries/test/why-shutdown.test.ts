@@ -119,6 +119,18 @@ describe("a shutdown of the cluster", () => {
     expect(causes(first([...BACK, ...lost(686_000)]))).toEqual(["shutdown", "peer-silent"]);
   });
 
+  it("includes a service that cannot start while its host goes down, but not one that fails afterwards", () => {
+    const failed = (atMs: number): JournalEntry => [
+      atMs,
+      A,
+      "SERVICE_FAILED",
+      "It failed.",
+      { event: "failover.service_failed" },
+    ];
+    expect(causes(first(BACK, [failed(79_990)]))).toEqual(["shutdown"]);
+    expect(causes(first([...BACK, failed(685_000)]))).toHaveLength(2);
+  });
+
   it("hides no VM that fails to start", () => {
     const failed: JournalEntry = [684_000, A, "VM_FAILED", "web failed.", WEB];
     expect(causes(first([...BACK.slice(0, -1), failed]))).toEqual(["shutdown", "VM_FAILED"]);

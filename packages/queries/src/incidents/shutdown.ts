@@ -49,6 +49,8 @@ export class Shutdown {
     if (isFailedPowerOff(row) || (host.phase === "returning" && isJoining(row))) this.#hosts.delete(node);
     // Stopping a node also stops its NATS server.
     if (code === "CLUSTER_SHUTDOWN" || (code === "BUS_AWAY" && host.phase === "stopped")) return true;
+    // The master role may pass to a host that is powering off, where systemd starts no more units.
+    if (code === "SERVICE_FAILED" && host.phase !== "returning") return true;
     if (isFailure(row) || (code === "NODE_SILENT" && host.phase !== "returning")) {
       this.#failedMs = row.wallMs;
       return false;
