@@ -27,7 +27,7 @@ export async function retryTransient<Result>(
 }
 
 /** A restarted process, a new connection to the bus or a new master is there within moments. */
-const RECONNECTING: readonly ErrorCode[] = ["BUS_UNREACHABLE", "NOT_MASTER"];
+export const RECONNECTING: readonly ErrorCode[] = ["BUS_UNREACHABLE", "NOT_MASTER"];
 
 /**
  * Sends a repeatable request, and sends it again if its answer was lost, to find out what happened. If that fails too,
