@@ -64,6 +64,8 @@ export const HostMaintenanceSchema = z.object({
   /** The runs that it has read last. It no longer acts on earlier ones. */
   runs: z.array(z.string()),
   isGoingDown: z.boolean(),
+  /** A restart or an upgrade of Quorate goes on after its command has returned. */
+  isReplacingProcesses: z.boolean(),
   needsReboot: z.boolean(),
   /** Sentences that say why it cannot do that, with the remedy. */
   cannotReboot: z.string().nullable(),

@@ -36,6 +36,8 @@ export function missingVoter({ hosts, boots, lacksWitness }: ClusterView, except
 export function whyUnhealthy({ node, own, fault }: HostView): string | null {
   if (own === null) return `Node ${node} does not answer.`;
   if (own.isGoingDown) return `Node ${node} is being stopped.`;
+  if (own.isReplacingProcesses)
+    return `Node ${node} is still replacing its processes after a restart of Quorate.`;
   return own.update?.state === "running" ? `Node ${node} is still running its update script.` : fault;
 }
 
@@ -43,7 +45,9 @@ export function clusterObstacle(view: ClusterView): Wait | null {
   const why = view.isDisarmed
     ? "Automatic failover is off, so no VM can be moved. To switch it on: quorate arm"
     : view.hosts.map(whyUnhealthy).find((each) => each !== null);
-  return missingVoter(view) ?? (why === undefined ? null : waitFor(why));
+  // Each process takes a token or more.
+  const limit = view.hosts.some(({ own }) => own?.isReplacingProcesses) ? "startUp" : "usual";
+  return missingVoter(view) ?? (why === undefined ? null : waitFor(why, limit));
 }
 
 export function hostObstacle(

@@ -74,6 +74,18 @@ describe("a rolling reboot", () => {
     expect([world.finish()?.state, drainedIn(world)]).toEqual(["cancelled", [2]]);
   });
 
+  it.each([false, true])(
+    "goes no further while an updated host replaces its processes (ifNeeded: %s)",
+    (ifNeeded) => {
+      const world = new World(1);
+      world.begin({ update: true, ifNeeded });
+      world.until(() => world.host(2).own.update !== null);
+      world.host(2).own = { ...world.host(2).own, isReplacingProcesses: true };
+      expect(world.finish()?.why).toEqual(mentioning("10 min", "replacing"));
+      expect([world.rebooted, layoutOf(world).includes(2)]).toEqual([[], false]);
+    },
+  );
+
   it("leaves an administrator's drain alone", () => {
     const world = new World(1);
     const untilMs = 1e12;

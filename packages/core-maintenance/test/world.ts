@@ -36,6 +36,7 @@ interface Vm {
 const BOOTED: HostMaintenance = {
   runs: [],
   isGoingDown: false,
+  isReplacingProcesses: false,
   needsReboot: false,
   cannotReboot: null,
   cannotUpdate: null,

@@ -16,12 +16,16 @@ import { RebootDriver } from "./reboot-driver.ts";
 
 const POLL_MS = 1000;
 
+interface AgentDeps extends HostDeps {
+  isReplacingProcesses(): boolean;
+}
+
 /**
  * Carries out this host's part in a rolling reboot or a shutdown, and on the master drives the reboot (ADR 85). The
  * supervisor runs it. Between two runs it only listens to the master's notices.
  */
 export class MaintenanceAgent {
-  readonly #deps: HostDeps;
+  readonly #deps: AgentDeps;
   readonly #logger: Logger;
   readonly #driver: RebootDriver;
   readonly #shutdown: HostShutdown;
@@ -33,7 +37,7 @@ export class MaintenanceAgent {
   #rebootsFor: RebootRun | null = null;
   #failure: HostMaintenance["failure"] = null;
 
-  constructor(deps: HostDeps, logger: Logger) {
+  constructor(deps: AgentDeps, logger: Logger) {
     const { bus, record } = deps;
     this.#deps = deps;
     this.#logger = logger;
@@ -59,6 +63,7 @@ export class MaintenanceAgent {
       runs: [reboot, shutdown].flatMap((run) => run?.id ?? []),
       update: await control.lastUpdate(),
       isGoingDown: this.#isStopping || this.#rebootsFor !== null || this.#shutdown.progress !== null,
+      isReplacingProcesses: this.#deps.isReplacingProcesses(),
       needsReboot: control.needsReboot,
       cannotReboot: control.cannotReboot,
       cannotUpdate: control.cannotUpdate,

@@ -1,9 +1,10 @@
-import { rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { storeRollingRestartProblem } from "@quorate/queries";
 import type { Reason } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import { type Bus, LOW_SPACE_BYTES, freeSpaceBytes } from "@quorate/runtime";
+import { awaitMigrations } from "./await-migrations.ts";
 import { isOutdated } from "./build.ts";
 import { nodeProblems } from "./node-problems.ts";
 import type { NodeRunOptions } from "./preflight.ts";
@@ -15,6 +16,7 @@ import type { SupervisedProcess } from "./supervised-process.ts";
 const HEALTHY_LIMIT_MS = 30_000;
 
 const FREE_SPACE_POLL_MS = 1000;
+const MARKER = "renewing";
 
 /**
  * nats-server comes first, then the services from least to most critical, so that a broken build shows where it does no
@@ -55,7 +57,7 @@ export async function restartOutdated(options: OutdatedOptions, signal: AbortSig
     ({ program, current }) =>
       (isRestart && program.hasSuccessors) || (current !== null && isOutdated(program, current.pid)),
   );
-  const markerFile = join(node.runDir, "renewing");
+  const markerFile = join(node.runDir, MARKER);
   rmSync(markerFile, { force: true });
   if (outdated.length === 0) return;
   // `quorate upgrade` waits for this file to disappear.
@@ -65,6 +67,10 @@ export async function restartOutdated(options: OutdatedOptions, signal: AbortSig
   } finally {
     rmSync(markerFile, { force: true });
   }
+}
+
+export function isReplacingProcesses(runDir: string): boolean {
+  return existsSync(join(runDir, MARKER));
 }
 
 async function restartWhenDiskAllows(
@@ -87,6 +93,7 @@ async function restartAndReport(
 ): Promise<void> {
   const deps = {
     problems: () => nodeProblems(bus, { ...node, clusterName }),
+    untilIdle: (process: string) => awaitMigrations(process, { bus, recordReason }, signal),
     settledMs: tokenMs,
     healthyLimitMs: HEALTHY_LIMIT_MS + 3 * tokenMs,
   };

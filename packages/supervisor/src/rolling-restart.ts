@@ -4,6 +4,8 @@ import type { Successor, SupervisedProcess } from "./supervised-process.ts";
 export interface RollingRestartDeps {
   /** Returns this node's current problems, as a map from name to message. */
   problems(): Promise<ReadonlyMap<string, string>>;
+  /** Resolves when this process has no work that its replacement would break. */
+  untilIdle(process: string): Promise<void>;
   /**
    * How long the node must be healthy before the next process is replaced: one token, in which every lease is renewed.
    */
@@ -48,7 +50,10 @@ async function replaceInOrder(
     if (signal.aborted) return null;
     const process = one.program.name;
     try {
-      await one.replace(await loading);
+      const successor = await loading;
+      await deps.untilIdle(process);
+      signal.throwIfAborted();
+      await one.replace(successor);
     } catch (error) {
       if (signal.aborted) return null;
       const why = error instanceof Error ? error.message : String(error);

@@ -20,7 +20,7 @@ import { evacuate } from "./evacuate.ts";
 import { rotateLogs } from "./log-file.ts";
 import { type NodeRunOptions, preflight, runFiles, writeRunFiles } from "./preflight.ts";
 import { protectRenewals, type RenewalProtection } from "./renewal-protection.ts";
-import { restartOutdated } from "./restart-outdated.ts";
+import { isReplacingProcesses, restartOutdated } from "./restart-outdated.ts";
 import { keepStandby } from "./standby.ts";
 import { waitForStopRequest } from "./stop-request.ts";
 import { SupervisedProcess } from "./supervised-process.ts";
@@ -143,7 +143,14 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   const closing = new AbortController();
   const control = new HostControl(options.config);
   const maintenance = new MaintenanceAgent(
-    { bus, runDir, control, signal: closing.signal, record: recordReason },
+    {
+      bus,
+      runDir,
+      control,
+      signal: closing.signal,
+      record: recordReason,
+      isReplacingProcesses: () => isReplacingProcesses(runDir),
+    },
     logger,
   );
 

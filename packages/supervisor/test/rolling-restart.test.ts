@@ -25,6 +25,7 @@ function node(problemsAfter: (replaced: readonly string[]) => Record<string, str
     }) as unknown as SupervisedProcess;
   const deps = {
     problems: () => Promise.resolve(new Map(Object.entries(problemsAfter(replaced)))),
+    untilIdle: () => Promise.resolve(),
     settledMs: 0,
     healthyLimitMs: 50,
   };
@@ -57,6 +58,16 @@ describe("a rolling restart", () => {
     expect(problem).toEqual({ process: "b", why: mentioning("replaced", "b does not answer") });
     expect(replaced).toEqual(["a", "b"]);
     expect(waiting.size).toBe(0);
+  });
+
+  it("leaves a busy process alone if it is aborted while it waits for that", async () => {
+    const ending = new AbortController();
+    const { replaced, waiting, process, deps } = node();
+    const untilIdle = (name: string) => Promise.resolve(name === "b" ? ending.abort() : undefined);
+    expect(
+      await rollingRestart([process("a"), process("b")], { ...deps, untilIdle }, ending.signal),
+    ).toBeNull();
+    expect([replaced, waiting.size]).toEqual([["a"], 0]);
   });
 
   it("can be aborted between two processes", async () => {

@@ -48,6 +48,12 @@ export const SUPERVISOR_DECISIONS = {
     rule: "After a restart or an upgrade the processes are replaced one by one, as long as the node stays healthy.",
     otherwise: "Without a restart or an upgrade the old processes would have continued.",
   },
+  renewal_waits: {
+    weight: "important",
+    rule: "A restart or an upgrade waits up to an hour for this host's live migrations, because it would break them.",
+    otherwise:
+      "Without a migration the process would have been replaced at once. `quorate vm cancel` ends one.",
+  },
   renewal_ended: {
     weight: "important",
     rule: "If a process is not healthy after its replacement, the others are not replaced.",

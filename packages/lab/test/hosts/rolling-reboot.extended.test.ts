@@ -110,6 +110,21 @@ describe.runIf(process.arch === "x64")("a rolling reboot of three hosts", LONG, 
     expect([await rebootedSince(boots), await bed.vmNodes()]).toEqual([[false, true, false], nodes]);
   });
 
+  it("restarts no guest if Quorate is restarted on the source or the target of its migration", async () => {
+    const { first } = bed;
+    const countWaits = async () => Number(await said("quorate log -n 1000 | grep -c renewal_waits"));
+    for (const to of [2, 1]) {
+      const before = await countWaits();
+      // The bandwidth makes the migration outlast the replacement of the other processes.
+      await first.run(`systemctl restart quorate; quorate vm move web1 ${to} --bandwidth 2`, {
+        timeoutMs: POLL.timeout,
+      });
+      expect(await countWaits()).toBe(before + 1);
+      await expect.poll(() => said("ls /run/quorate"), POLL).not.toContain("renewing");
+      expect(await bed.settle()).toEqual([1, 1, 1]);
+    }
+  });
+
   it("stops when another host loses power during a reboot, and completes when repeated", async () => {
     const [second, third] = [bed.hosts.host(4), bed.hosts.host(8)];
     await bed.first.run("quorate master move 1");
