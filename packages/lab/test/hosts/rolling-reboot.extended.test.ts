@@ -111,15 +111,18 @@ describe.runIf(process.arch === "x64")("a rolling reboot of three hosts", LONG, 
   });
 
   it("restarts no guest if Quorate is restarted on the source or the target of its migration", async () => {
-    const { first } = bed;
+    const [first, second] = [bed.first, bed.hosts.host(4)];
     const countWaits = async () => Number(await said("quorate log -n 1000 | grep -c renewal_waits"));
-    for (const to of [2, 1]) {
+    for (const [source, target] of [
+      [first, second],
+      [second, first],
+    ] as const) {
       const before = await countWaits();
-      // The bandwidth makes the migration outlast the replacement of the other processes.
-      await first.run(`systemctl restart quorate; quorate vm move web1 ${to} --bandwidth 2`, {
-        timeoutMs: POLL.timeout,
-      });
-      expect(await countWaits()).toBe(before + 1);
+      // At this bandwidth the migration lasts until the supervisor reaches the failover-actuator.
+      const moving = said(`systemctl restart quorate; quorate vm move web1 ${target.name} --bandwidth 1`);
+      await expect.poll(countWaits, POLL).toBe(before + 1);
+      await source.run("virsh migrate-setspeed web1 10");
+      expect(await moving).toContain(`web1 runs on ${target.name}`);
       await expect.poll(() => said("ls /run/quorate"), POLL).not.toContain("renewing");
       expect(await bed.settle()).toEqual([1, 1, 1]);
     }
