@@ -14,6 +14,7 @@ import { poll } from "@quorate/contracts/jobs";
 import { type Bus, issuer } from "@quorate/runtime";
 import { MoveLog } from "./move-log.ts";
 import type { CommandResult } from "../../output.ts";
+import { retryTransient } from "../../retry.ts";
 import { lineOf, nodeNamed, withVms } from "./vms.ts";
 
 /** How long the command waits while nothing happens. A migration that makes progress has no time limit. */
@@ -62,7 +63,7 @@ export async function moveVm(
     const show = `See: quorate vm show ${quotedForShell(vm)}`;
     let [begun, activeMs] = [false, began];
     for (; performance.now() - activeMs < IDLE_LIMIT_MS; await delay(POLL_MS)) {
-      const { own, master } = await fetchNamedVms(bus, nodeId, [vm]);
+      const { own, master } = await fetchDuringMove(bus, nodeId, vm);
       const line = lineOf(vmLines(own, master), vm);
       const entry = master?.table.find((each) => each.vm === vm);
       const nowMs = performance.now();
@@ -111,6 +112,11 @@ export async function moveVm(
     }
     throw new QuorateError("REQUEST_TIMEOUT", `${vm} is not on node ${to} yet.`, show);
   });
+}
+
+/** The migration goes on while this node's processes are replaced, so the command keeps following it. */
+function fetchDuringMove(bus: Bus, nodeId: NodeId, vm: string) {
+  return retryTransient(() => fetchNamedVms(bus, nodeId, [vm]), ["BUS_UNREACHABLE", "REQUEST_TIMEOUT"]);
 }
 
 /** The master neither starts nor refuses the move of a VM that has no host, so the command would wait for nothing. */
