@@ -56,7 +56,7 @@ export function departureOf(
   const isNext = nowUs < leaving.sinceUs + OTHERS_WAIT_US;
   const dependent = busy.filter((node) => isNext || !staying.includes(node));
   if (dependent.length === 0) return { left, waits: null, mayGo: true };
-  const waits = `waits for the VMs of node ${dependent.join(", node ")}, which needs this node's vote until they are stopped`;
+  const waits = `waits for the VMs of node ${dependent.join(", node ")}, which may need this node's vote until they are stopped`;
   return { left, waits, mayGo: false };
 }
 

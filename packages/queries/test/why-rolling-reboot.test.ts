@@ -45,3 +45,28 @@ describe("a rolling reboot", () => {
     expect(found.at(-1)).toContain("Node 2 stopped responding");
   });
 });
+
+describe("a stop that waits long for the VMs", () => {
+  const ASKED = "This node was asked to stop.";
+  const summaryOf = (entries: JournalEntry[]) => {
+    const stop: JournalEntry = [30_000, S, "signal", "Being stopped.", { event: "node.node_stopped" }];
+    return listedIncidents(journal(8, [...SLAVE, stop, ...entries]), [], 10).at(-1)?.summary;
+  };
+  const OUT: JournalEntry = [63_200, Q, "OUT", "Dropped out.", role("slave", "suspended", 1)];
+
+  it("is not blamed on the NATS server that it stops", () => {
+    const summary = summaryOf([
+      [63_000, Q, "DRAIN_ORDERED", ASKED, { event: "quorum.drain_requested" }],
+      OUT,
+      [63_500, S, "BUS_AWAY", "No answer."],
+    ]);
+    expect(summary).toEqual({ cause: "Node 8 was asked to stop.", effect: "Node 8 left the cluster." });
+  });
+
+  it("does not hide a NATS server that fails meanwhile", () => {
+    expect(summaryOf([[62_000, Q, "BUS_AWAY", "No answer."], OUT])).toEqual({
+      cause: expect.stringContaining("NATS server"),
+      effect: "Node 8 was suspended.",
+    });
+  });
+});

@@ -36,7 +36,9 @@ async function expectUnnoticedReboot(): Promise<void> {
   print(
     `Longest silence: address ${silence.icmp.longestMs.toFixed()} ms, its service ${silence.http.longestMs.toFixed()} ms, guests ${gaps.join(", ")} ms`,
   );
-  print(await bed.first.run("quorate incident"));
+  const incidents = await bed.first.run("quorate incident");
+  print(incidents);
+  expect(incidents).not.toContain("NATS server");
   expect(dualMs).toBe(0);
   await expect.poll(async () => (await bed.notified()).join(), POLL).toContain("complete");
   expect(await bed.notified()).toEqual([

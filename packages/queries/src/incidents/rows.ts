@@ -67,6 +67,11 @@ export function isStop({ event }: JournalRow): boolean {
   return event === "node.node_stopped";
 }
 
+/** A stopping host leaves the cluster once its VMs are gone, which may be minutes after the stop began. */
+export function isStopOrLeave(row: JournalRow): boolean {
+  return isStop(row) || row.event === "quorum.drain_requested";
+}
+
 /** The master records the progress of the run under the same code. */
 export function isRebootOrder({ code, facts }: JournalRow): boolean {
   return code === "ROLLING_REBOOT" && facts["step"] === "ordered";

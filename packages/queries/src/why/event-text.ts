@@ -1,7 +1,7 @@
 /** Describes a decision in the past tense. Its own message is in the present tense, and may no longer be true. */
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { isStart, isStop, peerOf, textFact } from "../incidents/rows.ts";
+import { isStart, isStopOrLeave, peerOf, textFact } from "../incidents/rows.ts";
 import { withoutStop } from "./phrases.ts";
 import { CAUSE_US, isFirstOfBoot, isSameBoot, masterBefore, roleAfter } from "./rows.ts";
 
@@ -82,8 +82,10 @@ export function eventText(rows: readonly JournalRow[], row: JournalRow, withTerm
 
 /** A stop may take minutes to migrate the VMs, and a suspension late in it may have another cause. */
 function isDuringStop(rows: readonly JournalRow[], row: JournalRow): boolean {
-  const last = rows.slice(0, rows.indexOf(row)).findLast((each) => isStart(each) || isStop(each));
-  return last !== undefined && isStop(last) && isSameBoot(last, row) && row.monoUs - last.monoUs < CAUSE_US;
+  const last = rows.slice(0, rows.indexOf(row)).findLast((each) => isStart(each) || isStopOrLeave(each));
+  return (
+    last !== undefined && isStopOrLeave(last) && isSameBoot(last, row) && row.monoUs - last.monoUs < CAUSE_US
+  );
 }
 
 function vmEventText(row: JournalRow): string | null {

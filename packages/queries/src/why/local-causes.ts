@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { durationUs, numberFact, textFact } from "../incidents/rows.ts";
+import { durationUs, isStopOrLeave, numberFact, textFact } from "../incidents/rows.ts";
 import { type Cause, lower } from "./cause.ts";
 import { clock, duration, list } from "./phrases.ts";
 import { roleAfter } from "./rows.ts";
@@ -214,7 +214,7 @@ export function wentDown(row: JournalRow): Cause {
 }
 
 function busDown(near: readonly JournalRow[]): Cause | null {
-  const stop = near.find(({ event }) => event === "node.node_stopped");
+  const stop = near.find(isStopOrLeave);
   // Stopping a node also stops its NATS server, so a bus outage after the stop is not a cause.
   const row = near.findLast(
     ({ code, monoUs }) => code === "BUS_AWAY" && (stop === undefined || monoUs < stop.monoUs),
