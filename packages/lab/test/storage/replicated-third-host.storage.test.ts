@@ -1,7 +1,8 @@
 /** The second copy of a running VM moves between three hosts. The storage server is the third. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { question } from "../../src/cluster/query.ts";
 import { recentLogs, startCluster } from "../../src/emulated/cluster.ts";
-import type { EmulatedHost } from "../../src/emulated/emulated-host.ts";
+import { type EmulatedHost, LIMIT_MS } from "../../src/emulated/emulated-host.ts";
 import { OTHER_LOOP_DEVICES } from "../../src/emulated/image-disk.ts";
 import { printProgress as print } from "../../src/emulated/progress.ts";
 import { StorageBed } from "../../src/emulated/storage-bed.ts";
@@ -69,6 +70,13 @@ quorate config apply /tmp/new.conf`);
     await untilCurrentOn(bed.hosts[1]);
     bed.server.thaw();
     await untilNoCopyOn(bed.server);
+    // It may delete its copy before the master has readmitted it.
+    await expect
+      .poll(async (): Promise<unknown> => JSON.parse(await onOwner(question("status").join(" "))), {
+        timeout: LIMIT_MS,
+        interval: 2000,
+      })
+      .toHaveProperty("view.members", expect.arrayContaining([bed.server.id]));
     await expectSameInstanceAndData();
   });
 
