@@ -2,18 +2,10 @@ import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type NodeId, QuorateError, type Reason, type VmRecord } from "@quorate/contracts";
 import { BackgroundJob } from "@quorate/contracts/jobs";
 import type { RunningVm, VmHostState } from "@quorate/core-vm";
-import {
-  followDisks,
-  hotpluggedDevices,
-  type Hypervisor,
-  isBeingSwitched,
-  removedDevices,
-  runningDisks,
-  withSwitchedDisks,
-} from "@quorate/host";
-import { type Definitions, relocatabilityOf, storagesOf } from "../inventory/definitions.ts";
+import { type Hypervisor, isBeingSwitched } from "@quorate/host";
+import { compareRunning } from "../inventory/compare-running.ts";
+import type { Definitions } from "../inventory/definitions.ts";
 import type { GateRuleset } from "../gates/ruleset.ts";
-import { hasGatedPorts } from "../gates/open-vswitch.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
 
 export interface RunningWatchOptions {
@@ -187,7 +179,7 @@ export class RunningWatch {
     let problem: QuorateError | null = null;
     let isCompared = true;
     try {
-      problem = await this.#compare(record, live);
+      problem = await compareRunning(this.#options, record, live, this.#unhooked.has(vm));
     } catch (error) {
       // Whatever goes wrong with one VM, the others are still compared.
       problem =
@@ -203,73 +195,6 @@ export class RunningWatch {
     this.#problems.set(vm, named);
     if (before?.message !== named.message) this.#options.logFailure(named);
     return isCompared;
-  }
-
-  /** Returns the reason why the VM could not be restarted from its current state, or null if it could. */
-  async #compare(record: VmRecord, live: string): Promise<QuorateError | null> {
-    const { definitions, ruleset, storage, likelyHolders, found } = this.#options;
-    const ran = await definitions.find(record.started?.definition ?? record.definition, likelyHolders());
-    const next = await definitions.find(record.definition, likelyHolders());
-    // The target of a live migration claims the VM with its next definition, which need not be what has arrived.
-    const { arrivedWith } = record.started ?? {};
-    const arrived = arrivedWith === undefined ? null : await definitions.text(arrivedWith, likelyHolders());
-    const known = arrived ?? ran.xml;
-    // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
-    const before = next.parsed === null ? next.xml : known;
-    const switched = withSwitchedDisks(ran.xml, live);
-    const runs = runningDisks(switched ?? ran.xml, live) ?? switched;
-    const starts = followDisks(next.xml, live, before);
-    const removed = removedDevices(live, starts ?? next.xml, known, record.started?.removed);
-    const given = hotpluggedDevices(live, next.xml, ran.xml, removed.vacated);
-    const isGiven =
-      arrivedWith === undefined &&
-      removed.notes.join() === (record.started?.removed ?? []).join() &&
-      given.names.join() === (record.started?.given ?? []).join() &&
-      JSON.stringify(given.size) === JSON.stringify(record.started?.size);
-    const isBound = record.started?.gated === false;
-    const needsConfining =
-      ran.parsed !== null && storage.host.needsConfining({ vm: record.vm, xml: ran.xml });
-    // An adopted instance has no client to be confined to, and is known to bypass the gates.
-    const isUnconfined = needsConfining && !given.bypassesGates && storage.confinements.mayBypass(record);
-    const mayLoseGate = needsConfining || (ran.parsed !== null && hasGatedPorts(ran.parsed));
-    if (runs === null && starts === null && isGiven && !mayLoseGate)
-      return next.parsed === null ? next.problem : null;
-    const [running, following] = [
-      runs === null ? ran : await definitions.addLive(runs),
-      starts === null ? next : await definitions.addLive(starts),
-    ];
-    // The gates use the last readable definition.
-    const held = running.parsed === null ? ran : running;
-    const problem = following.parsed === null ? following.problem : null;
-    // XML that differs only in spelling, such as a storage given by name, completes to the same digest.
-    const isSame = held.digest === ran.digest && following.digest === next.digest;
-    const isBypassed = given.bypassesGates || this.#unhooked.has(record.vm) || isUnconfined;
-    const gated = running.parsed !== null && relocatabilityOf(running.parsed).gated && !isBypassed;
-    const isGatedAsBefore = !mayLoseGate || gated === (record.started?.gated ?? record.gated);
-    if (isGiven && isSame && isGatedAsBefore && (running.parsed !== null || isBound)) return problem;
-    // The next lease renewal loads these storages into the kernel.
-    for (const { parsed } of [running, following]) if (parsed !== null) ruleset.addStorage(parsed);
-    const { parsed } = following;
-    const relocatability =
-      parsed === null
-        ? { storage: "local" as const, gated: false, snapshot: null, storages: record.storages }
-        : { ...relocatabilityOf(parsed), storages: storagesOf(parsed) };
-    found({
-      vm: record.vm,
-      seen: { definition: record.definition, started: record.started?.definition ?? null },
-      next: { definition: following.digest, ...relocatability },
-      started: {
-        definition: held.digest,
-        gated,
-        ...(held.parsed !== null && relocatabilityOf(held.parsed).fencedByStorage
-          ? { fencedByStorage: true }
-          : {}),
-        ...(given.names.length === 0 ? {} : { given: [...given.names] }),
-        ...(removed.notes.length === 0 ? {} : { removed: removed.notes }),
-        ...(given.size === undefined ? {} : { size: given.size }),
-      },
-    });
-    return problem;
   }
 }
 

@@ -1,0 +1,37 @@
+import { withSwitchedDisks } from "../storage/replicated/definitions.ts";
+import { type HotpluggedDevices, hotpluggedDevices } from "./hotplugged-devices.ts";
+import { removedDevices } from "./removed-devices.ts";
+import { followDisks, runningDisks } from "./running-disks.ts";
+
+interface KnownDefinitions {
+  /** The definition with which the VM was last known to run. */
+  readonly ran: string;
+  /** The definition of its next start. */
+  readonly next: string;
+  readonly isNextReadable: boolean;
+  /** What a live migration has brought. Its target claims the VM with the next definition, which may differ. */
+  readonly arrived: string | null;
+  /** The notes about removed devices from the previous comparison. */
+  readonly removed: readonly string[];
+}
+
+interface RunningChanges {
+  /** What replaces `ran`, or null if that still describes the VM. */
+  readonly runs: string | null;
+  /** What replaces `next`, or null if that still starts the VM from its current disks. */
+  readonly starts: string | null;
+  readonly removed: string[];
+  readonly given: HotpluggedDevices;
+}
+
+/** Compares the XML of a running VM with its stored definitions. */
+export function runningChanges(live: string, definitions: KnownDefinitions): RunningChanges {
+  const { ran, next } = definitions;
+  const known = definitions.arrived ?? ran;
+  const switched = withSwitchedDisks(ran, live);
+  const runs = runningDisks(switched ?? ran, live) ?? switched;
+  // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
+  const starts = followDisks(next, live, definitions.isNextReadable ? known : next);
+  const { notes, vacated } = removedDevices(live, starts ?? next, known, definitions.removed);
+  return { runs, starts, removed: notes, given: hotpluggedDevices(live, next, ran, vacated) };
+}
