@@ -8,7 +8,7 @@ const surface = (release: string, name: string) => readJson(`released/${release}
 const schema = (name: string) => readJson(`../../../docs/schemas/${name}`);
 const SENTENCES = new Set(["description", "title", "summary"]);
 
-it.each(["998cd12", "7f31c106", "5d979295"])(
+it.each(["998cd12", "7f31c106", "5d979295", "7fccb395"])(
   "every exit code of %s is there, and every error has its own",
   (release) => {
     const errors = Object.fromEntries(Object.entries(ERROR_TABLE).map(([code, { exit }]) => [code, exit]));
@@ -24,7 +24,7 @@ it("every event can be read by the schema of 998cd12", () => {
   expect(breakingChanges(released, schema("events.json"), SENTENCES)).toEqual([]);
 });
 
-describe.each(["7f31c106", "5d979295"])("release %s", (release) => {
+describe.each(["7f31c106", "5d979295", "7fccb395"])("release %s", (release) => {
   it.each(["events.json", "asyncapi.json"])("can read every event by its %s", (name) => {
     expect(breakingChanges(surface(release, name), schema(name), SENTENCES)).toEqual([]);
   });

@@ -7,7 +7,7 @@ import type { Lab } from "./lab.ts";
 import { ROOT } from "./paths.ts";
 import type { LabPlan } from "./plan.ts";
 
-export const RELEASES = ["998cd12", "7f31c106", "5d979295"] as const;
+export const RELEASES = ["998cd12", "7f31c106", "5d979295", "7fccb395"] as const;
 export type Release = (typeof RELEASES)[number];
 
 export function releaseFile(release: Release, path: string): string {
