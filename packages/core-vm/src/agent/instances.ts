@@ -54,7 +54,7 @@ export function planInstances(context: VmContext): void {
     suspendUnconfirmed(context, facts);
     suspendToRegister(context, facts);
     endUnguarded(context, facts);
-    if (facts.instance?.state === "ended" && isUnmanaged(state, facts)) dropUnmanaged(context, facts);
+    if (isUnmanaged(state, facts)) dropUnmanaged(context, facts);
     else if (facts.instance?.state === "ended" || facts.instance?.state === "moved-out")
       retire(context, facts);
     // The target of a live migration has no record, and may have prepared its storage before it has an instance.

@@ -83,10 +83,11 @@ const END_TEXTS = {
 /** Handles an instance that has disappeared. A VM that should run is started again, unless its guest may stay off. */
 export function noteEnd(context: VmContext, facts: VmFacts, how: InstanceEnd): void {
   const { vm, instance } = facts;
-  if (instance === null || instance.state === "ended" || instance.state === "moved-out") return;
+  if (instance === null || instance.state === "ended") return;
+  if (isUnmanaged(context.state, facts)) return setInstance(context, vm, "ended");
+  if (instance.state === "moved-out") return;
   // The target's instance appears only when the source begins to send.
   if (instance.state === "incoming") return;
-  if (isUnmanaged(context.state, facts)) return setInstance(context, vm, "ended");
   if (facts.record?.handedBack !== undefined) {
     const message = `The process with which ${vm} was released has ended, so its gates and storage are being removed.`;
     context.recordReason("VM_HANDED_BACK", message, { vm });

@@ -19,6 +19,7 @@ export function resetStorage(context: VmContext, facts: VmFacts): void {
  * it again.
  */
 export function dropUnmanaged(context: VmContext, facts: VmFacts): void {
+  if (facts.instance?.state !== "ended") return;
   // It may be a managed VM whose record was lost, and whose gate an earlier incarnation left open.
   if (!isGateClosed(facts, context.nowUs)) return wakeAt(context, facts.openUntilUs);
   if (!isQuiet(context, facts)) return;

@@ -408,6 +408,13 @@ export function isUnmanaged({ orders }: VmHostState, { vm, record, instance }: V
   return !isWanted && instance?.placement === null && orders[vm] === undefined;
 }
 
+/** Whether a domain of this name would be the instance of a placement. */
+export function isPlacedHere({ vms }: Readonly<VmHostState>, name: string): boolean {
+  const facts = Object.hasOwn(vms, name) ? vms[name] : undefined;
+  if (facts?.instance != null) return facts.instance.placement !== null;
+  return facts?.record?.released === null;
+}
+
 /** Whether the placement's instance has no guest, and only gives a command the VM's disks. */
 export function isHold({ record }: VmFacts): boolean {
   return record?.started?.hold !== undefined;

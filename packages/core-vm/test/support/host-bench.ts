@@ -36,7 +36,7 @@ export class HostBench {
   /** What the fake hypervisor and kernel report when they are inspected. */
   copies: {
     vm: string;
-    state: "running" | "paused" | "incoming" | "incoming-complete";
+    state: "running" | "paused" | "incoming" | "incoming-complete" | "migrating" | "moved-out";
     held?: true;
     pausedBy?: "panic" | "watchdog";
     condition?: InstanceCondition;

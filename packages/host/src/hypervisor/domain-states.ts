@@ -105,15 +105,11 @@ export interface DomainJobs {
 export function domainJobsCommand(domains: readonly DomainProcess[]): string {
   const commands = domains.flatMap(({ name, process }) => {
     const now = `domjobinfo '${name}'`;
-    const before = `echo <before>; domjobinfo '${name}' --completed`;
+    const before = `echo <before>; domjobinfo '${name}' --completed --keep-completed`;
     // With --quiet, virsh prints no newline after `echo`, so markers separate the answers.
     const head = `echo '<machine>${name}<now>'`;
-    // Reading the completed job without --keep-completed discards it. That is intended: a running domain's arrival no
-    // longer matters.
-    if (process === "running") return [head, now, before];
     // Reading the completed job does not lock the domain.
-    const keepCompleted = `${before} --keep-completed`;
-    return process === "paused" ? [head, keepCompleted] : [head, now, keepCompleted];
+    return process === "paused" ? [head, before] : [head, now, before];
   });
   // virsh exits with the status of its last command. `hostname` fails if libvirtd has died, but not if a domain has
   // stopped.

@@ -133,8 +133,11 @@ export interface Hypervisor {
    * throws.
    */
   isAbsent(): Promise<boolean>;
-  /** Lists all domains that are running, paused or holding resources. Stopped domains are omitted. */
-  inspect(): Promise<ObservedVm[]>;
+  /**
+   * Lists all domains that are running, paused or holding resources. Only a domain that `isPlaced` here is asked for its part
+   * in a migration, so no other is ever `incoming-complete` or `moved-out`.
+   */
+  inspect(isPlaced?: (name: string) => boolean): Promise<ObservedVm[]>;
   /** Returns the live XML of these VMs. Those that are not running are omitted. */
   live(names: readonly string[]): Promise<LiveVm[]>;
   /**

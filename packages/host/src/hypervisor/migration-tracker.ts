@@ -4,6 +4,25 @@ import type { VmState, ObservedVm } from "./hypervisor.ts";
 /** Other names belong to unmanaged domains, and cannot be passed to virsh safely. */
 const PLAIN_NAME = /^[A-Za-z0-9_.+ -]+$/;
 
+/** What a domain's process shows without its jobs, which alone tell the two ends of a migration apart. */
+const PLAIN_STATES = {
+  running: "running",
+  paused: "paused",
+  starting: "incoming",
+  between: "migrating",
+} as const;
+
+export function observed(domain: DomainProcess, state: VmState = PLAIN_STATES[domain.process]): ObservedVm {
+  const { name, held, pausedBy, condition } = domain;
+  return {
+    name,
+    state,
+    ...(state === "paused" ? { ...(held && { held }), ...(pausedBy && { pausedBy }) } : {}),
+    ...(condition && { condition }),
+  };
+}
+
+/** It also makes libvirt forget the arrival of those that run. */
 type JobQuery = (domains: readonly DomainProcess[]) => Promise<Map<string, DomainJobs>>;
 
 /**
@@ -23,6 +42,8 @@ export class MigrationTracker {
    * Null means any VM.
    */
   #possiblyMigrating: ReadonlySet<string> | null = null;
+  /** The domains that were unmanaged, and have not run since. Another program may have migrated them here. */
+  #unmanaged = new Set<string>();
 
   async track<Result>(name: string, target: string, migrate: () => Promise<Result>): Promise<Result> {
     this.#ownMigrations.set(name, target);
@@ -42,26 +63,31 @@ export class MigrationTracker {
     return this.#ownMigrations.get(name);
   }
 
-  /** Forgets that the VM arrived by migration, and returns whether it had. */
+  /** Forgets that the VM arrived by migration, and returns whether it may have. */
   forgetArrival(name: string): boolean {
-    return this.#arrived.delete(name);
+    const wasUnmanaged = this.#unmanaged.delete(name);
+    return this.#arrived.delete(name) || wasUnmanaged;
   }
 
-  async classify(seen: readonly DomainProcess[], queryJobs: JobQuery): Promise<ObservedVm[]> {
+  /** The jobs of a domain that is not placed are left alone: a query competes with its owner's commands. */
+  async classify(
+    all: readonly DomainProcess[],
+    queryJobs: JobQuery,
+    isPlaced: (name: string) => boolean,
+  ): Promise<ObservedVm[]> {
+    const seen = all.filter(({ name }) => isPlaced(name));
     const jobs = await this.#jobsOf(seen, queryJobs);
     for (const name of this.#arrived) {
       if (!seen.some((each) => each.name === name)) this.#arrived.delete(name);
     }
-    return seen.map((each) => {
-      const state = this.#stateOf(each, jobs.get(each.name));
-      const { name, held, pausedBy, condition } = each;
-      return {
-        name,
-        state,
-        ...(state === "paused" ? { ...(held && { held }), ...(pausedBy && { pausedBy }) } : {}),
-        ...(condition && { condition }),
-      };
-    });
+    const placed = new Set(seen);
+    const unmanaged = all.filter(
+      (each) => !placed.has(each) || (each.process === "paused" && this.#unmanaged.has(each.name)),
+    );
+    this.#unmanaged = new Set(unmanaged.map(({ name }) => name));
+    return all.map((each) =>
+      placed.has(each) ? observed(each, this.#stateOf(each, jobs.get(each.name))) : observed(each),
+    );
   }
 
   async #jobsOf(seen: readonly DomainProcess[], queryJobs: JobQuery): Promise<Map<string, DomainJobs>> {
@@ -88,14 +114,17 @@ export class MigrationTracker {
       case "running":
         // The query makes libvirt forget an arrival. Otherwise the VM's next pause would be mistaken for that arrival.
         return (
-          this.#possiblyMigrating === null || this.#possiblyMigrating.has(name) || this.#arrived.has(name)
+          this.#possiblyMigrating === null ||
+          this.#possiblyMigrating.has(name) ||
+          this.#arrived.has(name) ||
+          this.#unmanaged.has(name)
         );
       case "starting":
         return false;
       case "between":
         return true;
       case "paused":
-        return !this.#arrived.has(name);
+        return !this.#arrived.has(name) && !this.#unmanaged.has(name);
     }
   }
 

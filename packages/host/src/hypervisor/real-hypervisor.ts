@@ -26,7 +26,7 @@ import { statusStampOf, STATUS_DIRECTORY, StatusDirectory } from "./status-files
 import { openVswitchBypass } from "../definition/open-vswitch.ts";
 import { hasDetachedTap, hostLinks, replugTaps } from "./replug.ts";
 import { vmNumber } from "../definition/vm-number.ts";
-import { MigrationTracker } from "./migration-tracker.ts";
+import { MigrationTracker, observed } from "./migration-tracker.ts";
 import { createRealResources } from "./real-resources.ts";
 import { resolveDefinition } from "../definition/resolve-definition.ts";
 import { restoreDisks, withMarksOf } from "../storage/kinds.ts";
@@ -34,6 +34,7 @@ import { mayHaveMarks } from "../storage/marks.ts";
 import { withMigratedDisks } from "../storage/migrated-disks.ts";
 import { StartPreparation } from "./start-preparation.ts";
 import { queryStates } from "./state-query.ts";
+import { isTestDomain } from "./test-domains.ts";
 import { withFile } from "./with-file.ts";
 import { VirshSession } from "./virsh-session.ts";
 import {
@@ -118,9 +119,13 @@ class RealHypervisor implements Hypervisor {
     );
   }
 
-  async inspect(): Promise<ObservedVm[]> {
-    const states = await queryStates(this.#session);
-    const seen = await this.#migrations.classify(states, (domains) => this.#jobsOf(domains));
+  async inspect(isPlaced?: (name: string) => boolean): Promise<ObservedVm[]> {
+    const all = await queryStates(this.#session);
+    const states = all.filter(({ name }) => !isTestDomain(name) || isPlaced?.(name) === true);
+    const seen =
+      isPlaced === undefined
+        ? states.map((each) => observed(each))
+        : await this.#migrations.classify(states, (domains) => this.#jobsOf(domains), isPlaced);
     await this.#events.awaitEnds(seen.map(({ name }) => name));
     return seen;
   }
@@ -151,7 +156,8 @@ class RealHypervisor implements Hypervisor {
   }
 
   async domains(): Promise<ListedDomain[]> {
-    return parseDomainList(await this.#virsh([DOMAIN_LIST_COMMAND]));
+    const all = parseDomainList(await this.#virsh([DOMAIN_LIST_COMMAND]));
+    return all.filter(({ name, persistent }) => persistent || !isTestDomain(name));
   }
 
   async persistentXml(uuids: readonly string[]): Promise<Map<string, string>> {
@@ -254,10 +260,12 @@ class RealHypervisor implements Hypervisor {
       const isRunning = (each: DomainProcess) => each.name === name && each.process === "running";
       if (!(await queryStates(this.#session)).some(isRunning)) throw error;
     }
-    // Reading the completed job makes libvirt forget the migration. Otherwise the next pause would look like a fresh
-    // arrival.
-    if (this.#migrations.forgetArrival(name))
-      await this.#runOnActive(name, (domain) => ["domjobinfo", domain, "--completed"]);
+    if (this.#migrations.forgetArrival(name)) await this.#discardArrival(name);
+  }
+
+  /** Reading the completed job makes libvirt forget it. Otherwise the next pause would look like a fresh arrival. */
+  async #discardArrival(name: string): Promise<void> {
+    await this.#runOnActive(name, (domain) => ["domjobinfo", domain, "--completed"]);
   }
 
   async destroy(name: string, { isGone = false } = {}): Promise<void> {
@@ -443,6 +451,9 @@ class RealHypervisor implements Hypervisor {
       handles.set(name, (await domainHandle(this.#context, this.#options(), { name, active: true })) ?? name);
     const asked = domains.map((each) => ({ ...each, name: handles.get(each.name) ?? each.name }));
     const jobs = parseDomainJobs(await this.#virsh([domainJobsCommand(asked)], JOBS_TIMEOUT_MS));
+    for (const { name, process } of domains)
+      if (process === "running" && jobs.get(handles.get(name) ?? name)?.arrived === true)
+        await this.#discardArrival(name);
     return new Map(
       domains.flatMap(({ name }) => {
         const found = jobs.get(handles.get(name) ?? name);

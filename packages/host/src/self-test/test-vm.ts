@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { QuorateError } from "@quorate/contracts";
+import { selfTestDomain } from "../hypervisor/test-domains.ts";
 import { SYSTEM_URI, virsh } from "../hypervisor/virsh.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { runToolOrThrow } from "../tools/run-tool.ts";
@@ -41,7 +42,7 @@ export async function startTestVm(
 ): Promise<() => Promise<number>> {
   const uuid = randomUUID();
   const id = uuid.slice(0, 6);
-  const [name, firstTap] = [`quorate-self-test-${id}`, `quorate-${id}`];
+  const [name, firstTap] = [selfTestDomain(id), `quorate-${id}`];
   const script = await helpers
     .start(["sh", "-c", TEST_VM_SCRIPT, "test-vm", name, uuid, domainXml(name, uuid, firstTap, platform)])
     .catch(() => {

@@ -158,7 +158,27 @@ describe("libvirt and QEMU", { timeout: 180_000 }, () => {
 
     await hypervisor.start(name, prepared(name, 1));
     await hypervisor.migrate(name, world.target);
-    expect(await world.there().inspect()).toEqual([{ name, state: "incoming-complete" }]);
+    expect(await world.there().inspect(() => true)).toEqual([{ name, state: "incoming-complete" }]);
+  });
+
+  it("keep the statistics of another program's migration, and take it for no arrival after an adoption", async () => {
+    await world.hypervisor.start("a", definitionOf("a", 1));
+    await world.hypervisor.migrate("a", world.target);
+    const there = world.there();
+    const virsh = async (line: string) => (await runTool(away.context, ["virsh", line])).output;
+    await virsh("resume a");
+    await there.inspect(() => false);
+    expect(await virsh("domjobinfo a --completed --keep-completed")).toContain("Incoming migration");
+    await virsh("suspend a");
+    expect(await there.inspect(() => true)).toEqual([{ name: "a", state: "paused", held: true }]);
+  });
+
+  it("do not list Quorate's own test domain", async () => {
+    const { hypervisor } = world;
+    await hypervisor.start("quorate-start-test", definitionOf("quorate-start-test", 1));
+    onTestFinished(async () => void (await shell("virsh destroy quorate-start-test")));
+    expect(await hypervisor.inspect()).toEqual([]);
+    expect((await hypervisor.domains()).map(({ uuid }) => uuid)).not.toContain(UUID);
   });
 
   it("keep a guest that reboots from ending like one that switches itself off", async () => {

@@ -116,18 +116,18 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     it("leave the source, wait paused on the target, and behave normally once resumed", async () => {
       const { hypervisor, there, target } = world();
       const other = there();
-      const seen = async () => (await other.inspect()).map(({ name, state }) => `${name} ${state}`);
+      const seen = async () => (await other.inspect(() => true)).map(({ name, state }) => `${name} ${state}`);
       await hypervisor.start("a", prepared("a", 1));
       await hypervisor.migrate("a", target);
       expect(await hypervisor.inspect()).toEqual([]);
       expect(await seen()).toEqual(["a incoming-complete"]);
       // A restarted process on the target sees the same state.
-      expect(await there().inspect()).toEqual([{ name: "a", state: "incoming-complete" }]);
+      expect(await there().inspect(() => true)).toEqual([{ name: "a", state: "incoming-complete" }]);
       await other.resume("a");
       expect(await seen()).toEqual(["a running"]);
       await other.pause("a");
       expect(await seen()).toEqual(["a paused"]);
-      expect(await there().inspect()).toEqual([{ name: "a", state: "paused", held: true }]);
+      expect(await there().inspect(() => true)).toEqual([{ name: "a", state: "paused", held: true }]);
       await other.destroy("a");
     });
 

@@ -349,7 +349,7 @@ describe("the migration tracker", () => {
     tracker: MigrationTracker,
     process: DomainProcess["process"],
     ask: Parameters<MigrationTracker["classify"]>[1],
-  ) => (await tracker.classify([{ name: "a", process }], ask)).map(({ state }) => state);
+  ) => (await tracker.classify([{ name: "a", process }], ask, () => true)).map(({ state }) => state);
 
   it("queries running VMs once per incarnation, and again while one is migrating away", async () => {
     const tracker = new MigrationTracker();
@@ -383,7 +383,7 @@ describe("the migration tracker", () => {
       return asked({ arrived: true })(domains);
     });
     expect(tracker.forgetArrival("a")).toBe(false);
-    expect(commands).toEqual([expect.stringContaining("domjobinfo 'a' --completed; ")]);
+    expect(commands).toEqual([expect.stringContaining("domjobinfo 'a' --completed")]);
   });
 
   it("does not mistake a target for a source when the migration ends between the two queries", async () => {

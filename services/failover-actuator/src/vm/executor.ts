@@ -50,6 +50,7 @@ export interface VmDeps {
   likelyHolders(): readonly NodeId[];
   /** A VM's record, from any source that this host knows. */
   recordOf(vm: string): VmRecord | null;
+  isPlaced(name: string): boolean;
   /** Takes the names of all running domains. */
   inspected(names: readonly string[]): void;
   /** Whether a VM may be running on this host, according to the observed instances or the stored records. */
@@ -222,8 +223,8 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
 }
 
 /** A later process of a released VM is left out, so that it is not taken for the instance of the placement. */
-async function domainsOf({ hypervisor, released }: VmDeps) {
-  const domains = await hypervisor.inspect();
+async function domainsOf({ hypervisor, released, isPlaced }: VmDeps) {
+  const domains = await hypervisor.inspect(isPlaced);
   const areLater = await Promise.all(domains.map(({ name }) => released().hasEnded(name)));
   return domains.filter((_, index) => areLater[index] !== true);
 }

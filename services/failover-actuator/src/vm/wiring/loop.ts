@@ -1,5 +1,5 @@
 import type { VmReport } from "@quorate/contracts";
-import { type Inventory, VmsLoop, type VmsSettings } from "@quorate/core-vm";
+import { type Inventory, isPlacedHere, VmsLoop, type VmsSettings } from "@quorate/core-vm";
 import { BoottimeJumpDetector } from "@quorate/runtime";
 import { reportForAllHosts } from "../compat/blank-names.ts";
 import { heardHostsHave } from "../compat/heard-hosts.ts";
@@ -126,6 +126,7 @@ function createStepDeps(
     diskSwitchOf: (vm) => later().replicated.switchOf(vm),
     likelyHolders: otherNodes,
     recordOf: (vm) => later().vmLoop.inventory.recordOf(vm),
+    isPlaced: (name) => isPlacedHere(later().vmLoop.host, name),
     inspected: (names) => later().unmanaged.onInspected(names),
     mayHaveVms: () =>
       areRecordsLost ||
