@@ -94,6 +94,16 @@ export function withDesired(stored: StoredRecord | undefined, desired: DesiredVm
   return { node: desired.node, record: moved };
 }
 
+/** A libvirt tool cannot warn that its edit ends failover. `vm define` does, and so counts as consent (ADR 92). */
+export function failoverAfterDefinition(
+  before: VmRecord,
+  { gated, isEdit }: { gated: boolean; isEdit: boolean },
+): Pick<VmSettings, "failoverEnded"> {
+  if (gated) return {};
+  if (isEdit) return before.gated ? { failoverEnded: true } : {};
+  return before.failoverEnded === true ? { failoverEnded: undefined } : {};
+}
+
 export interface VmCommand {
   readonly by: Issuer | null;
   readonly settings: Partial<VmSettings>;
@@ -144,6 +154,7 @@ export function afterCreation(
   const reset = {
     move: undefined,
     relocateAfterMs: undefined,
+    ...((before ?? stored)?.record.failoverEnded === true && { failoverEnded: undefined }),
     ...(wasHandedBack && { handedBack: undefined }),
   };
   const settings = { ...reset, ...creation.settings };

@@ -19,6 +19,7 @@ export {
   afterCreation,
   definitionSerial,
   desiredOf,
+  failoverAfterDefinition,
   followingRecord,
   isDone,
   isOfPredecessor,

@@ -82,7 +82,7 @@ function vmEvent({ hosts }: EventView, row: JournalRow): Finding | null {
 /** The tool that caused these has reported success, so its user learns of them only here. */
 function toolEvent(row: JournalRow): Finding | null {
   const [{ code, message: text }, vm] = [row, vmOf(row)];
-  if (vm === null || (code !== "VM_EDIT_ENDS_FAILOVER" && code !== "VM_DOMAIN_RESTORED")) return null;
+  if (vm === null || code !== "VM_DOMAIN_RESTORED") return null;
   return { key: `${code}:${vm}`, code, text, remedy: null, graceMs: 0, isCritical: false, vms: [vm] };
 }
 

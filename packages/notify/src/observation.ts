@@ -49,6 +49,7 @@ const OF_CLUSTER = codes(
   "host_lacks",
   "leftover_definition",
   "disk_conflict",
+  "failover_ended",
   "machine_waits",
   "machine_keeps_ending",
   "guest_failed",
@@ -65,8 +66,14 @@ const CRITICAL = codes(
   "machine_keeps_ending",
   "guest_failed",
 );
-/** No planned work causes these, and they are reported only after a wait of their own. */
-const AT_ONCE = codes("machine_keeps_ending", "crash_recorded", "VM_EDIT_UNDONE", "VM_DISK_MISSING");
+/** These do not pass by themselves, or are reported only after a wait of their own. */
+const AT_ONCE = codes(
+  "machine_keeps_ending",
+  "crash_recorded",
+  "VM_EDIT_UNDONE",
+  "VM_DISK_MISSING",
+  "failover_ended",
+);
 /** A VM that waits for these is on its way. */
 const ORDERLY_WAITS = codes("VM_WAITS_FOR_ORDER", "VM_START_QUEUED", "VM_MOVE_WAITS", "VM_BOOT_GRACE");
 /** The facts that tell two problems with one code apart. The others change while it lasts. */
@@ -112,7 +119,6 @@ export function observationOf(view: HostView): Observation {
     cluster: [
       ...ofBlackout,
       ...plannedFindings(status, hosts),
-      ...withoutFailover(view),
       ...hostFindings(view, members, ofBlackout[0]?.key),
       ...problems.filter(({ seenBy }) => seenBy === undefined),
     ],
@@ -127,22 +133,6 @@ export function observationOf(view: HostView): Observation {
     unready: unreadyVms(view, problems),
     vmStates: new Map(view.vms.map((line) => [line.vm, hosts.inText(vmNowText(line))])),
   };
-}
-
-/** These open no incident. They keep that of an edit open until the VM fails over again. */
-function withoutFailover({ vms }: HostView): Finding[] {
-  const code = "VM_EDIT_ENDS_FAILOVER";
-  return vms
-    .filter(({ followsTools, obstacles }) => followsTools === true && obstacles.length > 0)
-    .map(({ vm }) => ({
-      key: `${code}:${vm}`,
-      code,
-      text: `${vm} does not fail over on its lease.`,
-      remedy: null,
-      graceMs: null,
-      isCritical: false,
-      vms: [],
-    }));
 }
 
 function isolationOf({ status, hosts, tokenMs, lastVms, wasMember }: HostView): Finding {
@@ -254,8 +244,10 @@ function problemFinding(view: HostView, problem: ReceivedReason): Finding {
 }
 
 function graceOf(view: HostView, { code, facts = {} }: ReceivedReason): number | null {
-  if (AT_ONCE.has(code)) return 0;
   const { kind, state } = view.status.maintenance ?? {};
+  // A rolling reboot fills the other hosts for a while.
+  if (code === "failover_ended" && state === "running") return LONG_GRACE_MS;
+  if (AT_ONCE.has(code)) return 0;
   // The run has its own time limits, and tells of them.
   if (kind === "shutdown" || (state === "running" && isPlanned(view, facts["node"]))) return null;
   if (code === "storage_gone") return STORAGE_GRACE_MS;

@@ -99,23 +99,10 @@ it("the newest crash or restart of each VM is an event, and a shutdown is not", 
   expect(observe([], {}, { rows }).local).toMatchObject([{ key: "guest:db", event: "r/2", graceMs: 0 }]);
 });
 
-it("a tool's edit is told at once if it is undone or ends failover, and the latter lasts", () => {
+it("a tool's edit is told at once if it is undone or ends failover", () => {
   expect(observe([problem("VM_EDIT_UNDONE")]).local).toMatchObject([{ graceMs: 0 }]);
-  const rows = [row("VM_EDIT_ENDS_FAILOVER", { vm: "db" })];
-  const line = {
-    vm: "db",
-    state: "running",
-    node: 1,
-    blocked: null,
-    troubles: [],
-    followsTools: true,
-    obstacles: ["local"],
-  };
-  const { local, cluster } = observe([], {}, { rows, vms: [line as unknown as VmLine] });
-  const key = "VM_EDIT_ENDS_FAILOVER:db";
-  expect([...local, ...cluster]).toMatchObject([
-    { key, graceMs: 0 },
-    { key, graceMs: null },
+  expect(observe([problem("failover_ended", { vm: "db" })]).cluster).toMatchObject([
+    { key: "failover_ended:db", graceMs: 0, vms: ["db"] },
   ]);
 });
 

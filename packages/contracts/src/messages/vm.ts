@@ -117,6 +117,11 @@ export const VmRecordSchema = z.object({
    */
   gated: z.boolean(),
   /**
+   * The VM was gated until a change outside Quorate, which no `vm define` has accepted since (ADR 92). It means nothing
+   * while the VM is gated. Older versions drop it.
+   */
+  failoverEnded: z.boolean().optional(),
+  /**
    * The lease does not stop the writes to some disk. Its storage does, once the next owner has had it refuse the old host.
    * Missing means false.
    */
@@ -136,6 +141,8 @@ export const VmRecordSchema = z.object({
        * restart.
        */
       given: z.array(z.string()).optional(),
+      /** Why a lease does not fence the instance, as far as a comparison with the running domain has shown. */
+      ungated: z.array(z.string()).optional(),
       /** The instance has no guest, and serves the `hold` with this id. */
       hold: z.string().optional(),
       /** A note on each detached disk and changed medium, which a restart brings back. */

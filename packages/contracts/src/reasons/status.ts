@@ -77,6 +77,12 @@ export const STATUS_FINDINGS = {
     rule: "Another VM has a writable disk open that a managed VM uses or has in its definition.",
     otherwise: "It ends when one of the two no longer has the disk.",
   },
+  failover_ended: {
+    weight: "important",
+    rule: "A change outside Quorate has ended a VM's failover, or no other host has room for the VM.",
+    otherwise:
+      "It ends when the VM would fail over again, or when `quorate vm define` accepts a definition without failover.",
+  },
   copies_differ: {
     weight: "notable",
     rule: "The last comparison of a replicated VM's two copies has found lasting differences.",

@@ -1,6 +1,6 @@
 import { isSameJson, type VmId, type VmRecord } from "@quorate/contracts";
 import type { VmContext } from "./state.ts";
-import { samePlacement } from "../placement.ts";
+import { isGated, samePlacement } from "../placement.ts";
 
 /** A VM that was changed outside Quorate while it was running. */
 export interface RunningVm {
@@ -24,6 +24,7 @@ export function followRunning(context: VmContext, { vm, seen, next, started }: R
   if (record.definition !== seen.definition || (record.started?.definition ?? null) !== seen.started) return;
   if (!samePlacement(facts.instance?.placement, record.placement)) return;
   facts.record = { ...record, ...next, started, revision: record.revision + 1 };
+  if (isGated(record) && !isGated(facts.record)) facts.record.failoverEnded = true;
   if (isOnlyArrival(record, facts.record)) return;
   const message = messageOf(record, facts.record);
   context.recordReason("VM_CHANGED", message, { vm, snapshot: next.snapshot ?? null });

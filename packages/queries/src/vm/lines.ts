@@ -114,6 +114,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         snapshot: record.snapshot ?? null,
         ...(replication === undefined ? {} : { replication }),
         obstacles: [...obstaclesOf(obstacles, record), ...(isHeldBack ? [neighbourText(neighbour)] : [])],
+        ...endedFailoverOf(record),
         elsewhere: [...new Set(notes)],
         ...(offers === undefined ? {} : { offers }),
         ...(isChecked ? { noOtherHost: noOtherHost.get(vm) ?? null } : {}),
@@ -290,7 +291,14 @@ function obstaclesOf(named: readonly string[], record: VmRecord): string[] {
 function ungatedOf(named: readonly string[], { gated, started }: VmRecord): string[] {
   if (named.length > 0) return [...new Set(named)];
   if (!gated) return ["Quorate cannot cut off all of its disks and networks"];
-  return started?.gated === false ? ["Quorate cannot cut off all disks and networks that it has now"] : [];
+  return started?.gated === false
+    ? (started.ungated ?? ["Quorate cannot cut off all disks and networks that it has now"])
+    : [];
+}
+
+function endedFailoverOf({ failoverEnded, gated, started }: VmRecord): Pick<VmLine, "failoverEnded"> {
+  if (failoverEnded !== true || (gated && started?.gated !== false)) return {};
+  return { failoverEnded: gated ? "instance" : "definition" };
 }
 
 const COLUMNS: readonly { title: string; of: (line: VmLine, hosts: HostNames) => string }[] = [

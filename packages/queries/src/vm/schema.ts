@@ -41,6 +41,12 @@ const VmLineSchema = z
         "Its replicated disks and their copies; missing: it has none. A copy's `state` is null while its host does not report.",
       ),
     obstacles: texts.describe("Why a lease alone does not fence it; empty when it does."),
+    failoverEnded: z
+      .enum(["instance", "definition"])
+      .optional()
+      .describe(
+        "Set if a change outside Quorate has caused those obstacles: of the running instance alone, or of its definition.",
+      ),
     elsewhere: texts.describe("What is otherwise with it once another host starts it."),
     offers: z
       .object({

@@ -10,6 +10,7 @@ import {
   afterCommand,
   afterCreation,
   definitionSerial,
+  failoverAfterDefinition,
   followingRecord,
   runsHandedBack,
   waitingSuccessors,
@@ -84,8 +85,10 @@ export async function decideDefinition(
   refuseUnmanaged(deps, vm);
   if (current.node !== node) await refuseAnotherVm(deps, request.xml, parsed, current);
   const replaces = refuseResources(deps, { node: current.node, parsed }, others);
+  const derived = settingsOfDefinition(known);
   const settings = {
-    ...settingsOfDefinition(known),
+    ...derived,
+    ...failoverAfterDefinition(current.record, { ...derived, isEdit: request.basedOn !== undefined }),
     ...(prio === null ? {} : { prio }),
     ...(wanted === null ? {} : { wanted }),
   };

@@ -24,7 +24,7 @@ export interface DefinitionContext {
 /** Lists what a `vm define` would change. If the list is empty, the command must write nothing. */
 export async function changesOf(
   deps: ChangesDeps,
-  { prio, wanted }: DefinitionCommand,
+  { prio, wanted, basedOn }: DefinitionCommand,
   known: KnownDefinition,
   context: DefinitionContext,
 ): Promise<DefinitionChange[]> {
@@ -33,7 +33,8 @@ export async function changesOf(
   if (record === null || record.wanted === "undefined") return ["new"];
   // Defining a VM again is the remedy for a lost text, so the records must get it even if its digest is known.
   const isStored = !context.isShared || deps.records.hasDefinition(vm, record.definition);
-  const isSame = isStored && (await hasSameText(deps, record.definition, known));
+  const acceptsNoFailover = basedOn === undefined && record.failoverEnded === true && !record.gated;
+  const isSame = isStored && !acceptsNoFailover && (await hasSameText(deps, record.definition, known));
   return [
     ...(isSame ? [] : (["definition"] as const)),
     ...(prio === null || prio === record.prio ? [] : (["prio"] as const)),

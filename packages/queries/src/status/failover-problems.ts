@@ -1,0 +1,57 @@
+/** The VMs that a change has left without failover, or less safe than at their start (ADR 92). */
+import { type Problem, quotedForShell } from "@quorate/contracts";
+import { linesOf, relocatable, type VmKnowledge } from "../vm/lines.ts";
+import type { VmLine } from "../vm/schema.ts";
+
+interface Cause {
+  readonly why: string;
+  readonly remedy: string;
+}
+
+/** What another problem names, such as a missing bridge or second copy, is not listed again. */
+const CAUSES: readonly ((line: VmLine) => Cause | null)[] = [localSnapshot, unfencedDevice, noRoom];
+
+/** The master sends its objections only as text. Any other one passes, is intended, or is a problem of its own. */
+const LACK_OF_ROOM = /: not enough [\w ]+$/;
+
+export function endedFailovers(knowledge: VmKnowledge | null): Problem[] {
+  return (knowledge === null ? [] : linesOf(knowledge)).flatMap((line) => {
+    const { vm, unprotected, blocked } = line;
+    const [cause] = unprotected || blocked !== null ? [] : CAUSES.flatMap((find) => find(line) ?? []);
+    if (cause === undefined) return [];
+    const message = `${vm} would not fail over: ${cause.why}.`;
+    return { code: "failover_ended", message, facts: { vm, remedy: cause.remedy } };
+  });
+}
+
+function localSnapshot({ vm, snapshot, failoverEnded, node, keeper }: VmLine): Cause | null {
+  if (snapshot === null || failoverEnded === undefined) return null;
+  const merge = `virsh blockcommit ${quotedForShell(vm)} ${quotedForShell(snapshot)} --active --pivot`;
+  return {
+    why: `it writes to a snapshot file that only its host has (${snapshot})`,
+    remedy: `When the snapshot is no longer needed, merge it on node ${node ?? keeper} while the VM runs: ${merge}`,
+  };
+}
+
+function unfencedDevice(line: VmLine): Cause | null {
+  const { failoverEnded, storage, hasDevice, watchdogS } = line;
+  if (failoverEnded === undefined || (storage === "shared" && (hasDevice || watchdogS !== null))) return null;
+  const name = quotedForShell(line.vm);
+  return {
+    why: line.obstacles.join("; "),
+    remedy:
+      failoverEnded === "instance"
+        ? `Undo that change, or restart the VM from its definition: quorate vm restart ${name}`
+        : `Undo that change. Or, to keep the VM without failover: quorate vm dumpxml ${name} | quorate vm define -`,
+  };
+}
+
+function noRoom(line: VmLine): Cause | null {
+  const { vm, wanted, noOtherHost } = line;
+  if (wanted !== "running" || relocatable(line) !== "no: no other host") return null;
+  if (noOtherHost?.split("; ").every((each) => LACK_OF_ROOM.test(each)) !== true) return null;
+  return {
+    why: `no other host has room for it (${noOtherHost})`,
+    remedy: `Make room on another host, or make the VM smaller than in: quorate vm dumpxml ${quotedForShell(vm)}`,
+  };
+}

@@ -1,0 +1,37 @@
+import type { VmRecord } from "@quorate/contracts";
+import { mentioning } from "@quorate/testing";
+import { expect, it } from "vitest";
+import type { KnownVms } from "../src/index.ts";
+import { endedFailovers } from "../src/status/failover-problems.ts";
+import { known, record, report } from "./vm-fixture.ts";
+
+function cluster(web: Partial<VmRecord>, change: Partial<KnownVms> = {}) {
+  const own = known({ reports: [report(2, [record("web", web)], ["web"]), report(4, [])], ...change });
+  return { own, master: own };
+}
+
+const started = { definition: "d", gated: false, ungated: ["interface macvtap0 bypasses the gate"] };
+
+it.each([
+  [{ started }, "macvtap0", "quorate vm restart web"],
+  [{ gated: false }, "web", "quorate vm dumpxml web | quorate vm define -"],
+  [{ gated: false, storage: "local", snapshot: "/o" }, "/o", "virsh blockcommit web /o --active --pivot"],
+] as const)("reports %j only if a change has caused it", (web, named, command) => {
+  expect(endedFailovers(cluster(web))).toEqual([]);
+  expect(endedFailovers(cluster({ ...web, failoverEnded: true }))).toEqual([
+    { code: "failover_ended", message: mentioning(named), facts: { vm: "web", remedy: mentioning(command) } },
+  ]);
+});
+
+it("reports no VM that fails over again, or by a power device", () => {
+  expect(endedFailovers(cluster({ failoverEnded: true }))).toEqual([]);
+  expect(endedFailovers(cluster({ failoverEnded: true, started }, { powerDevices: [2] }))).toEqual([]);
+});
+
+it.each([
+  ["nodes 4, 8: not enough memory", 1],
+  ["node 4: not enough memory; node 8: drained", 0],
+  ["the cluster has only one host", 0],
+])("reports a VM without another host only for lack of room: %s", (why, count) => {
+  expect(endedFailovers(cluster({}, { noOtherHost: [{ why, vms: ["web"] }] }))).toHaveLength(count);
+});
