@@ -11,6 +11,5 @@ services:
     restart: always
     volumes:
       - ./events.mjs:/events.mjs:ro
-      # The whole directory is mounted because its files are recreated at each boot. Only reader.json is needed, whose
-      # user may only subscribe.
-      - /run/quorate:/run/quorate:ro
+      # This directory holds only reader.json. The file itself cannot be mounted, because it is recreated at each boot.
+      - /run/quorate/reader:/run/quorate:ro

@@ -193,6 +193,9 @@ async function refuseTaken(host: string, port: number, what: string, option: str
   });
 }
 
+/** Holds only a copy of the reader's credentials, so that a container can mount them without the others. */
+const READER_DIRECTORY = "reader";
+
 /** A file in the run directory, and the content that it must have. */
 interface RunFile {
   path: string;
@@ -213,11 +216,12 @@ export function runFiles(options: NodeRunOptions, config: ClusterConfig): RunFil
     healthBase: options.healthBase,
   };
   const url = `nats://127.0.0.1:${options.busPort}`;
-  const credentials = (["service", "reader"] as const).map((user) => {
+  const credentials = (["service", "reader"] as const).flatMap((user) => {
     const path = join(options.runDir, user === "service" ? "bus.json" : "reader.json");
     const password =
       knownPassword(path) ?? servedPassword(options.runDir, user) ?? randomBytes(24).toString("base64url");
-    return { path, content: { url, user, password }, mode: 0o600 };
+    const paths = user === "service" ? [path] : [path, join(options.runDir, READER_DIRECTORY, "reader.json")];
+    return paths.map((each) => ({ path: each, content: { url, user, password }, mode: 0o600 }));
   });
   return [{ path: join(options.runDir, "node.json"), content: node, mode: 0o644 }, ...credentials];
 }
@@ -225,6 +229,7 @@ export function runFiles(options: NodeRunOptions, config: ClusterConfig): RunFil
 /** Rewrites the files whose content differs, and leaves the others alone. Throws QuorateError DISK_FULL. */
 export function writeRunFiles(options: NodeRunOptions, files: readonly RunFile[]): void {
   makeDirectory(join(options.stateDir, "log"), 0o750);
+  makeDirectory(join(options.runDir, READER_DIRECTORY), 0o755);
   for (const { path, content, mode } of files) writeRunFileSync(path, content, mode);
 }
 

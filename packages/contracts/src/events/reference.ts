@@ -112,7 +112,7 @@ export function eventsMarkdown(): string {
     "  --password \"$(jq -r .password /run/quorate/reader.json)\" subscribe 'quorate.v1.>'",
     "```",
     "",
-    "or `quorate events` (`--json` for the documents as they are).",
+    "or `quorate events` (`--json` for the documents as they are). For a container, mount `/run/quorate/reader`, which holds only a copy of that file.",
     "",
     "`data` holds `old`, `new`, `reason` (a stable code), `message` (one sentence) and `facts`. `sequence` rises by",
     "one with every event. A node's services share the counter, which restarts at each boot (`bootid`). A gap is a lost",

@@ -92,6 +92,25 @@ export function rollingRestartSubject(clusterName: string, node: NodeId | "*"): 
   return `${nodePrefix(clusterName, node)}.renewal`;
 }
 
+/**
+ * Everything below `quorate.v1` that is not an event, as the subjects that the reader is denied. A new kind of internal
+ * message belongs outside `quorate.v1`, where older hosts deny it too.
+ *
+ * Before 2.11.16, nats-server filters a wildcard subscription only if a denied subject lies wholly within it
+ * (CVE-2026-58252). So each node's subjects are also listed without wildcards. Requests are too many for that, but they
+ * have one token more than events, and every subscription of that length is denied.
+ */
+export function internalSubjects(clusterName: string, nodes: readonly NodeId[]): string[] {
+  return [
+    ...["local.>", "request.>", "machines.>", "renewal", "*.*.>"].map((tail) => `quorate.v1.*.*.${tail}`),
+    ...nodes.flatMap((node) => [
+      ...LOCAL_TOPICS.map((topic) => localSubject(clusterName, node, topic)),
+      ...VM_TOPICS.map((topic) => vmSubject(clusterName, node, topic)),
+      rollingRestartSubject(clusterName, node),
+    ]),
+  ];
+}
+
 /** The subject on which the hosts share their incidents. It is outside `quorate.v1`, which integrations may read. */
 export function notifySubject(clusterName: string, node: NodeId | "*"): string {
   return `quorate.notify.${subjectToken(clusterName)}.${node}`;

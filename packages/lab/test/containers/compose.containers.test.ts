@@ -275,6 +275,10 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     const output = "cd events && docker compose logs --no-color";
     const isHeard = async () => (await cluster.host(first).run(output)).includes("quorum.master_changed");
     await until(isHeard);
+    const mounted = await cluster
+      .host(first)
+      .run("cd events && docker compose exec -T events ls /run/quorate");
+    expect(mounted.trim()).toBe("reader.json");
     await cluster.host(first).run("cd events && docker compose down");
   });
 

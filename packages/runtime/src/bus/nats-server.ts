@@ -3,6 +3,7 @@ import { join } from "node:path";
 import {
   BUS_CLIENT_PORT,
   type ClusterConfig,
+  internalSubjects,
   type NodeId,
   QuorateError,
   subjectToken,
@@ -74,6 +75,10 @@ export function renderNatsServerConf(
       (node) =>
         `    ${quoted(`nats-route://${route}@${hostPort(node.addresses[ringTo(node.id)] ?? node.addresses[0] ?? "", config.routePort)}`)}`,
     );
+  const denied = internalSubjects(
+    config.clusterName,
+    config.nodes.map(({ id }) => id),
+  );
   return `# Written by quorate; changes are overwritten.
 server_name: ${quoted(`${subjectToken(config.clusterName)}-${nodeId}`)}
 listen: "127.0.0.1:${clientPort}"
@@ -94,7 +99,7 @@ authorization {
         publish { deny: [">"] }
         subscribe {
           allow: ["quorate.v1.>"]
-          deny: ["quorate.v1.*.*.local.>", "quorate.v1.*.*.request.>", "quorate.v1.*.*.machines.>", "quorate.v1.*.*.renewal"]
+          deny: [${denied.map(quoted).join(", ")}]
         }
       }
     }
