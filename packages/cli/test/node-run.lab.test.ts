@@ -4,7 +4,7 @@ import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from "node:path";
 import type { Status } from "@quorate/queries";
 import { HEALTH_PORTS, SERVICES, type ServiceName } from "@quorate/contracts";
-import { pidFilePath, readPidFile } from "@quorate/runtime";
+import { makeHostKey, pidFilePath, readPidFile } from "@quorate/runtime";
 import { until, temporaryDirectory } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { initNode } from "../src/commands/node/init.ts";
@@ -235,6 +235,46 @@ describe("quorate node run", () => {
     const second = await refused(elsewhere, ["unshare", "--pid", "--fork", "--mount-proc"]);
     expect(second).toMatchObject({ code: 1, printed: expect.stringContaining("in another container") });
     expect(files()).toEqual(before);
+  });
+
+  it("puts the reader's credentials, and nothing else, into a directory of their own", () => {
+    expect(readdirSync(join(runDir, "reader"))).toEqual(["reader.json"]);
+    expect(readFileSync(join(runDir, "reader/reader.json"))).toEqual(
+      readFileSync(join(runDir, "reader.json")),
+    );
+  });
+
+  it("revives no revoked token or key by restoring a version or applying a file", async () => {
+    const quorate = (...args: string[]) =>
+      execFileSync("ip", inNamespace(QUORATE, ...args, "--run-dir", runDir), {
+        encoding: "utf8",
+        stdio: "pipe",
+      });
+    const apply = (text: string) => {
+      writeFileSync(join(directory, "applied.conf"), text);
+      return quorate("config", "apply", join(directory, "applied.conf"));
+    };
+    const { ref } = JSON.parse(quorate("token", "create", "anna", "--json"));
+    const withToken = quorate("config", "show");
+    quorate("token", "revoke", "anna");
+    quorate("config", "restore", ref.digest);
+    expect(quorate("config", "show")).not.toContain("anna");
+    apply(withToken);
+    const current = quorate("config", "show");
+    expect(current).not.toContain("anna");
+
+    const key = makeHostKey(directory, 4).name;
+    const node = `node {\nring0_addr: 10.98.0.4\nnodeid: 4\nprio: 0\nquorum_votes: 0\nhost_key: ${key}\n}`;
+    const withNode = current
+      .replace("nodelist {", `$&\n${node}`)
+      .replace(/config_version: \d+/, "config_version: 99");
+    apply(withNode);
+    const { version } = status().configuration;
+    // A node can be removed only once it is fenced.
+    await expect.poll(() => apply(current), { timeout: 30_000 }).toContain("Committed");
+    expect(() => apply(withNode)).toThrow(expect.objectContaining({ status: 107 }));
+    quorate("config", "restore", String(version));
+    expect(quorate("config", "show")).not.toContain(key);
   });
 
   it("restarts each process that is killed, and no other", async () => {

@@ -4,10 +4,17 @@ export type { ConfDocument, ConfEntry, ConfKeyValue, ConfSection, ParseResult } 
 export { spanMs } from "./values/durations.ts";
 export type { ConfPath, PathStep } from "./edit/edit.ts";
 export { setConfigVersion, setDisarmedUntil, setValue } from "./edit/edit.ts";
-export { addConsoleToken, removeConsoleToken } from "./edit/console.ts";
+export { addConsoleToken, removeConsoleToken, setConsoleTokens } from "./edit/console.ts";
 export { addGroup, removeGroup } from "./edit/groups.ts";
 export { addLuns } from "./edit/luns.ts";
-export { addNode, changeExpectedVotes, type NewNode, removeNode, setNodeVotes } from "./edit/nodes.ts";
+export {
+  addNode,
+  changeExpectedVotes,
+  type NewNode,
+  removeNode,
+  setNodeVotes,
+  withNodesOf,
+} from "./edit/nodes.ts";
 export {
   setHostKeys,
   setMaintenanceUntil,

@@ -111,3 +111,21 @@ export function versionText(stateDir: string, digest: string): string | null {
   }
   return null;
 }
+
+/** Returns whether a revision before that version, as far as this node has them, had the key of a host or witness. */
+export function wasKeyListed(stateDir: string, key: string, beforeVersion: number): boolean {
+  const digests = new Set<string>();
+  try {
+    for (const { ref, text } of readRevisionHistory(stateDir, encodeText, () => undefined)) {
+      // A key in a comment was never valid.
+      const lines = text.match(/^\s*host_key\s*:.*/gm) ?? [];
+      if (ref.version < beforeVersion && lines.some((line) => line.includes(key))) digests.add(ref.digest);
+    }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+  }
+  if (digests.size === 0) return false;
+  return versionList(readVersions(stateDir, Number.POSITIVE_INFINITY)).some(
+    ({ ref, doubt }) => digests.has(ref.digest) && doubt !== "never committed",
+  );
+}

@@ -143,6 +143,7 @@ export {
   versionList,
   type Versions,
   versionText,
+  wasKeyListed,
 } from "./config-history.ts";
 export { type VersionLine, VersionLineSchema } from "./config-history-schema.ts";
 export { migrationText } from "./vm/migration-text.ts";

@@ -28,3 +28,11 @@ export function removeConsoleToken(document: ConfDocument, name: string): ConfDo
   });
   return removals.length === 0 ? null : spliced(document, removals);
 }
+
+/** Replaces all tokens. The rest of the file is unchanged. */
+export function setConsoleTokens(document: ConfDocument, tokens: readonly ConsoleToken[]): ConfDocument {
+  const cleared = sectionsNamed(document.root, "console")
+    .flatMap((section) => sectionsNamed(section, "token"))
+    .reduce((each, token) => removeConsoleToken(each, lastKey(token, "name")?.value ?? "") ?? each, document);
+  return tokens.reduce(addConsoleToken, cleared);
+}

@@ -1,6 +1,7 @@
 import type { ConfDocument, ConfSection } from "../syntax/document.ts";
 import { lastKey, sectionsNamed } from "../syntax/document.ts";
 import { insertSection, sectionRemoval, setValue, spliced } from "./edit.ts";
+import { lineEndingOf } from "./layout.ts";
 import { numberIn, stepsTo, unknownNode, withNodelist } from "./prio.ts";
 import { linksOf, nodeSections } from "../members.ts";
 import { nodeRemovalFromRules } from "./vm-rules.ts";
@@ -46,6 +47,34 @@ export function removeNode(document: ConfDocument, nodeId: number): ConfDocument
     ...[section, ...devices].map((each) => sectionRemoval(listed, each)),
     ...nodeRemovalFromRules(listed, nodeId),
   ]);
+}
+
+/**
+ * Replaces the sections `nodelist` and `quorum` by those of `source`. Nodes that it lacks are removed as by `removeNode`.
+ * Throws QuorateError UNSAFE.
+ */
+export function withNodesOf(document: ConfDocument, source: ConfDocument): ConfDocument {
+  const idsIn = ({ root }: ConfDocument) =>
+    nodeSections(root).flatMap((each) => numberIn(each, "nodeid") ?? []);
+  const [from, to] = [withNodelist(source), withNodelist(document)];
+  const reduced = idsIn(to)
+    .filter((id) => !idsIn(from).includes(id))
+    .reduce(removeNode, to);
+  return ["nodelist", "quorum"].reduce((each, name) => {
+    const ending = lineEndingOf(each.text);
+    const text = sectionsNamed(from.root, name)
+      .map(({ start, end }) => `${from.text.slice(start, end).trimEnd()}${ending}`)
+      .join("");
+    const [first, ...others] = sectionsNamed(each.root, name);
+    if (first === undefined) {
+      const end = each.text.length;
+      return text === "" ? each : spliced(each, [{ start: end, end, text: `${ending}${text}` }]);
+    }
+    return spliced(each, [
+      { start: first.start, end: first.end, text },
+      ...others.map(({ start, end }) => ({ start, end, text: "" })),
+    ]);
+  }, reduced);
 }
 
 /** Throws QuorateError NODE_UNKNOWN. */

@@ -11,6 +11,7 @@ import {
   parseConfiguration,
   type NodeDirs,
   refuseDangerous,
+  wasKeyListed,
 } from "@quorate/queries";
 import {
   type ClusterConfig,
@@ -35,6 +36,7 @@ import type { CommandResult } from "../../output.ts";
 import { retryTransient } from "../../retry.ts";
 import { requireVmRules } from "../rules/feature.ts";
 import { requireRoutes } from "./require-routes.ts";
+import { applicable, type Configuration, type Replacement } from "./revocations.ts";
 
 const STATUS_LIMIT_MS = 1000;
 /** A commit takes a few round trips. It takes longer only during an election. */
@@ -174,12 +176,28 @@ export async function applyFile(paths: NodeDirs, file: string, output: NamingOut
   output.keep(warnings);
   refuseDangerous(config, file);
   const reason: Reason = { code: "operator_apply", message: `The operator applied ${file}.` };
-  const replaced: Edit = (current) => {
-    const running = parseConfiguration(current.text, "running.conf").config;
+  const replace = ({ config: running }: Configuration) => {
     refuseDeadInterface(running, config);
-    return document;
+    const wasListed = (key: string) => wasKeyListed(locateNode(paths).stateDir, key, running.configVersion);
+    const applied = applicable({ config, document }, running, wasListed);
+    return { document: applied.document, warnings: [...warnings, ...applied.warnings] };
   };
-  const { json, text } = await propose(paths, reason, replaced, { replacesFile: true });
+  return proposeFile(paths, reason, replace);
+}
+
+/** Replaces the whole configuration, and prints the replacement's warnings before the result. */
+export async function proposeFile(
+  paths: NodeDirs,
+  reason: Reason,
+  replace: (running: Configuration) => Replacement,
+): Promise<CommandResult> {
+  let warnings: readonly string[] = [];
+  const edit: Edit = (current) => {
+    const replacement = replace(parseConfiguration(current.text, "running.conf"));
+    warnings = replacement.warnings;
+    return replacement.document;
+  };
+  const { json, text } = await propose(paths, reason, edit, { replacesFile: true });
   return {
     json: { ...json, warnings },
     text: `${warnings.map((line) => `${line}\n`).join("")}${text}`,

@@ -9,7 +9,8 @@ import {
 } from "@quorate/queries";
 import { QuorateError } from "@quorate/contracts";
 import type { CommandResult } from "../../output.ts";
-import { propose } from "./change.ts";
+import { proposeFile } from "./change.ts";
+import { restorable } from "./revocations.ts";
 
 const ALL_VERSIONS = 1000;
 
@@ -28,8 +29,8 @@ export async function restoreVersion(paths: NodeDirs, wanted: string): Promise<C
     );
   }
   const message = `The operator restored version ${ref.version} (${ref.digest.slice(0, 12)}).`;
-  const earlier = () => parseConfiguration(text, `version ${ref.version}`).document;
-  return propose(paths, { code: "operator_restore", message }, earlier, { replacesFile: true });
+  const earlier = parseConfiguration(text, `version ${ref.version}`);
+  return proposeFile(paths, { code: "operator_restore", message }, (running) => restorable(earlier, running));
 }
 
 /**
