@@ -49,6 +49,7 @@ export * from "./vm/storages.ts";
 export * from "./vm/verification.ts";
 export * from "./voters.ts";
 export * from "./real-time.ts";
+export type * from "./vm/domain-table.ts";
 export * from "./vm/libvirt-tools.ts";
 export * from "./vm/migration.ts";
 export * from "./vm/names.ts";

@@ -27,6 +27,20 @@ export {
   settingsAfter,
   withDesired,
 } from "./desired.ts";
+export { domainProblems, isAtWork, runningProblem, whyOutdated } from "./domains/findings.ts";
+export { matchDomains } from "./domains/leftovers.ts";
+export { type DomainsDeps, DomainsLoop, type DomainSources } from "./domains/loop.ts";
+export { savedStateDiscarded } from "./domains/outcomes.ts";
+export { runningRecords, unmanagedNames } from "./domains/running.ts";
+export type { BaselineFacts } from "./domains/state.ts";
+export { stepDomains } from "./domains/step.ts";
+export type {
+  ChangeStep,
+  Comparison as DomainComparison,
+  DomainOutcome,
+  DomainStep,
+} from "./domains/steps.ts";
+export { belongsTo } from "./domains/views.ts";
 export { shadowedRecords, waitingSuccessors } from "./forgotten.ts";
 export type { DesiredVms, StoredRecord } from "./cluster/cluster-vms.ts";
 export type { Inventory } from "./cluster/inventory.ts";

@@ -21,21 +21,25 @@ export {
   userKeyOf,
 } from "./start-guard/guard-list.ts";
 export { type GuardGap, StartGuard } from "./start-guard/start-guard.ts";
-export type { ListedDomain } from "./hypervisor/domain-list.ts";
+export { differencesOf } from "./definition/differences.ts";
 export { restoreBootFiles } from "./hypervisor/boot-files.ts";
 
 // Persistent domains for libvirt's own tools.
-export { type DomainStamps, hasSavedState, readDomainStamps } from "./persistent/domain-stamps.ts";
+export { DomainReader } from "./domain-table/domain-reader.ts";
+export { hasSavedState, readDomainStamps } from "./domain-table/domain-stamps.ts";
+export { xmlDigest } from "./domain-table/listed-domains.ts";
+export { isAsWritten } from "./definition/same-definition.ts";
+export { editToStore } from "./persistent/edits.ts";
+export { baselineOf, keyOf, mergeCatalogs } from "./persistent/merge-catalogs.ts";
 export {
   editedDefinition,
-  hasOwnUser,
   imagesAfter,
   persistentDefinition,
   plainDefinition,
   withChangedDisks,
   withNicsOf,
 } from "./persistent/persistent-definition.ts";
-export { isOnlyNewChain, unpreparedPart } from "./persistent/compare-definitions.ts";
+export { unpreparedPart } from "./persistent/compare-definitions.ts";
 export { plainSnapshot, preparedSnapshot } from "./persistent/snapshot-definitions.ts";
 export { type DiskPlace, DiskPresence } from "./persistent/disk-presence.ts";
 export { processStampOf } from "./hypervisor/status-files.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
+import { isOnlyNewChain } from "../src/persistent/compare-definitions.ts";
 import {
-  isOnlyNewChain,
   persistentDefinition,
   plainDefinition,
   plainSnapshot,

@@ -131,8 +131,8 @@ export async function startFailoverActuator(
     const isRelevant = linkChanges.isRelevant(event);
     if (isRelevant) components?.offers.own.linksChanged();
     const reactivated = linkChanges.reactivatedBridge(event);
-    if (reactivated !== null) components?.running.onBridgeReactivated(reactivated);
-    if (event.kind !== "address") components?.running.onLinksChanged({ mayBeNewBridge: isRelevant });
+    if (reactivated !== null) components?.upkeep.onBridgeReactivated(reactivated);
+    if (event.kind !== "address") components?.upkeep.onLinksChanged({ mayBeNewBridge: isRelevant });
   });
   lifecycle.onStop("extension thread", async () => await extensionThread?.close());
   lifecycle.onStop("machines", async () => {

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import type { StepResult } from "@quorate/contracts";
 import { replayTools, stepConfigStore, type ToolAnswer } from "@quorate/core-config";
 import { step } from "@quorate/core-failover";
-import { stepRelocator, stepReplication, stepStorageWatch, stepVmHost } from "@quorate/core-vm";
+import { stepDomains, stepRelocator, stepReplication, stepStorageWatch, stepVmHost } from "@quorate/core-vm";
 import { stepMembership } from "@quorate/core-membership";
 import { stepQuorum } from "@quorate/core-quorum";
 import { encodeTagged, type VmCore, type RecordedService } from "@quorate/runtime";
@@ -27,6 +27,7 @@ const CORES: Record<RecordedService | VmCore, (given: Given) => Step> = {
   "vm-master": () => stepRelocator,
   "vm-storage": () => stepStorageWatch,
   "vm-replication": () => stepReplication,
+  "vm-domains": () => stepDomains,
 };
 
 interface Replayed {

@@ -32,6 +32,11 @@ export const LIBVIRT_TOOL_DECISIONS = {
     rule: "A definition of a managed VM that Quorate did not write is kept in a file. It is then replaced on the VM's host, and removed on any other.",
     otherwise: "With `libvirt_tools: ignore` it would have been left alone.",
   },
+  VM_DOMAIN_REMOVED: {
+    weight: "notable",
+    rule: "Only a managed VM's own host keeps a definition of it in libvirt. One is removed only if it has that VM's UUID, and after any edit of it is stored or kept in a file.",
+    otherwise: "Tools on this host would have listed a VM that they cannot start.",
+  },
   VM_DOMAIN_OUTDATED: {
     weight: "notable",
     rule: "A managed VM's definition and snapshots in libvirt are compared with the cluster's after every change, until they agree.",

@@ -12,6 +12,12 @@ export function isSameDefinition(one: string, other: string): boolean {
   return one === other || canonicalForm(one) === canonicalForm(other);
 }
 
+/** Whether libvirt prints what it was given, in its own order of elements. */
+export function isAsWritten(printed: string, written: string): boolean {
+  const sorted = (xml: string) => JSON.stringify(tokensOf(parseDomain(xml, "the definition"), true));
+  return sorted(printed) === sorted(written);
+}
+
 function canonicalForm(xml: string): string {
   const domain = parseDomain(xml, "the definition");
   // A libvirt network may have another bridge on each host, and the one that is stored depends on where it was resolved.
@@ -21,7 +27,7 @@ function canonicalForm(xml: string): string {
 }
 
 /** Lists the nodes in document order. It does not recurse, since a definition may be nested thousands of levels deep. */
-function tokensOf(domain: Element): unknown[] {
+function tokensOf(domain: Element, sortsByName = false): unknown[] {
   const tokens: unknown[] = [];
   const open: Node[] = [domain];
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
@@ -30,6 +36,7 @@ function tokensOf(domain: Element): unknown[] {
     const attributes = node.nodeType === node.ELEMENT_NODE ? [...(node as Element).attributes] : [];
     const pairs = attributes.map(({ name, value }) => `${name}=${value}`).sort();
     tokens.push([node.nodeName, node.nodeValue, pairs, content.length]);
+    if (sortsByName) content.sort((left, right) => left.nodeName.localeCompare(right.nodeName));
     open.push(...content.toReversed());
   }
   return tokens;

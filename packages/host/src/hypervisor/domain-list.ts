@@ -1,15 +1,5 @@
+import type { ListedDomain } from "@quorate/contracts";
 import { linesOf } from "./virsh.ts";
-
-/** A domain that libvirt knows, running or not. */
-export interface ListedDomain {
-  readonly name: string;
-  readonly uuid: string;
-  /** False for a transient domain, which libvirt forgets when it stops. */
-  readonly persistent: boolean;
-  readonly autostart: boolean;
-  /** `virsh managedsave` has saved its memory, which `virsh start` would restore. */
-  readonly hasSavedState: boolean;
-}
 
 const SEPARATOR = "quorate_next_list";
 /** In quiet mode, virsh ends no echo with a newline. After an empty list, two separators therefore share a line. */

@@ -1,8 +1,7 @@
-import { type MigrationProgress, QuorateError } from "@quorate/contracts";
+import { type ListedDomain, type MigrationProgress, QuorateError } from "@quorate/contracts";
 import { parseDomain } from "../definition/parse-domain.ts";
 import { isStartedOutside, prepareDefinition } from "../definition/prepare-definition.ts";
 import { readDefinition } from "../definition/read-definition.ts";
-import type { ListedDomain } from "./domain-list.ts";
 import { FakeResources } from "./fake-resources.ts";
 import { vmNumber } from "../definition/vm-number.ts";
 import type {

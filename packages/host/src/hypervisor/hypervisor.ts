@@ -1,6 +1,5 @@
-import type { ListedDomain } from "./domain-list.ts";
 import type { HostResources } from "./host-resources.ts";
-import type { InstanceCondition, MigrationProgress } from "@quorate/contracts";
+import type { ListedDomain, InstanceCondition, MigrationProgress } from "@quorate/contracts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import type { ImageStorage } from "../storage/storage-kind.ts";
 

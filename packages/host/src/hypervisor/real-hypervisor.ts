@@ -1,10 +1,15 @@
 import { readdir } from "node:fs/promises";
 import { dirname } from "node:path";
-import { KEEP_FIRMWARE_STATE, type MigrationProgress, QuorateError } from "@quorate/contracts";
+import {
+  type ListedDomain,
+  KEEP_FIRMWARE_STATE,
+  type MigrationProgress,
+  QuorateError,
+} from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { completeDefinition } from "../definition/complete-definition.ts";
 import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
-import { DOMAIN_LIST_COMMAND, type ListedDomain, parseDomainList } from "./domain-list.ts";
+import { DOMAIN_LIST_COMMAND, parseDomainList } from "./domain-list.ts";
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
 import type { HostResources } from "./host-resources.ts";

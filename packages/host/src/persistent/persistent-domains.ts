@@ -46,9 +46,12 @@ export class PersistentDomains {
     });
   }
 
-  /** Keeps the disks with their snapshots, the UEFI variables and the TPM state. A running domain runs on. */
+  /**
+   * Keeps the disks with their snapshots, the UEFI variables and the TPM state. A running domain runs on.
+   * It fails if there is a saved state.
+   */
   async remove(uuid: string): Promise<void> {
-    const metadata = ["--managed-save", "--snapshots-metadata", "--checkpoints-metadata"];
+    const metadata = ["--snapshots-metadata", "--checkpoints-metadata"];
     await this.#virsh("undefine", uuid, ...metadata, ...KEEP_FIRMWARE_STATE);
   }
 

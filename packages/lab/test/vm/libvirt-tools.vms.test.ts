@@ -137,6 +137,9 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     await on(2, `virsh dumpxml --inactive vm1 | ${oversized} > /tmp/big.xml && virsh define /tmp/big.xml`);
     await expect.poll(() => said(2, "virsh dumpxml --inactive vm1 | grep -c xxxx"), POLL).toBe("0");
     expect(await log()).toMatch(/was undone.*256 KiB/);
+    const replayed = await on(2, "quorate record --out /tmp/edit.gz && quorate replay /tmp/edit.gz");
+    expect(replayed).toMatch(/\(vm-domains\): \d+ steps, [1-9]\d* reasons?: equal/);
+    await on(2, "zgrep -q VM_EDIT_UNDONE /tmp/edit.gz");
     expect(await said(2, "quorate status --json")).toContain("VM_EDIT_UNDONE");
     await on(2, `grep -q xxxx ${EDITS}/vm1.*.undone.xml && rm ${EDITS}/*`);
     await expect.poll(() => said(2, "quorate status --json"), POLL).not.toContain("VM_EDIT_UNDONE");
@@ -148,6 +151,20 @@ describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { time
     await expect.poll(log, POLL).toMatch(/VM_EDIT_ENDS_FAILOVER.*local.raw/);
     await on(2, "virsh detach-disk vm1 vdb --config");
     await expect.poll(stored, POLL).not.toContain("local.raw");
+  });
+
+  it("stores all of a series of edits, although the first needs the definition written again", async () => {
+    const nic = "vm1 bridge --mac 52:54:00:00:77:01 --config";
+    await on(
+      2,
+      `set -e; virsh attach-interface ${nic} --source vmbr0 --model virtio
+for i in 1 2 3 4 5 6 7 8; do virsh metadata vm1 urn:k$i --config --key k$i --set "<k$i/>"; sleep 0.25; done`,
+    );
+    await expect.poll(async () => (await stored()).match(/urn:k\d/g), POLL).toHaveLength(8);
+    await expect.poll(() => said(2, "virsh domiflist vm1 --inactive | grep -c qv"), POLL).toBe("2");
+    await on(2, `virsh detach-interface ${nic}`);
+    await expect.poll(stored, POLL).not.toContain("00:77:01");
+    expect(await on(2, `ls ${EDITS}`)).toBe("");
   });
 
   it("refuses a clone that has the VM's user", async () => {

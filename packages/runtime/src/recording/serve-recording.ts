@@ -11,7 +11,7 @@ export const RECORDED_SERVICES = [
 export type RecordedService = (typeof RECORDED_SERVICES)[number];
 
 /** The failover-actuator's cores for VMs. It has another core for the cluster address. */
-export const VM_CORES = ["vm-host", "vm-master", "vm-storage", "vm-replication"] as const;
+export const VM_CORES = ["vm-host", "vm-master", "vm-storage", "vm-replication", "vm-domains"] as const;
 export type VmCore = (typeof VM_CORES)[number];
 
 /** This is far below the bus's limit for one message. */

@@ -13,7 +13,7 @@ import { type Definitions, addRecordToRuleset } from "./inventory/definitions.ts
 import type { ConfiguredWatchdog } from "./fencing/configured-watchdog.ts";
 import type { FirmwareSync } from "./firmware/firmware-sync.ts";
 import type { GateRuleset } from "./gates/ruleset.ts";
-import type { DomainWatch } from "./libvirt-tools/domain-watch.ts";
+import type { Domains } from "./domains/domains.ts";
 import type { ReleasedVms } from "./libvirt-tools/released-vms.ts";
 import type { ToolSnapshots } from "./libvirt-tools/tool-snapshots.ts";
 import type { ToolStarts } from "./libvirt-tools/tool-starts.ts";
@@ -40,7 +40,7 @@ export interface VmDeps {
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   guard(): Pick<GuardWatch, "whileStarting" | "expectArrival">;
   followsTools(): boolean;
-  domains(): Pick<DomainWatch, "prepareBoot" | "prepareHold" | "prepareMigration">;
+  domains(): Pick<Domains, "prepareBoot" | "prepareHold" | "prepareMigration">;
   toolStarts(): Pick<ToolStarts, "start">;
   toolSnapshots(): Pick<ToolSnapshots, "isWaiting">;
   released(): Pick<ReleasedVms, "hasEnded">;

@@ -102,7 +102,7 @@ export class VmSubsystem {
     startPlacementChecks(components);
     startHostParts(components);
     startReplication(components);
-    components.domains.start();
+    void components.domains.start();
     components.missingDisks.start();
     const { vmLoop, hypervisor, logFailure } = components;
     void learnCapacity(
@@ -124,8 +124,13 @@ export class VmSubsystem {
 
   /** The recent inputs and decisions of the VM cores, for `quorate record`. */
   get recorders(): { dump(): Promise<Uint8Array> }[] {
-    const { shell, storages, replicated } = this.components;
-    return [...Object.values(shell.recorders), storages.recorder, replicated.copies.recorder];
+    const { shell, storages, replicated, domains } = this.components;
+    return [
+      ...Object.values(shell.recorders),
+      storages.recorder,
+      replicated.copies.recorder,
+      domains.recorder,
+    ];
   }
 
   /** Switches to a new config revision, which must also have the section `machines`. */

@@ -69,7 +69,7 @@ describe("an instance that cannot be confined", () => {
     await until("it is tried again", () => confinement() === "unconfined");
     expect([record()?.started?.gated, changes()]).toEqual([false, 1]);
     nfs.canConfine = true;
-    host.components.running.poll();
+    host.components.upkeep.poll();
     await until("it is gated again", () => record()?.started?.gated === true);
     expect((await host.ask()).problems).toEqual([]);
   });
@@ -96,7 +96,7 @@ describe("what a host of an older version has done", () => {
 
   it("does not count as gated after the upgrade, until the instance has been checked", async () => {
     const { revision } = record() as VmRecord;
-    host.components.running.poll = () => undefined;
+    host.components.domains.loop.stop();
     rewrite({ gated: false, storage: "local", storages: ["/srv/vms/vm1"] });
     await until("it is corrected", () => (record()?.revision ?? 0) > revision && record()?.gated === true);
     expect(record()).toMatchObject({ storages: [STORAGE], started: { gated: false } });

@@ -62,7 +62,7 @@ describe("a VM on Open vSwitch", () => {
     await until("it does not count as held", () => !isHeld() && host.state("vm1") === "running");
     expect((await host.ask()).problems).toMatchObject([{ facts: { subject: "ports/vm1" } }]);
     host.kernel.unhookable.clear();
-    host.components.running.poll();
+    host.components.upkeep.poll();
     await until("it counts as held again", () => isHeld() && host.isOpen(1));
     expect((await host.ask()).problems).toEqual([]);
   });
@@ -71,7 +71,7 @@ describe("a VM on Open vSwitch", () => {
     const host = await hostWith(["ovs0"]);
     await host.define("vm1", 1, ON_OVS);
     await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
-    await host.components.running.close();
+    await host.components.upkeep.close();
     await host.components.ruleset.unhookedPorts();
     const hookPorts = vi.spyOn(host.components.gate, "hookPorts");
     host.components.ruleset.configure([{ address: "10.99.0.2", port: 10_809 }]);

@@ -5,7 +5,6 @@ import type { ConfiguredWatchdog } from "../fencing/configured-watchdog.ts";
 import type { PowerDevices } from "../fencing/power-devices.ts";
 import type { GuardWatch } from "../outside/guard-watch.ts";
 import type { PortalWatch } from "../watchers/portal-watch.ts";
-import type { RunningWatch } from "../watchers/running-watch.ts";
 
 interface ProblemSource {
   readonly problems: readonly ReceivedReason[];
@@ -16,7 +15,7 @@ export interface HostDeps {
   readonly watchdog: Pick<ConfiguredWatchdog, "timeoutMs" | "problem">;
   readonly devices: Pick<PowerDevices, "configured" | "problemOf">;
   readonly guard: Pick<GuardWatch, "gap" | "wrapperGap">;
-  readonly running: Pick<RunningWatch, "problem" | "portProblems">;
+  readonly upkeep: ProblemSource;
   readonly portals: Pick<PortalWatch, "problems">;
   readonly storages: ProblemSource;
   readonly storage: ProblemSource;
@@ -39,8 +38,7 @@ export function describeHost(deps: HostDeps) {
       ...deps.domains.problems,
       ...deps.missingDisks.problems,
       ...deps.portals.problems(),
-      ...runningProblems(deps),
-      ...deps.running.portProblems,
+      ...deps.upkeep.problems,
       ...deps.storage.problems,
       ...deps.replicated.drbdWatch.problems,
       ...deviceProblems(deps),
@@ -66,13 +64,6 @@ function watchdogProblems({ watchdog, vmLoop: { host } }: HostDeps): Reason[] {
   return [
     { code: problem.code, message: `${problem.message} ${problem.hint}`, facts: { subject: "watchdog" } },
   ];
-}
-
-/** While this problem lasts, a new snapshot goes unnoticed, and a restart could roll the VM's disk back. */
-function runningProblems({ running: { problem } }: HostDeps): Reason[] {
-  if (problem === null || problem.code === "HYPERVISOR_DOWN") return [];
-  const message = `It is not known which VMs run here: ${problem.message} ${problem.hint}`;
-  return [{ code: problem.code, message, facts: { subject: "running" } }];
 }
 
 /** The operations that are currently failing, sorted by key. */

@@ -1,6 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { QuorateError, quotedForShell } from "@quorate/contracts";
-import { type Inventory, runsHandedBack, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
+import {
+  matchDomains,
+  type Inventory,
+  runsHandedBack,
+  type StoredRecord,
+  type VmsLoop,
+} from "@quorate/core-vm";
 import {
   completeDefinition,
   hostProcessor,
@@ -11,7 +17,6 @@ import {
 } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import { type Definitions, storagesOf } from "../inventory/definitions.ts";
-import { matchDomains } from "../outside/leftovers.ts";
 import type { Replicas } from "../inventory/replicas.ts";
 import type { GuardWatch } from "../outside/guard-watch.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";

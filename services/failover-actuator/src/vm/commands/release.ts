@@ -7,17 +7,16 @@ import {
   undefineCommand,
   type VmRecord,
 } from "@quorate/contracts";
-import { afterCommand, runsHandedBack, runsUnprotected, type VmsLoop } from "@quorate/core-vm";
+import { matchDomains, afterCommand, runsHandedBack, runsUnprotected, type VmsLoop } from "@quorate/core-vm";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
 import { hasSavedState, processStampOf } from "@quorate/host/resources";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import { missingText } from "../inventory/desired-state-reconciler.ts";
-import type { DomainWatch } from "../libvirt-tools/domain-watch.ts";
+import type { Domains } from "../domains/domains.ts";
 import type { ReleasedVms } from "../libvirt-tools/released-vms.ts";
 import type { ToolStarts } from "../libvirt-tools/tool-starts.ts";
-import { matchDomains } from "../outside/leftovers.ts";
 import { unreplicate, type UnreplicateDeps } from "../replication/unreplicate.ts";
 import { unknownVm } from "./desired-state.ts";
 import { basisOf, confirmation, recordCommand, refuseHeld, requireRecords } from "./record-command.ts";
@@ -28,7 +27,7 @@ type Deps = UnreplicateDeps & {
   readonly definitions: Pick<Definitions, "text">;
   readonly hypervisor: Pick<Hypervisor, "domains">;
   readonly firmware: Pick<FirmwareSync, "install">;
-  readonly domains: Pick<DomainWatch, "requireCurrent" | "prepareRelease" | "requirePlain">;
+  readonly domains: Pick<Domains, "requireCurrent" | "prepareRelease" | "requirePlain">;
   readonly released: Pick<ReleasedVms, "hasEnded">;
   readonly toolStarts: Pick<ToolStarts, "review">;
 };

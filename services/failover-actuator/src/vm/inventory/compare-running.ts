@@ -6,7 +6,7 @@ import type { GateRuleset } from "../gates/ruleset.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
 import { type Definitions, relocatabilityOf, storagesOf } from "./definitions.ts";
 
-interface CompareOptions {
+export interface CompareOptions {
   readonly definitions: Definitions;
   readonly ruleset: GateRuleset;
   readonly storage: Pick<VmStorage, "host" | "confinements">;

@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/contracts";
-import { objectionToToolStart } from "@quorate/core-vm";
+import { belongsTo, objectionToToolStart } from "@quorate/core-vm";
 import {
   type ImageRequest,
   imagesAfter,
@@ -8,10 +8,9 @@ import {
   type QemuImgWrapper,
 } from "@quorate/host/resources";
 import { monotonicUs } from "@quorate/runtime";
-import type { Baselines } from "./baselines.ts";
+import type { Baselines } from "../domains/baselines.ts";
 import type { ReleasedVms } from "./released-vms.ts";
 import { disksUnavailable, SnapshotHold, type SnapshotHoldDeps } from "./snapshot-hold.ts";
-import { belongsTo } from "./wanted-domains.ts";
 
 interface Deps extends SnapshotHoldDeps {
   readonly wrapper: Pick<QemuImgWrapper, "serve">;

@@ -7,7 +7,7 @@ import {
   type Reason,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
-import { objectionToToolStart, TOOL_START_WAIT_US, type VmsLoop } from "@quorate/core-vm";
+import { belongsTo, objectionToToolStart, TOOL_START_WAIT_US, type VmsLoop } from "@quorate/core-vm";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
 import {
   persistentDefinition,
@@ -20,7 +20,6 @@ import type { GateRuleset } from "../gates/ruleset.ts";
 import type { Definitions } from "../inventory/definitions.ts";
 import type { ReleasedVms } from "./released-vms.ts";
 import { judgeStart } from "./start-obstacles.ts";
-import { belongsTo } from "./wanted-domains.ts";
 
 interface Deps {
   readonly vmLoop: Pick<VmsLoop, "host" | "inventory" | "toHost">;
@@ -33,7 +32,7 @@ interface Deps {
   /** Commits that the VM should run, preferably here. Throws QuorateError. */
   requestStart(vm: string): Promise<unknown>;
   refused(vm: string): void;
-  storeEdits(): Promise<void>;
+  storeEdits(vm: string): Promise<void>;
   config(): ClusterConfig;
   otherNodes(): NodeId[];
   logReason(reason: Reason): void;
@@ -186,7 +185,7 @@ export class ToolStarts {
     if (obstacle !== null) {
       this.#refuse(request, startsItself(obstacle));
       // The cause may be an edit of a moment ago, with which the VM should start.
-      await storeEdits();
+      await storeEdits(request.vm);
     }
     const { wanted, released } = vmLoop.inventory.find(request.vm)?.record ?? {};
     // A command also ends the wait after a crash loop.

@@ -1,18 +1,16 @@
 import { hostname } from "node:os";
 import { issuerOf } from "@quorate/contracts";
 import type { VmsSettings } from "@quorate/core-vm";
+import { DomainReader } from "@quorate/host/resources";
 import { Definer } from "../commands/define.ts";
 import { acceptCommand } from "../commands/desired-state.ts";
 import { changeHold, holdLauncher } from "../commands/hold.ts";
-import { Baselines } from "../libvirt-tools/baselines.ts";
-import { DefinitionSync } from "../libvirt-tools/definition-sync.ts";
-import { DomainWatch } from "../libvirt-tools/domain-watch.ts";
-import { Edits } from "../libvirt-tools/edits.ts";
-import { KeptDefinitions } from "../libvirt-tools/kept-definitions.ts";
+import { Baselines } from "../domains/baselines.ts";
+import { Domains } from "../domains/domains.ts";
+import { KeptDefinitions } from "../domains/kept-definitions.ts";
+import { SnapshotSync } from "../domains/snapshot-sync.ts";
 import { MissingDisks } from "../libvirt-tools/missing-disks.ts";
-import { PlainDomains } from "../libvirt-tools/plain-domains.ts";
 import { ReleasedVms } from "../libvirt-tools/released-vms.ts";
-import { SnapshotSync } from "../libvirt-tools/snapshot-sync.ts";
 import { ToolSnapshots } from "../libvirt-tools/tool-snapshots.ts";
 import { ToolStarts } from "../libvirt-tools/tool-starts.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
@@ -21,11 +19,12 @@ import type { LoopParts } from "./loop.ts";
 import type { PlacementChecks } from "./placement-checks.ts";
 import type { RecordParts } from "./records.ts";
 import type { ReplicationParts } from "./replication.ts";
+import type { Watchers } from "./watchers.ts";
 
 /** What takes definitions and starts from libvirt's own tools. */
 export interface LibvirtToolParts {
   readonly definer: Definer;
-  readonly domains: DomainWatch;
+  readonly domains: Domains;
   readonly toolStarts: ToolStarts;
   readonly toolSnapshots: ToolSnapshots;
   readonly released: ReleasedVms;
@@ -33,9 +32,9 @@ export interface LibvirtToolParts {
 }
 
 export function createLibvirtToolParts(
-  { context, drivers }: Pick<VmSubsystemOptions, "context" | "drivers">,
+  { context, drivers, logger }: Pick<VmSubsystemOptions, "context" | "drivers" | "logger">,
   { settings }: { settings: VmsSettings },
-  parts: Basics & HostParts & LoopParts & RecordParts & ReplicationParts & PlacementChecks,
+  parts: Basics & HostParts & LoopParts & RecordParts & ReplicationParts & PlacementChecks & Watchers,
 ): LibvirtToolParts {
   const node = context.nodeId;
   // libvirt does not tell who has called it.
@@ -48,15 +47,27 @@ export function createLibvirtToolParts(
     kept: new KeptDefinitions(context.stateDir),
     released: new ReleasedVms(parts),
   };
-  const snapshots = new SnapshotSync(shared);
-  const edits = new Edits({ ...shared, node, definer, issuer });
-  const domains: DomainWatch = new DomainWatch({
-    ...shared,
-    snapshots,
-    definitionSync: new DefinitionSync({ ...shared, edits, snapshots }),
-    plain: new PlainDomains({ ...shared, edits }),
-    isBusy: (vm) =>
-      toolStarts.isWaiting(vm) || toolSnapshots.isWaiting(vm) || parts.replicated.switchOf(vm) !== null,
+  const { vmLoop, records, guard, upkeep, replicated, offers } = parts;
+  const reader = new DomainReader(parts.hypervisor, () => domains.loop.review());
+  const domains: Domains = new Domains({
+    ...{ ...shared, node, reader, definer, issuer, likelyHolders: parts.otherNodes },
+    snapshots: new SnapshotSync(shared),
+    sources: () => ({
+      host: vmLoop.host,
+      table: reader.table,
+      records: vmLoop.inventory.all(vmLoop.cluster.replica),
+      recordsRevision: records.basis,
+      desired: records.desired,
+      identities: guard.vms,
+      baselines: shared.baselines.facts,
+      catalogOf: (uuid) => records.catalogOf(uuid),
+      gatingOf: (vm) => upkeep.gatingOf(vm),
+      isBusy: (vm) =>
+        toolStarts.isWaiting(vm) || toolSnapshots.isWaiting(vm) || replicated.switchOf(vm) !== null,
+    }),
+    found: (running) => vmLoop.toHost({ kind: "runs", running }),
+    refusalsChanged: (refusals) => offers.own.setRefusals("leftovers", refusals),
+    warn: (what, { code, message, hint }) => logger.warn({ code, hint }, `${what}: ${message}`),
   });
   const start = { wanted: "running", prio: null, move: null, firstNode: node } as const;
   const toolStarts = new ToolStarts({
@@ -64,7 +75,7 @@ export function createLibvirtToolParts(
     startGuard: drivers.startGuard(),
     requestStart: (vm) => acceptCommand(parts, vm, { ...start, by: issuer("start") }),
     refused: (vm) => domains.afterRefusedStart(vm),
-    storeEdits: domains.pass,
+    storeEdits: (vm) => domains.storeEdits(vm),
   });
   const toolSnapshots = new ToolSnapshots({
     ...shared,

@@ -7,7 +7,7 @@ import { UpgradeWatch } from "../compat/upgrade-watch.ts";
 import { executeVmStep, type VmDeps } from "../executor.ts";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { RecordReconciler } from "../inventory/record-reconciler.ts";
-import type { DomainWatch } from "../libvirt-tools/domain-watch.ts";
+import type { Domains } from "../domains/domains.ts";
 import type { ReleasedVms } from "../libvirt-tools/released-vms.ts";
 import type { ToolSnapshots } from "../libvirt-tools/tool-snapshots.ts";
 import type { ToolStarts } from "../libvirt-tools/tool-starts.ts";
@@ -15,12 +15,10 @@ import { VmLoopShell } from "../loop-shell.ts";
 import { publishVmMessage } from "../messages.ts";
 import type { OfferWatch } from "../offers/offer-watch.ts";
 import type { GuardWatch } from "../outside/guard-watch.ts";
-import type { LeftoverWatch } from "../outside/leftover-watch.ts";
 import { OwnPauses } from "../pause-markers.ts";
 import type { ReplicatedDisks } from "../replication/replicated-disks.ts";
 import { SettingsWatch } from "../settings.ts";
 import type { PortalWatch } from "../watchers/portal-watch.ts";
-import type { UnmanagedWatch } from "../watchers/unmanaged-watch.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
 import { applyStorageSettings, type HostParts } from "./host.ts";
 
@@ -40,14 +38,12 @@ interface Later {
   readonly replicated: Pick<ReplicatedDisks, "switchOf" | "reported">;
   readonly firmware: FirmwareSync;
   readonly guard: GuardWatch;
-  readonly domains: DomainWatch;
+  readonly domains: Domains;
   readonly toolStarts: ToolStarts;
   readonly toolSnapshots: ToolSnapshots;
   readonly released: ReleasedVms;
   readonly offers: Pick<OfferWatch, "own" | "starts">;
-  readonly leftovers: Pick<LeftoverWatch, "reported">;
   readonly portals: Pick<PortalWatch, "reported">;
-  readonly unmanaged: Pick<UnmanagedWatch, "onInspected">;
 }
 
 export function createLoopParts(
@@ -127,7 +123,7 @@ function createStepDeps(
     likelyHolders: otherNodes,
     recordOf: (vm) => later().vmLoop.inventory.recordOf(vm),
     isPlaced: (name) => isPlacedHere(later().vmLoop.host, name),
-    inspected: (names) => later().unmanaged.onInspected(names),
+    inspected: (names) => later().domains.onInspected(names),
     mayHaveVms: () =>
       areRecordsLost ||
       Object.values(later().vmLoop.host.vms).some(
@@ -148,14 +144,15 @@ function reportCompleter(
 ): (whole: VmReport) => VmReport {
   const upgrade = new UpgradeWatch();
   return (whole) => {
-    const { vmLoop, portals, leftovers, replicated, offers, firmware } = later();
+    const { vmLoop, portals, domains, replicated, offers, firmware } = later();
+    const { leftovers } = domains.loop;
     const report = reportForAllHosts(whole, vmLoop.cluster, vmLoop.inventory);
     // `sequence` must stay the last key, so that receivers can recognise a repeated report and parse it only once.
     return {
       ...migrations.reported(report),
       ...(areRecordsLost ? { recordsLost: true } : {}),
       ...portals.reported,
-      ...leftovers.reported,
+      ...(leftovers.length === 0 ? {} : { leftovers }),
       ...storage.reported(report),
       ...replicated.reported(),
       ...upgrade.reported(vmLoop.cluster),

@@ -4,7 +4,6 @@ import { FirmwareSync } from "../firmware/firmware-sync.ts";
 import { OfferWatch } from "../offers/offer-watch.ts";
 import { askOffer } from "../offers/request-offer.ts";
 import { GuardWatch } from "../outside/guard-watch.ts";
-import { LeftoverWatch } from "../outside/leftover-watch.ts";
 import { DefinitionImages } from "../watchers/definition-images.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
 import type { HostParts } from "./host.ts";
@@ -15,7 +14,8 @@ export interface PlacementChecks {
   readonly firmware: FirmwareSync;
   readonly guard: GuardWatch;
   readonly offers: OfferWatch;
-  readonly leftovers: LeftoverWatch;
+  /** Returns a definition without caching it, or null if no host has it. */
+  readonly definitionText: (digest: string, recordHolder: NodeId) => Promise<string | null>;
   readonly images: DefinitionImages;
 }
 
@@ -78,37 +78,25 @@ export function createPlacementChecks(
     ask: (node, xml) => askOffer(bus, node, xml),
     logFailure: (error) => logFailure(error, "the hosts' offers are not known"),
   });
-  const leftovers = new LeftoverWatch({
-    hypervisor,
-    inventory,
-    definitions,
-    definition,
-    vms: () => guard.vms,
-    followsTools: () => vmLoop.host.config.followsTools === true,
-    refused: (refusals) => offers.own.setRefusals("leftovers", refusals),
-    logFailure: (error) => logFailure(error, "libvirt's own definitions are not known"),
-  });
   const images = new DefinitionImages({
     vmLoop,
     inventory,
     definitions,
     logFailure: (error) => logFailure(error, "the disks of the VMs' definitions are not known"),
   });
-  return { firmware, guard, offers, leftovers, images };
+  return { firmware, guard, offers, images, definitionText: definition };
 }
 
-export function startPlacementChecks({ offers, guard, leftovers, images, firmware }: PlacementChecks): void {
+export function startPlacementChecks({ offers, guard, images, firmware }: PlacementChecks): void {
   offers.start();
   guard.start();
-  leftovers.start();
   images.start();
   firmware.start();
 }
 
 /** Leaves the guard running, because a start that is in flight needs it. */
-export function stopPlacementChecks({ offers, leftovers, images, firmware }: PlacementChecks): void {
+export function stopPlacementChecks({ offers, images, firmware }: PlacementChecks): void {
   offers.close();
-  leftovers.close();
   images.close();
   firmware.close();
 }

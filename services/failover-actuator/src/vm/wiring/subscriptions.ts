@@ -19,8 +19,7 @@ export function subscribeComponents(
     vmLoop,
     hypervisor,
     ruleset,
-    running,
-    unmanaged,
+    upkeep,
     images,
     networks,
     portals,
@@ -39,10 +38,8 @@ export function subscribeComponents(
       vmLoop.toHost({ kind: "changed" });
       ruleset.recheckOutsiders();
       firmware.poll();
-      domains.review();
     }
-    running.poll();
-    unmanaged.poll();
+    upkeep.poll();
   });
   return [
     ...records.start(),
@@ -60,7 +57,7 @@ export function subscribeComponents(
       portals.onReport(report);
       offers.onReport(report);
       images.onReport(report);
-      if (report.node === node) domains.review();
+      if (report.node === node) domains.loop.review();
       firmware.onReport(report);
       replicated.copies.follow();
     }),

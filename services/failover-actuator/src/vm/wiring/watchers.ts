@@ -1,22 +1,19 @@
 import type { ReceivedReason } from "@quorate/contracts";
 import type { Inventory, VmsLoop } from "@quorate/core-vm";
 import { monotonicUs } from "@quorate/runtime";
+import { InstanceUpkeep } from "../gates/instance-upkeep.ts";
 import { Networks } from "../watchers/networks.ts";
 import { PortalWatch } from "../watchers/portal-watch.ts";
-import { RunningWatch } from "../watchers/running-watch.ts";
 import { ServedWatch } from "../watchers/served-watch.ts";
 import { StorageWatcher } from "../watchers/storage-watcher.ts";
-import { UnmanagedWatch } from "../watchers/unmanaged-watch.ts";
 import type { Basics, VmSubsystemOptions } from "./basics.ts";
 import type { HostParts } from "./host.ts";
 import type { PlacementChecks } from "./placement-checks.ts";
-import type { ReplicationParts } from "./replication.ts";
 
 /** What observes this host's instances, networks and storages, and passes its findings to the loop. */
 export interface Watchers {
   readonly networks: Networks;
-  readonly running: RunningWatch;
-  readonly unmanaged: UnmanagedWatch;
+  readonly upkeep: InstanceUpkeep;
   readonly portals: PortalWatch;
   readonly served: ServedWatch;
   readonly storages: StorageWatcher;
@@ -25,11 +22,11 @@ export interface Watchers {
 
 export function createWatchers(
   options: Pick<VmSubsystemOptions, "context" | "bus" | "publishEvent">,
-  { config, otherNodes, logReason, logFailure }: Basics,
+  { config, logReason, logFailure }: Basics,
   host: Pick<HostParts, "hypervisor" | "gate" | "ruleset" | "definitions" | "storage" | "storageProbe">,
   vmLoop: VmsLoop,
-  { replicated }: Pick<ReplicationParts, "replicated">,
   { offers }: Pick<PlacementChecks, "offers">,
+  gatingChanged: () => void,
 ): Watchers {
   const { hypervisor, gate, ruleset, definitions, storage } = host;
   const { inventory } = vmLoop;
@@ -41,24 +38,14 @@ export function createWatchers(
     watch: (devices) =>
       options.bus.publishLocal("bridges", { stampUs: monotonicUs(), devices: [...devices] }),
   });
-  const running = new RunningWatch({
+  const upkeep = new InstanceUpkeep({
     hypervisor,
-    definitions,
     ruleset,
     storage,
-    likelyHolders: otherNodes,
     logReason,
+    gatingChanged,
     host: () => vmLoop.host,
-    isSwitching: (vm) => replicated.switchOf(vm) !== null,
-    found: (found) => vmLoop.toHost({ kind: "runs", running: found }),
-    logFailure: (error) => logFailure(error, "what runs here could not be compared with its records"),
-  });
-  const unmanaged = new UnmanagedWatch({
-    vmLoop,
-    hypervisor,
-    definitions,
-    storage,
-    logFailure: (error) => logFailure(error, "the disks of an unmanaged VM are not known"),
+    logFailure: (error) => logFailure(error, "the ports of the running VMs could not be checked"),
   });
   const portals = new PortalWatch({
     vmLoop,
@@ -100,25 +87,24 @@ export function createWatchers(
     },
     onReasons: (reasons) => reasons.forEach(announce),
   });
-  return { networks, running, unmanaged, portals, served, storages, configuredStorages };
+  return { networks, upkeep, portals, served, storages, configuredStorages };
 }
 
-export function startWatchers({ storages, running, portals }: Watchers): void {
+export function startWatchers({ storages, upkeep, portals }: Watchers): void {
   storages.start();
-  running.start();
+  upkeep.poll();
   portals.start();
 }
 
 /** Stops the watchers that need not be waited for. */
-export function stopWatchers({ unmanaged, served, portals }: Watchers): void {
-  unmanaged.close();
+export function stopWatchers({ served, portals }: Watchers): void {
   served.close();
   portals.close();
 }
 
 /** Stops the others, and waits for them. */
-export async function closeWatchers({ storages, running }: Watchers): Promise<void> {
-  await Promise.all([storages.close(), running.close()]);
+export async function closeWatchers({ storages, upkeep }: Watchers): Promise<void> {
+  await Promise.all([storages.close(), upkeep.close()]);
 }
 
 /** The storages of all VMs in the cluster, because a host must know what it can reach before it is given a VM. */

@@ -14,7 +14,8 @@ const POLL_MS = 10_000;
 export interface DomainStamps {
   /** Changes with the stamps of any domain. */
   readonly all: string;
-  ofDefinition(name: string): Promise<string>;
+  /** Null if the file cannot be seen. */
+  ofDefinition(name: string): Promise<string | null>;
   /** It is empty if the domain certainly has no snapshot or checkpoint. */
   ofCatalog(name: string): string;
 }
@@ -30,7 +31,7 @@ export async function readDomainStamps(): Promise<DomainStamps> {
       catalogs.set(name, `${catalogs.get(name) ?? ""} ${await fileStampOf(`${directory}/${name}`)}`);
   return {
     all: [period, ...directories, ...catalogs].join(),
-    ofDefinition: async (name) => `${period} ${await fileStampOf(`${DEFINITIONS}/${name}.xml`)}`,
+    ofDefinition: (name) => fileStampOf(`${DEFINITIONS}/${name}.xml`),
     ofCatalog: (name) => period + (catalogs.get(name) ?? ""),
   };
 }

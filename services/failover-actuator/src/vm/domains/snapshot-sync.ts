@@ -2,6 +2,7 @@ import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import {
   CATALOG_LIMIT_BYTES,
   type CatalogEntry,
+  type DomainBaseline,
   isSameJson,
   QuorateError,
   type Reason,
@@ -9,12 +10,17 @@ import {
   SnapshotCatalogSchema,
 } from "@quorate/contracts";
 import type { Hypervisor } from "@quorate/host";
-import { type PersistentDomains, preparedSnapshot, resolveDefinition } from "@quorate/host/resources";
+import {
+  baselineOf,
+  keyOf,
+  mergeCatalogs,
+  type PersistentDomains,
+  preparedSnapshot,
+  resolveDefinition,
+} from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { definitionDigest } from "../inventory/record-store.ts";
-import { type Baselines, NO_CATALOG } from "./baselines.ts";
-import { baselineOf, keyOf, mergeCatalogs } from "./merge-catalogs.ts";
-import type { WantedDomain } from "./wanted-domains.ts";
+import type { Baselines } from "./baselines.ts";
 
 interface Deps {
   readonly hypervisor: Pick<Hypervisor, "resources">;
@@ -24,7 +30,7 @@ interface Deps {
   logReason(reason: Reason): void;
 }
 
-type Domain = Pick<WantedDomain, "vm" | "uuid">;
+type Domain = Pick<DomainBaseline, "vm" | "uuid">;
 
 const EMPTY: SnapshotCatalog = { entries: [], current: null };
 
@@ -86,11 +92,6 @@ export class SnapshotSync {
     if (snapshot.length === 0) return;
     await baselines.update(domain, { catalog: baselineOf({ entries: checkpoint, current: null }) });
     for (const entry of snapshot.toReversed()) await persistent.forget(domain.uuid, entry);
-  }
-
-  /** libvirt drops the metadata with the domain, which must not count as a deletion of the snapshots. */
-  async expectLoss(domain: Domain): Promise<void> {
-    await this.#deps.baselines.update(domain, { catalog: NO_CATALOG });
   }
 
   /** A crash breaks them all, and backup programs then fail even at a full backup. The next pass stores the deletion. */

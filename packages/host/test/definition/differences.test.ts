@@ -1,7 +1,7 @@
-import { readDefinition } from "@quorate/host";
+import { readDefinition } from "../../src/index.ts";
 import { mentioning } from "@quorate/testing";
 import { expect, it } from "vitest";
-import { differencesOf } from "../../src/vm/outside/leftovers.ts";
+import { differencesOf } from "../../src/definition/differences.ts";
 
 const FILE = "<disk type='file'><source file='/srv/a.raw'/><target dev='vda'/></disk>";
 const VOLUME = "<disk type='volume'><source pool='srv' volume='a.raw'/><target dev='vda'/></disk>";

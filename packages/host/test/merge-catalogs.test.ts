@@ -1,6 +1,6 @@
 import type { SnapshotCatalog } from "@quorate/contracts";
 import { expect, it } from "vitest";
-import { baselineOf, mergeCatalogs } from "../../src/vm/libvirt-tools/merge-catalogs.ts";
+import { baselineOf, mergeCatalogs } from "../src/persistent/merge-catalogs.ts";
 
 /** Each word is `NAME` or `NAME<PARENT`. The last one is current. */
 function catalog(words: string): SnapshotCatalog {

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { quotedForShell, type Reason } from "@quorate/contracts";
@@ -16,7 +17,7 @@ export class KeptDefinitions {
   get problems(): Reason[] {
     return this.#names.flatMap((name): Reason[] => {
       const vm = /^(.+)\.[\da-f]{8}\.undone\.xml$/.exec(name)?.[1];
-      if (vm === undefined) return [];
+      if (vm === undefined || !existsSync(join(this.#directory, name))) return [];
       const path = quotedForShell(join(this.#directory, name));
       const message = `An edit of ${vm} in libvirt could not be stored, and was undone. To try it again: quorate vm define ${path} && rm ${path}`;
       return [{ code: "VM_EDIT_UNDONE", message, facts: { subject: `edit/${name}`, vm } }];

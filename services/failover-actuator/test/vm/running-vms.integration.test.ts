@@ -78,7 +78,9 @@ describe("a running VM that was switched to a disk which cannot be gated", () =>
     await until("it is shut", () => !host.isOpen(1));
     host.publishQuorum({ out: false });
     await until("it is reachable again", () => host.isOpen(1) && host.state("vm1") === "running");
-    await until("it is told", () => host.components.running.problem?.message.startsWith("vm1: ") === true);
+    await until("it is told", () =>
+      host.components.domains.problems.some(({ message }) => message.includes("vm1: ")),
+    );
     expect((await host.ask()).problems).toMatchObject([{ code: "DEFINITION_BROKEN" }]);
   });
 
@@ -87,7 +89,7 @@ describe("a running VM that was switched to a disk which cannot be gated", () =>
     change(host, () => plain);
     await until("it is free", () => recordOf(host)?.storage === "shared");
     expect(recordOf(host)).toMatchObject({ gated: true, started: { gated: true } });
-    expect(host.components.running.problem).toBeNull();
+    expect(host.components.domains.problems).toEqual([]);
   });
 
   it("is not started from an older definition unless it is defined again", async () => {
@@ -109,8 +111,8 @@ describe("a VM whose bridge was recreated", () => {
     const host = await running();
     host.libvirt.isDown = true;
     host.libvirt.unplugged.add("vm1");
-    host.components.running.onLinksChanged({ mayBeNewBridge: true });
-    await until("libvirt was asked", () => host.components.running.problem !== null);
+    host.components.upkeep.onLinksChanged({ mayBeNewBridge: true });
+    await until("libvirt was asked", () => host.logged.join().includes("ports of the running VMs"));
     host.libvirt.isDown = false;
     host.libvirt.changed();
     await until("it is told", () => host.logged.join("\n").includes("VM_REPLUGGED"));

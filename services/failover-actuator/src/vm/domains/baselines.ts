@@ -2,6 +2,8 @@ import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type DomainBaseline, DomainBaselineSchema, isSameJson, QuorateError } from "@quorate/contracts";
+import type { BaselineFacts } from "@quorate/core-vm";
+import { xmlDigest } from "@quorate/host/resources";
 import { readStateFile, sweepTemporaries, writeStateFile } from "@quorate/runtime";
 
 export const NO_CATALOG: DomainBaseline["catalog"] = { digests: {}, current: null };
@@ -10,6 +12,7 @@ export const NO_CATALOG: DomainBaseline["catalog"] = { digests: {}, current: nul
 export class Baselines {
   readonly #directory: string;
   readonly #all = new Map<string, DomainBaseline>();
+  readonly #facts = new Map<string, BaselineFacts>();
   #loaded: Promise<void> | undefined;
 
   constructor(stateDir: string) {
@@ -18,6 +21,10 @@ export class Baselines {
 
   get all(): ReadonlyMap<string, DomainBaseline> {
     return this.#all;
+  }
+
+  get facts(): ReadonlyMap<string, BaselineFacts> {
+    return this.#facts;
   }
 
   /** Nothing else may be used before this has resolved. */
@@ -37,12 +44,24 @@ export class Baselines {
     // If this fails, the write fails too and reports the cause.
     await mkdir(this.#directory, { recursive: true, mode: 0o700 }).catch(() => null);
     await writeStateFile(join(this.#directory, `${domain.uuid}.state`), baseline);
-    this.#all.set(domain.uuid, baseline);
+    this.#set(baseline);
   }
 
   async delete(uuid: string): Promise<void> {
     await rm(join(this.#directory, `${uuid}.state`), { force: true });
     this.#all.delete(uuid);
+    this.#facts.delete(uuid);
+  }
+
+  #set(baseline: DomainBaseline): void {
+    const { vm, uuid, xml, definition, serial, catalog, isPlain, isToRelease } = baseline;
+    const texts = {
+      digest: xml === null ? null : xmlDigest(xml),
+      hasCatalog: !isSameJson(catalog, NO_CATALOG),
+    };
+    const flags = { ...(isPlain && { isPlain }), ...(isToRelease && { isToRelease }) };
+    this.#all.set(uuid, baseline);
+    this.#facts.set(uuid, { vm, uuid, definition, serial, ...texts, ...flags });
   }
 
   async #load(): Promise<void> {
@@ -51,7 +70,7 @@ export class Baselines {
     for (const name of names.filter((each) => each.endsWith(".state"))) {
       try {
         const baseline = readStateFile(join(this.#directory, name), DomainBaselineSchema);
-        if (baseline !== null) this.#all.set(baseline.uuid, baseline);
+        if (baseline !== null) this.#set(baseline);
       } catch (error) {
         // Without its baseline, a definition is kept in a file and replaced.
         if (!(error instanceof QuorateError)) throw error;

@@ -1,0 +1,162 @@
+/** Carries out the changes of persistent domains that the core orders. */
+import { assertNever, type DomainBaseline, type Issuer, type NodeId, QuorateError } from "@quorate/contracts";
+import { type ChangeStep, definitionSerial, type DomainOutcome } from "@quorate/core-vm";
+import type { Hypervisor } from "@quorate/host";
+import {
+  type DomainReader,
+  editToStore,
+  isAsWritten,
+  persistentDefinition,
+  type PersistentDomains,
+  unpreparedPart,
+} from "@quorate/host/resources";
+import { changedMeanwhile } from "../commands/cluster-define.ts";
+import type { Definer } from "../commands/define.ts";
+import { stepFailure } from "../step-failure.ts";
+import { NO_CATALOG } from "./baselines.ts";
+import type { KeptDefinitions } from "./kept-definitions.ts";
+import { handBack, type HandBackDeps } from "./plain-domains.ts";
+import type { SnapshotSync } from "./snapshot-sync.ts";
+
+export interface ChangeDeps extends HandBackDeps {
+  readonly node: NodeId;
+  readonly reader: DomainReader;
+  readonly hypervisor: Pick<Hypervisor, "renamePersistent" | "setAutostart">;
+  readonly persistent: PersistentDomains;
+  readonly definer: Pick<Definer, "define">;
+  readonly kept: KeptDefinitions;
+  readonly snapshots: SnapshotSync;
+  issuer(command: string): Issuer;
+}
+
+type Step<Kind> = ChangeStep & { kind: Kind };
+
+const OUTDATED = { kind: "outdated" } as const;
+
+/** Throws QuorateError. */
+export async function changeDomain(deps: ChangeDeps, step: ChangeStep): Promise<DomainOutcome> {
+  const seen = "seen" in step ? step.seen : null;
+  const xml = seen === null ? null : deps.reader.definitionOf(step.uuid, seen);
+  if (xml === undefined) return OUTDATED;
+  return (await perform(deps, step, xml)) ?? { kind: "done" };
+}
+
+/** `xml` is the text of the step's `seen`. */
+async function perform(
+  deps: ChangeDeps,
+  step: ChangeStep,
+  xml: string | null,
+): Promise<DomainOutcome | void> {
+  const { reader, hypervisor, persistent, definitions, baselines, snapshots } = deps;
+  const { vm, uuid } = step;
+  const changing = <Result>(change: Promise<Result>) => change.finally(() => reader.invalidate(uuid));
+  switch (step.kind) {
+    case "rename":
+      return await changing(hypervisor.renamePersistent(uuid, vm));
+    case "disable-autostart":
+      return await changing(hypervisor.setAutostart(vm, false));
+    case "store-edit":
+      return await storeEdit(deps, step, xml ?? "");
+    case "keep": {
+      const path = await deps.kept.keep(vm, xml ?? "", step.as);
+      await baselines.update(step, { xml, definition: null });
+      return { kind: "kept", path };
+    }
+    case "define":
+      return await changing(define(deps, step, xml));
+    case "undefine":
+      if (step.storesCatalog) await snapshots.store(step);
+      if (!(await reader.hasDefinition(uuid, step.seen))) return OUTDATED;
+      await changing(persistent.remove(uuid));
+      return await baselines.delete(uuid);
+    case "discard-saved-state":
+      // The instance may have ended by being saved.
+      if (step.onlyIfRunning && (await reader.liveXml(vm)) === undefined) return OUTDATED;
+      return await changing(persistent.removeSavedState(uuid));
+    case "exchange-catalog": {
+      const stored = await definitions.get(step.definition, deps.otherNodes());
+      return await snapshots.exchange(step, stored.xml, step.isRunning);
+    }
+    case "hand-back":
+      if (step.seen !== null && !(await reader.hasDefinition(uuid, step.seen))) return OUTDATED;
+      return await changing(handBack(deps, step, xml));
+    case "update-baseline":
+      return await baselines.update(step, step.change);
+    case "clear-baseline-catalog":
+      return await baselines.update(step, { catalog: NO_CATALOG });
+    case "delete-baseline":
+      return await baselines.delete(uuid);
+    default:
+      return assertNever(step);
+  }
+}
+
+async function storeEdit(deps: ChangeDeps, step: Step<"store-edit">, xml: string): Promise<DomainOutcome> {
+  const { node, reader, definer, baselines, issuer } = deps;
+  const { vm, basedOn } = step;
+  const live = await reader.liveXml(vm);
+  const change: Partial<DomainBaseline> = { xml };
+  let outcome: DomainOutcome = { kind: "done" };
+  try {
+    const edited = editToStore(vm, { before: baselines.of(step).xml ?? xml, after: xml, live });
+    if (edited !== null) {
+      if (basedOn === null) throw changedMeanwhile(vm);
+      change.definition = null;
+      const { obstacles } = await definer.define({
+        ...{ xml: edited, prio: null, wanted: null, node, by: issuer("edit"), basedOn },
+        committed(entry, stored) {
+          change.serial = definitionSerial(entry);
+          if (unpreparedPart(xml, persistentDefinition(stored)) === null)
+            change.definition = entry.record.definition;
+        },
+      });
+      if (change.serial !== undefined) outcome = { kind: "committed", obstacles };
+    }
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    return { kind: "refused", error: stepFailure(error).error };
+  }
+  await baselines.update(step, change);
+  return outcome;
+}
+
+async function define(
+  deps: ChangeDeps,
+  step: Step<"define">,
+  current: string | null,
+): Promise<DomainOutcome> {
+  const { reader, persistent, baselines } = deps;
+  const { vm, uuid, definition, serial } = step;
+  const { xml, parsed } = await deps.definitions.get(definition, deps.otherNodes());
+  // The VM has just got another UUID, under which it is defined next.
+  if (parsed.uuid !== uuid) return OUTDATED;
+  const written = persistentDefinition(deps.storage.host.withBackingImages({ vm, xml }));
+  if (step.seen !== null && !(await reader.hasDefinition(uuid, step.seen))) return OUTDATED;
+  const baseline = baselines.of(step);
+  await baselines.update(step, { xml: null });
+  const { before, after } = await persistent.define(uuid, written).catch(async (error: unknown) => {
+    if (error instanceof QuorateError && error.code !== "HYPERVISOR_DOWN")
+      await baselines.update(step, baseline);
+    throw error;
+  });
+  if (before !== undefined && before !== current) {
+    // An edit came after the check. It is put back, so that it is stored like any other.
+    const lost = await persistent.define(uuid, before).then(
+      (again) => again.before,
+      () => before,
+    );
+    if (lost !== before) await baselines.update(step, baseline);
+    if (lost === undefined || lost === after) return OUTDATED;
+    return { kind: "kept", path: await deps.kept.keep(vm, lost, "undone") };
+  }
+  // An edit that has waited for the write is in `after` already.
+  const known = step.followsEdit && !isAsWritten(after, written) ? written : after;
+  await baselines.update(step, {
+    xml: known,
+    definition,
+    serial,
+    isPlain: undefined,
+    isToRelease: undefined,
+  });
+  return { kind: "done" };
+}
