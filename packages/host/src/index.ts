@@ -45,6 +45,7 @@ export { couldBePortal, hasUnnamedServers, usesIscsi } from "./storage/iscsi/por
 export { ownUserWarnings } from "./definition/own-user-warnings.ts";
 export { diskUsesOf, imageUsesOf } from "./definition/disk-identity.ts";
 export { removedDevices } from "./definition/removed-devices.ts";
+export { runningTaps } from "./definition/running-nics.ts";
 export { runningChanges } from "./definition/running-changes.ts";
 export { hotpluggedDevices } from "./definition/hotplugged-devices.ts";
 export { liveObstacles, needsSameProcessor } from "./definition/migration-obstacles.ts";

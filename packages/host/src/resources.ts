@@ -48,3 +48,4 @@ export { PersistentDomains } from "./persistent/persistent-domains.ts";
 export type { StartRequest } from "./start-guard/start-requests.ts";
 
 export { DiskHolds } from "./disk-holds/disk-holds.ts";
+export { withoutAttachedDevices } from "./persistent/attached-devices.ts";

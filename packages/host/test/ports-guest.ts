@@ -6,7 +6,8 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { openVswitchBypass } from "../src/definition/open-vswitch.ts";
-import { hostLinks, replugTaps } from "../src/hypervisor/replug.ts";
+import { hostLinks } from "../src/tools/host-links.ts";
+import { replugTaps } from "../src/hypervisor/replug.ts";
 import { createRealVmGate, tapName } from "../src/index.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 

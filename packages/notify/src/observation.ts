@@ -49,6 +49,7 @@ const OF_CLUSTER = codes(
   "host_lacks",
   "leftover_definition",
   "disk_conflict",
+  "disk_unprepared",
   "failover_ended",
   "machine_waits",
   "machine_keeps_ending",
@@ -72,6 +73,7 @@ const AT_ONCE = codes(
   "crash_recorded",
   "VM_EDIT_UNDONE",
   "VM_DISK_MISSING",
+  "disk_unprepared",
   "failover_ended",
 );
 /** A VM that waits for these is on its way. */

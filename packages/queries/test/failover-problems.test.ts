@@ -2,7 +2,7 @@ import type { VmRecord } from "@quorate/contracts";
 import { mentioning } from "@quorate/testing";
 import { expect, it } from "vitest";
 import type { KnownVms } from "../src/index.ts";
-import { endedFailovers } from "../src/status/failover-problems.ts";
+import { endedFailovers, unpreparedDisks } from "../src/status/failover-problems.ts";
 import { known, record, report } from "./vm-fixture.ts";
 
 function cluster(web: Partial<VmRecord>, change: Partial<KnownVms> = {}) {
@@ -20,6 +20,16 @@ it.each([
   expect(endedFailovers(cluster(web))).toEqual([]);
   expect(endedFailovers(cluster({ ...web, failoverEnded: true }))).toEqual([
     { code: "failover_ended", message: mentioning(named), facts: { vm: "web", remedy: mentioning(command) } },
+  ]);
+});
+
+it.each([
+  ["joined", "quorate vm move web 4"],
+  ["failed", "quorate vm restart web"],
+] as const)("gives a remedy for an unprepared disk while the other host is %s", (state, command) => {
+  const knowledge = cluster({ started: { definition: "d", gated: true, unprepared: ["vdb"] } });
+  expect(unpreparedDisks(knowledge, [{ id: 4, state, drainedUntil: null }])).toMatchObject([
+    { message: mentioning("web", "vdb"), facts: { remedy: mentioning(command) } },
   ]);
 });
 

@@ -143,6 +143,8 @@ export const VmRecordSchema = z.object({
       given: z.array(z.string()).optional(),
       /** Why a lease does not fence the instance, as far as a comparison with the running domain has shown. */
       ungated: z.array(z.string()).optional(),
+      /** The targets of the disks that lack the error policy or the cache mode that a start gives them. */
+      unprepared: z.array(z.string()).optional(),
       /** The instance has no guest, and serves the `hold` with this id. */
       hold: z.string().optional(),
       /** A note on each detached disk and changed medium, which a restart brings back. */

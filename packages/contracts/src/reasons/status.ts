@@ -77,6 +77,11 @@ export const STATUS_FINDINGS = {
     rule: "Another VM has a writable disk open that a managed VM uses or has in its definition.",
     otherwise: "It ends when one of the two no longer has the disk.",
   },
+  disk_unprepared: {
+    weight: "important",
+    rule: "A disk that was attached to a running VM lacks the error policy or the cache mode that a start gives it. QEMU cannot change those.",
+    otherwise: "It ends when the VM is live-migrated or restarted, or the disk is detached.",
+  },
   failover_ended: {
     weight: "important",
     rule: "A change outside Quorate has ended a VM's failover, or no other host has room for the VM.",

@@ -25,15 +25,17 @@ export function followRunning(context: VmContext, { vm, seen, next, started }: R
   if (!samePlacement(facts.instance?.placement, record.placement)) return;
   facts.record = { ...record, ...next, started, revision: record.revision + 1 };
   if (isGated(record) && !isGated(facts.record)) facts.record.failoverEnded = true;
-  if (isOnlyArrival(record, facts.record)) return;
+  if (isOnlyNotes(record, facts.record)) return;
   const message = messageOf(record, facts.record);
   context.recordReason("VM_CHANGED", message, { vm, snapshot: next.snapshot ?? null });
 }
 
-function isOnlyArrival(before: VmRecord, after: VmRecord): boolean {
-  if (before.started?.arrivedWith === undefined) return false;
-  const { arrivedWith: _compared, ...started } = before.started;
-  return before.definition === after.definition && isSameJson(started, after.started);
+function isOnlyNotes(before: VmRecord, after: VmRecord): boolean {
+  const withoutNotes = ({ started }: VmRecord) => {
+    const { arrivedWith: _compared, ungated: _why, unprepared: _disks, ...rest } = started ?? {};
+    return rest;
+  };
+  return before.definition === after.definition && isSameJson(withoutNotes(before), withoutNotes(after));
 }
 
 /** A drive is empty too if its medium was missing at the start, so that is not called a change. */

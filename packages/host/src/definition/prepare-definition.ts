@@ -7,6 +7,7 @@ import { isVmUser, vmMac, vmUser, tapName } from "./vm-number.ts";
 import { rewriteDisks, storageOf } from "../storage/kinds.ts";
 import { parseDomain, textOf } from "./parse-domain.ts";
 import { readNic } from "./read-definition.ts";
+import { devicesOf } from "./xml-elements.ts";
 
 /**
  * Channel sockets that libvirt created. The directory, and which paths libvirt recognises as its own, depend on its
@@ -22,12 +23,7 @@ export function prepareDefinition(xml: string, { number }: { readonly number: nu
   const domain = parseDomain(xml, "the definition");
   setUser(domain, vmUser(number));
   const devices = child(domain, "devices");
-  const disks = devices === null ? [] : children(devices, "disk");
-  for (const disk of disks)
-    if (layersOf(disk).some((layer) => layer.type === "network" || storageOf(layer) !== null))
-      pauseOnIoError(disk);
-  for (const disk of disks) if (mediumOf(disk) !== null) makeMediumOptional(disk);
-  rewriteDisks(domain, number);
+  prepareDisks(domain, number);
   for (const tpm of devices === null ? [] : children(devices, "tpm"))
     if (isEmulated(tpm)) persistTpmState(tpm);
   for (const channel of devices === null ? [] : children(devices, "channel")) dropGeneratedSocket(channel);
@@ -38,6 +34,15 @@ export function prepareDefinition(xml: string, { number }: { readonly number: nu
     childOrAppend(nic, "target").setAttribute("dev", tapName(number, index));
   restoreNics(domain);
   return new XMLSerializer().serializeToString(domain);
+}
+
+export function prepareDisks(domain: Element, number: number): void {
+  const disks = devicesOf(domain, "disk");
+  for (const disk of disks)
+    if (layersOf(disk).some((layer) => layer.type === "network" || storageOf(layer) !== null))
+      pauseOnIoError(disk);
+  for (const disk of disks) if (mediumOf(disk) !== null) makeMediumOptional(disk);
+  rewriteDisks(domain, number);
 }
 
 /**
@@ -91,7 +96,7 @@ function pauseOnIoError(disk: Element): void {
 }
 
 /** Makes the medium optional, so that a host without it starts the VM with an empty drive. */
-function makeMediumOptional(disk: Element): void {
+export function makeMediumOptional(disk: Element): void {
   const source = child(disk, "source");
   if (source !== null && !source.getAttribute("startupPolicy"))
     source.setAttribute("startupPolicy", "optional");

@@ -1,5 +1,6 @@
 import { withSwitchedDisks } from "../storage/replicated/definitions.ts";
 import { type HotpluggedDevices, hotpluggedDevices } from "./hotplugged-devices.ts";
+import { unpreparedDisks } from "./hotplugged-disks.ts";
 import { removedDevices } from "./removed-devices.ts";
 import { followDisks, runningDisks } from "./running-disks.ts";
 
@@ -22,10 +23,15 @@ interface RunningChanges {
   readonly starts: string | null;
   readonly removed: string[];
   readonly given: HotpluggedDevices;
+  readonly unprepared: string[];
 }
 
 /** Compares the XML of a running VM with its stored definitions. */
-export function runningChanges(live: string, definitions: KnownDefinitions): RunningChanges {
+export function runningChanges(
+  live: string,
+  definitions: KnownDefinitions,
+  gatedTaps: readonly string[],
+): RunningChanges {
   const { ran, next } = definitions;
   const known = definitions.arrived ?? ran;
   const switched = withSwitchedDisks(ran, live);
@@ -33,5 +39,11 @@ export function runningChanges(live: string, definitions: KnownDefinitions): Run
   // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
   const starts = followDisks(next, live, definitions.isNextReadable ? known : next);
   const { notes, vacated } = removedDevices(live, starts ?? next, known, definitions.removed);
-  return { runs, starts, removed: notes, given: hotpluggedDevices(live, next, ran, vacated) };
+  return {
+    runs,
+    starts,
+    removed: notes,
+    given: hotpluggedDevices(live, next, ran, vacated, gatedTaps),
+    unprepared: unpreparedDisks(live, runs ?? ran),
+  };
 }

@@ -29,14 +29,14 @@ import { isStartedOutside, prepareDefinition } from "../definition/prepare-defin
 import { domainXml, nameOfRunning, uuidOf } from "./domain-xml.ts";
 import { statusStampOf, STATUS_DIRECTORY, StatusDirectory } from "./status-files.ts";
 import { openVswitchBypass } from "../definition/open-vswitch.ts";
-import { hasDetachedTap, hostLinks, replugTaps } from "./replug.ts";
+import { hostLinks } from "../tools/host-links.ts";
+import { hasDetachedTap, replugTaps } from "./replug.ts";
 import { vmNumber } from "../definition/vm-number.ts";
 import { MigrationTracker, observed } from "./migration-tracker.ts";
 import { createRealResources } from "./real-resources.ts";
 import { resolveDefinition } from "../definition/resolve-definition.ts";
 import { restoreDisks, withMarksOf } from "../storage/kinds.ts";
-import { mayHaveMarks } from "../storage/marks.ts";
-import { withMigratedDisks } from "../storage/migrated-disks.ts";
+import { withPreparedDisks } from "../definition/hotplugged-disks.ts";
 import { StartPreparation } from "./start-preparation.ts";
 import { queryStates } from "./state-query.ts";
 import { isTestDomain } from "./test-domains.ts";
@@ -321,7 +321,7 @@ class RealHypervisor implements Hypervisor {
   }
 
   /**
-   * Returns the gated XML for the target if the VM was started outside Quorate or has new images, or null if it can
+   * Returns the gated XML for the target if the VM was started outside Quorate or has new disks, or null if it can
    * migrate unchanged.
    */
   async #gatedXml(
@@ -331,11 +331,10 @@ class RealHypervisor implements Hypervisor {
     const [live] = await this.live([name]);
     if (live === undefined) return null;
     const isOutside = isStartedOutside(parseDomain(live.xml, name));
-    if (!isOutside && !mayHaveMarks(live.xml)) return null;
     // The migratable XML omits the process's user if libvirt chose it.
     const command = (domain: string) => ["dumpxml", domain, "--migratable", "--security-info"];
     const xml = (await this.#runOnActive(name, command)) ?? "";
-    if (!isOutside) return withMigratedDisks(xml);
+    if (!isOutside) return xml === "" ? null : withPreparedDisks(xml, definition);
     const uuid = uuidOf(xml) ?? "";
     // The NICs and storage must match the stored definition, from which the target's gates are loaded.
     const resolved = await resolveDefinition(xml, name, this.resources);

@@ -2,26 +2,11 @@
 import { QuorateError } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import type { HostContext } from "../tools/host-context.ts";
+import type { HostLink } from "../tools/host-links.ts";
 import { runTool, runToolOrThrow } from "../tools/run-tool.ts";
 import { child, children } from "../definition/disk-layers.ts";
 import { isOpenVswitchPort, OVS_VSCTL } from "../definition/open-vswitch.ts";
 import { attribute, descendant, devicesOf, parseLibvirtXml, textAt } from "../definition/xml-elements.ts";
-
-/** A link as `ip -j -d link show` prints it. */
-export interface HostLink {
-  readonly ifname: string;
-  readonly ifindex: number;
-  readonly master?: string;
-  readonly linkinfo?: {
-    readonly info_kind?: string;
-    readonly info_data?: { readonly vlan_default_pvid?: number };
-  };
-}
-
-export async function hostLinks(context: HostContext): Promise<ReadonlyMap<string, HostLink>> {
-  const links = JSON.parse(await runToolOrThrow(context, ["ip", "-j", "-d", "link", "show"])) as HostLink[];
-  return new Map(links.map((link) => [link.ifname, link]));
-}
 
 /** Whether any tap has no bridge. After most link changes none is detached, and libvirt need not be queried. */
 export function hasDetachedTap(links: ReadonlyMap<string, HostLink>): boolean {

@@ -17,6 +17,7 @@ import {
   tapsOf,
   userOf,
 } from "./vm-filter.ts";
+import type { AddedTaps } from "./tap-groups.ts";
 import type { VmGate } from "./vm-gate.ts";
 import { storageKeys } from "./vm-ruleset.ts";
 
@@ -60,6 +61,13 @@ class FakeVmFilter implements VmFilter {
   async hook(taps: readonly string[]): Promise<ReadonlyMap<string, QuorateError>> {
     const error = new QuorateError("TOOL_FAILED", "nft failed: Operation not supported.", "Try again.");
     return new Map(taps.filter((tap) => this.#kernel.unhookable.has(tap)).map((tap) => [tap, error]));
+  }
+
+  async groupTaps({ number, taps, confirm }: AddedTaps): Promise<readonly string[]> {
+    const { groups, unhookable } = this.#kernel;
+    for (const tap of await confirm())
+      if (taps.includes(tap) && !unhookable.has(tap)) groups.set(tap, number);
+    return taps.filter((tap) => groups.get(tap) === number);
   }
 
   async permit({ number, timeoutMs }: NewPermit): Promise<FilterAnswer> {

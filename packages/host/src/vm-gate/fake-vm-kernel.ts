@@ -1,5 +1,11 @@
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
-import { DEBIAN_LIBVIRT_USER, VM_USER_FIRST, VM_USER_LAST, TAP_PREFIX } from "../definition/vm-number.ts";
+import {
+  DEBIAN_LIBVIRT_USER,
+  VM_USER_FIRST,
+  VM_USER_LAST,
+  TAP_PREFIX,
+  tapName,
+} from "../definition/vm-number.ts";
 import { isWithin } from "../tools/subnets.ts";
 import type { LeasedUsers } from "./lease-ruleset.ts";
 import type { UserPeer } from "./vm-sockets.ts";
@@ -33,7 +39,9 @@ export class FakeVmKernel {
   refusedUser: number | null = null;
   /** The users of VMs that were started outside Quorate. */
   readonly libvirtUsers = new Set<number>();
-  /** Taps to which no netdev chain can be attached. */
+  /** For a tap that libvirt has named, the number of the VM in whose device group it is. */
+  readonly groups = new Map<string, number>();
+  /** Taps that can get neither a netdev chain nor a device group. */
   readonly unhookable = new Set<string>();
 
   constructor(nowUs: () => number) {
@@ -42,8 +50,11 @@ export class FakeVmKernel {
 
   /** Whether frames from and to the interface pass now. */
   passesTap(name: string): boolean {
-    if (this.#storage === undefined || !name.startsWith(TAP_PREFIX)) return true;
-    return this.remainingUs(name) > 0;
+    const group = this.groups.get(name);
+    // A group opens with the VM's other taps.
+    const key = group === undefined ? name : tapName(group, 0);
+    if (this.#storage === undefined || !key.startsWith(TAP_PREFIX)) return true;
+    return this.remainingUs(key) > 0;
   }
 
   /** Whether the user's packets reach the endpoint. A null user stands for an orphaned socket. */

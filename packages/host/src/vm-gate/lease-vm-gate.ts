@@ -15,6 +15,7 @@ import {
   type SelectedOpening,
 } from "./vm-filter.ts";
 import type { GatedVm, VmGate, VmGateInspection, VmOpening } from "./vm-gate.ts";
+import type { AddedTaps } from "./tap-groups.ts";
 import { checkVms } from "./vm-ruleset.ts";
 import type { VmSockets } from "./vm-sockets.ts";
 
@@ -71,6 +72,10 @@ export class LeaseVmGate implements VmGate {
         return error === undefined ? [] : [[gatedVm.vm, error] as const];
       }),
     );
+  }
+
+  groupTaps(added: AddedTaps): Promise<readonly string[]> {
+    return this.#filter.groupTaps(added);
   }
 
   get hasUnmanagedVms(): boolean {

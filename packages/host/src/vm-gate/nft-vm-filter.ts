@@ -32,6 +32,7 @@ import {
 import {
   expectedVmTable,
   type VmTable,
+  renderGroupAddition,
   renderVmRemoval,
   renderVmTables,
   renderStorageChange,
@@ -48,8 +49,10 @@ import {
   splitLibvirtUser,
 } from "./network-ruleset.ts";
 import { PortHooks } from "./port-hooks.ts";
-import type { VmOpening } from "./vm-gate.ts";
+import { type AddedTaps, GROUP_SET, groupTaps, hasGroupedTaps } from "./tap-groups.ts";
+import type { GatedVm, VmOpening } from "./vm-gate.ts";
 
+const GROUPS = `bridge quorate_machines ${GROUP_SET}`;
 const FLUSH_ALL = ["flush set bridge quorate_machines tap", "flush set inet quorate_machines user"];
 /**
  * Unmanaged VMs are not bound to a lease. They get a long timeout, because the set must have no element without one.
@@ -73,6 +76,12 @@ export class NftVmFilter implements VmFilter {
   #found: VmReading["open"] | null = null;
   #isDamaged = false;
   readonly #verifiers: Readonly<Record<TableVersion, TableVerifier<VmTable>>>;
+  readonly #groupVerifier: TableVerifier<VmTable>;
+  /**
+   * Whether the bridge table has the rules for device groups. It gets them at the first need, because an older version
+   * would replace such a table. From then on every VM's group is opened, so a new process need not know who has one.
+   */
+  #hasGroups = false;
   readonly #onRenewed: OnRenewed<VmOpening> | undefined;
 
   constructor(context: HostContext, answerTimeoutMs: number, onRenewed?: OnRenewed<VmOpening>) {
@@ -82,6 +91,9 @@ export class NftVmFilter implements VmFilter {
     this.#hooks = new PortHooks(context, this.#nft);
     const verifierFor = (version: TableVersion) =>
       new TableVerifier<VmTable>(this.#nft, "quorate_machines", (table) => expectedVmTable(table, version));
+    this.#groupVerifier = new TableVerifier<VmTable>(this.#nft, "quorate_machines", (table) =>
+      expectedVmTable(table, TableVersion.basic, true),
+    );
     this.#verifiers = [
       verifierFor(TableVersion.basic),
       verifierFor(TableVersion.networks),
@@ -122,6 +134,10 @@ export class NftVmFilter implements VmFilter {
     return this.#hooks.attach(taps);
   }
 
+  async groupTaps(added: AddedTaps): Promise<readonly string[]> {
+    return this.#hasGroups ? await groupTaps(this.#context, added) : [];
+  }
+
   async #loadTables(gated: GatedResources): Promise<void> {
     this.#gated = gated;
     this.#found = null;
@@ -131,15 +147,22 @@ export class NftVmFilter implements VmFilter {
     const bridge = await this.#list("bridge");
     const inet = await this.#list("inet");
     this.#isDamaged = !(await this.#isOurs("bridge", bridge)) || !(await this.#isOurs("inet", inet));
+    const needsGroups =
+      this.#hasGroups || hasGroupSet(bridge) || gated.gatedVms.some(({ hasAddedTaps }) => hasAddedTaps);
     if (this.#isDamaged) {
+      const hasGroups = needsGroups || (await hasGroupedTaps(this.#context).catch(() => true));
       // Both tables are replaced together, so that a VM never stays open in one of them from an older renewal.
       const tables = renderVmTables(gated.storage, networks, version);
       const changes = [...renderLeaseChange([], leased), ...renderLibvirtUserChange(null, gated.libvirtUser)];
+      if (hasGroups) changes.push(renderGroupAddition());
       await this.#nft.run(`${[tables, ...changes, ...this.#allowUnmanaged()].join("\n")}\n`);
+      this.#hasGroups = hasGroups;
       this.#isDamaged = false;
       return;
     }
     const lines = [...renderStorageChange(storageIn(inet), storageKeys(gated.storage))];
+    this.#hasGroups = hasGroupSet(bridge);
+    if (needsGroups && !this.#hasGroups) lines.push(renderGroupAddition());
     const found = versionOf(inet);
     if (found < TableVersion.networks && version >= TableVersion.networks)
       lines.push(renderNetworkAddition());
@@ -151,8 +174,8 @@ export class NftVmFilter implements VmFilter {
       ...renderLibvirtUserChange(inet?.libvirtUser ?? null, gated.libvirtUser),
     );
     // Quorate never adds an element without a timeout, so another program added this one.
-    if ([...elements(bridge, "tap"), ...elements(inet, "user")].some(isEndless))
-      lines.push(...FLUSH_ALL, ...this.#allowUnmanaged());
+    if ([...tapsIn(bridge), ...elements(inet, "user")].some(isEndless))
+      lines.push(...this.#flushAll(), ...this.#allowUnmanaged());
     else {
       const users = elements(inet, "user").map(({ key }) => Number(key));
       const before = users.filter((user) => !isVmUser(user));
@@ -162,6 +185,7 @@ export class NftVmFilter implements VmFilter {
     }
     if (lines.length > 0) await this.#nft.run(`${lines.join("\n")}\n`);
     else this.#found = this.#openings(bridge, inet).open;
+    this.#hasGroups = needsGroups;
   }
 
   permit(permit: NewPermit): Promise<FilterAnswer> {
@@ -176,34 +200,37 @@ export class NftVmFilter implements VmFilter {
   ): Promise<FilterAnswer> {
     const open = (wanted: boolean, timeout: string): readonly string[] => {
       const these = openings.filter(({ endless }) => endless === wanted);
-      const taps = these.filter(({ network }) => network).flatMap(({ gatedVm }) => tapsOf(gatedVm));
+      const withNetwork = these.filter(({ network }) => network).map(({ gatedVm }) => gatedVm);
+      const taps = withNetwork.flatMap(tapsOf);
       const withStorage = these.filter(({ storage }) => storage).map(({ gatedVm }) => gatedVm);
       return [
         ...addOpen([...taps, ...withStorage.map(storageLinkOf)], withStorage.map(userOf), timeout),
+        ...this.#openGroups(withNetwork, timeout),
         ...this.#hooks.open(taps, timeout),
       ];
     };
     const leased = openings.filter(({ endless }) => !endless);
     const hooked = this.#hooks.elements(leased.flatMap(({ gatedVm }) => tapsOf(gatedVm)));
+    const hasGroups = this.#hasGroups;
     const answer = await this.#nft.transact([
       `delete element bridge quorate_machines permit { ${permitNumber} }`,
       // An extension in flight would give an end to an opening that has just become endless.
       ...(leased.length < openings.length ? [REVOKE_PERMITS] : []),
       ...(next === null ? [] : [createPermit(next)]),
-      ...FLUSH_ALL,
+      ...this.#flushAll(),
       ...this.#hooks.flush(),
       ...open(false, `${timeoutMs}ms`),
       ...open(true, `${ENDLESS_DAYS}d`),
       ...this.#allowUnmanaged(),
     ]);
-    if (answer.kind === "done") this.#onRenewed?.((wanted) => elementsOf(wanted, leased, hooked));
+    if (answer.kind === "done") this.#onRenewed?.((wanted) => elementsOf(wanted, leased, hooked, hasGroups));
     return answer;
   }
 
   closeGate(vmNames?: readonly string[]): Promise<FilterAnswer> {
     if (vmNames === undefined)
       return this.#nft.transact([
-        ...FLUSH_ALL,
+        ...this.#flushAll(),
         ...this.#hooks.flush(),
         ...this.#allowUnmanaged(),
         REVOKE_PERMITS,
@@ -216,6 +243,10 @@ export class NftVmFilter implements VmFilter {
     return this.#nft.transact([
       ...addOpen(taps, users, "1s"),
       ...this.#hooks.close(taps),
+      ...this.#openGroups(gatedVms, "1s").flatMap((add) => [
+        add,
+        `delete element ${GROUPS} { ${users.join(", ")} }`,
+      ]),
       ...(taps.length === 0
         ? []
         : [`delete element bridge quorate_machines tap { ${quoted(taps).join(", ")} }`]),
@@ -254,7 +285,7 @@ export class NftVmFilter implements VmFilter {
   }
 
   #openings(bridge: Listing | undefined, inet: Listing | undefined, ports: readonly ListedElement[] = []) {
-    const taps = [...elements(bridge, "tap"), ...ports].map((tap) => ({
+    const taps = [...tapsIn(bridge), ...ports].map((tap) => ({
       ...tap,
       key: tap.key.replaceAll('"', ""),
     }));
@@ -265,11 +296,23 @@ export class NftVmFilter implements VmFilter {
 
   async unload(): Promise<void> {
     await this.#nft.run(renderVmRemoval());
+    this.#hasGroups = false;
     await this.#hooks.unload();
   }
 
   close(): Promise<void> {
     return this.#nft.close();
+  }
+
+  #flushAll(): readonly string[] {
+    return this.#hasGroups ? [...FLUSH_ALL, `flush set ${GROUPS}`] : FLUSH_ALL;
+  }
+
+  #openGroups(gatedVms: readonly GatedVm[], timeout: string): readonly string[] {
+    if (!this.#hasGroups || gatedVms.length === 0) return [];
+    return [
+      `add element ${GROUPS} { ${gatedVms.map((each) => `${userOf(each)} timeout ${timeout}`).join(", ")} }`,
+    ];
   }
 
   /** Returns the commands that let unmanaged VMs through. Every renewal flushes the set, and so must add them again. */
@@ -286,7 +329,8 @@ export class NftVmFilter implements VmFilter {
 
   async #isOurs(table: VmTable, listing: Listing | undefined): Promise<boolean> {
     if (listing === undefined) return false;
-    return await this.#verifiers[versionOf(listing)].isOurs(table, listing.skeleton);
+    const verifier = hasGroupSet(listing) ? this.#groupVerifier : this.#verifiers[versionOf(listing)];
+    return await verifier.isOurs(table, listing.skeleton);
   }
 
   async #list(table: VmTable): Promise<Listing | undefined> {
@@ -306,6 +350,7 @@ function elementsOf(
   wanted: readonly VmOpening[],
   renewed: readonly SelectedOpening[],
   hooked: GateElements["sets"][number],
+  hasGroups: boolean,
 ): GateElements {
   const byName = new Map(wanted.map((opening) => [opening.vm, opening]));
   const vmsWith = (part: "network" | "storage") =>
@@ -317,6 +362,7 @@ function elementsOf(
     sets: [
       { set: "bridge quorate_machines tap", keys: [...taps, ...quoted(withStorage.map(storageLinkOf))] },
       { set: "inet quorate_machines user", keys: withStorage.map(userOf) },
+      ...(hasGroups ? [{ set: GROUPS, keys: vmsWith("network").map(userOf) }] : []),
       { set: hooked.set, keys: hooked.keys.filter((tap) => taps.includes(tap)) },
     ],
   };
@@ -341,6 +387,14 @@ function quoted(taps: readonly string[]): readonly string[] {
 
 function elements(listing: Listing | undefined, set: string): readonly ListedElement[] {
   return listing?.sets.get(set) ?? [];
+}
+
+function tapsIn(bridge: Listing | undefined): readonly ListedElement[] {
+  return [...elements(bridge, "tap"), ...elements(bridge, GROUP_SET)];
+}
+
+function hasGroupSet(listing: Listing | undefined): boolean {
+  return listing?.skeleton.includes(`set ${GROUP_SET} {`) === true;
 }
 
 function storageIn(inet: Listing | undefined): readonly string[] {

@@ -3,6 +3,7 @@ import type { LeaseFilter } from "../gate/kernel-filter.ts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
 import { storageLinkName, vmUser, tapName } from "../definition/vm-number.ts";
 import type { LeasedUsers } from "./lease-ruleset.ts";
+import type { AddedTaps } from "./tap-groups.ts";
 import type { GatedVm, VmOpening } from "./vm-gate.ts";
 
 export interface GatedResources {
@@ -55,6 +56,7 @@ export interface VmFilter extends LeaseFilter<GatedResources, SelectedOpening, V
   isInUse(): Promise<boolean>;
   /** Attaches the gate to those of these taps that exist, and returns those for which that failed. */
   hook(taps: readonly string[]): Promise<ReadonlyMap<string, QuorateError>>;
+  groupTaps(added: AddedTaps): Promise<readonly string[]>;
 }
 
 /** An open tap or user, and the time until it expires. */
@@ -63,7 +65,7 @@ export interface OpenElement {
   readonly remainingUs: number;
 }
 
-/** Maps open taps and users to their VMs. A VM's network counts as open if any of its taps is open. */
+/** Maps open taps and users to their VMs. A VM's network counts as open if a tap or its device group is. */
 export function readOpenings(
   gatedVms: readonly GatedVm[],
   found: { readonly taps: readonly OpenElement[]; readonly users: readonly OpenElement[] },
@@ -77,7 +79,7 @@ export function readOpenings(
   };
   const open: (VmOpening & { remainingUs: number })[] = [];
   for (const gatedVm of gatedVms) {
-    const networkUs = Math.max(0, ...tapsOf(gatedVm).map((tap) => take(taps, tap)));
+    const networkUs = Math.max(0, ...[...tapsOf(gatedVm), userOf(gatedVm)].map((tap) => take(taps, tap)));
     const storageUs = Math.max(take(users, userOf(gatedVm)), take(taps, storageLinkOf(gatedVm)));
     const remainingUs = Math.max(networkUs, storageUs);
     if (remainingUs > 0) {

@@ -1,6 +1,7 @@
 import type { QuorateError } from "@quorate/contracts";
 import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
 import type { StorageEndpoint, StorageNetwork } from "../storage/endpoints.ts";
+import type { AddedTaps } from "./tap-groups.ts";
 
 /** A VM behind the gate. */
 export interface GatedVm {
@@ -14,6 +15,8 @@ export interface GatedVm {
    * created.
    */
   readonly hookedNics?: readonly number[];
+  /** Set if the VM has taps that libvirt has named. The tables then get the rules that `groupTaps` needs. */
+  readonly hasAddedTaps?: true;
   /** Set if the VM's process may open connections only to gated storage endpoints and storage networks. */
   readonly confined?: true;
   /**
@@ -78,6 +81,11 @@ export interface VmGate {
    * neither wait for this nor depend on it. Calls must not overlap.
    */
   hookPorts(gatedVms: readonly GatedVm[]): Promise<ReadonlyMap<string, QuorateError>>;
+  /**
+   * Gates taps that libvirt has named, after a load with `hasAddedTaps`, and returns those that are gated. They stay so
+   * for as long as they exist, also for a later process. Throws TOOL_FAILED.
+   */
+  groupTaps(added: AddedTaps): Promise<readonly string[]>;
   /** Whether the last `load` let an unmanaged VM through. The next `load` checks again. */
   readonly hasUnmanagedVms: boolean;
   /** Opens exactly these VMs until the lease ends, and closes all others in the same transaction. */

@@ -11,6 +11,7 @@ import {
   LEASE_OUTPUT,
   LEASE_SETS,
 } from "./lease-ruleset.ts";
+import { GROUP_SET_LINES, groupRule } from "./tap-groups.ts";
 import type { GatedResources } from "./vm-filter.ts";
 import {
   NETWORK_OUTPUT,
@@ -36,8 +37,12 @@ import {
 export const VM_TABLES = ["bridge", "inet"] as const;
 export type VmTable = (typeof VM_TABLES)[number];
 
-const FROM_TAP = `iifname "${TAP_PREFIX}*" iifname != @tap drop`;
-const TO_TAP = `oifname "${TAP_PREFIX}*" oifname != @tap drop`;
+const BRIDGE_HOOKS = [
+  { hook: "prerouting", priority: -350, side: "iif" },
+  { hook: "input", priority: -350, side: "iif" },
+  { hook: "output", priority: -350, side: "oif" },
+  { hook: "postrouting", priority: 350, side: "oif" },
+] as const;
 
 /**
  * Each version of the inet table contains the previous one. Released versions of Quorate wrote the first three, so an
@@ -46,15 +51,18 @@ const TO_TAP = `oifname "${TAP_PREFIX}*" oifname != @tap drop`;
 export const TableVersion = { basic: 0, networks: 1, leases: 2, bareAcks: 3 } as const;
 export type TableVersion = (typeof TableVersion)[keyof typeof TableVersion];
 
-const BODIES: Readonly<Record<VmTable, (version: TableVersion) => readonly string[]>> = {
-  bridge: () => [
+const BODIES: Readonly<Record<VmTable, (version: TableVersion, hasGroups: boolean) => readonly string[]>> = {
+  bridge: (_version, hasGroups) => [
     // One permit serves both tables, since a transaction spans them.
     ...["set permit {", "type mark", "flags timeout", "}"],
     ...["set tap {", "type ifname", "flags timeout", "}"],
-    ...baseChain("prerouting", -350, [FROM_TAP]),
-    ...baseChain("input", -350, [FROM_TAP]),
-    ...baseChain("output", -350, [TO_TAP]),
-    ...baseChain("postrouting", 350, [TO_TAP]),
+    ...(hasGroups ? GROUP_SET_LINES : []),
+    ...BRIDGE_HOOKS.flatMap(({ hook, priority, side }) =>
+      baseChain(hook, priority, [
+        `${side}name "${TAP_PREFIX}*" ${side}name != @tap drop`,
+        ...(hasGroups ? [groupRule(side)] : []),
+      ]),
+    ),
   ],
   inet: (version) => [
     ...["set storage4 {", "type ipv4_addr . inet_service", "}"],
@@ -87,8 +95,12 @@ function baseChain(hook: string, priority: number, rules: readonly string[]): re
 }
 
 /** Returns the lines that `list table` must print, trimmed and without set elements. */
-export function expectedVmTable(table: VmTable, version: TableVersion = TableVersion.basic): string {
-  return [`table ${table} quorate_machines {`, ...BODIES[table](version), "}"].join("\n");
+export function expectedVmTable(
+  table: VmTable,
+  version: TableVersion = TableVersion.basic,
+  hasGroups = false,
+): string {
+  return [`table ${table} quorate_machines {`, ...BODIES[table](version, hasGroups), "}"].join("\n");
 }
 
 /** Returns a script that replaces the tables, with all gates closed. It must run as one transaction. */
@@ -105,6 +117,12 @@ export function renderVmTables(
   lines.push(...renderStorageChange([], storageKeys(storage)));
   lines.push(...renderNetworkChange(networkElements([], []), networks));
   return `${lines.join("\n")}\n`;
+}
+
+/** Returns a script that adds the rules for device groups to the bridge table, without closing any named tap. */
+export function renderGroupAddition(): string {
+  const chains = BRIDGE_HOOKS.flatMap(({ hook, side }) => [`chain ${hook} {`, groupRule(side), "}"]);
+  return ["table bridge quorate_machines {", ...GROUP_SET_LINES, ...chains, "}"].join("\n");
 }
 
 export function renderVmRemoval(): string {

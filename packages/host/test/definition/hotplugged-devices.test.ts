@@ -1,7 +1,14 @@
 import { mentioning } from "@quorate/testing";
 import { expect, it } from "vitest";
-import { hotpluggedDevices, prepareDefinition, runningDisks, readDefinition } from "../../src/index.ts";
-import { definitionOf } from "../hypervisor/hypervisor-suite.ts";
+import {
+  hotpluggedDevices,
+  prepareDefinition,
+  runningDisks,
+  readDefinition,
+  runningTaps,
+} from "../../src/index.ts";
+import { unpreparedDisks, withPreparedDisks } from "../../src/definition/hotplugged-disks.ts";
+import { definitionOf, prepared } from "../hypervisor/hypervisor-suite.ts";
 
 const nic = (attributes: string, target: string, rest = "") =>
   `<interface type='${attributes}'><mac address='52:54:00:a1:3d:f9'/>${rest}<target dev='${target}'/></interface>`;
@@ -12,13 +19,15 @@ const given = (xml: string, devices: string) =>
 
 it("reports hot-plugged devices, and whether they bypass the gates", () => {
   const plain = definitionOf("a", 1);
-  expect(given(plain, "")).toEqual({ names: [], bypassesGates: false });
-  expect(given(plain, disk)).toEqual({ names: ["disk vdb (nbd:b)"], bypassesGates: false });
+  expect(given(plain, "")).toEqual({ names: [], ungated: [] });
+  expect(given(plain, disk)).toEqual({ names: ["disk vdb (nbd:b)"], ungated: [] });
   expect(given(plain, nic("bridge", "vnet0"))).toEqual({
     names: ["interface vnet0 (52:54:00:a1:3d:f9)"],
-    bypassesGates: true,
+    ungated: [mentioning("vnet0")],
   });
-  expect(given(plain, "<hostdev mode='subsystem' type='usb'/>")).toMatchObject({ bypassesGates: true });
+  expect(given(plain, "<hostdev mode='subsystem' type='usb'/>")).toMatchObject({
+    ungated: [mentioning("hostdev")],
+  });
 });
 
 it("devices in the definition are not reported as hot-plugged, whatever libvirt names them", () => {
@@ -27,8 +36,8 @@ it("devices in the definition are not reported as hot-plugged, whatever libvirt 
     "",
   );
   const xml = definitionOf("a", 1, own);
-  expect(given(xml, "")).toEqual({ names: [], bypassesGates: false });
-  expect(given(xml, nic("direct", "macvtap1"))).toMatchObject({ bypassesGates: true });
+  expect(given(xml, "").names).toEqual([]);
+  expect(given(xml, nic("direct", "macvtap1").replace("f9", "fa")).names).toEqual([mentioning("macvtap1")]);
 });
 
 it("a NIC on a libvirt network is not mistaken for a hot-plugged one", () => {
@@ -38,9 +47,38 @@ it("a NIC on a libvirt network is not mistaken for a hot-plugged one", () => {
     "</devices>",
     `${nic("bridge", "vnet0", source)}</devices>`,
   );
-  expect(hotpluggedDevices(live, xml)).toEqual({ names: [], bypassesGates: false });
+  expect(hotpluggedDevices(live, xml).names).toEqual([]);
   // Adding the NIC to the definition afterwards does not gate the tap that is already running.
-  expect(hotpluggedDevices(live, xml, definitionOf("a", 1))).toMatchObject({ bypassesGates: true });
+  expect(hotpluggedDevices(live, xml, definitionOf("a", 1))).toEqual({
+    names: [],
+    ungated: [mentioning("vnet0")],
+  });
+  expect(hotpluggedDevices(live, xml, definitionOf("a", 1), [], ["vnet0"]).ungated).toEqual([]);
+});
+
+it("an attached Open vSwitch port bypasses the gate, even if the next start gates it", () => {
+  const ran = definitionOf("a", 1);
+  const port = (mark: string) =>
+    `${nic("bridge", "vnet0", `<source bridge='ovs0'/><virtualport type='openvswitch' ${mark}/>`)}</devices>`;
+  const live = prepared("a", 1).replace("</devices>", port(""));
+  expect(runningTaps(live)).toEqual({ nicCount: 1, added: [] });
+  expect(hotpluggedDevices(live, ran.replace("</devices>", port("gated='yes'")), ran).ungated).toHaveLength(
+    1,
+  );
+});
+
+it("the gate covers the last tap after an earlier NIC was detached", () => {
+  expect(runningTaps(prepared("a", 1).replace(/(qv\w+)\.0/, "$1.2")).nicCount).toBe(3);
+});
+
+it("an attached disk and an inserted medium are prepared for the VM's next process", () => {
+  const withDriver = (settings: string) => disk.replace("<source", `<driver name='qemu' ${settings}/>$&`);
+  const live = (device: string) => prepared("a", 1).replace("</devices>", `${device}$&`);
+  const medium = "<disk type='file' device='cdrom'><source file='/t.iso'/><target dev='hdc'/></disk>";
+  expect(unpreparedDisks(live(withDriver("")), definitionOf("a", 1))).toEqual(["vdb"]);
+  expect(withPreparedDisks(live(withDriver("")))).toContain(' error_policy="stop"');
+  expect(withPreparedDisks(live(withDriver("error_policy='report'")))).toBeNull();
+  expect(withPreparedDisks(live(medium))).toContain('startupPolicy="optional"');
 });
 
 it("the storage of a hot-plugged disk is known to the gates", () => {
@@ -62,12 +100,12 @@ it("memory and CPUs that were added to a running VM are named, and its size is t
   const size = { memoryMib: 288, vcpus: 4 };
   expect(hotpluggedDevices(running, sized(32, "<vcpu current='1'>4"))).toEqual({
     names: ["memory (256 MiB)", mentioning("3 CPUs")],
-    bypassesGates: false,
+    ungated: [],
     size,
   });
   expect(hotpluggedDevices(running, sized(288, "<vcpu>4", dimm("unit='MiB'>256")))).toEqual({
     names: [],
-    bypassesGates: false,
+    ungated: [],
   });
   // It was defined with fewer CPUs while it runs.
   expect(hotpluggedDevices(running, sized(288, "<vcpu>2", dimm("unit='MiB'>256")))).toMatchObject({

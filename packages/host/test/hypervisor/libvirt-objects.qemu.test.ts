@@ -110,7 +110,7 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
       expect(await shell(1, "ip -o link show master br7")).toContain(` ${tapName(number, 0)}: `);
       const live = await liveOn(target);
       expect(live).toContain("portgroup='web'");
-      expect(hotpluggedDevices(live, stored)).toEqual({ names: [], bypassesGates: false });
+      expect(hotpluggedDevices(live, stored)).toEqual({ names: [], ungated: [] });
       expect(followDisks(stored, live, stored)).toBeNull();
     };
     await target.receive();

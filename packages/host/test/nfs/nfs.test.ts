@@ -10,7 +10,7 @@ import { vmNumber } from "../../src/definition/vm-number.ts";
 import { withBackingImages } from "../../src/storage/backing-images.ts";
 import { restoreDisks } from "../../src/storage/kinds.ts";
 import { setMarks } from "../../src/storage/marks.ts";
-import { withMigratedDisks } from "../../src/storage/migrated-disks.ts";
+import { withPreparedDisks } from "../../src/definition/hotplugged-disks.ts";
 import { classify } from "../../src/storage/nfs/classify.ts";
 import { chooseClient } from "../../src/storage/nfs/client-names.ts";
 import { bypassedMount, parseProcesses, unboundPaths } from "../../src/storage/nfs/confinement.ts";
@@ -187,9 +187,9 @@ describe("a definition with disks on NFS", () => {
 
   it("gives the target of a live migration its own mount's path for an overlay that a backup has added", () => {
     const started = prepareDefinition(chain, { number: vmNumber(readDefinition(chain, "a", []).uuid) });
-    expect(withMigratedDisks(started)).toBeNull();
+    expect(withPreparedDisks(started)).toBeNull();
     const withOverlay = started.replace(/\/run\/quorate-storage\/\d+(?=\/srv\/vms\/a\.)/, "");
-    expect([withOverlay === started, withMigratedDisks(withOverlay)]).toEqual([false, started]);
+    expect([withOverlay === started, withPreparedDisks(withOverlay)]).toEqual([false, started]);
   });
 });
 

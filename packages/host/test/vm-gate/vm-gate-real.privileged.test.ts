@@ -28,8 +28,8 @@ describe("the VM gate on this kernel", () => {
   }
 
   /** Returns the number of frames that the guest's NIC has received or sent. */
-  function counted(gatedVm: GatedVm, what: "rx_packets" | "tx_packets"): number {
-    const guest = world.namespaceOf(gatedVm, 0);
+  function counted(gatedVm: GatedVm, what: "rx_packets" | "tx_packets", nic = 0): number {
+    const guest = world.namespaceOf(gatedVm, nic);
     const text = run("nsenter", `--net=/run/netns/${guest}`, "ip", "-s", "-j", "link", "show", "eth0");
     const [link] = JSON.parse(text) as { stats64: { rx: { packets: number }; tx: { packets: number } } }[];
     return (what === "rx_packets" ? link?.stats64.rx.packets : link?.stats64.tx.packets) ?? -1;
@@ -54,6 +54,48 @@ describe("the VM gate on this kernel", () => {
     expect(counted(UNKNOWN, "tx_packets")).toBeGreaterThan(sent);
     expect(world.cable.inPeer("nft", "list", "table", "arp", "seen")).toContain("counter packets 0");
     expect(run("ip", "-n", guest, "neigh")).not.toContain("lladdr");
+  });
+
+  describe("with a tap that libvirt has named", () => {
+    const added = { number: BETA.number, taps: ["vnet0"], confirm: async () => ["vnet0"] };
+    beforeEach(async () => {
+      world.addGuest(BETA, 1, "vnet0");
+      await open(60_000_000, [ALPHA]);
+      await gate.load([ALPHA, { ...BETA, hasAddedTaps: true }], STORAGE);
+    });
+
+    test("gates it with its VM, also in a new process and after a flush", async () => {
+      expect(await gate.groupTaps(added)).toEqual(["vnet0"]);
+      const [received, reaches] = [() => counted(BETA, "rx_packets", 1), () => world.guestReaches(BETA, 1)];
+      const before = received();
+      expect([await world.guestReaches(ALPHA, 0), await reaches(), received()]).toEqual([
+        true,
+        false,
+        before,
+      ]);
+      expect(world.cable.inPeer("ip", "neigh")).not.toContain("10.9.0.15");
+      gate = world.gate();
+      expect(await gate.load([ALPHA, BETA], STORAGE)).toMatchObject([{ vm: "alpha" }]);
+      await open(60_000_000);
+      expect(await reaches()).toBe(true);
+      expect(await gate.closeGate(["beta"])).toMatchObject({ outcome: "confirmed" });
+      expect(await reaches()).toBe(false);
+      world.flushRuleset();
+      gate = world.gate();
+      await gate.load([ALPHA, BETA], STORAGE);
+      expect([await reaches(), (await gate.inspect()).intact]).toEqual([false, true]);
+    });
+
+    test("leaves another VM's tap alone that gets the name meanwhile", async () => {
+      const confirm = async () => {
+        world.cable.inHost("ip", "link", "delete", "vnet0");
+        world.addGuest(UNKNOWN, 1, "vnet0");
+        return ["vnet0"];
+      };
+      await expect(gate.groupTaps({ ...added, confirm })).rejects.toMatchObject({ code: "TOOL_FAILED" });
+      expect(await gate.groupTaps({ ...added, confirm: async () => [] })).toEqual([]);
+      expect(await world.guestReaches(UNKNOWN, 1)).toBe(true);
+    });
   });
 
   test("guests on one host cannot reach each other through a closed gate", async () => {

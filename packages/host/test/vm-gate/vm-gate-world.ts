@@ -114,9 +114,8 @@ export class RealVmWorld implements VmWorld {
     this.addGuest(UNKNOWN, 0);
   }
 
-  addGuest(gatedVm: GatedVm, nic: number): string {
+  addGuest(gatedVm: GatedVm, nic: number, tap = tapName(gatedVm.number, nic)): string {
     const { cable } = this;
-    const tap = tapName(gatedVm.number, nic);
     const namespace = `${cable.host}-${this.#guests.size}`;
     run("ip", "netns", "add", namespace);
     const peer = ["peer", "name", "eth0", "netns", namespace];
@@ -125,7 +124,7 @@ export class RealVmWorld implements VmWorld {
     cable.inHost("ip", "link", "set", tap, "addrgenmode", "none");
     cable.inHost("ip", "link", "set", tap, "master", "br0", "up");
     run("ip", "-n", namespace, "link", "set", "eth0", "up");
-    this.#guests.set(tap, namespace);
+    this.#guests.set(tapName(gatedVm.number, nic), namespace);
     this.#address(namespace, "eth0", 10 + this.#guests.size);
     return namespace;
   }

@@ -9,7 +9,7 @@ import {
 import { LOW_SPACE_BYTES } from "@quorate/runtime";
 import { localTime } from "../local-time.ts";
 import { hostRuleProblems } from "./rule-problems.ts";
-import { endedFailovers } from "./failover-problems.ts";
+import { endedFailovers, unpreparedDisks } from "./failover-problems.ts";
 import { groupProblems } from "./group-problems.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { Status } from "./schema.ts";
@@ -115,6 +115,7 @@ export function degradation(snapshot: Snapshot, status: Status): ReceivedReason[
   found.push(...waitingVms(snapshot.machines, status.machines));
   found.push(...diskConflicts(snapshot.machines));
   found.push(...endedFailovers(snapshot.machines?.value ?? null));
+  found.push(...unpreparedDisks(snapshot.machines?.value ?? null, status.nodes));
   found.push(...degradedReplications(snapshot.machines));
   found.push(...unhealthyVms(snapshot.machines), ...hostsThatLack(snapshot.machines));
   found.push(...leftoverDefinitions(snapshot.machines));

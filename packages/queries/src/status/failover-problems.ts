@@ -1,7 +1,8 @@
 /** The VMs that a change has left without failover, or less safe than at their start (ADR 92). */
-import { type Problem, quotedForShell } from "@quorate/contracts";
-import { linesOf, relocatable, type VmKnowledge } from "../vm/lines.ts";
+import { type NodeId, type Problem, quotedForShell } from "@quorate/contracts";
+import { linesOf, relocatable, unpreparedNote, type VmKnowledge } from "../vm/lines.ts";
 import type { VmLine } from "../vm/schema.ts";
+import type { Status } from "./schema.ts";
 
 interface Cause {
   readonly why: string;
@@ -52,6 +53,42 @@ function noRoom(line: VmLine): Cause | null {
   if (noOtherHost?.split("; ").every((each) => LACK_OF_ROOM.test(each)) !== true) return null;
   return {
     why: `no other host has room for it (${noOtherHost})`,
-    remedy: `Make room on another host, or make the VM smaller than in: quorate vm dumpxml ${quotedForShell(vm)}`,
+    remedy: `Make room on another host, or give the VM less memory or fewer CPUs. See: quorate vm show ${quotedForShell(vm)}`,
   };
+}
+
+type Host = Pick<Status["nodes"][number], "id" | "state" | "drainedUntil">;
+
+export function unpreparedDisks(knowledge: VmKnowledge | null, hosts: readonly Host[]): Problem[] {
+  if (knowledge === null) return [];
+  return linesOf(knowledge).flatMap((line) => {
+    const { vm, unpreparedDisks: disks, state } = line;
+    if (disks === undefined || state === "down") return [];
+    const target = migrationTarget(knowledge, line, hosts);
+    const other =
+      target === undefined
+        ? `restart the VM once the disk is in its definition: quorate vm restart ${quotedForShell(vm)}`
+        : `live-migrate the VM: quorate vm move ${quotedForShell(vm)} ${target}`;
+    const remedy = `Attach it again with error_policy='stop' and cache='none' in its <driver>, or ${other}`;
+    return {
+      code: "disk_unprepared",
+      message: `${vm}: ${disks.map(unpreparedNote).join("; ")}.`,
+      facts: { vm, remedy },
+    };
+  });
+}
+
+/** The host with the most free memory among those that may take the VM. */
+function migrationTarget(knowledge: VmKnowledge, line: VmLine, hosts: readonly Host[]): NodeId | undefined {
+  if (line.noOtherHost !== null || line.obstacles.length > 0 || line.move === "restart") return undefined;
+  const freeMib = new Map(
+    (knowledge.master ?? knowledge.own).reports.map(({ node, memoryMib }) => [node, memoryMib]),
+  );
+  for (const { node, memoryMib } of linesOf(knowledge))
+    if (node !== null) freeMib.set(node, (freeMib.get(node) ?? 0) - memoryMib);
+  const limits = [line.offers?.able, line.rules?.hosts, line.replication?.copies.map(({ node }) => node)];
+  return hosts
+    .flatMap(({ id, state, drainedUntil }) => (state === "joined" && drainedUntil === null ? id : []))
+    .filter((id) => id !== line.node && limits.every((nodes) => nodes?.includes(id) !== false))
+    .sort((left, right) => (freeMib.get(right) ?? 0) - (freeMib.get(left) ?? 0))[0];
 }

@@ -150,6 +150,7 @@ const ROWS = [
     codes: ["disk_conflict"],
     remedy: "Detach the disk from one of the two VMs, or define this one without it.",
   },
+  { codes: ["disk_unprepared"], remedy: "Live-migrate the VM, or restart it." },
   { codes: ["failover_ended"], remedy: "Undo the change that the message names, or make room for the VM." },
   { codes: ["copies_differ"], remedy: "Choose the copy to keep: `quorate vm repair NAME --keep HOST`." },
   {

@@ -10,6 +10,7 @@ const NEW_CODES: ReadonlySet<string> = new Set([
   "copies_differ",
   "copies_not_compared",
   "disk_conflict",
+  "disk_unprepared",
   "failover_ended",
   "group_broken",
   "host_lacks",

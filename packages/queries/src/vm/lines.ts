@@ -115,6 +115,7 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(replication === undefined ? {} : { replication }),
         obstacles: [...obstaclesOf(obstacles, record), ...(isHeldBack ? [neighbourText(neighbour)] : [])],
         ...endedFailoverOf(record),
+        ...(record.started?.unprepared && { unpreparedDisks: record.started.unprepared }),
         elsewhere: [...new Set(notes)],
         ...(offers === undefined ? {} : { offers }),
         ...(isChecked ? { noOtherHost: noOtherHost.get(vm) ?? null } : {}),
@@ -270,8 +271,13 @@ function problemsOf(
     ...relapses,
     ...held,
     ...given,
+    ...(record.started?.unprepared ?? []).map(unpreparedNote),
     ...(record.started?.removed ?? []),
   ];
+}
+
+export function unpreparedNote(target: string): string {
+  return `disk ${target} lacks the settings that a start gives it, so an outage can give the guest I/O errors`;
 }
 
 function pauseText({ vm, pausedBy }: InstanceReport): string {

@@ -47,6 +47,9 @@ const VmLineSchema = z
       .describe(
         "Set if a change outside Quorate has caused those obstacles: of the running instance alone, or of its definition.",
       ),
+    unpreparedDisks: texts
+      .optional()
+      .describe("The attached disks that would give its guest I/O errors in an outage."),
     elsewhere: texts.describe("What is otherwise with it once another host starts it."),
     offers: z
       .object({

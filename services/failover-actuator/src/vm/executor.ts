@@ -22,6 +22,7 @@ import type { OwnPauses } from "./pause-markers.ts";
 import type { Migrations } from "./migration/migrations.ts";
 import type { RecordStore } from "./inventory/record-store.ts";
 import type { VmStorage } from "./storage/vm-storage.ts";
+import { gateNics } from "./gates/added-nics.ts";
 import { hasGatedPorts, refuseBypassedPorts } from "./gates/open-vswitch.ts";
 import { probeGuest } from "./guest-probe.ts";
 import { moveFailure, stepFailure } from "./step-failure.ts";
@@ -168,6 +169,9 @@ async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
       await ruleset
         .hookPorts(step.vm)
         .catch((error: unknown) => deps.logFailure(error, "a port is not gated"));
+      await gateNics(deps, deps.recordOf(step.vm)).catch((error: unknown) =>
+        deps.logFailure(error, "a NIC is not gated"),
+      );
       // The guest must not write to the overlay of a switch.
       await deps.diskSwitchOf(step.vm);
       await deps.storage.beforeResume(step.vm);

@@ -128,13 +128,22 @@ describe("a VM whose bridge was recreated", () => {
 });
 
 describe("a VM with a hot-plugged device", () => {
+  it("keeps its failover with a bridged NIC, which is gated", async () => {
+    const host = await running();
+    const nic = `<interface type='bridge'><mac address='52:54:00:a1:3d:f9'/><source bridge='vmbr0'/><target dev='vnet0'/></interface>`;
+    change(host, (xml) => xml.replace("</devices>", `${nic}</devices>`));
+    await until("that is on disk", () => recordOf(host)?.started?.given !== undefined);
+    expect([recordOf(host)?.started?.gated, host.kernel.groups.has("vnet0")]).toEqual([true, true]);
+  });
+
   it("cannot be fenced by its lease alone while it has an ungated device", async () => {
     const host = await running();
+    host.kernel.unhookable.add("vnet0");
     const nic = `<interface type='bridge'><mac address='52:54:00:a1:3d:f9'/><source bridge='vmbr0'/><target dev='vnet0'/></interface>`;
     change(host, (xml) => xml.replace("</devices>", `${nic}</devices>`));
     await until("that is on disk", () => recordOf(host)?.started?.gated === false);
     expect(recordOf(host)).toMatchObject({
-      ...{ gated: true, storage: "shared" },
+      ...{ gated: true, storage: "shared", failoverEnded: true },
       started: { given: ["interface vnet0 (52:54:00:a1:3d:f9)"] },
     });
     change(host, (xml) =>
@@ -154,7 +163,11 @@ describe("a VM with a hot-plugged device", () => {
     change(host, (xml) => xml.replace("</devices>", `${disk}</devices>`));
     await until("others are kept from it", () => !host.kernel.passesStorage(null, other));
     await until("that is on disk", () => recordOf(host)?.started?.given !== undefined);
-    expect(recordOf(host)?.started).toMatchObject({ gated: true, given: ["disk vdb (nbd:more)"] });
+    expect(recordOf(host)?.started).toMatchObject({
+      gated: true,
+      given: ["disk vdb (nbd:more)"],
+      unprepared: ["vdb"],
+    });
     await until("its gates are open", () => host.isOpen(1));
   });
 });

@@ -1,6 +1,12 @@
 /** Finds the few VMs with which a definition may clash, so that it need not be compared with all. */
-import { type ImageUse, isConflict, type VmId } from "@quorate/contracts";
-import { type Inventory, isGivenUp, shadowedRecords, type StoredRecord } from "@quorate/core-vm";
+import { type ImageUse, isConflict, isSameImage, type NodeId, type VmId } from "@quorate/contracts";
+import {
+  type Inventory,
+  isGivenUp,
+  shadowedRecords,
+  type StoredRecord,
+  type VmsLoop,
+} from "@quorate/core-vm";
 import { imageUsesOf, type VmDefinition, vmNumber } from "@quorate/host";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -98,6 +104,29 @@ export function vmsNear({ index, unknown }: OtherVms, parsed: VmDefinition, rena
   return [...new Set([...index.near(parsed), ...unknown])]
     .filter(({ record }) => record.vm !== parsed.name && record.vm !== renamed)
     .sort((left, right) => (left.record.vm < right.record.vm ? -1 : 1));
+}
+
+/** Names another VM, managed or not, whose disks clash with those that this host would open for the definition. */
+export async function otherUserOf(
+  deps: OtherVmsDeps & { readonly vmLoop: Pick<VmsLoop, "cluster"> },
+  parsed: VmDefinition,
+): Promise<string | undefined> {
+  const { node: here, reports } = deps.vmLoop.cluster;
+  const clashes = (node: NodeId, images: readonly ImageUse[] = []) =>
+    imageUsesOf(parsed.disks).some((mine) =>
+      images.some(
+        (theirs) =>
+          isConflict(mine, theirs) &&
+          isSameImage(mine, theirs, node === here || mine.isShared === true || theirs.isShared === true),
+      ),
+    );
+  const managed = vmsNear(await readOtherVms(deps, []), parsed).find(({ node, definitions }) =>
+    definitions.some(({ disks }) => clashes(node, imageUsesOf(disks))),
+  );
+  const unmanaged = Object.values(reports).flatMap(({ node, unmanaged: domains = [] }) =>
+    domains.filter(({ domain, images }) => domain !== parsed.name && clashes(node, images)),
+  );
+  return managed?.record.vm ?? unmanaged[0]?.domain;
 }
 
 function digestsOf({ record: { definition, started } }: StoredRecord): string[] {

@@ -83,9 +83,29 @@ export class GateRuleset {
     this.#vms.delete(this.#namesByNumber.get(number) ?? vm);
     // A running VM keeps the NICs that its new definition lacks.
     const nicsBefore = before?.number === number ? before.nicCount : 0;
-    this.#vms.set(vm, { vm, number, nicCount: Math.max(nicCount, nicsBefore) });
+    this.#vms.set(vm, { ...before, vm, number, nicCount: Math.max(nicCount, nicsBefore) });
     this.#namesByNumber.set(number, vm);
     this.addStorage(parsed);
+  }
+
+  /** Extends the VM's gate to the taps that it runs with, and returns those of `added` that it covers. Throws QuorateError. */
+  async gateTaps(
+    vm: string,
+    { nicCount, added }: { nicCount: number; added: readonly string[] },
+    confirm: () => Promise<readonly string[]>,
+  ): Promise<readonly string[]> {
+    const before = this.#vms.get(vm);
+    if (before === undefined) return [];
+    const vmEntry: GatedVm = {
+      ...before,
+      nicCount: Math.max(nicCount, before.nicCount),
+      ...(added.length > 0 && { hasAddedTaps: true }),
+    };
+    checkVms({ gatedVms: [vmEntry], storage: [], networks: [] });
+    this.#vms.set(vm, vmEntry);
+    if (added.length === 0) return [];
+    await this.load();
+    return await this.#gate.groupTaps({ number: before.number, taps: added, confirm });
   }
 
   has(vm: string): boolean {

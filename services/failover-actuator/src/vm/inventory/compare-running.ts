@@ -1,14 +1,13 @@
-import type { NodeId, QuorateError, VmRecord } from "@quorate/contracts";
+import { type NodeId, type QuorateError, UNGATED_PROCESS_NOTE, type VmRecord } from "@quorate/contracts";
 import type { RunningVm } from "@quorate/core-vm";
 import { runningChanges } from "@quorate/host";
 import { hasGatedPorts } from "../gates/open-vswitch.ts";
-import type { GateRuleset } from "../gates/ruleset.ts";
+import { gateNics, type NicDeps } from "../gates/added-nics.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
 import { type Definitions, relocatabilityOf, storagesOf } from "./definitions.ts";
 
-export interface CompareOptions {
+export interface CompareOptions extends NicDeps {
   readonly definitions: Definitions;
-  readonly ruleset: GateRuleset;
   readonly storage: Pick<VmStorage, "host" | "confinements">;
   likelyHolders(): readonly NodeId[];
   found(running: RunningVm): void;
@@ -24,28 +23,56 @@ export async function compareRunning(
   live: string,
   hasUnhookedPort: boolean,
 ): Promise<QuorateError | null> {
+  const gating = gateNics(options, record, live);
+  // A NIC that could not be gated is recorded as such first. The failure then has the comparison repeated.
+  const problem = await compare(options, record, live, {
+    hasUnhookedPort,
+    gatedTaps: await gating.catch(() => []),
+  });
+  await gating;
+  return problem;
+}
+
+async function compare(
+  options: CompareOptions,
+  record: VmRecord,
+  live: string,
+  { hasUnhookedPort, gatedTaps }: { hasUnhookedPort: boolean; gatedTaps: readonly string[] },
+): Promise<QuorateError | null> {
   const { definitions, ruleset, storage, likelyHolders, found } = options;
   const ran = await definitions.find(record.started?.definition ?? record.definition, likelyHolders());
   const next = await definitions.find(record.definition, likelyHolders());
   const { arrivedWith } = record.started ?? {};
   const arrived = arrivedWith === undefined ? null : await definitions.text(arrivedWith, likelyHolders());
-  const { runs, starts, removed, given } = runningChanges(live, {
-    ran: ran.xml,
-    next: next.xml,
-    isNextReadable: next.parsed !== null,
-    arrived,
-    removed: record.started?.removed ?? [],
-  });
+  const { runs, starts, removed, given, unprepared } = runningChanges(
+    live,
+    {
+      ran: ran.xml,
+      next: next.xml,
+      isNextReadable: next.parsed !== null,
+      arrived,
+      removed: record.started?.removed ?? [],
+    },
+    gatedTaps,
+  );
+  const bypassesGates = given.ungated.length > 0;
   const isGiven =
     arrivedWith === undefined &&
+    unprepared.join() === (record.started?.unprepared ?? []).join() &&
     removed.join() === (record.started?.removed ?? []).join() &&
     given.names.join() === (record.started?.given ?? []).join() &&
     JSON.stringify(given.size) === JSON.stringify(record.started?.size);
   const isBound = record.started?.gated === false;
   const needsConfining = ran.parsed !== null && storage.host.needsConfining({ vm: record.vm, xml: ran.xml });
   // An adopted instance has no client to be confined to, and is known to bypass the gates.
-  const isUnconfined = needsConfining && !given.bypassesGates && storage.confinements.mayBypass(record);
-  const mayLoseGate = needsConfining || (ran.parsed !== null && hasGatedPorts(ran.parsed));
+  const isUnconfined = needsConfining && !bypassesGates && storage.confinements.mayBypass(record);
+  const noted = record.started?.ungated;
+  const mayLoseGate =
+    needsConfining ||
+    bypassesGates ||
+    gatedTaps.length > 0 ||
+    noted !== undefined ||
+    (ran.parsed !== null && hasGatedPorts(ran.parsed));
   if (runs === null && starts === null && isGiven && !mayLoseGate)
     return next.parsed === null ? next.problem : null;
   const [running, following] = [
@@ -57,9 +84,16 @@ export async function compareRunning(
   const problem = following.parsed === null ? following.problem : null;
   // XML that differs only in spelling, such as a storage given by name, completes to the same digest.
   const isSame = held.digest === ran.digest && following.digest === next.digest;
-  const isBypassed = given.bypassesGates || hasUnhookedPort || isUnconfined;
+  const isBypassed = bypassesGates || hasUnhookedPort || isUnconfined;
   const gated = running.parsed !== null && relocatabilityOf(running.parsed).gated && !isBypassed;
-  const isGatedAsBefore = !mayLoseGate || gated === (record.started?.gated ?? record.gated);
+  const devices = given.ungated.filter((device) => device !== UNGATED_PROCESS_NOTE);
+  const ungated = [
+    ...(running.parsed?.obstacles ?? []),
+    ...devices.map((device) => `Quorate cannot cut off ${device}`),
+  ];
+  const isGatedAsBefore =
+    !mayLoseGate ||
+    (gated === (record.started?.gated ?? record.gated) && ungated.join() === (noted ?? ungated).join());
   if (isGiven && isSame && isGatedAsBefore && (running.parsed !== null || isBound)) return problem;
   // The next lease renewal loads these storages into the kernel.
   for (const { parsed } of [running, following]) if (parsed !== null) ruleset.addStorage(parsed);
@@ -79,6 +113,8 @@ export async function compareRunning(
         ? { fencedByStorage: true }
         : {}),
       ...(given.names.length === 0 ? {} : { given: [...given.names] }),
+      ...(ungated.length === 0 ? {} : { ungated }),
+      ...(unprepared.length === 0 ? {} : { unprepared }),
       ...(removed.length === 0 ? {} : { removed }),
       ...(given.size === undefined ? {} : { size: given.size }),
     },

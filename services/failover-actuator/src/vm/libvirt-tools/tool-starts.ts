@@ -35,6 +35,7 @@ interface Deps {
   storeEdits(vm: string): Promise<void>;
   config(): ClusterConfig;
   otherNodes(): NodeId[];
+  otherUserOf(parsed: VmDefinition): Promise<string | undefined>;
   logReason(reason: Reason): void;
   logFailure(error: unknown, what: string): void;
 }

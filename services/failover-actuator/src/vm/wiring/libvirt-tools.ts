@@ -2,6 +2,7 @@ import { hostname } from "node:os";
 import { issuerOf } from "@quorate/contracts";
 import type { VmsSettings } from "@quorate/core-vm";
 import { DomainReader } from "@quorate/host/resources";
+import { otherUserOf } from "../commands/other-vms.ts";
 import { Definer } from "../commands/define.ts";
 import { acceptCommand } from "../commands/desired-state.ts";
 import { changeHold, holdLauncher } from "../commands/hold.ts";
@@ -72,6 +73,7 @@ export function createLibvirtToolParts(
   const start = { wanted: "running", prio: null, move: null, firstNode: node } as const;
   const toolStarts = new ToolStarts({
     ...shared,
+    otherUserOf: (parsed) => otherUserOf(parts, parsed),
     startGuard: drivers.startGuard(),
     requestStart: (vm) => acceptCommand(parts, vm, { ...start, by: issuer("start") }),
     refused: (vm) => domains.afterRefusedStart(vm),
