@@ -165,6 +165,16 @@ describe("an edit", () => {
     expect(host.edit("edit")).toMatchObject([{ kind: "store-edit" }]);
   });
 
+  it("deletes no snapshot by that, even if the domain is back before the core has acted", () => {
+    const host = new Host();
+    host.baseline = { ...BASELINE, hasCatalog: true };
+    host.after(0);
+    [host.isBusy, host.libvirt] = [true, []];
+    host.after(0);
+    host.isBusy = false;
+    expect(host.edit("edit")).toMatchObject([{ kind: "clear-baseline-catalog" }]);
+  });
+
   it("is not what a failed revert has left", () => {
     const host = new Host();
     host.libvirt = [listed("", { definition: { digest: "old", hasOwnUser: true, isUnsaved: true } })];

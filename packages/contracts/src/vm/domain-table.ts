@@ -15,8 +15,8 @@ export interface SeenDefinition {
   readonly digest: string;
   /** It runs as a managed VM's own user, so it stems from one that Quorate has written. */
   readonly hasOwnUser: boolean;
-  /** A revert has failed, and left the snapshot's definition in libvirt's memory. */
-  readonly isUnsaved?: true;
+  /** A revert has failed, and left the snapshot's definition in libvirt's memory. Only libvirt's files show that. */
+  readonly isUnsaved?: true | "unknown";
 }
 
 export interface SeenDomain extends ListedDomain {
@@ -37,5 +37,7 @@ export interface DomainTable {
 /** The domains whose XML is needed. */
 export interface DomainSelection {
   readonly managedUuids: ReadonlySet<string>;
+  /** The managed VMs that run, and the other domains that do. */
   readonly runningNames: readonly string[];
+  readonly unmanagedNames: readonly string[];
 }

@@ -53,7 +53,7 @@ export class DomainsLoop {
   readonly #deps: DomainsDeps;
   #state: DomainsState;
   #basis: readonly unknown[] = [];
-  #selection: DomainSelection = { managedUuids: new Set(), runningNames: [] };
+  #selection: DomainSelection = { managedUuids: new Set(), runningNames: [], unmanagedNames: [] };
   #unused: readonly SeenDomain[] = [];
   #unmanaged: readonly string[] = [];
   #sent: { disks: UnmanagedDisks[]; refusals: HostRefusal[] } = { disks: [], refusals: [] };
@@ -109,11 +109,12 @@ export class DomainsLoop {
     const known = [...identities.values(), ...baselines.values()].map(({ uuid }) => uuid);
     // A host has no capacity until its libvirt has answered.
     const uuids = new Set(host.config.memoryMib === 0 ? [] : known);
-    const names = [...runningRecords(host).keys(), ...unmanaged];
+    const names = [...runningRecords(host).keys()];
     const isSame = uuids.size === before.managedUuids.size && uuids.isSubsetOf(before.managedUuids);
     this.#selection = {
       managedUuids: isSame ? before.managedUuids : uuids,
       runningNames: isSameJson(names, before.runningNames) ? before.runningNames : names,
+      unmanagedNames: isSameJson(unmanaged, before.unmanagedNames) ? before.unmanagedNames : unmanaged,
     };
     this.#deps.select(this.#selection);
   }

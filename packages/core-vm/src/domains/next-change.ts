@@ -13,10 +13,14 @@ const UNDEFINED_LIMIT_US = 3_000_000;
 const QUIET_US = 1_000_000;
 
 export function nextChange(context: DomainsContext, domain: Domain): Next {
-  const { goal, listed } = domain.view;
+  const { goal, listed, baseline } = domain.view;
   if (goal.kind !== "persistent" || listed?.persistent === true) domain.undefinedAtUs = null;
   if (goal.kind === "busy") return "busy";
   if (listed?.persistent === true && listed.definition === undefined) return "waiting";
+  if (domain.wasUndefined) {
+    if (baseline?.hasCatalog === true) return { kind: "clear-baseline-catalog" };
+    [domain.wasUndefined, domain.catalogBasis] = [false, null];
+  }
   switch (goal.kind) {
     case "persistent":
       return towardsPersistent(context, domain, goal);
@@ -34,7 +38,8 @@ function towardsPersistent(context: DomainsContext, domain: Domain, goal: Goal<"
   const { definition } = goal.stored;
   if (listed !== null && listed.name !== vm) return { kind: "rename", from: listed.name };
   const serial = goal.stored.serial ?? baseline?.serial ?? 0;
-  const define = { kind: "define", definition, serial, followsEdit: domain.editedAtUs !== null } as const;
+  const followsEdit = domain.editedAtUs !== null && serial === baseline?.serial;
+  const define = { kind: "define", definition, serial, followsEdit } as const;
   if (listed?.definition === undefined) return afterUndefine(context, domain) ?? { ...define, seen: null };
   // The VM has arrived by a migration, or was reverted.
   if (listed.hasSavedState && goal.process !== "none")
@@ -54,8 +59,6 @@ function towardsPersistent(context: DomainsContext, domain: Domain, goal: Goal<"
 /** Returns null once the domain may be defined. */
 function afterUndefine(context: DomainsContext, domain: Domain): Next | null {
   const { baseline } = domain.view;
-  domain.catalogBasis = null;
-  if (baseline?.hasCatalog === true) return { kind: "clear-baseline-catalog" };
   if (baseline?.digest == null) return null;
   domain.undefinedAtUs ??= context.nowUs;
   if (waitsUntil(context, domain.undefinedAtUs + UNDEFINED_LIMIT_US)) return "waiting";
@@ -100,6 +103,8 @@ function takeEdit(domain: Domain, found: SeenDefinition, stored: StoredDefinitio
   const seen = found.digest;
   if (baseline === null && found.hasOwnUser)
     return { kind: "keep", seen, as: "undone", why: `This host did not have ${vm} at that time.` };
+  if (found.isUnsaved === "unknown")
+    return { kind: "keep", seen, as: "undone", why: "It may instead be what a failed revert has left." };
   // Without a baseline, nothing shows what was changed, or from which definition.
   if (baseline?.digest == null || stored === null || found.isUnsaved === true) {
     const why = goal.kind === "absent" ? "removed from this host" : "replaced by the stored one";

@@ -23,21 +23,23 @@ export function takeOutcome(
   if (outcome.kind === "failed") return fail(context, domain, outcome.error);
   if (outcome.kind === "refused" && mayPass(context, domain, outcome.error))
     return fail(context, domain, outcome.error);
-  domain.failure = null;
+  [domain.failure, domain.refusedAtUs] = [null, null];
   domain.refusal =
     outcome.kind === "refused" && step.kind === "store-edit"
       ? { seen: step.seen, why: outcome.error.message }
       : null;
   if (outcome.kind === "committed") domain.editedAtUs = context.nowUs;
+  if (outcome.kind !== "done") return;
   if (step.kind === "define")
     Object.assign(domain, { editedAtUs: null, isSuspect: false, wasUnknown: false });
   if (step.kind === "update-baseline" && "definition" in step.change) domain.isSuspect = false;
   if (step.kind === "exchange-catalog" || step.kind === "hand-back") domain.catalogBasis = step.basis;
 }
 
-function mayPass({ nowUs }: DomainsContext, { failure }: Domain, { code }: StepError): boolean {
-  const sinceUs = failure !== null && PASSING.has(failure.error.code) ? failure.sinceUs : nowUs;
-  return code === "HYPERVISOR_DOWN" || (PASSING.has(code) && nowUs < sinceUs + EDIT_LIMIT_US);
+function mayPass({ nowUs }: DomainsContext, domain: Domain, { code }: StepError): boolean {
+  if (!PASSING.has(code)) return code === "HYPERVISOR_DOWN";
+  domain.refusedAtUs ??= nowUs;
+  return nowUs < domain.refusedAtUs + EDIT_LIMIT_US;
 }
 
 function fail({ nowUs, effects }: DomainsContext, domain: Domain, error: StepError): void {

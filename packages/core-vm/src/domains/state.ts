@@ -74,6 +74,10 @@ export interface Domain {
   /** When a tool's edit was last committed, while libvirt's text has not been replaced since. */
   editedAtUs: number | null;
   undefinedAtUs: number | null;
+  /** It was undefined, so libvirt may have dropped the snapshots that the baseline lists. */
+  wasUndefined: boolean;
+  /** Since when an edit has been refused for a reason that may pass. */
+  refusedAtUs: number | null;
   /** The edit that the cluster has refused for good. */
   refusal: { readonly seen: string; readonly why: string } | null;
   /** A tool's start was refused, so the definition is written again. It may lack a backing image. */
@@ -124,6 +128,8 @@ export function newDomain(view: DomainView, needsRead: number): Domain {
     failure: null,
     editedAtUs: null,
     undefinedAtUs: null,
+    wasUndefined: view.listed?.persistent !== true,
+    refusedAtUs: null,
     refusal: null,
     isSuspect: false,
     wasUnknown: view.baseline === null,

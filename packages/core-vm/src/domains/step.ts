@@ -61,7 +61,8 @@ function takeViews({ state }: DomainsContext, input: DomainsInput & { kind: "vie
     else if (known?.view.vm !== view.vm) state.domains[uuid] = newDomain(view, state.nextStepId);
     else {
       const needsRead = isSameJson(view.goal, known.view.goal) ? known.needsRead : state.nextStepId;
-      state.domains[uuid] = { ...known, view, needsRead, phase: "unread" };
+      const wasUndefined = known.wasUndefined || view.listed?.persistent !== true;
+      state.domains[uuid] = { ...known, view, needsRead, wasUndefined, phase: "unread" };
     }
   }
   for (const [key, step] of Object.entries(input.comparisons)) {
@@ -107,7 +108,7 @@ function planDomain(context: DomainsContext, domain: Domain): DomainPhase {
   if (state.operations[uuid] !== undefined) return "changing";
   if (goal.kind !== "busy" && state.lastRead < domain.needsRead) return "unread";
   const change = nextChange(context, domain);
-  if (change === "settled") [domain.failure, domain.last] = [null, null];
+  if (change === "settled") Object.assign(domain, { failure: null, refusedAtUs: null, last: null });
   if (typeof change === "string") return change;
   if (waitsUntil(context, domain.failure?.retryAtUs ?? 0)) return "failed";
   const inFlight = Object.values(state.operations).filter(({ step }) => "vm" in step);

@@ -1,4 +1,4 @@
-import type { DomainSelection, DomainTable } from "@quorate/contracts";
+import { type DomainSelection, type DomainTable, QuorateError } from "@quorate/contracts";
 import { BackgroundJob, coalesced } from "@quorate/contracts/jobs";
 import type { Hypervisor } from "../hypervisor/hypervisor.ts";
 import { ListedDomains, xmlDigest } from "./listed-domains.ts";
@@ -12,26 +12,28 @@ const LIST_POLL_MS = 1000;
 const LIVE_POLL_MS = 5000;
 
 /**
- * Keeps the table of this host's domains current (ADR 88). Its two parts are read independently, because libvirt lists no
- * domain while a hook waits. A part that cannot be read stays as it was. Calls throw as documented on `Hypervisor`.
+ * Keeps the table of this host's domains current (ADR 88). The list, the managed VMs and the other domains are read
+ * independently, because one domain can block a query. A part that cannot be read stays as it was. Calls throw as
+ * documented on `Hypervisor`.
  */
 export class DomainReader {
   readonly #hypervisor: Queries;
   readonly #onRead: () => void;
+  readonly #logFailure: (error: unknown) => void;
   readonly #listed: ListedDomains;
   readonly #live: LiveDomains;
-  #selection: DomainSelection = { managedUuids: new Set(), runningNames: [] };
+  #selection: DomainSelection = { managedUuids: new Set(), runningNames: [], unmanagedNames: [] };
   #liveFailure: unknown = null;
+  #hasEvent = false;
   /** Resolves when the list has been read by a query that began after the call. */
   readonly readList = coalesced(() => this.#listed.read(this.#selection.managedUuids).then(this.#onRead));
-  /** A libvirt that does not answer is reported by the query of its states. */
-  readonly #listJob = new BackgroundJob(() => this.readList().catch(() => undefined), {
-    everyMs: LIST_POLL_MS,
-  });
-  readonly #liveJob = new BackgroundJob(() => this.#readLive(), { everyMs: LIVE_POLL_MS });
+  readonly #listJob = this.#job(() => this.#pollList(), LIST_POLL_MS);
+  readonly #runningJob = this.#job(() => this.#readRunning(), LIVE_POLL_MS);
+  readonly #unmanagedJob = this.#job(() => this.#readLive(this.#selection.unmanagedNames), LIVE_POLL_MS);
 
   /** `onRead` is called after each read, whether or not the table has changed. */
-  constructor(hypervisor: Queries, onRead: () => void) {
+  constructor(hypervisor: Queries, onRead: () => void, logFailure: (error: unknown) => void) {
+    this.#logFailure = logFailure;
     this.#hypervisor = hypervisor;
     this.#onRead = onRead;
     this.#listed = new ListedDomains(hypervisor);
@@ -49,23 +51,25 @@ export class DomainReader {
 
   start(): void {
     this.#hypervisor.onChange((what) => {
-      // A transient domain has no file. The list waits for its poll, because a failover causes many events in a row.
-      if (what === "state") this.#listed.invalidate();
-      this.#liveJob.run();
+      this.#runningJob.run();
+      this.#unmanagedJob.run();
+      if (what !== "state") return;
+      this.#hasEvent = true;
+      this.readList().catch((error: unknown) => this.#fail(error));
     });
     this.#listJob.run();
   }
 
   /** It does not wait for libvirt, because a successor may be waiting to renew the gates. */
   close(): void {
-    void this.#listJob.close();
-    void this.#liveJob.close();
+    for (const job of [this.#listJob, this.#runningJob, this.#unmanagedJob]) void job.close();
   }
 
   select(selection: DomainSelection): void {
     const before = this.#selection;
     this.#selection = selection;
-    if (selection.runningNames !== before.runningNames) this.#liveJob.run();
+    if (selection.runningNames !== before.runningNames) this.#runningJob.run();
+    if (selection.unmanagedNames !== before.unmanagedNames) this.#unmanagedJob.run();
   }
 
   /** Call it after a change of the domain, and with `wasRefused` after a tool's start of it has failed. */
@@ -95,13 +99,32 @@ export class DomainReader {
     return xml;
   }
 
-  async #readLive(): Promise<void> {
-    const { runningNames } = this.#selection;
-    this.#live.keepOnly(new Set(runningNames));
-    this.#liveFailure = await this.#live.read(runningNames).then(
+  /** A transient domain has no file, so only an event shows it. That waits for the poll: a failover causes many in a row. */
+  #pollList(): Promise<void> {
+    if (this.#hasEvent) this.#listed.invalidate();
+    this.#hasEvent = false;
+    return this.readList();
+  }
+
+  async #readRunning(): Promise<void> {
+    this.#liveFailure = await this.#readLive(this.#selection.runningNames).then(
       () => null,
       (error: unknown) => error,
     );
+  }
+
+  async #readLive(names: readonly string[]): Promise<void> {
+    this.#live.keepOnly(new Set([...this.#selection.runningNames, ...this.#selection.unmanagedNames]));
+    await this.#live.read(names);
     this.#onRead();
+  }
+
+  #job(read: () => Promise<void>, everyMs: number): BackgroundJob {
+    return new BackgroundJob(() => read().catch((error: unknown) => this.#fail(error)), { everyMs });
+  }
+
+  /** A libvirt that does not answer is reported by the query of its states. */
+  #fail(error: unknown): void {
+    if (!(error instanceof QuorateError)) this.#logFailure(error);
   }
 }

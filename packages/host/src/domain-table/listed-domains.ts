@@ -78,7 +78,11 @@ export class ListedDomains {
       // The stamp is read again, because an edit may have come just before the dump.
       const isUnsaved =
         this.#doubted.get(uuid)?.wasRefused === true && (await stamps.ofDefinition(name)) === known?.stamp;
-      const seen = { digest: xmlDigest(xml), hasOwnUser: hasOwnUser(xml), ...(isUnsaved && { isUnsaved }) };
+      const seen: SeenDefinition = {
+        digest: xmlDigest(xml),
+        hasOwnUser: hasOwnUser(xml),
+        ...(isUnsaved && { isUnsaved: stamp === null ? "unknown" : true }),
+      };
       dumps.set(uuid, { stamp, xml, seen: xml === known?.xml ? known.seen : seen });
     }
     return dumps;

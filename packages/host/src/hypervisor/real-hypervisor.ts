@@ -408,8 +408,8 @@ class RealHypervisor implements Hypervisor {
   }
 
   onChange(callback: (what: "state" | "definition") => void): void {
-    this.#status ??= new StatusDirectory(this.#statusDirectory, () => callback("definition"));
-    this.#status.follow();
+    this.#status ??= new StatusDirectory(this.#statusDirectory);
+    this.#status.listen(() => callback("definition"));
     this.#events.listen(() => {
       this.#status?.follow();
       callback("state");

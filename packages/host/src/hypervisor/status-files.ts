@@ -31,12 +31,16 @@ export async function fileStampOf(path: string): Promise<string | null> {
 /** Calls back when a status file is written. This only speeds up detection; correctness does not depend on it. */
 export class StatusDirectory {
   readonly #directory: string;
-  readonly #changed: () => void;
+  readonly #listeners: (() => void)[] = [];
   #watcher: FSWatcher | undefined;
 
-  constructor(directory: string, changed: () => void) {
+  constructor(directory: string) {
     this.#directory = directory;
-    this.#changed = changed;
+  }
+
+  listen(changed: () => void): void {
+    this.#listeners.push(changed);
+    this.follow();
   }
 
   /** Starts watching the directory. Libvirtd creates it, so call this again whenever it may have appeared. */
@@ -45,7 +49,7 @@ export class StatusDirectory {
     try {
       const watcher = watch(this.#directory, { persistent: false }, (_event, file) => {
         // Libvirt first writes a temporary file beside the old one, which is ignored here.
-        if (file === null || file.endsWith(".xml")) this.#changed();
+        if (file === null || file.endsWith(".xml")) for (const changed of this.#listeners) changed();
       });
       watcher.on("error", () => this.close());
       this.#watcher = watcher;

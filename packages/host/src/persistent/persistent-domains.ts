@@ -33,10 +33,23 @@ export class PersistentDomains {
   }
 
   /**
-   * Replaces the persistent definition, and leaves a running domain alone. libvirt has no compare-and-swap, so this returns
-   * what the domain had just before, which may be an edit, and what it has just after.
+   * Replaces the persistent definition `expected`, and leaves a running domain alone. Returns what libvirt prints afterwards.
+   * libvirt has no compare-and-swap, so an edit that turns out to have come first is put back. `lost` is then an edit that
+   * libvirt no longer has.
    */
-  define(uuid: string, xml: string): Promise<{ before: string | undefined; after: string }> {
+  async replace(
+    uuid: string,
+    expected: string | null,
+    xml: string,
+  ): Promise<{ after: string } | { lost: string | null }> {
+    const { before, after } = await this.#define(uuid, xml);
+    // libvirt also prints a transient domain.
+    if (expected === null || before === undefined || before === expected) return { after };
+    const { before: overwritten = after } = await this.#define(uuid, before).catch(() => ({ before }));
+    return { lost: overwritten === after ? null : overwritten };
+  }
+
+  #define(uuid: string, xml: string): Promise<{ before: string | undefined; after: string }> {
     const dump = `dumpxml --inactive --security-info ${uuid}`;
     return withFile(xml, async (path) => {
       const line = `${dump}; define ${quotedForShell(path)}; ${dump}`;

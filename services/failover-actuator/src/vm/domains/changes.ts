@@ -77,9 +77,11 @@ async function perform(
       const stored = await definitions.get(step.definition, deps.otherNodes());
       return await snapshots.exchange(step, stored.xml, step.isRunning);
     }
-    case "hand-back":
+    case "hand-back": {
       if (step.seen !== null && !(await reader.hasDefinition(uuid, step.seen))) return OUTDATED;
-      return await changing(handBack(deps, step, xml));
+      const collision = await changing(handBack(deps, step, xml));
+      return collision === null ? undefined : await afterCollision(deps, vm, collision);
+    }
     case "update-baseline":
       return await baselines.update(step, step.change);
     case "clear-baseline-catalog":
@@ -120,6 +122,14 @@ async function storeEdit(deps: ChangeDeps, step: Step<"store-edit">, xml: string
   return outcome;
 }
 
+async function afterCollision(
+  { kept }: ChangeDeps,
+  vm: string,
+  { lost }: { lost: string | null },
+): Promise<DomainOutcome> {
+  return lost === null ? OUTDATED : { kind: "kept", path: await kept.keep(vm, lost, "undone") };
+}
+
 async function define(
   deps: ChangeDeps,
   step: Step<"define">,
@@ -134,21 +144,16 @@ async function define(
   if (step.seen !== null && !(await reader.hasDefinition(uuid, step.seen))) return OUTDATED;
   const baseline = baselines.of(step);
   await baselines.update(step, { xml: null });
-  const { before, after } = await persistent.define(uuid, written).catch(async (error: unknown) => {
+  const result = await persistent.replace(uuid, current, written).catch(async (error: unknown) => {
     if (error instanceof QuorateError && error.code !== "HYPERVISOR_DOWN")
       await baselines.update(step, baseline);
     throw error;
   });
-  if (before !== undefined && before !== current) {
-    // An edit came after the check. It is put back, so that it is stored like any other.
-    const lost = await persistent.define(uuid, before).then(
-      (again) => again.before,
-      () => before,
-    );
-    if (lost !== before) await baselines.update(step, baseline);
-    if (lost === undefined || lost === after) return OUTDATED;
-    return { kind: "kept", path: await deps.kept.keep(vm, lost, "undone") };
+  if ("lost" in result) {
+    await baselines.update(step, baseline);
+    return await afterCollision(deps, vm, result);
   }
+  const { after } = result;
   // An edit that has waited for the write is in `after` already.
   const known = step.followsEdit && !isAsWritten(after, written) ? written : after;
   await baselines.update(step, {

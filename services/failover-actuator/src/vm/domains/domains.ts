@@ -100,9 +100,11 @@ export class Domains {
 
   /** Throws unless what tools have changed is stored, and libvirt has the VM's snapshots. */
   async requireCurrent(uuid: string): Promise<void> {
-    await this.#deps.baselines.load();
+    const { vmLoop, baselines, reader } = this.#deps;
+    await baselines.load();
+    if (vmLoop.host.config.followsTools !== true && !baselines.all.has(uuid)) return;
     this.loop.review({ force: true });
-    await this.#deps.reader.readList();
+    await reader.readList();
     await poll(() => this.#isClosed || !isAtWork(this.loop.state, uuid), SETTLE_WAIT);
     const why = whyOutdated(this.loop.state, uuid);
     if (why !== null) throw new QuorateError(why.code, why.message, why.hint);

@@ -14,7 +14,7 @@ import type { VmStorage } from "../storage/vm-storage.ts";
 import type { Baselines } from "./baselines.ts";
 
 export interface HandBackDeps {
-  readonly persistent: Pick<PersistentDomains, "define" | "catalog" | "redefine">;
+  readonly persistent: Pick<PersistentDomains, "replace" | "catalog" | "redefine">;
   readonly records: Pick<ClusterRecords, "desired">;
   readonly definitions: Pick<Definitions, "get">;
   readonly storage: Pick<VmStorage, "host">;
@@ -24,7 +24,7 @@ export interface HandBackDeps {
 
 /**
  * Writes the definition once. It is repeated after each snapshot of the released process, which has that process's user
- * and paths. `current` is libvirt's definition. Throws QuorateError.
+ * and paths. `current` is libvirt's definition. Returns null unless an edit has come first. Throws QuorateError.
  */
 export async function handBack(
   deps: HandBackDeps,
@@ -38,18 +38,26 @@ export async function handBack(
   const baseline = baselines.of(step);
   if (baseline.isPlain !== true) {
     await storage.host.handBack({ vm, xml });
-    const { after } = await persistent.define(uuid, plainDefinition(xml));
+    const result = await persistent.replace(uuid, current, plainDefinition(xml));
+    if ("lost" in result) return result;
+    const { after } = result;
     // If the release is undone, what has changed since counts as an edit.
     const serial = definitionSerial(desiredOf(records.desired, vm));
     await baselines.update(step, { xml: after, definition, serial, isPlain: true, isToRelease: undefined });
   } else if (current !== null && baseline.definition !== null && baseline.definition !== definition) {
     // libvirt follows an external snapshot or its merge only if the process and the definition have the same paths.
     const before = plainDefinition((await definitions.get(baseline.definition, otherNodes())).xml);
-    await persistent.define(uuid, withChangedDisks(current, before, plainDefinition(xml)));
+    const result = await persistent.replace(
+      uuid,
+      current,
+      withChangedDisks(current, before, plainDefinition(xml)),
+    );
+    if ("lost" in result) return result;
     await baselines.update(step, { definition });
   }
   if (step.isListed) await rewriteSnapshots(deps, uuid, xml);
   if (released !== null) await baselines.delete(uuid);
+  return null;
 }
 
 async function rewriteSnapshots({ persistent }: HandBackDeps, uuid: string, stored: string): Promise<void> {

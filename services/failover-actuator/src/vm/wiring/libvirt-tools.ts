@@ -49,7 +49,11 @@ export function createLibvirtToolParts(
     released: new ReleasedVms(parts),
   };
   const { vmLoop, records, guard, upkeep, replicated, offers } = parts;
-  const reader = new DomainReader(parts.hypervisor, () => domains.loop.review());
+  const reader = new DomainReader(
+    parts.hypervisor,
+    () => domains.loop.review(),
+    (error) => parts.logFailure(error, "libvirt's domains are not known"),
+  );
   const domains: Domains = new Domains({
     ...{ ...shared, node, reader, definer, issuer, likelyHolders: parts.otherNodes },
     snapshots: new SnapshotSync(shared),
