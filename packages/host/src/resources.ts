@@ -20,8 +20,11 @@ export {
   type GuardedVm,
   userKeyOf,
 } from "./start-guard/guard-list.ts";
-export { type GuardGap, StartGuard } from "./start-guard/start-guard.ts";
 export { differencesOf } from "./definition/differences.ts";
+export type { GuardGap } from "./start-guard/daemon-script.ts";
+export { createDaemonTest, type DaemonTest } from "./start-guard/daemon-test.ts";
+export { type ScriptGaps, ScriptInstaller, unwrittenGap } from "./start-guard/script-installer.ts";
+export { StartGuard } from "./start-guard/start-guard.ts";
 export { restoreBootFiles } from "./hypervisor/boot-files.ts";
 
 // Persistent domains for libvirt's own tools.

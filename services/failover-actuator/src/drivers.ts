@@ -26,6 +26,7 @@ import type {
   Watchdog,
 } from "@quorate/host";
 import type {
+  DaemonTest,
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
@@ -43,6 +44,7 @@ export interface VmDrivers {
   gate(): VmGate;
   extensions?: ExtensionThread["vms"];
   firmwareDisk(): FirmwareDisk;
+  daemonTest(config: VmsConfig): DaemonTest;
   startGuard(): StartGuard;
   qemuImgWrapper(): QemuImgWrapper;
   diskPresence(): DiskPresence;

@@ -26,6 +26,7 @@ import {
   type ManagedService,
 } from "@quorate/host";
 import {
+  createDaemonTest,
   DiskHolds,
   DiskPresence,
   FirmwareDisk,
@@ -76,6 +77,7 @@ export function createRealDrivers(
       extensions: extensionThread.vms,
       powerDevice: (config) => createFenceAgent(context, config),
       firmwareDisk: () => new FirmwareDisk(context),
+      daemonTest: ({ hypervisor }) => createDaemonTest(context, hypervisor),
       startGuard: () => new StartGuard(context, options),
       qemuImgWrapper: () => new QemuImgWrapper(context, options),
       diskPresence: () => new DiskPresence(context),

@@ -102,6 +102,7 @@ export class FakeHost {
         firmwareDisk: () => new FirmwareDisk({ nowUs: monotonicUs }, "/nonexistent"),
         qemuImgWrapper: () => new QemuImgWrapper(context, { runDir: "/run", root: this.#root }),
         diskPresence: () => new DiskPresence(context),
+        daemonTest: () => async () => ({ outcome: "runs", failures: {} }) as const,
         startGuard: () => new StartGuard(context, { stateDir: "/state", runDir: "/run", root: this.#root }),
         storage: () => new Map(),
         drbd: (stateDirectory, onChange) => createRealDrbd(context, stateDirectory, onChange),

@@ -42,6 +42,11 @@ export const LIBVIRT_TOOL_DECISIONS = {
     rule: "A managed VM's definition and snapshots in libvirt are compared with the cluster's after every change, until they agree.",
     otherwise: "Tools would show what the next host gets in a failover.",
   },
+  LIBVIRT_SCRIPT_REMOVED: {
+    weight: "important",
+    rule: "The start guard's hook and the wrapper for qemu-img are removed if libvirt's daemon may not run them. A denied hook lets no VM start, and makes libvirt kill every VM at its next restart.",
+    otherwise: "If the daemon had run it, or had not answered, it would have stayed.",
+  },
   VM_DISKS_HELD: {
     weight: "notable",
     rule: "A command of `quorate vm hold`, or libvirt for a snapshot, gets the disks of a stopped VM on the same conditions as a start.",

@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { quotedForShell } from "@quorate/contracts";
 import { QEMU_IMG_WRAPPER } from "../scripts.embedded.ts";
 import {
-  DAEMONS,
+  DaemonScript,
   DRIVER_PID,
   type GuardGap,
   HOOKS_DIRECTORY,
-  RESTART_DAEMON,
-  type StartGuardOptions,
-} from "../start-guard/start-guard.ts";
+  type ScriptTester,
+} from "../start-guard/daemon-script.ts";
+import { DAEMONS, RESTART_DAEMON, type StartGuardOptions } from "../start-guard/start-guard.ts";
 import { mayHaveMarks } from "../storage/marks.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { isAccessible, replaceFile, textOf } from "../tools/host-files.ts";
@@ -44,6 +44,7 @@ export function needsWrapper(xml: string): boolean {
 }
 
 export class QemuImgWrapper {
+  readonly script: DaemonScript;
   readonly #context: HostContext;
   readonly #root: string;
   readonly #socket: string;
@@ -52,17 +53,26 @@ export class QemuImgWrapper {
     this.#context = context;
     this.#root = root;
     this.#socket = join(root, runDir, "qemu-img/socket");
-  }
-
-  /** Returns null if libvirt uses it. The daemon is not restarted, because that would break other programs' backups. */
-  async install(): Promise<GuardGap | null> {
-    if (isInContainer()) return { why: "Quorate runs in a container", remedy: "Use its package." };
-    const at = (path: string) => join(this.#root, path);
     const text = QEMU_IMG_WRAPPER.replace("@PATH@", PATH).replace("@SOCKET@", () =>
       quotedForShell(this.#socket),
     );
+    // libvirt 9 remembers where it has found qemu-img.
+    this.script = new DaemonScript({
+      root,
+      path: `${DIRECTORY}/qemu-img`,
+      text,
+      fallback: "/usr/bin/qemu-img",
+    });
+  }
+
+  /** Returns null if libvirt uses it. The daemon is not restarted, because that would break other programs' backups. */
+  async install(tester: ScriptTester): Promise<GuardGap | null> {
+    if (isInContainer()) return { why: "Quorate runs in a container", remedy: "Use its package." };
+    const at = (path: string) => join(this.#root, path);
+    const result = await this.script.install(tester);
+    if (result.outcome !== "runs") return await this.script.gapOf(result);
     // libvirt also runs it as the owner of a new volume.
-    if (await replaceFile(at(`${DIRECTORY}/qemu-img`), text, 0o755)) await chmod(at(DIRECTORY), 0o755);
+    await chmod(at(DIRECTORY), 0o755);
     const hasSystemd = await isAccessible(at("/run/systemd/system"), constants.F_OK);
     if (hasSystemd) await this.#installDropIns();
     const environment = await textOf(at(`/proc/${(await textOf(at(DRIVER_PID))).trim()}/environ`));

@@ -5,6 +5,8 @@ export PATH=@PATH@
 
 case "$# ${1-} ${2-}" in
   "4 snapshot -"[acd]) ;;
+  # Quorate tests whether libvirt may run this file by naming it as an emulator.
+  *" -S -no-user-config") echo "quorate-runs: This was only Quorate's test of its wrapper." >&2; exit 1 ;;
   *) exec qemu-img "$@" ;;
 esac
 

@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
-import { installHint, libvirtDaemon } from "../tools/distribution.ts";
+import { denialHint, installHint, libvirtDaemon } from "../tools/distribution.ts";
 import { runTool, toolFailed } from "../tools/run-tool.ts";
 
 /** virsh's own messages, always in English, which show that its connection to libvirtd broke during the commands. */
@@ -12,6 +12,11 @@ const AMBIGUOUS_NAME = /^\d+$|^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
 const knownErrors = (
   daemon = libvirtDaemon(),
 ): readonly (readonly [RegExp, QuorateError["code"], string])[] => [
+  [
+    /failed to connect to the hypervisor.*(Cannot find start time|\/proc\/\d+\/stat)/s,
+    "HYPERVISOR_DOWN",
+    `${daemon} may not read the state of Quorate's processes in /proc. ${denialHint()}`,
+  ],
   [
     /failed to connect to the hypervisor|Failed to connect socket|Cannot recv data|End of file while reading|client socket is closed|Connection reset by peer.*libvirt/i,
     "HYPERVISOR_DOWN",

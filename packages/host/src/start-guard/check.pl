@@ -188,6 +188,17 @@ sub ask_node {
   $answer eq 'start' ? exit 0 : refuse($answer);
 }
 
+# Tries what a decision needs, with the daemon's restrictions. daemon-test.ts reads the output.
+if (($operation // '') eq 'test') {
+  require Socket;
+  open(my $list, '<', "$state/start-guard/vms") or die "its list: $!\n";
+  my $node;
+  my $connects = socket($node, Socket::AF_UNIX(), Socket::SOCK_STREAM(), 0)
+    && connect($node, Socket::pack_sockaddr_un("$run/start-guard/tests/socket"));
+  print STDERR 'quorate-connects[', $connects ? '' : $!, "] This was only Quorate's test of its hook.\n";
+  exit 0;
+}
+
 # Only a daemon that knows of the hook runs it.
 unlink "$run/start-guard/unaware";
 

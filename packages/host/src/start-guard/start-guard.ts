@@ -1,21 +1,27 @@
 /** Installs and feeds the libvirt hook that refuses a second start of a managed VM (ADR 66). */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
-import { constants, mkdir, rm, stat, writeFile } from "node:fs/promises";
+import { constants, mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { quotedForShell } from "@quorate/contracts";
-import { STATUS_DIRECTORY } from "../hypervisor/status-files.ts";
 import { START_GUARD_CHECK, START_GUARD_HOOK } from "../scripts.embedded.ts";
+import { denialHint } from "../tools/distribution.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { isAccessible, replaceFile, textOf } from "../tools/host-files.ts";
 import { isInContainer } from "../tools/host-mounts.ts";
+import { serveRequests } from "../tools/request-socket.ts";
 import { runTool } from "../tools/run-tool.ts";
+import {
+  DaemonScript,
+  daemonStamp,
+  type GuardGap,
+  HOOKS_DIRECTORY,
+  type ScriptTester,
+  TEST_AGAIN,
+} from "./daemon-script.ts";
 import { formatGuardList, type GuardedVm, parseGuardList } from "./guard-list.ts";
 import { serveStartRequests, type StartRequest } from "./start-requests.ts";
 
-export const HOOKS_DIRECTORY = "/etc/libvirt/hooks";
 const HOOK = `${HOOKS_DIRECTORY}/qemu.d/quorate`;
-/** The daemon that has libvirt's QEMU driver writes its pid here, whether it is libvirtd or virtqemud. */
-export const DRIVER_PID = `${STATUS_DIRECTORY}/driver.pid`;
 export const DAEMONS: ReadonlySet<string> = new Set(["libvirtd", "virtqemud"]);
 /** systemctl fails for a unit that does not exist, but not for a pattern without a match. */
 export const RESTART_DAEMON =
@@ -28,16 +34,10 @@ export interface StartGuardOptions {
   readonly root?: string;
 }
 
-/** Why the guard is not in force. */
-export interface GuardGap {
-  readonly why: string;
-  readonly remedy: string;
-}
-
 export class StartGuard {
+  readonly script: DaemonScript;
   readonly #context: HostContext;
   readonly #root: string;
-  readonly #hookText: string;
   readonly #list: string;
   readonly #permits: string;
   /** Names the daemon that was running when the hook was installed, until that daemon has been reloaded. */
@@ -46,9 +46,10 @@ export class StartGuard {
   constructor(context: HostContext, { stateDir, runDir, root = "/" }: StartGuardOptions) {
     this.#context = context;
     this.#root = root;
-    this.#hookText = START_GUARD_HOOK.replace(/@STATE@|@RUN@/g, (name) =>
+    const text = START_GUARD_HOOK.replace(/@STATE@|@RUN@/g, (name) =>
       quotedForShell(name === "@RUN@" ? runDir : stateDir),
     );
+    this.script = new DaemonScript({ root, path: HOOK, text });
     this.#list = join(root, stateDir, "start-guard/vms");
     this.#permits = join(root, runDir, "start-guard/start");
     this.#unaware = join(root, runDir, "start-guard/unaware");
@@ -80,6 +81,12 @@ export class StartGuard {
     return serveStartRequests(join(dirname(this.#permits), "requests/socket"), handle);
   }
 
+  /** The hook only connects to this socket, in a test. `quorate check` sends a request, and waits for `retest`. */
+  serveTests(retest: () => Promise<void>): Promise<() => void> {
+    const path = join(dirname(this.#permits), "tests/socket");
+    return serveRequests(path, (_, answer) => void retest().then(() => answer()));
+  }
+
   async read(): Promise<GuardedVm[]> {
     return parseGuardList(await textOf(this.#list));
   }
@@ -91,41 +98,42 @@ export class StartGuard {
     await replaceFile(this.#list, formatGuardList(vms), 0o600);
   }
 
-  /**
-   * Installs or repairs the hook, and has libvirt look for it. Returns null if it is in force. Call it only after libvirt
-   * has answered, because a daemon that is still starting ignores a reload.
-   */
-  async install(): Promise<GuardGap | null> {
-    const [hooks, hook] = [join(this.#root, HOOKS_DIRECTORY), join(this.#root, HOOK)];
-    if (isInContainer() && !(await isAccessible(hooks, constants.F_OK)))
-      return {
-        why: `this container does not have the host's ${HOOKS_DIRECTORY}`,
-        remedy: "Mount it, as deploy/compose/compose.yaml does.",
-      };
-    if (!(await isAccessible(hook, constants.X_OK))) {
-      await mkdir(dirname(this.#unaware), { recursive: true });
-      await writeFile(this.#unaware, await this.#daemon());
-    }
-    // libvirt would run a half-written file in qemu.d, and kill the VMs for which that fails.
-    await replaceFile(hook, this.#hookText, 0o755, join(hooks, ".quorate.new"));
-    if (!(await isAccessible(hook, constants.X_OK)))
-      return { why: `${HOOK} cannot be executed`, remedy: "Mount its file system without noexec." };
-    const unaware = await textOf(this.#unaware);
-    if (unaware === "") return null;
-    if (unaware === (await this.#daemon()) && !(await this.#reload(unaware)))
-      return {
-        why: "libvirt has not loaded the hook yet",
-        remedy: RESTART_DAEMON,
-      };
-    await rm(this.#unaware, { force: true });
-    return null;
+  /** Ends the guard for good. Its hook goes too, because nothing would test it any more. */
+  async remove(): Promise<void> {
+    await this.write([]);
+    const hook = join(this.#root, HOOK);
+    // A lab's node has the computer's /etc, where the hook may be that of a real node.
+    if (await isAccessible(dirname(this.#list), constants.F_OK)) await rm(hook, { force: true });
   }
 
-  /** Returns the daemon's pid and start time. */
-  async #daemon(): Promise<string> {
-    const path = join(this.#root, DRIVER_PID);
-    const status = await stat(path).catch(() => null);
-    return `${(await textOf(path)).trim()} ${status?.mtimeMs ?? 0}`;
+  /** Installs or repairs the hook if libvirt may run it, and otherwise removes it. Null means that it is in force. */
+  async install(tester: ScriptTester): Promise<{ startGuardGap: GuardGap | null; socketGap?: GuardGap }> {
+    if (isInContainer() && !(await isAccessible(join(this.#root, HOOKS_DIRECTORY), constants.F_OK))) {
+      const why = `this container does not have the host's ${HOOKS_DIRECTORY}`;
+      return { startGuardGap: { why, remedy: "Mount it, as deploy/compose/compose.yaml does." } };
+    }
+    if (!(await this.script.isInstalled())) {
+      await mkdir(dirname(this.#unaware), { recursive: true });
+      await writeFile(this.#unaware, await daemonStamp(this.#root));
+    }
+    const result = await this.script.install(tester);
+    if (result.outcome !== "runs") return { startGuardGap: await this.script.gapOf(result) };
+    const startGuardGap = await this.#load();
+    const { check, socket } = result.failures;
+    const denied = (why: string) => ({ why, remedy: `${denialHint()} ${TEST_AGAIN}` });
+    if (check !== undefined) return { startGuardGap: denied(`the hook cannot run its check (${check})`) };
+    if (socket === undefined) return { startGuardGap };
+    return { startGuardGap, socketGap: denied(`libvirt cannot connect to Quorate's sockets (${socket})`) };
+  }
+
+  /** Has libvirt look for the hook. It must have answered before, because a daemon that is still starting ignores a reload. */
+  async #load(): Promise<GuardGap | null> {
+    const unaware = await textOf(this.#unaware);
+    if (unaware === "") return null;
+    if (unaware === (await daemonStamp(this.#root)) && !(await this.#reload(unaware)))
+      return { why: "libvirt has not loaded the hook yet", remedy: RESTART_DAEMON };
+    await rm(this.#unaware, { force: true });
+    return null;
   }
 
   /** Does what `systemctl reload` does. It fails in a container that does not see the host's processes. */

@@ -18,3 +18,13 @@ export function installHint(...debianNames: string[]): string {
 export function libvirtDaemon(): "virtqemud" | "libvirtd" {
   return existsSync("/run/libvirt/virtqemud-sock") ? "virtqemud" : "libvirtd";
 }
+
+/** How to lift a restriction of libvirt's daemon. */
+export function denialHint(): string {
+  const daemon = libvirtDaemon();
+  const domain = daemon === "virtqemud" ? "virtqemud_t" : "virtd_t";
+  return (
+    `With SELinux, run \`semanage permissive -a ${domain}\`, which leaves the VMs confined. ` +
+    `With AppArmor, allow in the profile of ${daemon} what \`journalctl -g DENIED\` shows.`
+  );
+}

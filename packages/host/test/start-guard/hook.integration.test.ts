@@ -7,6 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { StartGuard } from "../../src/resources.ts";
 import { monotonicNowUs } from "../../src/tools/host-context.ts";
 import { diskOf, domainOf, entryOf, fileDisk, LIFE_STATE } from "./domains.ts";
+import { ALLOWED } from "./testers.ts";
 
 const nbd = (name: string, host: string, more = "") =>
   diskOf("network", `<source protocol='nbd' name='${name}'><host ${host}/></source>`, more, "vdb");
@@ -21,7 +22,7 @@ beforeEach(async () => {
   root = temporaryDirectory();
   const directories = { stateDir: at("it's state"), runDir: at("run") };
   // The hook names the real directories, so only its own place is moved.
-  await new StartGuard({ nowUs: monotonicNowUs }, { ...directories, root }).install();
+  await new StartGuard({ nowUs: monotonicNowUs }, { ...directories, root }).install(ALLOWED);
   guard = new StartGuard({ nowUs: monotonicNowUs }, directories);
   mkdirSync(at("it's state/machines"), { recursive: true });
   writeFileSync(at("it's state/machines/life.state"), LIFE_STATE);

@@ -4,6 +4,7 @@ import { temporaryDirectory } from "@quorate/testing";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { StartGuard } from "../../src/resources.ts";
 import { monotonicNowUs } from "../../src/tools/host-context.ts";
+import { ALLOWED } from "./testers.ts";
 
 it("in a container, the start guard needs the host's hooks and a restart of libvirt, and is then kept intact", async () => {
   const root = temporaryDirectory();
@@ -13,7 +14,9 @@ it("in a container, the start guard needs the host's hooks and a restart of libv
     rmSync(root, { recursive: true });
   });
   const install = () =>
-    new StartGuard({ nowUs: monotonicNowUs }, { stateDir: "/state", runDir: "/run", root }).install();
+    new StartGuard({ nowUs: monotonicNowUs }, { stateDir: "/state", runDir: "/run", root })
+      .install(ALLOWED)
+      .then(({ startGuardGap }) => startGuardGap);
   const startDaemon = (pid: string) => writeFileSync(join(root, "run/libvirt/qemu/driver.pid"), pid);
   const hooks = join(root, "etc/libvirt/hooks");
 

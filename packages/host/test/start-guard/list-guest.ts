@@ -4,6 +4,7 @@ import { createRealStorageProbe, createStorageDrivers, HostStorage } from "../..
 import { StartGuard } from "../../src/resources.ts";
 import { monotonicNowUs } from "../../src/tools/host-context.ts";
 import { entryOf, LIFE_STATE } from "./domains.ts";
+import { testerOn } from "./testers.ts";
 
 const host = { nowUs: monotonicNowUs };
 const probe = createRealStorageProbe(host);
@@ -17,5 +18,8 @@ mkdirSync("/var/lib/quorate/machines", { recursive: true });
 writeFileSync("/var/lib/quorate/machines/life.state", LIFE_STATE);
 const guard = new StartGuard(host, { stateDir: "/var/lib/quorate", runDir: "/run/quorate" });
 await guard.write(vms);
-const answer = { gap: await guard.install(), keys: vms.map(({ diskKeys }) => diskKeys[0]) };
+const answer = {
+  gap: (await guard.install(testerOn(host))).startGuardGap,
+  keys: vms.map(({ diskKeys }) => diskKeys[0]),
+};
 process.stdout.write(JSON.stringify(answer), () => process.exit(0));

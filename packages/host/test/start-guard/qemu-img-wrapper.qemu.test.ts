@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { type ImageRequest, QemuImgWrapper } from "../../src/resources.ts";
 import { runTool } from "../../src/tools/run-tool.ts";
+import { ALLOWED } from "./testers.ts";
 
 const CONTEXT = { nowUs: () => 0 };
 const NAME = "-it's\n$odd é";
@@ -12,7 +13,7 @@ async function installed() {
   const root = mkdtempSync(join(tmpdir(), "wrapper's "));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const wrapper = new QemuImgWrapper(CONTEXT, { runDir: "/run", root });
-  await wrapper.install();
+  await wrapper.install(ALLOWED);
   const image = join(root, "a.qcow2");
   const run = (...words: string[]) =>
     runTool(CONTEXT, [join(root, "etc/libvirt/hooks/quorate-bin/qemu-img"), ...words]);

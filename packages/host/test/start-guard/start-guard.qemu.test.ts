@@ -1,15 +1,19 @@
 import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { mentioning } from "@quorate/testing";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { createRealHypervisor } from "../../src/index.ts";
-import { StartGuard } from "../../src/resources.ts";
+import { QemuImgWrapper, ScriptInstaller, StartGuard } from "../../src/resources.ts";
 import { runTool, runToolOrThrow } from "../../src/tools/run-tool.ts";
 import { type OwnLibvirtd, startLibvirtd } from "../hypervisor/isolated-libvirtd.ts";
 import { diskOf, domainOf, entryOf, fileDisk, LIFE_STATE, uuidOf } from "./domains.ts";
+import { testerOn } from "./testers.ts";
 
 const IMAGES = "/var/lib/libvirt/images";
 const STATE = "/var/lib/libvirt/quorate";
-const HOOK = "/etc/libvirt/hooks/qemu.d/quorate";
+const HOOKS = "/etc/libvirt/hooks";
+const HOOK = `${HOOKS}/qemu.d/quorate`;
+const WRAPPER = `${HOOKS}/quorate-bin/qemu-img`;
 const WEB = domainOf("web", 1, fileDisk(`${IMAGES}/web.raw`));
 const OPTIONS = { timeoutMs: 120_000 };
 
@@ -26,9 +30,10 @@ describe("the start guard in libvirt", { timeout: 240_000 }, () => {
     return path;
   }
   /** Without its mark in /run, libvirt takes the start for the first after a boot, and starts its autostart domains. */
-  const restartLibvirtd = () =>
+  const restartLibvirtd = (ownMounts = ":") =>
     shell(`pid=$(cat /run/libvirtd.pid); kill $pid; while kill -0 $pid 2>/dev/null; do sleep 0.1; done
-      rm -f /run/libvirt/qemu/autostarted; libvirtd --daemon
+      rm -f /run/libvirt/qemu/autostarted; unshare --mount sh -ec '${ownMounts}; libvirtd --daemon'
+      until virsh -q list; do sleep 0.1; done
       for vm in $(virsh -q list --name); do virsh -q qemu-monitor-command $vm --hmp 'info status'; done`);
 
   beforeAll(async () => {
@@ -43,7 +48,7 @@ describe("the start guard in libvirt", { timeout: 240_000 }, () => {
   afterAll(() => own.end());
 
   it("comes into force without a restart of libvirt, and refuses a saved state and another name", async () => {
-    expect(await guard.install()).toBeNull();
+    expect(await guard.install(testerOn(own.insideContext))).toMatchObject({ startGuardGap: null });
     // The reload takes a moment. Until then this start fails only because its kernel is missing.
     const probe = file(domainOf("db", 2).replace("</os>", "<kernel>/missing</kernel></os>"));
     await expect.poll(() => errorOf(`virsh create ${probe}`), { timeout: 60_000 }).toContain("db is on h2.");
@@ -75,7 +80,7 @@ describe("the start guard in libvirt", { timeout: 240_000 }, () => {
     expect([await running(), await pids()]).toEqual([["db", "plain"], before]);
     await shell(`chmod -x ${HOOK}`);
     await guard.write([entryOf(WEB)]);
-    expect(await guard.install()).toBeNull();
+    expect(await guard.install(testerOn(own.insideContext))).toMatchObject({ startGuardGap: null });
     await expect
       .poll(() => errorOf("virsh start web; virsh destroy web"), { timeout: 60_000 })
       .toContain("on h2");
@@ -87,6 +92,92 @@ describe("the start guard in libvirt", { timeout: 240_000 }, () => {
     expect(await shell(`${HOOK} slow prepare < ${xml}; echo $?; rm /run/libvirt/storage/hung.xml`)).toBe(
       "0\n",
     );
+  });
+
+  describe("if the daemon is restricted", () => {
+    const noexec = (path: string) => `mount --bind -o noexec ${path} ${path}`;
+    const inDaemon = (command: string) => `nsenter --mount --target $(cat /run/libvirtd.pid) ${command}`;
+    const scripts = async () =>
+      (await shell(`find ${HOOKS} -type f -perm -100 | sort`)).split("\n").slice(0, -1);
+    const REMEDY = mentioning("semanage permissive -a", "AppArmor");
+
+    /** Does what a node does at its start. `retest` is what `quorate check` asks of it. */
+    async function startNode({ isNeeded = true, context = own.insideContext } = {}) {
+      const options = { stateDir: STATE, runDir: "/run/quorate", root: `/proc/${own.pid}/root` };
+      const removed: unknown[] = [];
+      const node = new ScriptInstaller({
+        ...testerOn(context),
+        guard: new StartGuard(own.insideContext, options),
+        wrapper: new QemuImgWrapper(own.insideContext, options),
+        logReason: ({ facts }) => removed.push(facts?.["path"]),
+        logFailure: (error) => expect.soft(error).toBeUndefined(),
+      });
+      onTestFinished(() => node.close());
+      node.review({ hook: isNeeded, wrapper: isNeeded });
+      await node.retest();
+      return { node, removed };
+    }
+
+    it("removes what is denied, so that VMs survive its restart, and installs it again after the remedy", async () => {
+      // Enterprise Linux has this mode, and the test runs as QEMU's user.
+      await shell("chmod 700 /etc/libvirt");
+      const { node, removed } = await startNode();
+      expect([node.gaps.startGuardGap, node.gaps.socketGap]).toEqual([null, undefined]);
+      await shell(inDaemon(noexec(HOOKS)));
+      await node.retest();
+      await restartLibvirtd(noexec(HOOKS));
+      expect(await running()).toEqual(["db", "plain"]);
+      await node.retest();
+      expect([removed, await scripts()]).toEqual([[HOOK, WRAPPER], []]);
+      expect(node.gaps).toEqual({
+        startGuardGap: { why: mentioning(HOOK, "Permission denied"), remedy: REMEDY },
+        wrapperGap: { why: mentioning(WRAPPER, "Permission denied"), remedy: REMEDY },
+      });
+      await shell(`${inDaemon(`${WRAPPER} --version`)}; ${inDaemon(`umount ${HOOKS}`)}`);
+      await node.retest();
+      expect([node.gaps.startGuardGap, await scripts()]).toEqual([null, [HOOK, WRAPPER]]);
+      await expect
+        .poll(() => errorOf("virsh start web; virsh destroy web"), { timeout: 60_000 })
+        .toContain("on h2");
+    });
+
+    it("removes an earlier version's hook although no VM is managed, and then installs nothing", async () => {
+      await shell(`echo '#!/bin/sh' > ${HOOK}; ${inDaemon(noexec(`${HOOKS}/qemu.d`))}`);
+      const { node, removed } = await startNode({ isNeeded: false });
+      await shell(inDaemon(`umount ${HOOKS}/qemu.d`));
+      await node.retest();
+      expect([removed, node.gaps, await scripts()]).toEqual([[HOOK], {}, [WRAPPER]]);
+    });
+
+    it("leaves the next try to the administrator if only the hook's own path is denied", async () => {
+      const first = await startNode();
+      await shell(inDaemon(noexec(HOOK)));
+      await first.node.retest();
+      await first.node.close();
+      const { node } = await startNode();
+      expect(await scripts()).toEqual([WRAPPER]);
+      await shell(/`(rm .*?)`/.exec(node.gaps.startGuardGap?.remedy ?? "")?.[1] ?? "false");
+      await node.retest();
+      expect(node.gaps.startGuardGap).toBeNull();
+    });
+
+    it.each([
+      ["socketGap", "/run/quorate"],
+      ["startGuardGap", STATE],
+    ] as const)("keeps the hook, and reports a %s without %s", async (gap, path) => {
+      await shell(inDaemon(`mount -t tmpfs none ${path}`));
+      const { node, removed } = await startNode();
+      await shell(inDaemon(`umount ${path}`));
+      expect([removed, node.gaps[gap]]).toEqual([[], { why: mentioning("No such file"), remedy: REMEDY }]);
+    });
+
+    it("keeps the hook as unproven if it cannot read its client's process, and names the remedy", async () => {
+      const hidden = ["sh", "-c", `${inDaemon("mount -t tmpfs none /proc/$$")}; exec "$@"`, "-"];
+      const commandPrefix = [...(own.insideContext.commandPrefix ?? []), ...hidden];
+      const { node } = await startNode({ context: { ...own.insideContext, commandPrefix } });
+      expect(node.gaps.startGuardGap).toEqual({ why: mentioning("unproven", "stays"), remedy: REMEDY });
+      expect(await scripts()).toEqual([HOOK, WRAPPER]);
+    });
   });
 
   it("has a definition removed without its UEFI variables and TPM state", async () => {

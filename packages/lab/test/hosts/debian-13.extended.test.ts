@@ -28,11 +28,36 @@ describe.runIf(process.arch === "x64")("Debian 13, set up by one command", () =>
     await hosts?.stop();
   });
 
+  it("has no hook without a VM, and names the remedy if libvirt cannot identify Quorate", async () => {
+    const host = hosts.host(2);
+    const hiding = `#!/bin/sh\nmount -t tmpfs none /proc/$$\nexec /usr/bin/virsh "$@"\n`;
+    await host.run("cat > /usr/local/bin/virsh; chmod 755 /usr/local/bin/virsh", { input: hiding });
+    await host.run("systemctl restart libvirtd");
+    const { stdout } = await host.try("quorate check");
+    await host.run("rm /usr/local/bin/virsh");
+    await untilConverged(cluster);
+    expect(stdout).toMatch(/may not read the state.*semanage permissive/);
+    expect(await host.run("find /etc/libvirt -name '*quorate*'")).toBe("");
+  });
+
   it("runs a VM and migrates it live", async () => {
     await hosts.host(4).run("cat > web1.xml", { input: installedXml("web1", guestOf(1)) });
     await hosts.follow("care", cluster);
     const before = await answer();
     await hosts.follow("live-migration", cluster);
+    expect((await answer()).run).toBe(before.run);
+  });
+
+  it("removes a denied hook in a check, so that the VM survives libvirt's restart", async () => {
+    const [before, host, hooks] = [await answer(), hosts.host(8), "/etc/libvirt/hooks"];
+    const check = async () => (await hosts.host(2).try("quorate check")).stdout;
+    await host.run(`chmod 700 /etc/libvirt; mount --bind -o noexec ${hooks} ${hooks}`);
+    expect(await check()).toMatch(/libvirt may not run.*semanage permissive/);
+    expect(await host.run("quorate log")).toContain("qemu.d/quorate was removed");
+    await host.run(`systemctl restart libvirtd && virsh qemu-monitor-command web1 --hmp 'info status'`);
+    await host.run(`umount ${hooks}`);
+    expect(await check()).not.toMatch(/start guard|live-migrate/);
+    await host.run(`test -x ${hooks}/qemu.d/quorate`);
     expect((await answer()).run).toBe(before.run);
   });
 

@@ -9,6 +9,7 @@ const read = (path: string) => readFileSync(join(import.meta.dirname, path), "ut
 
 export const inspect = read("inspect.sh");
 export const cutNetwork = read("cut-network.sh");
+export const retestHook = read("retest-hook.sh");
 export const selfTest = read("self-test.sh");
 export const saveNotifyFile = read("save-notify-file.sh");
 

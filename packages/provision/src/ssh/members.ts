@@ -30,7 +30,7 @@ const LOCAL_HOST = "localhost";
 export async function findMembers(
   connections: Connections,
   named: readonly string[],
-  { isAlone = false } = {},
+  { isAlone = false, retestsHook = false } = {},
 ): Promise<Members> {
   const first = named.length === 0 ? [LOCAL_HOST] : named;
   const known = await InspectedHosts.inspect(connections, first, {
@@ -57,7 +57,10 @@ export async function findMembers(
   };
   const own = known.hosts.get(LOCAL_HOST)?.nodeEnv;
   const asked = isAlone ? nodes.filter(({ id }) => id === own) : nodes;
-  const found = await InspectedHosts.inspect(connections, asked.map(nameOf), inspectOptions);
+  const found = await InspectedHosts.inspect(connections, asked.map(nameOf), {
+    ...inspectOptions,
+    retestsHook,
+  });
   const cluster = clusterIn(found.hosts.size === 0 ? known.hosts : found.hosts);
   const members = cluster.config.nodes.map((node): Member => {
     const host = hostOf(cluster, node, found.hosts) ?? nameOf(node);

@@ -246,6 +246,7 @@ export function vmGuarantees(reply: ServiceReply<VmKnowledge> | null): Guarantee
     ungatedFencingGuarantee(own),
     ...startGuardGuarantee(own?.startGuardGap),
     ...snapshotGuarantee(own?.wrapperGap),
+    ...socketGuarantee(own?.socketGap),
   ];
 }
 
@@ -262,6 +263,12 @@ function snapshotGuarantee(gap: KnownVms["wrapperGap"]): Guarantee[] {
   if (gap === undefined) return [];
   const detail = `libvirt cannot make or revert snapshots of stopped VMs on NFS, a SAN or replicated disks, because ${gap.why}. ${gap.remedy}`;
   return [{ name: "snapshots", inForce: false, detail }];
+}
+
+function socketGuarantee(gap: KnownVms["socketGap"]): Guarantee[] {
+  if (gap === undefined) return [];
+  const detail = `Live migrations from this host fail, and libvirt's tools cannot start managed VMs, because ${gap.why}. ${gap.remedy}`;
+  return [{ name: "live migration", inForce: false, detail }];
 }
 
 const NOT_GATED = "Local disks, macvtap, host devices and the kernel's own storage clients are not covered";

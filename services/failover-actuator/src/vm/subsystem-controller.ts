@@ -147,7 +147,7 @@ export class VmSubsystemController {
     const { drivers, logger } = this.#options;
     await drivers
       .startGuard()
-      .write([])
+      .remove()
       .catch((error: unknown) => logger.warn(`The start guard could not be lifted: ${String(error)}`));
   }
 

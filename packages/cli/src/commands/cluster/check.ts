@@ -22,7 +22,7 @@ import type { Output, CommandResult } from "../../output.ts";
 import { withSession } from "../../ssh-session.ts";
 import { lapsesSummary } from "../node/lapses.ts";
 
-/** Inspects all hosts of a running cluster for anything that would break the next failover. Changes nothing. */
+/** Inspects all hosts of a running cluster for anything that would break the next failover. */
 export async function check(
   named: readonly string[],
   options: { json?: boolean },
@@ -30,7 +30,7 @@ export async function check(
 ): Promise<CommandResult> {
   return withSession(options, output, async ({ connections, print }) => {
     print("Checking the hosts of the cluster; this takes some seconds…\n");
-    const found = await findMembers(connections, named);
+    const found = await findMembers(connections, named, { retestsHook: true });
     const { cluster, members } = found;
     const unanswered: Unanswered[] = [];
     const plans = cluster.config.machines === undefined ? [] : await askForPlans(found, unanswered);

@@ -123,6 +123,8 @@ const vmsShape = () => ({
   startGuardGap: z.object({ why: z.string(), remedy: z.string() }).nullable().optional(),
   /** Why libvirt does not use the wrapper for qemu-img here, although a VM needs it. */
   wrapperGap: z.object({ why: z.string(), remedy: z.string() }).optional(),
+  /** Present if libvirt's daemon cannot connect to this node's sockets. */
+  socketGap: z.object({ why: z.string(), remedy: z.string() }).optional(),
   /** The VMs of all hosts that have replicated disks. */
   replicated: z.array(ReplicatedVmSchema).optional(),
 });

@@ -53,7 +53,9 @@ export function findHost(
       "Before Quorate manages a VM or an address, follow from-pacemaker.md in the manual.",
     );
   if (facts.status?.startGuardGap !== undefined)
-    note("STATE_MISSING", host, "has no start guard in force", facts.status.startGuardGap);
+    note("STATE_MISSING", host, "has no start guard that is known to work", facts.status.startGuardGap);
+  if (facts.status?.migrationGap !== undefined)
+    note("STATE_MISSING", host, "cannot live-migrate its VMs", facts.status.migrationGap);
   if (facts.status?.snapshotGap !== undefined)
     note("STATE_MISSING", host, "cannot make snapshots of all stopped VMs", facts.status.snapshotGap);
   for (const { name, detail } of facts.status?.renewalGaps ?? [])

@@ -54,6 +54,7 @@ export interface ClusterStatus {
   fencingNotes?: FencingNote[];
   /** Why the start guard is not in force, with the remedy. */
   startGuardGap?: string | undefined;
+  migrationGap?: string | undefined;
   snapshotGap?: string | undefined;
   /** What the processes that renew leases lack, each with its cause and remedy. */
   renewalGaps?: { name: string; detail: string }[];

@@ -162,6 +162,8 @@ function withoutDigestLine(text: string): string {
 function readStatus(text: string): ClusterStatus | null {
   const status = readJson(StatusSchema, text);
   if (status === null) return null;
+  const gapOf = (guarantee: string) =>
+    status.guarantees?.find(({ name, inForce }) => name === guarantee && !inForce)?.detail;
   return {
     summary: status.summary,
     cluster: status.cluster,
@@ -177,8 +179,9 @@ function readStatus(text: string): ClusterStatus | null {
       ...(status.maintenance?.state === "running" ? [MAINTENANCE_IN_USE] : []),
     ],
     fencingNotes: status.machines?.fencingNotes ?? [],
-    startGuardGap: status.guarantees?.find(({ name, inForce }) => name === "start guard" && !inForce)?.detail,
-    snapshotGap: status.guarantees?.find(({ name, inForce }) => name === "snapshots" && !inForce)?.detail,
+    startGuardGap: gapOf("start guard"),
+    migrationGap: gapOf("live migration"),
+    snapshotGap: gapOf("snapshots"),
     renewalGaps: (status.guarantees ?? []).filter(
       ({ name, inForce }) => RENEWAL_GUARANTEES.includes(name) && !inForce,
     ),

@@ -2,7 +2,7 @@
  * The shell script that gathers a host's facts. It runs on a stock host without Quorate, and changes nothing. Each
  * part of its output follows an unguessable delimiter, because a login shell may print anything.
  */
-import { common, inspect, packages } from "../../scripts/index.embedded.ts";
+import { common, inspect, packages, retestHook } from "../../scripts/index.embedded.ts";
 import { PACKAGE_CACHE_DIR, shellScript } from "../scripts/shell.ts";
 import { SSH_NAMES_FILE } from "../ssh-names.ts";
 import { LIBVIRT_UNITS } from "../vm-management.ts";
@@ -17,12 +17,24 @@ export interface InspectionOptions {
   service: string | null;
   /** Skips the query of the node's status, which is the slowest part. */
   isQuick?: boolean;
+  /** Has the node test first what libvirt's daemon may do. */
+  retestsHook?: boolean;
 }
 
-export function inspectionScript(mark: string, { address, service, isQuick }: InspectionOptions): string {
+export function inspectionScript(
+  mark: string,
+  { address, service, isQuick, retestsHook }: InspectionOptions,
+): string {
   const units = [...UNITS, ...LIBVIRT_UNITS, ...(service === null ? [] : [service])].join(" ");
   return shellScript(
-    [common.outdatedProcesses, common.directoryInstall, common.keysDigest, packages.manager, inspect],
+    [
+      common.outdatedProcesses,
+      common.directoryInstall,
+      common.keysDigest,
+      packages.manager,
+      ...(retestsHook === true ? [retestHook] : []),
+      inspect,
+    ],
     {
       mark,
       address: address ?? "",

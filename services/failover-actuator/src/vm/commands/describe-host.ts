@@ -14,8 +14,8 @@ export interface HostDeps {
   readonly vmLoop: Pick<VmsLoop, "host">;
   readonly watchdog: Pick<ConfiguredWatchdog, "timeoutMs" | "problem">;
   readonly devices: Pick<PowerDevices, "configured" | "problemOf">;
-  readonly guard: Pick<GuardWatch, "gap" | "wrapperGap">;
   readonly upkeep: ProblemSource;
+  readonly guard: Pick<GuardWatch, "gaps">;
   readonly portals: Pick<PortalWatch, "problems">;
   readonly storages: ProblemSource;
   readonly storage: ProblemSource;
@@ -28,8 +28,7 @@ export interface HostDeps {
 export function describeHost(deps: HostDeps) {
   return {
     watchdog: watchdogOf(deps),
-    startGuardGap: deps.guard.gap,
-    wrapperGap: deps.guard.wrapperGap,
+    ...deps.guard.gaps,
     problems: [
       ...problemsOf(deps),
       ...watchdogProblems(deps),

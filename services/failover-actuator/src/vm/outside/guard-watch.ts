@@ -10,8 +10,10 @@ import {
   type GuardedVm,
   type GuardGap,
   needsWrapper,
-  type QemuImgWrapper,
+  type ScriptGaps,
+  type ScriptInstaller,
   type StartGuard,
+  unwrittenGap,
 } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -19,7 +21,7 @@ import { digestsOf, guardEntries } from "./guard-entries.ts";
 
 export interface GuardWatchOptions {
   readonly guard: StartGuard;
-  readonly wrapper: Pick<QemuImgWrapper, "install">;
+  readonly scripts: ScriptInstaller;
   readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
   readonly inventory: Pick<Inventory, "all" | "reports">;
   readonly records: Pick<ClusterRecords, "replications" | "leader">;
@@ -47,8 +49,8 @@ export class GuardWatch {
   readonly #starting = new Set<string>();
   readonly #arriving = new Set<string>();
   #entries: ReadonlyMap<string, GuardedVm> | undefined;
-  #gap: GuardGap | null | undefined;
-  #wrapperGap: GuardGap | null = null;
+  /** Why the list is not up to date. */
+  #gap: GuardGap | undefined;
   #hasGates = false;
   #sharedMounts = "";
   #basis = "";
@@ -63,14 +65,8 @@ export class GuardWatch {
     this.#options = options;
   }
 
-  /** Why the guard is not in force, or null if it is. Undefined: there is no VM to guard, or no libvirt. */
-  get gap(): GuardGap | null | undefined {
-    return this.#gap;
-  }
-
-  /** Why libvirt cannot make the snapshots of stopped VMs here, if any VM may have some. */
-  get wrapperGap(): GuardGap | undefined {
-    return this.#wrapperGap ?? undefined;
+  get gaps(): ScriptGaps {
+    return { ...this.#options.scripts.gaps, ...(this.#gap && { startGuardGap: this.#gap }) };
   }
 
   /** The guarded VMs, by name. It is the same map until one of them changes. */
@@ -88,6 +84,7 @@ export class GuardWatch {
     clearInterval(this.#timer);
     this.#timer = undefined;
     void this.#job.close();
+    void this.#options.scripts.close();
     await this.#writing.catch(() => undefined);
   }
 
@@ -96,6 +93,10 @@ export class GuardWatch {
     this.#options.guard.permit(vm);
     try {
       await start();
+    } catch (error) {
+      // A new policy may deny the hook, and libvirt's next restart would then kill every VM.
+      void this.#options.scripts.retest();
+      throw error;
     } finally {
       this.#starting.delete(vm);
       if (!this.#arriving.has(vm)) this.#options.guard.revoke(vm);
@@ -160,19 +161,16 @@ export class GuardWatch {
       ...(isComplete ? [] : [...before.values()].filter(({ name }) => !known.has(name))),
     ].sort((left, right) => (left.name < right.name ? -1 : 1));
     if (!isDeepStrictEqual(entries, [...before.values()])) this.#entries = byName(entries);
-    this.#writing = this.#write(entries, hasLibvirt);
+    this.#writing = guard.write(entries);
     await this.#writing;
+    this.#gap = undefined;
     const hasUsers = [...this.#identities.values()].some((identity) => identity?.needsWrapper === true);
-    const isNeeded = hasLibvirt && hasUsers && vmLoop.host.config.followsTools === true;
-    this.#wrapperGap = isNeeded ? await this.#options.wrapper.install().catch(unwrittenGap) : null;
+    this.#options.scripts.review({
+      hook: hasLibvirt && entries.length > 0,
+      wrapper: hasLibvirt && hasUsers && vmLoop.host.config.followsTools === true,
+    });
     if (entries.length === 0 || this.#hasGates || this.#timer === undefined) return;
     this.#hasGates = await this.#options.loadGates();
-  }
-
-  async #write(entries: readonly GuardedVm[], hasLibvirt: boolean): Promise<void> {
-    const { guard } = this.#options;
-    await guard.write(entries);
-    this.#gap = hasLibvirt && entries.length > 0 ? await guard.install() : undefined;
   }
 
   /** A forgotten VM still writes to its disks while it shuts down. */
@@ -219,16 +217,12 @@ export class GuardWatch {
 
   #fail(error: unknown): void {
     const gap = unwrittenGap(error);
-    if (gap.why !== this.#gap?.why) this.#options.logFailure(error);
+    if (gap.why === this.#gap?.why) return;
+    this.#options.logFailure(error);
     this.#gap = gap;
+    // A hook that is installed already must be tested nevertheless.
+    void this.#options.scripts.retest();
   }
-}
-
-function unwrittenGap(error: unknown): GuardGap {
-  return {
-    why: `its files could not be written: ${error instanceof Error ? error.message : String(error)}`,
-    remedy: "Repair that file system, or free space on it. It is tried again automatically.",
-  };
 }
 
 function basisOf(stored: StoredRecord) {

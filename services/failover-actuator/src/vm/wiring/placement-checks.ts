@@ -1,5 +1,6 @@
-import type { NodeId, PlacementName } from "@quorate/contracts";
+import type { NodeId, PlacementName, VmsConfig } from "@quorate/contracts";
 import type { VmsLoop } from "@quorate/core-vm";
+import { ScriptInstaller } from "@quorate/host/resources";
 import { FirmwareSync } from "../firmware/firmware-sync.ts";
 import { OfferWatch } from "../offers/offer-watch.ts";
 import { askOffer } from "../offers/request-offer.ts";
@@ -21,8 +22,11 @@ export interface PlacementChecks {
 
 export function createPlacementChecks(
   { context, bus, drivers }: Pick<VmSubsystemOptions, "context" | "bus" | "drivers">,
-  { firmwareUnsavedUntil }: { firmwareUnsavedUntil: PlacementName },
-  { config, logFailure }: Pick<Basics, "config" | "logFailure">,
+  {
+    firmwareUnsavedUntil,
+    settings,
+  }: { firmwareUnsavedUntil: PlacementName; settings: { machines: VmsConfig } },
+  { config, logReason, logFailure }: Pick<Basics, "config" | "logReason" | "logFailure">,
   host: Pick<HostParts, "hypervisor" | "store" | "replicas" | "definitions" | "ruleset">,
   vmLoop: VmsLoop,
   { records }: Pick<RecordParts, "records">,
@@ -48,7 +52,13 @@ export function createPlacementChecks(
   });
   const guard = new GuardWatch({
     guard: drivers.startGuard(),
-    wrapper: drivers.qemuImgWrapper(),
+    scripts: new ScriptInstaller({
+      guard: drivers.startGuard(),
+      wrapper: drivers.qemuImgWrapper(),
+      test: drivers.daemonTest(settings.machines),
+      logReason,
+      logFailure: (error) => logFailure(error, "the start guard is not installed"),
+    }),
     vmLoop,
     inventory,
     records,

@@ -227,6 +227,7 @@ export class VmHost {
       firmwareDisk: () => this.firmwareDisk,
       qemuImgWrapper: () => new QemuImgWrapper({ nowUs: monotonicUs }, { runDir: "/run", root: this.root }),
       diskPresence: () => new DiskPresence({ nowUs: monotonicUs }),
+      daemonTest: () => async () => ({ outcome: "runs", failures: {} }) as const,
       startGuard: () => this.startGuard,
       storage: () => this.storageDrivers,
       drbd: (stateDirectory: string, onChange: () => void) =>
