@@ -45,6 +45,7 @@ export * from "./vm/rules-in-use.ts";
 export * from "./vm/portals.ts";
 export * from "./vm/record-order.ts";
 export * from "./vm/replication.ts";
+export type * from "./vm/start-guard.ts";
 export * from "./vm/storages.ts";
 export * from "./vm/verification.ts";
 export * from "./voters.ts";

@@ -42,6 +42,13 @@ export type {
 } from "./domains/steps.ts";
 export { belongsTo } from "./domains/views.ts";
 export { shadowedRecords, waitingSuccessors } from "./forgotten.ts";
+export {
+  digestsOf,
+  guardedRecords,
+  guardEntries,
+  type GuardIdentity,
+  hasAllReports,
+} from "./guard-entries.ts";
 export type { DesiredVms, StoredRecord } from "./cluster/cluster-vms.ts";
 export type { Inventory } from "./cluster/inventory.ts";
 export { type VmMessage, type VmsDeps, VmsLoop } from "./loop.ts";

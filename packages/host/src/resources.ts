@@ -15,9 +15,7 @@ export type { Requirement, Verdict } from "./offers/types.ts";
 // The guard against a second start.
 export {
   copyKeysOf,
-  type DiskKeys,
   diskKeysOf,
-  type GuardedVm,
   userKeyOf,
 } from "./start-guard/guard-list.ts";
 export { differencesOf } from "./definition/differences.ts";

@@ -3,22 +3,11 @@
  * the name, the UUID, `held` or `free`, the text for a refusal, and the keys of its disks.
  */
 import { posix } from "node:path";
-import type { ImageUse } from "@quorate/contracts";
+import type { DiskKeys, GuardedVm, ImageUse } from "@quorate/contracts";
 import { imageUsesOf } from "../definition/disk-identity.ts";
 import { vmNumber, vmUser } from "../definition/vm-number.ts";
 import type { DiskImage, VmDisk } from "../hypervisor/hypervisor.ts";
 import { lunsOfStorage } from "../storage/san/san-marks.ts";
-
-export interface GuardedVm {
-  readonly name: string;
-  /** Empty while this host lacks the VM's definition. */
-  readonly uuid: string;
-  /** Whether the VM itself may be started by hand here. Other domains are still kept from its disks. */
-  readonly isFree: boolean;
-  /** Says where the VM is, and which command to use. */
-  readonly text: string;
-  readonly diskKeys: readonly string[];
-}
 
 export function formatGuardList(vms: readonly GuardedVm[]): string {
   const escaped = (field: string) => field.replace(/[%\t\n]/g, encodeURIComponent);
@@ -41,13 +30,6 @@ export function parseGuardList(list: string): GuardedVm[] {
       if (text === undefined || (hold !== "held" && hold !== "free")) return [];
       return { name, uuid, isFree: hold === "free", text, diskKeys };
     });
-}
-
-/** The keys by which check.pl recognises the images to which no other domain may write. */
-export interface DiskKeys {
-  readonly onAllHosts: readonly string[];
-  /** Those of local images. On any other host, the same path is another disk. */
-  readonly onItsHost: readonly string[];
 }
 
 export function diskKeysOf(disks: readonly VmDisk[]): DiskKeys {

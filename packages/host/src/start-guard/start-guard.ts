@@ -2,7 +2,7 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { constants, mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { quotedForShell } from "@quorate/contracts";
+import { type GuardedVm, quotedForShell } from "@quorate/contracts";
 import { START_GUARD_CHECK, START_GUARD_HOOK } from "../scripts.embedded.ts";
 import { denialHint } from "../tools/distribution.ts";
 import type { HostContext } from "../tools/host-context.ts";
@@ -18,7 +18,7 @@ import {
   type ScriptTester,
   TEST_AGAIN,
 } from "./daemon-script.ts";
-import { formatGuardList, type GuardedVm, parseGuardList } from "./guard-list.ts";
+import { formatGuardList, parseGuardList } from "./guard-list.ts";
 import { serveStartRequests, type StartRequest } from "./start-requests.ts";
 
 const HOOK = `${HOOKS_DIRECTORY}/qemu.d/quorate`;

@@ -1,5 +1,6 @@
+import type { GuardedVm } from "@quorate/contracts";
 import { readDefinition } from "../../src/index.ts";
-import { diskKeysOf, type GuardedVm } from "../../src/resources.ts";
+import { diskKeysOf } from "../../src/resources.ts";
 
 /** What the state file of a version with the guard contains. */
 export const LIFE_STATE = JSON.stringify({ incarnation: 1, permitsStarts: true });

@@ -1,23 +1,36 @@
-import { createHash } from "node:crypto";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { isDeepStrictEqual } from "node:util";
-import { type ClusterConfig, HostNames, isSameJson, type NodeId, QuorateError } from "@quorate/contracts";
-import { BackgroundJob } from "@quorate/contracts/jobs";
-import { isGivenUp, runsHandedBack, type VmsLoop, type Inventory, type StoredRecord } from "@quorate/core-vm";
 import {
-  type DiskKeys,
-  diskKeysOf,
+  type ClusterConfig,
   type GuardedVm,
+  HostNames,
+  isSameJson,
+  type NodeId,
+  QuorateError,
+} from "@quorate/contracts";
+import { BackgroundJob } from "@quorate/contracts/jobs";
+import {
+  digestsOf,
+  guardedRecords,
+  guardEntries,
+  type GuardIdentity,
+  hasAllReports,
+  type VmsLoop,
+  type Inventory,
+  type StoredRecord,
+} from "@quorate/core-vm";
+import {
+  copyKeysOf,
+  diskKeysOf,
   type GuardGap,
   needsWrapper,
   type ScriptGaps,
   type ScriptInstaller,
   type StartGuard,
   unwrittenGap,
+  userKeyOf,
 } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import type { Definitions } from "../inventory/definitions.ts";
-import { digestsOf, guardEntries } from "./guard-entries.ts";
 
 export interface GuardWatchOptions {
   readonly guard: StartGuard;
@@ -34,6 +47,7 @@ export interface GuardWatchOptions {
   logFailure(error: unknown): void;
 }
 
+const NO_VMS: ReadonlyMap<string, GuardedVm> = new Map();
 const POLL_MS = 1000;
 /** How often the files are checked although nothing has changed, and missing definitions are fetched again. */
 const REPAIR_MS = 10_000;
@@ -42,10 +56,7 @@ const REPAIR_MS = 10_000;
 export class GuardWatch {
   readonly #options: GuardWatchOptions;
   /** By digest. Null marks a definition that could not be read. */
-  readonly #identities = new Map<
-    string,
-    { uuid: string; diskKeys: DiskKeys; needsWrapper: boolean } | null
-  >();
+  readonly #identities = new Map<string, (GuardIdentity & { needsWrapper: boolean }) | null>();
   readonly #starting = new Set<string>();
   readonly #arriving = new Set<string>();
   #entries: ReadonlyMap<string, GuardedVm> | undefined;
@@ -53,10 +64,9 @@ export class GuardWatch {
   #gap: GuardGap | undefined;
   #hasGates = false;
   #sharedMounts = "";
-  #basis = "";
+  /** What the entries were computed from. */
+  #basis: unknown;
   #repairAtMs = 0;
-  /** The records of the last poll, and their part of `#basis`. */
-  #guarded: { records: readonly StoredRecord[]; basis: string } = { records: [], basis: "" };
   #timer: NodeJS.Timeout | undefined;
   readonly #job = new BackgroundJob(() => this.#poll().catch((error: unknown) => this.#fail(error)));
   #writing: Promise<void> = Promise.resolve();
@@ -71,7 +81,7 @@ export class GuardWatch {
 
   /** The guarded VMs, by name. It is the same map until one of them changes. */
   get vms(): ReadonlyMap<string, GuardedVm> {
-    return this.#entries ?? new Map();
+    return this.#entries ?? NO_VMS;
   }
 
   start(): void {
@@ -127,65 +137,40 @@ export class GuardWatch {
   }
 
   async #poll(): Promise<void> {
-    const { guard, inventory, vmLoop, records, config } = this.#options;
+    const { guard, inventory, vmLoop, records, definitions, config } = this.#options;
+    const { node, followsTools, memoryMib } = vmLoop.host.config;
     const all = inventory.all(vmLoop.cluster.replica);
-    const guarded = all.filter((stored) => this.#isGuarded(stored));
+    const guarded = guardedRecords(all, vmLoop.cluster);
+    const partialInventory = records.leader !== null && hasAllReports(vmLoop.cluster) ? undefined : all;
+    const view = { node, followsTools, partialInventory, replications: [...records.replications.values()] };
     // A host has no capacity until its libvirt has answered.
-    const hasLibvirt = vmLoop.host.config.memoryMib > 0;
-    const isComplete = this.#knowsAllVms();
-    if (!isSameJson(guarded, this.#guarded.records))
-      this.#guarded = {
-        records: guarded,
-        basis: createHash("sha256")
-          .update(JSON.stringify(guarded.map(basisOf)))
-          .digest("hex"),
-      };
-    const basis = [hasLibvirt, isComplete, this.#guarded.basis].join();
+    const hasLibvirt = memoryMib > 0;
+    const basis = [guarded, view, hasLibvirt, config().nodes, definitions.sharedMounts];
+    const isChanged = !isSameJson(basis, this.#basis);
     const isRepairDue = performance.now() >= this.#repairAtMs;
-    if (basis === this.#basis && !isRepairDue) return;
     this.#basis = basis;
+    if (!isChanged && !isRepairDue) return;
     if (isRepairDue) this.#repairAtMs = performance.now() + REPAIR_MS;
-    const before = (this.#entries ??= byName(await guard.read()));
-    await this.#readDefinitions(guarded, isRepairDue);
-    if (this.#timer === undefined) return;
-    const known = new Set(all.map(({ record }) => record.vm));
-    const entries = [
-      ...guardEntries(guarded, {
-        node: vmLoop.host.config.node,
-        followsTools: vmLoop.host.config.followsTools,
-        hosts: new HostNames(config().nodes),
-        before,
-        identityOf: (digest) => this.#identities.get(digest) ?? undefined,
-        replications: records.replications.values(),
-      }),
-      ...(isComplete ? [] : [...before.values()].filter(({ name }) => !known.has(name))),
-    ].sort((left, right) => (left.name < right.name ? -1 : 1));
-    if (!isDeepStrictEqual(entries, [...before.values()])) this.#entries = byName(entries);
+    if (isChanged || this.#gap !== undefined || [...this.#identities.values()].includes(null)) {
+      const before = (this.#entries ??= byName(await guard.read()));
+      await this.#readDefinitions(guarded, isRepairDue);
+      if (this.#timer === undefined) return;
+      const identityOf = (digest: string) => this.#identities.get(digest) ?? undefined;
+      const hosts = new HostNames(config().nodes);
+      const next = guardEntries(guarded, { ...view, hosts, before, identityOf, copyKeysOf });
+      if (!isSameJson(next, [...before.values()])) this.#entries = byName(next);
+    }
+    const entries = [...this.vms.values()];
     this.#writing = guard.write(entries);
     await this.#writing;
     this.#gap = undefined;
     const hasUsers = [...this.#identities.values()].some((identity) => identity?.needsWrapper === true);
     this.#options.scripts.review({
       hook: hasLibvirt && entries.length > 0,
-      wrapper: hasLibvirt && hasUsers && vmLoop.host.config.followsTools === true,
+      wrapper: hasLibvirt && hasUsers && followsTools === true,
     });
     if (entries.length === 0 || this.#hasGates || this.#timer === undefined) return;
     this.#hasGates = await this.#options.loadGates();
-  }
-
-  /** A forgotten VM still writes to its disks while it shuts down. */
-  #isGuarded({ node, record }: StoredRecord): boolean {
-    if (record.wanted !== "undefined") return true;
-    const { nodes, members, reports } = this.#options.vmLoop.cluster;
-    if (runsHandedBack(record)) return nodes.includes(node);
-    if (isGivenUp(record) || members?.includes(node) !== true) return false;
-    return reports[node]?.copies.some(({ vm, placement }) => vm === record.vm && placement !== null) === true;
-  }
-
-  /** Until then, a VM that is missing from the inventory may only be unknown to this process. */
-  #knowsAllVms(): boolean {
-    const { members, reports } = this.#options.vmLoop.cluster;
-    return this.#options.records.leader !== null && members?.every((node) => node in reports) === true;
   }
 
   async #readDefinitions(guarded: readonly StoredRecord[], retriesMissing: boolean): Promise<void> {
@@ -208,7 +193,12 @@ export class GuardWatch {
       if (xml === null) return null;
       const { uuid, disks } = this.#options.definitions.read(xml, "the definition");
       // The copy lets go of the XML, which V8 keeps alive for as long as a substring of it.
-      return structuredClone({ uuid, diskKeys: diskKeysOf(disks), needsWrapper: needsWrapper(xml) });
+      return structuredClone({
+        uuid,
+        userKey: userKeyOf(uuid),
+        diskKeys: diskKeysOf(disks),
+        needsWrapper: needsWrapper(xml),
+      });
     } catch (error) {
       if (error instanceof QuorateError) return null;
       throw error;
@@ -223,11 +213,6 @@ export class GuardWatch {
     // A hook that is installed already must be tested nevertheless.
     void this.#options.scripts.retest();
   }
-}
-
-function basisOf(stored: StoredRecord) {
-  const { vm, wanted, released, unprotected } = stored.record;
-  return [vm, stored.node, wanted, released === null, unprotected?.stage, digestsOf(stored)];
 }
 
 function byName(vms: readonly GuardedVm[]): ReadonlyMap<string, GuardedVm> {

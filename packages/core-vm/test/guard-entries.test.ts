@@ -1,6 +1,6 @@
 import { HostNames, type Replication, replicatedStorage, type VmRecord } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
-import { guardEntries, type GuardView } from "../../src/vm/outside/guard-entries.ts";
+import { guardEntries, type GuardView } from "../src/guard-entries.ts";
 
 const RECORD: VmRecord = {
   ...{
@@ -19,9 +19,11 @@ function entryOn(node: number, record: Partial<VmRecord> = {}, view: Partial<Gua
   const hosts = new HostNames([2, 4, 8].map((id) => ({ id, name: `h${id}` })));
   const identityOf = (digest: string) => ({
     uuid: "u",
+    userKey: "user",
     diskKeys: { onAllHosts: [digest], onItsHost: ["local"] },
   });
-  const whole = { node, hosts, identityOf, replications: [], before: new Map(), ...view };
+  const copyKeysOf = (paths: readonly string[]) => [...paths];
+  const whole = { node, copyKeysOf, hosts, identityOf, replications: [], before: new Map(), ...view };
   return guardEntries([{ node: 2, record: { ...RECORD, ...record } }], whole)[0];
 }
 
@@ -36,13 +38,19 @@ describe("a VM's entry in the start guard's list", () => {
     const copies = [2, 4].map((node) => ({ node, paths: [`/copy/${node}`] }));
     const view = { replications: [{ id: "r1", copies } as Replication] };
     const keysOn = (node: number) => entryOn(node, { storages: [replicatedStorage("r1")] }, view)?.diskKeys;
-    expect([keysOn(4), keysOn(8)]).toEqual([["new", "alone:file:/copy/4"], ["new"]]);
+    expect([keysOn(4), keysOn(8)]).toEqual([["new", "/copy/4"], ["new"]]);
   });
 
   it("keeps what an earlier process knew while the definition is missing", () => {
     const earlier = { name: "web 1", uuid: "earlier", isFree: false, text: "", diskKeys: ["key"] };
     const view = { identityOf: () => undefined, before: new Map([["web 1", earlier]]) };
     expect(entryOn(4, {}, view)).toMatchObject({ uuid: "earlier", diskKeys: ["key"] });
+  });
+
+  it("stays without a record only while the inventory may be incomplete", () => {
+    const before = new Map([["db", { name: "db", uuid: "", isFree: false, text: "", diskKeys: [] }]]);
+    expect(entryOn(4, {}, { before, partialInventory: [] })?.name).toBe("db");
+    expect(entryOn(4, {}, { before })?.name).toBe("web 1");
   });
 
   it("frees an unprotected VM on its own host only", () => {
