@@ -19,6 +19,7 @@ export interface Case {
   /** The number of storage endpoints, each of which every host probes. */
   readonly storages: number;
   readonly tokenMs: number;
+  readonly followsTools: boolean;
   /** No host is played. */
   readonly allReal: boolean;
   /** A real host keeps its state in memory, so that it never waits for the computer's disk. */
@@ -63,6 +64,8 @@ export function configurationOf(cluster: Case): string {
     (port) => `\tstorage {\n\t\taddress: ${STORAGE_ADDRESS}\n\t\tport: ${port}\n\t}\n`,
   );
   const withoutVms = clusterConf({ ...topologyOf(cluster), guests: 0 }, serviceCommand(process.execPath));
+  // Older releases do not know the key.
+  const tools = cluster.followsTools ? "\tlibvirt_tools: follow\n" : "";
   const settings = `\tvcpu_percent: 10000\n\trelocate_after: ${RELOCATE_AFTER_MS}\n`;
   // A master that is short of CPU time would otherwise hand over to a played host, which cannot take the role.
   const oneCandidate = withoutVms.replaceAll(
@@ -70,7 +73,7 @@ export function configurationOf(cluster: Case): string {
     (whole, head: string, id: string) =>
       cluster.role === "master" && Number(id) !== MASTER ? `${head}0` : whole,
   );
-  return `${oneCandidate}machines {\n${settings}${storages.join("")}}\n`;
+  return `${oneCandidate}machines {\n${settings}${tools}${storages.join("")}}\n`;
 }
 
 export function vmsOf(cluster: Case): Vm[] {
@@ -82,6 +85,17 @@ export function vmsOf(cluster: Case): Vm[] {
     node,
     number: index + 1,
     storagePort: NBD_PORT + (isReal(cluster, node) ? 0 : index % cluster.storages),
+  }));
+}
+
+/** Further VMs of the measured host, which are never started. */
+export function stoppedVmsOf(cluster: Case, count: number): Vm[] {
+  const first = vmsOf(cluster).length + 1;
+  return Array.from({ length: count }, (_, index) => ({
+    name: `stopped-${index + 1}`,
+    node: measuredNode(cluster),
+    number: first + index,
+    storagePort: NBD_PORT,
   }));
 }
 

@@ -14,6 +14,7 @@ import { ROOT } from "../../packages/lab/src/paths.ts";
 import { RELEASES } from "../../packages/lab/src/releases.ts";
 import { type Case, vmsOf } from "./cluster.ts";
 import {
+  addStoppedVms,
   disturbanceDuring,
   Figures,
   faultOf,
@@ -31,6 +32,8 @@ const USAGE = `npm run bench:scale -- [options]
   --role master,member   the roles of the real host
   --vms 40               the VMs of each host
   --own-vms N            those of a real host, if they differ; each is a QEMU process
+  --stopped 10,1000      with --all-real, measures the cost with each number of stopped VMs on the host
+  --follow               sets libvirt_tools to follow
   --storages 4           storage endpoints
   --token 1000           totem.token
   --release COMMIT       runs a released version: ${RELEASES.join(", ")}
@@ -72,6 +75,8 @@ function readOptions() {
       role: text("master,member"),
       vms: text("40"),
       "own-vms": { type: "string" },
+      stopped: { type: "string" },
+      follow: flag,
       storages: text("4"),
       token: text("1000"),
       release: { type: "string" },
@@ -90,6 +95,7 @@ function readOptions() {
       help: flag,
     },
   });
+  if (values.stopped !== undefined && !values["all-real"]) throw usageError("--stopped needs --all-real");
   const cases = values.hosts.split(",").flatMap((hosts) =>
     values.role.split(",").map(
       (role): Case => ({
@@ -99,6 +105,7 @@ function readOptions() {
         ownVms: numberOf(values["own-vms"] ?? values.vms, 0, 200),
         storages: values["all-real"] ? 1 : numberOf(values.storages, 1),
         tokenMs: numberOf(values.token, 300, 60_000),
+        followsTools: values.follow,
         allReal: values["all-real"],
         tmpfs: values.tmpfs,
       }),
@@ -107,6 +114,10 @@ function readOptions() {
   return {
     ...values,
     cases,
+    stopped: values.stopped
+      ?.split(",")
+      .map((count) => numberOf(count, 1))
+      .sort((left, right) => left - right),
     release: values.release === undefined ? undefined : oneOf(values.release, RELEASES),
     profile: values.profile === undefined ? undefined : oneOf(values.profile, SERVICES),
     windows: numberOf(values.windows, 1),
@@ -135,6 +146,7 @@ function printFigures(figures: Figures): void {
 async function measureAtRest(scale: ScaleLab, options: Options, figures: Figures): Promise<string | null> {
   const unsettled = await settle(scale, options.limitMs);
   if (unsettled !== null) return `after ${options.limitMs / 1000} s, ${unsettled}`;
+  if (options.stopped !== undefined) return await measureStopped(scale, options, options.stopped);
   await sleep(options.warmUpMs);
   const disturbance = await disturbanceDuring(scale, async () => {
     await measureCost(scale, options, figures);
@@ -143,6 +155,21 @@ async function measureAtRest(scale: ScaleLab, options: Options, figures: Figures
   const unplayed = (await scale.generator?.call("unplayedRequests")) ?? [];
   if (unplayed.length > 0) return `it sent requests that the generator does not play: ${unplayed.join(", ")}`;
   return disturbance ?? (await faultOf(scale));
+}
+
+/** Prints the cost of the same processes with each number of stopped VMs. Returns why it has ended early, or null. */
+async function measureStopped(scale: ScaleLab, options: Options, counts: number[]): Promise<string | null> {
+  for (const [index, count] of counts.entries()) {
+    const unsettled = await addStoppedVms(scale, counts[index - 1] ?? 0, count, options.limitMs);
+    if (unsettled !== null) return unsettled;
+    await sleep(options.warmUpMs);
+    const figures = new Figures();
+    const disturbance = await disturbanceDuring(scale, () => measureCost(scale, options, figures));
+    print(`  With ${count} stopped VMs:\n`);
+    if (disturbance === null || options.verbose) printFigures(figures);
+    if (disturbance !== null) return disturbance;
+  }
+  return null;
 }
 
 /** Returns whether the case gave figures. */

@@ -4,7 +4,7 @@ import type { ServiceName } from "../../packages/contracts/src/index.ts";
 import { sum } from "../../packages/lab/src/bench/statistics.ts";
 import { waitUntil } from "../../packages/lab/src/processes.ts";
 import { DecisionLog } from "../../packages/lab/src/watch/decision-log.ts";
-import { isReal, vmsOf } from "./cluster.ts";
+import { isReal, stoppedVmsOf, vmsOf } from "./cluster.ts";
 import { childrenCpuMsOf, memoryMibOf, PARTS, readCost } from "./host-cost.ts";
 import { defineVms, quorate, type ScaleLab } from "./scale-lab.ts";
 
@@ -52,11 +52,26 @@ export async function faultOf(scale: ScaleLab): Promise<string | null> {
 export async function settle(scale: ScaleLab, limitMs: number): Promise<string | null> {
   if (scale.cluster.allReal) {
     const isFormed = async () => (await quorumFault(scale).catch(String)) === null;
-    if (await waitUntil(isFormed, limitMs, POLL_MS)) await defineVms(scale);
+    if (await waitUntil(isFormed, limitMs, POLL_MS)) await defineVms(scale, vmsOf(scale.cluster));
   }
   let fault: string | null = null;
   await waitUntil(async () => (fault = await faultOf(scale)) === null, limitMs, POLL_MS);
   return fault;
+}
+
+/** Raises the number of the measured host's stopped VMs, and waits until its libvirt has those that it should. */
+export async function addStoppedVms(scale: ScaleLab, from: number, to: number, limitMs: number) {
+  const { lab, node, cluster } = scale;
+  await defineVms(scale, stoppedVmsOf(cluster, to).slice(from), "--stopped");
+  const fault = async () => {
+    const { stdout } = await lab.exec(node, ["ls", "/etc/libvirt/qemu"]);
+    const defined = stdout.match(/^stopped-/gm)?.length ?? 0;
+    return cluster.followsTools && defined < to
+      ? `libvirt has ${defined} of ${to} VMs`
+      : await faultOf(scale);
+  };
+  await waitUntil(async () => (await fault()) === null, limitMs, POLL_MS);
+  return await fault();
 }
 
 /**

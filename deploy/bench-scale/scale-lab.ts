@@ -19,6 +19,7 @@ import {
   NBD_PORT,
   STORAGE_ADDRESS,
   topologyOf,
+  type Vm,
   vmsOf,
 } from "./cluster.ts";
 import { type Helper, startHelper } from "./helper.ts";
@@ -93,13 +94,13 @@ function nbdServer(cluster: Case): string[] {
 }
 
 /** Defines the VMs of a lab without a generator, whose cluster records would otherwise have them from the start. */
-export async function defineVms({ lab, cluster }: ScaleLab): Promise<void> {
+export async function defineVms({ lab }: ScaleLab, all: readonly Vm[], ...flags: string[]): Promise<void> {
   const directory = join(hostDir(lab.record(), MASTER), "etc/vms");
   mkdirSync(directory, { recursive: true });
-  for (const [node, vms] of Map.groupBy(vmsOf(cluster), (vm) => vm.node)) {
+  for (const [node, vms] of Map.groupBy(all, (vm) => vm.node)) {
     for (const vm of vms) writeFileSync(join(directory, `${vm.name}.xml`), domainXml(vm));
     const files = vms.map(({ name }) => `/etc/quorate/vms/${name}.xml`);
-    await quorate(lab, MASTER, ["vm", "define", ...files, "--node", String(node)], DEFINE_LIMIT_MS);
+    await quorate(lab, MASTER, ["vm", "define", ...files, "--node", String(node), ...flags], DEFINE_LIMIT_MS);
   }
 }
 

@@ -16,4 +16,3 @@ export interface DiskKeys {
   /** Those of local images. On any other host, the same path is another disk. */
   readonly onItsHost: readonly string[];
 }
-
