@@ -17,7 +17,7 @@ import {
 
 /** The guests do not answer a PCI unplug request, and a SCSI disk needs no answer. */
 const CONTROLLER = `<controller type="scsi" model="virtio-scsi"/>`;
-const DATA_DISK = `<disk type="network" device="disk"><driver name="qemu" type="raw" cache="none"/><source protocol="nbd" name="${DATA_GUEST.name}"><host name="${STORAGE_ADDRESS}" port="${DATA_GUEST.diskPort}"/></source><target dev="sda" bus="scsi"/></disk>`;
+const DATA_DISK = `<disk type="network" device="disk"><driver name="qemu" type="raw" cache="none" error_policy="stop"/><source protocol="nbd" name="${DATA_GUEST.name}"><host name="${STORAGE_ADDRESS}" port="${DATA_GUEST.diskPort}"/></source><target dev="sda" bus="scsi"/></disk>`;
 
 /** The edit, for sed, that lets the guest take the data disk. */
 export function diskEdit(guest: string): string {
