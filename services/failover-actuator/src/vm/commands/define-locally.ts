@@ -1,6 +1,6 @@
 /** Writes a definition to this host's own records: for a running VM that is adopted, or while the cluster has no records. */
 import { QuorateError, type VmRecord } from "@quorate/contracts";
-import type { StoredRecord, VmsLoop } from "@quorate/core-vm";
+import { failoverAfterDefinition, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
 import { hotpluggedDevices, type Hypervisor } from "@quorate/host";
 import type { FirmwareSync, Undo } from "../firmware/firmware-sync.ts";
 import { type KnownDefinition, settingsOfDefinition } from "../inventory/definitions.ts";
@@ -67,6 +67,7 @@ export async function defineLocally(
       record: {
         vm,
         ...settingsOfDefinition({ digest, xml, parsed }),
+        ...(known && failoverAfterDefinition(known, { gated: parsed.obstacles.length === 0, isEdit: false })),
         prio: prio ?? known?.prio ?? 0,
         wanted: wanted ?? known?.wanted ?? "running",
         ...(known === null && !isAdopted && anywhere !== true
