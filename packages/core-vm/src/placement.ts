@@ -68,3 +68,8 @@ export function runsHandedBack(record: VmRecord | null | undefined): boolean {
 export function isGivenUp({ wanted, released }: VmRecord): boolean {
   return wanted === "undefined" && released !== null && released.to === null;
 }
+
+/** A live migration would lose such a disk, or continue on another file of the same name. */
+export function runsOnLocalDisk({ storage, started }: VmRecord): boolean {
+  return storage === "local" || started?.hasLocalDisk === true;
+}

@@ -145,6 +145,8 @@ export const VmRecordSchema = z.object({
       ungated: z.array(z.string()).optional(),
       /** The targets of the disks that lack the error policy or the cache mode that a start gives them. */
       unprepared: z.array(z.string()).optional(),
+      /** The instance has a disk of its host that the next definition lacks. */
+      hasLocalDisk: z.boolean().optional(),
       /** The instance has no guest, and serves the `hold` with this id. */
       hold: z.string().optional(),
       /** A note on each detached disk and changed medium, which a restart brings back. */

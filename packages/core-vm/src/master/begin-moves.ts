@@ -8,6 +8,7 @@ import {
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
+import { runsOnLocalDisk } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 import { isOutsideHosts } from "../planner/capacity.ts";
 import { backupOf, drainWaitsForBackup } from "./backup-waits.ts";
@@ -187,7 +188,7 @@ function whyNotMoved(
   const { policy } = context.state.config;
   if (isOutsideHosts(policy, entry.vm, to))
     return `its rule \`hosts\` allows only node ${rulesOf(policy.rules, entry.vm)?.hosts?.join(", node ")}`;
-  if (record.storage === "local")
+  if (runsOnLocalDisk(record))
     return (record.snapshot ?? null) === null
       ? "its disk is on its host only"
       : `it writes to a snapshot on its host (${record.snapshot}), which must be merged first`;

@@ -1,5 +1,6 @@
 /** Chooses and checks the host to which a running VM moves. */
 import { type NodeId, rulesOf, type VmId, type VmRecord } from "@quorate/contracts";
+import { runsOnLocalDisk } from "../placement.ts";
 import type { PlanPolicy, PlanVm } from "../planner/planner.ts";
 import { forLiveMigration, withProcessors } from "./migration-cpu.ts";
 import { candidateNodes, isFreeBut, lacksStorage, lacksWatchdog, planFor, planVmOf } from "./place.ts";
@@ -82,7 +83,7 @@ export function canReceive(
 }
 
 export function isMovable(context: RelocatorContext, entry: OwnedEntry, record: VmRecord): boolean {
-  return record.storage !== "local" && record.unprotected === undefined && isRunning(context, entry, record);
+  return !runsOnLocalDisk(record) && record.unprotected === undefined && isRunning(context, entry, record);
 }
 
 /** Whether the VM should run, and does so under its owner's lease. */

@@ -14,7 +14,7 @@ import {
   isLeaving,
   isSameInstance,
 } from "./queries.ts";
-import { reliesOnWatchdog } from "../placement.ts";
+import { runsOnLocalDisk, reliesOnWatchdog } from "../placement.ts";
 import { waitsUntil } from "@quorate/core-step";
 import { changeState } from "./vm-state.ts";
 
@@ -100,7 +100,7 @@ function whyNotLive(context: RelocatorContext, entry: OwnedEntry, newest: Stored
   const { vm } = entry;
   if (isClusterStopping(context)) return "the whole cluster is being shut down";
   if (context.quorumStatus.disarmed) return "automatic failover is off";
-  if (newest.record.storage === "local") return "its disk is on that host only";
+  if (runsOnLocalDisk(newest.record)) return "its disk is on that host only";
   if (newest.record.move === "restart" && isBackSoon(context, entry.state.owner))
     return "it is set to restart when it moves";
   const sinceUs = context.masterState.diskless[entry.state.owner];

@@ -1,4 +1,5 @@
 import type { NodeId, Reason, VmId } from "@quorate/contracts";
+import { runsOnLocalDisk } from "../placement.ts";
 import { beginMoves } from "../master/begin-moves.ts";
 import { forecastContext } from "../master/queries.ts";
 import type { ActiveMasterState, RelocatorContext } from "../master/state.ts";
@@ -29,7 +30,8 @@ export function forecastMoves(
 }
 
 export function whyStays({ known, state }: RelocatorContext, vm: VmId, node: NodeId): Reason {
-  const isLocal = known.newest.get(vm)?.record.storage === "local";
+  const record = known.newest.get(vm)?.record;
+  const isLocal = record !== undefined && runsOnLocalDisk(record);
   const now = known.marks.has(vm) ? "while it is unprotected" : "at present";
   const why = isLocal ? `The disk of ${vm} is on node ${node} only` : `${vm} cannot be live-migrated ${now}`;
   return state.blocked[vm] ?? { code: isLocal ? "VM_LOCAL_STORAGE" : "VM_MOVE_WAITS", message: `${why}.` };

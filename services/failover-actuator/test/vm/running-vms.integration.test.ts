@@ -156,6 +156,22 @@ describe("a VM with a hot-plugged device", () => {
     expect(recordOf(host)?.started).not.toHaveProperty("given");
   });
 
+  it("is not promised a live migration while it has a local disk that its definition lacks", async () => {
+    const config = configFor([2, 4]);
+    const [two, four] = [await site.host(2, config), await site.host(4, config)];
+    for (const host of [two, four]) host.publishQuorum({ members: [2, 4], leader: 4 });
+    await two.define("vm1", 1);
+    await until("it runs", () => two.isOpen(1));
+    const disk = "<disk type='file' device='disk'><source file='/var/more.raw'/><target dev='vdb'/></disk>";
+    change(two, (xml) => xml.replace("</devices>", `${disk}</devices>`));
+    await until(
+      "the master knows",
+      () => four.components.vmLoop.cluster.reports[2]?.records[0]?.failoverEnded === true,
+    );
+    const plan = await four.bus.request("failover-actuator", "machine-plan-drain", 4, { node: 2 }, 20_000);
+    expect(plan.leaving).toMatchObject([{ vm: "vm1", how: "stop" }]);
+  });
+
   it("gets a new disk's storage gated, and its record lists the disk as one that a restart loses", async () => {
     const host = await running();
     const other = { address: "10.99.0.7", port: 10_809 };

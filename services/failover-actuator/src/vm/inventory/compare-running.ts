@@ -1,6 +1,6 @@
 import { type NodeId, type QuorateError, UNGATED_PROCESS_NOTE, type VmRecord } from "@quorate/contracts";
 import type { RunningVm } from "@quorate/core-vm";
-import { runningChanges } from "@quorate/host";
+import { isHostLocalDisk, runningChanges } from "@quorate/host";
 import { hasGatedPorts } from "../gates/open-vswitch.ts";
 import { gateNics, type NicDeps } from "../gates/added-nics.ts";
 import type { VmStorage } from "../storage/vm-storage.ts";
@@ -102,6 +102,9 @@ async function compare(
     parsed === null
       ? { storage: "local" as const, gated: false, snapshot: null, storages: record.storages }
       : { ...relocatabilityOf(parsed), storages: storagesOf(parsed) };
+  const hasLocalDisk = running.parsed?.disks.some(
+    (disk) => isHostLocalDisk(disk) && parsed?.disks.every(({ target }) => target !== disk.target),
+  );
   found({
     vm: record.vm,
     seen: { definition: record.definition, started: record.started?.definition ?? null },
@@ -113,6 +116,7 @@ async function compare(
         ? { fencedByStorage: true }
         : {}),
       ...(given.names.length === 0 ? {} : { given: [...given.names] }),
+      ...(hasLocalDisk === true && { hasLocalDisk }),
       ...(ungated.length === 0 ? {} : { ungated }),
       ...(unprepared.length === 0 ? {} : { unprepared }),
       ...(removed.length === 0 ? {} : { removed }),
