@@ -16,7 +16,7 @@ const RELEASES = [
     release: "998cd12",
     commands: 34,
     newest: { term: 2, version: 5 },
-    versions: 7,
+    versions: { 2: 7, 4: 7, 8: 7 },
     decided: [
       [2, "vm1"],
       [4, "vm2"],
@@ -27,7 +27,7 @@ const RELEASES = [
     release: "7f31c106",
     commands: 69,
     newest: { term: 4, version: 3 },
-    versions: 5,
+    versions: { 2: 5, 4: 5, 8: 5 },
     decided: [
       [2, "vm1"],
       [2, "vm2"],
@@ -38,7 +38,18 @@ const RELEASES = [
     release: "5d979295",
     commands: 90,
     newest: { term: 4, version: 5 },
-    versions: 7,
+    versions: { 2: 7, 4: 7, 8: 7 },
+    decided: [
+      [2, "vm1"],
+      [8, "vm2"],
+      [2, "vm3"],
+    ],
+  },
+  {
+    release: "7fccb395",
+    commands: 102,
+    newest: { term: 4, version: 6 },
+    versions: { 2: 9, 4: 8, 8: 9 },
     decided: [
       [2, "vm1"],
       [8, "vm2"],
@@ -108,7 +119,7 @@ describe.each(RELEASES)(
       expect(breakingChanges(lines(surface(release, "log.jsonl")), now)).toEqual([]);
     });
 
-    it.each([2, 4, 8])("has all versions of the configuration on node %i", async (id) => {
+    it.each([2, 4, 8] as const)("has all versions of the configuration on node %i", async (id) => {
       // Each node has its own time and source for an entry, and without a running node the newest is not known to be
       // committed.
       const own = new Set(["storedAt", "from", "doubt", "reason"]);
@@ -117,7 +128,7 @@ describe.each(RELEASES)(
       const log = JSON.parse(surface(release, "config-log.json")) as { reason: { code: string } }[];
       const then = log.filter(({ reason }) => reason.code !== "RESTAMPED");
       expect(breakingChanges(then, now, own)).toEqual([]);
-      expect(now.length).toBe(versions);
+      expect(now.length).toBe(versions[id]);
       expect(now[0]).toMatchObject({ ref: newest, doubt: "not known to be committed" });
     });
 

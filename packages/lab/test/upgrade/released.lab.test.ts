@@ -38,6 +38,13 @@ const SINCE_SECOND_RELEASE = {
   "vm-discover.json": ["vm", "discover"],
 };
 
+const SINCE_THIRD_RELEASE = {
+  ...SINCE_SECOND_RELEASE,
+  "group-list.json": ["group", "list"],
+  "rebalance.json": ["rebalance", "--dry-run"],
+  "storage-list.json": ["storage", "list"],
+};
+
 const STORED: Stored[] = [
   {
     release: "998cd12",
@@ -64,12 +71,15 @@ const STORED: Stored[] = [
     version: 5,
     checkout: "/opt/quorate",
     homes: { vm1: 2, vm2: 8, vm3: null },
-    commands: {
-      ...SINCE_SECOND_RELEASE,
-      "group-list.json": ["group", "list"],
-      "rebalance.json": ["rebalance", "--dry-run"],
-      "storage-list.json": ["storage", "list"],
-    },
+    commands: SINCE_THIRD_RELEASE,
+  },
+  {
+    release: "7fccb395",
+    term: 4,
+    version: 6,
+    checkout: "/opt/quorate",
+    homes: { vm1: 2, vm2: 8, vm3: null },
+    commands: SINCE_THIRD_RELEASE,
   },
 ];
 
