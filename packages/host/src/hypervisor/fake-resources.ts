@@ -9,6 +9,8 @@ export class FakeResources implements HostResources {
   /** The names of the requirements that the host lacks, and of those that it cannot check. It meets all others. */
   readonly missing = new Set<string>();
   readonly unknown = new Set<string>();
+  /** libvirt rejects the definitions that contain one of these. */
+  readonly invalid = new Set<string>();
   full: string | null = null;
   /** Why the host refuses to start an empty domain. */
   refusal: string | null = null;
@@ -35,6 +37,10 @@ export class FakeResources implements HostResources {
           : { has: true },
       ]),
     );
+  }
+
+  async rejection(stored: string): Promise<string | null> {
+    return this.invalid.values().find((text) => stored.includes(text)) ?? null;
   }
 
   async fullDirectory(): Promise<string | null> {

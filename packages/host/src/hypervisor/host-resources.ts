@@ -23,6 +23,11 @@ export interface HostResources extends LibvirtObjects {
    * process and never throws.
    */
   changeStamp(): Promise<string>;
+  /**
+   * Returns why libvirt rejects a stored definition, and changes nothing. Null if it accepts it, or if `check` finds a
+   * lack that may be the cause. Throws QuorateError if libvirt does not answer.
+   */
+  rejection(stored: string): Promise<string | null>;
   /** The domains that a running Pacemaker manages. */
   pacemakerVms(): Promise<string[]>;
   /** Returns a directory that libvirt needs for a start and whose file system is full, or null. Throws QuorateError. */

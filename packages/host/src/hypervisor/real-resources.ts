@@ -2,6 +2,7 @@ import { stat } from "node:fs/promises";
 import { QuorateError } from "@quorate/contracts";
 import { coalesced } from "@quorate/contracts/jobs";
 import { pacemakerVms } from "../offers/pacemaker.ts";
+import { definitionChecker } from "../offers/definition-check.ts";
 import { readBlockDrivers } from "../offers/block-drivers.ts";
 import { findFullDirectory, testStart } from "../offers/start-checks.ts";
 import { readEmulatorFacts, readLibvirtFacts } from "../offers/libvirt-facts.ts";
@@ -38,7 +39,7 @@ export function createRealResources(context: HostContext, options: VirshOptions)
    */
   const find = async (...command: string[]) => (await ask(...command)) ?? (await ask(...command));
   const files = new FileProbe(context);
-  return {
+  const resources: HostResources = {
     async check(requirements) {
       const facts = await readFacts(context, options, files, [...requirements.values()]);
       return new Map(
@@ -56,6 +57,7 @@ export function createRealResources(context: HostContext, options: VirshOptions)
         );
       return (await Promise.all(OBJECT_DIRECTORIES.map(changed))).join();
     },
+    rejection: definitionChecker(context, options.uri, (requirements) => resources.check(requirements)),
     pacemakerVms: coalesced(() => pacemakerVms(context)),
     fullDirectory: () => findFullDirectory(context),
     testStart: () => testStart(context, options),
@@ -64,6 +66,7 @@ export function createRealResources(context: HostContext, options: VirshOptions)
     volumePath: async (pool, volume) =>
       (await find("vol-path", "--pool", pool, "--vol", volume))?.trim() ?? null,
   };
+  return resources;
 }
 
 /** Reads only the facts that are needed, one process at a time. */

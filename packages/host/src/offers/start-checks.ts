@@ -13,7 +13,7 @@ const DIRECTORIES = ["/var/lib/libvirt/qemu", "/run/libvirt/qemu", "/var/log/lib
 const LEAST_BYTES = 32 * 1024;
 const LEAST_INODES = 4;
 const START_TIMEOUT_MS = 60_000;
-const EMPTY_DOMAIN = `<domain type='qemu'><name>${START_TEST_DOMAIN}</name><memory unit='MiB'>16</memory>
+export const EMPTY_DOMAIN = `<domain type='qemu'><name>${START_TEST_DOMAIN}</name><memory unit='MiB'>16</memory>
 <os><type${process.arch === "arm64" ? " machine='virt'" : ""}>hvm</type></os>
 <devices><controller type='usb' model='none'/><memballoon model='none'/></devices></domain>`;
 

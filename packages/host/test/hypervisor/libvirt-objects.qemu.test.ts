@@ -239,6 +239,24 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
     );
   });
 
+  it("tell why libvirt rejects a definition, and neither define nor change a domain", async () => {
+    const { resources } = host(1).hypervisor;
+    const disk = (bus: string) =>
+      `<disk type='file'><source file='/none'/><target dev='vdx' bus='${bus}'/></disk>`;
+    const rejection = (devices: string) => resources.rejection(definitionOf("asked", 9, devices));
+    await create(1, "define", definitionOf("asked", 9));
+    const domains = () => shell(1, "virsh 'list --all; dumpxml asked'; ls -lR --full-time /etc/libvirt/qemu");
+    const before = await domains();
+    expect(await rejection(disk("VirtIO"))).toContain("VirtIO");
+    expect(await rejection(disk("virtio").repeat(2))).toContain("vdx");
+    // What this host lacks may be on another.
+    expect(await rejection(disk("virtio"))).toBeNull();
+    expect(await rejection("<emulator>/usr/bin/other-qemu</emulator>")).toBeNull();
+    expect(await resources.rejection(definitionOf("new", 10))).toBeNull();
+    expect(await domains()).toBe(before);
+    await shell(1, "virsh undefine asked");
+  });
+
   it("tell why no VM can start, and leave no domain behind", async () => {
     const { resources } = host(1).hypervisor;
     const findings = async () => [await resources.fullDirectory(), await resources.testStart()];

@@ -73,6 +73,23 @@ describe("three hosts", () => {
     expect((await four.ask()).offers?.lacking).toMatchObject([{ kind: "b", nodes: [8], vms: ["vm2"] }]);
   });
 
+  it("refuse a definition that libvirt rejects, and report a stored one for starts only", async () => {
+    const [two, four] = hosts;
+    two.libvirt.resources.invalid.add("<title>");
+    const titled = (vm: string, index: number) =>
+      definitionOf(vm, index).replace("</name>", "$&<title>a</title>");
+    await expect(two.define("vm2", 2, titled("vm2", 2))).rejects.toMatchObject({ code: "DEFINITION_BROKEN" });
+    expect(two.components.inventory.find("vm2")).toBeUndefined();
+    await four.define("vm1", 1);
+    await until("it has started", () => four.components.inventory.recordOf("vm1")?.started != null);
+    await four.define("vm1", 1, titled("vm1", 1));
+    const lacks = () => four.components.vmLoop.master.lacks?.["vm1"];
+    await until("the master knows it", () => lacks() !== undefined);
+    expect(lacks()).toEqual([{ what: mentioning("vm1", "libvirt"), nodes: [2], only: "start" }]);
+    await four.define("vm1", 1);
+    await until("it is withdrawn", () => lacks() === undefined);
+  });
+
   it("report a host on which a start has failed, and an empty domain too", async () => {
     const [two, four] = hosts;
     two.libvirt.resources.refusal = "virtlogd is down.";
@@ -114,7 +131,7 @@ describe("the bridge of a libvirt network", () => {
     const none = async () => null;
     const resources: HostResources = {
       ...{ network: none, pool: none, volumePath: none, changeStamp: async () => "" },
-      ...{ fullDirectory: none, pacemakerVms: async () => [], testStart: none },
+      ...{ fullDirectory: none, rejection: none, pacemakerVms: async () => [], testStart: none },
       check: async () => new Map([["key", verdict]]),
     };
     const own = new OwnOffer(resources);
@@ -187,6 +204,7 @@ describe("the summary of offers", () => {
           pool: none,
           volumePath: none,
           fullDirectory: none,
+          rejection: none,
           pacemakerVms: async () => [],
           testStart: none,
         },

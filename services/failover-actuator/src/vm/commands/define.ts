@@ -1,7 +1,8 @@
-import { type DesiredVm, type FirmwareContent, printable } from "@quorate/contracts";
+import { type DefinitionChange, type DesiredVm, type FirmwareContent, printable } from "@quorate/contracts";
 import { coalesced, poll, serialQueue } from "@quorate/contracts/jobs";
 import { desiredOf } from "@quorate/core-vm";
 import { type Hypervisor, ownUserWarnings } from "@quorate/host";
+import { refuseRejected } from "@quorate/host/resources";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
 import { refuseClash, refuseRival } from "./clashes.ts";
 import { type AdoptDeps, decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
@@ -92,9 +93,11 @@ export class Definer {
     };
     try {
       this.#arriving += 1;
-      const { context, first, changes, ownBefore } = await this.#examine(request, stage).finally(() => {
-        this.#arriving -= 1;
-      });
+      const { context, first, changes, doubts, ownBefore } = await this.#examine(request, stage).finally(
+        () => {
+          this.#arriving -= 1;
+        },
+      );
       const { isShared, replica } = context;
       const { name: vm } = first.parsed;
       // Adopting and restoring are only for new VMs, so they go on to their refusal.
@@ -106,7 +109,7 @@ export class Definer {
         const submission = { request, staged: first, stageAgain: stage, hasAutostart, replica };
         const { entry, staged } = await this.#batches.commit(submission);
         request.committed?.(entry, staged.xml);
-        return { ...answerFor(staged), recorded: await confirmation(deps, entry), changes };
+        return { ...answerFor(staged, doubts), recorded: await confirmation(deps, entry), changes };
       }
       const { known, isNew } = await this.#commitLocally(request, context, () =>
         // The VM may have been redefined or snapshotted since this definition was completed, which makes it stale.
@@ -117,7 +120,7 @@ export class Definer {
       await gateAcceptedVms(deps, [known.parsed]);
       // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
       if (isShared) await recordAdopted(deps, vm);
-      return { ...answerFor(known), changes };
+      return { ...answerFor(known, doubts), changes };
     } finally {
       for (const each of all) each.settle(isReferenced(deps, each));
     }
@@ -132,6 +135,7 @@ export class Definer {
     const known = await this.#stage(request.xml, false);
     try {
       const changes = await changesOf(deps, request, known, { ...prefetched, isShared });
+      const doubts = await askLibvirt(deps, request, known, changes);
       if (changes.length > 0) {
         if (isShared)
           await decideDefinition(deps, request, known, await readOtherVms(deps, prefetched.replica));
@@ -139,7 +143,7 @@ export class Definer {
         await refuseForInstance(deps, known.parsed, knownRecord(deps, known.parsed.name));
       }
       const replaces = changes.includes("definition") ? await replacedParts(deps, known.parsed) : [];
-      return { ...answerFor(known), changes, replaces, outdated: known.outdated.map(printable) };
+      return { ...answerFor(known, doubts), changes, replaces, outdated: known.outdated.map(printable) };
     } finally {
       known.settle(isReferenced(deps, known));
     }
@@ -156,7 +160,8 @@ export class Definer {
     await poll(() => !hasJustEnded(deps, vm), ENDED_WAIT);
     const context = { ...prefetched, isShared };
     const changes = await changesOf(deps, request, first, context);
-    return { context, first, changes, ownBefore: vms[vm]?.record?.definition };
+    const doubts = await askLibvirt(deps, request, first, changes);
+    return { context, first, changes, doubts, ownBefore: vms[vm]?.record?.definition };
   }
 
   #commitLocally(request: DefineRequest, context: DefinitionContext, current: () => Promise<Staged>) {
@@ -173,14 +178,30 @@ export class Definer {
   }
 }
 
+/** An edit and a running VM come from libvirt, and a backup is restored whatever this host can run. */
+async function askLibvirt(
+  deps: DefineDeps,
+  request: DefineRequest,
+  known: Staged,
+  changes: DefinitionChange[],
+) {
+  const isExempt =
+    request.basedOn !== undefined || request.running === true || request.restored !== undefined;
+  if (isExempt || !(changes.includes("new") || changes.includes("definition"))) return [];
+  return await refuseRejected(deps.hypervisor.resources, known.parsed.name, known.xml);
+}
+
 /** A repeated command reports the outcome of the first one, which the VM's host may still not have confirmed. */
 async function earlierCommand(deps: DefineDeps, vm: string, isShared: boolean) {
   const desired = isShared ? desiredOf(deps.records.desired, vm) : undefined;
   return desired === undefined ? {} : { recorded: await confirmation(deps, desired) };
 }
 
-function answerFor({ xml, parsed, warnings: ofStorage }: Pick<Staged, "xml" | "parsed" | "warnings">) {
-  const warnings = [...ofStorage.map(printable), ...ownUserWarnings(xml)];
+function answerFor(
+  { xml, parsed, warnings: ofStorage }: Pick<Staged, "xml" | "parsed" | "warnings">,
+  doubts: string[] = [],
+) {
+  const warnings = [...doubts, ...ofStorage.map(printable), ...ownUserWarnings(xml)];
   return {
     vm: parsed.name,
     obstacles: [...parsed.obstacles],

@@ -4,6 +4,7 @@ import {
   type NodeId,
   type OfferSummary,
   QuorateError,
+  type ReceivedReason,
   type VmReport,
 } from "@quorate/contracts";
 import { BackgroundJob } from "@quorate/contracts/jobs";
@@ -12,8 +13,10 @@ import type { VmDefinition } from "@quorate/host";
 import {
   firmwareOf,
   type HostResources,
+  RejectedDefinitions,
   type Requirement,
   requirementsOf,
+  VALID_DEFINITION,
   type VmFirmware,
 } from "@quorate/host/resources";
 import type { Definitions } from "../inventory/definitions.ts";
@@ -69,6 +72,9 @@ export class OfferWatch {
   readonly starts: StartWatch;
   /** The firmware files of the managed definitions that have some, by digest. */
   readonly firmware = new Map<string, VmFirmware>();
+  /** The wiring sets it, because the domains are created later. */
+  domainProblems: () => readonly ReceivedReason[] = () => [];
+  readonly #rejected: RejectedDefinitions;
   readonly #options: OfferWatchOptions;
   /** The keys of each definition's requirements, by its digest. */
   readonly #keys = new Map<string, readonly string[]>();
@@ -95,6 +101,7 @@ export class OfferWatch {
   constructor(options: OfferWatchOptions) {
     this.#options = options;
     this.own = new OwnOffer(options.resources);
+    this.#rejected = new RejectedDefinitions(options.resources);
     this.starts = new StartWatch(options.resources, options.runDir);
   }
 
@@ -146,7 +153,9 @@ export class OfferWatch {
       reports[node]?.offer === undefined || keys.every((key) => offer?.has.has(key)) ? [] : node,
     );
     await Promise.all(open.map((node) => this.#fetch(node, xml)));
-    return summariseOffers([{ ...needs, keys }], this.#hostOffers());
+    const summary = summariseOffers([{ ...needs, keys }], this.#hostOffers());
+    // A rejection concerns the stored definition, which this one may correct.
+    return { ...summary, lacking: summary.lacking.filter(({ kind }) => kind !== VALID_DEFINITION) };
   }
 
   /** Which hosts could start each managed VM, or each of `vms`, by its newest definition. */
@@ -242,6 +251,19 @@ export class OfferWatch {
     await this.own.refresh();
     if (all.some(({ record }) => record.wanted !== "undefined")) await this.starts.refresh();
     this.own.setRefusals("starts", this.starts.refusals);
+    const textOf = ({ node, record }: StoredRecord) => this.#options.definition(record.definition, node);
+    this.own.setRefusals("definitions", await this.#rejected.refresh(all, this.#suspects(), textOf));
+  }
+
+  /** The VMs whose domain this host could not update, or whose definition any host rejects. */
+  #suspects(): Set<unknown> {
+    const refusals = [...this.#offers.values()].flatMap((offer) => offer.refusals);
+    return new Set([
+      ...this.domainProblems().flatMap(({ code, facts }) =>
+        code === "VM_DOMAIN_OUTDATED" ? [facts?.["vm"]] : [],
+      ),
+      ...refusals.flatMap(({ kind, vms = [] }) => (kind === VALID_DEFINITION ? vms : [])),
+    ]);
   }
 
   /** Reads the new definitions, and forgets those that no VM has any more. Returns whether it has forgotten one. */
@@ -326,7 +348,8 @@ export class OfferWatch {
     this.#basis = basis;
     const lacks = new Map(outdated);
     for (const use of ["both", "start", "live"] as const) {
-      for (const { what, nodes, vms } of summariseOffers(needs[use], offers).lacking) {
+      for (const { kind, what, nodes, vms } of summariseOffers(needs[use], offers).lacking) {
+        if (use === "live" && kind === VALID_DEFINITION) continue;
         const lack = { what, nodes, ...(use === "both" ? {} : { only: use }) };
         for (const vm of vms) lacks.set(vm, [...(lacks.get(vm) ?? []), lack]);
       }

@@ -74,6 +74,7 @@ export function createLibvirtToolParts(
     refusalsChanged: (refusals) => offers.own.setRefusals("leftovers", refusals),
     warn: (what, { code, message, hint }) => logger.warn({ code, hint }, `${what}: ${message}`),
   });
+  offers.domainProblems = () => domains.problems;
   const start = { wanted: "running", prio: null, move: null, firstNode: node } as const;
   const toolStarts = new ToolStarts({
     ...shared,
