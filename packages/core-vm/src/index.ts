@@ -144,6 +144,14 @@ export {
   verificationOf,
   whyNotComparable,
 } from "./verification/pair.ts";
+export { endsHold, refuseHeld, refuseToHold } from "./commands/hold.ts";
+export {
+  dependenciesAfterRelease,
+  processToHandBack,
+  refuseToHandBack,
+  undoneRelease,
+  unsettledVm,
+} from "./commands/release.ts";
 export { batchesOf, unchangedSpans, whyNotOverwritable } from "./verification/repair.ts";
 export { bytesOf, joined, unitsOf } from "./verification/spans.ts";
 export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./planner/planner.ts";

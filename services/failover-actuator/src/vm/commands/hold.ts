@@ -1,13 +1,6 @@
 /** The requests of `vm hold` (ADR 79). */
-import {
-  hostsWithout,
-  type Issuer,
-  type NodeId,
-  QuorateError,
-  quotedForShell,
-  replicationOfStorage,
-} from "@quorate/contracts";
-import { afterCommand, type StoredRecord, type VmsLoop } from "@quorate/core-vm";
+import type { Issuer, NodeId } from "@quorate/contracts";
+import { afterCommand, type StoredRecord, type VmsLoop, endsHold, refuseToHold } from "@quorate/core-vm";
 import type { DiskHolds } from "@quorate/host/resources";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
 import type { ClusterRecords } from "../inventory/cluster-records.ts";
@@ -19,7 +12,6 @@ import {
   basisOf,
   type CommitDeps,
   recordWrites,
-  refuseHeld,
   type ReplicaDeps,
   replicaIfNeeded,
   requireRecords,
@@ -51,9 +43,8 @@ export async function changeHold(deps: Deps, { vm, action, id, by }: HoldCommand
   const writes = await recordWrites(deps, "command", async () => {
     const { stored, desired: before, current } = basisOf(deps, vm, replica);
     if (current === undefined || current.record.wanted === "undefined") throw unknownVm(vm);
-    const held = current.record.hold?.id;
     if (hold !== undefined) refuseToBegin(deps, current);
-    else if (held === undefined || (id !== null && held !== id)) return [];
+    else if (!endsHold(current.record, id)) return [];
     const desired = afterCommand(stored, before, { by: by ?? null, settings: { hold } });
     return [{ desired, xml: (await missingText(deps, desired)) ?? null }];
   });
@@ -67,42 +58,12 @@ export function holdLauncher({ holds, records, vmLoop }: Deps, vm: string, id: s
   return { launcher: holds.launcher(vm, id, copyPaths) };
 }
 
-function refuseToBegin(
-  { holds, firmware, vmLoop, records, otherNodes }: Deps,
-  { node, record }: StoredRecord,
-): void {
-  const { vm } = record;
+function refuseToBegin({ holds, firmware, vmLoop, records, otherNodes }: Deps, current: StoredRecord): void {
   holds.requireSupport();
-  refuseHeld(record);
-  if (record.wanted === "running")
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `${vm} is not stopped.`,
-      `Stop it: quorate vm stop --wait ${quotedForShell(vm)}`,
-    );
-  // Its last host tries to save them only for as long as it has the VM's newest placement.
-  if (firmware.isFailing(firmware.ofDigest(record.definition)?.uuid ?? ""))
-    throw new QuorateError(
-      "FIRMWARE_STATE_UNAVAILABLE",
-      `The UEFI variables or TPM state of ${vm} are not saved yet.`,
-      `Run quorate status on node ${node}.`,
-    );
-  const { reports } = vmLoop.cluster;
-  const older = hostsWithout("disk-holds", otherNodes(), reports).filter((each) => each in reports);
-  if (older.length > 0)
-    throw new QuorateError(
-      "UNSAFE",
-      `Node ${older.join(", node ")} has an older version, which knows no holds.`,
-      "Upgrade all hosts first. See: quorate upgrade --help",
-    );
-  const copies = record.storages.flatMap(
-    (storage) => records.replications.get(replicationOfStorage(storage) ?? "")?.copies ?? [],
-  );
-  const hosts = record.storage === "local" ? [node] : copies.map((copy) => copy.node);
-  if (hosts.length > 0 && !hosts.includes(vmLoop.host.config.node))
-    throw new QuorateError(
-      "USAGE",
-      `This host does not have the disks of ${vm}.`,
-      `Run it on node ${hosts.join(" or node ")}.`,
-    );
+  refuseToHold(current, {
+    node: vmLoop.host.config.node,
+    peers: { nodes: otherNodes(), reports: vmLoop.cluster.reports },
+    replications: records.replications,
+    isFirmwareUnsaved: firmware.isFailing(firmware.ofDigest(current.record.definition)?.uuid ?? ""),
+  });
 }

@@ -6,7 +6,6 @@ import {
   quotedForShell,
   type ReceivedReason,
   type VmId,
-  type VmRecord,
 } from "@quorate/contracts";
 import { poll } from "@quorate/contracts/jobs";
 import {
@@ -16,6 +15,7 @@ import {
   isDone,
   withDesired,
   type StoredRecord,
+  refuseHeld,
 } from "@quorate/core-vm";
 import type { ClusterRecords, DesiredWrite } from "../inventory/cluster-records.ts";
 import { commandReason } from "../inventory/command-reason.ts";
@@ -83,16 +83,6 @@ export function requireRecords(isInUse: boolean): void {
     "UNSAFE",
     "This command needs the cluster's VM records, which are switched on once all hosts run this version. Nothing was changed.",
     "Start all hosts and upgrade them: quorate upgrade",
-  );
-}
-
-/** Throws QuorateError while a command has the VM's disks. */
-export function refuseHeld({ vm, hold }: Pick<VmRecord, "vm" | "hold">): void {
-  if (hold === undefined) return;
-  throw new QuorateError(
-    "MACHINE_BUSY",
-    `The disks of ${vm} are held for a command on node ${hold.node}.`,
-    `Wait for it, or kill it: quorate vm hold --end ${quotedForShell(vm)}`,
   );
 }
 

@@ -1,13 +1,15 @@
 /** Handles `vm release` on the VM's host (ADR 81). */
+import { type Issuer, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import {
-  hostsWithout,
-  type Issuer,
-  QuorateError,
-  quotedForShell,
-  undefineCommand,
-  type VmRecord,
-} from "@quorate/contracts";
-import { matchDomains, afterCommand, runsHandedBack, runsUnprotected, type VmsLoop } from "@quorate/core-vm";
+  afterCommand,
+  dependenciesAfterRelease,
+  matchDomains,
+  processToHandBack,
+  refuseToHandBack,
+  undoneRelease,
+  unsettledVm,
+  type VmsLoop,
+} from "@quorate/core-vm";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
 import { hasSavedState, processStampOf } from "@quorate/host/resources";
 import type { FirmwareSync } from "../firmware/firmware-sync.ts";
@@ -19,7 +21,7 @@ import type { ReleasedVms } from "../libvirt-tools/released-vms.ts";
 import type { ToolStarts } from "../libvirt-tools/tool-starts.ts";
 import { unreplicate, type UnreplicateDeps } from "../replication/unreplicate.ts";
 import { unknownVm } from "./desired-state.ts";
-import { basisOf, confirmation, recordCommand, refuseHeld, requireRecords } from "./record-command.ts";
+import { basisOf, confirmation, recordCommand, requireRecords } from "./record-command.ts";
 
 type Deps = UnreplicateDeps & {
   readonly vmLoop: Pick<VmsLoop, "host" | "cluster">;
@@ -48,7 +50,7 @@ export async function answerRelease(deps: Deps, command: ReleaseCommand) {
     deps.otherNodes(),
   );
   const isRunning = record.released === null;
-  const answer = { isRunning, ...dependenciesOf(parsed, isRunning) };
+  const answer = { isRunning, ...dependenciesAfterRelease(parsed.disks, isRunning) };
   if (action === "undo") await undo(deps, command);
   else if (record.handedBack === undefined) await refuseToRelease(deps, record, parsed);
   if (action !== "release") return answer;
@@ -62,35 +64,13 @@ function ownRecord(deps: Deps, vm: string): VmRecord {
   const { node, record } = basisOf(deps, vm, []).current ?? {};
   if (record === undefined || (record.wanted === "undefined" && record.handedBack === undefined))
     throw unknownVm(vm);
-  if (node !== deps.vmLoop.host.config.node) throw unsettled(vm);
+  if (node !== deps.vmLoop.host.config.node) throw unsettledVm(vm);
   return record;
 }
 
 async function refuseToRelease(deps: Deps, record: VmRecord, parsed: VmDefinition): Promise<void> {
-  const { vm } = record;
-  refuseHeld(record);
-  if (!isStopped(record) && (record.wanted !== "running" || record.released !== null)) throw unsettled(vm);
-  const { reports } = deps.vmLoop.cluster;
-  const older = hostsWithout("vm-release", deps.otherNodes(), reports).filter((each) => each in reports);
-  if (older.length > 0)
-    throw new QuorateError(
-      "UNSAFE",
-      `Node ${older.join(", node ")} has an older version, which would shut ${vm} down.`,
-      "Upgrade all hosts first. See: quorate upgrade --help",
-    );
-  const second = deps.otherNodes().find((node) => reports[node]?.leftovers?.some((each) => each.vm === vm));
-  if (second !== undefined)
-    throw new QuorateError(
-      "UNSAFE",
-      `The libvirt of node ${second} has a definition of ${vm} too, and nothing would refuse its start.`,
-      `Run there: ${undefineCommand(parsed.uuid)}`,
-    );
-  if (await hasSavedState(vm))
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `libvirt has saved the memory of ${vm}, which it could not restore without Quorate.`,
-      `Run on its host first: virsh start ${quotedForShell(vm)}`,
-    );
+  const peers = { nodes: deps.otherNodes(), reports: deps.vmLoop.cluster.reports };
+  refuseToHandBack(record, { uuid: parsed.uuid, peers, hasSavedState: await hasSavedState(record.vm) });
   const [clash] = matchDomains(await deps.hypervisor.domains(), [parsed]).refusals;
   if (clash !== undefined)
     throw new QuorateError("MACHINE_EXISTS", `Its host lacks ${clash.what}.`, clash.remedy);
@@ -118,12 +98,7 @@ async function release(deps: Deps, command: ReleaseCommand, { uuid }: VmDefiniti
 
 /** Returns null for a stopped VM. */
 async function processToRelease({ vmLoop }: Deps, record: VmRecord): Promise<string | null> {
-  if (isStopped(record)) return null;
-  const { vm, wanted } = record;
-  const [process, facts] = [await processStampOf(vm), vmLoop.host.vms[vm]];
-  if (wanted !== "running" || process === null || facts === undefined || !runsUnprotected(facts))
-    throw unsettled(vm);
-  return process;
+  return processToHandBack(record, await processStampOf(record.vm), vmLoop.host.vms[record.vm]);
 }
 
 async function complete(deps: Deps, { name: vm, uuid }: VmDefinition): Promise<void> {
@@ -148,13 +123,9 @@ function unfinished(vm: string, message: string): QuorateError {
 }
 
 function undo(deps: Deps, command: ReleaseCommand): Promise<void> {
-  const { vm } = command;
-  return commit(deps, command, async (record) => {
-    if (runsHandedBack(record) && !(await deps.released.hasEnded(vm)))
-      return { wanted: "running", handedBack: undefined };
-    const hint = `While it is off, run on its host: quorate vm adopt ${quotedForShell(vm)}`;
-    throw new QuorateError("MACHINE_BUSY", `${vm} does not run with a process that was released.`, hint);
-  });
+  return commit(deps, command, async (record) =>
+    undoneRelease(record, await deps.released.hasEnded(record.vm)),
+  );
 }
 
 async function commit(
@@ -171,30 +142,4 @@ async function commit(
     return [{ desired, xml: (await missingText(deps, desired)) ?? null }] as const;
   });
   await confirmation(deps, entry);
-}
-
-function isStopped({ wanted, released }: VmRecord): boolean {
-  return wanted === "stopped" && released?.to === null;
-}
-
-function unsettled(vm: string): QuorateError {
-  const hint = `Try again when it runs or is stopped. See: quorate vm show ${quotedForShell(vm)}`;
-  return new QuorateError("MACHINE_BUSY", `${vm} is being started, stopped or moved.`, hint);
-}
-
-function dependenciesOf({ disks }: VmDefinition, isRunning: boolean) {
-  const images = disks.flatMap((disk) => disk.images);
-  const uses = (kind: string) => isRunning && images.some(({ storage }) => storage?.kind === kind);
-  const dependencies = [
-    ["drbd", uses("replicated")],
-    ["nfs-client", uses("nfs")],
-    ["reservation", images.some(({ storage }) => storage?.fencing === "storage")],
-    ["storage-gate", images.some(({ kind }) => kind === "network")],
-  ] as const;
-  return {
-    dependsOn: dependencies.flatMap(([name, applies]) => (applies ? name : [])),
-    volumes: images.flatMap(({ source, storage }) =>
-      storage?.kind === "san" && storage.appearsAtStart ? source : [],
-    ),
-  };
 }

@@ -8,7 +8,7 @@ import {
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
-import { afterCommand, type CommandSubject, type StoredRecord } from "@quorate/core-vm";
+import { afterCommand, type CommandSubject, type StoredRecord, refuseHeld } from "@quorate/core-vm";
 import { unknownVm } from "../commands/desired-state.ts";
 import {
   type BasisDeps,
@@ -16,7 +16,6 @@ import {
   type CommitDeps,
   confirmation,
   recordCommand,
-  refuseHeld,
   type ReplicaDeps,
   replicaIfNeeded,
   requireRecords,

@@ -1,0 +1,92 @@
+/** What `vm release` refuses and commits (ADR 81). */
+import { QuorateError, quotedForShell, undefineCommand, type VmRecord } from "@quorate/contracts";
+import { runsUnprotected, type VmFacts } from "../agent/state.ts";
+import { runsHandedBack } from "../placement.ts";
+import { refuseHeld } from "./hold.ts";
+import { type Peers, refuseOlderPeers } from "./peers.ts";
+
+export interface ReleaseFacts {
+  readonly uuid: string;
+  readonly peers: Peers;
+  readonly hasSavedState: boolean;
+}
+
+interface Image {
+  readonly kind: string;
+  readonly source: string;
+  readonly storage?:
+    | { readonly kind: string; readonly fencing: string; readonly appearsAtStart?: boolean }
+    | null
+    | undefined;
+}
+
+/** Throws QuorateError unless the VM may be handed back to libvirt. */
+export function refuseToHandBack(record: VmRecord, { uuid, peers, hasSavedState }: ReleaseFacts): void {
+  const { vm } = record;
+  refuseHeld(record);
+  if (!isStopped(record) && (record.wanted !== "running" || record.released !== null)) throw unsettledVm(vm);
+  refuseOlderPeers(peers, "vm-release", `would shut ${vm} down`);
+  const second = peers.nodes.find((node) => peers.reports[node]?.leftovers?.some((each) => each.vm === vm));
+  if (second !== undefined)
+    throw new QuorateError(
+      "UNSAFE",
+      `The libvirt of node ${second} has a definition of ${vm} too, and nothing would refuse its start.`,
+      `Run there: ${undefineCommand(uuid)}`,
+    );
+  if (hasSavedState)
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `libvirt has saved the memory of ${vm}, which it could not restore without Quorate.`,
+      `Run on its host first: virsh start ${quotedForShell(vm)}`,
+    );
+}
+
+/** Returns null for a stopped VM. Throws QuorateError unless any other runs, and needs no lease any more. */
+export function processToHandBack(
+  record: VmRecord,
+  stamp: string | null,
+  facts: VmFacts | undefined,
+): string | null {
+  if (isStopped(record)) return null;
+  if (record.wanted !== "running" || stamp === null || facts === undefined || !runsUnprotected(facts))
+    throw unsettledVm(record.vm);
+  return stamp;
+}
+
+/** Returns the settings that manage a released VM again. Throws QuorateError once its process has ended. */
+export function undoneRelease(record: VmRecord, hasEnded: boolean): Pick<VmRecord, "wanted" | "handedBack"> {
+  if (runsHandedBack(record) && !hasEnded) return { wanted: "running", handedBack: undefined };
+  const { vm } = record;
+  const hint = `While it is off, run on its host: quorate vm adopt ${quotedForShell(vm)}`;
+  throw new QuorateError("MACHINE_BUSY", `${vm} does not run with a process that was released.`, hint);
+}
+
+function isStopped({ wanted, released }: VmRecord): boolean {
+  return wanted === "stopped" && released?.to === null;
+}
+
+export function unsettledVm(vm: string): QuorateError {
+  const hint = `Try again when it runs or is stopped. See: quorate vm show ${quotedForShell(vm)}`;
+  return new QuorateError("MACHINE_BUSY", `${vm} is being started, stopped or moved.`, hint);
+}
+
+/** What the VM still needs of Quorate's set-up, and the volumes that only Quorate has activated so far. */
+export function dependenciesAfterRelease(
+  disks: readonly { readonly images: readonly Image[] }[],
+  isRunning: boolean,
+) {
+  const images = disks.flatMap((disk) => disk.images);
+  const uses = (kind: string) => isRunning && images.some(({ storage }) => storage?.kind === kind);
+  const dependencies = [
+    ["drbd", uses("replicated")],
+    ["nfs-client", uses("nfs")],
+    ["reservation", images.some(({ storage }) => storage?.fencing === "storage")],
+    ["storage-gate", images.some(({ kind }) => kind === "network")],
+  ] as const;
+  return {
+    dependsOn: dependencies.flatMap(([name, applies]) => (applies ? name : [])),
+    volumes: images.flatMap(({ source, storage }) =>
+      storage?.kind === "san" && storage.appearsAtStart ? source : [],
+    ),
+  };
+}
