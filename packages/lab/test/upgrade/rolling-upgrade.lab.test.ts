@@ -7,10 +7,10 @@ import { defineGuests, guestsServe } from "../../src/guest/managed-vms.ts";
 import { VmWatchers } from "../../src/guest/watchers.ts";
 import { DEFAULT_TOPOLOGY, type GuestObservation } from "../../src/index.ts";
 import { waitUntil } from "../../src/processes.ts";
-import { namedProcess } from "../../src/host.ts";
-import { install, withRelease } from "../../src/releases.ts";
+import { withRelease } from "../../src/releases.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
 import { LOW_PROBE_RATE } from "../support/probe-rate.ts";
+import { changeVersion } from "./change-version.ts";
 
 const RELEASES = ["7f31c106", "5d979295"] as const;
 
@@ -57,18 +57,6 @@ describe.runIf(process.arch === "x64").each(RELEASES)("a running cluster of %s w
     expect((await placements())[vm]).toBe(node);
   }
 
-  /** The released `quorate upgrade` stops at any new code under `degraded`, so there must be none afterwards. */
-  async function change(id: number, version: Parameters<typeof install>[2]): Promise<void> {
-    const actuator = () => namedProcess(product.lab.host(id), "failover-actuator")?.pid;
-    const before = actuator();
-    await install(product.lab, id, version);
-    const isRenewed = async () =>
-      ![before, undefined].includes(actuator()) &&
-      (await product.lab.exec(id, ["test", "-e", "/run/quorate/renewing"])).code !== 0;
-    expect(await waitUntil(isRenewed, LIMIT_MS, 200)).toBe(true);
-    await product.converged();
-  }
-
   async function expectNoGuestRestarted(): Promise<void> {
     await placements();
     expect(answers.report().map(({ runs }) => runs.length)).toEqual([1, 1]);
@@ -95,7 +83,7 @@ describe.runIf(process.arch === "x64").each(RELEASES)("a running cluster of %s w
   it("an old master migrates VMs to and from an upgraded host, and takes its commands", async () => {
     await moveTo(4, "vm1", 2);
     await moveTo(4, "vm2", 4);
-    await change(2, "checkout");
+    await changeVersion(product, 2, "checkout");
     await moveTo(2, "vm2", 2);
     await moveTo(2, "vm1", 8);
     await quorate(2, "vm policy vm1 --prio 7");
@@ -113,8 +101,8 @@ describe.runIf(process.arch === "x64").each(RELEASES)("a running cluster of %s w
   });
 
   it("the VMs run on while the other hosts are upgraded, and keep their policies", async () => {
-    await change(8, "checkout");
-    await change(4, "checkout");
+    await changeVersion(product, 8, "checkout");
+    await changeVersion(product, 4, "checkout");
     await expectHealthPortsServed();
     expect(await priorities(8)).toEqual([7, 3]);
     await quorate(8, "vm policy vm1 --prio 9");
@@ -122,7 +110,7 @@ describe.runIf(process.arch === "x64").each(RELEASES)("a running cluster of %s w
   });
 
   it("rolls back to the release, keeping the changes made meanwhile", async () => {
-    for (const id of [8, 4, 2]) await change(id, release);
+    for (const id of [8, 4, 2]) await changeVersion(product, id, release);
     await expectHealthPortsServed();
     expect(await priorities(8)).toEqual([9, 3]);
     await moveTo(2, "vm2", 8);

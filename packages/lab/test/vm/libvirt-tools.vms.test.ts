@@ -1,13 +1,9 @@
 /** `libvirt_tools: follow`: a VM is managed with virsh alone, through moves and the loss of its host. */
-import { readFileSync, truncateSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { command } from "../../src/command.ts";
-import { DEFINITION_DIRECTORY, guestOf, STORAGE_ADDRESS } from "../../src/guest/guests.ts";
-import { diskPath } from "../../src/guest/storage-host.ts";
-import { guestImageDirectory } from "../../src/host.ts";
+import { DEFINITION_DIRECTORY, STORAGE_ADDRESS } from "../../src/guest/guests.ts";
 import { LIMIT_MS, ProductLab } from "../product-lab.ts";
 import { bootNameOf } from "../support/boot-name.ts";
+import { formatAsQcow2 } from "../support/qcow2-disk.ts";
 import { SIDE_BY_SIDE } from "../support/side-by-side.ts";
 
 const POLL = { timeout: LIMIT_MS, interval: 500 };
@@ -33,27 +29,12 @@ async function definedOn(): Promise<number[]> {
   return nodes.filter((_, index) => names[index] === "vm1");
 }
 
-/** An image on NBD cannot grow, and each snapshot holds the guest's memory. */
-async function formatAsQcow2(): Promise<void> {
-  const record = product.lab.record();
-  const [disk, empty] = [diskPath(record, guestOf(1)), join(guestImageDirectory(record), "empty.qcow2")];
-  await command(["qemu-img", "create", "-f", "qcow2", empty, "64M"]);
-  writeFileSync(disk, readFileSync(empty));
-  truncateSync(disk, 2 ** 30);
-  // qemu-nbd reads the size once. The storage host starts it again.
-  const server = parseInt(
-    readFileSync(`/proc/${record.storage?.init.pid}/task/${record.storage?.init.pid}/children`, "utf8"),
-    10,
-  );
-  process.kill(server);
-}
-
 describe.runIf(process.arch === "x64")("libvirt's tools on a managed VM", { timeout: 300_000 }, () => {
   let snapshotBoot = "";
 
   beforeAll(async () => {
     product = await ProductLab.up("libvirt-tools", { ...SIDE_BY_SIDE, guests: 1 });
-    await formatAsQcow2();
+    await formatAsQcow2(product);
     await product.converged();
     await on(2, "quorate config set libvirt_tools=follow");
     await on(2, `sed s/raw/qcow2/ ${DEFINITION_DIRECTORY}/vm1.xml | quorate vm define --stopped --node 2 -`);
