@@ -52,8 +52,10 @@ async function main() {
     // The guests are built for x64. On other architectures the commands run without them.
     const vms = command.vms === true && process.arch === "x64";
     const emulated = args.some((arg) => /^--storage(=|$)/.test(arg));
+    const twins = args.includes("--twins");
     await setup({
-      hosts: emulated,
+      hosts: emulated || twins,
+      trixie: twins,
       emulated,
       vms: vms || emulated || args.some((arg) => /^--vms(=|$)/.test(arg)),
       browser: name === "bench:console",

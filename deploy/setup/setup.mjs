@@ -13,6 +13,7 @@ import {
   emulatedHostPackages,
   firmwarePackages,
   hostPackages,
+  twinPackages,
   vmPackages,
   packagingPackages,
   rpmPackages,
@@ -75,6 +76,7 @@ export async function setup({
     ...(ceph ? cephPackages : []),
     ...(ansible ? ansiblePackages : []),
     ...(hosts ? hostPackages : []),
+    ...(trixie ? twinPackages : []),
     ...(emulated ? emulatedHostPackages : []),
     ...(containers ? containerPackages : []),
   ]);

@@ -110,6 +110,9 @@ export const hostPackages = [
   { name: "openssh-client", why: "their keys, by which one host reaches the other" },
 ];
 
+/** The packages for the twin test, which runs on Debian 13 hosts. */
+export const twinPackages = [{ name: "gcc", why: "compiles the guest of the twin test" }];
+
 /** The packages for the test of deploy/ansible. */
 export const ansiblePackages = [{ name: "ansible-core", why: "runs the role against whole Debian hosts" }];
 

@@ -8,7 +8,7 @@ set -eu
 
 hold() {
   mount -t tmpfs -o mode=0755 hosts "$1"
-  mkdir "$1/cgroup"
+  mkdir "$1/cgroup" "$1/shared"
   # The computer's own mount is not used, because it may be read-only or have only cgroup v1.
   mount -t cgroup2 cgroup2 "$1/cgroup"
   sweep "$1" ""
@@ -55,6 +55,8 @@ init() { # the arguments of boot
     mount --rbind "$checkout" "$root/root/quorate"
     mount -o remount,bind,ro "$root/root/quorate"
   fi
+  mkdir -p "$root/srv/shared"
+  mount --bind "$directory/shared" "$root/srv/shared"
   cd "$root"
   if [ ! -s etc/hostname ]; then # its first boot: what an installer asks
     echo "$host" > etc/hostname

@@ -2,6 +2,7 @@
  * `npm run soak`: a seeded, random administrator on real libvirt hosts, round after round, each on a new lab. A round that
  * fails is shrunk and printed as commands. Exit code 1 when any has failed. Needs root.
  * With `--storage KIND …` it draws storage faults instead, on hosts with their own kernel.
+ * With `--twins` it compares VMs beside and under Quorate with one under plain libvirt.
  */
 import { createHash, randomInt } from "node:crypto";
 import { cpSync, rmSync, writeFileSync } from "node:fs";
@@ -32,7 +33,11 @@ import {
   STEP_KINDS,
   type StepKind,
 } from "./soak/steps.ts";
+import { runTwins } from "./soak/twins/run.ts";
 import { TOOL_MODES, type ToolMode } from "./soak/world.ts";
+
+/** These have no `libvirt_tools: follow`. */
+const EARLY_RELEASES: readonly (Release | undefined)[] = ["7f31c106", "5d979295"];
 
 const options = new Command("soak")
   .description("a random administrator on real libvirt hosts, checked from outside after every step")
@@ -42,7 +47,7 @@ const options = new Command("soak")
     wholeNumber,
   )
   .option("--minutes <number>", "for how long steps are begun", wholeNumber, 30)
-  .option("--steps <number>", "in a round", wholeNumber, 40)
+  .option("--steps <number>", "in a round; with --twins, in the whole run", wholeNumber, 40)
   .option("--token <ms>", "of the cluster; a slow computer needs more", wholeNumber, DEFAULT_TOPOLOGY.tokenMs)
   .option("--settle <seconds>", "how long the cluster may take to settle after a step", wholeNumber, 90)
   .option("--shrink-minutes <number>", "for how long a failed round is shrunk", wholeNumber, 10)
@@ -63,6 +68,14 @@ const options = new Command("soak")
       .choices(BED_STORAGES.map(({ name }) => name))
       .conflicts(["steps", "token", "settle", "shrinkMinutes", "without", "release", "libvirtTools"]),
   )
+  .addOption(
+    new Option(
+      "--twins",
+      "compare a managed and an unmanaged VM with one under plain libvirt (default: --token 3000 --settle 20, and no time limit)",
+    )
+      .implies({ token: 3000, settle: 20, minutes: Infinity })
+      .conflicts(["shrinkMinutes", "without", "libvirtTools", "storage", "lab"]),
+  )
   .option("--lab <name>", "the lab's name", "soak")
   .parse()
   .opts<{
@@ -76,6 +89,7 @@ const options = new Command("soak")
     release?: Release;
     libvirtTools?: ToolMode;
     storage?: string[];
+    twins?: true;
     lab: string;
   }>();
 
@@ -99,12 +113,19 @@ async function main(): Promise<number> {
     const storages = selectByName(options.storage, BED_STORAGES, "storage");
     return await runStorageSeries(storages, drawStorageFaults(options.seed ?? randomInt(1e9)));
   }
-  if (options.release !== undefined && options.libvirtTools === "follow") {
+  if (
+    EARLY_RELEASES.includes(options.release) &&
+    (options.twins === true || options.libvirtTools === "follow")
+  ) {
     process.stderr.write(`error: release ${options.release} does not have libvirt_tools: follow\n`);
     return EXIT_CODES.error;
   }
-  takeDownOnSignal(options.lab);
   const hasTime = timer(options.minutes);
+  if (options.twins === true) {
+    const { seed = randomInt(1e9), steps, release = null, token, settle } = options;
+    return await runTwins({ seed, steps, release, tokenMs: token, settleMs: settle * 1000, hasTime });
+  }
+  takeDownOnSignal(options.lab);
   const common = {
     lab: options.lab,
     release: options.release ?? null,

@@ -11,6 +11,8 @@ import type { PortRecord } from "../record.ts";
 import { cutPower, ipBatch, removeLinks } from "../switch.ts";
 
 export const HOST_SCRIPT = join(ASSETS, "debian-host.sh");
+/** All hosts of a bed have this directory in common, like a cluster file system. */
+export const SHARED_DIRECTORY = "/srv/shared";
 
 /** The simulated firmware delay between shutdown and boot. It is longer than a token, as on any real computer. */
 const FIRMWARE_MS = 3000;
@@ -56,6 +58,12 @@ export class DebianHost extends ShellHost {
 
   get isOn(): boolean {
     return this.#init !== null;
+  }
+
+  /** The path at which this computer sees a file of the running host. */
+  pathOf(file: string): string {
+    invariant(this.#init !== null, "only a host that runs has files");
+    return `/proc/${this.#init.pid}/root${file}`;
   }
 
   /** Powers the host on, and resolves when systemd has finished starting. */

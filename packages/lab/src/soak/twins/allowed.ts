@@ -1,0 +1,46 @@
+/**
+ * All that a managed VM may do differently from one under plain libvirt. `action` and `result` are the rows of the table
+ * in docs/manual/vm-virsh.md. An entry is a decision about the product, so a fault never belongs here.
+ * A `script` does to the other twins what Quorate does to the managed one.
+ */
+export const ALLOWED = {
+  refused: {
+    action: "`migrate`",
+    result: "Refused. Use `quorate vm move`.",
+    commands: ["migrate"],
+  },
+  undone: {
+    action: "`undefine`, `domrename`, `autostart`",
+    result: "Undone and notified. Use `quorate vm forget`, [`release`](vm-release.md) or `rename`.",
+    commands: ["undefine", "domrename", "autostart"],
+  },
+  added: {
+    action: "`dumpxml`",
+    result:
+      "Also has the VM's own user in `<seclabel>`, the names of its taps, `error_policy='stop'` for fenced disks, and `startupPolicy='optional'` for media.",
+    facts: [
+      /^\w+\/seclabel/,
+      /\/interface[^/]*\/target\/@dev$/,
+      /\/driver\/@r?error_policy$/,
+      /\/source\/@startupPolicy$/,
+    ],
+  },
+  unprepared: {
+    action: "attaching a disk without `error_policy='stop'`",
+    result:
+      "An outage gives the guest I/O errors until the VM is moved or restarted. [`status` says so](vm-disks.md#attach-a-disk).",
+    problem: "disk_unprepared",
+  },
+  ejected: {
+    action: "inserting a medium that only this host has",
+    result: "The VM can still be moved, and its drive is then empty.",
+    script: "virsh domblklist $vm | grep /var/lib/libvirt/images/; virsh change-media $vm hdc --eject --live",
+  },
+  crashed: {
+    action: "`checkpoint-list` after a crash",
+    result:
+      "Empty. Plain libvirt keeps the checkpoints, although [they are useless](vm-disks.md#incremental-backups).",
+    script:
+      "for name in $(virsh checkpoint-list $vm --name); do virsh checkpoint-delete $vm $name --metadata; done",
+  },
+};
